@@ -42,8 +42,13 @@ func selectedRoutes(ctx context.Context, c *client.Client) (list api.RouteList, 
 			err = nil // the direction has just been removed
 		}
 	}
+
 	named.Label = cmp.Or(named.Label, c.Route) // a direction that is not listed has none
-	list = api.RouteList{Healthy: named.Status.Route.Healthy, Clusters: []api.ClusterInfo{}, Routes: []api.RouteInfo{named}}
+	list = api.RouteList{
+		Healthy:  named.Status.Route.Healthy,
+		Clusters: []api.ClusterInfo{},
+		Routes:   []api.RouteInfo{named},
+	}
 	if opposite.Label != "" {
 		list.Healthy = list.Healthy && opposite.Status.Route.Healthy
 		list.Routes = append(list.Routes, opposite)
@@ -56,8 +61,8 @@ func severalRoutes(list *api.RouteList) bool {
 	return slices.ContainsFunc(list.Routes, func(r api.RouteInfo) bool { return r.Name != list.Routes[0].Name })
 }
 
-// directionsOf returns the names that select the directions of one route. If the list does not have exactly one route, the only
-// name is empty, so that the server responds with the names of the routes.
+// directionsOf returns the names that select the directions of one route. If the list does not have exactly one route,
+// the only name is empty, so that the server responds with the names of the routes.
 func directionsOf(list *api.RouteList) (directions []string) {
 	if len(list.Routes) == 0 || severalRoutes(list) {
 		return []string{""}
@@ -65,12 +70,14 @@ func directionsOf(list *api.RouteList) (directions []string) {
 	return namesOf(list.Routes, func(r *api.RouteInfo) string { return r.Direction })
 }
 
-// unlistedDirections returns the directions that are not listed, of the named route or else of all routes. After a failback,
-// such a direction still has the promotions.
+// unlistedDirections returns the directions that are not listed, of the named route or else of all routes. After a
+// failback, such a direction still has the promotions.
 func unlistedDirections(list *api.RouteList, name string) (directions []string) {
 	for i := range list.Routes {
 		r := &list.Routes[i]
-		listed := slices.ContainsFunc(list.Routes, func(other api.RouteInfo) bool { return other.Direction == r.Opposite })
+		listed := slices.ContainsFunc(list.Routes, func(other api.RouteInfo) bool {
+			return other.Direction == r.Opposite
+		})
 		if r.Opposite != "" && !listed && (name == "" || name == r.Name) {
 			directions = append(directions, r.Opposite)
 		}
@@ -86,8 +93,8 @@ func nameOfSelector(selector string) string {
 // routeCommand matches the commands in a message that apply to one route.
 var routeCommand = regexp.MustCompile("`causeway (promote|failover|failback|cutovers|gaps|gateways|topics|partitions|groups|offsets|routes resume NAME)[^`]*`")
 
-// inRoute makes the commands in a message select a route, so that an operator can paste them. It does nothing if the selector
-// is empty.
+// inRoute makes the commands in a message select a route, so that an operator can paste them. It does nothing if the
+// selector is empty.
 func inRoute(text, selector string) string {
 	return routeCommand.ReplaceAllStringFunc(text, func(command string) string {
 		switch {
@@ -182,7 +189,9 @@ func (r routeResults[T]) finish(stderr io.Writer) error {
 }
 
 // readRoutes calls get for each selected route. It returns an error only if no route has responded.
-func readRoutes[T any](ctx context.Context, c *client.Client, get func(*client.Client) ([]T, error)) (routeResults[T], error) {
+func readRoutes[T any](
+	ctx context.Context, c *client.Client, get func(*client.Client) ([]T, error),
+) (routeResults[T], error) {
 	list, err := selectedRoutes(ctx, c)
 	if err != nil {
 		return routeResults[T]{}, err
@@ -194,7 +203,9 @@ func readRoutes[T any](ctx context.Context, c *client.Client, get func(*client.C
 //
 // A topic or a group usually belongs to one route, and the other routes respond with 404. That status is therefore an
 // error only if no route has the object.
-func readEach[T any](apiClient *client.Client, list *api.RouteList, get func(*client.Client) ([]T, error)) (routeResults[T], error) {
+func readEach[T any](
+	apiClient *client.Client, list *api.RouteList, get func(*client.Client) ([]T, error),
+) (routeResults[T], error) {
 	out := routeResults[T]{items: []routed[T]{}, several: len(list.Routes) > 1}
 	if len(list.Routes) == 0 {
 		out.err = cmp.Or(incomplete(list), errNoRoutes)
@@ -203,6 +214,7 @@ func readEach[T any](apiClient *client.Client, list *api.RouteList, get func(*cl
 	if err := incomplete(list); err != nil {
 		out.warnings = append(out.warnings, err.Error())
 	}
+
 	clients := make([]*client.Client, len(list.Routes))
 	items := make([][]T, len(list.Routes))
 	errs := make([]error, len(list.Routes))
@@ -221,7 +233,8 @@ func readEach[T any](apiClient *client.Client, list *api.RouteList, get func(*cl
 		name := list.Routes[i].Label
 		switch {
 		case err == nil:
-			// The route's status is not used here, because it is older than the items. A wait may begin before a leader exists.
+			// The route's status is not used here, because it is older than the items. A wait may begin before a leader
+			// exists.
 			partial := clients[i].Partial() || list.Routes[i].Status.Role == "worker"
 			out.items = append(out.items, withRoute(name, partial || list.Problem != "", items[i])...)
 			if partial {

@@ -50,6 +50,7 @@ func (c *checkCommand) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	c.routes.noteScope(ctx, c.stderr, &s, c.flags.config)
 	report, err := c.checkAll(ctx, routes)
 	if err != nil {
@@ -66,7 +67,8 @@ func (c *checkCommand) run(ctx context.Context) error {
 			}
 			fmt.Fprintln(c.stdout, f)
 		}
-		fmt.Fprintf(c.stdout, "%s, %s\n", human.Plural(report.Count(check.Error), "error"), human.Plural(report.Count(check.Warning), "warning"))
+		fmt.Fprintf(c.stdout, "%s, %s\n",
+			human.Plural(report.Count(check.Error), "error"), human.Plural(report.Count(check.Warning), "warning"))
 	})
 	if err != nil {
 		return err
@@ -91,7 +93,10 @@ func (c *checkCommand) checkAll(ctx context.Context, routes []*config.Route) (*c
 			limited, cancel := context.WithTimeout(ctx, c.timeout)
 			defer cancel()
 			// Wait up to 3 s for open transactions to end, or less if the timeout is short.
-			reports[i], err = check.Run(limited, check.Config{Route: f, TransactionWait: min(3*time.Second, c.timeout/20)})
+			reports[i], err = check.Run(limited, check.Config{
+				Route:           f,
+				TransactionWait: min(3*time.Second, c.timeout/20),
+			})
 			return err
 		})
 	}

@@ -40,17 +40,23 @@ type apiFlags struct {
 func (f *apiFlags) registerConnection(cmd *cobra.Command) {
 	f.cmd = cmd
 	set := cmd.Flags()
-	set.StringVar(&f.url, "api", cmp.Or(os.Getenv("CAUSEWAY_API"), defaultAPI), "`URL` of the running mirror's API (or CAUSEWAY_API)")
-	set.StringVar(&f.tokenFile, "token-file", os.Getenv("CAUSEWAY_TOKEN_FILE"), "`FILE` that contains the API's bearer token (or CAUSEWAY_TOKEN_FILE)")
-	set.StringVar(&f.caFile, "api-ca", "", "PEM `FILE` of the CA certificates that verify the API's certificate (default: the system's CAs)")
-	cmd.Flag("api").DefValue, cmd.Flag("token-file").DefValue = defaultAPI, "" // keep the help text independent of the environment
+	set.StringVar(&f.url, "api", cmp.Or(os.Getenv("CAUSEWAY_API"), defaultAPI),
+		"`URL` of the running mirror's API (or CAUSEWAY_API)")
+	set.StringVar(&f.tokenFile, "token-file", os.Getenv("CAUSEWAY_TOKEN_FILE"),
+		"`FILE` that contains the API's bearer token (or CAUSEWAY_TOKEN_FILE)")
+	set.StringVar(&f.caFile, "api-ca", "",
+		"PEM `FILE` of the CA certificates that verify the API's certificate (default: the system's CAs)")
+	// Keep the help text independent of the environment.
+	cmd.Flag("api").DefValue, cmd.Flag("token-file").DefValue = defaultAPI, ""
 }
 
 func (f *apiFlags) register(cmd *cobra.Command) {
 	f.registerConnection(cmd)
 	set := cmd.Flags()
-	set.StringVar(&f.config, "config", "", "the mirror's configuration `FILE`, which supplies the API address, token file and CA; flags override it")
-	set.StringVar(&f.route, "route", "", "`NAME` of the route, or NAME.forward or NAME.reverse for one direction; optional if there is only one route")
+	set.StringVar(&f.config, "config", "",
+		"the mirror's configuration `FILE`, which supplies the API address, token file and CA; flags override it")
+	set.StringVar(&f.route, "route", "",
+		"`NAME` of the route, or NAME.forward or NAME.reverse for one direction; optional if there is only one route")
 	addKeyFlags(cmd, "log-level", "log-format")
 }
 
@@ -93,6 +99,7 @@ func (f *apiFlags) open() (*client.Client, error) {
 			f.caFile = file.Server.TLS.CAFile
 		}
 	}
+
 	file.Log = config.Default().Log // the log section of the file is for the mirror
 	logErr := errors.Join(applyKeyFlags(f.cmd.Flags(), file.Keys(), "log-level", "log-format"), file.Log.Validate())
 	roots, caErr := network.ReadCertPool(f.caFile)
@@ -102,6 +109,7 @@ func (f *apiFlags) open() (*client.Client, error) {
 	if err = errors.Join(err, caErr, logErr); err != nil {
 		return nil, err
 	}
+
 	token := func() (string, error) { return config.ReadToken("--token-file", f.tokenFile) }
 	cfg := client.Config{URL: address, Token: token, RootCAs: roots, DialTimeout: f.dialTimeout}
 	c := client.New(cfg, file.Log.Logger("causeway", f.cmd.ErrOrStderr()))
@@ -160,6 +168,7 @@ func (q query[T]) command() *cobra.Command {
 	if q.flags != nil {
 		q.flags(cmd.Flags())
 	}
+
 	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		stdout := cmd.OutOrStdout()
 		show := func() error {
@@ -219,6 +228,7 @@ func (v mutation) command() *cobra.Command {
 	if v.warning != "" {
 		confirm.register(cmd)
 	}
+
 	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		if v.warning != "" && !confirm.yes {
 			cmd.PrintErrln(v.warning)
@@ -254,6 +264,7 @@ func (v mutation) inEitherDirection() *cobra.Command {
 		if err != nil || len(list.Routes) < 2 || severalRoutes(&list) {
 			return done, first
 		}
+
 		var errs []error
 		for i := range list.Routes {
 			r := &list.Routes[i]
@@ -271,8 +282,8 @@ func (v mutation) inEitherDirection() *cobra.Command {
 	return v.command()
 }
 
-// plainRequest returns the function mutation.do of a command that sends one request without a body. The command's only argument
-// replaces %s in the path.
+// plainRequest returns the function mutation.do of a command that sends one request without a body. The command's only
+// argument replaces %s in the path.
 func plainRequest(method, path, done string) func(context.Context, *client.Client, []string) (string, error) {
 	return func(ctx context.Context, c *client.Client, args []string) (string, error) {
 		return args[0] + ": " + done, c.Send(ctx, method, fmt.Sprintf(path, url.PathEscape(args[0])), nil, nil)

@@ -40,12 +40,14 @@ func choices(cmd *cobra.Command, flag string, words ...string) {
 	cmd.Flag(flag).Annotations = map[string][]string{choicesAnnotation: words}
 }
 
-// registerCompletions passes the completions of a command and of its subcommands to cobra. Cobra keeps them in a global map,
-// which would keep all commands of every call of Run in memory. Only a completion request may therefore call this function.
+// registerCompletions passes the completions of a command and of its subcommands to cobra. Cobra keeps them in a global
+// map, which would keep all commands of every call of Run in memory. Only a completion request may therefore call this
+// function.
 func registerCompletions(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !strings.Contains(f.Usage, "`FILE`") && !strings.Contains(f.Usage, "`DIR`") { // the shell completes paths
-			_ = cmd.RegisterFlagCompletionFunc(f.Name, complete(func([]string) []string { return flagChoices(cmd, f) })) // the flag is new
+			// The flag is new.
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, complete(func([]string) []string { return flagChoices(cmd, f) }))
 		}
 	})
 	if _, argument, _ := strings.Cut(cmd.Use, " "); argument != "FILE" && cmd.ValidArgs == nil {
@@ -98,6 +100,7 @@ func namesInMirror(cmd *cobra.Command, list string) []string {
 		tokenFile: flagText(cmd, "token-file"),
 		caFile:    flagText(cmd, "api-ca"),
 	}
+
 	c, err := flags.open()
 	if err != nil {
 		return nil
@@ -105,6 +108,7 @@ func namesInMirror(cmd *cobra.Command, list string) []string {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
+
 	found, _ := readRoutes(ctx, c, func(c *client.Client) ([]string, error) {
 		if list == "routes" {
 			return []string{c.Route}, nil

@@ -20,7 +20,8 @@ import (
 const logScanTimeout = 10 * time.Minute
 
 func newDeadLetters() *cobra.Command {
-	return group("dead-letters", "List and replay records that the target rejected", newDeadLettersList(), newDeadLettersRetry())
+	return group("dead-letters", "List and replay records that the target rejected", newDeadLettersList(),
+		newDeadLettersRetry())
 }
 
 func newDeadLettersList() *cobra.Command {
@@ -29,18 +30,21 @@ func newDeadLettersList() *cobra.Command {
 		use:   "list TOPIC",
 		short: "List the dead letters of a topic that have not been replayed",
 		flags: func(set *pflag.FlagSet) {
-			set.StringVar(&filter, "filter", "", "show only dead letters whose reason or target topic contains this `TEXT`")
+			set.StringVar(&filter, "filter", "",
+				"show only dead letters whose reason or target topic contains this `TEXT`")
 		},
 		get: func(ctx context.Context, c *client.Client, args []string) ([]deadletter.Letter, error) {
 			path := "/api/v1/dead-letters/" + url.PathEscape(args[0])
-			letters, err := client.All[deadletter.Letter](ctx, c.Waiting(logScanTimeout), path, url.Values{"filter": {filter}})
+			letters, err := client.All[deadletter.Letter](ctx, c.Waiting(logScanTimeout), path,
+				url.Values{"filter": {filter}})
 			return letters, c.ExplainRole(ctx, err)
 		},
 		table: func(t *table, letters []routed[deadletter.Letter]) {
 			t.row("ROUTE", "TIME", "SOURCE", "OFFSET", "TARGET", "SIZE", "REASON")
 			for i := range letters {
 				l := &letters[i].item
-				t.row(letters[i].route, l.Time.UTC().Format(time.RFC3339), fmt.Sprintf("%s-%d", l.Topic, l.Partition), countText(l.Offset),
+				t.row(letters[i].route, l.Time.UTC().Format(time.RFC3339), fmt.Sprintf("%s-%d", l.Topic, l.Partition),
+					countText(l.Offset),
 					fmt.Sprintf("%s-%d", l.TargetTopic, l.TargetPartition), human.Bytes(l.Bytes), l.Reason)
 			}
 		},
@@ -53,9 +57,12 @@ func newDeadLettersRetry() *cobra.Command {
 		short: "Replay the dead letters of a topic to their target partitions",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var result api.DeadLetters
-			err := c.Waiting(logScanTimeout).Send(ctx, http.MethodPost, "/api/v1/dead-letters/"+url.PathEscape(args[0])+"/retry", nil, &result)
-			return fmt.Sprintf("%s: replayed %s from %s; %d rejected again, %d skipped because they are not dead letters of this topic",
-				args[0], human.Plural(result.Replayed, "record"), result.DeadLetterTopic, result.Rejected, result.Foreign), err
+			err := c.Waiting(logScanTimeout).Send(ctx, http.MethodPost,
+				"/api/v1/dead-letters/"+url.PathEscape(args[0])+"/retry", nil, &result)
+			return fmt.Sprintf("%s: replayed %s from %s; %d rejected again, "+
+				"%d skipped because they are not dead letters of this topic",
+				args[0], human.Plural(result.Replayed, "record"), result.DeadLetterTopic, result.Rejected,
+				result.Foreign), err
 		},
 	}.inEitherDirection()
 }

@@ -27,13 +27,15 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 		Args:  argsFromUsage,
 		RunE: action(func(ctx context.Context) error {
 			file := demoSettings(listen, &flags)
-			if (cfg.Failover || cfg.Switch) && !flags.set.Changed("log-level") { // expected errors and the audit log would hide the steps
+			// Expected errors and the audit log would hide the steps.
+			if (cfg.Failover || cfg.Switch) && !flags.set.Changed("log-level") {
 				file.Log.Level = "off"
 			}
 			cfg.KeepRunning = cfg.Duration == 0 && isTerminal(stdout)
 			if err := errors.Join(validateRun(&file), cfg.Prepare()); err != nil {
 				return program.WithLogFormat(file.Log.Format, err)
 			}
+
 			screen, logs, finish := openConsole(file.Log.Format, stdout, stderr)
 			defer finish()
 			cfg.Gateway = func(ctx context.Context, args ...string) error {
@@ -43,20 +45,29 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 				gateway.SetArgs(append(args, "--log-level", file.Log.Level, "--log-format", file.Log.Format))
 				return gateway.ExecuteContext(ctx)
 			}
+
 			return program.WithLogFormat(file.Log.Format, demo.Run(ctx, cfg, &file, demo.Console{
-				Log:      file.Log.Logger("causeway", logs),
-				Printf:   screen.printf,
-				Progress: func(ctx context.Context, snapshot func() []status.Route) { showProgress(ctx, screen, snapshot) },
+				Log:    file.Log.Logger("causeway", logs),
+				Printf: screen.printf,
+				Progress: func(ctx context.Context, snapshot func() []status.Route) {
+					showProgress(ctx, screen, snapshot)
+				},
 			}))
 		}),
 	}
+
 	set := cmd.Flags()
 	set.StringVar(&listen, "listen", "127.0.0.1:8080", "`HOST:PORT` to serve the API, metrics and web UI on")
 	set.IntVar(&cfg.Rate, "rate", 2000, "records to generate per second")
-	set.DurationVar(&cfg.Duration, "for", 0, "stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")
-	set.StringVar(&cfg.Dir, "dir", "", "directory `DIR` that stores cluster data and checkpoints between runs (default: memory and a temporary directory)")
-	set.BoolVar(&cfg.Failover, "failover", false, "kill the source after --for (default 5s), fail over, and exit with 0 if a consumer group has missed no mirrored record")
-	set.BoolVar(&cfg.Switch, "switch", false, "move running clients to the target and back through a gateway, then keep running; --for starts after that")
+	set.DurationVar(&cfg.Duration, "for", 0,
+		"stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")
+	set.StringVar(&cfg.Dir, "dir", "",
+		"directory `DIR` that stores cluster data and checkpoints between runs (default: memory and a temporary directory)")
+	set.BoolVar(&cfg.Failover, "failover", false,
+		"kill the source after --for (default 5s), fail over, "+
+			"and exit with 0 if a consumer group has missed no mirrored record")
+	set.BoolVar(&cfg.Switch, "switch", false,
+		"move running clients to the target and back through a gateway, then keep running; --for starts after that")
 	flags.register(cmd, "log-level", "log-format")
 	return cmd
 }

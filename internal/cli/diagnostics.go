@@ -36,13 +36,16 @@ func newSupportBundle() (cmd *cobra.Command) {
 		use:   "support-bundle",
 		short: "Save the status, events, masked configuration and profiles to one file",
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().StringVar(&path, "file", "", "the tar.gz `FILE` to write, or - for standard output (default: causeway-support-TIME.tar.gz)")
-			cmd.Flags().DurationVar(&cpuTime, "cpu-profile", 5*time.Second, "how long to record the CPU profile if server.pprof is set; 0 omits that profile")
+			cmd.Flags().StringVar(&path, "file", "",
+				"the tar.gz `FILE` to write, or - for standard output (default: causeway-support-TIME.tar.gz)")
+			cmd.Flags().DurationVar(&cpuTime, "cpu-profile", 5*time.Second,
+				"how long to record the CPU profile if server.pprof is set; 0 omits that profile")
 			coversAllRoutes(cmd)
 		},
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
 			if cpuTime < 0 || cpuTime > api.MaxProfileTime {
-				return "", config.InvalidValue("--cpu-profile", cpuTime.String(), "must be between 0 and "+api.MaxProfileTime.String())
+				return "", config.InvalidValue("--cpu-profile", cpuTime.String(),
+					"must be between 0 and "+api.MaxProfileTime.String())
 			}
 			now := time.Now().UTC()
 			name := "causeway-support-" + now.Format("20060102T150405Z")
@@ -101,8 +104,8 @@ type bundleFile struct {
 	content []byte
 }
 
-// collectBundle reads the state of every route, or only of c.Route if that is set. cpuTime is the length of the CPU profile,
-// and 0 omits that profile. collectBundle returns an error only if the API is unreachable or ctx ends.
+// collectBundle reads the state of every route, or only of c.Route if that is set. cpuTime is the length of the CPU
+// profile, and 0 omits that profile. collectBundle returns an error only if the API is unreachable or ctx ends.
 func collectBundle(ctx context.Context, c *client.Client, cpuTime time.Duration) (*supportBundle, error) {
 	process := c.ForRoute("")
 	if err := process.Get(ctx, "/healthz", nil, nil); err != nil {
@@ -115,6 +118,7 @@ func collectBundle(ctx context.Context, c *client.Client, cpuTime time.Duration)
 	if b.get(ctx, process, "metrics.txt", "/metrics", &metrics) == nil {
 		b.add("metrics.txt", []byte(redact.Text(string(metrics))))
 	}
+
 	for _, name := range b.addRoutes(ctx, c) {
 		b.addRoute(ctx, c.ForRoute(name))
 	}
@@ -127,7 +131,8 @@ func collectBundle(ctx context.Context, c *client.Client, cpuTime time.Duration)
 // addRoutes adds the list of routes, and returns the names of the routes to collect.
 func (b *supportBundle) addRoutes(ctx context.Context, c *client.Client) (names []string) {
 	var list api.RouteList
-	_ = json.Unmarshal(b.addJSON(ctx, c.ForRoute(""), "routes.json", "/api/v1/routes"), &list) // a failure is already recorded
+	// A failure is already recorded.
+	_ = json.Unmarshal(b.addJSON(ctx, c.ForRoute(""), "routes.json", "/api/v1/routes"), &list)
 	for i := range list.Routes {
 		if r := &list.Routes[i]; c.Route == "" || c.Route == r.Name {
 			names = append(names, r.Label)
@@ -151,7 +156,9 @@ func (b *supportBundle) addRoute(ctx context.Context, c *client.Client) {
 	b.addJSON(ctx, c, dir+"status.json", "/api/v1/status")
 	b.addJSON(ctx, c, dir+"events.json", "/api/v1/events?sort=-id&limit=10000")
 	// Dead letters and stranded records are omitted, because they describe or contain the users' records.
-	for _, list := range []string{"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions", "gaps"} {
+	for _, list := range []string{
+		"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions", "gaps",
+	} {
 		b.addJSON(ctx, c, dir+list+".json", "/api/v1/"+list+wholeList)
 	}
 }
@@ -159,7 +166,9 @@ func (b *supportBundle) addRoute(ctx context.Context, c *client.Client) {
 func (b *supportBundle) addProfiles(ctx context.Context, c *client.Client, cpuTime time.Duration) {
 	profiles := [][2]string{{"heap.pprof", "heap"}, {"goroutines.txt", "goroutine?debug=2"}}
 	if cpuTime > 0 {
-		profiles = append(profiles, [2]string{"cpu.pprof", "profile?seconds=" + strconv.Itoa(int(max(cpuTime/time.Second, 1)))})
+		profiles = append(profiles, [2]string{
+			"cpu.pprof", "profile?seconds=" + strconv.Itoa(int(max(cpuTime/time.Second, 1))),
+		})
 	}
 	for _, p := range profiles {
 		var content []byte
@@ -267,6 +276,7 @@ func newLogLevel() *cobra.Command {
 			t.row(level.ID, level.Level)
 		},
 	}.command()
+
 	set := mutation{
 		use:   "set LEVEL",
 		short: "Set the log level of the process at --api until its next restart or reload",

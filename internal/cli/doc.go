@@ -5,7 +5,8 @@
 //
 // A command that reads from the API is a query. A command that changes something is a mutation. Both are in
 // client.go. A routeQuery (allroutes.go) is a query that covers all routes. Each command is declared in the file of its
-// resource, such as topics.go, and is listed in that file's command group. Its long help and its examples are in help.yaml.
+// resource, such as topics.go, and is listed in that file's command group. Its long help and its examples are in
+// help.yaml.
 //
 // The commands only display the verdict of package status. They have no health rule of their own.
 package cli

@@ -44,7 +44,8 @@ func newEvents() *cobra.Command {
 	withClient(cmd, e.run)
 	e.out.flag(cmd)
 	cmd.Flags().BoolVar(&e.follow, "follow", false, "keep printing new events until interrupted")
-	cmd.Flags().StringVar(&e.since, "since", "", "show only events since this `POSITION`: a duration ago (1h), a time (RFC 3339) or an event ID")
+	cmd.Flags().StringVar(&e.since, "since", "",
+		"show only events since this `POSITION`: a duration ago (1h), a time (RFC 3339) or an event ID")
 	cmd.Flags().StringVar(&e.kind, "type", "", "show only events of this `TYPE`")
 	return coversAllRoutes(cmd)
 }
@@ -60,11 +61,13 @@ func (e *eventsCommand) run(ctx context.Context, c *client.Client, _ []string) (
 	case e.follow:
 		return e.tail(ctx, c, found)
 	}
+
 	return found.print(e.cmd, e.out, func(t *table, list []routed[events.Counted]) {
 		t.row("ID", "TIME", "ROUTE", "SEVERITY", "TYPE", "WHERE", "MESSAGE")
 		for i := range list {
 			ev := &list[i].item
-			t.row(strconv.FormatInt(ev.ID, 10), ev.Time.Format(time.RFC3339), list[i].route, string(ev.Severity), string(ev.Type),
+			t.row(strconv.FormatInt(ev.ID, 10), ev.Time.Format(time.RFC3339), list[i].route,
+				string(ev.Severity), string(ev.Type),
 				eventSubject(ev), eventText(ev))
 		}
 	})
@@ -74,12 +77,17 @@ func (e *eventsCommand) run(ctx context.Context, c *client.Client, _ []string) (
 func (e *eventsCommand) next(ctx context.Context, c *client.Client) (routeResults[events.Counted], error) {
 	found, err := readRoutes(ctx, c, func(c *client.Client) ([]events.Counted, error) {
 		since := max(e.firstID, e.lastID[c.Route])
-		return client.All[events.Counted](ctx, c, eventsPath, url.Values{"since": {strconv.FormatInt(since, 10)}, "type": {e.kind}})
+		return client.All[events.Counted](ctx, c, eventsPath, url.Values{
+			"since": {strconv.FormatInt(since, 10)},
+			"type":  {e.kind},
+		})
 	})
 	for i := range found.items {
 		e.lastID[found.items[i].route] = max(e.lastID[found.items[i].route], found.items[i].item.ID)
 	}
-	found.items = slices.DeleteFunc(found.items, func(ev routed[events.Counted]) bool { return ev.item.Time.Before(e.from) })
+	found.items = slices.DeleteFunc(found.items, func(ev routed[events.Counted]) bool {
+		return ev.item.Time.Before(e.from)
+	})
 	sortEvents(found.items)
 	return found, err
 }
@@ -91,7 +99,9 @@ func sortEvents(list []routed[events.Counted]) {
 
 // tail prints events as they arrive, also those of routes that are added later. It continues while the mirror restarts,
 // because event IDs keep increasing across restarts. It prints a problem only when the problem changes.
-func (e *eventsCommand) tail(ctx context.Context, apiClient *client.Client, found routeResults[events.Counted]) (err error) {
+func (e *eventsCommand) tail(
+	ctx context.Context, apiClient *client.Client, found routeResults[events.Counted],
+) (err error) {
 	reported := ""
 	for ctx.Err() == nil {
 		if err != nil && !client.Retriable(err) {
@@ -102,6 +112,7 @@ func (e *eventsCommand) tail(ctx context.Context, apiClient *client.Client, foun
 				return err
 			}
 		}
+
 		var problems strings.Builder
 		routesErr := found.finish(&problems)
 		if failed := cmp.Or(err, routesErr); failed != nil {

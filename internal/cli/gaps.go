@@ -56,13 +56,17 @@ func (s *gapSelection) checkPatterns(ctx context.Context, c *client.Client, gaps
 }
 
 // readGaps returns the selected gaps of some directions, each with its direction as the route.
-func readGaps(ctx context.Context, c *client.Client, directions []string, selected func(*cutover.Gap) bool) (all []routed[cutover.Gap], err error) {
+func readGaps(
+	ctx context.Context, c *client.Client, directions []string, selected func(*cutover.Gap) bool,
+) (all []routed[cutover.Gap], err error) {
 	for _, direction := range directions {
 		gaps, err := c.ForRoute(direction).Gaps(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("failed to list the known gaps: %w", err)
 		}
-		all = append(all, withRoute(direction, false, slices.DeleteFunc(gaps, func(g cutover.Gap) bool { return !selected(&g) }))...)
+		all = append(all, withRoute(direction, false, slices.DeleteFunc(gaps, func(g cutover.Gap) bool {
+			return !selected(&g)
+		}))...)
 	}
 	return all, nil
 }
@@ -153,7 +157,8 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 			routeResults[cutover.Gap]{items: gaps}.rows(t, gapRows)
 			_ = t.flush() // a failed write to stderr cannot be reported
 			if err = unknownEnds(gaps); err != nil {
-				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, run `causeway cutovers retire`. "+
+				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, "+
+					"run `causeway cutovers retire`. "+
 					"If it was replaced, run `%s`", err, cutover.RebuildCommand(topicsWithUnknownEnds(gaps)))
 			}
 			if !confirm.yes {
@@ -207,19 +212,24 @@ func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap
 
 // exportGaps writes the records of gaps to a file, with one JSON object for each record. It returns the gaps
 // that the file covers.
-func exportGaps(ctx context.Context, apiClient *client.Client, gaps []routed[cutover.Gap], path string, messages io.Writer) ([]routed[cutover.Gap], error) {
+func exportGaps(
+	ctx context.Context, apiClient *client.Client, gaps []routed[cutover.Gap], path string, messages io.Writer,
+) ([]routed[cutover.Gap], error) {
 	gaps = slices.DeleteFunc(gaps, func(one routed[cutover.Gap]) bool {
 		g := &one.item
 		if g.Kind == offsets.GapTruncated {
-			fmt.Fprintf(messages, "%s: offsets %d to %d are not exported, because %s deleted them before they were mirrored\n",
+			fmt.Fprintf(messages,
+				"%s: offsets %d to %d are not exported, because %s deleted them before they were mirrored\n",
 				gapPartition(g), g.From, g.To-1, g.Cluster)
 		}
 		return g.Kind == offsets.GapTruncated
 	})
+
 	check := func(_, deleted int64) error {
 		incomplete := unknownEnds(gaps)
 		if deleted > 0 {
-			incomplete = errors.Join(incomplete, fmt.Errorf("the cluster has already deleted %s of the gaps", human.Plural(deleted, "offset")))
+			incomplete = errors.Join(incomplete,
+				fmt.Errorf("the cluster has already deleted %s of the gaps", human.Plural(deleted, "offset")))
 		}
 		return incomplete
 	}
@@ -230,7 +240,9 @@ func exportGaps(ctx context.Context, apiClient *client.Client, gaps []routed[cut
 }
 
 // exportUniqueRecords writes the records that the dry run of a rebuild has listed to a file, like exportGaps.
-func exportUniqueRecords(ctx context.Context, apiClient *client.Client, plan *cutover.Plan, path string, messages io.Writer) error {
+func exportUniqueRecords(
+	ctx context.Context, apiClient *client.Client, plan *cutover.Plan, path string, messages io.Writer,
+) error {
 	_, err := os.Stat(path)
 	fileExists := err == nil
 	switch {
@@ -242,7 +254,8 @@ func exportUniqueRecords(ctx context.Context, apiClient *client.Client, plan *cu
 	case !plan.Compared && len(plan.Blockers) > 0: // the caller reports them
 		return nil
 	case !plan.Compared:
-		return fmt.Errorf("%s was not written, because some topics could not be compared: %w", path, findingErrors(plan.Warnings))
+		return fmt.Errorf("%s was not written, because some topics could not be compared: %w",
+			path, findingErrors(plan.Warnings))
 	}
 
 	var ranges []routed[cutover.Gap]
@@ -257,11 +270,13 @@ func exportUniqueRecords(ctx context.Context, apiClient *client.Client, plan *cu
 		}
 		ranges = append(ranges, routed[cutover.Gap]{route: apiClient.Route, item: gap})
 	}
+
 	// The ranges come from the present logs, so offsets without a record are no loss. A compacted topic has many of them.
 	check := func(records, _ int64) error {
 		listed := countUnique(plan)
 		if records < listed {
-			return fmt.Errorf("%s had %s a moment ago, but has deleted some of them", plan.Source, human.Plural(listed, "record"))
+			return fmt.Errorf("%s had %s a moment ago, but has deleted some of them",
+				plan.Source, human.Plural(listed, "record"))
 		}
 		if records > listed {
 			fmt.Fprintf(messages, "%s: the export also has %s that %s has, because they lie between the others\n",
@@ -286,8 +301,8 @@ type recordExport struct {
 	check func(records, deleted int64) error
 }
 
-// write writes the records to a file, which appears only after all pages have been read. An incomplete export is an error, and
-// never replaces a file.
+// write writes the records to a file, which appears only after all pages have been read. An incomplete export is an
+// error, and never replaces a file.
 func (e recordExport) write(ctx context.Context, c *client.Client, path string, messages io.Writer) error {
 	file, err := createBeside(path)
 	if err != nil {
@@ -306,14 +321,16 @@ func (e recordExport) write(ctx context.Context, c *client.Client, path string, 
 	existing, err := os.Stat(path)
 	switch {
 	case incomplete != nil && err == nil:
-		return fmt.Errorf("the export is incomplete: %w; the existing file %s was kept, so choose another file name", incomplete, path)
+		return fmt.Errorf("the export is incomplete: %w; the existing file %s was kept, so choose another file name",
+			incomplete, path)
 	case incomplete != nil:
 		incomplete = fmt.Errorf("the export is incomplete: %w", incomplete)
 	case records == 0 && err == nil && existing.Size() > 0:
 		fmt.Fprintf(messages, "%s: there are no records to export, so the existing file was kept\n", path)
 		return nil
 	case err == nil && !hasAllLines(file.Name(), path):
-		return fmt.Errorf("the existing file %s has records that this export lacks, so it was kept; choose another file name", path)
+		return fmt.Errorf("the existing file %s has records that this export lacks, so it was kept; choose another file name",
+			path)
 	}
 
 	// A rebuild deletes the records next, so the new name must survive a crash of this machine.
@@ -328,7 +345,9 @@ func (e recordExport) write(ctx context.Context, c *client.Client, path string, 
 func hasAllLines(path, older string) bool {
 	lacking := map[[sha256.Size]byte]bool{}
 	err := eachLine(older, func(line []byte) { lacking[sha256.Sum256(line)] = true })
-	return err == nil && eachLine(path, func(line []byte) { delete(lacking, sha256.Sum256(line)) }) == nil && len(lacking) == 0
+	return err == nil && eachLine(path, func(line []byte) {
+		delete(lacking, sha256.Sum256(line))
+	}) == nil && len(lacking) == 0
 }
 
 func eachLine(path string, do func(line []byte)) error {
@@ -338,14 +357,17 @@ func eachLine(path string, do func(line []byte)) error {
 	}
 	defer func() { _ = file.Close() }() // the file was only read
 	lines := bufio.NewScanner(file)
-	for lines.Buffer(nil, math.MaxInt); lines.Scan(); {
+	lines.Buffer(nil, math.MaxInt)
+	for lines.Scan() {
 		do(lines.Bytes())
 	}
 	return lines.Err()
 }
 
 // copyGaps returns the number of written records, and the number of offsets that the clusters no longer have.
-func copyGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap], to *json.Encoder) (records, deleted int64, err error) {
+func copyGaps(
+	ctx context.Context, c *client.Client, gaps []routed[cutover.Gap], to *json.Encoder,
+) (records, deleted int64, err error) {
 	write := func(page cutover.GapPage) error {
 		records += int64(len(page.Records))
 		deleted += page.Deleted
@@ -356,6 +378,7 @@ func copyGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap],
 		}
 		return nil
 	}
+
 	for i := range gaps {
 		if g := &gaps[i].item; g.To >= 0 {
 			if err = c.ForRoute(gaps[i].route).GapRecords(ctx, *g, write); err != nil {

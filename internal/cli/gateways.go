@@ -35,15 +35,18 @@ func newGateways() *cobra.Command {
 		},
 		table: gatewayRows,
 	}
+
 	remove := mutation{
 		use:     "remove ID",
 		short:   "End the registration of a gateway that has stopped permanently",
 		warning: removeGatewayWarning,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			return args[0] + ": removed; delete its --state directory before you start it again", c.RemoveGateway(ctx, args[0])
+			return args[0] + ": removed; delete its --state directory before you start it again", c.RemoveGateway(ctx,
+				args[0])
 		},
 	}
-	return group("gateways", "List or remove the gateways that move running clients at a cutover", list.command(), remove.command())
+	return group("gateways", "List or remove the gateways that move running clients at a cutover",
+		list.command(), remove.command())
 }
 
 func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
@@ -59,7 +62,9 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 		if !gateway.LastSeen.IsZero() {
 			seen = gateway.LastSeen.Local().Format(time.DateTime)
 		}
-		out.row(gateway.Route, gateway.ID, gateway.Address, out.colorize(gateway.State), cmp.Or(gateway.Cluster, "unknown"), count, seen)
+
+		out.row(gateway.Route, gateway.ID, gateway.Address, out.colorize(gateway.State),
+			cmp.Or(gateway.Cluster, "unknown"), count, seen)
 		for j := range gateway.Clients {
 			c := &gateway.Clients[j]
 			groups := slices.Clone(c.Commits)
@@ -73,6 +78,7 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 			})
 		}
 	}
+
 	if len(clients) > 0 {
 		out.row("")
 		out.row("GATEWAY", "CLIENT", "HOST", "SOFTWARE", "CONNECTIONS", "PRODUCES", "CONSUMES", "GROUPS")
@@ -80,6 +86,7 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 	for _, cells := range clients {
 		out.row(cells...)
 	}
+
 	for i := range gateways {
 		for _, problem := range gateways[i].item.Problems {
 			out.row("problem of " + gateways[i].item.ID + ": " + problem)
@@ -87,8 +94,8 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 	}
 }
 
-// clientText joins names that a client has chosen. It replaces control characters, because any host that reaches a gateway
-// could otherwise send escape sequences to the operator's terminal.
+// clientText joins names that a client has chosen. It replaces control characters, because any host that reaches a
+// gateway could otherwise send escape sequences to the operator's terminal.
 func clientText(names ...string) string {
 	return cmp.Or(strings.Join(strings.FieldsFunc(firstNames(names), unicode.IsControl), "?"), "-")
 }

@@ -34,7 +34,8 @@ func newGroupsList(stderr io.Writer) *cobra.Command {
 		use:   "list",
 		short: "List the selected consumer groups with their sync state",
 		flags: func(set *pflag.FlagSet) {
-			set.StringVar(&filter, "filter", "", "show only groups whose name, state, problem or topics contain this `TEXT`")
+			set.StringVar(&filter, "filter", "",
+				"show only groups whose name, state, problem or topics contain this `TEXT`")
 		},
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]groupsync.Group, error) {
 			var first api.GroupList
@@ -55,7 +56,8 @@ func newGroupsList(stderr io.Writer) *cobra.Command {
 			t.row("ROUTE", "GROUP", t.colorize("STATE"), "TOPICS", "PARTITIONS", "EXACT", "EFFECT", "LAST-SYNC", "REASON")
 			for i := range groups {
 				g := &groups[i].item
-				t.row(groups[i].route, g.Group, t.colorize(string(g.State)), strings.Join(g.Topics, ","), human.Count(g.PartitionCount), human.Count(g.ExactCount),
+				t.row(groups[i].route, g.Group, t.colorize(string(g.State)), strings.Join(g.Topics, ","),
+					human.Count(g.PartitionCount), human.Count(g.ExactCount),
 					g.Describe(), sinceSync(g.LastSync), g.Reason)
 			}
 		},
@@ -82,6 +84,7 @@ func groupRows(out *table, g *groupsync.Group) {
 	if len(g.Outputs) > 0 {
 		out.row("Outputs:", strings.Join(g.Outputs, ", "))
 	}
+
 	out.row("")
 	out.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", out.colorize("STATE"), "EFFECT", "LAST-SYNC", "REASON")
 	for i := range g.Partitions {
@@ -90,7 +93,8 @@ func groupRows(out *table, g *groupsync.Group) {
 		if p.TargetPartition >= 0 {
 			target = fmt.Sprintf("%s-%d", p.TargetTopic, p.TargetPartition)
 		}
-		out.row(fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), target, human.Count(p.TargetOffset),
+		out.row(fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), target,
+			human.Count(p.TargetOffset),
 			out.colorize(string(p.State)), p.Describe(), sinceSync(p.LastSync), p.Reason)
 	}
 }
@@ -102,16 +106,22 @@ func newGroupsSync() *cobra.Command {
 		use:   "sync GROUP",
 		short: "Sync a consumer group now",
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().BoolVar(&force, "force", false, "replace offsets that a consumer or another route has committed on the target, also in promoted topics")
-			cmd.Flags().StringSliceVar(&topics, "topics", nil, "limit --force to the source topics with these names, as `TOPIC,...`")
+			cmd.Flags().BoolVar(&force, "force", false,
+				"replace offsets that a consumer or another route has committed on the target, also in promoted topics")
+			cmd.Flags().StringSliceVar(&topics, "topics", nil,
+				"limit --force to the source topics with these names, as `TOPIC,...`")
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var g groupsync.Group
-			path := groupPath(args[0]) + "/sync?" + url.Values{"force": {strconv.FormatBool(force)}, "topics": topics}.Encode()
+			path := groupPath(args[0]) + "/sync?" + url.Values{
+				"force":  {strconv.FormatBool(force)},
+				"topics": topics,
+			}.Encode()
 			if err := c.Waiting(time.Minute).Send(ctx, http.MethodPost, path, nil, &g); err != nil {
 				return "", err
 			}
-			result := fmt.Sprintf("%s: %s", g.Group, withDetail(strings.TrimSuffix(string(g.State)+", "+g.Describe(), ", "), g.Reason))
+			result := fmt.Sprintf("%s: %s",
+				g.Group, withDetail(strings.TrimSuffix(string(g.State)+", "+g.Describe(), ", "), g.Reason))
 			if g.Problem != "" && !g.Problem.Expected() {
 				return "", errors.New(result)
 			}

@@ -28,7 +28,9 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 			}
 			s, err := load()
 			if err == nil {
-				prog := app.Program{AnyPort: !flags.isSet("listen") && s.Server.Listen == config.DefaultForRun().Server.Listen}
+				prog := app.Program{
+					AnyPort: !flags.isSet("listen") && s.Server.Listen == config.DefaultForRun().Server.Listen,
+				}
 				if flags.config != "" {
 					prog.Reload = load
 				}
@@ -57,7 +59,8 @@ func runMirror(ctx context.Context, file *config.File, prog app.Program, stdout,
 	prog.Hangups = program.HostOf(ctx).Hangups()
 	prog.Started = func(ctx context.Context, p *app.Process) {
 		screen.printf("starting %s, API and UI at %s", describeRoutes(file), p.ListenURL())
-		prog.Log.Info("joining the deployment", "api", p.Address(), "name", file.Coordination.Name, "id", prog.ID, "version", program.Version())
+		prog.Log.Info("joining the deployment",
+			"api", p.Address(), "name", file.Coordination.Name, "id", prog.ID, "version", program.Version())
 		showProgress(ctx, screen, p.Routes().Progress)
 	}
 	return app.Run(ctx, file, prog)

@@ -54,7 +54,8 @@ func newOffsets() *cobra.Command {
 	show := newPartitionsList() // a cobra alias cannot have another parent
 	show.Use = "show"
 	show.Hidden = true
-	return group("offsets", "Export, import and translate committed offsets", show, newOffsetsExport(), newOffsetsImport(), newOffsetsTranslate())
+	return group("offsets", "Export, import and translate committed offsets", show, newOffsetsExport(),
+		newOffsetsImport(), newOffsetsTranslate())
 }
 
 func newOffsetsExport() *cobra.Command {
@@ -97,8 +98,8 @@ func newOffsetsExport() *cobra.Command {
 	}.command()
 }
 
-// checkState returns an error if the route may have more partitions than it lists, for example during a restore. The leader
-// decides that for backups. A process without a controller has no such endpoint, but marks a partial view.
+// checkState returns an error if the route may have more partitions than it lists, for example during a restore. The
+// leader decides that for backups. A process without a controller has no such endpoint, but marks a partial view.
 func checkState(ctx context.Context, c *client.Client) error {
 	if err := c.Get(ctx, "/api/v1/backup", nil, new(json.RawMessage)); !client.IsNotFound(err) {
 		return err
@@ -119,12 +120,14 @@ func export(ctx context.Context, c *client.Client, topics *topicPatterns) (saved
 	if c.Partial() { // an import would leave out the other partitions without an error
 		return saved, 0, errors.New("no offsets were exported: " + partialView)
 	}
+
 	saved = exportFile{
 		Version: exportVersion,
 		Route:   current.Route.Name,
 		Time:    time.Now().UTC().Truncate(time.Second),
 		Offsets: []committedOffset{},
 	}
+
 	names := make([]string, len(parts))
 	for i := range parts {
 		p := &parts[i]
@@ -158,7 +161,8 @@ func newOffsetsImport() *cobra.Command {
 				return "", fmt.Errorf("%s was not imported: %w", args[0], err)
 			}
 			if err := resetAll(ctx, c, saved.Offsets); err != nil {
-				return "", fmt.Errorf("failed to import some of the %s: %w", human.Plural(len(saved.Offsets), "offset"), err)
+				return "", fmt.Errorf("failed to import some of the %s: %w",
+					human.Plural(len(saved.Offsets), "offset"), err)
 			}
 			done := fmt.Sprintf("%s: %s reset", args[0], human.Plural(len(saved.Offsets), "partition"))
 			return strings.Join(append([]string{done}, importWarnings(saved.Offsets, parts)...), "\n"), nil
@@ -186,6 +190,7 @@ func resetAll(ctx context.Context, c *client.Client, entries []committedOffset) 
 			break // the API is unreachable, so the remaining requests would fail too
 		}
 	}
+
 	var errs []error
 	for _, reason := range reasons {
 		errs = append(errs, fmt.Errorf("%s: %s", strings.Join(partitionsByReason[reason], ", "), reason))
@@ -206,10 +211,14 @@ func readExportFile(file string) (exportFile, error) {
 	if saved.Version != exportVersion {
 		return saved, config.InvalidValue("FILE", file, fmt.Sprintf("v: %d: must be %d", saved.Version, exportVersion))
 	}
+
 	var errs []error
 	for _, p := range saved.Offsets {
 		if p.Topic == "" || p.Partition < 0 || p.Offset < 0 {
-			errs = append(errs, config.InvalidValue("FILE", file, fmt.Sprintf("%s: offset %d: the topic must be set, and the partition and offset must be 0 or more", p.id(), p.Offset)))
+			errs = append(errs,
+				config.InvalidValue("FILE", file,
+					fmt.Sprintf("%s: offset %d: the topic must be set, and the partition and offset must be 0 or more",
+						p.id(), p.Offset)))
 		}
 	}
 	return saved, errors.Join(errs...)
@@ -235,12 +244,15 @@ func checkTopicIDs(entries []committedOffset, parts []status.Partition) error {
 			exportedIDs[p.Topic] = p.TopicID
 		}
 	}
+
 	var errs []error
 	for i := range parts {
 		p := &parts[i]
 		if id := exportedIDs[p.Topic]; id != "" && p.SourceTopicID.String() != "" && p.SourceTopicID.String() != id {
-			errs = append(errs, fmt.Errorf("source topic %s has the ID %s, but the file has source_topic_id %s: the topic was "+
-				"recreated or is on another cluster; remove the topic's entries from the file", p.Topic, p.SourceTopicID.String(), id))
+			errs = append(errs,
+				fmt.Errorf("source topic %s has the ID %s, but the file has source_topic_id %s: the topic was "+
+					"recreated or is on another cluster; remove the topic's entries from the file", p.Topic,
+					p.SourceTopicID.String(), id))
 			delete(exportedIDs, p.Topic)
 		}
 	}
@@ -257,14 +269,17 @@ func importWarnings(entries []committedOffset, parts []status.Partition) (warnin
 		copied[route.Partition{Topic: p.Topic, Partition: p.Partition}] = max(p.Acked, p.Committed)
 		comparedOrWarned[p.Topic] = comparedOrWarned[p.Topic] || p.SourceTopicID.String() != ""
 	}
+
 	for _, p := range entries {
 		if was := copied[p.id()]; was > p.Offset {
-			warnings = append(warnings, fmt.Sprintf("warning: %s was rewound from offset %d to %d, which copies at least %s again",
-				p.id(), was, p.Offset, human.Plural(was-p.Offset, "offset")))
+			warnings = append(warnings,
+				fmt.Sprintf("warning: %s was rewound from offset %d to %d, which copies at least %s again",
+					p.id(), was, p.Offset, human.Plural(was-p.Offset, "offset")))
 		}
 		if p.TopicID != "" && !comparedOrWarned[p.Topic] {
 			comparedOrWarned[p.Topic] = true
-			warnings = append(warnings, "warning: the ID of source topic "+p.Topic+" is unknown and was not compared with the file")
+			warnings = append(warnings,
+				"warning: the ID of source topic "+p.Topic+" is unknown and was not compared with the file")
 		}
 	}
 	return warnings
@@ -323,6 +338,7 @@ func (t *translation) run(ctx context.Context, c *client.Client, cmd *cobra.Comm
 		q.Set("partition", strconv.Itoa(int(t.part)))
 		q.Set("offset", strconv.FormatInt(t.offset, 10))
 	}
+
 	found, err := readRoutes(ctx, c, func(c *client.Client) ([]route.Translation, error) {
 		return client.All[route.Translation](ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q)
 	})
@@ -336,7 +352,8 @@ func (t *translation) run(ctx context.Context, c *client.Client, cmd *cobra.Comm
 	untranslated := func(one routed[route.Translation]) bool { return one.item.TargetOffset < 0 }
 	switch {
 	case t.group != "" && len(found.warnings) > 0:
-		return errors.New("the result is partial, so the group may have offsets in other partitions; set --api to a controller")
+		return errors.New("the result is partial, so the group may have offsets in other partitions; " +
+			"set --api to a controller")
 	case len(found.items) == 0: // Kafka returns the same response for an unknown group and a group without offsets
 		return config.InvalidValue("--group", t.group, "has no committed offsets in any mirrored partition")
 	case slices.ContainsFunc(found.items, untranslated):

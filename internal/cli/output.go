@@ -363,9 +363,11 @@ func (t *table) colorize(cell string) string {
 	color := defaultColor
 	for word := range strings.FieldsFuncSeq(cell, func(r rune) bool { return r == ' ' || r == ',' || r == ':' }) {
 		switch word {
-		case "halted", "gone", "stopped", "error", "failed", "timed_out", "unresponsive", "misconfigured", "blocks", "needs_restart", "may_lose":
+		case "halted", "gone", "stopped", "error", "failed", "timed_out", "unresponsive", "misconfigured", "blocks",
+			"needs_restart", "may_lose":
 			color = red
-		case "degraded", "unassigned", "suspended", "silent", "warning", "skipped", "holding", "may_repeat", "reinitializes":
+		case "degraded", "unassigned", "suspended", "silent", "warning", "skipped", "holding",
+			"may_repeat", "reinitializes":
 			if color != red {
 				color = yellow
 			}

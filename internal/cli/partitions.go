@@ -47,7 +47,9 @@ func newPartitionsList() *cobra.Command {
 			return slices.DeleteFunc(parts, func(p status.Partition) bool { return !topics.selects(p.Topic) }), err
 		},
 		check: func(ctx context.Context, c *client.Client, parts []routed[status.Partition]) error {
-			return topics.requireKnown(ctx, c, namesOf(parts, func(p *routed[status.Partition]) string { return p.item.Topic }), "topics")
+			return topics.requireKnown(ctx, c, namesOf(parts, func(p *routed[status.Partition]) string {
+				return p.item.Topic
+			}), "topics")
 		},
 		table: partitionRows,
 	}.command()
@@ -65,13 +67,16 @@ func partitionsOf(ctx context.Context, c *client.Client, topic string) ([]status
 
 func partitionRows(t *table, parts []routed[status.Partition]) {
 	t.optional = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "LOG-END", "RECORD-RATE", "SPILLED"}
-	t.row("ROUTE", "PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END", "LAG", "RECOVERY-POINT",
+	t.row("ROUTE", "PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END",
+		"LAG", "RECOVERY-POINT",
 		"RECORD-RATE", "SPILLED", "PATH", "OFFSETS", "REASON")
 	for i := range parts {
 		p := &parts[i].item
 		target := route.Partition{Topic: p.TargetTopic, Partition: p.TargetPartition}
-		t.row(parts[i].route, p.Source().String(), target.String(), p.Worker, t.colorize(string(p.State)), countText(p.Acked), countText(p.Committed),
-			countText(p.SourceEnd), countText(p.LagRecords), recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond),
+		t.row(parts[i].route, p.Source().String(), target.String(), p.Worker, t.colorize(string(p.State)),
+			countText(p.Acked), countText(p.Committed),
+			countText(p.SourceEnd), countText(p.LagRecords), recoveryPointText(p.RecoveryPointSeconds),
+			rate(p.RecordsPerSecond),
 			human.Bytes(p.SpilledBytes), p.Path, p.Offsets, cmp.Or(p.Reason, p.LastError, p.OffsetsReason))
 	}
 	if !slices.ContainsFunc(parts, func(p routed[status.Partition]) bool { return p.item.Offsets != "" }) {
@@ -181,7 +186,9 @@ func newPartitionsReset() *cobra.Command {
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&partition.Topic, "topic", "", "`NAME` of the topic")
 			cmd.Flags().Func("partition", "`NUMBER` of the partition", number(&partition.Partition, 0))
-			cmd.Flags().Func("to", "new `POSITION`: earliest, latest, target (after the last record of the target partition), a source offset or a time (RFC 3339)", to.set)
+			cmd.Flags().Func("to",
+				"new `POSITION`: earliest, latest, target (after the last record of the target partition), "+
+					"a source offset or a time (RFC 3339)", to.set)
 			choices(cmd, "to", "earliest", "latest", "target")
 		},
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
@@ -201,8 +208,10 @@ func resetTopic(ctx context.Context, c *client.Client, topic string, to resetTar
 		return "", err
 	}
 	if len(parts) == 0 {
-		return "", fmt.Errorf("topic %s: no partitions are listed yet; try again when `causeway partitions list` shows them", topic)
+		return "", fmt.Errorf("topic %s: no partitions are listed yet; try again when `causeway partitions list` shows them",
+			topic)
 	}
+
 	var results []string
 	var errs []error
 	for i := range parts {
@@ -222,21 +231,27 @@ func resetTopic(ctx context.Context, c *client.Client, topic string, to resetTar
 // reset requests an offset reset and returns a description of the result. If the worker has already applied the reset,
 // the description includes the new offset from the worker's event, and a warning if records are skipped or stored twice.
 // Otherwise the description says that the reset is pending.
-func reset(ctx context.Context, apiClient *client.Client, partition route.Partition, to resetTarget) (done string, err error) {
+func reset(
+	ctx context.Context, apiClient *client.Client, partition route.Partition, to resetTarget,
+) (done string, err error) {
 	var before api.List[events.Event]
 	newest := url.Values{"sort": {"-id"}, "limit": {"1"}}
 	if err = apiClient.Get(ctx, eventsPath, newest, &before); err != nil {
 		return "", err
 	}
-	if err = apiClient.Send(ctx, http.MethodPost, partitionPath(partition, "reset"), map[string]any{"to": to}, nil); err != nil {
+	err = apiClient.Send(ctx, http.MethodPost, partitionPath(partition, "reset"), map[string]any{"to": to}, nil)
+	if err != nil {
 		return "", err
 	}
+
 	done = fmt.Sprintf("reset to %s requested; the worker applies it when both clusters are reachable; "+
-		"`causeway events` then shows range_skipped or duplicates_possible if records are skipped or stored twice", string(to))
+		"`causeway events` then shows range_skipped or duplicates_possible if records are skipped or stored twice",
+		string(to))
 	since := url.Values{}
 	for i := range before.Items {
 		since.Set("since", strconv.FormatInt(before.Items[i].ID, 10))
 	}
+
 	emitted, err := client.All[events.Event](ctx, apiClient, eventsPath, since)
 	if err != nil {
 		return done, nil //nolint:nilerr // the reset was accepted; only its result is unknown
@@ -278,7 +293,8 @@ func limitFlags() []string { return []string{"records-per-second", "bytes-per-se
 func (l *limits) flag(cmd *cobra.Command) {
 	names := limitFlags()
 	cmd.Flags().Func(names[0], "limit of `N` records per second; 0 or unset means no limit", number(&l.Records, 0))
-	cmd.Flags().Var((*yamlconf.Bytes)(&l.Bytes), names[1], "limit of `SIZE` bytes per second, such as 10MiB; 0 or unset means no limit")
+	cmd.Flags().Var((*yamlconf.Bytes)(&l.Bytes), names[1],
+		"limit of `SIZE` bytes per second, such as 10MiB; 0 or unset means no limit")
 }
 
 // String describes the limits.

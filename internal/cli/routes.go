@@ -44,6 +44,7 @@ func newRoutes() *cobra.Command {
 			do:    inEachDirection("resume", "resumed"),
 		}.command(),
 	)
+
 	for _, child := range cmd.Commands() {
 		child.Flag("route").Hidden = true
 		child.PreRunE = func(child *cobra.Command, _ []string) error {
@@ -68,7 +69,8 @@ func inEachDirection(action, done string) func(context.Context, *client.Client, 
 			err = errors.Join(err, sendErr)
 		}
 		for _, direction := range unlistedDirections(&list, args[0]) {
-			// This direction has no topics, and its state may be on a lost cluster. A cutover that starts it reports a pause.
+			// This direction has no topics, and its state may be on a lost cluster. A cutover that starts it reports a
+			// pause.
 			limited, cancel := context.WithTimeout(ctx, queryTimeout)
 			_ = c.Send(limited, http.MethodPost, routePath(direction)+"/"+action, nil, nil)
 			cancel()
@@ -95,12 +97,15 @@ func newRoutesList() (cmd *cobra.Command) {
 
 func routeRows(t *table, routes []api.RouteInfo) {
 	t.optional = []string{"BYTE-RATE", "PARTITIONS", "LAG"}
-	t.row("ROUTE", "SOURCE", "TARGET", t.colorize("STATE"), "FAILOVER", "PARTITIONS", "LAG", "RECOVERY-POINT", "BYTE-RATE", "PROBLEM")
+	t.row("ROUTE", "SOURCE", "TARGET", t.colorize("STATE"), "FAILOVER", "PARTITIONS", "LAG", "RECOVERY-POINT",
+		"BYTE-RATE", "PROBLEM")
 	for i := range routes {
 		info := &routes[i]
 		r := &routes[i].Status.Route
-		t.row(info.Label, info.Source, info.Target, t.colorize(string(r.State)), cmp.Or(string(r.Failover), "-"), human.Count(partitionCount(r)),
-			countText(r.LagRecords), recoveryPointText(r.RecoveryPointSeconds), human.Throughput(r.BytesPerSecond), r.Reason)
+		t.row(info.Label, info.Source, info.Target, t.colorize(string(r.State)), cmp.Or(string(r.Failover), "-"),
+			human.Count(partitionCount(r)),
+			countText(r.LagRecords), recoveryPointText(r.RecoveryPointSeconds),
+			human.Throughput(r.BytesPerSecond), r.Reason)
 	}
 }
 
@@ -130,6 +135,7 @@ func describeRoute(out *table, info api.RouteInfo) {
 	for _, from := range slices.Sorted(maps.Keys(info.Mapping)) {
 		mapping = append(mapping, from+" -> "+info.Mapping[from])
 	}
+
 	on := map[bool]string{true: "on"}
 	for _, row := range [][2]string{
 		{"origin", info.Origin},
@@ -160,16 +166,24 @@ func newRoutesAdd() *cobra.Command {
 			set := cmd.Flags()
 			set.StringVar(&spec.Source, "source", "", "name of the `CLUSTER` to read from (required)")
 			set.StringVar(&spec.Target, "target", "", "name of the `CLUSTER` to write to (required)")
-			set.StringArrayVar(&spec.Topics, "topics", nil, "topics to mirror, as `REGEX,...` (RE2; must match the whole name)")
+			set.StringArrayVar(&spec.Topics, "topics", nil,
+				"topics to mirror, as `REGEX,...` (RE2; must match the whole name)")
 			set.StringArrayVar(&spec.ExcludeTopics, "exclude", nil, "topics to exclude, as `REGEX,...`")
-			set.StringArrayVar(&spec.Groups, "groups", nil, "consumer groups whose offsets are synced to the target, as `REGEX,...`")
-			set.StringVar(&spec.Rename, "rename", "", "`TEMPLATE` for target topic names; can contain {source}, {target} and {topic}")
+			set.StringArrayVar(&spec.Groups, "groups", nil,
+				"consumer groups whose offsets are synced to the target, as `REGEX,...`")
+			set.StringVar(&spec.Rename, "rename", "",
+				"`TEMPLATE` for target topic names; can contain {source}, {target} and {topic}")
 			set.StringToStringVar(&spec.Mapping, "mapping", nil, "target names of single topics, as `SOURCE=TARGET,...`")
-			set.StringVar(&spec.Start, "start", "", "start `POSITION`: earliest (the default), latest, target, a time (RFC 3339) or a duration ago (24h)")
-			set.BoolVar(&spec.SyncACLs, "sync-acls", false, "copy topic and group ACLs to the target; write permissions are withheld")
-			set.BoolVar(&spec.PreserveOffsets, "preserve-offsets", false, "give records the same offsets on the target as on the source")
-			set.StringVar(&spec.Like, "like", "", "`ROUTE` of the configuration file whose isolation, delivery, policies and sync settings are copied")
-			set.StringVar(&spec.OffsetsGroup, "offsets-group", "", "`GROUP` under which ZooKeeper stores the checkpoints (default: causeway-SOURCE-TARGET-NAME)")
+			set.StringVar(&spec.Start, "start", "",
+				"start `POSITION`: earliest (the default), latest, target, a time (RFC 3339) or a duration ago (24h)")
+			set.BoolVar(&spec.SyncACLs, "sync-acls", false,
+				"copy topic and group ACLs to the target; write permissions are withheld")
+			set.BoolVar(&spec.PreserveOffsets, "preserve-offsets", false,
+				"give records the same offsets on the target as on the source")
+			set.StringVar(&spec.Like, "like", "",
+				"`ROUTE` of the configuration file whose isolation, delivery, policies and sync settings are copied")
+			set.StringVar(&spec.OffsetsGroup, "offsets-group", "",
+				"`GROUP` under which ZooKeeper stores the checkpoints (default: causeway-SOURCE-TARGET-NAME)")
 			cmd.Flag("mapping").DefValue = ""
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {

@@ -52,6 +52,7 @@ func openConsole(logFormat string, stdout, stderr io.Writer) (console *screen, l
 		finishLogged(program.LogFlushTimeout)
 		both.Wait()
 	}
+
 	console = newScreen(stdout)
 	console.to = shown.To(stdout)
 	// As in text format, progress messages are printed regardless of the configured log level.
@@ -193,6 +194,7 @@ func (p *progress) line(routes []status.Route, now time.Time) string {
 		partitions += partitionCount(r)
 		caughtUp = caughtUp && r.CaughtUp
 	}
+
 	if partitions == 0 {
 		total.LagRecords = -1
 		caughtUp = false
@@ -202,6 +204,7 @@ func (p *progress) line(routes []status.Route, now time.Time) string {
 	if len(routes) > 1 && shown.Summary != "" {
 		text = "route " + shown.Name + ": " + text
 	}
+
 	p.observe(max(total.LagRecords, 0), now)
 	switch lag := float64(total.LagRecords); {
 	case !shown.Healthy:

@@ -106,16 +106,21 @@ func statusRows(out *table, view *statusView) {
 			}
 		}
 	}
+
 	if len(view.Routes) > 1 {
 		out.route = "" // the events belong to different routes
 	}
 	if len(view.Routes) > 0 {
 		process := &view.Routes[0].Status
-		out.row("process", fmt.Sprintf("%s %s, version %s, up for %s", process.Role, process.ID, process.Version, seconds(process.UptimeSeconds)))
+		out.row("process",
+			fmt.Sprintf("%s %s, version %s, up for %s",
+				process.Role, process.ID, process.Version, seconds(process.UptimeSeconds)))
 	}
+
 	for i := range view.RecentEvents {
 		e := &view.RecentEvents[i].item
-		out.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
+		out.row("event",
+			e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
 	}
 }
 
@@ -126,13 +131,15 @@ func verdictRows(out *table, info *api.RouteInfo) {
 	if routeStatus.Healthy {
 		color = green
 	}
-	out.row(fmt.Sprintf("route %s (%s -> %s): %s", cmp.Or(info.Label, info.Direction), info.Source, info.Target, out.paint(color, headline(routeStatus))))
+	out.row(fmt.Sprintf("route %s (%s -> %s): %s",
+		cmp.Or(info.Label, info.Direction), info.Source, info.Target, out.paint(color, headline(routeStatus))))
 	if routeStatus.Remedy != "" {
 		out.row("remedy", routeStatus.Remedy)
 	}
 	if routeStatus.Failover != "" {
 		out.row("failover", readinessText(routeStatus))
 	}
+
 	for i := range routeStatus.Conditions {
 		c := &routeStatus.Conditions[i]
 		text := string(c.Code) + ": " + c.String()
@@ -141,6 +148,7 @@ func verdictRows(out *table, info *api.RouteInfo) {
 		}
 		out.row(string(c.Severity), text)
 	}
+
 	if routeStatus.Partial {
 		out.row("note", "the view is partial: it covers only the partitions of process "+info.Status.ID)
 	}
@@ -148,13 +156,15 @@ func verdictRows(out *table, info *api.RouteInfo) {
 	if routeStatus.Delivery == route.AtLeastOnce {
 		out.row("delivery", "at-least-once: records can be stored twice after a failure")
 	}
+
 	offsetRows(out, &routeStatus.Totals)
 	if !routeStatus.Promoted {
 		out.row("lag", lagText(routeStatus.LagRecords, 0))
 		out.row("recovery point", recoveryPointText(routeStatus.RecoveryPointSeconds))
 	}
 	if routeStatus.HeldBackRecords > 0 {
-		out.row("held back", human.Plural(routeStatus.HeldBackRecords, "record")+" blocked by open transactions on the source")
+		out.row("held back",
+			human.Plural(routeStatus.HeldBackRecords, "record")+" blocked by open transactions on the source")
 	}
 	if routeStatus.SpilledBytes > 0 {
 		out.row("spilled", human.Bytes(routeStatus.SpilledBytes)+" on disk, waiting for the target")
@@ -186,6 +196,7 @@ func readinessText(r *status.Route) string {
 			limits = append(limits, string(c.Code))
 		}
 	}
+
 	text := string(r.Failover)
 	if len(limits) > 0 {
 		text += " (" + strings.Join(slices.Compact(limits), ", ") + ")"
@@ -209,12 +220,14 @@ func offsetRows(out *table, totals *status.Totals) {
 		}
 		out.row("padding", text)
 	}
+
 	var counts []string
 	for _, alignment := range []string{"identical", "different", "unknown"} {
 		if n := totals.Offsets[alignment]; n > 0 {
 			counts = append(counts, alignment+" in "+human.Plural(n, "partition"))
 		}
 	}
+
 	if len(counts) == 0 {
 		return
 	}

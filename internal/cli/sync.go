@@ -31,13 +31,16 @@ func newSyncPlan() *cobra.Command {
 	}
 	var out output
 	out.flag(cmd)
-	offline := cmd.Flags().Bool("offline", false, "plan for a mirror that has not run yet: read the clusters in --config instead of calling the API")
+	offline := cmd.Flags().Bool("offline", false,
+		"plan for a mirror that has not run yet: read the clusters in --config instead of calling the API")
 	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) (err error) {
 		var plans routeResults[metasync.Plan]
 		if *offline {
 			plans, err = planOffline(ctx, c, flagText(cmd, "config"))
 		} else {
-			plans, err = readRoutes(ctx, c, func(c *client.Client) ([]metasync.Plan, error) { return fetchSyncPlan(ctx, c) })
+			plans, err = readRoutes(ctx, c, func(c *client.Client) ([]metasync.Plan, error) {
+				return fetchSyncPlan(ctx, c)
+			})
 		}
 		if err != nil {
 			return err
@@ -59,7 +62,9 @@ func newSyncPlan() *cobra.Command {
 }
 
 // planOffline plans the selected routes of a configuration file. It sends no request to the API.
-func planOffline(ctx context.Context, apiClient *client.Client, path string) (none routeResults[metasync.Plan], err error) {
+func planOffline(
+	ctx context.Context, apiClient *client.Client, path string,
+) (none routeResults[metasync.Plan], err error) {
 	if path == "" {
 		return none, &exitError{exitUsage, errors.New("--offline needs the mirror's configuration file; set --config")}
 	}
@@ -67,6 +72,7 @@ func planOffline(ctx context.Context, apiClient *client.Client, path string) (no
 	if err != nil {
 		return none, err
 	}
+
 	var selected api.RouteList
 	for _, spec := range file.RouteSpecs() {
 		if apiClient.Route == "" || apiClient.Route == spec.Name {
@@ -76,11 +82,14 @@ func planOffline(ctx context.Context, apiClient *client.Client, path string) (no
 			})
 		}
 	}
+
 	if len(selected.Routes) == 0 {
-		return none, config.InvalidValue("--route", apiClient.Route, "must be one of the routes of the file: "+specNames(file.RouteSpecs()))
+		return none, config.InvalidValue("--route", apiClient.Route,
+			"must be one of the routes of the file: "+specNames(file.RouteSpecs()))
 	}
 	ctx, cancel := context.WithTimeout(ctx, api.SyncPlanTimeout)
 	defer cancel()
+
 	return readEach(apiClient, &selected, func(c *client.Client) ([]metasync.Plan, error) {
 		one, err := file.ForRoute(&route.Spec{Name: c.Route})
 		if err != nil {
@@ -112,6 +121,7 @@ func syncPlanTable(out *table, plan *metasync.Plan) {
 			acls = append(acls, c)
 		}
 	}
+
 	out.row("Topic configs: " + syncSummary(plan.Configs, len(configs), "route.sync.configs.enabled"))
 	if len(configs) > 0 {
 		out.row("STATUS", "TOPIC", "CONFIG", "CURRENT", "DESIRED", "REASON")
@@ -119,6 +129,7 @@ func syncPlanTable(out *table, plan *metasync.Plan) {
 	for _, c := range configs {
 		out.row(string(c.Status), c.Topic, c.Name, cmp.Or(c.Current, "-"), cmp.Or(c.Desired, "-"), c.Reason)
 	}
+
 	out.row("")
 	out.row("ACLs: " + syncSummary(plan.ACLs, len(acls), "route.sync.acls.enabled or --sync-acls"))
 	if len(acls) > 0 {

@@ -44,7 +44,8 @@ func removeTopic(ctx context.Context, c *client.Client, args []string) (string, 
 	done := args[0] + ": removed; its checkpoints and the target topic are kept"
 	parts, _ := partitionsOf(ctx, c, args[0]) // a topic must be removable even if its status cannot be read
 	if slices.ContainsFunc(parts, func(p status.Partition) bool { return p.Padding != nil }) {
-		done += "; its padding has not ended, so consumers of the target topic can read filler records: delete that topic, or add the topic again"
+		done += "; its padding has not ended, so consumers of the target topic can read filler records: " +
+			"delete that topic, or add the topic again"
 	}
 	return done, c.Send(ctx, http.MethodDelete, topicPath(args[0]), nil, nil)
 }
@@ -63,7 +64,8 @@ func newTopicsList() *cobra.Command {
 		},
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]any, error) {
 			if excluded {
-				return asAny(client.All[status.Excluded](ctx, c, "/api/v1/excluded-topics", url.Values{"filter": {filter}}))
+				return asAny(client.All[status.Excluded](ctx, c, "/api/v1/excluded-topics",
+					url.Values{"filter": {filter}}))
 			}
 			return asAny(client.All[api.Topic](ctx, c, "/api/v1/topics", url.Values{"filter": {filter}}))
 		},
@@ -85,15 +87,19 @@ func topicRows(t *table, topics []routed[any], excluded bool) {
 		t.row("ROUTE", "TOPIC", "REASON")
 	} else {
 		t.optional = []string{"TARGET", "PARTITIONS", "ORIGIN"}
-		t.row("ROUTE", "TOPIC", "TARGET", "PARTITIONS", t.colorize("STATES"), "LAG", "RECOVERY-POINT", "RECORD-RATE", "BYTE-RATE", "ORIGIN")
+		t.row("ROUTE", "TOPIC", "TARGET", "PARTITIONS", t.colorize("STATES"), "LAG", "RECOVERY-POINT", "RECORD-RATE",
+			"BYTE-RATE", "ORIGIN")
 	}
+
 	for _, r := range topics {
 		switch p := r.item.(type) {
 		case status.Excluded:
 			t.row(r.route, p.Topic, p.Reason)
 		case api.Topic:
-			t.row(r.route, p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.colorize(states(p.States)), countText(p.LagRecords),
-				recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond), cmp.Or(p.Origin, "-"))
+			t.row(r.route, p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.colorize(states(p.States)),
+				countText(p.LagRecords),
+				recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond),
+				cmp.Or(p.Origin, "-"))
 		}
 	}
 }
@@ -143,7 +149,8 @@ func newTopicsAdd() *cobra.Command {
 		use:   "add TOPIC",
 		short: "Start mirroring a topic, including one that was removed",
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().Func("partitions", "mirror `N` partitions (default: all partitions of the source topic)", number(&partitions, 1))
+			cmd.Flags().Func("partitions", "mirror `N` partitions (default: all partitions of the source topic)",
+				number(&partitions, 1))
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var added topicPartitions
@@ -160,10 +167,12 @@ func newTopicsExpand() *cobra.Command {
 		short: "Increase the number of mirrored partitions of a topic",
 		args:  requireFlags(argsFromUsage, "partitions"),
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().Func("partitions", "new total of `N` partitions; cannot be less than the current number", number(&partitions, 1))
+			cmd.Flags().Func("partitions", "new total of `N` partitions; cannot be less than the current number",
+				number(&partitions, 1))
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			err := c.Send(ctx, http.MethodPost, topicPath(args[0])+"/expand", topicPartitions{Partitions: partitions}, nil)
+			err := c.Send(ctx, http.MethodPost, topicPath(args[0])+"/expand",
+				topicPartitions{Partitions: partitions}, nil)
 			return args[0] + ": " + human.Plural(partitions, "partition"), err
 		},
 	}.inEitherDirection()

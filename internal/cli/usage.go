@@ -52,7 +52,9 @@ func (p *topicPatterns) Set(list string) error {
 }
 
 func (p *topicPatterns) selects(topic string) bool {
-	return len(p.compiled) == 0 || slices.ContainsFunc(p.compiled, func(re *regexp.Regexp) bool { return re.MatchString(topic) })
+	return len(p.compiled) == 0 || slices.ContainsFunc(p.compiled, func(re *regexp.Regexp) bool {
+		return re.MatchString(topic)
+	})
 }
 
 // requireMatches returns an error with the status 404 if a pattern matches none of the topics.

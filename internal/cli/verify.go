@@ -49,6 +49,7 @@ func newVerify(stdout, stderr io.Writer) *cobra.Command {
 		Args:  argsFromUsage,
 		RunE:  action(command.run),
 	}
+
 	command.flags.clusterFlags(cmd)
 	command.flags.register(cmd, "rename", "state")
 	addKeyFlags(cmd, selectionFlags...)
@@ -57,9 +58,12 @@ func newVerify(stdout, stderr io.Writer) *cobra.Command {
 	command.routes.register(cmd)
 	command.out.flag(cmd)
 	cmd.Flags().StringVar(&command.from, "from", "earliest",
-		"start `POSITION` of the comparison: earliest, mirror-start (the first record that the target has), checkpoint, a time (RFC 3339) or a duration ago (24h)")
-	cmd.Flags().Float64Var(&command.sample, "sample", 1, "fraction of each topic's partitions to compare; at least one partition is compared")
-	cmd.Flags().DurationVar(&command.timeout, "timeout", 30*time.Second, "how long to wait for a record that is missing on the target")
+		"start `POSITION` of the comparison: earliest, mirror-start (the first record that the target has), "+
+			"checkpoint, a time (RFC 3339) or a duration ago (24h)")
+	cmd.Flags().Float64Var(&command.sample, "sample", 1,
+		"fraction of each topic's partitions to compare; at least one partition is compared")
+	cmd.Flags().DurationVar(&command.timeout, "timeout", 30*time.Second,
+		"how long to wait for a record that is missing on the target")
 	choices(cmd, "from", "earliest", "mirror-start", "checkpoint")
 	return cmd
 }
@@ -70,11 +74,14 @@ func (v *verifyCommand) run(ctx context.Context) error {
 		return &exitError{exitIncomparable, err}
 	}
 	if !routes[0].Coordination.OnDisk() && !v.flags.isSet("topics") {
-		fmt.Fprintln(v.stderr, "only topics that match route.topics.include are compared; use --topics to compare topics that were added manually")
+		fmt.Fprintln(v.stderr,
+			"only topics that match route.topics.include are compared; "+
+				"use --topics to compare topics that were added manually")
 	}
 	if len(routes) > 1 {
 		return v.compareAll(ctx, routes)
 	}
+
 	found, err := v.compare(ctx, routes[0])
 	for _, warning := range found.Warnings {
 		fmt.Fprintln(v.stderr, "warning: "+warning)
@@ -116,6 +123,7 @@ func (v *verifyCommand) compareAll(ctx context.Context, routes []*config.Route) 
 			fmt.Fprintf(v.stderr, "warning: route %s: %s\n", routeName(f), warning)
 		}
 	}
+
 	err := v.out.print(v.stdout, results, func(t *table) {
 		for i := range results {
 			if r := &results[i]; r.Error != "" {
@@ -152,7 +160,9 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.Route, error) {
 		errs = append(errs, config.InvalidValue("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}
 	if !file.Coordination.OnDisk() && v.from == "checkpoint" {
-		errs = append(errs, config.InvalidValue("--from", v.from, "needs the state directory of the mirror (--state); with the state in Kafka or ZooKeeper, use --from earliest"))
+		errs = append(errs,
+			config.InvalidValue("--from", v.from,
+				"needs the state directory of the mirror (--state); with the state in Kafka or ZooKeeper, use --from earliest"))
 	}
 	if v.routes.api.route == "" && !v.flags.isSet("topics") {
 		errs = append(errs, file.EachRoute(requireTopics))
@@ -160,13 +170,16 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.Route, error) {
 	if err = errors.Join(errs...); err != nil {
 		return nil, err
 	}
+
 	routes, err := v.routes.routes(ctx, &file, v.flags.config)
 	if err != nil {
 		return nil, err
 	}
 	if len(routes) > 1 && v.flags.isSet("topics") {
-		return nil, errors.New("--topics: needs --route, because the file has several routes: " + specNames(file.RouteSpecs()))
+		return nil, errors.New("--topics: needs --route, because the file has several routes: " +
+			specNames(file.RouteSpecs()))
 	}
+
 	v.routes.noteScope(ctx, v.stderr, &file, v.flags.config)
 	for _, f := range routes {
 		// Validate again, because the flags can be invalid, and the route of --route may list no topics.
@@ -185,7 +198,8 @@ func (v *verifyCommand) parseFrom() error {
 	} else if ago, err := time.ParseDuration(v.from); err == nil && ago > 0 {
 		v.since = time.Now().Add(-ago)
 	} else if !slices.Contains([]string{"earliest", "mirror-start", "checkpoint"}, v.from) {
-		return config.InvalidValue("--from", v.from, "must be earliest, mirror-start, checkpoint, a time (RFC 3339) or a duration such as 24h")
+		return config.InvalidValue("--from", v.from,
+			"must be earliest, mirror-start, checkpoint, a time (RFC 3339) or a duration such as 24h")
 	}
 	return nil
 }
@@ -220,7 +234,9 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 }
 
 // addDirection adds the promotions and the known gaps of one direction of a route to a comparison.
-func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info *api.RouteInfo, cfg *verify.Config) error {
+func (v *verifyCommand) addDirection(
+	ctx context.Context, c *client.Client, info *api.RouteInfo, cfg *verify.Config,
+) error {
 	promoted, err := c.Promotions(ctx)
 	if err != nil {
 		return err
@@ -231,9 +247,12 @@ func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info
 	cfg.Gaps = append(cfg.Gaps, gaps...)
 	cfg.Reversed = info.Source == r.Target.Name && info.Target == r.Source.Name
 	if !cfg.Reversed && (info.Source != r.Source.Name || info.Target != r.Target.Name) {
-		fmt.Fprintf(v.stderr, "warning: route %s mirrors from %s to %s, but the clusters are called %s and %s here; assuming the same direction\n",
+		fmt.Fprintf(v.stderr,
+			"warning: route %s mirrors from %s to %s, but the clusters are called %s and %s here; "+
+				"assuming the same direction\n",
 			info.Name, info.Source, info.Target, r.Source.Name, r.Target.Name)
 	}
+
 	for i := range promoted {
 		one := &promoted[i]
 		topic := promoted[i].Topic
@@ -251,8 +270,10 @@ func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info
 			cfg.Promotions[topic] = verify.Promotion{Reversed: !cfg.Reversed}
 		}
 	}
+
 	if count > 0 {
-		fmt.Fprintf(v.stderr, "route %s has promoted %s; the records on cluster %s after the cutover are ignored\n", info.Name, human.Plural(count, "topic"), info.Target)
+		fmt.Fprintf(v.stderr, "route %s has promoted %s; the records on cluster %s after the cutover are ignored\n",
+			info.Name, human.Plural(count, "topic"), info.Target)
 	}
 	return err
 }
@@ -260,7 +281,8 @@ func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info
 // rangeNotes lists the offsets of a result that were not compared: those before the start, and the known gaps.
 func rangeNotes(out *table, found *verify.Result) {
 	for _, r := range found.BeforeStart {
-		out.row(fmt.Sprintf("  not compared: %s-%d, source offsets %d to %d (before the position of --from)", r.Topic, r.Partition, r.From, r.To-1))
+		out.row(fmt.Sprintf("  not compared: %s-%d, source offsets %d to %d (before the position of --from)",
+			r.Topic, r.Partition, r.From, r.To-1))
 	}
 	for i := range found.Gaps {
 		g := &found.Gaps[i]
@@ -276,7 +298,8 @@ func rangeNotes(out *table, found *verify.Result) {
 		if g.Accepted.IsZero() {
 			accepted = "not accepted"
 		}
-		out.row(fmt.Sprintf("  known gap: cluster %s, %s-%d, %s (%s, %s)", g.Cluster, g.ClusterTopic, g.Partition, offsets, notes, accepted))
+		out.row(fmt.Sprintf("  known gap: cluster %s, %s-%d, %s (%s, %s)",
+			g.Cluster, g.ClusterTopic, g.Partition, offsets, notes, accepted))
 	}
 }
 
@@ -288,10 +311,12 @@ func (v *verifyCommand) compare(ctx context.Context, routeConfig *config.Route) 
 		Since:       v.since,
 		MirrorStart: v.from == "mirror-start",
 	}
+
 	v.history(ctx, &cfg)
 	if v.from == "checkpoint" {
 		if !bolt.Exists(routeConfig.Offsets.Dir) {
-			return found, fmt.Errorf("no checkpoints in --state %s: it has no file %s", routeConfig.Offsets.Dir, bolt.FileName)
+			return found, fmt.Errorf("no checkpoints in --state %s: it has no file %s",
+				routeConfig.Offsets.Dir, bolt.FileName)
 		}
 		store, err := bolt.Open(routeConfig.Offsets.Dir)
 		if err != nil {

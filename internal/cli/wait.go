@@ -44,7 +44,8 @@ type waitCommand struct {
 	deadline time.Time
 }
 
-// caughtUp is the result for one route. With several topics, Topic is a comma-separated list and LagRecords is the maximum.
+// caughtUp is the result for one route. With several topics, Topic is a comma-separated list and LagRecords is the
+// maximum.
 type caughtUp struct {
 	api.WaitResponse
 
@@ -90,6 +91,7 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 		previous = err
 		found, err = w.waitForRoutes(ctx, c)
 	}
+
 	if client.Retriable(err) && ctx.Err() == nil {
 		// The last attempt can reach the deadline before it finds that a pattern matches nothing.
 		if client.IsNotFound(previous) && previous.Error() != err.Error() {
@@ -122,6 +124,7 @@ func (w *waitCommand) waitForRoutes(ctx context.Context, c *client.Client) (foun
 	if err = incomplete(&list); err != nil {
 		return found, err
 	}
+
 	var topics []string
 	for i := range found.items {
 		if found.items[i].item.Partial {
@@ -140,7 +143,9 @@ func (w *waitCommand) waitForRoute(ctx context.Context, apiClient *client.Client
 		result.WaitResponse, err = w.request(ctx, apiClient, "")
 		return []caughtUp{result}, err
 	}
-	// Each pattern is first sent as a topic name. The mirror then looks for new topics, so its list is complete afterwards.
+
+	// Each pattern is first sent as a topic name. The mirror then looks for new topics, so its list is complete
+	// afterwards.
 	missing, err := w.waitForTopics(ctx, apiClient, w.patterns.texts, &result)
 	if err != nil {
 		return nil, err
@@ -149,6 +154,7 @@ func (w *waitCommand) waitForRoute(ctx context.Context, apiClient *client.Client
 	if err != nil {
 		return nil, err
 	}
+
 	for _, pattern := range w.patterns.texts {
 		if _, err = w.waitForTopics(ctx, apiClient, selection.Matching(pattern, names), &result); err != nil {
 			return nil, err
@@ -163,7 +169,9 @@ func (w *waitCommand) waitForRoute(ctx context.Context, apiClient *client.Client
 }
 
 // waitForTopics adds topics to a result. missing is the response to the first topic that the route does not mirror.
-func (w *waitCommand) waitForTopics(ctx context.Context, c *client.Client, topics []string, result *caughtUp) (missing, err error) {
+func (w *waitCommand) waitForTopics(
+	ctx context.Context, c *client.Client, topics []string, result *caughtUp,
+) (missing, err error) {
 	for _, topic := range topics {
 		if slices.Contains(result.topics, topic) {
 			continue
@@ -186,7 +194,9 @@ func (w *waitCommand) waitForTopics(ctx context.Context, c *client.Client, topic
 
 // request waits for one topic, or for the whole route if topic is "". It does not retry a 404, because another route may
 // have the topic.
-func (w *waitCommand) request(ctx context.Context, c *client.Client, topic string) (response api.WaitResponse, err error) {
+func (w *waitCommand) request(
+	ctx context.Context, c *client.Client, topic string,
+) (response api.WaitResponse, err error) {
 	for {
 		left := min(time.Until(w.deadline), waitPoll)
 		if left <= 0 {

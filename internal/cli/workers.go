@@ -49,7 +49,8 @@ func newWorkersList() *cobra.Command {
 			t.row("WORKER", t.colorize("STATE"), "PARTITIONS", "RECORD-RATE", "BYTE-RATE")
 			for i := range workers {
 				w := &workers[i].item
-				t.row(w.ID, t.colorize(w.State), human.Count(w.Partitions), rate(w.RecordsPerSecond), human.Throughput(w.BytesPerSecond))
+				t.row(w.ID, t.colorize(w.State), human.Count(w.Partitions), rate(w.RecordsPerSecond),
+					human.Throughput(w.BytesPerSecond))
 			}
 		},
 	}.command()
@@ -60,7 +61,8 @@ func newWorkersList() *cobra.Command {
 func mergeWorkers(workers []routed[api.Worker]) []routed[api.Worker] {
 	order := []string{api.WorkerGone, api.WorkerDraining, api.WorkerSilent, api.WorkerActive, api.WorkerStandby}
 	slices.SortStableFunc(workers, func(a, b routed[api.Worker]) int {
-		return cmp.Or(cmp.Compare(a.item.ID, b.item.ID), slices.Index(order, a.item.State)-slices.Index(order, b.item.State))
+		return cmp.Or(cmp.Compare(a.item.ID, b.item.ID),
+			slices.Index(order, a.item.State)-slices.Index(order, b.item.State))
 	})
 	merged := workers[:0]
 	for _, w := range workers {
@@ -81,7 +83,8 @@ func newWorkersDrain() *cobra.Command {
 		use:   "drain ID",
 		short: "Move the partitions of all routes off a worker and assign no new ones to it",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			if err := c.Send(ctx, http.MethodPost, "/api/v1/workers/"+url.PathEscape(args[0])+"/drain", nil, nil); err != nil {
+			err := c.Send(ctx, http.MethodPost, "/api/v1/workers/"+url.PathEscape(args[0])+"/drain", nil, nil)
+			if err != nil {
 				return "", err
 			}
 			return args[0] + ": draining; " + drainOutcome(ctx, c, args[0]), nil

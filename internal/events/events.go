@@ -50,8 +50,9 @@ const (
 const (
 	// A source topic matches the patterns and is now mirrored.
 	TopicDiscovered Type = "topic_discovered"
-	// As a warning: the mirror has added partitions to a target topic, which changes the key mapping of its other producers.
-	// As information: a source topic has new partitions. With `--create-topics=false`, add them to the target topic.
+	// As a warning: the mirror has added partitions to a target topic, which changes the key mapping of its other
+	// producers. As information: a source topic has new partitions. With `--create-topics=false`, add them to the
+	// target topic.
 	PartitionsAdded Type = "partitions_added"
 	// The source topic was recreated. By default it is copied from its start, and the target keeps the old records too.
 	TopicRecreated Type = "topic_recreated"
@@ -63,8 +64,8 @@ const (
 	PatternMatchesNothing Type = "pattern_matches_nothing"
 	// The topic came from the target, and is halted so that it is not copied back. Exclude it from one route.
 	LoopRejected Type = "loop_refused"
-	// Lineage records cannot be read or written. Mirroring continues without loop detection, but waits with `loops: drop`.
-	// Or the route cannot publish the topic configs that it needs. Grant the ACL that `reason` names.
+	// Lineage records cannot be read or written. Mirroring continues without loop detection, but waits with `loops:
+	// drop`. Or the route cannot publish the topic configs that it needs. Grant the ACL that `reason` names.
 	LoopsUnseen Type = "loops_unseen"
 )
 
@@ -126,8 +127,8 @@ const (
 	SpillCorrupt Type = "spill_corrupt"
 	// The spill disk or the checkpoint store has failed. Repair it before the source's retention deletes records.
 	SpillFailed Type = "spill_failed"
-	// As an error: checkpoints cannot be stored, and the process stops. As a warning: the spill space is full, and spilling
-	// partitions stop fetching. Free disk space.
+	// As an error: checkpoints cannot be stored, and the process stops. As a warning: the spill space is full, and
+	// spilling partitions stop fetching. Free disk space.
 	DiskFull Type = "disk_full"
 )
 
@@ -167,12 +168,15 @@ func Types() []Type {
 	return []Type{
 		TopicDiscovered, PartitionsAdded, TopicDeleted, RouteDegraded, RouteRecovered, DiskFull,
 		SourceTruncated, RangeSkipped, TopicRecreated, SourceDiverged, CheckpointMissing,
-		PartitionHalted, PartitionRecovered, TargetChanged, ForeignWriter, DuplicatesPossible, DeliveryDegraded, DrainIncomplete,
+		PartitionHalted, PartitionRecovered, TargetChanged, ForeignWriter, DuplicatesPossible,
+		DeliveryDegraded, DrainIncomplete,
 		LoopRejected, LoopsUnseen, OffsetsDiverged,
-		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
+		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced,
+		ConfigConflict, ACLSynced,
 		ACLSyncFailed, GroupSyncFailed, TopicPromoted, ClientsSwitched, TopicRetired, SourceWrittenAfterCutover,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
-		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
+		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded,
+		ConfigReloadFailed,
 		ConfigChanged, CommandAccepted,
 	}
 }
@@ -279,8 +283,10 @@ func NewLog(routeName route.Route, worker string, keep int, log hclog.Logger, re
 		nextID: time.Now().UnixMicro(),
 		gaps:   map[string][]offsets.Gap{},
 	}
+
 	for _, t := range Types() {
-		eventLog.total.WithLabelValues(string(t)) // create the counter at 0, so that the Prometheus function increase() detects the first event
+		// Create the counter at 0, so that the Prometheus function increase() detects the first event.
+		eventLog.total.WithLabelValues(string(t))
 		eventLog.errors.WithLabelValues(string(t))
 	}
 	return eventLog
@@ -334,6 +340,7 @@ func (l *Log) Flush(ctx context.Context) error {
 	waiting := slices.Clone(l.unstored)
 	gaps := maps.Clone(l.gaps)
 	l.mu.Unlock()
+
 	for i := range waiting {
 		text, err := json.Marshal(&waiting[i])
 		if err != nil {
@@ -346,6 +353,7 @@ func (l *Log) Flush(ctx context.Context) error {
 		l.unstored = slices.DeleteFunc(l.unstored, func(e Event) bool { return e.ID <= waiting[i].ID })
 		l.mu.Unlock()
 	}
+
 	if err := offsets.AddGaps(ctx, l.store, gaps); err != nil {
 		return err
 	}
@@ -423,6 +431,7 @@ func (l *Log) write(event Event) {
 	if event.Reason != "" {
 		args = append(args, "reason", event.Reason)
 	}
+
 	message := "event: " + event.Message // the logger never suppresses a line with this prefix
 	switch event.Severity {
 	case Error:

@@ -90,8 +90,10 @@ func (h *History) Persist(ctx context.Context) error {
 	// The end of ctx does not interrupt a write at once, because the next Flush could then store the event a second time.
 	last, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(finalFlushTimeout, cancel) })()
-	for id := int64(0); ; {
+	unregister := context.AfterFunc(ctx, func() { time.AfterFunc(finalFlushTimeout, cancel) })
+	defer unregister()
+	id := int64(0)
+	for {
 		found := h.Log.Since(id)
 		err := h.Flush(last)
 		switch {

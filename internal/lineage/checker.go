@@ -125,7 +125,9 @@ func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (w
 // Exempt returns the checkpoints of the partitions that may start before their topic's loop check has finished. The
 // argument lists the partitions by source topic. If the checkpoints cannot be loaded, the partitions wait for the loop
 // check, as new partitions do.
-func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partition) map[route.Partition]offsets.Checkpoint {
+func (c *Checker) Exempt(
+	ctx context.Context, waiting map[string][]route.Partition,
+) map[route.Partition]offsets.Checkpoint {
 	if c.cfg.Drop || len(waiting) == 0 {
 		return nil
 	}
@@ -133,12 +135,14 @@ func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partiti
 	if err != nil {
 		return nil
 	}
+
 	var byTopic [][]route.Partition
 	for topic, parts := range waiting {
 		if !looping[topic] {
 			byTopic = append(byTopic, parts)
 		}
 	}
+
 	exempt, err := c.deps.Store.Load(ctx, slices.Concat(byTopic...))
 	if err != nil && !errors.Is(err, offsets.ErrUnavailable) { // one unreadable checkpoint must not delay other topics
 		exempt = map[route.Partition]offsets.Checkpoint{}
@@ -273,7 +277,9 @@ func (c *Checker) withProducerID(ctx context.Context, ends Identity) Identity {
 // next periodic check.
 func (c *Checker) storeRejected(ctx context.Context, checked []string) {
 	rejected := c.deps.Watch.Rejected()
-	_ = c.looping().Update(ctx, checked, func(topic string, _, _ bool) (bool, bool) { return true, rejected[topic] != nil })
+	_ = c.looping().Update(ctx, checked, func(topic string, _, _ bool) (bool, bool) {
+		return true, rejected[topic] != nil
+	})
 }
 
 // looping holds the source topics that would form a replication loop, according to the last check.

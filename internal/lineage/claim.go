@@ -54,7 +54,8 @@ func (c claim) text() string {
 
 func (c claim) store(ctx context.Context, target Store) error {
 	if err := target.SaveGroupMetadata(ctx, c.group(), map[string]string{c.target: c.text()}); err != nil {
-		return fmt.Errorf("loop prevention (loops: drop): failed to reserve producer ID %d for topic %s on the target: %w", c.id, c.from.Topic, err)
+		return fmt.Errorf("loop prevention (loops: drop): failed to reserve producer ID %d for topic %s on the target: %w",
+			c.id, c.from.Topic, err)
 	}
 	return nil
 }
@@ -66,7 +67,8 @@ func (c claim) store(ctx context.Context, target Store) error {
 func Claim(ctx context.Context, target Store, route, topic string, id int64) error {
 	texts, err := target.GroupMetadata(ctx, Group(route))
 	if err != nil {
-		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's lineage records on the target: %w", err)
+		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's lineage records on the target: %w",
+			err)
 	}
 	found := false
 	for to, text := range texts {
@@ -87,9 +89,9 @@ func Claim(ctx context.Context, target Store, route, topic string, id int64) err
 	return nil
 }
 
-// isUnrequestedClaim reports whether a consumer group can be skipped when lineage records are read. Some groups exist only
-// to store one producer ID, and there can be one such group for each partition. Such a group is skipped unless a filter
-// is looking up its producer ID.
+// isUnrequestedClaim reports whether a consumer group can be skipped when lineage records are read. Some groups exist
+// only to store one producer ID, and there can be one such group for each partition. Such a group is skipped unless a
+// filter is looking up its producer ID.
 func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool {
 	_, suffix, _ := strings.Cut(group, claimSeparator)
 	number, _, _ := strings.Cut(suffix, "@")
@@ -132,6 +134,7 @@ func (w *Watch) maybeRenewClaims(ctx context.Context) {
 	if !due && len(groups) == 0 {
 		return
 	}
+
 	var err error
 	if due {
 		groups, err = w.target.Groups(ctx, Group(w.cfg.Route)+claimSeparator)
@@ -148,6 +151,7 @@ func (w *Watch) maybeRenewClaims(ctx context.Context) {
 			err = cmp.Or(err, failed)
 		}
 	}
+
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
 	w.recordResult(msgRenewClaims, err)

@@ -32,9 +32,11 @@ func (e *LoopError) Error() string {
 		return e.describePath(origin, routes) + " would copy it back; set loops: drop on both routes, or on neither"
 	}
 	if origin.From() == e.Target {
-		return fmt.Sprintf("%s would copy the topic back to that cluster; exclude the topic from one of the routes", e.describePath(origin, routes))
+		return fmt.Sprintf("%s would copy the topic back to that cluster; exclude the topic from one of the routes",
+			e.describePath(origin, routes))
 	}
-	return fmt.Sprintf("%s would copy the topic back to that cluster as topic %s; that new topic would be copied again, so exclude it", e.describePath(origin, routes), e.Target.Topic)
+	return fmt.Sprintf("%s would copy the topic back to that cluster as topic %s; "+
+		"that new topic would be copied again, so exclude it", e.describePath(origin, routes), e.Target.Topic)
 }
 
 // describePath returns the common beginning of all LoopError messages.
@@ -102,6 +104,7 @@ func (c *Candidate) closesLoop(path []Hop) bool {
 	if origin.Topic == c.Target.Topic {
 		return true
 	}
+
 	// The records return to their original cluster in a topic with another name. If every route also mirrors that name,
 	// the records are copied again without end.
 	topic := c.Target.Topic
@@ -120,7 +123,8 @@ func (c *Candidate) closesLoop(path []Hop) bool {
 func (c *Candidate) isNewest(path []Hop) bool {
 	for i := range path {
 		h := &path[i]
-		later := cmp.Or(cmp.Compare(h.Since, c.Since), strings.Compare(h.Route, c.Route), strings.Compare(h.Cluster, c.Cluster),
+		later := cmp.Or(cmp.Compare(h.Since, c.Since), strings.Compare(h.Route, c.Route),
+			strings.Compare(h.Cluster, c.Cluster),
 			strings.Compare(h.Topic, c.Topic)) > 0 // names break ties
 		if later && !h.CannotReadSource {
 			return false

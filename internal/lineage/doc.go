@@ -1,14 +1,14 @@
 // Package lineage records where each target topic came from and whether it was promoted. From that, it detects
 // replication loops, in which routes would copy the same records forever.
 //
-// For every topic that it writes, a route stores a lineage record on the target cluster. The lineage record is the metadata
-// of a committed offset in the consumer group [Group]. It names the source topic and includes the lineage records of that
-// source topic. A lineage record thus lists all routes that the topic's records have passed through. A loop of any length
-// can therefore be detected on each cluster in the loop.
+// For every topic that it writes, a route stores a lineage record on the target cluster. The lineage record is the
+// metadata of a committed offset in the consumer group [Group]. It names the source topic and includes the lineage
+// records of that source topic. A lineage record thus lists all routes that the topic's records have passed through. A
+// loop of any length can therefore be detected on each cluster in the loop.
 //
-// When several routes form a loop, only the newest route rejects the topic. Routes that cannot read the lineage records on
-// their source are not considered (see Detect). The other routes, and the other topics of that route, are not affected.
-// docs/adr/012-lineage-records.md explains the design.
+// When several routes form a loop, only the newest route rejects the topic. Routes that cannot read the lineage records
+// on their source are not considered (see Detect). The other routes, and the other topics of that route, are not
+// affected. docs/adr/012-lineage-records.md explains the design.
 //
 // With `loops: drop`, a route from cluster A to cluster B does not copy batches back to B if they came from B. It
 // recognizes those batches by their producer ID. Each producer ID is also stored in its own consumer group (claim.go),

@@ -14,9 +14,9 @@ import (
 // Filter identifies the batches that the reverse route wrote to a source topic. The reverse route copies from this
 // route's target back to this route's source. Filter needs only the producer ID in the batch header.
 //
-// Before a route produces with a new producer ID, it stores the ID in a lineage record on its target cluster and waits for
-// the acknowledgement. So when a batch of that route is fetched, the batch's producer ID is already stored. One lookup
-// of each producer ID is therefore enough, and routes do not need to notify each other of new IDs.
+// Before a route produces with a new producer ID, it stores the ID in a lineage record on its target cluster and waits
+// for the acknowledgement. So when a batch of that route is fetched, the batch's producer ID is already stored. One
+// lookup of each producer ID is therefore enough, and routes do not need to notify each other of new IDs.
 type Filter struct {
 	wake chan<- struct{} // wakes Watch.RunLookups
 
@@ -66,8 +66,8 @@ func (s *Filter) pendingIDs() map[int64]bool {
 }
 
 // update caches the producer IDs of other routes, as listed in their lineage records. The argument "requested" holds the
-// IDs that were already waiting for a lookup when the lineage records were read. If such an ID is in no lineage record, it
-// belongs to an application.
+// IDs that were already waiting for a lookup when the lineage records were read. If such an ID is in no lineage record,
+// it belongs to an application.
 func (s *Filter) update(copies ids, requested map[int64]bool) {
 	s.mu.Lock()
 	for _, id := range copies {
@@ -76,6 +76,7 @@ func (s *Filter) update(copies ids, requested map[int64]bool) {
 	if len(s.ordinary)+len(requested) > maxOrdinaryIDs {
 		clear(s.ordinary)
 	}
+
 	for id := range requested {
 		s.ordinary[id] = true
 		delete(s.pending, id)
@@ -171,8 +172,8 @@ func (w *Watch) lookUp(ctx context.Context) bool {
 	return w.readSourceRecords(ctx) == nil
 }
 
-// ErrUnannounced means that the producer IDs of a topic cannot be stored in a lineage record. The reverse route would then
-// be unable to recognize the batches that this route copies.
+// ErrUnannounced means that the producer IDs of a topic cannot be stored in a lineage record. The reverse route would
+// then be unable to recognize the batches that this route copies.
 var ErrUnannounced = errors.New("loop prevention (loops: drop): cannot store the producer IDs in a lineage record")
 
 // Announce registers the producer IDs that the route is about to use for copying a source topic. The caller must not
@@ -187,6 +188,7 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 		w.announced[topic] = w.announced[topic].with(producers...)
 		return nil
 	}
+
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
 	watched := w.topics[topic]
@@ -196,11 +198,13 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 		watched.ids = watched.ids.with(producers...)
 	}
 	if watched == nil {
-		return fmt.Errorf("%w: loop detection does not cover topic %s; it requires both clusters to have a cluster ID", ErrUnannounced, topic)
+		return fmt.Errorf("%w: loop detection does not cover topic %s; it requires both clusters to have a cluster ID",
+			ErrUnannounced, topic)
 	}
 	if err := w.refreshRecords(ctx); err != nil {
 		return err
 	}
+
 	w.evaluate()
 	if why := w.Rejected()[topic]; why != nil {
 		return why
@@ -208,9 +212,11 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 	watched.declared = true
 	if records := w.changedRecords(map[string]string{topic: watched.target}); len(records) > 0 {
 		if err := w.write(ctx, records); err != nil {
-			return fmt.Errorf("loop prevention (loops: drop): failed to write the producer IDs of topic %s to the lineage record on the target: %w", topic, err)
+			return fmt.Errorf("loop prevention (loops: drop): "+
+				"failed to write the producer IDs of topic %s to the lineage record on the target: %w", topic, err)
 		}
 	}
+
 	wanted := watched.ids
 	for _, h := range w.stored[watched.target].Hops {
 		if !w.isOwnHop(h, topic) {
@@ -222,12 +228,14 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 		before = before.with(h.Producers...)
 	}
 	watched.ids = before // the new IDs will not be used
-	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the lineage record's size limit", ErrUnannounced, topic, len(wanted))
+	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the lineage record's size limit",
+		ErrUnannounced, topic, len(wanted))
 }
 
-// shrinkRecord returns a smaller lineage record for a target topic whose full lineage record is too large. It omits the list of
-// dropped producer IDs (DroppedIDs). The route's own producer IDs must stay in the lineage record, or the reverse route would
-// copy this route's batches back. If they do not all fit, shrinkRecord returns the stored lineage record unchanged.
+// shrinkRecord returns a smaller lineage record for a target topic whose full lineage record is too large. It omits the
+// list of dropped producer IDs (DroppedIDs). The route's own producer IDs must stay in the lineage record, or the
+// reverse route would copy this route's batches back. If they do not all fit, shrinkRecord returns the stored lineage
+// record unchanged.
 func (w *Watch) shrinkRecord(target string, hops []Hop) (text string, truncated bool) {
 	for i := range hops {
 		hops[i].DroppedIDs = nil
@@ -257,7 +265,8 @@ func (w *Watch) refreshRecords(ctx context.Context) error {
 		}
 	}
 	if err := w.readOwnRecords(ctx); err != nil {
-		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's lineage records on the target: %w", err)
+		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's lineage records on the target: %w",
+			err)
 	}
 	return nil
 }

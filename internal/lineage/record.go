@@ -104,11 +104,13 @@ type Record struct {
 	Promoted []Promotion `json:"promoted,omitempty"`
 }
 
-// CopiesFrom reports whether the route still copies a topic of a source cluster, which is given by its ID. A promoted topic
-// keeps its hop, but is no longer copied.
+// CopiesFrom reports whether the route still copies a topic of a source cluster, which is given by its ID. A promoted
+// topic keeps its hop, but is no longer copied.
 func (m *Record) CopiesFrom(cluster string) bool {
 	return slices.ContainsFunc(m.Hops, func(h Hop) bool {
-		promoted := slices.ContainsFunc(m.Promoted, func(p Promotion) bool { return p.Topic == h.Topic && p.From(cluster) && !p.Ended })
+		promoted := slices.ContainsFunc(m.Promoted, func(p Promotion) bool {
+			return p.Topic == h.Topic && p.From(cluster) && !p.Ended
+		})
 		return h.Cluster == cluster && !promoted
 	})
 }
@@ -130,7 +132,8 @@ func (p Promotion) From(cluster string) bool {
 // ErrInvalidRecord means that a text is not a lineage record, or has an unsupported version.
 var ErrInvalidRecord = errors.New("invalid or unsupported lineage record")
 
-// Parse decodes a lineage record. It ignores unknown fields, so that later releases can add fields. Errors wrap ErrInvalidRecord.
+// Parse decodes a lineage record. It ignores unknown fields, so that later releases can add fields. Errors wrap
+// ErrInvalidRecord.
 func Parse(text string) (Record, error) {
 	var m Record
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
@@ -141,7 +144,8 @@ func Parse(text string) (Record, error) {
 	}
 	for i := range m.Hops {
 		if h := &m.Hops[i]; h.Cluster == "" || h.Topic == "" || h.Route == "" {
-			return Record{}, fmt.Errorf("%w: an entry in the list of hops lacks its route, cluster or topic", ErrInvalidRecord)
+			return Record{}, fmt.Errorf("%w: an entry in the list of hops lacks its route, cluster or topic",
+				ErrInvalidRecord)
 		}
 	}
 	m.Hops = withoutCycles(m.Hops, nil, 0)
@@ -151,10 +155,10 @@ func Parse(text string) (Record, error) {
 // Format encodes entries as a lineage record of at most maxBytes. The text is empty if there are no entries or if none
 // fits.
 //
-// If the lineage record is too long, Format first removes the topic patterns (Selection) of upstream routes, and then those of
-// all routes. That is safe: a route without patterns is assumed to mirror every topic, so no loop is missed. If the
-// lineage record is still too long, Format removes the entries of the most distant routes first, and returns true for
-// truncated.
+// If the lineage record is too long, Format first removes the topic patterns (Selection) of upstream routes, and then
+// those of all routes. That is safe: a route without patterns is assumed to mirror every topic, so no loop is missed.
+// If the lineage record is still too long, Format removes the entries of the most distant routes first, and returns
+// true for truncated.
 func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 	if len(hops) == 0 {
 		return "", false
@@ -177,6 +181,7 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 			return text, false
 		}
 	}
+
 	for depthLimit := maxDepth - 1; depthLimit > 0; depthLimit-- {
 		short := mapHops(hops, func(h Hop, depth int) (Hop, bool) {
 			h.Selection = nil

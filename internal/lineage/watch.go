@@ -168,6 +168,7 @@ func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]stri
 		clear(w.topics)
 		clear(w.filters)
 	}
+
 	w.ends = ends
 	fresh := false
 	for topic, target := range topics {
@@ -176,6 +177,7 @@ func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]stri
 			fresh = true
 		}
 	}
+
 	if fresh {
 		w.retry(ctx, w.readRecords)
 		w.evaluate()
@@ -183,9 +185,9 @@ func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]stri
 	return w.rejectedAmong(topics)
 }
 
-// Declare writes the first lineage records of the topics that Admit has accepted, and returns the rejected topics. Call it
-// after the target topics exist. After writing, it reads the lineage records and checks for loops again. If two routes
-// start at the same time, at least one route therefore sees the other.
+// Declare writes the first lineage records of the topics that Admit has accepted, and returns the rejected topics. Call
+// it after the target topics exist. After writing, it reads the lineage records and checks for loops again. If two
+// routes start at the same time, at least one route therefore sees the other.
 func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[string]*LoopError {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
@@ -196,13 +198,15 @@ func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[strin
 			fresh = true
 		}
 	}
+
 	if !fresh || len(w.changedRecords(topics)) == 0 {
 		return w.rejectedAmong(topics)
 	}
 	w.retry(ctx, func(ctx context.Context) error { return w.write(ctx, w.changedRecords(topics)) })
 	w.retry(ctx, w.readRecords)
 	w.evaluate()
-	if gone := w.changedRecords(topics); len(gone) > 0 { // remove the topics that are now rejected from the lineage records
+	// Remove the topics that are now rejected from the lineage records.
+	if gone := w.changedRecords(topics); len(gone) > 0 {
 		_ = w.write(ctx, gone) // write reports the error, and Review retries
 	}
 	return w.rejectedAmong(topics)
@@ -220,12 +224,14 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 	if len(w.topics) == 0 {
 		return nil
 	}
+
 	w.ends.Producer = producer
 	_ = w.readSourceRecords(ctx) // readSourceRecords reports the error and keeps the previous result
 	// Partitions cannot start while the I/O lock (ioMu) is held. Both requests to the target therefore share one
 	// timeout, so that an unavailable group coordinator delays the partitions only once.
 	round, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	_ = w.readOwnRecords(round) // readOwnRecords reports the error
 	if ctx.Err() != nil {
 		return nil
@@ -248,8 +254,9 @@ func (w *Watch) Rejected() map[string]*LoopError {
 	return maps.Clone(w.rejected)
 }
 
-// Producers returns the producer IDs that this route has used to copy a source topic. The IDs come from the cached lineage
-// record of the topic. The list is empty if the lineage record has expired or could not be read. Producers does no I/O.
+// Producers returns the producer IDs that this route has used to copy a source topic. The IDs come from the cached
+// lineage record of the topic. The list is empty if the lineage record has expired or could not be read. Producers does
+// no I/O.
 func (w *Watch) Producers(topic string) []int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -283,8 +290,8 @@ func (w *Watch) retry(ctx context.Context, try func(context.Context) error) {
 	}
 }
 
-// readRecords reads the lineage records on the source and this route's own lineage records on the target. A failed read keeps
-// the previous result.
+// readRecords reads the lineage records on the source and this route's own lineage records on the target. A failed read
+// keeps the previous result.
 func (w *Watch) readRecords(ctx context.Context) error {
 	// Both reads must run: the own lineage records are needed even if the source is unreachable or denies access.
 	sourceErr := w.readSourceRecords(ctx)
@@ -333,6 +340,7 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 	for topic, to := range topics {
 		w.topics[topic] = &watchedTopic{target: to, since: time.Now().UnixMilli()}
 	}
+
 	var err error
 	if w.upstream, err = w.fetchUpstream(ctx, nil); err != nil {
 		return nil, fmt.Errorf("read the lineage records on the source: %w", err)
@@ -340,8 +348,9 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 	if err = w.readOwnRecordsIfAny(ctx); err != nil {
 		return nil, fmt.Errorf("read this route's lineage records on the target: %w", err)
 	}
-	// The route does not copy a promoted topic, so the reverse route of a failback forms no loop with it. The cluster ID is
-	// not compared, because the source may have been replaced since the promotion.
+
+	// The route does not copy a promoted topic, so the reverse route of a failback forms no loop with it. The cluster
+	// ID is not compared, because the source may have been replaced since the promotion.
 	maps.DeleteFunc(w.topics, func(topic string, c *watchedTopic) bool { return w.isPromoted(topic, c.target) })
 	w.evaluate()
 	return w.Rejected(), nil
@@ -372,13 +381,14 @@ func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int6
 	if err != nil {
 		return nil, err
 	}
-	// ListGroups silently omits a group whose coordinator is unavailable. The group's lineage records would then appear to
-	// be deleted. To get an error instead, also read every group that is already known.
+	// ListGroups silently omits a group whose coordinator is unavailable. The group's lineage records would then appear
+	// to be deleted. To get an error instead, also read every group that is already known.
 	for _, hops := range w.upstream {
 		for _, h := range hops {
 			groups = append(groups, Group(h.Route))
 		}
 	}
+
 	slices.Sort(groups)
 	before := map[string][]Hop{}
 	for _, group := range slices.Compact(groups) {
@@ -425,6 +435,7 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 	if w.ends.Producer >= 0 {
 		own.Producers = c.ids.with(w.ends.Producer)
 	}
+
 	upstream := mapHops(Fresh(w.upstream[topic]), func(h Hop, _ int) (Hop, bool) {
 		// Only the next route downstream needs these fields.
 		h.Renewed = 0
@@ -479,16 +490,18 @@ func (w *Watch) restoreFromRecord(topic string, c *watchedTopic) {
 	}
 }
 
-// changedRecords returns the lineage records that need to be rewritten for the given topics. The result is keyed by target
-// topic.
+// changedRecords returns the lineage records that need to be rewritten for the given topics. The result is keyed by
+// target topic.
 func (w *Watch) changedRecords(topics map[string]string) map[string]string {
 	rejected := w.Rejected()
 	hops := map[string][]Hop{}
 	for topic, target := range topics {
-		if !w.isPromoted(topic, target) { // a worker that has missed a failback would otherwise halt the opposite direction
+		// A worker that has missed a failback would otherwise halt the opposite direction.
+		if !w.isPromoted(topic, target) {
 			hops[target] = nil
 		}
 	}
+
 	for target := range hops {
 		for _, h := range Fresh(w.stored[target].Hops) {
 			if c := w.topics[h.Topic]; w.isOwnHop(h, h.Topic) && c != nil && c.target == target {
@@ -497,12 +510,15 @@ func (w *Watch) changedRecords(topics map[string]string) map[string]string {
 			hops[target] = append(hops[target], h)
 		}
 	}
+
 	for _, topic := range slices.Sorted(maps.Keys(w.topics)) {
 		c := w.topics[topic]
-		if _, requested := hops[c.target]; requested && c.declared && rejected[topic] == nil { // the target topic is known to exist only after Declare
+		// The target topic is known to exist only after Declare.
+		if _, requested := hops[c.target]; requested && c.declared && rejected[topic] == nil {
 			hops[c.target] = append(hops[c.target], w.renewed(topic, c))
 		}
 	}
+
 	out := map[string]string{}
 	for target, hops := range hops {
 		if text := w.record(target, hops); text != w.texts[target] {
@@ -512,9 +528,12 @@ func (w *Watch) changedRecords(topics map[string]string) map[string]string {
 	return out
 }
 
-// lineage record encodes the lineage record of a target topic. It logs one warning if the lineage record has to be truncated.
+// lineage record encodes the lineage record of a target topic. It logs one warning if the lineage record has to be
+// truncated.
 func (w *Watch) record(target string, hops []Hop) string {
-	slices.SortFunc(hops, func(a, b Hop) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Topic, b.Topic)) })
+	slices.SortFunc(hops, func(a, b Hop) int {
+		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Topic, b.Topic))
+	})
 	text, truncated := Format(hops, MaxBytes)
 	if truncated && w.cfg.Drop {
 		text, truncated = w.shrinkRecord(target, hops)
@@ -556,11 +575,14 @@ func (w *Watch) write(ctx context.Context, records map[string]string) error {
 // These are the messages of loops_unseen events. Each message is also the key of the failing operation in
 // Watch.failures.
 const (
-	msgSourceRead  = "cannot read the lineage records on the source; this route cannot detect replication loops"
-	msgOwnRead     = "cannot read this route's lineage records on the target; if a replication loop is found after a restart, this route is treated as the newest route in the loop"
-	msgWrite       = "cannot write this route's lineage records on the target; other routes cannot detect loops through this route"
+	msgSourceRead = "cannot read the lineage records on the source; this route cannot detect replication loops"
+	msgOwnRead    = "cannot read this route's lineage records on the target; " +
+		"if a replication loop is found after a restart, this route is treated as the newest route in the loop"
+	msgWrite = "cannot write this route's lineage records on the target; " +
+		"other routes cannot detect loops through this route"
 	msgClaim       = "cannot reserve this route's producer IDs on the target; the route's partitions cannot start"
-	msgRenewClaims = "cannot renew the reservations of this route's producer IDs on the target; after they expire, this route's records may be copied back to the source"
+	msgRenewClaims = "cannot renew the reservations of this route's producer IDs on the target; " +
+		"after they expire, this route's records may be copied back to the source"
 )
 
 // recordResult tracks the result of an operation and reports whether it succeeded. It emits one event when the
@@ -581,8 +603,10 @@ func (w *Watch) recordResult(operation string, err error) bool {
 		was = &failure{since: time.Now()}
 		w.failures[operation] = was
 	}
+
 	class := errclass.Of(err)
-	if retriable := class == errclass.Unreachable || class == errclass.NotFound; !was.reported && (!retriable || time.Since(was.since) > reportAfter) {
+	retriable := class == errclass.Unreachable || class == errclass.NotFound
+	if !was.reported && (!retriable || time.Since(was.since) > reportAfter) {
 		was.reported = true
 		w.events.Emit(events.Event{
 			Type:     events.LoopsUnseen,

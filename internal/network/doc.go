@@ -1,6 +1,6 @@
 // Package network provides admission control and framing for servers: connection quotas, limits on concurrent requests,
-// and reading length-prefixed frames from untrusted peers. For clients, [Monitor] detects connections that have died without
-// a reset.
+// and reading length-prefixed frames from untrusted peers. For clients, [Monitor] detects connections that have died
+// without a reset.
 //
 // Guarantees:
 //   - The number of connections stays within the per-address quota and the total quota.

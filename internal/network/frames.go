@@ -81,6 +81,7 @@ func (f *Frames) Await(head []byte, limit time.Duration) (left int, err error) {
 	if err = f.readFull(head[1:]); err != nil {
 		return 0, fmt.Errorf("read the size prefix of a frame: %w", err)
 	}
+
 	size := int(int32(binary.BigEndian.Uint32(head)))
 	if minSize := len(head) - lengthSize; size < minSize || size > f.limits.Frame {
 		return 0, &FrameError{Size: size, Min: minSize, Max: f.limits.Frame}

@@ -49,7 +49,10 @@ type connTracker struct {
 
 // NewListener wraps l and enforces the quotas.
 func NewListener(l net.Listener, quotas Quotas, metrics *Metrics) *Listener {
-	return &Listener{Listener: l, connTracker: &connTracker{quotas: quotas, metrics: metrics, byAddress: map[string]int{}}}
+	return &Listener{
+		Listener:    l,
+		connTracker: &connTracker{quotas: quotas, metrics: metrics, byAddress: map[string]int{}},
+	}
 }
 
 // ShareQuotas wraps another listener. The connections of both listeners count toward the same quotas.
@@ -184,6 +187,7 @@ func Serve(ctx context.Context, l *Listener, drain time.Duration, handle Handle)
 	defer stopAll()
 	closing := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer closing()
+
 	var conns sync.WaitGroup
 	err := accept(ctx, l, func(c net.Conn) {
 		conns.Go(func() {
@@ -191,6 +195,7 @@ func Serve(ctx context.Context, l *Listener, drain time.Duration, handle Handle)
 			handle(work, stop, c)
 		})
 	})
+
 	stopAll()
 	force := time.AfterFunc(drain, abort)
 	defer force.Stop()
@@ -245,7 +250,8 @@ func NewMetrics(name, route string, reg prometheus.Registerer) *Metrics {
 	}
 }
 
-// ResetOnClose sets whether closing an accepted connection sends a TCP reset, which discards the bytes that are not sent yet.
+// ResetOnClose sets whether closing an accepted connection sends a TCP reset, which discards the bytes that are not
+// sent yet.
 func ResetOnClose(accepted net.Conn, reset bool) {
 	if c, ok := accepted.(*conn); ok {
 		accepted = c.Conn

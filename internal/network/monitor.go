@@ -106,8 +106,8 @@ func (m *Monitor) Watch(ctx context.Context, conn net.Conn, address string, conn
 
 // Owner is a client that lets the Monitor examine a single connection. Its methods must not block.
 type Owner interface {
-	// ResponseDue returns when the next response should arrive. It returns the zero time if no request is in flight, or if
-	// closing the connection by mistake would do harm.
+	// ResponseDue returns when the next response should arrive. It returns the zero time if no request is in flight, or
+	// if closing the connection by mistake would do harm.
 	ResponseDue() time.Time
 	// KeepAlive sends a request without effects, unless a request is in flight.
 	KeepAlive()
@@ -234,6 +234,7 @@ func (s *server) run(ctx context.Context) {
 		} else {
 			current = s.check(ctx, current)
 		}
+
 		for _, socket := range s.list() {
 			if socket.Silent() {
 				s.remove(socket)
@@ -284,6 +285,7 @@ func (s *server) check(ctx context.Context, old *probe) *probe {
 		result <- old.send()
 	}()
 	defer s.pingOverdue.Store(false)
+
 	// The first attempts are short, because a connection that was opened during an outage may never respond.
 	for attempt := backoff.New(probeTimeout/4, probeTimeout); backoff.Sleep(pending, timeout); {
 		s.pingOverdue.Store(true)
@@ -302,6 +304,7 @@ func (s *server) check(ctx context.Context, old *probe) *probe {
 		s.closeSilent(ctx, sent.Add(timeout), grace)
 		return next
 	}
+
 	if err := <-result; err != nil {
 		old.close()
 		return nil
@@ -321,9 +324,9 @@ func (s *server) closeSilent(ctx context.Context, lost time.Time, silence time.D
 	}
 }
 
-// awaitLateResponse raises the ping timeout if a probe connection responds after it was considered dead. One network thread
-// of a broker can be blocked by its disk while the others work. Closing the slow connections again and again would then
-// prevent progress.
+// awaitLateResponse raises the ping timeout if a probe connection responds after it was considered dead. One network
+// thread of a broker can be blocked by its disk while the others work. Closing the slow connections again and again
+// would then prevent progress.
 func (s *server) awaitLateResponse(old *probe, result <-chan error, timeout time.Duration) {
 	defer old.close()
 	defer time.AfterFunc(probeTimeout, old.close).Stop()
@@ -336,8 +339,8 @@ func (s *server) awaitLateResponse(old *probe, result <-chan error, timeout time
 // inspect examines the connections that have an Owner, after the server has responded to a ping.
 //
 // If only one connection is silent, it may be dead or its request may be slow. Only a new connection can show which. So
-// the first overdue response begins a slow period, and only connections from before that period are closed. If the request
-// was slow, it is overdue on the new connection too. That extends the period, and the request can complete.
+// the first overdue response begins a slow period, and only connections from before that period are closed. If the
+// request was slow, it is overdue on the new connection too. That extends the period, and the request can complete.
 func (s *server) inspect(timeout time.Duration) {
 	now := time.Now()
 	s.closeIf(func(socket *Socket) bool {

@@ -15,8 +15,9 @@ var buffers = sync.Pool{New: func() any { return new([StreamBuffer]byte) }} //no
 // ErrShortFrame means that a field does not fit into its frame, or into the buffer of a Stream.
 var ErrShortFrame = errors.New("a field exceeds the frame")
 
-// Stream copies one frame to another connection as it arrives, and lets the caller read and change bytes on the way. Only Finish
-// writes the end of the frame, so the peer cannot process the frame earlier. After an error, the methods do nothing.
+// Stream copies one frame to another connection as it arrives, and lets the caller read and change bytes on the way.
+// Only Finish writes the end of the frame, so the peer cannot process the frame earlier. After an error, the methods do
+// nothing.
 type Stream struct {
 	from, to *Frames
 	buffer   *[StreamBuffer]byte
@@ -25,8 +26,8 @@ type Stream struct {
 	err      error
 }
 
-// Stream starts to copy a frame. head holds the bytes that Await has read, and left is the result of Await. The position of
-// the stream is after head. The caller must call Release.
+// Stream starts to copy a frame. head holds the bytes that Await has read, and left is the result of Await. The
+// position of the stream is after head. The caller must call Release.
 func (f *Frames) Stream(to *Frames, head []byte, left int) Stream {
 	buffer := buffers.Get().(*[StreamBuffer]byte) //nolint:errcheck,forcetypeassert // nothing else is in the pool
 	n := copy(buffer[:], head)
@@ -42,8 +43,8 @@ func (s *Stream) Err() error { return s.err }
 // Remaining returns the number of bytes after the position.
 func (s *Stream) Remaining() int { return s.end - s.at + s.left }
 
-// Peek returns the next n bytes, which the caller may change until its next call. It returns fewer bytes if the frame ends
-// earlier or n exceeds StreamBuffer, and none after an error.
+// Peek returns the next n bytes, which the caller may change until its next call. It returns fewer bytes if the frame
+// ends earlier or n exceeds StreamBuffer, and none after an error.
 func (s *Stream) Peek(n int) []byte {
 	n = min(n, s.Remaining(), StreamBuffer)
 	for s.err == nil && s.end-s.at < n {

@@ -21,6 +21,7 @@ func NewLogger(name, level, format string, w io.Writer) hclog.Logger {
 		Output:     w,
 		Mutex:      &sync.Mutex{},
 	}
+
 	audit := options
 	audit.Level = hclog.Info
 	audit.Exclude = func(hclog.Level, string, ...any) bool { return seen.log.GetLevel() == hclog.Off }
@@ -42,8 +43,8 @@ type limited struct {
 	seen *repeats
 }
 
-// eventPrefix starts the log message of every event. Events are never suppressed, because an event may be the only evidence
-// of lost records.
+// eventPrefix starts the log message of every event. Events are never suppressed, because an event may be the only
+// evidence of lost records.
 const eventPrefix = "event: "
 
 // Log writes a line, unless the same message has already been logged too many times in the current interval.
@@ -97,6 +98,7 @@ func (r *repeats) allow(k kind) bool {
 	if r.counts[k] == 0 && len(r.counts) >= maxKinds {
 		k = kind{level: k.level, message: "others"}
 	}
+
 	r.counts[k]++
 	if r.counts[k] <= maxRepeats {
 		return true
@@ -117,7 +119,8 @@ func (r *repeats) summarize() {
 	r.mu.Unlock()
 	for k, n := range counts {
 		if n > maxRepeats {
-			r.log.Log(k.level, "suppressed repeated log lines", "logger", k.name, "line", k.message, "suppressed", n-maxRepeats)
+			r.log.Log(k.level, "suppressed repeated log lines", "logger", k.name, "line", k.message,
+				"suppressed", n-maxRepeats)
 		}
 	}
 }

@@ -106,8 +106,8 @@ func (q *OutputQueue) serve() {
 	}
 }
 
-// next removes the oldest line. It blocks while the queue is empty and open. The line counts toward outputCapacity until it
-// has been written.
+// next removes the oldest line. It blocks while the queue is empty and open. The line counts toward outputCapacity
+// until it has been written.
 func (q *OutputQueue) next() (queued line, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -129,8 +129,8 @@ func (q *OutputQueue) next() (queued line, ok bool) {
 // ReplaceFile replaces a file atomically. A reader sees either the complete old content or the complete new content, even
 // after the machine crashes. A failed call never leaves a partially written file at path.
 //
-// A rename would destroy a symbolic link, a device or a pipe. ReplaceFile therefore replaces the file that a link points to,
-// and writes directly to a device or a pipe.
+// A rename would destroy a symbolic link, a device or a pipe. ReplaceFile therefore replaces the file that a link
+// points to, and writes directly to a device or a pipe.
 func ReplaceFile(path string, content []byte) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return os.WriteFile(path, content, 0o600)
@@ -138,6 +138,7 @@ func ReplaceFile(path string, content []byte) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
+
 	next, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
 		return err

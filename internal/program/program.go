@@ -113,7 +113,8 @@ func LogFormat(err error) string {
 // process always exits.
 func PrintError(stderr io.Writer, name string, err error) {
 	queue := NewOutputQueue()
-	defer queue.Serve()(LogFlushTimeout)
+	flush := queue.Serve()
+	defer flush(LogFlushTimeout)
 	for line := range strings.SplitSeq(redact.Text(err.Error()), "\n") {
 		if LogFormat(err) == "json" { // a new logger for each line, so that no line is rate-limited
 			NewLogger(name, "error", "json", queue.To(stderr)).Error("exiting because of an error", "error", line)

@@ -170,6 +170,7 @@ func (p *Purgatory[K]) attempt(waiting *entry[K]) bool {
 		p.mu.Unlock()
 		return false
 	}
+
 	waiting.checking = true
 	waiting.recheck = true
 	for waiting.recheck && waiting.waiting {
@@ -182,6 +183,7 @@ func (p *Purgatory[K]) attempt(waiting *entry[K]) bool {
 			p.removeLocked(waiting)
 		}
 	}
+
 	waiting.checking = false
 	outcome := waiting.outcome
 	p.mu.Unlock()
@@ -231,6 +233,7 @@ func (p *Purgatory[K]) addLocked(e *entry[K], keys []K) {
 		}
 		l.push(&e.watches[i], e)
 	}
+
 	first := p.timers.push(e)
 	p.pending.Add(1)
 	if !p.running {

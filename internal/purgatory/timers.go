@@ -65,6 +65,7 @@ func (p *Purgatory[K]) run() {
 			p.mu.Unlock()
 			return
 		}
+
 		fired := p.fired
 		next := p.timers[0]
 		wait := maxSleep
@@ -73,6 +74,7 @@ func (p *Purgatory[K]) run() {
 			wait = time.Until(next.due)
 		}
 		p.mu.Unlock()
+
 		for _, key := range fired { // handle signals before timeouts, so that a ready operation does not expire
 			p.CheckAndComplete(key)
 		}

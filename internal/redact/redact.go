@@ -45,9 +45,11 @@ func URL(text string) string {
 		scheme = ""
 		rest = text
 	}
+
 	at := strings.LastIndexByte(rest, '@')
 	query := strings.IndexByte(rest, '?')
-	if query >= 0 && query < at { // the boundary between password and query is ambiguous, so mask everything after the scheme
+	// The boundary between password and query is ambiguous, so mask everything after the scheme.
+	if query >= 0 && query < at {
 		return scheme + Mask
 	}
 	if query >= 0 {
@@ -70,7 +72,8 @@ func SecretFile(name string, err error) (string, error) {
 		return Mask, errors.New(strings.ReplaceAll(err.Error(), name, Mask))
 	}
 	dir, _ := os.Getwd() // only a hint
-	return Mask, fmt.Errorf("%w in %s (the file name is masked, because the secret may have been entered as the file name by mistake)", pathErr.Err, dir)
+	return Mask, fmt.Errorf("%w in %s (the file name is masked, "+
+		"because the secret may have been entered as the file name by mistake)", pathErr.Err, dir)
 }
 
 // looksLikePath reports whether name is probably a file path. That is the case if the file exists, if its directory

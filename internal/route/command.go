@@ -91,6 +91,7 @@ func ReadCommand(simple map[string]string) (Command, error) {
 	default:
 		return command, &InvalidError{Key: fieldCommand, Value: text, Reason: "must be reset or retry"}
 	}
+
 	to, err := ParseOffsetSpec(simple[fieldTo])
 	if err != nil {
 		return command, err
@@ -118,8 +119,8 @@ const (
 	OffsetLatest   = "latest"
 )
 
-// OffsetTarget is the keyword for resuming where the target partition ends. The worker finds the last record that was copied
-// to the target, and continues with the next source record.
+// OffsetTarget is the keyword for resuming where the target partition ends. The worker finds the last record that was
+// copied to the target, and continues with the next source record.
 const OffsetTarget = "target"
 
 // ParseOffsetSpec parses earliest, latest, target, an offset, or an RFC 3339 time. The error is an *InvalidError with
@@ -131,12 +132,14 @@ func ParseOffsetSpec(text string) (OffsetSpec, error) {
 	case OffsetLatest, OffsetTarget:
 		return OffsetSpec{text}, nil
 	}
+
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		if n < 0 {
 			return OffsetSpec{}, &InvalidError{Key: "to", Value: text, Reason: "an offset must not be negative"}
 		}
 		return OffsetSpec{strconv.FormatInt(n, 10)}, nil
 	}
+
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
 		return OffsetSpec{}, &InvalidError{

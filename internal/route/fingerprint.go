@@ -23,7 +23,8 @@ const (
 
 // The entries of a published fingerprint that are not config keys.
 const (
-	// MarkLoaded is the time (RFC 3339) at which the leader loaded the configuration that the route's fingerprint describes.
+	// MarkLoaded is the time (RFC 3339) at which the leader loaded the configuration that the route's fingerprint
+	// describes.
 	MarkLoaded = "loaded"
 	// MarkManual is present if the topic is mirrored although the leader's include patterns do not select it.
 	MarkManual = "manual"

@@ -23,7 +23,8 @@ func Policies() map[string][]string {
 
 // CopyAgainHint is the advice for a target topic that was recreated or has lost records. topic is the source topic.
 func CopyAgainHint(routeName, topic string) string {
-	return "to copy the missing records again, run " + command(routeName, "partitions reset --topic "+topic+" --to target")
+	return "to copy the missing records again, run " +
+		command(routeName, "partitions reset --topic "+topic+" --to target")
 }
 
 // ResetCommand returns the command that resets a source partition, for an error message. to is the value of --to.
@@ -51,4 +52,5 @@ const (
 )
 
 // AtLeastOnceHint is the advice for a target on which exactly-once delivery is impossible.
-const AtLeastOnceHint = "if the target cannot provide this, use --delivery at-least-once (route.delivery), which can store records twice"
+const AtLeastOnceHint = "if the target cannot provide this, use --delivery at-least-once (route.delivery), " +
+	"which can store records twice"

@@ -23,7 +23,8 @@ const DefaultName = "default"
 // deployments must differ. It returns the name, or @source@target@id for the default route.
 func (r Route) String() string { return cmp.Or(r.Name, "@"+r.Source+"@"+r.Target+"@"+r.ID) }
 
-// Key identifies the direction in logs and in the state of its deployment. For a forward direction, it is the route's name.
+// Key identifies the direction in logs and in the state of its deployment. For a forward direction, it is the route's
+// name.
 func (r Route) Key() string { return cmp.Or(r.Name, DefaultName) }
 
 // A route has the forward direction that its definition names, and after a failback also a reverse direction

@@ -34,8 +34,8 @@ type Settings struct {
 	Limits Limits `json:"limits"`
 }
 
-// TopicSettings holds the settings of a topic and its partitions. The zero value has no effect. Clone a shared Topic before
-// modifying it.
+// TopicSettings holds the settings of a topic and its partitions. The zero value has no effect. Clone a shared Topic
+// before modifying it.
 type TopicSettings struct {
 	Settings
 
@@ -120,6 +120,7 @@ func (t TopicSettings) Write(simple map[string]string, parts map[string]map[stri
 			}
 		}
 	}
+
 	for p, s := range t.Partitions {
 		name := strconv.Itoa(int(p))
 		if parts[name] == nil {
@@ -151,6 +152,7 @@ func ReadTopicSettings(simple map[string]string, parts map[string]map[string]str
 	if settings.Settings, err = readSettings(simple); err != nil {
 		errs = append(errs, err)
 	}
+
 	for name, fields := range parts {
 		p, ok := parseNumber(name)
 		if !ok {
@@ -174,6 +176,7 @@ func readSettings(fields map[string]string) (Settings, error) {
 			errs = append(errs, &InvalidError{Key: fieldPaused, Value: text, Reason: "must be true or false"})
 		}
 	}
+
 	rate := func(key string, into *float64) {
 		text, ok := fields[key]
 		if !ok {

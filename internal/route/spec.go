@@ -45,8 +45,8 @@ type Spec struct {
 	OffsetsGroup string `json:"offsets_group,omitempty"`
 	// Share is set only in a reverse direction.
 	Share Share `json:"share,omitempty"`
-	// FoundOn is set only if the route was read from a cluster other than its target, and names that cluster. Such a route
-	// never runs, because write access to one cluster must not give write access to another.
+	// FoundOn is set only if the route was read from a cluster other than its target, and names that cluster. Such a
+	// route never runs, because write access to one cluster must not give write access to another.
 	FoundOn string `json:"-"`
 }
 

@@ -92,6 +92,7 @@ func (l Lists) Check(source Source) []Problem {
 			checks.wildcard(Entry{Key: e.Key, Text: text}, l.Include, true)
 		}
 	}
+
 	for _, e := range l.Added {
 		checks.required(e)
 	}
@@ -164,7 +165,8 @@ func (c *checker) include(entry Entry) {
 	case len(found) == 0:
 		c.add(Problem{Entry: entry, Reason: reasonNoMatch, NotFound: true}, patternHint)
 	case !slices.ContainsFunc(found, func(topic string) bool { return c.SkipReason(topic) == "" }):
-		reason := fmt.Sprintf("matches only topics that are not mirrored, such as %s: %s", found[0], c.SkipReason(found[0]))
+		reason := fmt.Sprintf("matches only topics that are not mirrored, such as %s: %s",
+			found[0], c.SkipReason(found[0]))
 		c.add(Problem{Entry: entry, Reason: reason}, nil)
 	default:
 		c.glob(entry, found)
@@ -187,7 +189,8 @@ func (c *checker) exclude(e Entry) {
 }
 
 // wildcard reports a problem for a topic name such as a.b whose dot also matches another topic, such as a-b. The other
-// topic is not a problem if another entry of the list matches it too, or if the list does not decide whether it is mirrored.
+// topic is not a problem if another entry of the list matches it too, or if the list does not decide whether it is
+// mirrored.
 func (c *checker) wildcard(e Entry, list []Entry, includes bool) {
 	name, isName := literal(e.Text)
 	if !isName || !strings.Contains(strings.TrimRight(strings.ReplaceAll(e.Text, `\.`, "_"), "."), ".") {
@@ -198,7 +201,9 @@ func (c *checker) wildcard(e Entry, list []Entry, includes bool) {
 			continue
 		}
 		intended := func(text string) bool { return text != e.Text && len(Matching(text, []string{topic})) > 0 }
-		matchedByOther := slices.ContainsFunc(list, func(other Entry) bool { return slices.ContainsFunc(alternatives(other.Text), intended) })
+		matchedByOther := slices.ContainsFunc(list, func(other Entry) bool {
+			return slices.ContainsFunc(alternatives(other.Text), intended)
+		})
 		if !matchedByOther {
 			hint := "a dot matches any character; " + didYouMean(strings.ReplaceAll(name, ".", `\.`))
 			c.add(Problem{Entry: e, Reason: "also matches topic " + topic, Hint: hint}, nil)
@@ -276,6 +281,7 @@ func (r *Reporter) Update(log *events.Log, problems []Problem) {
 	for _, p := range before {
 		known[p.Entry] = true
 	}
+
 	emitted := 0
 	for _, p := range problems {
 		if known[p.Entry] || emitted == maxEvents {

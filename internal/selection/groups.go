@@ -12,7 +12,8 @@ const GroupsKey = "route.sync.groups.include (--groups)"
 
 // OwnGroup reports whether Causeway uses a group for lineage records, dead-letter replays or coordination.
 func OwnGroup(name string) bool {
-	return strings.HasPrefix(name, "__causeway.") || strings.HasPrefix(name, "causeway.dead-letters.") || strings.HasPrefix(name, StatePrefix)
+	return strings.HasPrefix(name, "__causeway.") || strings.HasPrefix(name, "causeway.dead-letters.") ||
+		strings.HasPrefix(name, StatePrefix)
 }
 
 // Groups selects consumer groups by name. The zero value selects none.

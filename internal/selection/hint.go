@@ -29,6 +29,7 @@ func patternHint(pattern string, topics []string) string {
 	if found := Matching("(?i)"+pattern, topics); len(found) > 0 {
 		return `topic names are case-sensitive; the source has "` + found[0] + `"`
 	}
+
 	// The author of a pattern that starts with .* knows that it must match the whole name.
 	if found := Matching("(?:"+pattern+").*", topics); len(found) > 0 && !strings.HasPrefix(pattern, ".*") {
 		return "a pattern must match the whole name; " + didYouMean(strings.TrimSuffix(pattern, "$")+".*")
@@ -71,7 +72,8 @@ func NameHint(name string, topics []string) string {
 // nearest returns the candidate that differs least from name, or "" if none is close enough to be a typo.
 func nearest(name string, candidates []string) (best string) {
 	const charactersPerTypo, maxTypos = 4, 3
-	limit := min(max(1, len(name)/charactersPerTypo), maxTypos, len(name)-1) // a typo leaves at least one character intact
+	// A typo leaves at least one character intact.
+	limit := min(max(1, len(name)/charactersPerTypo), maxTypos, len(name)-1)
 	for _, candidate := range candidates {
 		if max(len(candidate)-len(name), len(name)-len(candidate)) > limit {
 			continue

@@ -98,9 +98,9 @@ func Matching(pattern string, topics []string) (found []string) {
 	return found
 }
 
-// MayMatch reports whether the patterns may select a topic whose name starts with a prefix after a rename. It ignores literal
-// names. It considers only the fixed start of each include pattern, and only exclude patterns of the form NAME.*, so it can
-// return true although no such topic is possible.
+// MayMatch reports whether the patterns may select a topic whose name starts with a prefix after a rename. It ignores
+// literal names. It considers only the fixed start of each include pattern, and only exclude patterns of the form
+// NAME.*, so it can return true although no such topic is possible.
 func MayMatch(include, exclude []string, rename func(topic string) string, prefix string) bool {
 	renameStart := func(start string) (renamed string, known bool) {
 		const rest = "causeway-prefix-probe"
@@ -115,6 +115,7 @@ func MayMatch(include, exclude []string, rename func(topic string) string, prefi
 			return open && isName && known && strings.HasPrefix(start, renamed)
 		})
 	}
+
 	return slices.ContainsFunc(allAlternatives(include), func(text string) bool {
 		start := ""
 		if re, err := regexp.Compile(strings.TrimPrefix(text, "^")); err == nil {

@@ -39,7 +39,8 @@ func (c Conflict) String() string {
 }
 
 // IntendedHint is the advice that is shown to an operator who configured the target topic differently on purpose.
-const IntendedHint = "if the difference is intended, add the config to route.sync.configs.overrides or route.sync.configs.exclude"
+const IntendedHint = "if the difference is intended, add the config to route.sync.configs.overrides or " +
+	"route.sync.configs.exclude"
 
 // Describe returns one line about the conflicts of a target topic, or "" if there are none.
 func Describe(target string, conflicts []Conflict) string {
@@ -77,7 +78,8 @@ func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 		compared.compareTimestampBounds(sources)
 	}
 	if legacyFormat(target.Configs) {
-		compared.differs(MessageFormatVersion, batchFormat, RejectsAll, "rejects record headers, and all batches of an idempotent producer")
+		compared.differs(MessageFormatVersion, batchFormat, RejectsAll,
+			"rejects record headers, and all batches of an idempotent producer")
 	}
 	if len(p.others) > 0 {
 		return p.sharedConflicts(compared.found, sources, target)
@@ -144,10 +146,12 @@ func (c *comparison) compareCleanup() {
 		c.differs(CleanupPolicy, policy, DeletesEarlier,
 			"makes the target compact records that the source keeps; the target also rejects records without a key")
 	case have.deletes && !want.deletes && expires:
-		c.differs(CleanupPolicy, policy, DeletesEarlier, "makes the target delete old records that the compacted source keeps")
+		c.differs(CleanupPolicy, policy, DeletesEarlier,
+			"makes the target delete old records that the compacted source keeps")
 	case have != want:
 		c.differs(CleanupPolicy, policy, KeepsMore, "makes the target keep records that the source removes")
 	}
+
 	for _, rule := range []struct {
 		key, reason string
 		applies     bool
@@ -156,7 +160,10 @@ func (c *comparison) compareCleanup() {
 		{RetentionBytes, "deletes records earlier than the source", have.deletes && want.deletes},
 		{DeleteRetentionMs, "removes tombstones earlier than the source", have.compacts && want.compacts},
 		{MinCompactionLagMs, "compacts records earlier than the source", have.compacts && want.compacts},
-		{MaxCompactionLagMs, "compacts records earlier than the source", have.compacts && want.compacts && !HasTemporaryLag(c.have)},
+		{
+			MaxCompactionLagMs, "compacts records earlier than the source",
+			have.compacts && want.compacts && !HasTemporaryLag(c.have),
+		},
 	} {
 		if n, known := limit(c.want, rule.key); known && rule.applies {
 			c.atLeast(rule.key, n, DeletesEarlier, rule.reason)
@@ -177,12 +184,14 @@ func (c *comparison) compareTimestampBounds(sources []Source) {
 		}
 		past = max(past, age)
 	}
+
 	before := activeBound(c.have, TimestampBeforeMaxMs)
 	after := activeBound(c.have, TimestampAfterMaxMs)
 	if before == after {
 		c.atLeast(before, max(past, future), RejectsSome, "rejects timestamps that the source topic can contain")
 		return
 	}
+
 	c.atLeast(before, past, RejectsSome, "rejects old timestamps that the source topic can contain")
 	// Kafka 4 limits future timestamps to one hour by default, and older releases have no limit. That difference is not
 	// reported, because it matters only if a producer's clock is wrong. Reporting it would flag every topic that is

@@ -47,6 +47,7 @@ func (p Policy) desiredAlone(sources []Source, target Target) map[string]string 
 			desired[key] = value
 		}
 	}
+
 	policy, overridden := p.Overrides[CleanupPolicy]
 	mayDelete := p.excludes(CleanupPolicy) && !p.reversed || overridden && parseCleanup(policy).deletes
 	// The source topic uses only compaction, so its retention configs have no effect. The target topic may delete by
@@ -57,6 +58,7 @@ func (p Policy) desiredAlone(sources []Source, target Target) map[string]string 
 	if n, known := limit(desired, MaxMessageBytes); known && slices.ContainsFunc(sources, Source.reencoded) {
 		desired[MaxMessageBytes] = formatLimit(MaxMessageBytes, min(add(n, rewriteHeadroom), math.MaxInt32))
 	}
+
 	desired[TimestampType] = "CreateTime"
 	// The source broker validated a record's timestamp when the record was produced. The target broker validates it
 	// again when the record is mirrored, which can be any time later, and it uses a different clock. Any finite
@@ -64,6 +66,7 @@ func (p Policy) desiredAlone(sources []Source, target Target) map[string]string 
 	for _, key := range boundsToLift(target.Configs) {
 		desired[key] = Unlimited
 	}
+
 	if legacyFormat(target.Configs) {
 		desired[MessageFormatVersion] = batchFormat
 	}
@@ -113,6 +116,7 @@ func merge(sources []Source, partitions int32) map[string]string {
 	default:
 		merged[CleanupPolicy] = "delete"
 	}
+
 	for _, s := range sources {
 		for _, key := range CopiedKeys() {
 			mergeKey(merged, key, s, partitions)
@@ -147,6 +151,7 @@ func mergeKey(merged map[string]string, key string, source Source, partitions in
 		merged[key] = codec
 		return
 	}
+
 	n, numeric := limit(source.Configs, key)
 	if !numeric {
 		return
@@ -198,9 +203,9 @@ func (p Policy) Differences(set map[string]string, sources []Source, target Targ
 	return found
 }
 
-// Remaining returns the configs that a target topic should get when it is promoted: those that are set on its source topics
-// and are not synced, and those for which Desired has other values than the source. A config is omitted if the source topics
-// disagree. The result ignores the overrides, except for that of max.message.bytes.
+// Remaining returns the configs that a target topic should get when it is promoted: those that are set on its source
+// topics and are not synced, and those for which Desired has other values than the source. A config is omitted if the
+// source topics disagree. The result ignores the overrides, except for that of max.message.bytes.
 func (p Policy) Remaining(sources []Source, target Target) map[string]string {
 	sources = slices.Clone(sources)
 	keys := []string{TimestampType}
@@ -212,12 +217,14 @@ func (p Policy) Remaining(sources []Source, target Target) map[string]string {
 		n, _ := limit(s.Configs, MinInsyncReplicas)
 		replicas = max(replicas, n)
 	}
+
 	remaining := map[string]string{}
 	for _, key := range keys {
 		if !slices.Contains(CopiedKeys(), key) && !slices.Contains(p.Include, key) {
 			remaining[key] = commonValue(sources, key)
 		}
 	}
+
 	// The durability of a topic often comes from the default of its brokers, so a higher effective value counts too.
 	if _, set := remaining[MinInsyncReplicas]; set || replicas > limitOrUnlimited(target.Configs, MinInsyncReplicas) {
 		remaining[MinInsyncReplicas] = formatLimit(MinInsyncReplicas, replicas)
@@ -227,8 +234,8 @@ func (p Policy) Remaining(sources []Source, target Target) map[string]string {
 	return remaining
 }
 
-// forTarget returns the configs that are set on a source topic and that matter to applications, with the target's names for
-// the timestamp limits. An unlimited value is omitted, because a mirror sets that on its own target topics.
+// forTarget returns the configs that are set on a source topic and that matter to applications, with the target's names
+// for the timestamp limits. An unlimited value is omitted, because a mirror sets that on its own target topics.
 func forTarget(set map[string]string, target Target) map[string]string {
 	set = With(set, nil)
 	if target.Configs[TimestampBeforeMaxMs] != "" && set[TimestampDifferenceMaxMs] != "" {
@@ -243,13 +250,15 @@ func forTarget(set map[string]string, target Target) map[string]string {
 	return set
 }
 
-// notCompared matches the configs of a partition reassignment, and the message format, for which the mirror needs its own value.
+// notCompared matches the configs of a partition reassignment, and the message format, for which the mirror needs its
+// own value.
 var notCompared = regexp.MustCompile(`^((leader|follower)\.replication\..*|message\.format\.version)$`)
 
-// Portable reports whether a promoted topic can get a config of Remaining. The right values of a vendor's configs and of those
-// for tiered storage depend on the cluster.
+// Portable reports whether a promoted topic can get a config of Remaining. The right values of a vendor's configs and
+// of those for tiered storage depend on the cluster.
 func Portable(key string) bool {
-	known := ownedByTarget.MatchString(key) && !notCompared.MatchString(key) || key == MaxMessageBytes || ForTimestamps(key)
+	known := ownedByTarget.MatchString(key) && !notCompared.MatchString(key) || key == MaxMessageBytes ||
+		ForTimestamps(key)
 	return known && !strings.HasPrefix(key, "remote.") && !strings.HasPrefix(key, "local.retention.")
 }
 
@@ -302,9 +311,9 @@ func Destructive(current, changes map[string]string) (keys []string) {
 	return keys
 }
 
-// Risky is like Destructive, for changes of which an operator may apply the destructive ones later. A shorter retention is
-// harmless on a compacted topic. But if the operator is asked to set the cleanup.policy, that step alone would then delete
-// the old records. Risky lists such a retention too.
+// Risky is like Destructive, for changes of which an operator may apply the destructive ones later. A shorter retention
+// is harmless on a compacted topic. But if the operator is asked to set the cleanup.policy, that step alone would then
+// delete the old records. Risky lists such a retention too.
 func Risky(current, changes map[string]string) []string {
 	keys := Destructive(current, changes)
 	if slices.Contains(keys, CleanupPolicy) {

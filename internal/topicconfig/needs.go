@@ -98,8 +98,8 @@ func sharedSize(needs []Need) string {
 }
 
 // prefers decides between two values of a config that is not copied by default. The higher number wins, and otherwise the
-// first text in alphabetical order. That selects the higher min.insync.replicas, the wider timestamp limit, CreateTime, and
-// unclean.leader.election.enable=false.
+// first text in alphabetical order. That selects the higher min.insync.replicas, the wider timestamp limit, CreateTime,
+// and unclean.leader.election.enable=false.
 func prefers(key, value, other string) bool {
 	a, aNumeric := limit(map[string]string{key: value}, key)
 	b, bNumeric := limit(map[string]string{key: other}, key)
@@ -127,7 +127,8 @@ func (p Policy) sharedConflicts(alone []Conflict, sources []Source, target Targe
 
 	var found []Conflict
 	for _, c := range Deleting(shared.found) {
-		// The records of all routes count towards retention.bytes. A route reports the other limits only for its own records.
+		// The records of all routes count towards retention.bytes. A route reports the other limits only for its own
+		// records.
 		if c.Key == RetentionBytes || len(Deleting(alone)) > 0 {
 			found = append(found, c)
 		}

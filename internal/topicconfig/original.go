@@ -53,7 +53,9 @@ func (p Policy) IsReverse() bool { return p.reversed }
 //
 // It compares the two topics instead of relying on the policy alone. A value stays on the target topic after its override
 // was removed from the configuration, and another route may have raised it.
-func (p Policy) Settings(previous Original, sources []Source, current, set, planned map[string]string) map[string]Setting {
+func (p Policy) Settings(
+	previous Original, sources []Source, current, set, planned map[string]string,
+) map[string]Setting {
 	keys := slices.Concat(CopiedKeys(), p.Include, p.Exclude, []string{MinInsyncReplicas})
 	keys = slices.AppendSeq(keys, maps.Keys(p.Overrides))
 	keys = slices.AppendSeq(keys, maps.Keys(set))
@@ -96,6 +98,7 @@ func (p Policy) standbySettings(source Source, original Original) map[string]Set
 			}
 		}
 	}
+
 	assume(p.Exclude...)
 	// The original topic may have been compacted, and its retention then had no effect.
 	if policy, found := settings[CleanupPolicy]; found && policy.Own == "" {
@@ -118,7 +121,8 @@ func (p Policy) WithoutStandbySettings(source Source, original Original, have ma
 
 	for key, setting := range p.standbySettings(source, original) {
 		value := source.Configs[key]
-		// A new value was set after the cutover. It counts, unless the target would delete records that it has kept so far.
+		// A new value was set after the cutover. It counts, unless the target would delete records that it has kept so
+		// far.
 		if value != "" && !setting.onStandby(value) && !KeepsLess(have, key, value, have[key]) {
 			continue
 		}
@@ -152,7 +156,8 @@ func (p Policy) Restored(source Source, original Original) (configs map[string]s
 	if !p.reversed {
 		return nil, nil
 	}
-	const century = 100 * 365 * 24 * 60 * 60 * 1000 // a broker adds this config to a timestamp, so Unlimited would overflow
+	// A broker adds this config to a timestamp, so Unlimited would overflow.
+	const century = 100 * 365 * 24 * 60 * 60 * 1000
 	keepAll := With(Unknown(), map[string]string{
 		DeleteRetentionMs:  strconv.FormatInt(century, 10),
 		MaxCompactionLagMs: Unlimited,

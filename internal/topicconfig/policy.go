@@ -20,9 +20,9 @@ type Policy struct {
 	ExistingTopics bool `yaml:"existing_topics"`
 	// Include lists topic configs, such as segment.ms, that are copied in addition to the default ones.
 	Include []string `yaml:"include"`
-	// Overrides are topic configs, such as min.insync.replicas, that are set on every created or synced topic. They replace the
-	// source's values. A difference from the source is not reported as a conflict if the target topic has the
-	// override's value.
+	// Overrides are topic configs, such as min.insync.replicas, that are set on every created or synced topic. They
+	// replace the source's values. A difference from the source is not reported as a conflict if the target topic has
+	// the override's value.
 	Overrides map[string]string `yaml:"overrides"`
 	// Exclude lists topic configs that are neither copied nor compared.
 	Exclude []string `yaml:"exclude"`
@@ -47,12 +47,14 @@ func (p Policy) Validate() error {
 			errs = append(errs, fmt.Errorf("overrides.%s %q: %s", key, p.Overrides[key], reason))
 		}
 	}
+
 	for i, key := range p.Exclude {
 		if !slices.Contains(Keys(), key) && !ownedByTarget.MatchString(key) {
 			errs = append(errs, fmt.Errorf("exclude[%d] %q: unknown topic config; the copied or compared configs are %s",
 				i, key, strings.Join(Keys(), ", ")))
 		}
 	}
+
 	for i, key := range p.Include {
 		if reason := p.invalidInclude(key); reason != "" {
 			errs = append(errs, fmt.Errorf("include[%d] %q: %s", i, key, reason))
@@ -126,7 +128,9 @@ func (p Policy) excludes(key string) bool { return slices.Contains(p.Exclude, ke
 // NeedsSource reports whether any config of the target topic is copied from the source topic. If none is copied, the
 // source's configs need not be read.
 func (p Policy) NeedsSource() bool {
-	return slices.ContainsFunc(append(CopiedKeys(), p.Include...), func(key string) bool { return p.Overrides[key] == "" && !p.excludes(key) })
+	return slices.ContainsFunc(append(CopiedKeys(), p.Include...), func(key string) bool {
+		return p.Overrides[key] == "" && !p.excludes(key)
+	})
 }
 
 // RetainedSince returns the oldest record timestamp, in milliseconds, that the target's time-based retention must keep.

@@ -21,8 +21,8 @@ type Record struct {
 	Sources map[string]route.TopicID `json:"sources,omitempty"`
 	// Withheld has the values of Policy.Remaining that the target topic lacks, so that a failover needs no source.
 	Withheld map[string]string `json:"withheld,omitempty"`
-	// Lifted has the timestamp limits that a topic had before a failback or an undo lifted them, and the timestamp type that it
-	// had before a rebuild. It is set only for a topic that config sync does not change otherwise.
+	// Lifted has the timestamp limits that a topic had before a failback or an undo lifted them, and the timestamp type
+	// that it had before a rebuild. It is set only for a topic that config sync does not change otherwise.
 	Lifted map[string]string `json:"lifted,omitempty"`
 	// Original describes the source topic for the reverse direction. Only a forward direction sets it.
 	Original Original `json:"original,omitzero"`

@@ -19,7 +19,9 @@ import (
 type backend struct{ *zookeeper.Deployment }
 
 // open is an app.Program.OpenBackend.
-func (b *backend) open(_ context.Context, f *config.File, self coordination.NodeConfig, log hclog.Logger) (_ app.Backend, err error) {
+func (b *backend) open(
+	_ context.Context, f *config.File, self coordination.NodeConfig, log hclog.Logger,
+) (_ app.Backend, err error) {
 	process := zookeeper.Process{
 		ID:         self.ID,
 		Address:    self.Address,
@@ -39,7 +41,9 @@ func (b *backend) Catalogs() map[string]coordination.Catalog {
 }
 
 // OpenRoute implements app.Backend.
-func (b *backend) OpenRoute(ctx context.Context, f *config.Route, reg prometheus.Registerer, log hclog.Logger) (*app.RouteBackend, error) {
+func (b *backend) OpenRoute(
+	ctx context.Context, f *config.Route, reg prometheus.Registerer, log hclog.Logger,
+) (*app.RouteBackend, error) {
 	r, err := b.Route(ctx, f, reg, log)
 	if err != nil {
 		return nil, err

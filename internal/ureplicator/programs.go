@@ -83,7 +83,8 @@ func (c *command) load(path string) (*config.File, error) {
 	if c.program.Worker {
 		validateRole = f.ValidateWorker
 	}
-	invalid := errors.Join(f.ValidateRoute(), validateRole(), f.ValidateCoordination(), f.ValidateOffsets(), f.Server.Validate(), f.Log.Validate())
+	invalid := errors.Join(f.ValidateRoute(), validateRole(), f.ValidateCoordination(), f.ValidateOffsets(),
+		f.Server.Validate(), f.Log.Validate())
 	return &f, config.JoinFileErrors(path, fileErr, invalid)
 }
 
@@ -98,6 +99,7 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 	for _, warning := range parsed.Warnings {
 		log.Warn("legacy option ignored or overridden", "warning", warning)
 	}
+
 	message := "serving"
 	prog.ID = file.ControllerID("controller")
 	if prog.Worker {
@@ -105,13 +107,16 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 		prog.ID = file.WorkerID("worker")
 		worker.LimitMemory(file)
 	}
+
 	prog.Log = log
 	prog.Hangups = program.HostOf(ctx).Hangups()
 	started := false
 	prog.Started = func(_ context.Context, p *app.Process) {
 		started = true
-		log.Info(message, "api", p.Address(), "cluster", file.Coordination.ClusterName(), "id", prog.ID, "version", program.Version())
+		log.Info(message, "api", p.Address(), "cluster", file.Coordination.ClusterName(), "id", prog.ID,
+			"version", program.Version())
 	}
+
 	onZooKeeper := &backend{}
 	prog.OpenBackend = app.OpenState
 	if file.Coordination.OnZooKeeper() {
@@ -126,6 +131,7 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 		defer func() { err = errors.Join(err, fed.Close()) }()
 		federate(&prog, fed, routes)
 	}
+
 	err = app.Run(ctx, file, prog)
 	if !started {
 		return config.StripFlagNames(err) // these programs do not have the flags of `causeway run`

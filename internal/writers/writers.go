@@ -126,7 +126,8 @@ func (p Published) Own(topic string, id route.TopicID) (topicconfig.Need, bool) 
 }
 
 // Others returns the needs of the other routes that write a target topic. own is a result of Registry.Identify. After
-// a loss of the state or a handover, the same records have a need in a new group, so only the newest need of each origin counts.
+// a loss of the state or a handover, the same records have a need in a new group, so only the newest need of each
+// origin counts.
 func (p Published) Others(topic string, own topicconfig.Need) (others []topicconfig.Need) {
 	seen := map[string]bool{own.Origin: true}
 	for _, e := range p.others[topic] {
@@ -139,8 +140,9 @@ func (p Published) Others(topic string, own topicconfig.Need) (others []topiccon
 	return others
 }
 
-// SameOrigin returns the needs that Others omits because they describe the route's own source topics. Such a need is usually
-// left from before a loss of the state or a handover, but it can also belong to a second deployment that is running.
+// SameOrigin returns the needs that Others omits because they describe the route's own source topics. Such a need is
+// usually left from before a loss of the state or a handover, but it can also belong to a second deployment that is
+// running.
 func (p Published) SameOrigin(topic string, own topicconfig.Need) (needs []topicconfig.Need) {
 	for _, e := range p.others[topic] {
 		if e.Origin == own.Origin && !e.Topic.Differs(own.Topic) {
@@ -181,7 +183,8 @@ func (r *Registry) Publish(ctx context.Context, read Published, needs map[string
 	return nil
 }
 
-// encode returns the text of an entry. If it would exceed the brokers' limit, only the configs that protect records remain.
+// encode returns the text of an entry. If it would exceed the brokers' limit, only the configs that protect records
+// remain.
 func encode(e entry) string {
 	text, _ := json.Marshal(e) // encoding an entry cannot fail
 	if len(text) > lineage.MaxBytes {

@@ -45,8 +45,9 @@ func NewAuthority(t *testing.T, name string) *Authority {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour),
+		NotAfter: time.Now().Add(24 * time.Hour),
+		IsCA:     true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	require.NoError(t, err)
@@ -65,7 +66,9 @@ func (a *Authority) Issue(t *testing.T, name string) *KeyPair {
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(12 * time.Hour),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{
+			x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth,
+		},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.Cert, key.Public(), a.key)
 	require.NoError(t, err)
@@ -116,7 +119,9 @@ func (i *KeyPair) JKS(t *testing.T, keyPassword string) []byte {
 	store := keystore.New()
 	require.NoError(t, store.SetPrivateKeyEntry("me", keystore.PrivateKeyEntry{
 		CreationTime: time.Now(), PrivateKey: der,
-		CertificateChain: []keystore.Certificate{{Type: "X.509", Content: i.Cert.Raw}, {Type: "X.509", Content: i.CA.Cert.Raw}},
+		CertificateChain: []keystore.Certificate{
+			{Type: "X.509", Content: i.Cert.Raw}, {Type: "X.509", Content: i.CA.Cert.Raw},
+		},
 	}, []byte(keyPassword)))
 	var out bytes.Buffer
 	require.NoError(t, store.Store(&out, []byte(StorePassword)))

@@ -45,6 +45,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	if checks.filter, err = cfg.Route.Filter(); err != nil {
 		return nil, err
 	}
+
 	source, err := newClusterInfo(cluster.RoleSource, r.Source)
 	if err != nil {
 		return nil, err
@@ -55,6 +56,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, err
 	}
 	defer target.Close()
+
 	checks.checkAPI(ctx)
 	source.connect(ctx, &checks.Report)
 	target.connect(ctx, &checks.Report)
@@ -70,6 +72,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	default:
 		checks.checkStateDir(checks.file.Offsets.Dir)
 	}
+
 	checks.checkSpill()
 	if source.reachable && target.reachable {
 		checks.checkTopics(ctx, source, target)
@@ -78,7 +81,8 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	return &checks.Report, nil
 }
 
-// concurrently calls f for each item, at most maxConcurrentRequests at a time. It returns the results in the order of the items.
+// concurrently calls f for each item, at most maxConcurrentRequests at a time. It returns the results in the order of
+// the items.
 func concurrently[T, R any](items []T, f func(T) R) []R {
 	results := make([]R, len(items))
 	var calls errgroup.Group

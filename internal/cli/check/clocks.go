@@ -28,21 +28,45 @@ func (p *checker) checkClocks(ctx context.Context, source, target *clusterInfo, 
 			bounded[bound] = append(bounded[bound], &t.source)
 		}
 	}
+
 	reason := fmt.Sprintf("record timestamps are more than %s ahead of this host's clock", clockSlack)
 	if topics, responded := source.futureTopics(ctx, sources, clockSlack); len(topics) > 0 {
-		p.add(result{Warning, "source clock", "ahead", reason, "check the clocks of the producers, the brokers and this host"}, topics...)
+		p.add(result{
+			Severity: Warning,
+			Key:      "source clock",
+			Value:    "ahead",
+			Reason:   reason,
+			Fix:      "check the clocks of the producers, the brokers and this host",
+		}, topics...)
 	} else if responded > 0 {
-		p.add(result{OK, "source clock", "not ahead", "no future timestamps in " + human.Plural(responded, "partition") + "; a slow clock cannot be detected", ""})
+		p.add(result{
+			Severity: OK,
+			Key:      "source clock",
+			Value:    "not ahead",
+			Reason: "no future timestamps in " + human.Plural(responded, "partition") +
+				"; a slow clock cannot be detected",
+		})
 	}
 	if topics, _ := target.futureTopics(ctx, stamped, clockSlack); len(topics) > 0 {
-		p.add(result{Warning, "target clock", "ahead", reason, "check the clocks of the target brokers and this host"}, topics...)
+		p.add(result{
+			Severity: Warning,
+			Key:      "target clock",
+			Value:    "ahead",
+			Reason:   reason,
+			Fix:      "check the clocks of the target brokers and this host",
+		}, topics...)
 	}
+
 	for _, bound := range slices.Sorted(maps.Keys(bounded)) {
 		margin := time.Duration(bound) * time.Millisecond
 		if topics, _ := source.futureTopics(ctx, bounded[bound], max(margin, clockSlack)); len(topics) > 0 {
 			p.add(result{
-				Warning, "target timestamp bound", margin.String(), "the source has timestamps further in the future than the target accepts; such a record halts its partition (route.on.refused)",
-				"increase message.timestamp.after.max.ms (before Kafka 3.6: message.timestamp.difference.max.ms)",
+				Severity: Warning,
+				Key:      "target timestamp bound",
+				Value:    margin.String(),
+				Reason: "the source has timestamps further in the future than the target accepts; " +
+					"such a record halts its partition (route.on.refused)",
+				Fix: "increase message.timestamp.after.max.ms (before Kafka 3.6: message.timestamp.difference.max.ms)",
 			}, topics...)
 		}
 	}
@@ -62,7 +86,9 @@ func (t *topicInfo) maxTimestampAhead() (int64, bool) {
 
 // futureTopics returns the topics with a record timestamp that is in the future by at least the given margin. It also
 // returns the number of partitions that responded.
-func (s *clusterInfo) futureTopics(ctx context.Context, topics []*topicInfo, margin time.Duration) (names []string, responded int) {
+func (s *clusterInfo) futureTopics(
+	ctx context.Context, topics []*topicInfo, margin time.Duration,
+) (names []string, responded int) {
 	from := time.Now().Add(margin).UnixMilli()
 	listed, _ := s.listOffsets(ctx, topics, from, false) // partitions that did not respond are skipped
 	for part, first := range listed {

@@ -91,6 +91,7 @@ func (s *clusterInfo) tryAddress(ctx context.Context, address string) result {
 	if err != nil {
 		return s.failure(at, err)
 	}
+
 	ends := certificateExpiry(conn)
 	_ = conn.Close() // the connection is no longer needed
 	single := s.Config
@@ -100,6 +101,7 @@ func (s *clusterInfo) tryAddress(ctx context.Context, address string) result {
 		return s.failure(at, err)
 	}
 	defer client.Close()
+
 	metadata, err := client.Brokers(limited)
 	if err != nil {
 		return s.failure(at, err)
@@ -132,9 +134,21 @@ func (s *clusterInfo) checkOwnCertificate(r *Report) {
 	switch {
 	case err != nil || end.IsZero(): // Validate has already reported invalid certificate files
 	case time.Until(end) <= 0:
-		r.add(result{Error, s.key("tls"), end.UTC().Format(time.RFC3339), "the client certificate has expired", "renew it"})
+		r.add(result{
+			Severity: Error,
+			Key:      s.key("tls"),
+			Value:    end.UTC().Format(time.RFC3339),
+			Reason:   "the client certificate has expired",
+			Fix:      "renew it",
+		})
 	case time.Until(end) < certificateWarning:
-		r.add(result{Warning, s.key("tls"), end.UTC().Format(time.RFC3339), "the client certificate expires soon", "renew it before it expires"})
+		r.add(result{
+			Severity: Warning,
+			Key:      s.key("tls"),
+			Value:    end.UTC().Format(time.RFC3339),
+			Reason:   "the client certificate expires soon",
+			Fix:      "renew it before it expires",
+		})
 	}
 }
 
@@ -148,10 +162,12 @@ func (s *clusterInfo) failure(at result, err error) result {
 		at.Fix = login.Fix
 		return at
 	}
+
 	switch errclass.Of(err) {
 	case errclass.Unreachable:
 		at.Fix = "check that the broker is running, and check the address and the network"
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // the broker accepted the connection and then closed it
+		// The broker accepted the connection and then closed it.
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			at.Fix = "if the listener requires TLS or SASL, check the tls and sasl settings of route." + s.role
 		}
 	case errclass.Authentication:
@@ -186,6 +202,7 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, report *Report) {
 		s.reachable = false
 		return
 	}
+
 	s.id = metadata.ClusterID
 	s.brokers = len(metadata.Brokers)
 	s.operations = metadata.Operations
@@ -204,6 +221,7 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, report *Report) {
 		s.recordVersions(conn)
 		return nil
 	})
+
 	for i, err := range errs {
 		if err != nil {
 			at := s.failure(result{Key: s.role + " broker " + decimal(ids[i]), Value: metadata.Brokers[ids[i]].Addr}, err)
@@ -212,8 +230,14 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, report *Report) {
 			report.add(at)
 		}
 	}
+
 	if errors.Join(errs...) == nil {
-		report.add(result{OK, s.role + " brokers", strconv.Itoa(s.brokers), "all are reachable at their advertised addresses", ""})
+		report.add(result{
+			Severity: OK,
+			Key:      s.role + " brokers",
+			Value:    strconv.Itoa(s.brokers),
+			Reason:   "all are reachable at their advertised addresses",
+		})
 	}
 	s.checkVersions(report)
 	s.configs, s.configsErr = s.Admin.BrokerConfig(ctx)
@@ -222,7 +246,9 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, report *Report) {
 }
 
 // versionedRequests are the requests whose supported versions are checked.
-var versionedRequests = []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.InitProducerID, kmsg.DescribeProducers, kmsg.Metadata, kmsg.DeleteRecords}
+var versionedRequests = []kmsg.Key{
+	kmsg.Produce, kmsg.Fetch, kmsg.InitProducerID, kmsg.DescribeProducers, kmsg.Metadata, kmsg.DeleteRecords,
+}
 
 func (s *clusterInfo) recordVersions(conn *wire.Conn) {
 	for _, key := range versionedRequests {
@@ -240,11 +266,24 @@ func (s *clusterInfo) checkVersions(r *Report) {
 	}
 	const fix = "upgrade the brokers"
 	if s.role == "source" && s.versions[kmsg.Fetch] < 0 {
-		r.add(result{Error, "source Fetch version", "unsupported", "a broker is older than Kafka 0.10.2, the oldest supported source", fix})
+		r.add(result{
+			Severity: Error,
+			Key:      "source Fetch version",
+			Value:    "unsupported",
+			Reason:   "a broker is older than Kafka 0.10.2, the oldest supported source",
+			Fix:      fix,
+		})
 	}
+
 	s.checkTopicIDs(r)
 	if s.role == "target" && s.versions[kmsg.Produce] < 0 {
-		r.add(result{Error, "target Produce version", "unsupported", "a broker is older than Kafka 0.11, the oldest supported target", fix})
+		r.add(result{
+			Severity: Error,
+			Key:      "target Produce version",
+			Value:    "unsupported",
+			Reason:   "a broker is older than Kafka 0.11, the oldest supported target",
+			Fix:      fix,
+		})
 	}
 }
 
@@ -260,12 +299,20 @@ func (s *clusterInfo) checkTopicIDs(r *Report) {
 		reason = "a broker is older than Kafka 2.8: a recreated topic is detected by its log end offset, " +
 			"so the recreation can go unnoticed if other producers have already refilled the topic"
 	}
-	r.add(result{Warning, s.role + " topic IDs", "none", reason, "upgrade the brokers, or run `causeway partitions reset` after you recreate a topic"})
+	r.add(result{
+		Severity: Warning,
+		Key:      s.role + " topic IDs",
+		Value:    "none",
+		Reason:   reason,
+		Fix:      "upgrade the brokers, or run `causeway partitions reset` after you recreate a topic",
+	})
 }
 
 // listOffsets lists the offsets at a timestamp for all partitions of the topics. It omits partitions with an error,
 // because other checks report missing leaders and ACLs. An error means that the request timed out.
-func (s *clusterInfo) listOffsets(ctx context.Context, topics []*topicInfo, at int64, stable bool) (map[route.Partition]wire.ListedOffset, error) {
+func (s *clusterInfo) listOffsets(
+	ctx context.Context, topics []*topicInfo, at int64, stable bool,
+) (map[route.Partition]wire.ListedOffset, error) {
 	leaders := map[route.Partition]int32{}
 	for _, t := range topics {
 		maps.Copy(leaders, t.leaders)
@@ -294,6 +341,7 @@ func (s *clusterInfo) checkBuffer(ctx context.Context, report *Report, host stri
 	if err != nil { // skip this check: the broker config is unreadable, and mirroring does not need it
 		return
 	}
+
 	at := result{Severity: OK, Key: s.role + " " + name, Value: decimal(size)}
 	switch {
 	case size <= 0:
@@ -333,10 +381,12 @@ func (s *clusterInfo) roundTrip(ctx context.Context) (time.Duration, error) {
 func evaluateBuffer(at result, size int64, trip time.Duration) result {
 	const mebibyte = 1 << 20
 	carried := float64(size) / trip.Seconds()
-	at.Reason = fmt.Sprintf("with a round-trip time of %s, one connection is limited to about %s", trip.Round(10*time.Microsecond), human.Throughput(carried))
+	at.Reason = fmt.Sprintf("with a round-trip time of %s, one connection is limited to about %s",
+		trip.Round(10*time.Microsecond), human.Throughput(carried))
 	if carried < slowLink {
 		at.Severity = Warning
-		at.Fix = fmt.Sprintf("set the buffer size to -1 on the brokers, or to %.0f if their operating system allows that size", math.Ceil(fastLink*trip.Seconds()/mebibyte)*mebibyte)
+		at.Fix = fmt.Sprintf("set the buffer size to -1 on the brokers, or to %.0f if their operating system allows that size",
+			math.Ceil(fastLink*trip.Seconds()/mebibyte)*mebibyte)
 	}
 	return at
 }
@@ -348,16 +398,28 @@ func (p *checker) checkDelivery(target *clusterInfo) {
 	switch {
 	case p.file.AtLeastOnce():
 		p.add(result{
-			Warning, key, route.AtLeastOnce, "records can be stored twice after a lost connection or a crash",
-			"use exactly-once if the target supports idempotent producers and allows Read",
+			Severity: Warning,
+			Key:      key,
+			Value:    route.AtLeastOnce,
+			Reason:   "records can be stored twice after a lost connection or a crash",
+			Fix:      "use exactly-once if the target supports idempotent producers and allows Read",
 		})
 	case len(target.versions) == 0 || target.versions[kmsg.Produce] < 0: // other checks report these targets
 	case target.versions[kmsg.InitProducerID] < 0:
-		p.add(result{Error, key, route.ExactlyOnce, "a target broker does not support idempotent producers (InitProducerId)", route.AtLeastOnceHint})
+		p.add(result{
+			Severity: Error,
+			Key:      key,
+			Value:    route.ExactlyOnce,
+			Reason:   "a target broker does not support idempotent producers (InitProducerId)",
+			Fix:      route.AtLeastOnceHint,
+		})
 	case older && target.operations.Denies(kmsg.ACLOperationIdempotentWrite):
 		p.add(result{
-			Error, targetACLKey, "no IdempotentWrite", target.Config.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")),
-			"grant IdempotentWrite on the cluster; " + route.AtLeastOnceHint,
+			Severity: Error,
+			Key:      targetACLKey,
+			Value:    "no IdempotentWrite",
+			Reason:   target.Config.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")),
+			Fix:      "grant IdempotentWrite on the cluster; " + route.AtLeastOnceHint,
 		})
 	}
 }
@@ -366,8 +428,11 @@ func (p *checker) checkDelivery(target *clusterInfo) {
 func (p *checker) checkExperimental() {
 	if p.file.Loops == config.LoopsDrop {
 		p.add(result{
-			Warning, "route.loops", config.LoopsDrop, config.LoopsDropWarning,
-			"use refuse, and give the copies other names with route.topics.rename, such as {source}.{topic}",
+			Severity: Warning,
+			Key:      "route.loops",
+			Value:    config.LoopsDrop,
+			Reason:   config.LoopsDropWarning,
+			Fix:      "use refuse, and give the copies other names with route.topics.rename, such as {source}.{topic}",
 		})
 	}
 }

@@ -49,12 +49,16 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pai
 	if policy.NeedsSource() && slices.ContainsFunc(sources, func(s topicconfig.Source) bool { return s.Configs == nil }) {
 		if pair.source.err == nil && pair.source.configs == nil {
 			p.add(result{
-				Error, sourceACLKey, "no DescribeConfigs", "the target topic cannot be created without the source topic's configs",
-				"grant DescribeConfigs on the source topic, or create the target topic manually",
+				Severity: Error,
+				Key:      sourceACLKey,
+				Value:    "no DescribeConfigs",
+				Reason:   "the target topic cannot be created without the source topic's configs",
+				Fix:      "grant DescribeConfigs on the source topic, or create the target topic manually",
 			}, pair.Source)
 		}
 		return false
 	}
+
 	creator := topics.Creator{
 		Admin:             target.Admin,
 		Policy:            policy,
@@ -62,20 +66,28 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pai
 		Defaults:          topicconfig.BrokerDefaults(target.configs),
 		ValidateOnly:      true,
 	}
-	created := creator.Create(ctx, []topics.Topic{{Name: pair.Target, Partitions: partitions, Sources: sources}})[pair.Target]
+
+	created := creator.Create(ctx, []topics.Topic{
+		{Name: pair.Target, Partitions: partitions, Sources: sources},
+	})[pair.Target]
 	_, losesData := errors.AsType[*topics.DataLossError](created.Err)
 	if created.Err != nil && !losesData {
 		p.add(target.creationRejected(at, created.Err, "the Create ACL on the topic or the cluster"), pair.Target)
 		return false
 	}
+
 	for _, r := range created.Rejected {
 		found := result{
-			Warning, "target " + r.Key, r.Value, fmt.Sprintf("the topic would be created without this config, which the target rejects: %v", r.Err),
-			"allow the value on the target; " + topicconfig.IntendedHint,
+			Severity: Warning,
+			Key:      "target " + r.Key,
+			Value:    r.Value,
+			Reason:   fmt.Sprintf("the topic would be created without this config, which the target rejects: %v", r.Err),
+			Fix:      "allow the value on the target; " + topicconfig.IntendedHint,
 		}
 		if losesData {
 			found.Severity = Error
-			found.Reason = fmt.Sprintf("the topic would not be created: the target rejects some of its configs, and without them the topic could lose data: %v", r.Err)
+			found.Reason = fmt.Sprintf("the topic would not be created: the target rejects some of its configs, "+
+				"and without them the topic could lose data: %v", r.Err)
 		} else if policy.Overrides[r.Key] != "" {
 			found.Severity = Error
 			found.Key = "route.sync.configs.overrides." + r.Key
@@ -99,6 +111,7 @@ func (p *checker) checkConflicts(pair *topicPair) {
 	if !grows || pair.target.partitions > partitions {
 		partitions = pair.target.partitions
 	}
+
 	target := topicconfig.Target{Partitions: partitions, Configs: pair.target.configs}
 	shared := p.writes[pair.Target]
 	target.Configs = shared.afterJoining(pair, sources, target)
@@ -112,6 +125,12 @@ func (p *checker) checkConflicts(pair *topicPair) {
 			level = Error
 			hint = route.AtLeastOnceHint
 		}
-		p.add(result{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + hint}, pair.Target)
+		p.add(result{
+			Severity: level,
+			Key:      "target " + c.Key,
+			Value:    c.Value,
+			Reason:   "the target topic " + c.Reason,
+			Fix:      "set it to " + c.Want + "; " + hint,
+		}, pair.Target)
 	}
 }

@@ -21,7 +21,8 @@ func (p *checker) checkGroupCoordinator(ctx context.Context, side *clusterInfo, 
 	metadata, err := side.Control.Metadata(ctx, topic)
 	if err == nil && errors.Is(metadata.Topics[topic].Err, kerr.UnknownTopicOrPartition) {
 		if replicas, _ := strconv.Atoi(side.configs[key]); replicas > side.brokers {
-			at.Reason = fmt.Sprintf("the %s cluster cannot create %s, so no leader can be elected: %s is %d, but the number of brokers is %d",
+			at.Reason = fmt.Sprintf("the %s cluster cannot create %s, so no leader can be elected: %s is %d, "+
+				"but the number of brokers is %d",
 				side.role, topic, key, replicas, side.brokers)
 			at.Fix = "start more brokers, or lower " + key
 			p.add(at)

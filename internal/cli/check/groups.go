@@ -34,12 +34,22 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 		}, cmp.Or(err, listing.Err)))
 		return
 	}
+
 	maps.DeleteFunc(listing.Groups, func(_ string, g groups.Listed) bool { return !g.Consumes() })
 	names := slices.Sorted(maps.Keys(listing.Groups))
 	for _, problem := range patterns.Check(names) {
-		p.add(result{Warning, problem.Key, problem.Text, problem.Reason, cmp.Or(problem.Hint, "correct the pattern, or grant Describe on the groups")})
+		p.add(result{
+			Severity: Warning,
+			Key:      problem.Key,
+			Value:    problem.Text,
+			Reason:   problem.Reason,
+			Fix:      cmp.Or(problem.Hint, "correct the pattern, or grant Describe on the groups"),
+		})
 	}
-	selected := slices.DeleteFunc(append(names, patterns.Names()...), func(name string) bool { return !patterns.Selects(name) })
+
+	selected := slices.DeleteFunc(append(names, patterns.Names()...), func(name string) bool {
+		return !patterns.Selects(name)
+	})
 	slices.Sort(selected)
 	selected = slices.Compact(selected)
 
@@ -51,12 +61,17 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	for _, name := range selected {
 		committed = append(committed, groupsync.MarkerGroup(name))
 	}
+
 	p.addDeniedGroups(target, "Read", target.unreadableGroups(ctx, committed))
 	if p.file.Loops == config.LoopsDrop {
 		p.add(result{
-			Warning, selection.GroupsKey, "route.loops: drop",
-			"a synced offset accounts only for the records that this route has copied, so a group can skip records that were produced on the target",
-			"let producers write to one cluster at a time, or give the copies their own names with route.topics.rename",
+			Severity: Warning,
+			Key:      selection.GroupsKey,
+			Value:    "route.loops: drop",
+			Reason: "a synced offset accounts only for the records that this route has copied, " +
+				"so a group can skip records that were produced on the target",
+			Fix: "let producers write to one cluster at a time, " +
+				"or give the copies their own names with route.topics.rename",
 		})
 	}
 	p.add(result{OK, "route.sync.groups", strconv.Itoa(len(selected)), "consumer groups checked", ""})
@@ -75,7 +90,14 @@ func (p *checker) addDeniedGroups(c *clusterInfo, operation string, names []stri
 	if len(names) > 1 {
 		reason += ", and on " + human.Plural(len(names)-1, "other group")
 	}
-	p.add(result{Error, key, "no " + operation + " on groups", reason + ": the offsets cannot be synced", "grant " + operation + " on the groups"})
+
+	p.add(result{
+		Severity: Error,
+		Key:      key,
+		Value:    "no " + operation + " on groups",
+		Reason:   reason + ": the offsets cannot be synced",
+		Fix:      "grant " + operation + " on the groups",
+	})
 }
 
 // unreadableGroups returns the groups on which the principal lacks Read, which committing offsets requires. It sends a

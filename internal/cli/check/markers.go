@@ -58,7 +58,9 @@ type topicGaps struct {
 
 // sampleGaps divides the offsets from an offset to the end of a log into equal ranges, and extrapolates from the first
 // records of each range.
-func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges route.Offset) (sample gapSample, err error) {
+func sampleGaps(
+	ctx context.Context, log logscan.Log, t *topicPair, from, ranges route.Offset,
+) (sample gapSample, err error) {
 	from = min(max(from, log.Start), log.End)
 	sample.offsets = float64(log.End - from)
 	next := from // the offset after the last copied record
@@ -82,6 +84,7 @@ func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges
 			}
 			return read < sampledRecords
 		})
+
 		sample.longest = max(sample.longest, int64(reached-next))
 		if reached < to {
 			next = to
@@ -105,7 +108,8 @@ func (t *topicPair) copies(r *batch.Record) bool {
 func sampleTopic(ctx context.Context, source *clusterInfo, pair *topicPair, logs logRanges) (found topicGaps) {
 	partitions := slices.Collect(maps.Keys(pair.source.leaders))
 	longest := slices.MaxFunc(partitions, func(a, b route.Partition) int {
-		return cmp.Or(cmp.Compare(logs.after(logs.starts, a), logs.after(logs.starts, b)), cmp.Compare(logs.ends[a].Offset, logs.ends[b].Offset))
+		return cmp.Or(cmp.Compare(logs.after(logs.starts, a), logs.after(logs.starts, b)),
+			cmp.Compare(logs.ends[a].Offset, logs.ends[b].Offset))
 	})
 
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -114,6 +118,7 @@ func sampleTopic(ctx context.Context, source *clusterInfo, pair *topicPair, logs
 	if err != nil {
 		return topicGaps{err: err}
 	}
+
 	found.newest, found.err = sampleGaps(ctx, log, pair, log.End-sampledRecords, 1)
 	if found.err != nil {
 		return found
@@ -131,17 +136,31 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 		err = target.Control.CheckMarkers(limited)
 	}
 	if err != nil && !wire.MarkersRefused(err) {
-		p.add(result{Warning, preserveKey, "true", "cannot test whether the target accepts markers: " + err.Error(), checkAgain})
+		p.add(result{
+			Severity: Warning,
+			Key:      preserveKey,
+			Value:    "true",
+			Reason:   "cannot test whether the target accepts markers: " + err.Error(),
+			Fix:      checkAgain,
+		})
 		return
 	}
+
 	gapTime := max(trip, minGapTime)
 	var markers, gaps float64 // gaps is the maximum over the partitions, because they are copied at the same time
 	var filled []string
 	for i, found := range concurrently(pairs, func(t *topicPair) topicGaps { return sampleTopic(ctx, source, t, logs) }) {
 		switch pair := pairs[i]; {
 		case found.err != nil:
-			p.add(result{Warning, preserveKey, "true", "cannot estimate the gaps: " + found.err.Error(), checkAgain}, pair.Source)
-		case found.backlog.missing+found.newest.missing == 0 && pair.Records == nil && !topicconfig.Compacts(pair.source.configs):
+			p.add(result{
+				Severity: Warning,
+				Key:      preserveKey,
+				Value:    "true",
+				Reason:   "cannot estimate the gaps: " + found.err.Error(),
+				Fix:      checkAgain,
+			}, pair.Source)
+		case found.backlog.missing+found.newest.missing == 0 && pair.Records == nil &&
+			!topicconfig.Compacts(pair.source.configs):
 			reason := "the samples have no gaps"
 			if err != nil {
 				reason += "; the target refuses markers, so the offsets would differ after a transaction or a skipped record"
@@ -149,8 +168,13 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 			p.add(result{OK, preserveKey, "true", reason, ""}, pair.Source)
 		case err != nil:
 			p.add(result{
-				Warning, targetACLKey, "no markers", "the offsets will differ after the first gap from a transaction, compaction or a filter: " + err.Error(),
-				"grant ClusterAction on the cluster, or Alter from Kafka 3.8 (see docs/reference/acls.md); otherwise " + useTranslation,
+				Severity: Warning,
+				Key:      targetACLKey,
+				Value:    "no markers",
+				Reason: "the offsets will differ after the first gap from a transaction, compaction or a filter: " +
+					err.Error(),
+				Fix: "grant ClusterAction on the cluster, " +
+					"or Alter from Kafka 3.8 (see docs/reference/acls.md); otherwise " + useTranslation,
 			}, pair.Source)
 		default:
 			missing := found.backlog.missingIn(pair, logs)
@@ -164,14 +188,18 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 			filled = append(filled, pair.Source)
 		}
 	}
+
 	if len(filled) == 0 {
 		return
 	}
 	for _, reason := range []string{
 		fmt.Sprintf("estimated from samples, the first copy needs %s markers, which take about %s and %s on each replica",
-			human.Count(int64(markers)), time.Duration(markers/markersPerSecond+gaps*gapTime.Seconds()+1)*time.Second, human.Bytes(markers*markerBytes)),
-		fmt.Sprintf("with a round-trip time of %s to the target, a partition passes up to about %.0f gaps per second", trip.Round(10*time.Microsecond), 1/gapTime.Seconds()),
-		"markers have the time of the copy, so a lookup by timestamp can return an earlier offset on the target than on the source",
+			human.Count(int64(markers)), time.Duration(markers/markersPerSecond+gaps*gapTime.Seconds()+1)*time.Second,
+			human.Bytes(markers*markerBytes)),
+		fmt.Sprintf("with a round-trip time of %s to the target, a partition passes up to about %.0f gaps per second",
+			trip.Round(10*time.Microsecond), 1/gapTime.Seconds()),
+		"markers have the time of the copy, so a lookup by timestamp can return an earlier offset on the target " +
+			"than on the source",
 	} {
 		p.add(result{OK, preserveKey, "true", reason, ""}, filled...)
 	}
@@ -188,9 +216,21 @@ func (p *checker) checkFillers(target *clusterInfo, pair *topicPair, backlog gap
 
 	switch {
 	case target.versions[kmsg.Metadata] < metadataOfKafka31:
-		p.add(result{Warning, preserveKey, "true", "the target is older than Kafka 3.1" + slow, "upgrade the target"}, pair.Source)
+		p.add(result{
+			Severity: Warning,
+			Key:      preserveKey,
+			Value:    "true",
+			Reason:   "the target is older than Kafka 3.1" + slow,
+			Fix:      "upgrade the target",
+		}, pair.Source)
 	case pair.target.err == nil && pair.target.operations.Denies(kmsg.ACLOperationAlterConfigs):
-		p.add(result{Warning, targetACLKey, "no AlterConfigs", p.denial("target", onTopic("AlterConfigs")) + slow, "grant AlterConfigs on the topic"}, pair.Target)
+		p.add(result{
+			Severity: Warning,
+			Key:      targetACLKey,
+			Value:    "no AlterConfigs",
+			Reason:   p.denial("target", onTopic("AlterConfigs")) + slow,
+			Fix:      "grant AlterConfigs on the topic",
+		}, pair.Target)
 	default:
 		duration := time.Duration(missing/padding.CompactedOffsetsPerSecond+1) * time.Second
 		estimate := fmt.Sprintf("estimated from samples, the first copy needs %s fillers, which take about %s "+
@@ -207,11 +247,14 @@ func (p *checker) checkFillers(target *clusterInfo, pair *topicPair, backlog gap
 func (p *checker) checkGapLimits(pair *topicPair, found topicGaps, logs logRanges, gapTime time.Duration) {
 	if found.backlog.longest > offsets.MaxMarkers {
 		p.add(result{
-			Warning, preserveKey, "true",
-			fmt.Sprintf("a gap has more than %s offsets, which is too long for markers, so the offsets will differ", human.Count(int64(offsets.MaxMarkers))),
-			useTranslation,
+			Severity: Warning,
+			Key:      preserveKey,
+			Value:    "true",
+			Reason:   fmt.Sprintf("a gap has more than %s offsets, which is too long for markers, so the offsets will differ", human.Count(int64(offsets.MaxMarkers))),
+			Fix:      useTranslation,
 		}, pair.Source)
 	}
+
 	var scale float64 // from the newest sample to one second of the busiest partition
 	for part := range pair.source.leaders {
 		scale = max(scale, logs.after(logs.recent, part)/ratePeriod.Seconds()/max(1, found.newest.offsets))
@@ -221,10 +264,14 @@ func (p *checker) checkGapLimits(pair *topicPair, found topicGaps, logs logRange
 	markers := scale * found.newest.missing
 	if gaps*gapTime.Seconds()+markers/markersPerSecond > 0.5 {
 		p.add(result{
-			Warning, preserveKey, "true",
-			fmt.Sprintf("in the last minute, a partition had about %.0f gaps and %.0f missing offsets per second; the limits are about %.0f and %s, so the lag may grow",
+			Severity: Warning,
+			Key:      preserveKey,
+			Value:    "true",
+			Reason: fmt.Sprintf("in the last minute, a partition had about %.0f gaps and %.0f missing offsets per "+
+				"second; the limits are about %.0f and %s, so the lag may grow",
 				gaps, markers, 1/gapTime.Seconds(), human.Count(markersPerSecond)),
-			"run the mirror closer to the target, use larger transactions or more partitions, or mirror the topic without this setting",
+			Fix: "run the mirror closer to the target, use larger transactions or more partitions, " +
+				"or mirror the topic without this setting",
 		}, pair.Source)
 	}
 }

@@ -45,6 +45,7 @@ func (p *checker) checkPreservedOffsets(ctx context.Context, source, target *clu
 		p.add(result{Warning, preserveKey, "true", "cannot predict the offsets: " + err.Error(), checkAgain})
 		return
 	}
+
 	var total int64
 	var aligned []*topicPair
 	for _, t := range pairs {
@@ -60,6 +61,7 @@ func (p *checker) checkPreservedOffsets(ctx context.Context, source, target *clu
 			total += fillers
 		}
 	}
+
 	reason := "no target partition needs padding"
 	if total > 0 {
 		reason = fmt.Sprintf("%s offsets will be padded, which takes about %s at %s offsets per second",
@@ -69,7 +71,9 @@ func (p *checker) checkPreservedOffsets(ctx context.Context, source, target *clu
 	p.checkMarkers(ctx, source, target, aligned, logs)
 }
 
-func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) (logs logRanges, err error) {
+func (p *checker) listRanges(
+	ctx context.Context, source, target *clusterInfo, pairs []*topicPair,
+) (logs logRanges, err error) {
 	cfg, err := worker.Config(p.file, time.Now())
 	if err != nil {
 		return logs, err
@@ -78,6 +82,7 @@ func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, p
 	if err != nil {
 		return logs, err
 	}
+
 	sources, targets := sides(pairs)
 	if logs.starts, err = source.listOffsets(ctx, sources, at, false); err != nil {
 		return logs, err
@@ -88,6 +93,7 @@ func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, p
 	if logs.recent, err = source.listOffsets(ctx, sources, time.Now().Add(-ratePeriod).UnixMilli(), false); err != nil {
 		return logs, err
 	}
+
 	for _, listed := range []map[route.Partition]wire.ListedOffset{logs.starts, logs.recent} {
 		for part, start := range listed {
 			if start.Offset < 0 { // no record is that new
@@ -95,6 +101,7 @@ func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, p
 			}
 		}
 	}
+
 	if logs.targetStarts, err = target.listOffsets(ctx, targets, wire.AtStart, false); err != nil {
 		return logs, err
 	}
@@ -121,10 +128,15 @@ func (p *checker) countFillers(pair *topicPair, logs logRanges) (fillers int64) 
 			fillers += int64(start - end)
 		}
 	}
+
 	if used {
 		p.add(result{
-			Warning, preserveKey, "true", "the target topic has been written to, and only empty partitions are padded",
-			"if this mirror wrote the records, `causeway status` shows whether their offsets are identical; otherwise use a new target topic",
+			Severity: Warning,
+			Key:      preserveKey,
+			Value:    "true",
+			Reason:   "the target topic has been written to, and only empty partitions are padded",
+			Fix: "if this mirror wrote the records, " +
+				"`causeway status` shows whether their offsets are identical; otherwise use a new target topic",
 		}, pair.Source)
 	}
 	return fillers
@@ -132,22 +144,44 @@ func (p *checker) countFillers(pair *topicPair, logs logRanges) (fillers int64) 
 
 // checkDeleteRecords reports whether the fillers of a topic can be deleted, as far as that is known without a request.
 func (p *checker) checkDeleteRecords(target *clusterInfo, pair *topicPair) bool {
-	const consequence = ", so the target partitions will not be padded; markers are much slower, and fill at most 10,000,000 offsets"
+	const consequence = ", so the target partitions will not be padded; " +
+		"markers are much slower, and fill at most 10,000,000 offsets"
 	needed := []kmsg.ACLOperation{kmsg.ACLOperationDelete}
-	names := map[kmsg.ACLOperation]string{kmsg.ACLOperationDelete: "Delete", kmsg.ACLOperationAlterConfigs: "AlterConfigs"}
+	names := map[kmsg.ACLOperation]string{
+		kmsg.ACLOperationDelete:       "Delete",
+		kmsg.ACLOperationAlterConfigs: "AlterConfigs",
+	}
 	if pair.target.configs[topicconfig.CleanupPolicy] == "compact" {
 		needed = append(needed, kmsg.ACLOperationAlterConfigs)
 	}
 	if target.versions[kmsg.DeleteRecords] < 0 {
-		p.add(result{Warning, preserveKey, "true", "the target does not support DeleteRecords" + consequence, useTranslation}, pair.Source)
+		p.add(result{
+			Severity: Warning,
+			Key:      preserveKey,
+			Value:    "true",
+			Reason:   "the target does not support DeleteRecords" + consequence,
+			Fix:      useTranslation,
+		}, pair.Source)
 		return false
 	}
+
 	for _, op := range needed {
 		switch operations := pair.target.operations; {
 		case pair.target.err != nil || operations == wire.UnknownOperations:
-			p.add(result{OK, preserveKey, "true", "padding needs the " + names[op] + " ACL on the target topic, which could not be checked", ""}, pair.Target)
+			p.add(result{
+				Severity: OK,
+				Key:      preserveKey,
+				Value:    "true",
+				Reason:   "padding needs the " + names[op] + " ACL on the target topic, which could not be checked",
+			}, pair.Target)
 		case operations.Denies(op):
-			p.add(result{Warning, targetACLKey, "no " + names[op], p.denial("target", onTopic(names[op])) + consequence, "grant " + names[op] + " on the topic"}, pair.Target)
+			p.add(result{
+				Severity: Warning,
+				Key:      targetACLKey,
+				Value:    "no " + names[op],
+				Reason:   p.denial("target", onTopic(names[op])) + consequence,
+				Fix:      "grant " + names[op] + " on the topic",
+			}, pair.Target)
 			return false
 		}
 	}

@@ -54,7 +54,8 @@ func (p *checker) checkSpill() {
 		at.Fix = "set it to a directory"
 	default:
 		available, availableErr := availableBytes(cfg.Dir)
-		at.Reason = fmt.Sprintf("%s are available on the spill directory's disk, and worker.spill.max_bytes is %s", human.Bytes(available), human.Bytes(cfg.MaxBytes))
+		at.Reason = fmt.Sprintf("%s are available on the spill directory's disk, and worker.spill.max_bytes is %s",
+			human.Bytes(available), human.Bytes(cfg.MaxBytes))
 		if availableErr != nil {
 			at.Reason = "failed to read the free disk space: " + availableErr.Error()
 		} else if available < float64(cfg.MaxBytes)+minFreeBytes { // checkpoints may be on the same disk
@@ -73,7 +74,8 @@ func availableBytes(dir string) (float64, error) {
 		above = filepath.Dir(above)
 		available, err = worker.FreeBytes(above)
 	}
-	_ = fs.WalkDir(os.DirFS(dir), ".", func(_ string, entry fs.DirEntry, _ error) error { // unreadable files count as 0 bytes
+	// Unreadable files count as 0 bytes.
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(_ string, entry fs.DirEntry, _ error) error {
 		if entry != nil && entry.Type().IsRegular() {
 			if info, infoErr := entry.Info(); infoErr == nil {
 				available += float64(info.Size())

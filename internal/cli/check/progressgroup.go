@@ -16,7 +16,13 @@ func (p *checker) checkProgressGroup(ctx context.Context, source, target *cluste
 	if group == "" {
 		return
 	}
-	found := result{OK, "route.progress_group (--progress-group)", group, "the mirror may commit its progress to this group on the source", ""}
+	found := result{
+		Severity: OK,
+		Key:      "route.progress_group (--progress-group)",
+		Value:    group,
+		Reason:   "the mirror may commit its progress to this group on the source",
+	}
+
 	contents, err := source.Groups.InspectGroup(ctx, group)
 	if err == nil {
 		if err = lag.CheckUnused(contents, lag.Tag(p.file.RouteName(), target.id)); err != nil {
@@ -26,6 +32,7 @@ func (p *checker) checkProgressGroup(ctx context.Context, source, target *cluste
 		// Brokers check the group's ACL before they check that a partition exists, so this commits nothing.
 		err = source.Groups.CommitGroup(ctx, group, groups.Offsets{{Topic: topic, Partition: math.MaxInt32}: {}}, true)
 	}
+
 	switch {
 	case errclass.Of(err) == errclass.Authorization:
 		found.Severity = Error
@@ -38,7 +45,8 @@ func (p *checker) checkProgressGroup(ctx context.Context, source, target *cluste
 		if err = source.Groups.DeleteGroupOffsets(ctx, group, nil); errclass.Of(err) == errclass.Authorization {
 			found.Severity = Warning
 			found.Reason = err.Error()
-			found.Fix = "grant Delete on the group; otherwise topics that are no longer mirrored show lag until their offsets expire"
+			found.Fix = "grant Delete on the group; otherwise topics that are no longer mirrored show lag until " +
+				"their offsets expire"
 		}
 	}
 	p.add(found)

@@ -34,9 +34,12 @@ func (p *checker) readWriters(ctx context.Context, target *clusterInfo, pairs []
 	published, err := registry.Read(ctx)
 	if err != nil {
 		p.add(result{
-			Warning, sharedKey, "unknown",
-			cause(err) + ": config sync will not shorten a retention, and other routes cannot see what this route needs",
-			"grant the missing ACLs (see docs/reference/acls.md)",
+			Severity: Warning,
+			Key:      sharedKey,
+			Value:    "unknown",
+			Reason: cause(err) +
+				": config sync will not shorten a retention, and other routes cannot see what this route needs",
+			Fix: "grant the missing ACLs (see docs/reference/acls.md)",
 		})
 	}
 
@@ -139,6 +142,7 @@ func (r *Report) addShared(topic string, own *write, planned []*write, needs []t
 			names = append(names, need.Route+" (found on the target)")
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
 		if configs[key] != "" && !topicconfig.ForTimestamps(key) {
 			values = append(values, key+"="+configs[key])
@@ -154,9 +158,11 @@ func (r *Report) addShared(topic string, own *write, planned []*write, needs []t
 		wanted := own.need.Configs[key]
 		if (chosen || visible) && configs[key] != "" && !topicconfig.SameValue(wanted, configs[key]) {
 			r.add(result{
-				Warning, "target " + key, configs[key],
-				fmt.Sprintf("this route asks for %s, but it shares the topic with other routes", wanted),
-				"use the same value for all routes, or rename the target topic",
+				Severity: Warning,
+				Key:      "target " + key,
+				Value:    configs[key],
+				Reason:   fmt.Sprintf("this route asks for %s, but it shares the topic with other routes", wanted),
+				Fix:      "use the same value for all routes, or rename the target topic",
 			}, topic)
 		}
 	}

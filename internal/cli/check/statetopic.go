@@ -28,9 +28,12 @@ func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) e
 	case p.file.StateOnSource():
 		side = source
 		p.add(result{
-			Warning, "coordination.kafka.cluster", p.file.Coordination.Kafka.Cluster,
-			"keeps the state of the route on its source, so a failover is impossible after the loss of the source",
-			"remove the key to keep the state on the target, or name a third cluster; `causeway state migrate` moves existing state",
+			Severity: Warning,
+			Key:      "coordination.kafka.cluster",
+			Value:    p.file.Coordination.Kafka.Cluster,
+			Reason:   "keeps the state of the route on its source, so a failover is impossible after the loss of the source",
+			Fix: "remove the key to keep the state on the target, or name a third cluster; " +
+				"`causeway state migrate` moves existing state",
 		})
 	case !config.SameCluster(cfg.Bootstrap, target.Config.Bootstrap):
 		var err error
@@ -40,6 +43,7 @@ func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) e
 		defer side.Close()
 		side.connect(ctx, &p.Report)
 	}
+
 	p.checkStateTopic(ctx, side)
 	if side.reachable { // not for a failback, because FindCoordinator can create __consumer_offsets
 		p.checkGroupCoordinator(ctx, side, p.file.Coordination.StateName())
@@ -61,7 +65,13 @@ func (p *checker) checkFailbackState(ctx context.Context, source *clusterInfo) {
 			obstacles = append(obstacles, strings.TrimSuffix(f.Reason, nothingMirrored))
 		}
 	}
-	at := result{OK, failbackKey, p.file.Coordination.StateName(), "a failback can create or use the topic and the group on the source", ""}
+
+	at := result{
+		Severity: OK,
+		Key:      failbackKey,
+		Value:    p.file.Coordination.StateName(),
+		Reason:   "a failback can create or use the topic and the group on the source",
+	}
 	if len(obstacles) > 0 {
 		at.Reason = "not needed until `causeway failback`, which would fail now: " + strings.Join(obstacles, "; ")
 	}
@@ -77,12 +87,25 @@ func (p *checker) checkStateTopic(ctx context.Context, side *clusterInfo) {
 	}
 	name := p.file.Coordination.StateName()
 	denied := func(acl cluster.ACL) {
-		p.add(result{Error, stateTopicKey, name, side.Config.WithRole(side.role).Identity().Denial(acl) + nothingMirrored, "grant " + acl.String()})
+		p.add(result{
+			Severity: Error,
+			Key:      stateTopicKey,
+			Value:    name,
+			Reason:   side.Config.WithRole(side.role).Identity().Denial(acl) + nothingMirrored,
+			Fix:      "grant " + acl.String(),
+		})
 	}
 	if len(side.unreadableGroups(ctx, []string{name})) > 0 {
 		denied(cluster.GroupACL("Read", name))
 	}
-	at := result{OK, stateTopicKey, name, "exists on the " + side.role + " cluster; the mirror will resume from the checkpoints in it", ""}
+
+	at := result{
+		Severity: OK,
+		Key:      stateTopicKey,
+		Value:    name,
+		Reason:   "exists on the " + side.role + " cluster; the mirror will resume from the checkpoints in it",
+	}
+
 	found, err := side.describeTopics(ctx, []string{name})
 	topic := found[name]
 	switch {
@@ -96,6 +119,7 @@ func (p *checker) checkStateTopic(ctx context.Context, side *clusterInfo) {
 		denied(cluster.TopicACL("Describe", name))
 		return
 	}
+
 	if topic.operations.Denies(kmsg.ACLOperationRead) {
 		denied(cluster.TopicACL("Read", name))
 	}
@@ -118,7 +142,8 @@ func (p *checker) checkStateTopic(ctx context.Context, side *clusterInfo) {
 // checkNewStateTopic asks the brokers whether they would create the state topic.
 func (p *checker) checkNewStateTopic(ctx context.Context, c *clusterInfo, at result) {
 	cfg := statelog.Config{Topic: at.Value, ReplicationFactor: p.file.Coordination.Kafka.ReplicationFactor}
-	at.Reason = fmt.Sprintf("does not exist yet; the mirror will create it on the %s cluster, and then needs Read, Write and DescribeConfigs on it", c.role)
+	at.Reason = fmt.Sprintf("does not exist yet; the mirror will create it on the %s cluster, and then needs Read, "+
+		"Write and DescribeConfigs on it", c.role)
 	if err := c.Admin.TryTopics(ctx, cfg.Spec(c.brokers))[at.Value]; err != nil {
 		at.Severity = Error
 		at.Reason = "does not exist and cannot be created: " + err.Error()

@@ -22,9 +22,12 @@ func (p *checker) checkConfigSync(pairs []*topicPair) {
 	for _, t := range pairs {
 		if t == t.merged[0] && t.target.partitions > 0 && t.target.operations.Denies(kmsg.ACLOperationAlterConfigs) {
 			p.add(result{
-				Warning, targetACLKey, "no AlterConfigs",
-				p.denial(cluster.RoleTarget, onTopic("AlterConfigs")) + ": config sync cannot follow a change on the source",
-				"grant AlterConfigs on the topic, or set route.sync.configs.enabled to false",
+				Severity: Warning,
+				Key:      targetACLKey,
+				Value:    "no AlterConfigs",
+				Reason: p.denial(cluster.RoleTarget, onTopic("AlterConfigs")) +
+					": config sync cannot follow a change on the source",
+				Fix: "grant AlterConfigs on the topic, or set route.sync.configs.enabled to false",
 			}, t.Target)
 		}
 	}
@@ -44,18 +47,27 @@ func (p *checker) checkACLSync(ctx context.Context, source, target *clusterInfo,
 	}
 	if target.clusterOperations(ctx).Denies(kmsg.ACLOperationAlter) {
 		p.add(result{
-			Error, targetACLKey, "no Alter", p.denial(cluster.RoleTarget, cluster.ACLOnCluster("Alter")) + ": ACLs cannot be created",
-			"grant Alter on the cluster",
+			Severity: Error,
+			Key:      targetACLKey,
+			Value:    "no Alter",
+			Reason:   p.denial(cluster.RoleTarget, cluster.ACLOnCluster("Alter")) + ": ACLs cannot be created",
+			Fix:      "grant Alter on the cluster",
 		})
 		return
 	}
+
 	for _, t := range pairs {
-		hasACL := slices.ContainsFunc(existing, func(b admin.Binding) bool { return b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(t.Target) })
+		hasACL := slices.ContainsFunc(existing, func(b admin.Binding) bool {
+			return b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(t.Target)
+		})
 		if !hasACL {
 			p.add(result{
-				Warning, aclSyncKey, "true", "the target topic has no ACL; if the brokers set allow.everyone.if.no.acl.found, " +
+				Severity: Warning,
+				Key:      aclSyncKey,
+				Value:    "true",
+				Reason: "the target topic has no ACL; if the brokers set allow.everyone.if.no.acl.found, " +
 					"the first copied ACL locks out the mirror and all other clients",
-				"grant the mirror's principal its ACLs on the topic, unless it is a super user",
+				Fix: "grant the mirror's principal its ACLs on the topic, unless it is a super user",
 			}, t.Target)
 		}
 	}
@@ -72,13 +84,19 @@ func (p *checker) listACLs(ctx context.Context, side *clusterInfo, key string) (
 		return found.All, true
 	case errors.Is(err, admin.ErrNoAuthorizer):
 		p.add(result{
-			Error, aclSyncKey, "true", "the " + side.role + " cluster has no authorizer, so no ACL would be copied",
-			"set authorizer.class.name on its brokers, or disable ACL sync",
+			Severity: Error,
+			Key:      aclSyncKey,
+			Value:    "true",
+			Reason:   "the " + side.role + " cluster has no authorizer, so no ACL would be copied",
+			Fix:      "set authorizer.class.name on its brokers, or disable ACL sync",
 		})
 	case errclass.Of(err) == errclass.Authorization:
 		p.add(result{
-			Error, key, "no Describe", p.denial(side.role, cluster.ACLOnCluster("Describe")) + ": ACLs cannot be listed",
-			"grant Describe on the cluster",
+			Severity: Error,
+			Key:      key,
+			Value:    "no Describe",
+			Reason:   p.denial(side.role, cluster.ACLOnCluster("Describe")) + ": ACLs cannot be listed",
+			Fix:      "grant Describe on the cluster",
 		})
 	default:
 		p.add(side.failure(result{Key: aclSyncKey, Value: "true"}, err))
@@ -108,11 +126,14 @@ func (p *checker) checkInventoryACLs(ctx context.Context, source, target *cluste
 			key = targetACLKey
 		}
 		p.add(result{
-			Warning, key, "no " + acl.String(),
-			p.denial(c.role, acl) + ": records are mirrored, but the route may never be ready for a failover",
-			"grant this ACL, or add inventory_incomplete to route.readiness.ignore",
+			Severity: Warning,
+			Key:      key,
+			Value:    "no " + acl.String(),
+			Reason:   p.denial(c.role, acl) + ": records are mirrored, but the route may never be ready for a failover",
+			Fix:      "grant this ACL, or add inventory_incomplete to route.readiness.ignore",
 		})
 	}
+
 	for _, c := range []*clusterInfo{source, target} {
 		operations := c.clusterOperations(ctx)
 		if operations.Denies(kmsg.ACLOperationDescribe) {
@@ -121,12 +142,16 @@ func (p *checker) checkInventoryACLs(ctx context.Context, source, target *cluste
 		if operations.Denies(kmsg.ACLOperationDescribeConfigs) {
 			denied(c, cluster.ACLOnCluster("DescribeConfigs"))
 		}
+
 		cannotFence := operations.Denies(kmsg.ACLOperationClusterAction) && operations.Denies(kmsg.ACLOperationAlter)
 		if c == target && !p.file.AtLeastOnce() && cannotFence {
 			p.add(result{
-				Warning, targetACLKey, "no ClusterAction",
-				p.denial(c.role, cluster.ACLOnCluster("ClusterAction")) + ": records are mirrored, but a cutover cannot fence a frozen worker",
-				"grant this ACL, or add fence_unavailable to route.readiness.ignore",
+				Severity: Warning,
+				Key:      targetACLKey,
+				Value:    "no ClusterAction",
+				Reason: p.denial(c.role, cluster.ACLOnCluster("ClusterAction")) +
+					": records are mirrored, but a cutover cannot fence a frozen worker",
+				Fix: "grant this ACL, or add fence_unavailable to route.readiness.ignore",
 			})
 		}
 	}

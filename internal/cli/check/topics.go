@@ -73,9 +73,15 @@ func sides(pairs []*topicPair) (sources, targets []*topicInfo) {
 func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) {
 	const key = "route.topics.include (--topics)"
 	if len(p.file.Topics.Include) == 0 { // an empty include list is allowed only for separate controllers and workers
-		p.add(result{Warning, key, "", "no topics are configured, so none were checked", "use --topics to check the topics that you plan to add"})
+		p.add(result{
+			Severity: Warning,
+			Key:      key,
+			Reason:   "no topics are configured, so none were checked",
+			Fix:      "use --topics to check the topics that you plan to add",
+		})
 		return
 	}
+
 	listed, err := source.Control.Metadata(ctx)
 	if err != nil {
 		p.add(source.failure(result{Key: source.key("topics"), Value: strings.Join(source.Config.Bootstrap, ",")}, err))
@@ -83,7 +89,13 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 	}
 	pairs := p.selected(ctx, source, listed.Topics)
 	if len(pairs) == 0 {
-		p.add(result{Warning, key, strings.Join(p.file.Topics.Include, ","), "no existing topic would be mirrored", "create the topics or correct the patterns"})
+		p.add(result{
+			Severity: Warning,
+			Key:      key,
+			Value:    strings.Join(p.file.Topics.Include, ","),
+			Reason:   "no existing topic would be mirrored",
+			Fix:      "create the topics or correct the patterns",
+		})
 		return
 	}
 	if p.describePairs(ctx, source, target, pairs) {
@@ -94,6 +106,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 			p.checkRequestSize(target, t)
 			p.checkTarget(ctx, target, t)
 		}
+
 		p.checkTransactions(ctx, source, pairs)
 		p.checkPreservedOffsets(ctx, source, target, pairs)
 		p.checkSelfCopy(ctx, source, target, pairs)
@@ -120,8 +133,11 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 	for _, t := range pairs {
 		if t.Source == t.Target {
 			p.add(result{
-				Error, "route.topics.rename (--rename)", p.file.Topics.Rename,
-				"the source and target are the same cluster, so the topic would be mirrored onto itself", "use another target cluster, or rename the target topic",
+				Severity: Error,
+				Key:      "route.topics.rename (--rename)",
+				Value:    p.file.Topics.Rename,
+				Reason:   "the source and target are the same cluster, so the topic would be mirrored onto itself",
+				Fix:      "use another target cluster, or rename the target topic",
 			}, t.Source)
 		}
 	}
@@ -137,6 +153,7 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	if _, err := os.Stat(routeConfig.Offsets.Dir); !errors.Is(err, os.ErrNotExist) {
 		return
 	}
+
 	_, topics := sides(pairs)
 	ends, _ := target.listOffsets(ctx, topics, wire.AtEnd, false) // partitions that did not respond are skipped
 	filled := map[string]bool{}
@@ -145,10 +162,16 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 			filled[part.Topic] = true
 		}
 	}
+
 	for _, topic := range slices.Sorted(maps.Keys(filled)) {
 		p.add(result{
-			Warning, stateKey, routeConfig.Offsets.Dir, "there are no checkpoints, but the target topic has records; partitions that were mirrored before will halt",
-			"use the state directory of the mirror that wrote the target topic, or resume after the existing records with --start target",
+			Severity: Warning,
+			Key:      stateKey,
+			Value:    routeConfig.Offsets.Dir,
+			Reason: "there are no checkpoints, but the target topic has records; " +
+				"partitions that were mirrored before will halt",
+			Fix: "use the state directory of the mirror that wrote the target topic, " +
+				"or resume after the existing records with --start target",
 		}, topic)
 	}
 }
@@ -164,6 +187,7 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	for _, t := range pairs {
 		topics[t.Source] = t.Target
 	}
+
 	cfg := lineage.Config{
 		Route:     p.file.RouteName().String(),
 		Selection: new(worker.Selection(p.file)),
@@ -172,11 +196,24 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	watch := lineage.NewWatch(cfg, source.Groups, target.Groups, hclog.NewNullLogger(), nil)
 	looping, err := watch.Preview(ctx, lineage.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
 	if err != nil {
-		p.add(result{Warning, "route.loops", p.file.Loops, cause(err), "grant the missing ACLs (see docs/reference/acls.md); without them, replication loops are not detected"})
+		p.add(result{
+			Severity: Warning,
+			Key:      "route.loops",
+			Value:    p.file.Loops,
+			Reason:   cause(err),
+			Fix:      "grant the missing ACLs (see docs/reference/acls.md); without them, replication loops are not detected",
+		})
 		return
 	}
+
 	for _, topic := range slices.Sorted(maps.Keys(looping)) {
-		p.add(result{Error, "route.loops", p.file.Loops, looping[topic].Error(), "exclude the topic from one of the routes, or rename the target topic"}, topic)
+		p.add(result{
+			Severity: Error,
+			Key:      "route.loops",
+			Value:    p.file.Loops,
+			Reason:   looping[topic].Error(),
+			Fix:      "exclude the topic from one of the routes, or rename the target topic",
+		}, topic)
 	}
 }
 
@@ -193,14 +230,22 @@ func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[
 		t, err := p.handler.Topic(name)
 		if err != nil {
 			reasons[name] = err.Error()
-			p.add(result{Error, "route.topics.rename (--rename)", p.file.Topics.Rename, err.Error(), "exclude the topic, or map it to another target name"}, name)
+			p.add(result{
+				Severity: Error,
+				Key:      "route.topics.rename (--rename)",
+				Value:    p.file.Topics.Rename,
+				Reason:   err.Error(),
+				Fix:      "exclude the topic, or map it to another target name",
+			}, name)
 			continue
 		}
 		pairs = append(pairs, &topicPair{Topic: t})
 	}
+
 	if config.SameCluster(p.file.Source.Bootstrap, p.file.Target.Bootstrap) {
 		for _, t := range pairs {
-			reasons[t.Target] = "the source and target are the same cluster, and this topic is the copy of topic " + t.Source
+			reasons[t.Target] = "the source and target are the same cluster, and this topic is the copy of topic " +
+				t.Source
 		}
 		pairs = slices.DeleteFunc(pairs, func(t *topicPair) bool { return reasons[t.Source] != "" })
 	}
@@ -219,6 +264,7 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 	if err != nil {
 		return nil, err
 	}
+
 	for name, t := range metadata.Topics {
 		info := &topicInfo{
 			err:        t.Err,
@@ -228,6 +274,7 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 			operations: t.Operations,
 			id:         t.ID,
 		}
+
 		for _, part := range t.Partitions {
 			if part.Leader < 0 {
 				info.leaderless++
@@ -253,6 +300,7 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 				names[i] = t.Target
 			}
 		}
+
 		infos, err := side.describeTopics(ctx, names)
 		if err == nil {
 			err = side.readConfigs(ctx, infos)
@@ -261,6 +309,7 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 			p.add(side.failure(result{Key: side.key("topics"), Value: strings.Join(side.Config.Bootstrap, ",")}, err))
 			return false
 		}
+
 		for i, t := range pairs {
 			f := infos[names[i]]
 			if f == nil {
@@ -295,20 +344,45 @@ func (s *clusterInfo) readConfigs(ctx context.Context, infos map[string]*topicIn
 func (p *checker) checkSource(t *topicPair) {
 	f := &t.source
 	if f.err != nil {
-		p.add(result{Error, "source topic", cause(f.err), "failed to describe the topic", "fix the error that the broker reports"}, t.Source)
+		p.add(result{
+			Severity: Error,
+			Key:      "source topic",
+			Value:    cause(f.err),
+			Reason:   "failed to describe the topic",
+			Fix:      "fix the error that the broker reports",
+		}, t.Source)
 		return
 	}
+
 	p.checkLeaders("source", t.Source, f)
 	if f.operations == wire.UnknownOperations {
-		p.add(result{Warning, sourceACLKey, "unknown", "brokers before Kafka 2.3 do not report authorized operations", "compare the ACLs with docs/reference/acls.md manually"})
+		p.add(result{
+			Severity: Warning,
+			Key:      sourceACLKey,
+			Value:    "unknown",
+			Reason:   "brokers before Kafka 2.3 do not report authorized operations",
+			Fix:      "compare the ACLs with docs/reference/acls.md manually",
+		})
 	} else if f.operations.Denies(kmsg.ACLOperationRead) {
-		p.add(result{Error, sourceACLKey, "no Read", p.denial("source", onTopic("Read")), "grant Read on the topic"}, t.Source)
+		p.add(result{
+			Severity: Error,
+			Key:      sourceACLKey,
+			Value:    "no Read",
+			Reason:   p.denial("source", onTopic("Read")),
+			Fix:      "grant Read on the topic",
+		}, t.Source)
 	}
 }
 
 func (p *checker) checkLeaders(part, topic string, f *topicInfo) {
 	if f.leaderless > 0 {
-		p.add(result{Error, part + " leaders", fmt.Sprintf("%d missing", f.leaderless), "partitions without a leader cannot be mirrored", "start the brokers that host their replicas"}, topic)
+		p.add(result{
+			Severity: Error,
+			Key:      part + " leaders",
+			Value:    fmt.Sprintf("%d missing", f.leaderless),
+			Reason:   "partitions without a leader cannot be mirrored",
+			Fix:      "start the brokers that host their replicas",
+		}, topic)
 	}
 }
 
@@ -320,17 +394,36 @@ func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, pair *to
 		p.checkCreation(ctx, target, pair)
 		return
 	case class == errclass.Authorization:
-		p.add(result{Error, targetACLKey, "no Describe", p.denial("target", onTopic("Describe")), "grant Write, Read and Describe on the topic"}, pair.Target)
+		p.add(result{
+			Severity: Error,
+			Key:      targetACLKey,
+			Value:    "no Describe",
+			Reason:   p.denial("target", onTopic("Describe")),
+			Fix:      "grant Write, Read and Describe on the topic",
+		}, pair.Target)
 		return
 	case info.err != nil:
-		p.add(result{Error, "target topic", cause(info.err), "failed to describe the topic", "fix the error that the broker reports"}, pair.Target)
+		p.add(result{
+			Severity: Error,
+			Key:      "target topic",
+			Value:    cause(info.err),
+			Reason:   "failed to describe the topic",
+			Fix:      "fix the error that the broker reports",
+		}, pair.Target)
 		return
 	}
+
 	p.checkLeaders("target", pair.Target, info)
 	p.checkTargetACLs(info, pair.Target)
 	p.checkGrowth(ctx, target, pair)
 	if info.configs == nil {
-		p.add(result{Warning, targetACLKey, "no DescribeConfigs", "size limits cannot be compared, and oversized batches are split only after the broker rejects them", "grant DescribeConfigs on the topic"}, pair.Target)
+		p.add(result{
+			Severity: Warning,
+			Key:      targetACLKey,
+			Value:    "no DescribeConfigs",
+			Reason:   "size limits cannot be compared, and oversized batches are split only after the broker rejects them",
+			Fix:      "grant DescribeConfigs on the topic",
+		}, pair.Target)
 		return
 	}
 	p.checkReplicas(pair)
@@ -340,18 +433,43 @@ func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, pair *to
 // checkTargetACLs compares the authorized operations with the table in docs/reference/acls.md.
 func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 	if f.operations == wire.UnknownOperations {
-		p.add(result{Warning, targetACLKey, "unknown", "brokers before Kafka 2.3 do not report authorized operations", "compare the ACLs with docs/reference/acls.md manually"})
+		p.add(result{
+			Severity: Warning,
+			Key:      targetACLKey,
+			Value:    "unknown",
+			Reason:   "brokers before Kafka 2.3 do not report authorized operations",
+			Fix:      "compare the ACLs with docs/reference/acls.md manually",
+		})
 		return
 	}
 	if f.operations.Denies(kmsg.ACLOperationWrite) {
-		p.add(result{Error, targetACLKey, "no Write", p.denial("target", onTopic("Write")) + ": no records can be mirrored", "grant Write on the topic"}, topic)
+		p.add(result{
+			Severity: Error,
+			Key:      targetACLKey,
+			Value:    "no Write",
+			Reason:   p.denial("target", onTopic("Write")) + ": no records can be mirrored",
+			Fix:      "grant Write on the topic",
+		}, topic)
 	}
 	if f.operations.Denies(kmsg.ACLOperationRead) && !p.file.AtLeastOnce() {
-		const reason = ": after a restart or a lost connection, the mirror cannot determine which records were written, and the partition halts"
-		p.add(result{Error, targetACLKey, "no Read", p.denial("target", onTopic("Read")) + reason, "grant Read on the topic; " + route.AtLeastOnceHint}, topic)
+		const reason = ": after a restart or a lost connection, " +
+			"the mirror cannot determine which records were written, and the partition halts"
+		p.add(result{
+			Severity: Error,
+			Key:      targetACLKey,
+			Value:    "no Read",
+			Reason:   p.denial("target", onTopic("Read")) + reason,
+			Fix:      "grant Read on the topic; " + route.AtLeastOnceHint,
+		}, topic)
 	} else if f.operations.Denies(kmsg.ACLOperationRead) && len(p.file.Sync.Groups.Include) > 0 {
 		const reason = ": the offsets of consumer groups cannot be committed"
-		p.add(result{Error, targetACLKey, "no Read", p.denial("target", onTopic("Read")) + reason, "grant Read on the topic"}, topic)
+		p.add(result{
+			Severity: Error,
+			Key:      targetACLKey,
+			Value:    "no Read",
+			Reason:   p.denial("target", onTopic("Read")) + reason,
+			Fix:      "grant Read on the topic",
+		}, topic)
 	}
 }
 
@@ -359,7 +477,13 @@ func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *topicPair) {
 	const key = "route.topics.create (--create-topics)"
 	if !p.file.Topics.Create {
-		p.add(result{Error, key, "false", "the topic does not exist on the target", "create the topic, or enable topic creation"}, t.Target)
+		p.add(result{
+			Severity: Error,
+			Key:      key,
+			Value:    "false",
+			Reason:   "the topic does not exist on the target",
+			Fix:      "create the topic, or enable topic creation",
+		}, t.Target)
 		return
 	}
 	if !p.validateCreation(ctx, target, t, result{Key: key, Value: "true"}) {
@@ -374,9 +498,16 @@ func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *top
 func (p *checker) checkDefaults(target *clusterInfo, pair *topicPair) {
 	p.checkLimits(target, pair)
 	if target.configsErr != nil {
-		p.add(result{Warning, "target defaults", "unknown", "cannot read the broker defaults for the new topic", "grant DescribeConfigs on the cluster, or run the check again after the topic is created"}, pair.Target)
+		p.add(result{
+			Severity: Warning,
+			Key:      "target defaults",
+			Value:    "unknown",
+			Reason:   "cannot read the broker defaults for the new topic",
+			Fix:      "grant DescribeConfigs on the cluster, or run the check again after the topic is created",
+		}, pair.Target)
 		return
 	}
+
 	// Problems with the default replication factor are only warnings. A dedicated KRaft controller uses its own
 	// default.replication.factor, which can differ from the broker's value that is checked here.
 	key := "target default.replication.factor"
@@ -388,12 +519,26 @@ func (p *checker) checkDefaults(target *clusterInfo, pair *topicPair) {
 		replicas = int64(n)
 		err = nil
 	}
+
 	switch least, _ := pair.target.intConfig("min.insync.replicas"); {
 	case err != nil:
 	case replicas < least:
-		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("min.insync.replicas is %d, so every produce request with acks=all would fail", least), fix}, pair.Target)
+		p.add(result{
+			Severity: Warning,
+			Key:      key,
+			Value:    decimal(replicas),
+			Reason:   fmt.Sprintf("min.insync.replicas is %d, so every produce request with acks=all would fail", least),
+			Fix:      fix,
+		}, pair.Target)
 	case replicas == 1 && pair.source.replicas > 1 && target.brokers > 1:
-		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("the source topic has %d replicas, but the target topic would have only one, so one broker failure would lose its data", pair.source.replicas), fix}, pair.Target)
+		p.add(result{
+			Severity: Warning,
+			Key:      key,
+			Value:    decimal(replicas),
+			Reason: fmt.Sprintf("the source topic has %d replicas, but the target topic would have only one, "+
+				"so one broker failure would lose its data", pair.source.replicas),
+			Fix: fix,
+		}, pair.Target)
 	}
 }
 
@@ -427,7 +572,8 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, pair *to
 		if alignErr != nil {
 			at.Severity = Error
 			at.Reason = fmt.Sprintf("the source topic has %d partitions, and route.topics.create is false", want)
-			at.Fix = "add partitions, enable route.topics.create, or set route.topics.partition_mismatch to " + handler.Modulo
+			at.Fix = "add partitions, enable route.topics.create, or set route.topics.partition_mismatch to " +
+				handler.Modulo
 			p.add(at, pair.Target)
 		}
 		return
@@ -454,9 +600,23 @@ func (p *checker) checkReplicas(t *topicPair) {
 	switch {
 	case !ok || t.target.partitions == 0:
 	case want > int64(t.target.replicas):
-		p.add(result{Error, key, value, fmt.Sprintf("the topic has only %d replicas, so every produce request with acks=all would fail", t.target.replicas), "lower min.insync.replicas, or add replicas"}, t.Target)
+		p.add(result{
+			Severity: Error,
+			Key:      key,
+			Value:    value,
+			Reason: fmt.Sprintf("the topic has only %d replicas, so every produce request with acks=all would fail",
+				t.target.replicas),
+			Fix: "lower min.insync.replicas, or add replicas",
+		}, t.Target)
 	case want > int64(t.target.isr):
-		p.add(result{Error, key, value, fmt.Sprintf("a partition has only %d in-sync replicas, so produce requests to it would fail", t.target.isr), "start the brokers that host the other replicas"}, t.Target)
+		p.add(result{
+			Severity: Error,
+			Key:      key,
+			Value:    value,
+			Reason: fmt.Sprintf("a partition has only %d in-sync replicas, so produce requests to it would fail",
+				t.target.isr),
+			Fix: "start the brokers that host the other replicas",
+		}, t.Target)
 	}
 }
 
@@ -465,32 +625,64 @@ func (p *checker) checkReplicas(t *topicPair) {
 func (p *checker) checkLimits(target *clusterInfo, pair *topicPair) {
 	if pair.source.configsUnsupported {
 		p.add(result{
-			Warning, "source topic configs", "unknown", "the source's Kafka version cannot report topic configs, so retention and limits cannot be compared, " +
+			Severity: Warning,
+			Key:      "source topic configs",
+			Value:    "unknown",
+			Reason: "the source's Kafka version cannot report topic configs, so retention and limits cannot be compared, " +
 				"and a topic that the mirror creates keeps all records",
-			"set cleanup.policy and retention.ms on the target topic, or in route.sync.configs.overrides",
+			Fix: "set cleanup.policy and retention.ms on the target topic, or in route.sync.configs.overrides",
 		}, pair.Source)
 		return
 	}
 	if pair.source.configs == nil {
-		p.add(result{Warning, sourceACLKey, "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, pair.Source)
+		p.add(result{
+			Severity: Warning,
+			Key:      sourceACLKey,
+			Value:    "no DescribeConfigs",
+			Reason:   "retention and limits cannot be compared",
+			Fix:      "grant DescribeConfigs on the topic",
+		}, pair.Source)
 		return
 	}
+
 	from := &pair.source
 	to := &pair.target
 	codec := to.configs["compression.type"]
 	if codec != "" && codec != "producer" && codec != from.configs["compression.type"] {
-		p.add(result{Warning, "target compression.type", codec, "the target brokers recompress every batch, which costs CPU", "set compression.type=producer on the target topic"}, pair.Target)
+		p.add(result{
+			Severity: Warning,
+			Key:      "target compression.type",
+			Value:    codec,
+			Reason:   "the target brokers recompress every batch, which costs CPU",
+			Fix:      "set compression.type=producer on the target topic",
+		}, pair.Target)
 	}
 	if from.configs["compression.type"] == "zstd" && target.versions[kmsg.Produce] < zstdVersion {
-		p.add(result{Warning, "source compression.type", "zstd", "target brokers before Kafka 2.1 do not support zstd, so every batch is rewritten", "upgrade the target brokers"}, pair.Source)
+		p.add(result{
+			Severity: Warning,
+			Key:      "source compression.type",
+			Value:    "zstd",
+			Reason:   "target brokers before Kafka 2.1 do not support zstd, so every batch is rewritten",
+			Fix:      "upgrade the target brokers",
+		}, pair.Source)
 	}
-	if to.configs["message.timestamp.type"] == "LogAppendTime" && from.configs["message.timestamp.type"] != "LogAppendTime" {
-		p.add(result{Warning, "target message.timestamp.type", "LogAppendTime", "the target replaces the original timestamps with the append time", "set message.timestamp.type=CreateTime on the target topic"}, pair.Target)
+	if to.configs["message.timestamp.type"] == "LogAppendTime" &&
+		from.configs["message.timestamp.type"] != "LogAppendTime" {
+		p.add(result{
+			Severity: Warning,
+			Key:      "target message.timestamp.type",
+			Value:    "LogAppendTime",
+			Reason:   "the target replaces the original timestamps with the append time",
+			Fix:      "set message.timestamp.type=CreateTime on the target topic",
+		}, pair.Target)
 	}
 	if topicconfig.RemovesTombstonesWithin(from.configs, time.Hour) {
 		p.add(result{
-			Warning, "source delete.retention.ms", from.configs[topicconfig.DeleteRetentionMs],
-			"if the first copy or an outage of the mirror takes longer, deleted keys can remain on the target", "increase it on the source topic",
+			Severity: Warning,
+			Key:      "source delete.retention.ms",
+			Value:    from.configs[topicconfig.DeleteRetentionMs],
+			Reason:   "if the first copy or an outage of the mirror takes longer, deleted keys can remain on the target",
+			Fix:      "increase it on the source topic",
 		}, pair.Source)
 	}
 	p.checkConflicts(pair)
@@ -507,7 +699,13 @@ func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	case err == nil || errors.Is(err, context.Canceled):
 	case p.file.AtLeastOnce() && ctx.Err() == nil: // no producer ID is used
 	case errclass.Of(err) == errclass.Authorization:
-		p.add(result{Warning, key, "unknown", "the mirror's principal may not read this broker config, so the default of one day is assumed", "grant DescribeConfigs on the cluster if the brokers use a lower value"})
+		p.add(result{
+			Severity: Warning,
+			Key:      key,
+			Value:    "unknown",
+			Reason:   "the mirror's principal may not read this broker config, so the default of one day is assumed",
+			Fix:      "grant DescribeConfigs on the cluster if the brokers use a lower value",
+		})
 	default:
 		p.add(target.failure(result{Key: key, Value: "unknown"}, err))
 	}
@@ -521,15 +719,29 @@ func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, probl
 			missing = append(missing, problem.Text)
 		}
 	}
+
 	infos, err := source.describeTopics(ctx, missing)
 	if err != nil {
 		p.add(source.failure(result{Key: config.IncludeKey, Value: missing[0]}, err))
 	}
 	for _, problem := range problems {
-		at := result{Warning, problem.Key, problem.Text, problem.Reason, cmp.Or(problem.Hint, "correct or remove the entry")}
+		at := result{
+			Severity: Warning,
+			Key:      problem.Key,
+			Value:    problem.Text,
+			Reason:   problem.Reason,
+			Fix:      cmp.Or(problem.Hint, "correct or remove the entry"),
+		}
+
 		switch f := infos[problem.Text]; {
 		case f != nil && errclass.Of(f.err) == errclass.Authorization:
-			p.add(result{Error, sourceACLKey, "no Describe", p.denial("source", onTopic("Describe")), "grant Read and Describe on the topic"}, problem.Text)
+			p.add(result{
+				Severity: Error,
+				Key:      sourceACLKey,
+				Value:    "no Describe",
+				Reason:   p.denial("source", onTopic("Describe")),
+				Fix:      "grant Read and Describe on the topic",
+			}, problem.Text)
 			continue
 		case problem.Missing():
 			at.Fix = cmp.Or(problem.Hint, "create the topic or correct the name")
@@ -547,19 +759,27 @@ func (p *checker) checkTransactions(ctx context.Context, source *clusterInfo, pa
 		return
 	}
 	topics, _ := sides(pairs)
-	held, err := logscan.AwaitTransactions(ctx, func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
+	listEnds := func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
 		listed, err := source.listOffsets(ctx, topics, wire.AtEnd, stable)
 		offsets := map[route.Partition]int64{}
 		for part, end := range listed {
 			offsets[part] = int64(end.Offset)
 		}
 		return offsets, err
-	}, p.transactionWait)
+	}
+	held, err := logscan.AwaitTransactions(ctx, listEnds, p.transactionWait)
 	if err != nil {
 		p.add(result{Warning, key, "unknown", err.Error(), "run the check again"})
 	}
+
 	for _, h := range held {
-		p.add(result{Warning, key, "open", h.String(), "if the transaction does not end, find it with kafka-transactions.sh find-hanging"})
+		p.add(result{
+			Severity: Warning,
+			Key:      key,
+			Value:    "open",
+			Reason:   h.String(),
+			Fix:      "if the transaction does not end, find it with kafka-transactions.sh find-hanging",
+		})
 	}
 }
 
@@ -589,9 +809,12 @@ func (p *checker) checkRequestSize(target *clusterInfo, t *topicPair) {
 	limit, err := strconv.ParseInt(target.configs[wire.MaxRequestSizeKey], 10, 64)
 	if largest, known := t.source.intConfig("max.message.bytes"); err == nil && known && limit < largest {
 		p.add(result{
-			Warning, "target " + wire.MaxRequestSizeKey, decimal(limit),
-			fmt.Sprintf("the source accepts records of up to %d bytes; a record larger than the target's request size limit halts its partition", largest),
-			"increase this setting on the target brokers and restart them",
+			Severity: Warning,
+			Key:      "target " + wire.MaxRequestSizeKey,
+			Value:    decimal(limit),
+			Reason: fmt.Sprintf("the source accepts records of up to %d bytes; "+
+				"a record larger than the target's request size limit halts its partition", largest),
+			Fix: "increase this setting on the target brokers and restart them",
 		}, t.Source)
 	}
 }

@@ -34,7 +34,13 @@ func (p *checker) checkZooKeeper(ctx context.Context, key, text string, security
 	failures := slices.DeleteFunc(responses, func(failure string) bool { return failure == "" })
 	at := result{OK, key, text, "ZooKeeper responds", ""}
 	if len(failures) > 0 {
-		at = result{Warning, key, text, strings.Join(failures, "; "), "check that ZooKeeper is running, and check the address and the network"}
+		at = result{
+			Severity: Warning,
+			Key:      key,
+			Value:    text,
+			Reason:   strings.Join(failures, "; "),
+			Fix:      "check that ZooKeeper is running, and check the address and the network",
+		}
 	}
 	if len(failures) == len(hosts) {
 		at.Severity = Error
@@ -48,8 +54,9 @@ const inspectTimeout = 15 * time.Second
 
 // These texts describe what an unauthenticated ZooKeeper client can do if the nodes of a tree have an open ACL.
 const (
-	coordinationExposure = "any ZooKeeper client can add topics, reassign partitions and run admin commands, without the API token"
-	offsetsExposure      = "any ZooKeeper client can rewrite committed offsets, which skips or duplicates records"
+	coordinationExposure = "any ZooKeeper client can add topics, reassign partitions and run admin commands, " +
+		"without the API token"
+	offsetsExposure = "any ZooKeeper client can rewrite committed offsets, which skips or duplicates records"
 )
 
 // checkZooKeeperTrees checks that the ensembles are reachable, that the credentials work, and that no node has an open
@@ -86,6 +93,7 @@ func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, 
 	if security.Digest != nil {
 		at.Value = fmt.Sprint(security.Digest)
 	}
+
 	switch {
 	case zkconn.AccessDenied(err):
 		at.Severity = Error
@@ -95,7 +103,8 @@ func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, 
 		at.Reason = fmt.Sprintf("is not set, so the nodes in %s are open to everyone: %s", tree.Path, exposure)
 		at.Fix = "set it and run `causeway zookeeper secure`, or restrict network access to ZooKeeper"
 	case len(report.Open) > 0:
-		at.Reason = fmt.Sprintf("%d of %d existing nodes are open to everyone, such as %s: %s", len(report.Open), report.Nodes, report.Open[0], exposure)
+		at.Reason = fmt.Sprintf("%d of %d existing nodes are open to everyone, such as %s: %s",
+			len(report.Open), report.Nodes, report.Open[0], exposure)
 		at.Fix = "run `causeway zookeeper secure`"
 	case err != nil:
 		at.Reason = fmt.Sprintf("failed to check the ACLs in %s: %v", tree.Path, err)
@@ -104,11 +113,14 @@ func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, 
 		at.Severity = OK
 		at.Reason = fmt.Sprintf("can write to %s, and none of its nodes is open to everyone", tree.Path)
 	}
+
 	p.add(at)
 	if security.Digest != nil && security.TLS == nil {
 		p.add(result{
-			Warning, security.TLSKey, "", "is not set, so the ZooKeeper password is sent in clear text",
-			"configure TLS for ZooKeeper and connect to the servers' secureClientPort",
+			Severity: Warning,
+			Key:      security.TLSKey,
+			Reason:   "is not set, so the ZooKeeper password is sent in clear text",
+			Fix:      "configure TLS for ZooKeeper and connect to the servers' secureClientPort",
 		})
 	}
 }

@@ -61,7 +61,9 @@ func (c Config) Prepare() error {
 		errs = append(errs, errors.New("--switch: cannot be combined with --failover or --dir"))
 	}
 	if c.Dir != "" && c.Failover {
-		errs = append(errs, config.InvalidValue("--dir", c.Dir, "cannot be combined with --failover, because a later demo would not mirror the promoted topic"))
+		errs = append(errs,
+			config.InvalidValue("--dir", c.Dir,
+				"cannot be combined with --failover, because a later demo would not mirror the promoted topic"))
 	} else if c.Dir != "" {
 		if err := os.MkdirAll(c.Dir, 0o750); err != nil {
 			errs = append(errs, config.InvalidValue("--dir", c.Dir, err.Error()))
@@ -90,7 +92,8 @@ func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err e
 		return err
 	}
 	file.Offsets.Dir = filepath.Join(dir, "state")
-	if err = os.MkdirAll(file.Offsets.Dir, 0o700); err != nil { // the mirror's own error would name --state, which the demo lacks
+	// The mirror's own error would name --state, which the demo lacks.
+	if err = os.MkdirAll(file.Offsets.Dir, 0o700); err != nil {
 		return config.InvalidValue("--dir", file.Offsets.Dir, err.Error())
 	}
 	file.Route.Source.Bootstrap, file.Route.Target.Bootstrap = started.addresses()
@@ -104,10 +107,12 @@ func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err e
 		stopRetention := inBackground(mirroring, started.applyRetention)
 		defer stopRetention()
 	}
+
 	play := func(running context.Context, p *app.Process) {
 		defer stop()
 		context.AfterFunc(running, cancel) // the demo ends if the mirror fails
-		out.Printf("clusters        SOURCE=%s TARGET=%s", strings.Join(file.Route.Source.Bootstrap, ","), strings.Join(file.Route.Target.Bootstrap, ","))
+		out.Printf("clusters        SOURCE=%s TARGET=%s",
+			strings.Join(file.Route.Source.Bootstrap, ","), strings.Join(file.Route.Target.Bootstrap, ","))
 		out.Printf("API and UI      %s", p.ListenURL())
 		out.Printf("topics          %s", strings.Join(file.Route.Topics.Include, ", "))
 		if cfg.Failover {
@@ -118,6 +123,7 @@ func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err e
 			err = cfg.playMirror(ctx, file, r.Mirror(), out)
 		}
 	}
+
 	mirrorErr := app.Run(mirroring, file, app.Program{
 		Worker:      true,
 		Controller:  true,
@@ -163,6 +169,7 @@ func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, 
 	if c.Duration == 0 {
 		return 0, generator.Run(ctx)
 	}
+
 	generating, stop := context.WithTimeout(ctx, c.Duration)
 	defer stop()
 	if err = generator.Run(generating); err != nil {
@@ -171,6 +178,7 @@ func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, 
 	if ctx.Err() != nil {
 		return 0, errors.New("interrupted before the copy could be compared")
 	}
+
 	waiting, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	switch lag, ok, err := route.WaitCaughtUp(waiting, "", 0); {

@@ -16,7 +16,8 @@ import (
 // errSharedEpoch is the reason why the demo rejects offset resets on embedded clusters. A reset bumps the producer
 // epoch of one partition. kfake tracks one epoch per producer, so it would then reject the batches for all other
 // partitions. Kafka brokers track the epoch per partition.
-var errSharedEpoch = errors.New("offsets cannot be reset in this demo: the embedded clusters track one epoch per producer, so a reset would halt all other partitions; " +
+var errSharedEpoch = errors.New("offsets cannot be reset in this demo: " +
+	"the embedded clusters track one epoch per producer, so a reset would halt all other partitions; " +
 	"try resets with real Kafka clusters")
 
 // embeddedClusters are two clusters in this process.
@@ -70,6 +71,7 @@ func (c embeddedClusters) createTopics(endless bool) error {
 		// fixed duration, the mirror creates the target topics.
 		clusters = append(clusters, c.target)
 	}
+
 	for _, t := range Topics() {
 		for _, cluster := range clusters {
 			if cluster.TopicInfo(t.Name) != nil {

@@ -66,15 +66,19 @@ func (c Config) playFailover(parent context.Context, kafka embeddedClusters, api
 	defer cancel()
 	source, target := kafka.addresses() // a killed embedded cluster no longer returns its addresses
 	scenario := &failoverDemo{Config: c, api: api, out: out, processed: map[string]int{}}
-	out.Printf("1. A producer writes %s records/s to the source, and the consumer group %s reads them.", human.Count(c.Rate), failoverGroup)
+	out.Printf("1. A producer writes %s records/s to the source, and the consumer group %s reads them.",
+		human.Count(c.Rate), failoverGroup)
 	if err := scenario.runUntilSourceIsKilled(ctx, source, kafka.source.Close); err != nil {
 		return err
 	}
-	out.Printf("2. The source was killed. The group has processed %s there.", human.Plural(len(scenario.processed), "record"))
+
+	out.Printf("2. The source was killed. The group has processed %s there.",
+		human.Plural(len(scenario.processed), "record"))
 	out.Printf("3. causeway failover --topics %s --yes", failoverTopic)
 	if err := scenario.failOver(ctx); err != nil {
 		return fmt.Errorf("the failover failed: %w", err)
 	}
+
 	out.Printf("4. The producer and the group continue on the target.")
 	if err := scenario.runOnTarget(ctx, target); err != nil {
 		return err
@@ -84,6 +88,7 @@ func (c Config) playFailover(parent context.Context, kafka embeddedClusters, api
 	if err := consume(ctx, target, stored); err != nil {
 		return err
 	}
+
 	verdict, ok := judge(stored, scenario.processed)
 	out.Printf("verdict: %s", verdict)
 	if !ok {
@@ -164,7 +169,8 @@ func (d *failoverDemo) failOver(ctx context.Context) error {
 	d.out.Printf("   missing on the target: %s", plan.Totals.MissingText())
 	for _, g := range plan.Groups {
 		for _, p := range g.Partitions {
-			d.out.Printf("   group %s resumes %s-%d at offset %s (%s)", g.Group, p.Topic, p.Partition, human.Count(p.TargetOffset), p.State)
+			d.out.Printf("   group %s resumes %s-%d at offset %s (%s)",
+				g.Group, p.Topic, p.Partition, human.Count(p.TargetOffset), p.State)
 		}
 	}
 	return nil
@@ -194,8 +200,10 @@ func (d *failoverDemo) produce(ctx context.Context, bootstrap []string, acked fu
 		return err
 	}
 	defer producer.Close()
-	defer context.AfterFunc(ctx, producer.Close)() // fails the records in flight, which would be retried for ever
-	for start := time.Now(); backoff.Sleep(ctx, 20*time.Millisecond); {
+	unregister := context.AfterFunc(ctx, producer.Close) // fails the records in flight, which would be retried for ever
+	defer unregister()
+	start := time.Now()
+	for backoff.Sleep(ctx, 20*time.Millisecond) {
 		due := int(time.Since(start).Seconds()*float64(d.Rate)) - d.produced
 		if err = producer.ProduceSync(ctx, d.next(due)...).FirstErr(); err != nil {
 			return fmt.Errorf("failed to produce: %w", err)
@@ -218,7 +226,8 @@ func (d *failoverDemo) next(n int) (records []*kgo.Record) {
 }
 
 func newProducer(ctx context.Context, bootstrap []string) (*kgo.Client, error) {
-	producer, err := kgo.NewClient(kgo.WithContext(ctx), kgo.SeedBrokers(bootstrap...), kgo.DefaultProduceTopic(failoverTopic),
+	producer, err := kgo.NewClient(kgo.WithContext(ctx), kgo.SeedBrokers(bootstrap...),
+		kgo.DefaultProduceTopic(failoverTopic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ClientID("checkout"))
 	if err != nil {
 		return nil, fmt.Errorf("failed to create the producer: %w", err)
@@ -228,7 +237,9 @@ func newProducer(ctx context.Context, bootstrap []string) (*kgo.Client, error) {
 
 // groupOptions makes a consumer a member of the demo's group. start applies to partitions without a committed offset.
 func groupOptions(start kgo.Offset) []kgo.Opt {
-	return []kgo.Opt{kgo.ConsumerGroup(failoverGroup), kgo.AutoCommitInterval(200 * time.Millisecond), kgo.ConsumeResetOffset(start)}
+	return []kgo.Opt{
+		kgo.ConsumerGroup(failoverGroup), kgo.AutoCommitInterval(200 * time.Millisecond), kgo.ConsumeResetOffset(start),
+	}
 }
 
 // consume counts the values of the topic in seen, until it has read lastValue in every partition.
@@ -244,6 +255,7 @@ func readValues(ctx context.Context, bootstrap []string, handle func(value strin
 		kgo.ConsumeTopics(failoverTopic),
 		kgo.FetchMaxWait(failoverPoll),
 	)
+
 	consumer, err := kgo.NewClient(options...)
 	if err != nil {
 		return fmt.Errorf("failed to create the consumer: %w", err)
@@ -279,8 +291,10 @@ func judge(stored, processed map[string]int) (verdict string, ok bool) {
 		}
 	}
 	if missed > 0 || duplicated > 0 {
-		return fmt.Sprintf("the group missed %s, and the target has %s", human.Plural(missed, "record"), human.Plural(duplicated, "duplicate")), false
+		return fmt.Sprintf("the group missed %s, and the target has %s",
+			human.Plural(missed, "record"), human.Plural(duplicated, "duplicate")), false
 	}
-	return fmt.Sprintf("the group missed none of the %s on the target; it processed %s again that followed its last synced commit",
+	return fmt.Sprintf("the group missed none of the %s on the target; "+
+		"it processed %s again that followed its last synced commit",
 		human.Plural(len(stored), "record"), human.Plural(again, "record")), true
 }

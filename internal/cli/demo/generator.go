@@ -67,7 +67,8 @@ type Generator struct {
 func NewGenerator(bootstrap []string, perSecond int) (*Generator, error) {
 	g := &Generator{rate: perSecond, topics: Topics(), random: rand.New(rand.NewPCG(1, 2))}
 	for _, t := range g.topics {
-		client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ClientID("causeway-demo"), kgo.DefaultProduceTopic(t.Name),
+		client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ClientID("causeway-demo"),
+			kgo.DefaultProduceTopic(t.Name),
 			t.codec, kgo.ProducerLinger(20*time.Millisecond))
 		if err != nil {
 			g.Close()
@@ -101,6 +102,7 @@ func (g *Generator) Run(ctx context.Context) error {
 		}
 		backoff.Sleep(ctx, tick)
 	}
+
 	limited, cancel := context.WithTimeout(last, 10*time.Second)
 	defer cancel()
 	for i, c := range g.clients {
@@ -130,10 +132,12 @@ func (g *Generator) produce(ctx context.Context, n int) {
 func (g *Generator) record(n int) *kgo.Record {
 	id := g.random.IntN(5000)
 	rec := &kgo.Record{
-		Key:       fmt.Appendf(nil, "id-%d", id),
-		Value:     fmt.Appendf(nil, `{"n":%d,"id":%d,"amount":%d.%02d,"note":%q}`, n, id, g.random.IntN(1000), g.random.IntN(100), strings.Repeat("causeway ", 1+g.random.IntN(30))),
+		Key: fmt.Appendf(nil, "id-%d", id),
+		Value: fmt.Appendf(nil, `{"n":%d,"id":%d,"amount":%d.%02d,"note":%q}`,
+			n, id, g.random.IntN(1000), g.random.IntN(100), strings.Repeat("causeway ", 1+g.random.IntN(30))),
 		Timestamp: time.Now().Truncate(time.Millisecond),
 	}
+
 	switch g.random.IntN(20) {
 	case 0:
 		rec.Value = nil
@@ -142,7 +146,12 @@ func (g *Generator) record(n int) *kgo.Record {
 	case 2:
 		rec.Key = nil
 	case 3:
-		rec.Headers = []kgo.RecordHeader{{Key: "trace", Value: fmt.Appendf(nil, "%016x", g.random.Uint64())}, {Key: "trace", Value: []byte("twice")}, {Key: "null", Value: nil}}
+		rec.Headers = []kgo.RecordHeader{
+			{
+				Key:   "trace",
+				Value: fmt.Appendf(nil, "%016x", g.random.Uint64()),
+			}, {Key: "trace", Value: []byte("twice")}, {Key: "null", Value: nil},
+		}
 	}
 	return rec
 }

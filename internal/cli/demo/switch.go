@@ -35,7 +35,9 @@ type switchDemo struct {
 }
 
 // playSwitch starts a gateway and its clients, and runs the switches.
-func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, stateDir, apiURL string, out Console) (err error) {
+func (c Config) playSwitch(
+	parent context.Context, kafka embeddedClusters, stateDir, apiURL string, out Console,
+) (err error) {
 	api := client.New(client.Config{URL: apiURL, Token: func() (string, error) { return "", nil }}, out.Log)
 	defer api.Close()
 	scenario := &switchDemo{
@@ -53,22 +55,27 @@ func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, state
 			err = context.Cause(ctx)
 		}
 	}()
+
 	source, target := kafka.addresses()
 	jobs.Go(func() {
 		fail(c.Gateway(ctx, "--upstream", strings.Join(source, ","), "--target-upstream", strings.Join(target, ","),
-			"--api", apiURL, "--token-file", "", "--state", stateDir, "--listen", "127.0.0.1:0", "--advertise", "127.0.0.1"))
+			"--api", apiURL, "--token-file", "", "--state", stateDir, "--listen", "127.0.0.1:0",
+			"--advertise", "127.0.0.1"))
 	})
 	if err = await(ctx, "the gateway", func() bool { return scenario.forwards(ctx, 0) }); err != nil {
 		return err
 	}
+
 	gateway := []string{scenario.gateway.Address}
 	out.Printf("gateway         %s", scenario.gateway.Address)
-	member := append(groupOptions(kgo.NewOffset().AtStart()), kgo.ClientID(failoverGroup), kgo.HeartbeatInterval(500*time.Millisecond))
+	member := append(groupOptions(kgo.NewOffset().AtStart()), kgo.ClientID(failoverGroup),
+		kgo.HeartbeatInterval(500*time.Millisecond))
 	jobs.Go(func() { fail(scenario.produce(ctx, gateway, scenario.producer.acknowledged)) })
 	jobs.Go(func() { fail(readValues(ctx, gateway, scenario.group.read, member...)) })
 	jobs.Go(func() { fail(readValues(ctx, source, scenario.stored[east].read)) })
 	jobs.Go(func() { fail(readValues(ctx, target, scenario.stored[west].read)) })
-	out.Printf("1. A producer writes %s records/s through the gateway, and the consumer group %s reads them. Neither is restarted.",
+	out.Printf("1. A producer writes %s records/s through the gateway, "+
+		"and the consumer group %s reads them. Neither is restarted.",
 		human.Count(c.Rate), failoverGroup)
 	return scenario.runSwitches(ctx, apiURL)
 }
@@ -92,6 +99,7 @@ func (d *switchDemo) runSwitches(ctx context.Context, apiURL string) error {
 			return err
 		}
 	}
+
 	d.out.Printf("4. The clients keep running. Move them again at %s/ui/#/gateways", strings.TrimSuffix(apiURL, "/"))
 	start := time.Now()
 	for d.Duration == 0 || time.Since(start) < d.Duration {
@@ -99,7 +107,8 @@ func (d *switchDemo) runSwitches(ctx context.Context, apiURL string) error {
 			break
 		}
 		if d.forwards(ctx, d.gateway.Generation+1) {
-			if err := d.report(ctx); err != nil && ctx.Err() == nil { // the user may have chosen a failover, which can lose records
+			// The user may have chosen a failover, which can lose records.
+			if err := d.report(ctx); err != nil && ctx.Err() == nil {
 				d.out.Printf("   %v", err)
 			}
 		}
@@ -128,6 +137,7 @@ func (d *switchDemo) report(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	stored := cluster.snapshot()
 	group := d.group.snapshot()
 	d.out.Printf("   switch %d: the clients use %s. Longest pause: producer %s, group %s.",

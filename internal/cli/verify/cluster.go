@@ -45,6 +45,7 @@ func openSide(ctx context.Context, name string, cfg cluster.Config, committed bo
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+
 	return &side{
 		name:      name,
 		cluster:   cfg.Name,

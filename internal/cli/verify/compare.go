@@ -24,7 +24,8 @@ type pair struct {
 	// includes the original of every record in the target range.
 	sourceFrom, sourceEnd int64
 	targetFrom, targetEnd int64
-	// sourceStart and targetStart are later offsets at which Config.Since or Config.MirrorStart starts the comparison, or 0.
+	// sourceStart and targetStart are later offsets at which Config.Since or Config.MirrorStart starts the comparison,
+	// or 0.
 	sourceStart, targetStart int64
 	since                    time.Time // Config.Since
 	located                  bool      // the comparison does not start at the log start offsets
@@ -49,7 +50,8 @@ type pair struct {
 // handle applies the route's filter and transform to a source record, and returns the record that the target must have.
 func (p *pair) handle(rec *kgo.Record) (want *kgo.Record, keep bool, err error) {
 	if want, keep, err = applyFilter(rec, p.filter); err != nil {
-		return nil, false, fmt.Errorf("failed to apply the filter and transform to %s at offset %d: %w", p.source, rec.Offset, err)
+		return nil, false, fmt.Errorf("failed to apply the filter and transform to %s at offset %d: %w",
+			p.source, rec.Offset, err)
 	}
 	return want, keep, nil
 }
@@ -108,12 +110,18 @@ func (p *pair) alignments() []alignment {
 // compare compares a source partition with its target partition. If the source is compacted, it compares the latest
 // record of each key. Otherwise it compares record by record.
 func compare(ctx context.Context, source, target *side, partitions pair) (outcome, error) {
-	if partitions.sameOffsets && partitions.sourceFrom == partitions.sourceEnd && partitions.targetEnd < partitions.sourceEnd { // there is no record to compare
-		return outcome{shifted: partitions.describe("the next record gets source offset %d, but the target ends at offset %d", partitions.sourceEnd, partitions.targetEnd)}, nil
+	// There is no record to compare.
+	if partitions.sameOffsets && partitions.sourceFrom == partitions.sourceEnd &&
+		partitions.targetEnd < partitions.sourceEnd {
+		return outcome{
+			shifted: partitions.describe("the next record gets source offset %d, but the target ends at offset %d",
+				partitions.sourceEnd, partitions.targetEnd),
+		}, nil
 	}
 	if partitions.retention.compacted {
 		return compareTables(ctx, source, target, partitions)
 	}
+
 	var best outcome
 	rest := partitions.fromStart()
 	for i, align := range rest.alignments() {
@@ -128,6 +136,7 @@ func compare(ctx context.Context, source, target *side, partitions pair) (outcom
 		if err := comparison.run(ctx); err != nil || comparison.out.difference == "" {
 			return comparison.out, err
 		}
+
 		switch {
 		// Compare only the latest record of each key in two cases. Either the source log has been compacted in the
 		// past, or the target log has been compacted and the source topic's configs cannot be read.
@@ -136,6 +145,7 @@ func compare(ctx context.Context, source, target *side, partitions pair) (outcom
 		case comparison.to.cleaned:
 			comparison.out.difference += "; the target topic is compacted, but the source topic is not"
 		}
+
 		if i == 0 || comparison.out.records > best.records {
 			best = comparison.out
 		}
@@ -189,7 +199,8 @@ func (l *lockstep) run(ctx context.Context) error {
 func (l *lockstep) expected(ctx context.Context) (want *kgo.Record, optional bool, err error) {
 	for {
 		rec, optional, err := l.from.peekShared(ctx, l.sourceEnd)
-		emptied := l.purged && l.olderAllowed && l.sourceFrom == l.sourceEnd // the target may keep records that will never be copied back
+		// The target may keep records that will never be copied back.
+		emptied := l.purged && l.olderAllowed && l.sourceFrom == l.sourceEnd
 		if errors.Is(err, io.EOF) && l.sourceLags && !emptied {
 			rec, optional, err = l.awaitSource(ctx)
 		}
@@ -223,7 +234,8 @@ func (l *lockstep) postpone(want *kgo.Record) error {
 	l.out.unchecked++
 	l.postponed[l.hash(want)]++
 	if len(l.postponed) > maxPostponed {
-		return fmt.Errorf("cannot compare %s: too many records of an inexact gap have no known place on the target", l.source)
+		return fmt.Errorf("cannot compare %s: too many records of an inexact gap have no known place on the target",
+			l.source)
 	}
 	return nil
 }
@@ -268,6 +280,7 @@ func (l *lockstep) match(ctx context.Context, want *kgo.Record, optional bool) e
 		case err != nil:
 			return err
 		}
+
 		diff := difference(want, got)
 		older, newer := l.misaligned(want, got, diff)
 		switch {
@@ -345,8 +358,10 @@ func (l *lockstep) finish(ctx context.Context) error {
 	}
 	if l.retained != nil && !l.retention.satisfiedBy(l.to.bytes) {
 		l.complete = true
-		l.differ("source offset %d is missing on the target, which has deleted its records before offset %d although the source still retains them; "+
-			"the %s after the deleted range are equal", l.retained.Offset, l.targetFrom, human.Plural(l.out.records, "record"))
+		l.differ("source offset %d is missing on the target, "+
+			"which has deleted its records before offset %d although the source still retains them; "+
+			"the %s after the deleted range are equal", l.retained.Offset, l.targetFrom,
+			human.Plural(l.out.records, "record"))
 	}
 	return nil
 }
@@ -368,7 +383,8 @@ func (l *lockstep) checkExtraRecords(ctx context.Context) error {
 		case spare:
 			l.out.unchecked++
 		default:
-			l.differ("target offset %d has a record that the source does not have: key %s, value %s", extra.Offset, show(extra.Key), show(extra.Value))
+			l.differ("target offset %d has a record that the source does not have: key %s, value %s", extra.Offset,
+				show(extra.Key), show(extra.Value))
 			return nil
 		}
 	}

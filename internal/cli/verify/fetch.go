@@ -118,16 +118,19 @@ func (r *partitionReader) each(ctx context.Context, end int64, visit func(*kgo.R
 }
 
 func (r *partitionReader) stalled(end int64) error {
-	return fmt.Errorf("timed out reading %s on the %s: received no records from offset %d, although the log ends at %d", r.at, r.side.name, r.next, end)
+	return fmt.Errorf("timed out reading %s on the %s: received no records from offset %d, although the log ends at %d",
+		r.at, r.side.name, r.next, end)
 }
 
-// poll fetches until the position advances. It retries retriable errors, so that a slow cluster is not mistaken for a missing record.
+// poll fetches until the position advances. It retries retriable errors, so that a slow cluster is not mistaken for a
+// missing record.
 func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, timeout+readTimeout)
 	defer cancel()
 	start := time.Now()
 	from := r.next
-	for empty := 0; ; {
+	empty := 0
+	for {
 		fetched, err := r.fetch(limited)
 		if err != nil {
 			if !retriableFetch(err) || limited.Err() != nil {
@@ -142,6 +145,7 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 		if err = r.decode(fetched); err != nil {
 			return r.explain(err)
 		}
+
 		waited := time.Since(start)
 		switch {
 		case r.next > from:
@@ -173,8 +177,10 @@ var errOutOfRange = errors.New("OFFSET_OUT_OF_RANGE")
 
 func (r *partitionReader) explain(err error) error {
 	if errors.Is(err, kerr.OffsetOutOfRange) {
-		return fmt.Errorf("%s on the %s no longer has offset %d (%w): retention deleted it during the comparison, or the log was truncated. "+
-			"This does not mean that the copy is wrong. Run verify again with --from earliest; if the error recurs, compare fewer --topics at once or temporarily increase the retention",
+		return fmt.Errorf("%s on the %s no longer has offset %d (%w): retention deleted it during the comparison, "+
+			"or the log was truncated. "+
+			"This does not mean that the copy is wrong. Run verify again with --from earliest; "+
+			"if the error recurs, compare fewer --topics at once or temporarily increase the retention",
 			r.at, r.side.name, r.next, errOutOfRange)
 	}
 	// The cause is not wrapped, because callers would mistake the io.EOF of a closed connection for the end of the
@@ -195,6 +201,7 @@ func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPa
 		}
 		r.leader = r.side.client.Broker(int(p.Leader))
 	}
+
 	req := kmsg.NewPtrFetchRequest()
 	part := kmsg.NewFetchRequestTopicPartition()
 	req.MaxWaitMillis = int32(min(fetchWait, r.side.idle).Milliseconds())
@@ -203,6 +210,7 @@ func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPa
 	if r.side.committed {
 		req.IsolationLevel = 1
 	}
+
 	part.Partition = r.at.Partition
 	part.FetchOffset = r.next
 	part.PartitionMaxBytes = fetchBytes
@@ -214,7 +222,9 @@ func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPa
 	if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 { // a broker that enforces a quota sends an empty response (KIP-219)
+
+	// A broker that enforces a quota sends an empty response (KIP-219).
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil, kerr.ThrottlingQuotaExceeded
 	}
 	p := &resp.Topics[0].Partitions[0]
@@ -229,6 +239,7 @@ func (r *partitionReader) decode(fetched *kmsg.FetchResponseTopicPartition) erro
 		Partition:      r.at.Partition,
 		IsolationLevel: kgo.ReadUncommitted(),
 	}
+
 	r.end = fetched.HighWatermark
 	if r.side.committed && fetched.LastStableOffset >= 0 { // Kafka 0.10 has no last stable offset
 		r.end = fetched.LastStableOffset
@@ -258,12 +269,14 @@ func (r *partitionReader) inspect(data []byte, end int64) {
 		if header.last < from {
 			continue
 		}
+
 		n := 0
 		for ; n < len(records) && records[n].Offset <= header.last; n++ {
 			if header.overridesTime {
 				records[n].Timestamp = time.UnixMilli(header.timestamp)
 			}
 		}
+
 		if header.legacy {
 			header.first = from
 			header.count = int64(n)
@@ -280,8 +293,8 @@ type batchHeader struct {
 	size               int
 	first, last, count int64 // for a message of format 0 or 1, only the last offset is known
 	legacy             bool
-	// overridesTime means that timestamp applies to all records: format 0 has no timestamp (-1), and a message of format 1 with LogAppendTime
-	// overrides the timestamps of the messages compressed inside it (KIP-32).
+	// overridesTime means that timestamp applies to all records: format 0 has no timestamp (-1), and a message of
+	// format 1 with LogAppendTime overrides the timestamps of the messages compressed inside it (KIP-32).
 	overridesTime bool
 	timestamp     int64
 }
@@ -296,11 +309,18 @@ func readBatchHeader(data []byte) (header batchHeader, ok bool) {
 	if header.size > len(data) {
 		return header, false
 	}
+
 	switch data[magicAt] {
 	case 0:
 		var m kmsg.MessageV0
 		err := m.ReadFrom(data[:header.size])
-		return batchHeader{size: header.size, last: m.Offset, legacy: true, overridesTime: true, timestamp: -1}, err == nil
+		return batchHeader{
+			size:          header.size,
+			last:          m.Offset,
+			legacy:        true,
+			overridesTime: true,
+			timestamp:     -1,
+		}, err == nil
 	case 1:
 		var m kmsg.MessageV1
 		err := m.ReadFrom(data[:header.size])

@@ -60,12 +60,16 @@ func (v *verification) applyHistory(source, target *side, partitions *pair, foun
 		end = &partitions.sourceEnd
 		gaps = &partitions.sourceGaps
 	}
+
 	switch ends := latest.Offsets; {
 	case ends == nil:
 		partitions.sourceLags = latest.Reversed
-	case partitions.retention.compacted: // compaction deletes mirrored records that applications have replaced, so such a log cannot be cut
+	case partitions.retention.compacted:
+		// Compaction deletes mirrored records that applications have replaced, so such a log cannot be cut.
 		cutover := int64(ends[standby.Partition])
-		*gaps = append(slices.DeleteFunc(*gaps, func(g gap) bool { return g.from > cutover }), gap{from: cutover, to: noEnd})
+		*gaps = append(slices.DeleteFunc(*gaps, func(g gap) bool {
+			return g.from > cutover
+		}), gap{from: cutover, to: noEnd})
 	default:
 		*end = min(*end, max(from, int64(ends[standby.Partition])))
 	}

@@ -32,7 +32,8 @@ func difference(a, b *kgo.Record) string {
 	}
 	for i, h := range a.Headers { // header order matters, and a key can occur more than once
 		if g := b.Headers[i]; h.Key != g.Key || !same(h.Value, g.Value) {
-			return fmt.Sprintf("header %d differs: source %q=%s, target %q=%s", i, h.Key, show(h.Value), g.Key, show(g.Value))
+			return fmt.Sprintf("header %d differs: source %q=%s, target %q=%s",
+				i, h.Key, show(h.Value), g.Key, show(g.Value))
 		}
 	}
 	return ""
@@ -78,11 +79,19 @@ func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z
 
 // applyFilter runs the route's filter and transform on a source record. It returns the record that the target must
 // have, or keep == false if the record is dropped.
-func applyFilter(record *kgo.Record, filter func(*batch.Record) (batch.Verdict, error)) (expected *kgo.Record, keep bool, err error) {
+func applyFilter(
+	record *kgo.Record, filter func(*batch.Record) (batch.Verdict, error),
+) (expected *kgo.Record, keep bool, err error) {
 	if filter == nil {
 		return record, true, nil
 	}
-	in := &batch.Record{Offset: route.Offset(record.Offset), Timestamp: record.Timestamp.UnixMilli(), Key: record.Key, Value: record.Value}
+	in := &batch.Record{
+		Offset:    route.Offset(record.Offset),
+		Timestamp: record.Timestamp.UnixMilli(),
+		Key:       record.Key,
+		Value:     record.Value,
+	}
+
 	for _, h := range record.Headers {
 		in.Headers = append(in.Headers, batch.Header{Key: h.Key, Value: h.Value})
 	}
@@ -90,11 +99,13 @@ func applyFilter(record *kgo.Record, filter func(*batch.Record) (batch.Verdict, 
 	if err != nil || decision == batch.Drop {
 		return nil, false, err
 	}
+
 	out := *record
 	out.Key = in.Key
 	out.Value = in.Value
 	out.Headers = nil
-	if in.Timestamp != record.Timestamp.UnixMilli() { // convert only a modified timestamp, because kgo cannot represent every timestamp exactly
+	// Convert only a modified timestamp, because kgo cannot represent every timestamp exactly.
+	if in.Timestamp != record.Timestamp.UnixMilli() {
 		out.Timestamp = time.UnixMilli(in.Timestamp)
 	}
 	for _, h := range in.Headers {

@@ -41,7 +41,8 @@ func expectedCleanup(source, overrides map[string]string, now time.Time) cleanup
 	if !strings.Contains(policy, "delete") {
 		return r
 	}
-	if ms, err := strconv.ParseInt(value(topicconfig.RetentionMs), 10, 64); err == nil && ms >= 0 && ms < now.UnixMilli() {
+	ms, err := strconv.ParseInt(value(topicconfig.RetentionMs), 10, 64)
+	if err == nil && ms >= 0 && ms < now.UnixMilli() {
 		r.expired = time.UnixMilli(now.UnixMilli() - ms)
 	}
 	if bytes, err := strconv.ParseInt(value(topicconfig.RetentionBytes), 10, 64); err == nil {
@@ -73,7 +74,9 @@ func (v *verification) findPurged(ctx context.Context, target *side, pairs []pai
 // checkRetention reports the standby's topics that will delete data earlier than their originals. Such a copy can be
 // equal now and incomplete after the standby's next retention check. It returns the configs of the selected source
 // topics that the principal may describe.
-func (v *verification) checkRetention(ctx context.Context, source, target *side, found *Result) (map[string]map[string]string, error) {
+func (v *verification) checkRetention(
+	ctx context.Context, source, target *side, found *Result,
+) (map[string]map[string]string, error) {
 	var names []string
 	sourcesOf := map[string][]string{} // by target topic
 	for _, name := range slices.Sorted(maps.Keys(source.partitions)) {
@@ -83,6 +86,7 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 			sourcesOf[t.Target] = append(sourcesOf[t.Target], name)
 		}
 	}
+
 	policy := v.Route.Sync.Configs
 	targets := slices.Sorted(maps.Keys(sourcesOf))
 	sourceConfigs, sourceErrs := source.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), names...)
@@ -94,13 +98,16 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 			err = cmp.Or(err, sourceErrs[s])
 			sources = append(sources, topicconfig.Source{Partitions: source.partitions[s], Configs: sourceConfigs[s]})
 		}
+
 		if class := errclass.Of(err); class == errclass.Authorization || class == errclass.Invalid {
-			found.Warnings = append(found.Warnings, fmt.Sprintf("the retention of target topic %s was not compared: %v", name, err))
+			found.Warnings = append(found.Warnings,
+				fmt.Sprintf("the retention of target topic %s was not compared: %v", name, err))
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
+
 		standby := topicconfig.Target{Partitions: target.partitions[name], Configs: targetConfigs[name]}
 		rules := policy
 		if v.promotionOf(sourcesOf[name][0]).Reversed { // a failback needs a target topic that has only one source topic

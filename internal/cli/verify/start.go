@@ -37,6 +37,7 @@ func (v *verification) findStarts(ctx context.Context, source, target *side, pai
 	if err := v.listStarts(ctx, source, target, pairs); err != nil {
 		return err
 	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentPartitions)
 	for i := range pairs {
@@ -48,7 +49,9 @@ func (v *verification) findStarts(ctx context.Context, source, target *side, pai
 				return p.findMirrorStart(ctx, source, target)
 			}
 			// The listed offset can be that of a record without a copy, and older records can follow that record.
-			p.sourceStart, err = p.firstSource(ctx, source, func(rec *kgo.Record) bool { return rec.Timestamp.UnixMilli() >= v.Since.UnixMilli() })
+			p.sourceStart, err = p.firstSource(ctx, source, func(rec *kgo.Record) bool {
+				return rec.Timestamp.UnixMilli() >= v.Since.UnixMilli()
+			})
 			return err
 		})
 	}
@@ -65,6 +68,7 @@ func (v *verification) listStarts(ctx context.Context, source, target *side, pai
 		sourceTopics = append(sourceTopics, pairs[i].source.Topic)
 		targetTopics = append(targetTopics, pairs[i].target.Topic)
 	}
+
 	at := max(0, v.Since.UnixMilli()) // negative timestamps have special meanings in ListOffsets
 	listAt := func(cluster *side, topics []string) (kadm.ListedOffsets, error) {
 		listed, err := cluster.admin.ListOffsetsAfterMilli(ctx, at, slices.Compact(topics)...)
@@ -73,6 +77,7 @@ func (v *verification) listStarts(ctx context.Context, source, target *side, pai
 		}
 		return listed, listed.Error()
 	}
+
 	sources, err := listAt(source, sourceTopics)
 	if err != nil {
 		return fmt.Errorf("failed to list the offsets for the time of --from: %w", err)
@@ -116,11 +121,11 @@ func (r *partitionReader) unlessEnd(err error, end int64) error {
 	return err
 }
 
-// findMirrorStart sets sourceStart to the first source record that equals the target's first record. The checkpoints cannot
-// supply that offset, because another mirroring tool may have copied the record.
+// findMirrorStart sets sourceStart to the first source record that equals the target's first record. The checkpoints
+// cannot supply that offset, because another mirroring tool may have copied the record.
 //
-// If no source record is equal, the whole partition is compared: the source may have deleted the original, or the record is
-// a difference. In a compacted partition, the timestamp of the record gives the start instead.
+// If no source record is equal, the whole partition is compared: the source may have deleted the original, or the
+// record is a difference. In a compacted partition, the timestamp of the record gives the start instead.
 func (p *pair) findMirrorStart(ctx context.Context, source, target *side) error {
 	r := target.read(p.target, p.targetFrom, p.targetGaps...)
 	r.compacted = p.retention.compacted
@@ -134,9 +139,12 @@ func (p *pair) findMirrorStart(ctx context.Context, source, target *side) error 
 		}
 		return sourceErr
 	}
+
 	start, err := p.firstSource(ctx, source, func(want *kgo.Record) bool { return difference(want, first) == "" })
 	if err == nil && start == p.sourceEnd && p.retention.compacted {
-		start, err = p.firstSource(ctx, source, func(want *kgo.Record) bool { return !want.Timestamp.Before(first.Timestamp) })
+		start, err = p.firstSource(ctx, source, func(want *kgo.Record) bool {
+			return !want.Timestamp.Before(first.Timestamp)
+		})
 	}
 	if start < p.sourceEnd {
 		p.sourceStart = start
@@ -160,5 +168,6 @@ func (p *pair) fromStart() pair {
 
 // mayPrecedeStart reports whether the original of a target record can be older than Config.Since.
 func (p *pair) mayPrecedeStart(rec *kgo.Record) bool {
-	return !p.since.IsZero() && (rec.Timestamp.UnixMilli() < p.since.UnixMilli() || rec.Attrs.TimestampType() == appendTime)
+	return !p.since.IsZero() &&
+		(rec.Timestamp.UnixMilli() < p.since.UnixMilli() || rec.Attrs.TimestampType() == appendTime)
 }

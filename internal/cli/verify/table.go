@@ -48,8 +48,8 @@ func (r *row) equal() bool {
 	return t.live && s.digest == t.digest && (s.timestamp == t.timestamp || t.appendTime)
 }
 
-// tableComparison compares a pair of compacted partitions by the latest record of each key. The log cleaners of the two clusters run independently,
-// so the records of a correct copy differ from those of its source.
+// tableComparison compares a pair of compacted partitions by the latest record of each key. The log cleaners of the two
+// clusters run independently, so the records of a correct copy differ from those of its source.
 type tableComparison struct {
 	pair
 	from, to *partitionReader
@@ -77,7 +77,8 @@ func (t *tableComparison) run(ctx context.Context) error {
 	if err := t.from.each(ctx, t.sourceEnd, t.addSource); err != nil {
 		return err
 	}
-	if err := t.to.each(ctx, t.targetEnd, func(rec *kgo.Record) error { return t.setTarget(t.row(rec), rec) }); err != nil {
+	err := t.to.each(ctx, t.targetEnd, func(rec *kgo.Record) error { return t.setTarget(t.row(rec), rec) })
+	if err != nil {
 		return err
 	}
 	t.keepDifferences()
@@ -133,7 +134,8 @@ func (t *tableComparison) setTarget(entry *row, rec *kgo.Record) error {
 // of retention (cleanup.policy=compact,delete). Retention deletes only the start of a log. A missing record is
 // therefore tolerated only if it is older than all records that both clusters still have.
 //
-// A key whose latest record is in a known gap cannot be checked, because compaction may have removed the record before it.
+// A key whose latest record is in a known gap cannot be checked, because compaction may have removed the record before
+// it.
 func (t *tableComparison) keepDifferences() {
 	firstSource := int64(noEnd)
 	firstTarget := int64(noEnd)
@@ -148,11 +150,13 @@ func (t *tableComparison) keepDifferences() {
 		}
 		delete(t.rows, key)
 	}
+
 	for key, r := range t.rows {
 		beforeTargetStart := t.targetDeleted && firstSource != noEnd && r.source.offset < firstSource
 		retentionApplies := t.retention.expires(r.source.timestamp) || t.retention.satisfiedBy(t.to.bytes)
 		switch {
-		case r.source.present && r.source.offset < t.sourceStart: // the key was last written before the start of the comparison
+		case r.source.present && r.source.offset < t.sourceStart:
+			// The key was last written before the start of the comparison.
 		case !r.source.present && !t.since.IsZero() && r.target.timestamp < t.since.UnixMilli():
 		case r.source.inGap || r.target.inGap:
 			t.out.unchecked++
@@ -244,10 +248,12 @@ func (t *tableComparison) acceptNewerValues(ctx context.Context) error {
 func (t *tableComparison) report(ctx context.Context) error {
 	var first *row
 	for _, r := range t.rows {
-		if first == nil || r.source.offset < first.source.offset || r.source.offset == first.source.offset && r.target.offset < first.target.offset {
+		if first == nil || r.source.offset < first.source.offset ||
+			r.source.offset == first.source.offset && r.target.offset < first.target.offset {
 			first = r
 		}
 	}
+
 	want, err := reread(ctx, t.from, first.source)
 	if err != nil {
 		return err
@@ -256,6 +262,7 @@ func (t *tableComparison) report(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var text string
 	switch {
 	case want == nil:
@@ -266,7 +273,8 @@ func (t *tableComparison) report(ctx context.Context) error {
 		if want, _, err = t.handle(want); err != nil {
 			return err
 		}
-		text = fmt.Sprintf("key %s, source offset %d, target offset %d: %s", show(want.Key), want.Offset, got.Offset, difference(want, got))
+		text = fmt.Sprintf("key %s, source offset %d, target offset %d: %s",
+			show(want.Key), want.Offset, got.Offset, difference(want, got))
 	}
 	t.out.difference = t.describe("%s (compared by the latest value of each key; differing keys: %d)", text, len(t.rows))
 	return nil

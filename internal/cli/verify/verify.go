@@ -26,8 +26,9 @@ import (
 // maxConcurrentPartitions is how many partitions are read at the same time.
 const maxConcurrentPartitions = 4
 
-// A comparison restarts with new offsets if records are deleted before it reads them, for example because the mirror purges
-// the copy of a repartition topic. A long comparison does not restart, because retention would probably interrupt it again.
+// A comparison restarts with new offsets if records are deleted before it reads them, for example because the mirror
+// purges the copy of a repartition topic. A long comparison does not restart, because retention would probably
+// interrupt it again.
 const (
 	maxRestarts   = 2
 	restartWindow = time.Minute
@@ -41,11 +42,13 @@ type Config struct {
 	Sample  float64       // the fraction of each topic's partitions to compare, in (0, 1]
 	// Checkpoints loads the offsets at which the comparison starts. If it is nil, whole logs are compared.
 	Checkpoints func(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
-	// Since starts the comparison of each partition at the first source record whose timestamp is not earlier, unless it is zero.
+	// Since starts the comparison of each partition at the first source record whose timestamp is not earlier, unless
+	// it is zero.
 	Since time.Time
 	// MirrorStart starts the comparison of each partition at the original of the target's first record.
 	MirrorStart bool
-	// Reversed is true if the route now mirrors from the target of File to its source. The comparison keeps the direction of File.
+	// Reversed is true if the route now mirrors from the target of File to its source. The comparison keeps the
+	// direction of File.
 	Reversed bool
 	// Promotions replaces Reversed for the topics that have had a cutover. Its keys are the source topics of File.
 	Promotions map[string]Promotion
@@ -57,8 +60,8 @@ type Config struct {
 // Promotion is the result of the latest cutover of a topic.
 type Promotion struct {
 	Reversed bool // see Config.Reversed
-	// Offsets holds the cutover offsets, by partition of the cluster that the route has written to. Later records there are from
-	// applications, and are not compared. It is nil if the topic is mirrored again.
+	// Offsets holds the cutover offsets, by partition of the cluster that the route has written to. Later records there
+	// are from applications, and are not compared. It is nil if the topic is mirrored again.
 	Offsets map[int32]route.Offset
 }
 
@@ -87,14 +90,15 @@ type Result struct {
 	BeforeStart []Range `json:"before_start,omitempty"`
 	// Gaps lists the known gaps of the compared partitions. Their records are not differences.
 	Gaps []cutover.Gap `json:"known_gaps,omitempty"`
-	// Unchecked counts the records of inexact gaps for which no copy was confirmed. In a compacted partition, it counts the
-	// differing keys whose latest record is in a gap or follows a cutover.
+	// Unchecked counts the records of inexact gaps for which no copy was confirmed. In a compacted partition, it counts
+	// the differing keys whose latest record is in a gap or follows a cutover.
 	Unchecked int64 `json:"unchecked,omitempty"`
 	// GapsUnknown is the reason why the comparison did not have the known gaps.
 	GapsUnknown string `json:"known_gaps_unknown,omitempty"`
 	// IdenticalOffsets is set with route.preserve_offsets if every compared record has the same offset on both clusters.
 	IdenticalOffsets bool `json:"identical_offsets,omitempty"`
-	// NotCompared lists the topics and partitions that could not be compared, each with a reason. Equal is false if there are any.
+	// NotCompared lists the topics and partitions that could not be compared, each with a reason. Equal is false if
+	// there are any.
 	NotCompared []string `json:"not_compared"`
 	// AtRisk describes the target topics that delete data earlier than their source. Equal is false if there are any.
 	AtRisk []string `json:"at_risk,omitempty"`
@@ -123,6 +127,7 @@ func (v Result) String() string {
 		}
 		return text + ": " + v.compared()
 	}
+
 	if len(v.NotCompared) > 0 {
 		text = strings.TrimPrefix(text+"; not compared: "+strings.Join(v.NotCompared, "; "), "; ")
 	}
@@ -137,7 +142,8 @@ func (v Result) String() string {
 
 // compared summarizes the records that were equal.
 func (v Result) compared() string {
-	text := fmt.Sprintf("%s in %s of %s", human.Plural(v.Records, "record"), human.Plural(v.Partitions, "partition"), human.Plural(v.Topics, "topic"))
+	text := fmt.Sprintf("%s in %s of %s", human.Plural(v.Records, "record"), human.Plural(v.Partitions, "partition"),
+		human.Plural(v.Topics, "topic"))
 	if v.Older > 0 {
 		text += fmt.Sprintf(", plus %s older records that the source has already deleted", human.Count(v.Older))
 	}
@@ -145,10 +151,12 @@ func (v Result) compared() string {
 		text += fmt.Sprintf("; the target has deleted %s past the source's retention", human.Plural(v.Expired, "record"))
 	}
 	if v.Tables > 0 {
-		text += fmt.Sprintf("; %s compared by the latest value of each key", human.Plural(v.Tables, "compacted partition"))
+		text += fmt.Sprintf("; %s compared by the latest value of each key",
+			human.Plural(v.Tables, "compacted partition"))
 	}
 	if v.Unchecked > 0 {
-		text += fmt.Sprintf("; %s in known gaps or after a cutover could not be checked", human.Plural(v.Unchecked, "record"))
+		text += fmt.Sprintf("; %s in known gaps or after a cutover could not be checked",
+			human.Plural(v.Unchecked, "record"))
 	}
 	if len(v.BeforeStart) > 0 {
 		text += fmt.Sprintf("; the start of %s was not compared", human.Plural(len(v.BeforeStart), "partition"))
@@ -189,6 +197,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	defer target.close()
+
 	pairs, found, err := v.plan(ctx, source, target)
 	if err != nil {
 		return found, err
@@ -200,6 +209,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if err = v.findPurged(ctx, target, pairs); err != nil {
 		return found, err
 	}
+
 	for i := range pairs {
 		pairs[i].retention = expectedCleanup(configs[pairs[i].source.Topic], v.Route.Sync.Configs.Overrides, time.Now())
 		v.applyHistory(source, target, &pairs[i], &found)
@@ -207,13 +217,16 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if err = v.findStarts(ctx, source, target, pairs); err != nil {
 		return found, err
 	}
+
 	for i := range pairs {
 		found.omit(pairs[i].source, pairs[i].sourceFrom, pairs[i].sourceStart)
 		if pairs[i].startUnknown {
 			found.NotCompared = append(found.NotCompared, pairs[i].describe(
-				"the target partition is empty, so its start position is unknown (set --from to the time at which the mirror started)"))
+				"the target partition is empty, so its start position is unknown (set --from to the time at which "+
+					"the mirror started)"))
 		}
 	}
+
 	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
 		return found, err
 	}
@@ -226,6 +239,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if found.Difference == "" && found.shifted != "" {
 		found.Difference = found.shifted + "; apart from the offsets, the topics are equal: " + found.compared()
 	}
+
 	startsLate := v.Checkpoints != nil || len(found.BeforeStart) > 0
 	noProblem := found.Difference == "" && len(found.AtRisk) == 0
 	if startsLate && found.Records == 0 && noProblem {
@@ -249,6 +263,7 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 	for i := range pairs {
 		contexts[i], cancels[i] = context.WithCancel(ctx) //nolint:gosec,fatcontext // siblings, which group.Wait cancels
 	}
+
 	for i, p := range pairs {
 		group.Go(func() error {
 			out, err := compare(contexts[i], source, target, p) //nolint:contextcheck // a child of ctx
@@ -293,6 +308,7 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	if err := target.listTopics(ctx); err != nil {
 		return nil, Result{}, err
 	}
+
 	topics, found, err := v.selected(ctx, source, target)
 	if err != nil {
 		return nil, found, err
@@ -306,6 +322,7 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 				names[target] = append(names[target], topics[name].Target)
 			}
 		}
+
 		held, err := v.heldBack(ctx, active, names[active])
 		if err != nil {
 			return nil, found, err
@@ -319,6 +336,7 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 			maps.Copy(listed[s], some)
 		}
 	}
+
 	var pairs []pair
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t := topics[name]
@@ -328,7 +346,8 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 		}
 		pairs = append(pairs, some...)
 		found.Skipped += int(source.partitions[name]) - len(some)
-		pairs = append(pairs, v.extraTargetPartitions(t, source.partitions[name], target.partitions[t.Target], listed[target])...)
+		pairs = append(pairs,
+			v.extraTargetPartitions(t, source.partitions[name], target.partitions[t.Target], listed[target])...)
 	}
 	found.Partitions = len(pairs)
 	err = v.fromCheckpoints(ctx, pairs, &found)
@@ -353,6 +372,7 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 		topics[name] = t
 		sharing[t.Target] = append(sharing[t.Target], name)
 	}
+
 	v.checkSelection(ctx, source, &found)
 	for _, shared := range slices.Sorted(maps.Keys(sharing)) {
 		sources := sharing[shared]
@@ -361,7 +381,8 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 		case !exists:
 			found.absent = append(found.absent, shared)
 		case len(sources) > 1:
-			found.NotCompared = append(found.NotCompared, fmt.Sprintf("topics %s share the target topic %s and cannot be compared", human.And(sources), shared))
+			found.NotCompared = append(found.NotCompared,
+				fmt.Sprintf("topics %s share the target topic %s and cannot be compared", human.And(sources), shared))
 		default:
 			continue
 		}
@@ -369,6 +390,7 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 			delete(topics, name)
 		}
 	}
+
 	found.Topics = len(topics)
 	switch {
 	case len(topics) > 0 || len(found.absent) > 0:
@@ -380,9 +402,12 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 	}
 }
 
-func (v *verification) pairs(topic handler.Topic, n, m int32, sources, targets map[route.Partition]logOffsets) ([]pair, error) {
+func (v *verification) pairs(
+	topic handler.Topic, n, m int32, sources, targets map[route.Partition]logOffsets,
+) ([]pair, error) {
 	align, err := v.handler.Align(topic.Source, n, m)
-	// A partition that the mirror had not seen before a cutover exists only on the source. It is paired with an empty one.
+	// A partition that the mirror had not seen before a cutover exists only on the source. It is paired with an empty
+	// one.
 	if latest := v.promotionOf(topic.Source); err != nil && (latest.Reversed || latest.Offsets != nil) {
 		m = n
 		align, err = v.handler.Align(topic.Source, n, m)
@@ -390,11 +415,13 @@ func (v *verification) pairs(topic handler.Topic, n, m int32, sources, targets m
 	if err != nil {
 		return nil, err
 	}
+
 	var all []pair
 	for p := range n {
 		q, shared := align.Target(p)
 		if shared && n > m {
-			return nil, fmt.Errorf("cannot compare topic %s: several of its partitions are interleaved in one target partition", topic.Source)
+			return nil, fmt.Errorf("cannot compare topic %s: several of its partitions are interleaved in one "+
+				"target partition", topic.Source)
 		}
 		s := route.Partition{Topic: topic.Source, Partition: p}
 		d := route.Partition{Topic: topic.Target, Partition: q}
@@ -411,6 +438,7 @@ func (v *verification) pairs(topic handler.Topic, n, m int32, sources, targets m
 			targetDeleted: targets[d].start > 0,
 		})
 	}
+
 	if v.Sample < 1 {
 		rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		all = all[:max(1, int(float64(len(all))*v.Sample))]
@@ -420,7 +448,9 @@ func (v *verification) pairs(topic handler.Topic, n, m int32, sources, targets m
 
 // extraTargetPartitions returns the non-empty target partitions that have no source partition. Each is paired with an
 // empty source, so its records are reported as a difference.
-func (v *verification) extraTargetPartitions(t handler.Topic, n, m int32, targets map[route.Partition]logOffsets) (all []pair) {
+func (v *verification) extraTargetPartitions(
+	t handler.Topic, n, m int32, targets map[route.Partition]logOffsets,
+) (all []pair) {
 	for q := n; q < m && v.Checkpoints == nil; q++ {
 		s := route.Partition{Topic: t.Source, Partition: q}
 		d := route.Partition{Topic: t.Target, Partition: q}
@@ -441,6 +471,7 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair, found 
 	for i := range pairs {
 		parts[i] = pairs[i].source
 	}
+
 	stored, err := v.Checkpoints(ctx, parts)
 	if err != nil {
 		return fmt.Errorf("failed to load checkpoints: %w", err)
@@ -487,9 +518,10 @@ func (v *verification) heldBack(ctx context.Context, source *side, topics []stri
 	if !v.committed || len(topics) == 0 {
 		return nil, nil
 	}
-	held, err := logscan.AwaitTransactions(ctx, func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
-		return source.listEnds(ctx, stable, topics)
-	}, v.Timeout)
+	held, err := logscan.AwaitTransactions(ctx,
+		func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
+			return source.listEnds(ctx, stable, topics)
+		}, v.Timeout)
 	for _, h := range held {
 		notCompared = append(notCompared, h.String())
 	}

@@ -62,6 +62,7 @@ func (c *Client) Bindings(ctx context.Context) (Bindings, error) {
 				PermissionType:            sarama.AclPermissionAny,
 			},
 		}
+
 		response, err := broker.DescribeAcls(request) // this lowers request.Version to the broker's version
 		if err != nil {
 			return Bindings{}, err
@@ -69,6 +70,7 @@ func (c *Client) Bindings(ctx context.Context) (Bindings, error) {
 		if err := c.aclError("Describe", response.Err, response.ErrMsg); err != nil {
 			return Bindings{}, err
 		}
+
 		found := Bindings{LiteralOnly: request.Version == 0}
 		for _, r := range response.ResourceAcls {
 			for _, acl := range r.Acls {
@@ -89,7 +91,7 @@ func (c *Client) Bindings(ctx context.Context) (Bindings, error) {
 
 // CreateBindings creates ACLs and returns the errors by ACL. An ACL that exists already is not an error.
 func (c *Client) CreateBindings(ctx context.Context, bindings []Binding) map[Binding]error {
-	return c.changeBindings(ctx, "create ACLs", bindings, func(broker *sarama.Broker, chunk []Binding) (errs []error, err error) {
+	send := func(broker *sarama.Broker, chunk []Binding) (errs []error, err error) {
 		request := &sarama.CreateAclsRequest{Version: 1}
 		for _, b := range chunk {
 			request.AclCreations = append(request.AclCreations, b.creation())
@@ -102,12 +104,13 @@ func (c *Client) CreateBindings(ctx context.Context, bindings []Binding) map[Bin
 			errs = append(errs, c.aclError("Alter", r.Err, r.ErrMsg))
 		}
 		return errs, nil
-	})
+	}
+	return c.changeBindings(ctx, "create ACLs", bindings, send)
 }
 
 // DeleteBindings deletes exactly the given ACLs and returns the errors by ACL. A missing ACL is not an error.
 func (c *Client) DeleteBindings(ctx context.Context, bindings []Binding) map[Binding]error {
-	return c.changeBindings(ctx, "delete ACLs", bindings, func(broker *sarama.Broker, chunk []Binding) (errs []error, err error) {
+	send := func(broker *sarama.Broker, chunk []Binding) (errs []error, err error) {
 		request := &sarama.DeleteAclsRequest{Version: 2}
 		for _, b := range chunk {
 			creation := b.creation()
@@ -121,6 +124,7 @@ func (c *Client) DeleteBindings(ctx context.Context, bindings []Binding) map[Bin
 				PermissionType:            creation.PermissionType,
 			})
 		}
+
 		response, err := broker.DeleteAcls(request)
 		if err != nil {
 			return nil, err
@@ -133,7 +137,8 @@ func (c *Client) DeleteBindings(ctx context.Context, bindings []Binding) map[Bin
 			errs = append(errs, err)
 		}
 		return errs, nil
-	})
+	}
+	return c.changeBindings(ctx, "delete ACLs", bindings, send)
 }
 
 // maxBindingsPerRequest keeps a request well below the 10,000 metadata records that a KRaft controller accepts.
@@ -159,6 +164,7 @@ func (c *Client) changeBindings(ctx context.Context, operation string, bindings 
 			}
 			return errs, nil
 		})
+
 		for i, b := range chunk {
 			if err != nil {
 				failed[b] = err
@@ -177,7 +183,8 @@ func (c *Client) aclError(operation string, code sarama.KError, message *string)
 		return nil
 	case errors.Is(code, sarama.ErrSecurityDisabled):
 		return ErrNoAuthorizer
-	case message == nil || errclass.Of(code) == errclass.Authorization: // the message of a denial differs for every request
+	case message == nil || errclass.Of(code) == errclass.Authorization:
+		// The message of a denial differs for every request.
 		return c.denied(cluster.ACLOnCluster(operation), code)
 	}
 	return fmt.Errorf("%w: %s", code, *message)

@@ -35,7 +35,8 @@ func (b Binding) String() string {
 	if b.Prefixed {
 		pattern = "prefix "
 	}
-	return fmt.Sprintf("%s %s %s on %s %s%s from host %s", permission, b.Principal, b.Operation, b.Resource, pattern, b.Name, b.Host)
+	return fmt.Sprintf("%s %s %s on %s %s%s from host %s",
+		permission, b.Principal, b.Operation, b.Resource, pattern, b.Name, b.Host)
 }
 
 // Prefix returns the prefix of a prefixed ACL, and "" for a wildcard ACL. It returns false for an ACL that names one

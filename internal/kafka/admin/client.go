@@ -35,7 +35,12 @@ type Client struct {
 
 // New returns a Client without connecting. An invalid configuration is reported by the first call.
 func New(cfg cluster.Config, log hclog.Logger) *Client {
-	return &Client{cfg: cfg.WithSharedLogin(), log: log, semaphore: make(chan struct{}, 1), metadataDelay: 5 * time.Second}
+	return &Client{
+		cfg:           cfg.WithSharedLogin(),
+		log:           log,
+		semaphore:     make(chan struct{}, 1),
+		metadataDelay: 5 * time.Second,
+	}
 }
 
 // SetBootstrapTopic names the topic whose metadata the Client requests to find the brokers when it connects. Without such
@@ -80,6 +85,7 @@ func do[T any](ctx context.Context, client *Client, operation string, call func(
 	case <-ctx.Done():
 		return got.value, fmt.Errorf("%s on %s: %w", operation, client.cfg.Label(), ctx.Err())
 	}
+
 	done := make(chan result[T], 1)
 	started := client.startCall(func() {
 		defer func() { <-client.semaphore }()
@@ -94,13 +100,15 @@ func do[T any](ctx context.Context, client *Client, operation string, call func(
 		<-client.semaphore
 		return got.value, fmt.Errorf("%s on %s: %w", operation, client.cfg.Label(), ErrClosed)
 	}
+
 	select {
 	case got = <-done:
 	case <-ctx.Done():
 		got.err = ctx.Err()
 	}
 	if got.err != nil {
-		return got.value, fmt.Errorf("%s on %s: %w", operation, client.cfg.Label(), withKafkaNames(explainUnsupported(got.err)))
+		return got.value, fmt.Errorf("%s on %s: %w",
+			operation, client.cfg.Label(), withKafkaNames(explainUnsupported(got.err)))
 	}
 	return got.value, nil
 }
@@ -186,6 +194,7 @@ func (c *Client) open(ctx context.Context) (*session, error) {
 		opened.dialer.Abort()
 		return nil, ErrClosed
 	}
+
 	c.current = opened
 	topic := c.topic
 	c.mu.Unlock()

@@ -41,7 +41,8 @@ func withKafkaNames(err error) error {
 	}
 	message := strings.ReplaceAll(err.Error(), sarama.ErrOutOfBrokers.Error(), "no broker is reachable")
 	for code := int16(-1); code <= errclass.MaxCode; code++ {
-		if known := kerr.TypedErrorForCode(code); known != nil && known.Code == code && errors.Is(err, sarama.KError(code)) {
+		known := kerr.TypedErrorForCode(code)
+		if known != nil && known.Code == code && errors.Is(err, sarama.KError(code)) {
 			message = strings.ReplaceAll(message, sarama.KError(code).Error(), known.Error())
 		}
 	}

@@ -55,7 +55,9 @@ func (c *Client) DescribeTopicSettings(ctx context.Context, names []string, topi
 const maxTopicsPerDescribe = 500
 
 // describeTopicSettings sends one request, and adds each topic to configs or to failed.
-func (c *Client) describeTopicSettings(ctx context.Context, names, topics []string, configs map[string]TopicSettings, failed map[string]error) {
+func (c *Client) describeTopicSettings(
+	ctx context.Context, names, topics []string, configs map[string]TopicSettings, failed map[string]error,
+) {
 	resources := make([]*sarama.ConfigResource, 0, len(topics))
 	for _, topic := range topics {
 		resources = append(resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic, ConfigNames: names})
@@ -66,6 +68,7 @@ func (c *Client) describeTopicSettings(ctx context.Context, names, topics []stri
 	if err == nil {
 		err = fmt.Errorf("describe topic configs on %s: %w", c.cfg.Label(), sarama.ErrIncompleteResponse)
 	}
+
 	for _, topic := range topics {
 		failed[topic] = err
 	}
@@ -116,7 +119,9 @@ const Inherit = "\x00inherit"
 
 // AlterTopicConfigs sets configs, given by topic and key, and leaves all other configs unchanged. It returns the errors
 // by topic. The broker applies either all changes of a topic or none. With validateOnly, nothing is changed.
-func (c *Client) AlterTopicConfigs(ctx context.Context, changes map[string]map[string]string, validateOnly bool) map[string]error {
+func (c *Client) AlterTopicConfigs(
+	ctx context.Context, changes map[string]map[string]string, validateOnly bool,
+) map[string]error {
 	failed := map[string]error{}
 	for topics := range slices.Chunk(slices.Sorted(maps.Keys(changes)), maxTopicsPerRequest) {
 		results, err := do(ctx, c, "alter topic configs", func(s *session) (map[string]error, error) {
@@ -137,7 +142,9 @@ func (c *Client) AlterTopicConfigs(ctx context.Context, changes map[string]map[s
 
 // alterTopicConfigs sends one IncrementalAlterConfigs request (KIP-339). It bypasses sarama's ClusterAdmin, which can
 // alter only one topic per request.
-func (s *session) alterTopicConfigs(topics []string, changes map[string]map[string]string, validateOnly bool) (map[string]error, error) {
+func (s *session) alterTopicConfigs(
+	topics []string, changes map[string]map[string]string, validateOnly bool,
+) (map[string]error, error) {
 	broker, err := s.client.Controller()
 	if err != nil {
 		return nil, err
@@ -152,9 +159,12 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 				Value:     &value,
 			}
 			if value == Inherit {
-				entries[key] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationDelete}
+				entries[key] = sarama.IncrementalAlterConfigsEntry{
+					Operation: sarama.IncrementalAlterConfigsOperationDelete,
+				}
 			}
 		}
+
 		request.Resources = append(request.Resources, &sarama.IncrementalAlterConfigsResource{
 			Type:          sarama.TopicResource,
 			Name:          topic,
@@ -162,6 +172,7 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 		})
 		failed[topic] = sarama.ErrIncompleteResponse
 	}
+
 	response, err := broker.IncrementalAlterConfigs(request)
 	if errors.Is(err, sarama.ErrUnsupportedVersion) {
 		for _, topic := range topics {
@@ -175,6 +186,7 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 	if err != nil {
 		return nil, err
 	}
+
 	for _, r := range response.Resources {
 		failed[r.Name] = nil
 		if r.ErrorCode != 0 {
@@ -232,7 +244,8 @@ func (c *Client) BrokerConfig(ctx context.Context) (map[string]string, error) {
 
 // describeConfigs reads all configs of one topic or broker.
 func (s *session) describeConfigs(kind sarama.ConfigResourceType, name string) (TopicSettings, error) {
-	results, err := s.admin.DescribeConfigs([]*sarama.ConfigResource{{Type: kind, Name: name}}, sarama.DescribeConfigsOptions{})
+	results, err := s.admin.DescribeConfigs([]*sarama.ConfigResource{{Type: kind, Name: name}},
+		sarama.DescribeConfigsOptions{})
 	if err != nil {
 		return TopicSettings{}, err
 	}

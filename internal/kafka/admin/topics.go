@@ -56,7 +56,9 @@ const (
 	maxPartitionsPerRequest = 2000
 )
 
-func (c *Client) createTopics(ctx context.Context, operation string, specs []TopicSpec, validateOnly bool) map[string]error {
+func (c *Client) createTopics(
+	ctx context.Context, operation string, specs []TopicSpec, validateOnly bool,
+) map[string]error {
 	failed := map[string]error{}
 	for len(specs) > 0 {
 		details := map[string]*sarama.TopicDetail{}
@@ -69,7 +71,10 @@ func (c *Client) createTopics(ctx context.Context, operation string, specs []Top
 			details[specs[0].Name] = specs[0].detail()
 			specs = specs[1:]
 		}
-		topicErrs, err := do(ctx, c, operation, func(s *session) (map[string]error, error) { return s.createTopics(details, validateOnly) })
+
+		topicErrs, err := do(ctx, c, operation, func(s *session) (map[string]error, error) {
+			return s.createTopics(details, validateOnly)
+		})
 		for name := range details {
 			switch {
 			case err != nil:
@@ -131,7 +136,9 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateO
 	if err := s.adaptToBroker(controller, details); err != nil {
 		return nil, err
 	}
-	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details, adminTimeout, validateOnly))
+
+	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details,
+		adminTimeout, validateOnly))
 	if err != nil {
 		return nil, err
 	}
@@ -181,8 +188,10 @@ func (s *session) adaptToBroker(controller *sarama.Broker, details map[string]*s
 	case version >= 4:
 		return nil
 	case version < 2: // version 0 has no validate-only flag, so it would create the topic
-		return fmt.Errorf("broker %d is older than Kafka 0.11; upgrade it: %w", controller.ID(), sarama.ErrUnsupportedVersion)
+		return fmt.Errorf("broker %d is older than Kafka 0.11; upgrade it: %w",
+			controller.ID(), sarama.ErrUnsupportedVersion)
 	}
+
 	var factor int16
 	for _, detail := range details {
 		if detail.ReplicationFactor != -1 {

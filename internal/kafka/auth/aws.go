@@ -89,13 +89,21 @@ func (a AWS) fetch(ctx context.Context) (awsIdentity, time.Time, error) {
 	cfg, err := a.load(ctx)
 	if err != nil {
 		return awsIdentity{}, time.Time{}, &Error{
-			NoCredentials, "cannot load the AWS configuration: " + describe(err), "check sasl.profile and the AWS environment variables",
+			Problem: NoCredentials,
+			Reason:  "cannot load the AWS configuration: " + describe(err),
+			Fix:     "check sasl.profile and the AWS environment variables",
 		}
 	}
+
 	region := cmp.Or(a.Region, cfg.Region)
 	if region == "" {
-		return awsIdentity{}, time.Time{}, &Error{NoCredentials, "the AWS region of the cluster is not known", "set sasl.region"}
+		return awsIdentity{}, time.Time{}, &Error{
+			Problem: NoCredentials,
+			Reason:  "the AWS region of the cluster is not known",
+			Fix:     "set sasl.region",
+		}
 	}
+
 	provider := cfg.Credentials
 	if a.RoleARN != "" {
 		provider = stscreds.NewAssumeRoleProvider(sts.NewFromConfig(cfg), a.RoleARN, func(o *stscreds.AssumeRoleOptions) {
@@ -106,6 +114,7 @@ func (a AWS) fetch(ctx context.Context) (awsIdentity, time.Time, error) {
 			}
 		})
 	}
+
 	found, err := provider.Retrieve(ctx)
 	if err != nil {
 		return awsIdentity{}, time.Time{}, explainAWS(err)
@@ -140,27 +149,49 @@ func (a AWS) load(ctx context.Context) (aws.Config, error) {
 func explainAWS(err error) *Error {
 	const operation = "cannot get AWS credentials: "
 	if _, ok := errors.AsType[*processcreds.ProviderError](err); ok {
-		return &Error{NoCredentials, operation + "the credential_process of the profile failed", "run that command to see its error"}
-	}
-	if strings.Contains(err.Error(), "no EC2 IMDS role found") { // the last step of the chain; the SDK has no error type for it
 		return &Error{
-			NoCredentials, "no AWS credentials found in the environment, the shared files, the container or the EC2 instance",
-			"give the pod, task or instance an IAM role, or set sasl.profile or AWS_ACCESS_KEY_ID",
+			Problem: NoCredentials,
+			Reason:  operation + "the credential_process of the profile failed",
+			Fix:     "run that command to see its error",
 		}
 	}
+
+	// The last step of the chain; the SDK has no error type for it.
+	if strings.Contains(err.Error(), "no EC2 IMDS role found") {
+		return &Error{
+			Problem: NoCredentials,
+			Reason:  "no AWS credentials found in the environment, the shared files, the container or the EC2 instance",
+			Fix:     "give the pod, task or instance an IAM role, or set sasl.profile or AWS_ACCESS_KEY_ID",
+		}
+	}
+
 	api, ok := errors.AsType[smithy.APIError](err)
 	if !ok {
-		return &Error{IssuerUnavailable, operation + describe(err), "check sasl.region, the AWS environment variables and the network"}
+		return &Error{
+			Problem: IssuerUnavailable,
+			Reason:  operation + describe(err),
+			Fix:     "check sasl.region, the AWS environment variables and the network",
+		}
 	}
+
 	code := api.ErrorCode()
 	message := api.ErrorMessage()
 	switch {
-	case code == "RequestExpired", strings.HasPrefix(message, "Signature expired"), strings.HasPrefix(message, "Signature not yet current"):
+	case code == "RequestExpired", strings.HasPrefix(message, "Signature expired"),
+		strings.HasPrefix(message, "Signature not yet current"):
 		return &Error{ClockSkew, operation + code + ": the clocks of this host and of AWS differ too much", fixClock}
 	case code == "AccessDenied":
-		return &Error{Denied, operation + code + ": " + message, "check the role's ARN and trust policy, and sasl.external_id"}
+		return &Error{
+			Problem: Denied,
+			Reason:  operation + code + ": " + message,
+			Fix:     "check the role's ARN and trust policy, and sasl.external_id",
+		}
 	case code == "RegionDisabledException":
-		return &Error{Denied, operation + code, "check sasl.region, or set sasl.sts_region to a region in which STS is active"}
+		return &Error{
+			Problem: Denied,
+			Reason:  operation + code,
+			Fix:     "check sasl.region, or set sasl.sts_region to a region in which STS is active",
+		}
 	}
 	return &Error{Denied, operation + code, "check that the access key or the web identity token is valid"}
 }

@@ -37,10 +37,13 @@ func (a Azure) Source() TokenSource {
 func (a Azure) workloadIdentity(ctx context.Context) (string, time.Time, error) {
 	if a.ClientID == "" || a.TenantID == "" {
 		return "", time.Time{}, &Error{
-			NoCredentials, "the Azure workload identity has no client ID or no tenant ID",
-			"annotate the service account with azure.workload.identity/client-id, or set sasl.client_id and sasl.tenant_id",
+			Problem: NoCredentials,
+			Reason:  "the Azure workload identity has no client ID or no tenant ID",
+			Fix: "annotate the service account with azure.workload.identity/client-id, " +
+				"or set sasl.client_id and sasl.tenant_id",
 		}
 	}
+
 	authority := cmp.Or(os.Getenv("AZURE_AUTHORITY_HOST"), "https://login.microsoftonline.com")
 	return Endpoint{
 		URL:      strings.TrimSuffix(authority, "/") + "/" + url.PathEscape(a.TenantID) + "/oauth2/v2.0/token",
@@ -51,7 +54,8 @@ func (a Azure) workloadIdentity(ctx context.Context) (string, time.Time, error) 
 			text, err := os.ReadFile(os.Getenv("AZURE_FEDERATED_TOKEN_FILE")) //nolint:gosec // the operator names the file
 			return strings.TrimSpace(string(text)), err
 		},
-	}.fetch(ctx, "check the client ID, sasl.scope, and that a federated credential of the identity names this service account")
+	}.fetch(ctx,
+		"check the client ID, sasl.scope, and that a federated credential of the identity names this service account")
 }
 
 // managedIdentity gets a token from the identity service of the VM, App Service or container app.
@@ -62,17 +66,24 @@ func (a Azure) managedIdentity(ctx context.Context) (string, time.Time, error) {
 	if a.ClientID != "" {
 		id = managedidentity.UserAssignedClientID(a.ClientID)
 	}
+
 	issuer := newMetadataClient()
-	client, err := managedidentity.New(id, managedidentity.WithHTTPClient(issuer.client()), managedidentity.WithRetryPolicyDisabled())
+	client, err := managedidentity.New(id, managedidentity.WithHTTPClient(issuer.client()),
+		managedidentity.WithRetryPolicyDisabled())
 	var result managedidentity.AuthResult
 	if err == nil {
 		result, err = client.AcquireToken(ctx, a.Scope)
 	}
+
 	switch {
 	case err == nil:
 		return result.AccessToken, result.ExpiresOn, nil
 	case issuer.rejection == nil:
-		return "", time.Time{}, &Error{NoCredentials, "no Azure workload identity or managed identity found: " + describe(err), fix}
+		return "", time.Time{}, &Error{
+			Problem: NoCredentials,
+			Reason:  "no Azure workload identity or managed identity found: " + describe(err),
+			Fix:     fix,
+		}
 	}
 	return "", time.Time{}, issuer.failure("cannot get a token for the Azure managed identity", err, fix)
 }

@@ -54,6 +54,7 @@ func (c *cache[T]) get(ctx context.Context) (T, error) {
 		c.started = now
 		go c.renew(context.WithoutCancel(ctx)) // other logins wait for the result too; see the package documentation
 	}
+
 	running := c.running
 	var useOld <-chan time.Time
 	if limit := c.started.Add(renewalWait); running != nil && c.expires.After(limit) && c.expires.After(now) {
@@ -68,11 +69,13 @@ func (c *cache[T]) get(ctx context.Context) (T, error) {
 		case <-useOld:
 		case <-ctx.Done():
 			return none, fmt.Errorf("%w: %w", ctx.Err(), &Error{
-				IssuerUnavailable, "no response from the token endpoint, metadata service or KDC",
-				"check that this host can reach that service",
+				Problem: IssuerUnavailable,
+				Reason:  "no response from the token endpoint, metadata service or KDC",
+				Fix:     "check that this host can reach that service",
 			})
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil && !time.Now().Before(c.expires) {
@@ -104,6 +107,7 @@ func (c *cache[T]) renew(ctx context.Context) {
 		c.nextFetch = now.Add(max(expires.Sub(now), 0) / 4 * 3)
 		return
 	}
+
 	c.retryDelay = min(max(2*c.retryDelay, minRetryDelay), maxRetryDelay)
 	c.nextFetch = now.Add(c.retryDelay)
 	if now.Before(c.expires) {

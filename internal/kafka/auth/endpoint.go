@@ -64,6 +64,7 @@ func (e Endpoint) fetch(ctx context.Context, fix string) (string, time.Time, err
 		return "", time.Time{}, issuer.failure(operation, err, fix)
 	}
 	defer func() { _ = response.Body.Close() }()
+
 	token, expires, err := parseToken(response.Body, requested)
 	if err != nil {
 		return "", time.Time{}, issuer.failure(operation, err, fix)
@@ -81,6 +82,7 @@ func (e Endpoint) request(ctx context.Context) (*http.Request, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
+
 	form := url.Values{"grant_type": {"client_credentials"}}
 	switch {
 	case e.Assertion == nil: // the secret is sent in a header
@@ -91,12 +93,14 @@ func (e Endpoint) request(ctx context.Context) (*http.Request, string, error) {
 		form.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
 		form.Set("client_assertion", credential)
 	}
+
 	if e.Assertion != nil && e.ClientID != "" {
 		form.Set("client_id", e.ClientID)
 	}
 	if e.Scope != "" {
 		form.Set("scope", e.Scope)
 	}
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, e.URL, strings.NewReader(form.Encode()))
 	if err != nil {
 		return nil, "", err
@@ -125,6 +129,7 @@ func parseToken(response io.Reader, requested time.Time) (string, time.Time, err
 	if seconds, err := body.ExpiresIn.Float64(); err == nil && seconds > 0 {
 		return body.AccessToken, requested.Add(time.Duration(seconds * float64(time.Second))), nil
 	}
+
 	var claims jwt.RegisteredClaims
 	if _, _, err := jwt.NewParser().ParseUnverified(body.AccessToken, &claims); err == nil && claims.ExpiresAt != nil {
 		return body.AccessToken, claims.ExpiresAt.Time, nil
@@ -170,6 +175,7 @@ func (a Assertion) Sign(now time.Time) (string, error) {
 	if method == nil {
 		return "", fmt.Errorf("the algorithm %s is not supported", algorithm)
 	}
+
 	claims := jwt.MapClaims{}
 	maps.Copy(claims, a.Claims)
 	claims["iat"] = now.Unix()

@@ -46,10 +46,16 @@ func (g Google) fetch(ctx context.Context) (string, time.Time, error) {
 	if err != nil {
 		return "", time.Time{}, err
 	}
+
 	principal := cmp.Or(g.Principal, os.Getenv("GOOGLE_MANAGED_KAFKA_AUTH_PRINCIPAL"), identity.email)
 	if principal == "" {
-		return "", time.Time{}, &Error{NoCredentials, "the Google credentials do not name a service account", "set sasl.principal"}
+		return "", time.Time{}, &Error{
+			Problem: NoCredentials,
+			Reason:  "the Google credentials do not name a service account",
+			Fix:     "set sasl.principal",
+		}
 	}
+
 	claims, err := json.Marshal(map[string]any{
 		"iss":   "Google",
 		"sub":   principal,
@@ -79,10 +85,12 @@ func googleFromFile(ctx context.Context) (googleIdentity, error) {
 	if err != nil {
 		// The library's error is not shown. It quotes the variable, to which users assign the key itself by mistake.
 		return googleIdentity{}, &Error{
-			NoCredentials, "the Google credentials file is missing or invalid",
-			"set GOOGLE_APPLICATION_CREDENTIALS to the path of a readable JSON credentials file",
+			Problem: NoCredentials,
+			Reason:  "the Google credentials file is missing or invalid",
+			Fix:     "set GOOGLE_APPLICATION_CREDENTIALS to the path of a readable JSON credentials file",
 		}
 	}
+
 	token, err := found.TokenSource.Token()
 	if err != nil {
 		return googleIdentity{}, issuer.failure("cannot get a Google access token", err,
@@ -107,10 +115,15 @@ func googleFromMetadata(ctx context.Context) (googleIdentity, error) {
 	failure := func(err error) *Error {
 		const fix = "give the pod or VM a service account, or set GOOGLE_APPLICATION_CREDENTIALS"
 		if issuer.rejection == nil {
-			return &Error{NoCredentials, "no Google credentials found in a file or on the metadata server: " + describe(err), fix}
+			return &Error{
+				Problem: NoCredentials,
+				Reason:  "no Google credentials found in a file or on the metadata server: " + describe(err),
+				Fix:     fix,
+			}
 		}
 		return issuer.failure("cannot get a Google access token from the metadata server", err, fix)
 	}
+
 	requested := time.Now()
 	response, err := client.GetWithContext(ctx, "instance/service-accounts/default/token")
 	if err != nil {

@@ -46,10 +46,13 @@ func (g *GSSAPI) Authenticate(ctx context.Context, address string) (sasl.Session
 	g.mu.Lock()
 	cached := g.tickets[host]
 	if cached == nil {
-		cached = &cache[ticket]{fetch: func(ctx context.Context) (ticket, time.Time, error) { return g.kerberos.fetch(ctx, host) }}
+		cached = &cache[ticket]{fetch: func(ctx context.Context) (ticket, time.Time, error) {
+			return g.kerberos.fetch(ctx, host)
+		}}
 		g.tickets[host] = cached
 	}
 	g.mu.Unlock()
+
 	t, err := cached.get(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -86,6 +89,7 @@ func (t ticket) initialToken() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	message, err := request.Marshal()
 	if err != nil {
 		return nil, err
@@ -94,6 +98,7 @@ func (t ticket) initialToken() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	tokenID := []byte{1, 0} // KRB_AP_REQ
 	return asn1.Marshal(asn1.RawValue{
 		Class:      asn1.ClassApplication,
@@ -112,7 +117,8 @@ func (s gssapiSession) Challenge(challenge []byte) (done bool, response []byte, 
 	if err := offer.Unmarshal(challenge, true); err != nil {
 		return false, nil, fmt.Errorf("invalid GSSAPI response from the broker: %w", err)
 	}
-	if valid, _ := offer.Verify(s.key, keyusage.GSSAPI_ACCEPTOR_SEAL); !valid { // the error would show the expected checksum
+	// The error would show the expected checksum.
+	if valid, _ := offer.Verify(s.key, keyusage.GSSAPI_ACCEPTOR_SEAL); !valid {
 		return false, nil, errors.New("the broker's GSSAPI response has an invalid checksum")
 	}
 	const noSecurityLayer = 1

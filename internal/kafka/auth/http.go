@@ -22,8 +22,8 @@ const (
 // oauthErrorCode matches the error codes of RFC 6749 §5.2.
 var oauthErrorCode = regexp.MustCompile(`^[a-z_]{1,40}$`)
 
-// issuerClient sends the HTTP requests of one renewal, one at a time. It removes the body of every error response, because
-// the body can echo the credentials of the request, and libraries copy the body into their errors.
+// issuerClient sends the HTTP requests of one renewal, one at a time. It removes the body of every error response,
+// because the body can echo the credentials of the request, and libraries copy the body into their errors.
 type issuerClient struct {
 	transport *http.Transport
 	// secret is never shown, even if it looks like an error code.
@@ -87,6 +87,7 @@ func describeRejection(response *http.Response, secret string, now time.Time) *E
 	if len(body.Codes) > 0 {
 		failure.Reason += fmt.Sprintf(" AADSTS%d", body.Codes[0])
 	}
+
 	date, err := http.ParseTime(response.Header.Get("Date"))
 	switch skew := now.Sub(date).Abs(); {
 	case response.StatusCode/100 == 3:
@@ -105,7 +106,11 @@ func describeRejection(response *http.Response, secret string, now time.Time) *E
 // failure converts the error of a renewal. fix is the advice for a request that the issuer denied.
 func (c *issuerClient) failure(operation string, err error, fix string) *Error {
 	if c.rejection == nil {
-		return &Error{IssuerUnavailable, operation + ": " + describe(err), "check the issuer's address and certificate, and the network"}
+		return &Error{
+			Problem: IssuerUnavailable,
+			Reason:  operation + ": " + describe(err),
+			Fix:     "check the issuer's address and certificate, and the network",
+		}
 	}
 	return &Error{c.rejection.Problem, operation + ": " + c.rejection.Reason, cmp.Or(c.rejection.Fix, fix)}
 }

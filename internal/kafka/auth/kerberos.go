@@ -67,8 +67,9 @@ func (k Kerberos) readConfig() (*config.Config, error) {
 	path := cmp.Or(k.ConfigFile, os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf")
 	unreadable := func(err error) error {
 		return &Error{
-			NoCredentials, fmt.Sprintf("cannot read the Kerberos configuration %s: %s", path, describe(err)),
-			"set sasl.krb5_config_file or KRB5_CONFIG to a krb5.conf that names the realm's KDCs",
+			Problem: NoCredentials,
+			Reason:  fmt.Sprintf("cannot read the Kerberos configuration %s: %s", path, describe(err)),
+			Fix:     "set sasl.krb5_config_file or KRB5_CONFIG to a krb5.conf that names the realm's KDCs",
 		}
 	}
 
@@ -107,6 +108,7 @@ func (k Kerberos) newClient() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	name, realm, _ := strings.Cut(k.Principal, "@")
 	realm = cmp.Or(realm, cfg.LibDefaults.DefaultRealm)
 	principal := types.NewPrincipalName(nametype.KRB_NT_PRINCIPAL, name)
@@ -122,8 +124,10 @@ func (k Kerberos) newClient() (*client.Client, error) {
 		}
 		slices.Sort(found)
 		return nil, &Error{
-			NoCredentials, fmt.Sprintf("the keytab %s has no AES key for %s@%s; its principals are %v", k.Keytab, name, realm, slices.Compact(found)),
-			"correct the principal, which is case-sensitive, or export the keytab again with AES keys",
+			Problem: NoCredentials,
+			Reason: fmt.Sprintf("the keytab %s has no AES key for %s@%s; its principals are %v",
+				k.Keytab, name, realm, slices.Compact(found)),
+			Fix: "correct the principal, which is case-sensitive, or export the keytab again with AES keys",
 		}
 	}
 	// As in MIT Kerberos and Java, DNS is used for a realm whose KDCs are not listed.
@@ -151,6 +155,7 @@ func (k Kerberos) fetch(_ context.Context, host string) (ticket, time.Time, erro
 	if err != nil {
 		return ticket{}, time.Time{}, explain(err)
 	}
+
 	login, err := cl.ASExchange(realm, request, 0)
 	if err != nil {
 		return ticket{}, time.Time{}, explain(err)
@@ -158,11 +163,13 @@ func (k Kerberos) fetch(_ context.Context, host string) (ticket, time.Time, erro
 	if serviceRealm != realm {
 		services = slices.Insert(services, 0, "krbtgt/"+serviceRealm) // cross-realm trust (RFC 4120 §1.2)
 	}
+
 	last := login.KDCRepFields
 	kdcRealm := realm
 	for _, service := range services {
 		principal := types.NewPrincipalName(nametype.KRB_NT_PRINCIPAL, service)
-		_, response, err := cl.TGSREQGenerateAndExchange(principal, kdcRealm, last.Ticket, last.DecryptedEncPart.Key, false)
+		_, response, err := cl.TGSREQGenerateAndExchange(principal, kdcRealm, last.Ticket,
+			last.DecryptedEncPart.Key, false)
 		if err != nil {
 			return ticket{}, time.Time{}, explain(err)
 		}
@@ -181,23 +188,31 @@ func explainKerberos(err error, principal, service string) *Error {
 	switch {
 	case has("KDC_ERR_C_PRINCIPAL_UNKNOWN"):
 		return &Error{
-			UnknownPrincipal, "KDC_ERR_C_PRINCIPAL_UNKNOWN: the KDC does not know the principal " + principal,
-			"check the principal and its realm, or create the principal",
+			Problem: UnknownPrincipal,
+			Reason:  "KDC_ERR_C_PRINCIPAL_UNKNOWN: the KDC does not know the principal " + principal,
+			Fix:     "check the principal and its realm, or create the principal",
 		}
 	case has("KDC_ERR_S_PRINCIPAL_UNKNOWN"):
 		return &Error{
-			UnknownService, "KDC_ERR_S_PRINCIPAL_UNKNOWN: the KDC does not know the broker's principal " + service,
-			"check sasl.service_name, and use the host names of the brokers' principals in bootstrap and advertised.listeners",
+			Problem: UnknownService,
+			Reason:  "KDC_ERR_S_PRINCIPAL_UNKNOWN: the KDC does not know the broker's principal " + service,
+			Fix: "check sasl.service_name, and use the host names of the brokers' principals in bootstrap and " +
+				"advertised.listeners",
 		}
 	case has("KRB_AP_ERR_SKEW", "KRB_AP_ERR_TKT_NYV", "KDC_ERR_NEVER_VALID", "clock skew"):
 		return &Error{ClockSkew, "clock skew too great: the clocks of this host and of the KDC differ", fixClock}
 	case has("KDC_ERR_PREAUTH_FAILED", krberror.DecryptingError, "matching key not found"):
 		return &Error{
-			WrongKey, "the keytab does not have the current key of " + principal,
-			"export the keytab again; a password change or a later export replaces the key",
+			Problem: WrongKey,
+			Reason:  "the keytab does not have the current key of " + principal,
+			Fix:     "export the keytab again; a password change or a later export replaces the key",
 		}
 	case has(krberror.NetworkingError):
-		return &Error{IssuerUnavailable, "cannot reach a KDC for " + principal + ": " + text, "check the realm's kdc entries in krb5.conf, and the network"}
+		return &Error{
+			Problem: IssuerUnavailable,
+			Reason:  "cannot reach a KDC for " + principal + ": " + text,
+			Fix:     "check the realm's kdc entries in krb5.conf, and the network",
+		}
 	}
 	return &Error{Denied, "cannot get a Kerberos ticket for " + principal + ": " + text, "check the KDC's log"}
 }

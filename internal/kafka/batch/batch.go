@@ -256,6 +256,7 @@ func (b Batch) Check() error {
 	if err := b.checkCounts(); err != nil {
 		return err
 	}
+
 	// The producer ID is not checked, because broker-side mirroring maps IDs to values below -1 (KIP-1279). Timestamps
 	// are not checked, because clients may send any value.
 	switch {

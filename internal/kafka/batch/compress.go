@@ -112,7 +112,8 @@ func (c *compressor) lz4Frame(src []byte) error {
 	c.out = append(c.out[:0], lz4FrameStart...)
 	out := c.out
 	for block := range slices.Chunk(src, lz4FrameBlock) {
-		capacity := lz4.CompressBlockBound(len(block)) // with a smaller buffer, the library fails on some incompressible blocks
+		// With a smaller buffer, the library fails on some incompressible blocks.
+		capacity := lz4.CompressBlockBound(len(block))
 		out = slices.Grow(out, 4+capacity)
 		at := len(out) + 4
 		n, err := c.lz4.CompressBlock(block, out[at:at+capacity])

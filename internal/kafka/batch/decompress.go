@@ -181,6 +181,7 @@ func (f lz4Frame) decodeBlock(dst, src []byte, limit int) (out, rest []byte, err
 	if f.flags&lz4BlockSums != 0 {
 		end += 4
 	}
+
 	src = src[4:]
 	if end > int64(len(src)) {
 		return nil, nil, errLz4
@@ -238,6 +239,7 @@ func unlz4Block(dst, block []byte, how lz4Block) ([]byte, error) {
 		}
 		return append(dst, block...), nil
 	}
+
 	// Some clients declare 4 MiB blocks even for tiny batches. Allocating that much for each batch would dominate the
 	// cost, so start small and grow.
 	for capacity := max(lz4MinBuffer, lz4Growth*len(block), cap(dst)-len(dst)); ; capacity *= lz4Growth {
@@ -271,6 +273,7 @@ func (d *decompressor) unzstd(dst, src []byte, limit int) ([]byte, error) {
 		}
 		d.zstd = decoder
 	}
+
 	const growth = 4
 	for size := max(cap(dst), growth*len(src), 64<<10); ; size *= growth {
 		size = min(size, limit)

@@ -53,7 +53,8 @@ func (b Batch) legacyKeyValue() (key, value []byte, err error) {
 	}
 	value, rest, ok = legacyBytes(rest)
 	if !ok || len(rest) > 0 {
-		return nil, nil, corrupt(b, "value", nil, "the length of this field does not match the size of the legacy message")
+		return nil, nil, corrupt(b, "value", nil,
+			"the length of this field does not match the size of the legacy message")
 	}
 	return key, value, nil
 }
@@ -82,6 +83,7 @@ func (r *Reader) resetLegacy() error {
 	if r.batch.Codec() == None {
 		return nil
 	}
+
 	_, value, err := r.batch.legacyKeyValue()
 	if err != nil {
 		return err
@@ -92,6 +94,7 @@ func (r *Reader) resetLegacy() error {
 	if err = r.open(value); err != nil || r.batch.Magic() == 0 {
 		return err
 	}
+
 	// In format 1, the inner offsets are relative and the wrapper has the absolute offset of the last record (KIP-31).
 	// Converting them requires the last inner offset, so read to the end first.
 	whole := r.rest
@@ -100,12 +103,14 @@ func (r *Reader) resetLegacy() error {
 	if err != nil {
 		return err
 	}
+
 	r.rest = whole
 	if streamed {
 		if err = r.openStream(value); err != nil {
 			return err
 		}
 	}
+
 	r.shift = r.batch.BaseOffset() - last
 	if r.shift < 0 {
 		return r.fail("offset", last, "the inner offset exceeds the wrapper's offset")
@@ -150,17 +155,21 @@ func (r *Reader) nextLegacy() (*Record, error) {
 	if err := inner.Check(); err != nil {
 		return nil, r.fail("value", nil, "invalid nested message set: "+err.Error())
 	}
+
 	nested := inner.Codec() != None // an uncompressed entry is read as a message set with one entry
 	if inner.Magic() != r.batch.Magic() || nested {
-		return nil, r.fail("value", nil, "an inner message is compressed, or its format version differs from that of the wrapper message")
+		return nil, r.fail("value", nil,
+			"an inner message is compressed, or its format version differs from that of the wrapper message")
 	}
 	key, value, err := inner.legacyKeyValue()
 	if err != nil {
 		return nil, err
 	}
+
 	offset := inner.BaseOffset() + r.shift
 	if offset <= r.last || offset > r.batch.BaseOffset() {
-		return nil, r.fail("offset", offset, "the offset of an inner message is out of order or greater than the wrapper's offset")
+		return nil, r.fail("offset", offset,
+			"the offset of an inner message is out of order or greater than the wrapper's offset")
 	}
 	r.record = Record{Offset: offset, Timestamp: inner.legacyTimestamp(), Key: key, Value: value, Headers: r.headers[:0]}
 	r.last = offset

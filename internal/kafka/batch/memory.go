@@ -6,8 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// A compressed batch of a few kilobytes can decompress to gigabytes, and any producer of a source topic can write one. All decoding in the
-// process therefore shares one memory budget, which is derived from the memory limit of the process:
+// A compressed batch of a few kilobytes can decompress to gigabytes, and any producer of a source topic can write one.
+// All decoding in the process therefore shares one memory budget, which is derived from the memory limit of the
+// process:
 //
 //   - Each, Rewriter.Rewrite and Rewriter.Scan use one of a fixed number of workspaces, which are reusable sets of
 //     buffers. A caller waits until a workspace is free.
@@ -58,8 +59,8 @@ var (
 	configuredBudget atomic.Pointer[budget]          //nolint:gochecknoglobals // the memory limit belongs to the process
 )
 
-// SetMemoryLimit sizes the memory budget for decoding from the memory limit of the process (worker.memory), in bytes. A program calls it once
-// at startup, like debug.SetMemoryLimit. The default is 256 MiB.
+// SetMemoryLimit sizes the memory budget for decoding from the memory limit of the process (worker.memory), in bytes. A
+// program calls it once at startup, like debug.SetMemoryLimit. The default is 256 MiB.
 func SetMemoryLimit(bytes int64) { configuredBudget.Store(newBudget(int(bytes))) }
 
 func processBudget() *budget {
@@ -76,7 +77,11 @@ func newBudget(memory int) *budget {
 		record:  memory / recordDivisor,
 		decoded: memory * decodedFactor,
 	}
-	return &budget{limits: l, slots: make(chan struct{}, memory/(l.buffer*workspaceDivisor)), large: make(chan struct{}, 1)}
+	return &budget{
+		limits: l,
+		slots:  make(chan struct{}, memory/(l.buffer*workspaceDivisor)),
+		large:  make(chan struct{}, 1),
+	}
 }
 
 // acquire waits for a free set of decoding buffers. The caller must release it.
@@ -132,7 +137,13 @@ func (r *Reader) reserveUpTo(what string, size, limit int) error {
 
 // tooLarge stops reading the batch and returns a *TooLargeError.
 func (r *Reader) tooLarge(what string, size, limit int) error {
-	err := &TooLargeError{Offset: int64(r.batch.BaseOffset()), What: what, Size: size, Limit: limit, Memory: r.limits.memory}
+	err := &TooLargeError{
+		Offset: int64(r.batch.BaseOffset()),
+		What:   what,
+		Size:   size,
+		Limit:  limit,
+		Memory: r.limits.memory,
+	}
 	r.batch = nil
 	return err
 }
@@ -150,6 +161,8 @@ type TooLargeError struct {
 func (e *TooLargeError) Error() string {
 	const mib = 1 << 20
 	needed := int64(float64(e.Size)/float64(e.Limit)*float64(e.Memory))/mib + 1
-	return fmt.Sprintf("cannot decode the batch at offset %d within the memory limit: %s needs at least %d bytes, and worker.memory (--memory) of %dMiB "+
-		"allows only %d bytes; raise worker.memory to at least %dMiB", e.Offset, e.What, e.Size, e.Memory/mib, e.Limit, needed)
+	return fmt.Sprintf("cannot decode the batch at offset %d within the memory limit: %s needs at least %d bytes, "+
+		"and worker.memory (--memory) of %dMiB "+
+		"allows only %d bytes; raise worker.memory to at least %dMiB", e.Offset, e.What, e.Size,
+		e.Memory/mib, e.Limit, needed)
 }

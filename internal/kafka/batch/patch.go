@@ -35,16 +35,16 @@ func (b Batch) Patch(p Producer) {
 
 func (b Batch) headerCRC() uint32 { return crc32.Checksum(b[attrsAt:HeaderSize], castagnoli) }
 
-// adjustCRC corrects the CRC of a batch of size bytes whose headerCRC has changed. The old and the new header have the same
-// length, so the XOR of their CRCs depends only on the header bits that changed.
+// adjustCRC corrects the CRC of a batch of size bytes whose headerCRC has changed. The old and the new header have the
+// same length, so the XOR of their CRCs depends only on the header bits that changed.
 func (b Batch) adjustCRC(before uint32, size int) {
 	if delta := before ^ b.headerCRC(); delta != 0 {
 		binary.BigEndian.PutUint32(b[crcAt:], b.CRC()^shiftCRC(delta, size-HeaderSize))
 	}
 }
 
-// DeclaredLen returns the size in bytes that the header states. Like SetProducerID, SetLeaderEpoch and the accessors of header
-// fields, it needs only the first HeaderSize bytes, so it works on a batch that is streamed.
+// DeclaredLen returns the size in bytes that the header states. Like SetProducerID, SetLeaderEpoch and the accessors of
+// header fields, it needs only the first HeaderSize bytes, so it works on a batch that is streamed.
 func (b Batch) DeclaredLen() int { return prefixSize + int(b.int32(lengthAt)) }
 
 // SetProducerID changes the producer ID of a v2 batch, and adjusts the CRC.

@@ -94,6 +94,7 @@ func (r *Reader) Reset(batch Batch) error {
 	if cap(r.scratch) > 2*r.limits.buffer {
 		r.scratch = nil
 	}
+
 	r.headers = slices.Grow(r.headers[:0], spareHeaders)
 	if err := batch.Check(); err != nil {
 		return err
@@ -101,6 +102,7 @@ func (r *Reader) Reset(batch Batch) error {
 	if batch.legacy() {
 		return r.resetLegacy()
 	}
+
 	r.left = batch.Records()
 	r.last = batch.BaseOffset() - 1
 	if r.left == 0 {
@@ -109,7 +111,8 @@ func (r *Reader) Reset(batch Batch) error {
 	return r.open(batch[HeaderSize:])
 }
 
-// open prepares to read the records in a payload. It decompresses the payload at once if the result fits the buffer, and otherwise as a stream.
+// open prepares to read the records in a payload. It decompresses the payload at once if the result fits the buffer,
+// and otherwise as a stream.
 func (r *Reader) open(payload []byte) error {
 	codec := r.batch.Codec()
 	if codec == None {
@@ -153,6 +156,7 @@ func (r *Reader) nextRecord() (*Record, error) {
 		}
 		return nil, io.EOF
 	}
+
 	size, i := varint(r.rest, 0)
 	if i < 0 || size < minRecordSize-1 || size > int64(len(r.rest)-i) {
 		return nil, r.fail("record length", nil, "the record length is invalid or exceeds the rest of the batch")
@@ -164,9 +168,11 @@ func (r *Reader) nextRecord() (*Record, error) {
 	if i < 0 || offsetDelta < 0 || offsetDelta > int64(r.batch.LastOffsetDelta()) {
 		return nil, r.fail("offset delta", offsetDelta, "the record is outside the batch's offset range")
 	}
+
 	offset := r.batch.BaseOffset() + route.Offset(offsetDelta)
 	if offset <= r.last {
-		return nil, r.fail("offset delta", offsetDelta, "the record's offset is not greater than the previous record's offset")
+		return nil, r.fail("offset delta", offsetDelta,
+			"the record's offset is not greater than the previous record's offset")
 	}
 	r.record.Offset = offset
 	r.record.Timestamp = r.batch.BaseTimestamp() + timestampDelta
@@ -174,6 +180,7 @@ func (r *Reader) nextRecord() (*Record, error) {
 	if err := r.decodeBody(); err != nil {
 		return nil, err
 	}
+
 	r.headers = r.record.Headers // keep the buffer for reuse, because a handler may replace record.Headers
 	r.rest = r.rest[end:]
 	r.last = offset

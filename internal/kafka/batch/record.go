@@ -138,6 +138,7 @@ func (r *Record) decodeHeaders(body []byte, count int, headers []Header) (invali
 		name := unsafe.String(unsafe.SliceData(key), len(key)) //nolint:gosec // avoids an allocation per header; Header documents the lifetime
 		headers = append(headers, Header{Key: name, Value: value})
 	}
+
 	r.Headers = headers
 	if i != len(body) {
 		return "record length"

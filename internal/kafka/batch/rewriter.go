@@ -29,7 +29,8 @@ type Options struct {
 	// Codec is the output codec. If it is nil, the codec of the first compressed input batch is used. Some producers
 	// leave a tiny batch uncompressed if compression does not shrink it, so the first batch alone does not decide.
 	Codec *Codec
-	// MaxBytes limits the encoded size of each output batch that has several records. If it is 0, the output is a single batch.
+	// MaxBytes limits the encoded size of each output batch that has several records. If it is 0, the output is a
+	// single batch.
 	MaxBytes int
 	// MaxOutput ends the rewrite early once the output batches use this many bytes (see Piece.Size). 0 means no limit.
 	MaxOutput int
@@ -126,6 +127,7 @@ func (w *workspace) rewrite(in []Batch, options *Options) (pieces []Piece, next 
 			w.codec = b.Codec()
 		}
 	}
+
 	if options.Codec == nil {
 		options.Codec = &w.codec
 	}
@@ -175,14 +177,18 @@ func (w *workspace) read(batch Batch, options *Options, flush func(next route.Of
 			body = nil
 			size = record.bodySize()
 		}
-		full := options.MaxBytes > 0 && w.buffered()+size > min(reader.limits.buffer, maxSplit*min(options.MaxBytes, reader.limits.buffer))
+
+		full := options.MaxBytes > 0 &&
+			w.buffered()+size > min(reader.limits.buffer, maxSplit*min(options.MaxBytes, reader.limits.buffer))
 		if n := len(w.marks); n > 0 && (full || options.SplitAtGaps && offset != w.marks[n-1].offset+1) {
 			if err = flush(offset); err != nil {
 				return err
 			}
 		}
+
 		need := w.buffered() + size
-		if limit := 2 * reader.limits.record; need > limit && batch.Codec() != None { // the limit does not apply to uncompressed batches, whose records are already in memory
+		// The limit does not apply to uncompressed batches, whose records are already in memory.
+		if limit := 2 * reader.limits.record; need > limit && batch.Codec() != None {
 			return reader.tooLarge("the rewritten batch", need, limit)
 		}
 		reader.reserve(need)
@@ -237,6 +243,7 @@ func (w *workspace) flush(pieces []Piece, o *Options) ([]Piece, error) {
 	if maxBytes <= 0 {
 		maxBytes = math.MaxInt32
 	}
+
 	payload, err := w.codecs.compress(codec, w.raw)
 	if err != nil {
 		return nil, err
@@ -291,7 +298,8 @@ func fitting(marks []mark, capacity float64) int {
 func (w *workspace) assemble(marks []mark, codec Codec) ([]byte, error) {
 	w.part = w.part[:0]
 	for i, m := range marks {
-		w.part = append(appendHead(w.part, m.timestamp-marks[0].timestamp, int64(i), m.end-m.body), w.raw[m.body:m.end]...)
+		w.part = append(appendHead(w.part, m.timestamp-marks[0].timestamp, int64(i), m.end-m.body),
+			w.raw[m.body:m.end]...)
 	}
 	return w.codecs.compress(codec, w.part)
 }
@@ -300,12 +308,14 @@ func (w *workspace) assemble(marks []mark, codec Codec) ([]byte, error) {
 func (w *workspace) finish(pieces []Piece, marks []mark, codec Codec, payload []byte) ([]Piece, error) {
 	size := HeaderSize + len(payload)
 	if size > math.MaxInt32 {
-		return nil, fmt.Errorf("cannot encode the batch at offset %d: %d bytes exceed the maximum batch size", marks[0].offset, size)
+		return nil, fmt.Errorf("cannot encode the batch at offset %d: %d bytes exceed the maximum batch size",
+			marks[0].offset, size)
 	}
 	latest := marks[0].timestamp
 	for _, m := range marks {
 		latest = max(latest, m.timestamp)
 	}
+
 	header := Batch(w.header[:])
 	binary.BigEndian.PutUint64(header, 0)
 	binary.BigEndian.PutUint32(header[lengthAt:], uint32(size-prefixSize))

@@ -62,6 +62,7 @@ func (r *Reader) fill(length int) error {
 		if err != nil {
 			return r.failCodec(err)
 		}
+
 		// Most clients write a snappy payload as one large block, so allow a block of up to twice the record size
 		// limit. The extra memory is normally reserved for the zstd window, which snappy does not need.
 		if err = r.reserveUpTo("a decompressed block", size, 2*r.limits.record); err != nil {
@@ -72,6 +73,7 @@ func (r *Reader) fill(length int) error {
 		if err != nil {
 			return r.failCodec(err)
 		}
+
 		added := len(out) - len(r.scratch)
 		r.rest = out[len(r.scratch)-len(r.rest):]
 		r.scratch = out
@@ -170,7 +172,8 @@ type windowError struct{ size, limit int }
 
 func (*windowError) Error() string { return "zstd window is too large" }
 
-// The frame header of zstd (RFC 8878, section 3.1.1.1): magic number, descriptor, and the window size unless the frame is a single segment.
+// The frame header of zstd (RFC 8878, section 3.1.1.1): magic number, descriptor, and the window size unless the frame
+// is a single segment.
 const (
 	zstdDescriptorAt  = 4
 	zstdSingleSegment = 1 << 5
@@ -194,19 +197,23 @@ func (r *Reader) openZstd(payload []byte) (stream, error) {
 		declared = header.FrameContentSize
 		rest = payload[zstdDescriptorAt+1:]
 	}
+
 	limit := r.limits.record
 	window := max(int(min(declared, math.MaxInt32)), r.limits.buffer)
 	source := io.Reader(bytes.NewReader(payload))
 	explain := func(err error) error {
-		if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // a later frame needs a larger window
+		// A later frame needs a larger window.
+		if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) {
 			return &windowError{size: limit + 1, limit: limit}
 		}
 		return err
 	}
+
 	switch {
 	case window > limit:
 		log := bits.Len(uint(limit)) - 1
-		start := append(bytes.Clone(payload[:zstdDescriptorAt]), payload[zstdDescriptorAt]&^zstdSingleSegment, byte(log-zstdMinWindowLog)<<3)
+		start := append(bytes.Clone(payload[:zstdDescriptorAt]), payload[zstdDescriptorAt]&^zstdSingleSegment,
+			byte(log-zstdMinWindowLog)<<3)
 		tooLarge := &windowError{size: window, limit: limit}
 		window = limit
 		source = io.MultiReader(bytes.NewReader(start), bytes.NewReader(rest))
@@ -214,9 +221,11 @@ func (r *Reader) openZstd(payload []byte) (stream, error) {
 	case header.Skippable:
 		window = limit
 	}
+
 	r.reserve(window)
 	// With a concurrency of 1 the decoder starts no goroutine, so it does not have to be closed.
-	decoder, err := zstd.NewReader(source, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(window)), zstd.WithDecoderMaxWindow(uint64(window)))
+	decoder, err := zstd.NewReader(source, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(window)),
+		zstd.WithDecoderMaxWindow(uint64(window)))
 	return &readerStream{from: decoder, explain: explain}, err
 }
 

@@ -110,8 +110,8 @@ func newSet(cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	return set, nil
 }
 
-// Bind makes the clients treat every cluster with another ID as unreachable, so that no component mixes the offsets of two
-// clusters. Unbound and the admin clients check no ID. Bind does nothing with an empty ID, and on a nil Set.
+// Bind makes the clients treat every cluster with another ID as unreachable, so that no component mixes the offsets of
+// two clusters. Unbound and the admin clients check no ID. Bind does nothing with an empty ID, and on a nil Set.
 func (s *Set) Bind(id string) {
 	if s == nil {
 		return
@@ -151,7 +151,9 @@ func (s *Set) Close() {
 // The client inherits the values of ctx, but not its cancellation.
 func NewFranz(ctx context.Context, cfg cluster.Config, purpose string, more ...kgo.Opt) (*kgo.Client, error) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return cfg.Dial(ctx, address) }
-	opts := []kgo.Opt{kgo.SeedBrokers(cfg.Bootstrap...), kgo.ClientID(cluster.DefaultClientID + "-" + purpose), kgo.Dialer(dial)}
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(cfg.Bootstrap...), kgo.ClientID(cluster.DefaultClientID + "-" + purpose), kgo.Dialer(dial),
+	}
 	if cfg.Monitor != nil { // franz-go sends no keepalive requests
 		opts = append(opts, kgo.ConnIdleTimeout(cfg.Monitor.Config().MaxIdle))
 	}
@@ -162,6 +164,7 @@ func NewFranz(ctx context.Context, cfg cluster.Config, purpose string, more ...k
 	if mechanism != nil {
 		opts = append(opts, kgo.SASL(mechanism))
 	}
-	opts = append(opts, kgo.WithContext(context.WithoutCancel(ctx)), kgo.DisableClientMetrics()) // KIP-714; they describe the data path, which uses other clients
+	// KIP-714; they describe the data path, which uses other clients.
+	opts = append(opts, kgo.WithContext(context.WithoutCancel(ctx)), kgo.DisableClientMetrics())
 	return kgo.NewClient(append(opts, more...)...)
 }

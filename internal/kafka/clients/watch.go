@@ -66,8 +66,8 @@ func namesCause(err error) bool {
 	return !ok || link.Addr != ""
 }
 
-// Replaced reports whether the latest probe has found another cluster at the address. It does no I/O, and returns false on
-// a nil Set.
+// Replaced reports whether the latest probe has found another cluster at the address. It does no I/O, and returns false
+// on a nil Set.
 func (s *Set) Replaced() bool {
 	if s == nil {
 		return false

@@ -45,7 +45,8 @@ func (c Config) Identity() Identity {
 	case c.SASL.DelegationToken:
 		id.Principal = "<owner of the delegation token>"
 	case strings.EqualFold(c.SASL.Mechanism, MechanismMSK):
-		id.Principal = "<IAM identity " + cmp.Or(c.SASL.RoleARN, "of the AWS credentials") + ", which needs an IAM policy instead of an ACL>"
+		id.Principal = "<IAM identity " + cmp.Or(c.SASL.RoleARN, "of the AWS credentials") +
+			", which needs an IAM policy instead of an ACL>"
 	case strings.EqualFold(c.SASL.Mechanism, MechanismKerberos):
 		// Kafka's default rule removes the host and the realm.
 		name, _, _ := strings.Cut(strings.ReplaceAll(c.SASL.Principal, "/", "@"), "@")

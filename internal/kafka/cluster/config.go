@@ -216,8 +216,8 @@ type Assertion struct {
 	TemplateFile string `json:"template_file,omitempty" yaml:"template_file,omitempty"`
 	// BearerGrant sends the assertion as a jwt-bearer grant (KIP-1139) instead of as client credentials.
 	BearerGrant bool `json:"bearer_grant,omitempty" yaml:"bearer_grant,omitempty"`
-	// Lifetime is how long an assertion is valid, and Backdate is how long before its creation it becomes valid. 0 selects
-	// the default. They can only be set in a properties file.
+	// Lifetime is how long an assertion is valid, and Backdate is how long before its creation it becomes valid. 0
+	// selects the default. They can only be set in a properties file.
 	Lifetime time.Duration `json:"-" yaml:"-"`
 	Backdate time.Duration `json:"-" yaml:"-"`
 }

@@ -91,17 +91,25 @@ type DisconnectCause string
 
 // The causes.
 const (
-	CauseUnknown            DisconnectCause = "the broker closed the connection; a broker restart, a network failure or an idle timeout is the likely cause"
-	CauseListenerWithoutTLS DisconnectCause = "the TLS handshake failed; the listener probably does not use TLS (remove the tls settings or use the TLS " +
+	CauseUnknown DisconnectCause = "the broker closed the connection; " +
+		"a broker restart, a network failure or an idle timeout is the likely cause"
+	CauseListenerWithoutTLS DisconnectCause = "the TLS handshake failed; " +
+		"the listener probably does not use TLS (remove the tls settings or use the TLS " +
 		"port), or the broker is restarting"
-	CauseTLSRequired               DisconnectCause = "the listener uses TLS, but TLS is not enabled for this cluster (set tls.enabled or use the plaintext port)"
-	CauseClientCertificateRequired DisconnectCause = "the broker closed the TLS connection; the listener probably requires a client certificate (set " +
+	CauseTLSRequired DisconnectCause = "the listener uses TLS, " +
+		"but TLS is not enabled for this cluster (set tls.enabled or use the plaintext port)"
+	CauseClientCertificateRequired DisconnectCause = "the broker closed the TLS connection; " +
+		"the listener probably requires a client certificate (set " +
 		"tls.cert_file and tls.key_file)"
-	CauseClientCertificateRejected DisconnectCause = "the broker rejected the client certificate (check its expiry and the broker's truststore)"
-	CauseSASLRequired              DisconnectCause = "the broker closed the connection at the first request that needs authentication; the listener probably " +
+	CauseClientCertificateRejected DisconnectCause = "the broker rejected the client certificate (check its expiry " +
+		"and the broker's truststore)"
+	CauseSASLRequired DisconnectCause = "the broker closed the connection at the first request that " +
+		"needs authentication; the listener probably " +
 		"requires SASL (set sasl.mechanism)"
-	CauseNotKafka   DisconnectCause = "the response is not a Kafka response; the port probably belongs to another service (check the address)"
-	CauseNoResponse DisconnectCause = "the peer closed the connection before its first response; the broker is restarting, the listener " +
+	CauseNotKafka DisconnectCause = "the response is not a Kafka response; " +
+		"the port probably belongs to another service (check the address)"
+	CauseNoResponse DisconnectCause = "the peer closed the connection before its first response; " +
+		"the broker is restarting, the listener " +
 		"requires TLS, the port is not a Kafka listener, or the broker is older than Kafka 0.10, which is unsupported"
 )
 
@@ -177,14 +185,16 @@ func FirstBytesCause(received []byte) DisconnectCause {
 	return CauseUnknown
 }
 
-// ExplainGroupError adds the usual causes and their remedies to COORDINATOR_NOT_AVAILABLE in the response to a request for
-// a group. Only the brokers' logs have the actual cause. It returns any other err, including nil, unchanged.
+// ExplainGroupError adds the usual causes and their remedies to COORDINATOR_NOT_AVAILABLE in the response to a request
+// for a group. Only the brokers' logs have the actual cause. It returns any other err, including nil, unchanged.
 func ExplainGroupError(err error) error {
 	if !errors.Is(err, kerr.CoordinatorNotAvailable) {
 		return err
 	}
-	return fmt.Errorf("the cluster has no group coordinator for the group; if topic __consumer_offsets is missing, start more "+
-		"brokers or lower offsets.topic.replication.factor, and otherwise restore its offline or under-replicated partitions: %w", err)
+	return fmt.Errorf("the cluster has no group coordinator for the group; "+
+		"if topic __consumer_offsets is missing, start more "+
+		"brokers or lower offsets.topic.replication.factor, "+
+		"and otherwise restore its offline or under-replicated partitions: %w", err)
 }
 
 // BrokerError is a failure of a Dialer's connection to one address.

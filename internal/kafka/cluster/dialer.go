@@ -60,6 +60,7 @@ func (d *Dialer) Dial(_, address string) (net.Conn, error) {
 		_ = conn.Close()
 		return nil, err
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.aborted {
@@ -100,7 +101,8 @@ func (d *Dialer) logIn(ctx context.Context, conn net.Conn, address string) error
 		MaxVersion: func(key int16) int16 {
 			for _, api := range versions.ApiKeys {
 				if api.ApiKey == key {
-					return min(api.MaxVersion, 1) // version 1 has the session lifetime, and later versions have another header
+					// Version 1 has the session lifetime, and later versions have another header.
+					return min(api.MaxVersion, 1)
 				}
 			}
 			return -1

@@ -67,12 +67,15 @@ func loadStore(store Store, key string) (*loadedStore, error) {
 	if loaded.data, err = os.ReadFile(store.Location); err != nil {
 		return nil, loaded.configError("location", "cannot be read", "", err)
 	}
+
 	loaded.kind = detectFormat(loaded.data)
 	if loaded.kind == "" {
-		return nil, loaded.configError("location", "is neither JKS nor PKCS12 nor PEM", "convert it with keytool -importkeystore -deststoretype PKCS12", nil)
+		return nil, loaded.configError("location", "is neither JKS nor PKCS12 nor PEM",
+			"convert it with keytool -importkeystore -deststoretype PKCS12", nil)
 	}
 	if declared := strings.ToUpper(store.Type); declared != "" && (declared == storePEM) != (loaded.kind == storePEM) {
-		return nil, loaded.configError("location", "contains "+loaded.kind+", but the configured type is "+declared, "set the type to "+loaded.kind, nil)
+		return nil, loaded.configError("location", "contains "+loaded.kind+", but the configured type is "+declared,
+			"set the type to "+loaded.kind, nil)
 	}
 	return loaded, nil
 }
@@ -105,7 +108,8 @@ func readTrust(s Store, key string) ([]*x509.Certificate, error) {
 	case storePKCS12:
 		certificates, err = pkcs12.DecodeTrustStore(loaded.data, loaded.password)
 		if err != nil {
-			err = loaded.pkcs12Error(err, "create it with keytool -importcert -storetype PKCS12, which marks the certificates as trusted")
+			err = loaded.pkcs12Error(err,
+				"create it with keytool -importcert -storetype PKCS12, which marks the certificates as trusted")
 		}
 	default:
 		text, setting := loaded.pemText()
@@ -160,7 +164,8 @@ func (o *loadedStore) loadJKS() (keystore.KeyStore, error) {
 		if o.password == "" {
 			return store, nil
 		}
-		return store, o.configError("password", "is the wrong password for the keystore or truststore, or the file is damaged", "", nil)
+		return store, o.configError("password",
+			"is the wrong password for the keystore or truststore, or the file is damaged", "", nil)
 	}
 	return store, o.configError("location", "cannot be read as JKS", "", err)
 }
@@ -222,8 +227,12 @@ func (o *loadedStore) keysJKS(keyPassword string) ([]tls.Certificate, error) {
 		}
 		entry, err := store.GetPrivateKeyEntry(alias, []byte(cmp.Or(keyPassword, o.password)))
 		if err != nil {
-			return nil, &ConfigError{Key: "tls.key_password", Reason: "cannot decrypt the key " + alias + " in the keystore"}
+			return nil, &ConfigError{
+				Key:    "tls.key_password",
+				Reason: "cannot decrypt the key " + alias + " in the keystore",
+			}
 		}
+
 		private, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
 		if err != nil {
 			return nil, o.configError("location", "has an unreadable key "+alias, "", err)
@@ -236,14 +245,17 @@ func (o *loadedStore) keysJKS(keyPassword string) ([]tls.Certificate, error) {
 			}
 			chain = append(chain, certificate)
 		}
+
 		pair, err := o.pair(private, chain)
 		if err != nil {
 			return nil, err
 		}
 		keys = append(keys, pair...)
 	}
+
 	if len(keys) == 0 {
-		return nil, o.configError("location", "contains no private key", "import the client certificate with its key", nil)
+		return nil, o.configError("location", "contains no private key",
+			"import the client certificate with its key", nil)
 	}
 	return keys, nil
 }
@@ -257,6 +269,7 @@ func (o *loadedStore) keysPEM(keyPassword string) ([]tls.Certificate, error) {
 		keyText = o.store.Key.Reveal()
 		keySetting = "key"
 	}
+
 	private, err := parseKey(keyText, keyPassword)
 	if errors.Is(err, errKeyPassword) {
 		return nil, &ConfigError{Key: "tls.key_password", Reason: err.Error()}
@@ -264,6 +277,7 @@ func (o *loadedStore) keysPEM(keyPassword string) ([]tls.Certificate, error) {
 	if err != nil {
 		return nil, o.configError(keySetting, "contains no usable private key", "", err)
 	}
+
 	chain, err := parseCertificates(text)
 	if err != nil {
 		return nil, o.configError(setting, "contains a certificate that cannot be parsed", "", err)
@@ -292,6 +306,7 @@ func joinPair(private any, chain []*x509.Certificate) (tls.Certificate, error) {
 	if !ok {
 		return tls.Certificate{}, errors.New("the private key has an unsupported type")
 	}
+
 	at := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return public.Equal(c.PublicKey) })
 	if at < 0 {
 		return tls.Certificate{}, errors.New("no certificate matches the private key")
@@ -355,6 +370,7 @@ func parseKey(text, password string) (any, error) {
 		if pemBlock.bad {
 			return nil, errors.New("the key uses legacy PEM encryption or is not base64; convert it with openssl pkcs8 -topk8")
 		}
+
 		switch pemBlock.label {
 		case "PRIVATE KEY":
 			return x509.ParsePKCS8PrivateKey(pemBlock.der)
@@ -384,10 +400,17 @@ func readPair(certFile, keyFile, password string) ([]tls.Certificate, error) {
 	if err != nil {
 		return nil, &ConfigError{Key: "tls.key_file", Value: keyFile, Reason: "cannot be read", Err: err}
 	}
+
 	chain, err := parseCertificates(string(chainText))
 	if err != nil || len(chain) == 0 {
-		return nil, &ConfigError{Key: "tls.cert_file", Value: certFile, Reason: "contains no readable certificate", Err: err}
+		return nil, &ConfigError{
+			Key:    "tls.cert_file",
+			Value:  certFile,
+			Reason: "contains no readable certificate",
+			Err:    err,
+		}
 	}
+
 	private, err := parseKey(string(keyText), password)
 	if errors.Is(err, errKeyPassword) {
 		return nil, &ConfigError{Key: "tls.key_password", Reason: err.Error()}
@@ -395,6 +418,7 @@ func readPair(certFile, keyFile, password string) ([]tls.Certificate, error) {
 	if err != nil {
 		return nil, &ConfigError{Key: "tls.key_file", Value: keyFile, Reason: "contains no usable private key", Err: err}
 	}
+
 	pair, err := joinPair(private, chain)
 	if err != nil {
 		return nil, &ConfigError{Key: "tls.cert_file", Value: certFile, Reason: "does not match key_file", Err: err}

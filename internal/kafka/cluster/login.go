@@ -145,7 +145,12 @@ func (s *bearerSession) Challenge(challenge []byte) (done bool, response []byte,
 
 // UnknownMechanism returns the error for an unsupported SASL mechanism.
 func UnknownMechanism(name string) *ConfigError {
-	return &ConfigError{Key: "sasl.mechanism", Value: name, Reason: "this mechanism is not supported", Hint: MechanismHint}
+	return &ConfigError{
+		Key:    "sasl.mechanism",
+		Value:  name,
+		Reason: "this mechanism is not supported",
+		Hint:   MechanismHint,
+	}
 }
 
 var errExchange = errors.New("the broker ended the SASL exchange before it was complete")
@@ -171,6 +176,7 @@ func (l Login) Run(ctx context.Context) (lifetime time.Duration, err error) {
 	if err != nil {
 		return 0, l.failure(err, nil)
 	}
+
 	for done := false; !done || len(out) > 0; {
 		r, err := l.Call(ctx, &kmsg.SASLAuthenticateRequest{
 			Version:       l.MaxVersion(kmsg.SASLAuthenticate.Int16()),
@@ -179,6 +185,7 @@ func (l Login) Run(ctx context.Context) (lifetime time.Duration, err error) {
 		if err != nil {
 			return 0, err
 		}
+
 		resp, ok := r.(*kmsg.SASLAuthenticateResponse)
 		if !ok {
 			panic("BUG: unexpected response type for SaslAuthenticate")
@@ -186,6 +193,7 @@ func (l Login) Run(ctx context.Context) (lifetime time.Duration, err error) {
 		if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
 			return 0, l.failure(err, resp.ErrorMessage)
 		}
+
 		lifetime = time.Duration(resp.SessionLifetimeMillis) * time.Millisecond
 		if done {
 			break // the mechanism has sent its final message
@@ -253,6 +261,7 @@ func (e *AuthenticationError) Error() string {
 	if explained, ok := errors.AsType[*auth.Error](e.Err); ok {
 		return text + ": " + explained.Error()
 	}
+
 	code, ok := errors.AsType[*kerr.Error](e.Err)
 	if !ok {
 		return fmt.Sprintf("%s: %v (check the sasl settings)", text, e.Err)

@@ -27,6 +27,7 @@ func (c Config) TLSConfig() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	out := &tls.Config{
 		RootCAs:    roots,
 		ServerName: c.TLS.ServerName,
@@ -54,12 +55,14 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := program.HostOf(ctx).Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, &DialError{Address: address, Err: err}
 	}
+
 	conn = c.Monitor.Watch(ctx, conn, address, c.Probe(address))
 	if secure == nil {
 		return conn, nil
@@ -67,6 +70,7 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if secure.ServerName == "" {
 		secure.ServerName = host
 	}
+
 	encrypted := tls.Client(conn, secure)
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
@@ -87,9 +91,9 @@ func (c Config) CertificateExpiry() (time.Time, error) {
 	return first, err
 }
 
-// ExpiringCertificate returns the expiry time of a client certificate that is valid for less than notice, or false if there
-// is none. A short-lived certificate counts only in the last quarter of its validity period, because issuers renew it after
-// about two thirds. Unreadable files are ignored; they are reported when a connection is opened.
+// ExpiringCertificate returns the expiry time of a client certificate that is valid for less than notice, or false if
+// there is none. A short-lived certificate counts only in the last quarter of its validity period, because issuers
+// renew it after about two thirds. Unreadable files are ignored; they are reported when a connection is opened.
 func (c Config) ExpiringCertificate(now time.Time, notice time.Duration) (end time.Time, found bool) {
 	keys, _ := c.clientCertificates()
 	for _, key := range keys {
@@ -176,7 +180,8 @@ func verifyChain(state tls.ConnectionState, roots *x509.CertPool) error {
 	for _, certificate := range state.PeerCertificates[1:] {
 		intermediates.AddCert(certificate)
 	}
-	if _, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates}); err != nil {
+	_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates})
+	if err != nil {
 		return fmt.Errorf("verify broker: %w", err)
 	}
 	return nil

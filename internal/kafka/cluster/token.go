@@ -58,6 +58,7 @@ func (c Config) tokenSource() auth.TokenSource {
 	case login.TokenEndpoint == "":
 		return localToken(func() (string, error) { return login.Token.orFile(login.TokenFile) })
 	}
+
 	endpoint := auth.Endpoint{
 		URL:      login.TokenEndpoint,
 		ClientID: login.ClientID,
@@ -152,6 +153,7 @@ func (s SASL) assertion() (string, error) {
 		}
 		return strings.TrimSpace(text), nil
 	}
+
 	key, err := settings.readKey()
 	if err != nil {
 		return "", err
@@ -160,12 +162,14 @@ func (s SASL) assertion() (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	// A setting takes precedence over the template, and the template over the default.
 	set := func(fields map[string]any, name, setting, fallback string) {
 		if value := cmp.Or(setting, fallback); value != "" && (setting != "" || fields[name] == nil) {
 			fields[name] = value
 		}
 	}
+
 	set(header, "kid", settings.KeyID, "")
 	set(claims, "iss", settings.Issuer, s.ClientID)
 	set(claims, "sub", settings.Subject, s.ClientID)
@@ -173,6 +177,7 @@ func (s SASL) assertion() (string, error) {
 	if claims["iss"] == nil {
 		return "", &ConfigError{Key: "sasl.assertion.issuer", Reason: "is missing", Hint: "set it or the client ID"}
 	}
+
 	signed, err := auth.Assertion{
 		Key:       key,
 		Algorithm: strings.ToUpper(settings.Algorithm),

@@ -62,7 +62,8 @@ func (c Config) Validate() error {
 	return c.ValidateWithoutBrokers()
 }
 
-// ValidateWithoutBrokers is like Validate, but does not require bootstrap brokers, which may be configured outside a properties file.
+// ValidateWithoutBrokers is like Validate, but does not require bootstrap brokers, which may be configured outside a
+// properties file.
 func (c Config) ValidateWithoutBrokers() error {
 	var v validator
 	v.bootstrap(c.Bootstrap)
@@ -133,6 +134,7 @@ func (c Config) tlsErrors() []*ConfigError {
 	if len(checks.errs) > 0 {
 		return checks.errs // reading the files would report the same errors again
 	}
+
 	_, rootsErr := c.roots()
 	_, certificatesErr := c.clientCertificates()
 	for _, err := range []error{rootsErr, certificatesErr} {
@@ -171,24 +173,29 @@ func (v *validator) store(settings Store, key string) {
 // sasl checks that all settings required by the SASL mechanism are present, and that no unused SASL setting is present.
 func (v *validator) sasl(login SASL, bootstrap []string) {
 	tokenSources := 0
-	for _, set := range []bool{login.Token != "", login.TokenFile != "", login.TokenEndpoint != "", login.Unsecured != nil, login.Provider != ""} {
+	for _, set := range []bool{
+		login.Token != "", login.TokenFile != "", login.TokenEndpoint != "", login.Unsecured != nil, login.Provider != "",
+	} {
 		if set {
 			tokenSources++
 		}
 	}
+
 	switch strings.ToUpper(login.Mechanism) {
 	case "":
 		v.reject(login.Username != "" || login.Password != "" || login.PasswordFile != "" || tokenSources > 0,
 			"sasl.mechanism", "", "is missing, but credentials are set", MechanismHint)
 	case MechanismPlain, MechanismScram256, MechanismScram512:
 		v.reject(login.Username == "", "sasl.username", "", "is missing", login.Mechanism+" needs a user name")
-		v.secret("sasl.password", login.Password, login.PasswordFile, login.Mechanism+" needs a password or a password file")
+		v.secret("sasl.password", login.Password, login.PasswordFile,
+			login.Mechanism+" needs a password or a password file")
 	case MechanismKerberos:
 		v.kerberos(login)
 	case MechanismMSK:
 		v.msk(login, bootstrap)
 	case MechanismOAuth:
-		v.reject(tokenSources != 1, "sasl.token", "", strconv.Itoa(tokenSources)+" token sources are configured, but exactly one is required",
+		v.reject(tokenSources != 1, "sasl.token", "",
+			strconv.Itoa(tokenSources)+" token sources are configured, but exactly one is required",
 			"set either a token, a token file, a token endpoint or a provider")
 		v.provider(login)
 		v.oauth(login)
@@ -196,8 +203,11 @@ func (v *validator) sasl(login SASL, bootstrap []string) {
 		v.errs = append(v.errs, UnknownMechanism(login.Mechanism))
 		return
 	}
-	v.reject(tokenSources > 0 && login.Mechanism != "" && !strings.EqualFold(login.Mechanism, MechanismOAuth), "sasl.token", "",
-		"requires OAUTHBEARER, but the mechanism is "+login.Mechanism, "remove the token, token endpoint or provider, or change the mechanism")
+
+	v.reject(tokenSources > 0 && login.Mechanism != "" && !strings.EqualFold(login.Mechanism, MechanismOAuth),
+		"sasl.token", "",
+		"requires OAUTHBEARER, but the mechanism is "+login.Mechanism,
+		"remove the token, token endpoint or provider, or change the mechanism")
 	v.unusedLoginKeys(login)
 }
 
@@ -209,23 +219,28 @@ func (v *validator) oauth(login SASL) {
 	v.secretFile("sasl.token_file", login.TokenFile)
 	for name := range login.Extensions {
 		v.reject(name == "auth" || name == "" || strings.Trim(name, letters) != "",
-			"sasl.extensions", name, "must contain only letters and must not be \"auth\" (RFC 7628 §3.1)", "rename or remove it")
+			"sasl.extensions", name, "must contain only letters and must not be \"auth\" (RFC 7628 §3.1)",
+			"rename or remove it")
 	}
+
 	if login.TokenEndpoint == "" {
 		return
 	}
 	const key = "sasl.token_endpoint"
 	parsed, err := url.Parse(login.TokenEndpoint)
 	v.reject(err != nil || parsed.Host == "" || (parsed.Scheme != "https" && parsed.Scheme != "http"),
-		key, auth.DisplayURL(login.TokenEndpoint), "is not an http or https URL", "example: https://login.example.com/oauth2/token")
+		key, auth.DisplayURL(login.TokenEndpoint), "is not an http or https URL",
+		"example: https://login.example.com/oauth2/token")
 	v.reject(err == nil && parsed.User != nil,
-		key, auth.DisplayURL(login.TokenEndpoint), "must not contain a user name or password", "set the client ID and client secret instead")
+		key, auth.DisplayURL(login.TokenEndpoint), "must not contain a user name or password",
+		"set the client ID and client secret instead")
 	if login.Assertion != (Assertion{}) {
 		v.assertion(login)
 		return
 	}
 	v.reject(login.ClientID == "", "sasl.client_id", "", "is missing", "the token endpoint needs a client ID")
-	v.secret("sasl.client_secret", login.ClientSecret, login.ClientSecretFile, "the token endpoint needs a client secret or an assertion")
+	v.secret("sasl.client_secret", login.ClientSecret, login.ClientSecretFile,
+		"the token endpoint needs a client secret or an assertion")
 }
 
 // secret checks a required secret. The secret is either set inline or stored in a file. The key for the file is the
@@ -259,18 +274,24 @@ func (v *validator) unusedLoginKeys(cfg SASL) {
 	type setting struct{ key, value string }
 	only := func(used bool, login string, settings ...setting) {
 		for _, one := range settings {
-			v.reject(!used && one.value != "", "sasl."+one.key, "", "is used only with "+login, "remove it, or correct sasl.mechanism")
+			v.reject(!used && one.value != "", "sasl."+one.key, "", "is used only with "+login,
+				"remove it, or correct sasl.mechanism")
 		}
 	}
+
 	only(is(MechanismMSK), "the mechanism AWS_MSK_IAM",
 		setting{"region", cfg.Region}, setting{"profile", cfg.Profile}, setting{"role_arn", cfg.RoleARN},
-		setting{"role_session_name", cfg.RoleSessionName}, setting{"external_id", cfg.ExternalID.Reveal()}, setting{"sts_region", cfg.STSRegion})
+		setting{"role_session_name", cfg.RoleSessionName}, setting{"external_id", cfg.ExternalID.Reveal()},
+		setting{"sts_region", cfg.STSRegion})
 	only(is(MechanismKerberos), "the mechanism GSSAPI",
-		setting{"keytab_file", cfg.KeytabFile}, setting{"service_name", cfg.ServiceName}, setting{"krb5_config_file", cfg.Krb5ConfigFile})
-	only(is(MechanismKerberos) || cfg.Provider == ProviderGoogle, "the mechanism GSSAPI or the provider google", setting{"principal", cfg.Principal})
+		setting{"keytab_file", cfg.KeytabFile}, setting{"service_name", cfg.ServiceName},
+		setting{"krb5_config_file", cfg.Krb5ConfigFile})
+	only(is(MechanismKerberos) || cfg.Provider == ProviderGoogle, "the mechanism GSSAPI or the provider google",
+		setting{"principal", cfg.Principal})
 	only(cfg.Provider == ProviderAzure, "the provider azure", setting{"tenant_id", cfg.TenantID})
 	only(!is(MechanismMSK) && !is(MechanismKerberos) && cfg.Provider == "", "PLAIN and SCRAM",
-		setting{"username", cfg.Username}, setting{"password", cfg.Password.Reveal()}, setting{"password_file", cfg.PasswordFile})
+		setting{"username", cfg.Username}, setting{"password", cfg.Password.Reveal()},
+		setting{"password_file", cfg.PasswordFile})
 	only(cfg.Provider == "", "a token endpoint",
 		setting{"client_secret", cfg.ClientSecret.Reveal()}, setting{"client_secret_file", cfg.ClientSecretFile})
 	v.reject(cfg.Assertion != (Assertion{}) && cfg.TokenEndpoint == "", "sasl.token_endpoint", "",
@@ -282,26 +303,31 @@ func (v *validator) unusedLoginKeys(cfg SASL) {
 // for all Google Cloud APIs.
 func (v *validator) cloudTLS(c Config) {
 	cloud := strings.EqualFold(c.SASL.Mechanism, MechanismMSK) || c.SASL.Provider != ""
-	v.reject(cloud && !c.TLS.On(), "tls.enabled", "", "does not enable TLS, so the token of the cloud identity would be sent in clear text",
+	v.reject(cloud && !c.TLS.On(), "tls.enabled", "",
+		"does not enable TLS, so the token of the cloud identity would be sent in clear text",
 		"set tls.enabled: true, or security.protocol=SASL_SSL in a properties file")
 }
 
 // msk checks the settings of AWS_MSK_IAM. It does not look for credentials, because that can need the network.
 func (v *validator) msk(s SASL, bootstrap []string) {
-	v.reject(s.Region != "" && !awsRegion.MatchString(s.Region), "sasl.region", s.Region, "is not an AWS region", "example: us-east-1")
-	v.reject(s.STSRegion != "" && !awsRegion.MatchString(s.STSRegion), "sasl.sts_region", s.STSRegion, "is not an AWS region", "example: us-east-1")
+	v.reject(s.Region != "" && !awsRegion.MatchString(s.Region), "sasl.region", s.Region, "is not an AWS region",
+		"example: us-east-1")
+	v.reject(s.STSRegion != "" && !awsRegion.MatchString(s.STSRegion), "sasl.sts_region", s.STSRegion,
+		"is not an AWS region", "example: us-east-1")
 	actual := mskRegion(bootstrap)
 	v.reject(s.Region != "" && actual != "" && s.Region != actual, "sasl.region", s.Region,
 		"is the wrong region, because the bootstrap brokers are in "+actual, "set it to "+actual+" or remove it")
 	v.reject(s.RoleARN != "" && !awsRoleARN.MatchString(s.RoleARN), "sasl.role_arn", "", "is not the ARN of an IAM role",
 		"example: arn:aws:iam::123456789012:role/mirror")
-	v.reject(s.ExternalID != "" && s.RoleARN == "", "sasl.role_arn", "", "is missing, but an external ID is set", "set the role to assume")
+	v.reject(s.ExternalID != "" && s.RoleARN == "", "sasl.role_arn", "", "is missing, but an external ID is set",
+		"set the role to assume")
 }
 
 // kerberos checks the settings of GSSAPI and reads their files.
 func (v *validator) kerberos(s SASL) {
 	v.reject(s.Principal == "", "sasl.principal", "", "is missing", "example: mirror@EXAMPLE.COM")
-	v.reject(s.KeytabFile == "", "sasl.keytab_file", "", "is missing", "Kerberos needs a keytab; passwords and ticket caches are not supported")
+	v.reject(s.KeytabFile == "", "sasl.keytab_file", "", "is missing",
+		"Kerberos needs a keytab; passwords and ticket caches are not supported")
 	if s.Principal == "" || s.KeytabFile == "" {
 		return
 	}
@@ -319,13 +345,18 @@ func (v *validator) provider(s SASL) {
 func (v *validator) assertion(s SASL) {
 	a := s.Assertion
 	v.exclusive(s.ClientSecret != "" || s.ClientSecretFile != "", "sasl.client_secret", "sasl.assertion")
-	v.exclusive(a.KeyPassword != "" && a.KeyPasswordFile != "", "sasl.assertion.key_password", "sasl.assertion.key_password_file")
+	v.exclusive(a.KeyPassword != "" && a.KeyPasswordFile != "", "sasl.assertion.key_password",
+		"sasl.assertion.key_password_file")
 	switch {
 	case a.File != "":
-		v.exclusive(a != Assertion{File: a.File, BearerGrant: a.BearerGrant}, "sasl.assertion.file", "the settings for signing an assertion")
+		v.exclusive(a != Assertion{
+			File:        a.File,
+			BearerGrant: a.BearerGrant,
+		}, "sasl.assertion.file", "the settings for signing an assertion")
 		v.secretFile("sasl.assertion.file", a.File)
 	case a.KeyFile == "":
-		v.reject(true, "sasl.assertion.key_file", "", "is missing", "set a private key, or a file that contains a signed assertion")
+		v.reject(true, "sasl.assertion.key_file", "", "is missing",
+			"set a private key, or a file that contains a signed assertion")
 	default:
 		_, err := s.assertion()
 		if invalid, ok := errors.AsType[*ConfigError](err); ok {

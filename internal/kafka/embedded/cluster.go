@@ -44,7 +44,8 @@ func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) 
 			return nil, nil, false
 		}
 		var resp *kmsg.DescribeProducersResponse
-		fake.SleepControl(func() { resp = logs.describe(ctx, request) }) // lets the cluster serve the fetches of the log scan
+		// Lets the cluster serve the fetches of the log scan.
+		fake.SleepControl(func() { resp = logs.describe(ctx, request) })
 		return resp, nil, true
 	})
 	fake.ControlKey(int16(kmsg.Fetch), limitByPartition)
@@ -52,10 +53,12 @@ func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) 
 	return fake, nil
 }
 
-// limitByPartition moves the size limit of a Fetch request for one partition to that partition. If kfake reaches the limit of
-// the whole request, it omits the aborted transactions from the response, and their records would count as committed.
+// limitByPartition moves the size limit of a Fetch request for one partition to that partition. If kfake reaches the
+// limit of the whole request, it omits the aborted transactions from the response, and their records would count as
+// committed.
 func limitByPartition(req kmsg.Request) (kmsg.Response, error, bool) { //nolint:revive // kfake's signature
-	if f, ok := req.(*kmsg.FetchRequest); ok && f.SessionEpoch < 0 && len(f.Topics) == 1 && len(f.Topics[0].Partitions) == 1 {
+	f, ok := req.(*kmsg.FetchRequest)
+	if ok && f.SessionEpoch < 0 && len(f.Topics) == 1 && len(f.Topics[0].Partitions) == 1 {
 		p := &f.Topics[0].Partitions[0]
 		p.PartitionMaxBytes = min(p.PartitionMaxBytes, f.MaxBytes)
 		f.MaxBytes = math.MaxInt32
@@ -73,6 +76,7 @@ func (s *scannedLogs) enforceMarkers(ctx context.Context) {
 		}
 		return nil, nil, false
 	}
+
 	var first sync.Once // a cluster without markers does not pay for the check
 	s.cluster.ControlKey(int16(kmsg.WriteTxnMarkers), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		for _, m := range req.(*kmsg.WriteTxnMarkersRequest).Markers { //nolint:errcheck,forcetypeassert // the key determines the type
@@ -126,6 +130,7 @@ func (s *scannedLogs) rejectFenced(ctx context.Context, req kmsg.Request, batche
 			Partitions: []int32{b.Partition.Partition},
 		})
 	}
+
 	// A frozen worker can outlive the context, and its batches must still be rejected.
 	for i, t := range s.describe(context.WithoutCancel(ctx), query).Topics {
 		b := batches[i]
@@ -180,6 +185,7 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 		logs = logscan.OpenAll(ctx, client, parts)
 		defer logs.Close()
 	}
+
 	for _, t := range req.Topics {
 		topic := kmsg.NewDescribeProducersResponseTopic()
 		topic.Topic = t.Topic
@@ -192,7 +198,8 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 			case err != nil:
 				part.ErrorCode = kerr.UnknownServerError.Code
 			default:
-				if part.ActiveProducers, err = s.producersLocked(ctx, logs, route.Partition{Topic: t.Topic, Partition: p}); err != nil {
+				part.ActiveProducers, err = s.producersLocked(ctx, logs, route.Partition{Topic: t.Topic, Partition: p})
+				if err != nil {
 					part.ErrorCode = kerr.UnknownServerError.Code
 				}
 			}
@@ -206,7 +213,9 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
 // producersLocked scans the new batches of a partition and returns its producers.
-func (s *scannedLogs) producersLocked(ctx context.Context, logs *logscan.Set, p route.Partition) ([]activeProducer, error) {
+func (s *scannedLogs) producersLocked(
+	ctx context.Context, logs *logscan.Set, p route.Partition,
+) ([]activeProducer, error) {
 	log, err := logs.Log(p, false)
 	if err != nil {
 		return nil, err
@@ -216,6 +225,7 @@ func (s *scannedLogs) producersLocked(ctx context.Context, logs *logscan.Set, p 
 		scanned = &scannedLog{topicID: log.TopicID, last: map[int64]activeProducer{}}
 		s.logs[p] = scanned
 	}
+
 	log.Skipped = func(marker batch.Batch) {
 		scanned.next = marker.NextOffset()
 		id := marker.ProducerID()
@@ -233,6 +243,7 @@ func (s *scannedLogs) producersLocked(ctx context.Context, logs *logscan.Set, p 
 			scanned.last[id] = one
 		}
 	}
+
 	err = log.Each(ctx, max(scanned.next, log.Start), log.End, func(b batch.Batch) (bool, error) {
 		scanned.next = b.NextOffset()
 		if b.ProducerID() >= 0 {
@@ -250,5 +261,7 @@ func (s *scannedLogs) producersLocked(ctx context.Context, logs *logscan.Set, p 
 		}
 		return true, nil
 	})
-	return slices.SortedFunc(maps.Values(scanned.last), func(a, b activeProducer) int { return cmp.Compare(a.ProducerID, b.ProducerID) }), err
+	return slices.SortedFunc(maps.Values(scanned.last), func(a, b activeProducer) int {
+		return cmp.Compare(a.ProducerID, b.ProducerID)
+	}), err
 }

@@ -71,6 +71,7 @@ func Of(err error) Class {
 	if code, ok := Code(err); ok {
 		return classOfCode(code)
 	}
+
 	switch {
 	case isTLS(err), errors.Is(err, ErrLoginFailed), wraps[*auth.Error](err):
 		return Authentication
@@ -111,20 +112,24 @@ const MaxCode = 150
 // classOfCode returns the class of a Kafka error code. Unlisted codes are Other.
 func classOfCode(code int16) Class {
 	switch sarama.KError(code) {
-	case sarama.ErrBrokerNotAvailable, sarama.ErrLeaderNotAvailable, sarama.ErrNotLeaderForPartition, sarama.ErrRequestTimedOut,
-		sarama.ErrNetworkException, sarama.ErrNotController, sarama.ErrConsumerCoordinatorNotAvailable, sarama.ErrReplicaNotAvailable,
+	case sarama.ErrBrokerNotAvailable, sarama.ErrLeaderNotAvailable, sarama.ErrNotLeaderForPartition,
+		sarama.ErrRequestTimedOut,
+		sarama.ErrNetworkException, sarama.ErrNotController, sarama.ErrConsumerCoordinatorNotAvailable,
+		sarama.ErrReplicaNotAvailable,
 		sarama.ErrListenerNotFound, sarama.ErrNotCoordinatorForConsumer, sarama.ErrOffsetsLoadInProgress:
 		return Unreachable
 	case sarama.ErrSASLAuthenticationFailed, sarama.ErrUnsupportedSASLMechanism, sarama.ErrIllegalSASLState:
 		return Authentication
 	case sarama.ErrTopicAuthorizationFailed, sarama.ErrGroupAuthorizationFailed, sarama.ErrClusterAuthorizationFailed,
-		sarama.ErrTransactionalIDAuthorizationFailed, sarama.ErrDelegationTokenAuthorizationFailed, sarama.ErrSecurityDisabled:
+		sarama.ErrTransactionalIDAuthorizationFailed, sarama.ErrDelegationTokenAuthorizationFailed,
+		sarama.ErrSecurityDisabled:
 		return Authorization
 	case sarama.ErrUnknownTopicOrPartition, sarama.KError(unknownTopicID):
 		return NotFound
 	case sarama.ErrTopicAlreadyExists:
 		return Exists
-	case sarama.ErrInvalidTopic, sarama.ErrInvalidPartitions, sarama.ErrInvalidReplicationFactor, sarama.ErrInvalidReplicaAssignment,
+	case sarama.ErrInvalidTopic, sarama.ErrInvalidPartitions, sarama.ErrInvalidReplicationFactor,
+		sarama.ErrInvalidReplicaAssignment,
 		sarama.ErrInvalidConfig, sarama.ErrInvalidRequest, sarama.ErrUnsupportedVersion, sarama.ErrPolicyViolation,
 		sarama.ErrUnsupportedForMessageFormat:
 		return Invalid
@@ -140,14 +145,17 @@ func isTLS(err error) bool {
 		return true
 	}
 	return wraps[*tls.CertificateVerificationError](err) || wraps[tls.RecordHeaderError](err) ||
-		wraps[x509.UnknownAuthorityError](err) || wraps[x509.HostnameError](err) || wraps[x509.CertificateInvalidError](err)
+		wraps[x509.UnknownAuthorityError](err) || wraps[x509.HostnameError](err) ||
+		wraps[x509.CertificateInvalidError](err)
 }
 
 // isNetwork reports whether err is a network error: a refused, reset or closed connection, a timeout or a DNS failure.
 func isNetwork(err error) bool {
 	for _, known := range []error{
-		io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded, context.DeadlineExceeded, syscall.ECONNRESET, syscall.EPIPE,
-		sarama.ErrOutOfBrokers, sarama.ErrNotConnected, sarama.ErrClosedClient, sarama.ErrBrokerNotFound, sarama.ErrControllerNotAvailable,
+		io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded, context.DeadlineExceeded,
+		syscall.ECONNRESET, syscall.EPIPE,
+		sarama.ErrOutOfBrokers, sarama.ErrNotConnected, sarama.ErrClosedClient, sarama.ErrBrokerNotFound,
+		sarama.ErrControllerNotAvailable,
 	} {
 		if errors.Is(err, known) {
 			return true

@@ -49,6 +49,7 @@ func (c *Client) Members(ctx context.Context, listing Listing) (members map[stri
 			batches[key] = append(batches[key], name)
 		}
 	}
+
 	for key, names := range batches {
 		describe := c.describeConsumers
 		if key.classic {

@@ -207,6 +207,7 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, 
 	for p, err := range c.removeUnresponsive(leaders) {
 		logs[p] = wire.LogOffsets{Err: err}
 	}
+
 	for p, log := range c.wire.LogOffsets(ctx, leaders) {
 		logs[p] = log
 		_ = c.observe(ctx, leaders[p], log.Err)
@@ -226,7 +227,8 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, 
 	return topics, ctx.Err()
 }
 
-// removeUnresponsive removes the partitions whose leader is unresponsive from leaders, and returns the errors of those leaders.
+// removeUnresponsive removes the partitions whose leader is unresponsive from leaders, and returns the errors of those
+// leaders.
 func (c *Client) removeUnresponsive(leaders map[route.Partition]int32) map[route.Partition]error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -251,8 +253,9 @@ func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(m.Topics)), nil
 }
 
-// Producers returns the IDs of the idempotent producers that have recently written each topic, and the errors that a retry may
-// fix. A topic has no IDs and no error if the brokers are older than Kafka 2.8, or if the principal may not read it.
+// Producers returns the IDs of the idempotent producers that have recently written each topic, and the errors that a
+// retry may fix. A topic has no IDs and no error if the brokers are older than Kafka 2.8, or if the principal may not
+// read it.
 func (c *Client) Producers(ctx context.Context, topics []string) (ids map[string][]int64, failed map[string]error) {
 	ids = map[string][]int64{}
 	failed = map[string]error{}
@@ -263,12 +266,14 @@ func (c *Client) Producers(ctx context.Context, topics []string) (ids map[string
 		}
 		return ids, failed
 	}
+
 	leaders := m.Leaders(topics)
 	for p, err := range c.removeUnresponsive(leaders) {
 		failed[p.Topic] = err
 	}
 	for p, producers := range c.wire.ActiveProducers(ctx, leaders) {
-		if err := producers.Err; err != nil && !errors.Is(err, wire.ErrUnsupported) && errclass.Of(err) != errclass.Authorization {
+		err := producers.Err
+		if err != nil && !errors.Is(err, wire.ErrUnsupported) && errclass.Of(err) != errclass.Authorization {
 			failed[p.Topic] = err
 		}
 		for _, producer := range producers.Active {

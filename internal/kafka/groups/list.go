@@ -52,7 +52,8 @@ func (c *Client) List(ctx context.Context) (Listing, error) {
 	listing, err := c.list(ctx, c.coordinators)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Short-lived groups would otherwise stay in the cache for ever. It also has groups that are fetched but do not exist.
+	// Short-lived groups would otherwise stay in the cache for ever. It also has groups that are fetched but do not
+	// exist.
 	if err == nil && len(c.coordinators) > 3*len(listing.Groups) {
 		maps.DeleteFunc(c.coordinators, func(group string, _ int32) bool {
 			_, listed := listing.Groups[group]
@@ -77,6 +78,7 @@ func (c *Client) Groups(ctx context.Context, prefix string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	maps.DeleteFunc(listing.Groups, func(name string, _ Listed) bool { return !strings.HasPrefix(name, prefix) })
 	if len(listing.Groups) == 0 {
 		// Any broker can respond and the group need not exist, because brokers check ACLs first.
@@ -110,6 +112,7 @@ func (c *Client) list(ctx context.Context, coordinators map[string]int32) (Listi
 				out.Err = err
 				return
 			}
+
 			c.responsive = broker
 			responded = true
 			for _, g := range listed {
@@ -141,7 +144,8 @@ func (c *Client) listOn(ctx context.Context, broker int32) ([]kmsg.ListGroupsRes
 		return nil, c.observe(ctx, broker, err)
 	}
 	if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, fmt.Errorf("%s, broker %d: list groups: %w", c.wire.Label(), broker, c.wire.Denied(cluster.ACLOnCluster("Describe"), err))
+		return nil, fmt.Errorf("%s, broker %d: list groups: %w",
+			c.wire.Label(), broker, c.wire.Denied(cluster.ACLOnCluster("Describe"), err))
 	}
 	return resp.Groups, nil
 }
@@ -151,7 +155,9 @@ const maxInFlight = 64
 
 // locate returns the groups of each coordinator. It calls failed, concurrently, for a group without a coordinator.
 // coordinatorOf explains operation.
-func (c *Client) locate(ctx context.Context, operation string, names []string, failed func(group string, err error)) map[int32][]string {
+func (c *Client) locate(
+	ctx context.Context, operation string, names []string, failed func(group string, err error),
+) map[int32][]string {
 	byBroker := map[int32][]string{}
 	var unknown []string
 	c.mu.Lock()
@@ -163,6 +169,7 @@ func (c *Client) locate(ctx context.Context, operation string, names []string, f
 		}
 	}
 	c.mu.Unlock()
+
 	// If no broker responds to one lookup, the remaining lookups fail at once instead of timing out one after another.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -197,14 +204,16 @@ func (c *Client) coordinatorOf(ctx context.Context, operation, group string) (in
 	return broker, c.groupError(operation, group, err)
 }
 
-// CreateCoordinators makes the cluster create the topics of its group coordinators and its transaction coordinators, and returns
-// an error until they are available. It skips an empty name, and a name that the principal may not describe.
+// CreateCoordinators makes the cluster create the topics of its group coordinators and its transaction coordinators,
+// and returns an error until they are available. It skips an empty name, and a name that the principal may not
+// describe.
 func (c *Client) CreateCoordinators(ctx context.Context, group, transactionalID string) error {
 	for keyType, key := range []string{group, transactionalID} {
 		if key == "" {
 			continue
 		}
-		if _, err := c.findCoordinator(ctx, int8(keyType), key); err != nil && errclass.Of(err) != errclass.Authorization {
+		_, err := c.findCoordinator(ctx, int8(keyType), key)
+		if err != nil && errclass.Of(err) != errclass.Authorization {
 			return fmt.Errorf("%s: find the coordinator of %s: %w", c.wire.Label(), key, err)
 		}
 	}

@@ -42,8 +42,8 @@ func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
 	return c.fetchAll(ctx, names, false)
 }
 
-// CheckStable returns an error if one of the groups may have offsets in an unfinished transaction (KIP-447). It ignores the groups
-// that the principal may not describe.
+// CheckStable returns an error if one of the groups may have offsets in an unfinished transaction (KIP-447). It ignores
+// the groups that the principal may not describe.
 func (c *Client) CheckStable(ctx context.Context, names []string) error {
 	for group, result := range c.fetchAll(ctx, names, true) {
 		if result.Err != nil && errclass.Of(result.Err) != errclass.Authorization {
@@ -62,7 +62,9 @@ func (c *Client) fetchAll(ctx context.Context, names []string, stable bool) map[
 		out[group] = result
 	}
 	var brokers sync.WaitGroup
-	for broker, groups := range c.locate(ctx, "Describe", names, func(group string, err error) { store(group, Fetched{Err: err}) }) {
+	for broker, groups := range c.locate(ctx, "Describe", names, func(group string, err error) {
+		store(group, Fetched{Err: err})
+	}) {
 		brokers.Go(func() { c.fetchFrom(ctx, broker, groups, stable, store) })
 	}
 	brokers.Wait()
@@ -79,6 +81,7 @@ func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, s
 		return
 	}
 	defer c.release(broker, conn)
+
 	size := groupsPerFetch
 	if conn.MaxVersion(kmsg.OffsetFetch.Int16()) < firstBatchedVersion {
 		size = 1
@@ -121,6 +124,7 @@ func sendFetch(ctx context.Context, conn *wire.Conn, groups []string, stable boo
 		g.Group = group
 		req.Groups = append(req.Groups, g)
 	}
+
 	resp, err := call[*kmsg.OffsetFetchResponse](ctx, conn, req)
 	if err != nil {
 		return nil, err
@@ -136,6 +140,7 @@ func sendFetch(ctx context.Context, conn *wire.Conn, groups []string, stable boo
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
+
 	results := make(map[string]Fetched, len(groups))
 	for i := range resp.Groups {
 		results[resp.Groups[i].Group] = fetched(&resp.Groups[i])
@@ -155,7 +160,10 @@ func fetched(g *kmsg.OffsetFetchResponseGroup) Fetched {
 			}
 			if p.Offset >= 0 {
 				metadata := cmp.Or(p.Metadata, new(string))
-				offsets[route.Partition{Topic: t.Topic, Partition: p.Partition}] = Committed{route.Offset(p.Offset), *metadata}
+				offsets[route.Partition{
+					Topic:     t.Topic,
+					Partition: p.Partition,
+				}] = Committed{route.Offset(p.Offset), *metadata}
 			}
 		}
 	}
@@ -168,8 +176,9 @@ var ErrActive = errors.New("the group has members")
 // Failures holds the errors of the partitions whose offsets were not committed.
 type Failures map[route.Partition]error
 
-// Commit uses commitConnections connections in total, and at least minCommitConnections for each coordinator. A broker processes
-// one request of a connection at a time, and a commit waits several milliseconds for the coordinator's batching and replication.
+// Commit uses commitConnections connections in total, and at least minCommitConnections for each coordinator. A broker
+// processes one request of a connection at a time, and a commit waits several milliseconds for the coordinator's
+// batching and replication.
 const commitConnections, minCommitConnections = 48, 8
 
 // Commit commits offsets without joining the groups, and returns the failures by group. A coordinator accepts such a
@@ -184,6 +193,7 @@ func (c *Client) Commit(ctx context.Context, commits map[string]Offsets) map[str
 			out[group] = failures
 		}
 	}
+
 	fail := func(group string, err error) { store(group, failAll(commits[group], err)) }
 	var senders sync.WaitGroup
 	byBroker := c.locate(ctx, "Read", slices.Collect(maps.Keys(commits)), fail)
@@ -229,7 +239,10 @@ func (c *Client) commit(ctx context.Context, conn *wire.Conn, group string, offs
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode != 0 {
-					failures[route.Partition{Topic: t.Topic, Partition: p.Partition}] = c.commitError(group, t.Topic, p.ErrorCode)
+					failures[route.Partition{
+						Topic:     t.Topic,
+						Partition: p.Partition,
+					}] = c.commitError(group, t.Topic, p.ErrorCode)
 				}
 			}
 		}
@@ -240,7 +253,8 @@ func (c *Client) commit(ctx context.Context, conn *wire.Conn, group string, offs
 func (c *Client) commitError(group, topic string, code int16) error {
 	err := kerr.ErrorForCode(code)
 	switch code {
-	case kerr.UnknownMemberID.Code, kerr.IllegalGeneration.Code, kerr.RebalanceInProgress.Code, kerr.StaleMemberEpoch.Code:
+	case kerr.UnknownMemberID.Code, kerr.IllegalGeneration.Code, kerr.RebalanceInProgress.Code,
+		kerr.StaleMemberEpoch.Code:
 		return fmt.Errorf("%w: %w", ErrActive, err)
 	case kerr.TopicAuthorizationFailed.Code:
 		return c.wire.Denied(cluster.TopicACL("Read", topic), err)
@@ -265,6 +279,7 @@ func commitRequests(group string, offsets Offsets) (requests []*kmsg.OffsetCommi
 			req.Group = group
 			requests = append(requests, req)
 		}
+
 		remaining -= size
 		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != partition.Topic {
 			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: partition.Topic})

@@ -41,8 +41,8 @@ func StreamsGroups(topic string) []string {
 	return append(PurgingGroups(topic), prefixesBefore(changelogSuffix, topic)...)
 }
 
-// prefixesBefore returns the possible group IDs in a topic name with a suffix. The name of an internal topic starts with the
-// application.id and a hyphen. The application.id is also the group ID, and may contain hyphens.
+// prefixesBefore returns the possible group IDs in a topic name with a suffix. The name of an internal topic starts
+// with the application.id and a hyphen. The application.id is also the group ID, and may contain hyphens.
 func prefixesBefore(suffix *regexp.Regexp, topic string) (names []string) {
 	if found := suffix.FindStringIndex(topic); found != nil {
 		for i := 1; i <= found[0]; i++ {
@@ -54,11 +54,13 @@ func prefixesBefore(suffix *regexp.Regexp, topic string) (names []string) {
 	return names
 }
 
-// Purged returns the partitions whose deleted records were purged. starts holds the log start offsets. A deletion is a purge
-// if the application's group has committed an offset at or above the log start offset of a repartition topic.
+// Purged returns the partitions whose deleted records were purged. starts holds the log start offsets. A deletion is a
+// purge if the application's group has committed an offset at or above the log start offset of a repartition topic.
 //
 // With an error, the result may lack partitions. A group that the principal may not describe is no evidence and no error.
-func (c *Client) Purged(ctx context.Context, starts map[route.Partition]route.Offset) (purged map[route.Partition]bool, err error) {
+func (c *Client) Purged(
+	ctx context.Context, starts map[route.Partition]route.Offset,
+) (purged map[route.Partition]bool, err error) {
 	var names []string
 	for p := range starts {
 		names = append(names, PurgingGroups(p.Topic)...)
@@ -66,6 +68,7 @@ func (c *Client) Purged(ctx context.Context, starts map[route.Partition]route.Of
 	if len(names) == 0 {
 		return nil, nil //nolint:nilnil // no partition was purged
 	}
+
 	fetched := c.Fetch(ctx, slices.Compact(slices.Sorted(slices.Values(names))))
 	purged = map[route.Partition]bool{}
 	for p, start := range starts {

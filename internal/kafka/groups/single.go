@@ -113,6 +113,7 @@ func (c *Client) DeleteGroupOffsets(ctx context.Context, group string, parts []r
 		topic := &req.Topics[len(req.Topics)-1]
 		topic.Partitions = append(topic.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p.Partition})
 	}
+
 	return c.onCoordinator(ctx, "delete offsets", "Delete", group, func(conn *wire.Conn) error {
 		resp, err := call[*kmsg.OffsetDeleteResponse](ctx, conn, req)
 		if err != nil {

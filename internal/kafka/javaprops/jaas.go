@@ -47,12 +47,14 @@ func parseJAAS(text string) (*loginModule, error) {
 	if len(tokens) < 3 {
 		return nil, errors.New("is not a login module entry; expected a class name, a control flag, options and a semicolon")
 	}
+
 	out := &loginModule{module: tokens[0].text}
 	switch strings.ToLower(tokens[1].text) {
 	case "required", "requisite", "sufficient", "optional":
 	default:
 		return nil, errors.New("has no control flag after the login module (usually \"required\")")
 	}
+
 	rest := tokens[2:]
 	for len(rest) > 0 && !rest[0].is(";") {
 		if len(rest) < 3 || rest[0].quoted || !rest[1].is("=") || rest[2].is(";") || rest[2].is("=") {
@@ -61,6 +63,7 @@ func parseJAAS(text string) (*loginModule, error) {
 		out.options = append(out.options, option{name: rest[0].text, value: rest[2].text})
 		rest = rest[3:]
 	}
+
 	switch len(rest) {
 	case 0:
 		return nil, errors.New("does not end with a semicolon")
@@ -156,6 +159,7 @@ func (l *loginModule) apply(login *cluster.SASL) error {
 	default:
 		return fmt.Errorf("the login module %s is not supported", class)
 	}
+
 	if !matches {
 		return fmt.Errorf("the login module %s does not match the mechanism %s", class, login.Mechanism)
 	}
@@ -193,6 +197,7 @@ func readOAuth(login *cluster.SASL, o option) bool {
 		login.Extensions[name] = o.value
 		return true
 	}
+
 	return readUnsecured(login, o) || o.assign(map[string]*string{
 		"token":        (*string)(&login.Token),
 		"clientId":     &login.ClientID,
@@ -219,6 +224,7 @@ func readUnsecured(s *cluster.SASL, opt option) bool {
 	if s.Unsecured == nil {
 		s.Unsecured = &cluster.Unsecured{Claims: map[string]any{}}
 	}
+
 	unsecured := s.Unsecured
 	if name, ok := cutAny(opt.name, "unsecuredLoginStringClaim_"); ok {
 		unsecured.Claims[name] = opt.value
@@ -237,6 +243,7 @@ func readUnsecured(s *cluster.SASL, opt option) bool {
 		unsecured.Claims[name] = strings.Split(opt.value[1:], opt.value[:1]) // the first character is the delimiter
 		return true
 	}
+
 	switch opt.name {
 	case "unsecuredLoginLifetimeSeconds":
 		seconds, err := strconv.ParseInt(opt.value, 10, 32)

@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// loginKeys maps the properties of Kerberos and of OAuth assertions (KIP-1139, KIP-1258) to the functions that apply them.
+// loginKeys maps the properties of Kerberos and of OAuth assertions (KIP-1139, KIP-1258) to the functions that apply
+// them.
 func loginKeys() map[string]func(r *reader, key, value string) {
 	const assertion = "sasl.oauthbearer.assertion."
 	return map[string]func(r *reader, key, value string){
@@ -18,17 +19,23 @@ func loginKeys() map[string]func(r *reader, key, value string) {
 		"sasl.client.callback.handler.class":   (*reader).callbackHandler,
 		"sasl.oauthbearer.jwt.retriever.class": (*reader).retriever,
 
-		assertion + "file":                   func(r *reader, _, v string) { r.cfg.SASL.Assertion.File = v },
-		assertion + "private.key.file":       func(r *reader, _, v string) { r.cfg.SASL.Assertion.KeyFile = v },
-		assertion + "private.key.passphrase": func(r *reader, k, _ string) { r.cfg.SASL.Assertion.KeyPassword = r.secret(k) },
-		assertion + "algorithm":              func(r *reader, _, v string) { r.cfg.SASL.Assertion.Algorithm = v },
-		assertion + "template.file":          func(r *reader, _, v string) { r.cfg.SASL.Assertion.TemplateFile = v },
-		assertion + "claim.iss":              func(r *reader, _, v string) { r.cfg.SASL.Assertion.Issuer = v },
-		assertion + "claim.sub":              func(r *reader, _, v string) { r.cfg.SASL.Assertion.Subject = v },
-		assertion + "claim.aud":              func(r *reader, _, v string) { r.cfg.SASL.Assertion.Audience = v },
-		assertion + "claim.exp.seconds":      func(r *reader, k, v string) { r.cfg.SASL.Assertion.Lifetime = r.seconds(k, v) },
-		assertion + "claim.nbf.seconds":      func(r *reader, k, v string) { r.cfg.SASL.Assertion.Backdate = r.seconds(k, v) },
-		assertion + "claim.jti.include":      (*reader).noEffect, // every assertion has an ID
+		assertion + "file":             func(r *reader, _, v string) { r.cfg.SASL.Assertion.File = v },
+		assertion + "private.key.file": func(r *reader, _, v string) { r.cfg.SASL.Assertion.KeyFile = v },
+		assertion + "private.key.passphrase": func(r *reader, k, _ string) {
+			r.cfg.SASL.Assertion.KeyPassword = r.secret(k)
+		},
+		assertion + "algorithm":     func(r *reader, _, v string) { r.cfg.SASL.Assertion.Algorithm = v },
+		assertion + "template.file": func(r *reader, _, v string) { r.cfg.SASL.Assertion.TemplateFile = v },
+		assertion + "claim.iss":     func(r *reader, _, v string) { r.cfg.SASL.Assertion.Issuer = v },
+		assertion + "claim.sub":     func(r *reader, _, v string) { r.cfg.SASL.Assertion.Subject = v },
+		assertion + "claim.aud":     func(r *reader, _, v string) { r.cfg.SASL.Assertion.Audience = v },
+		assertion + "claim.exp.seconds": func(r *reader, k, v string) {
+			r.cfg.SASL.Assertion.Lifetime = r.seconds(k, v)
+		},
+		assertion + "claim.nbf.seconds": func(r *reader, k, v string) {
+			r.cfg.SASL.Assertion.Backdate = r.seconds(k, v)
+		},
+		assertion + "claim.jti.include": (*reader).noEffect, // every assertion has an ID
 
 		"sasl.kerberos.service.name":               func(r *reader, _, v string) { r.serviceName = v },
 		"sasl.kerberos.kinit.cmd":                  (*reader).noEffect, // tickets always come from the keytab
@@ -55,7 +62,8 @@ func SimpleName(class string) string { return class[strings.LastIndexByte(class,
 // retriever reads sasl.oauthbearer.jwt.retriever.class.
 func (r *reader) retriever(key, class string) {
 	switch SimpleName(class) {
-	case "DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever": // the other keys select the same behavior
+	case "DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever":
+		// The other keys select the same behavior.
 	case "JwtBearerJwtRetriever":
 		r.cfg.SASL.Assertion.BearerGrant = true
 	default:
@@ -87,10 +95,12 @@ func (r *reader) callbackHandler(key, class string) {
 		r.handler = handlerAWS
 	case "GcpLoginCallbackHandler":
 		r.handler = cluster.ProviderGoogle
-	case "KafkaOAuth2AuthenticateCallbackHandler", "AzureManagedIdentityCallbackHandler", "AzureEntraLoginCallbackHandler":
+	case "KafkaOAuth2AuthenticateCallbackHandler", "AzureManagedIdentityCallbackHandler",
+		"AzureEntraLoginCallbackHandler":
 		r.handler = cluster.ProviderAzure // Spring Cloud Azure, Conduktor and Kafbat
 	default:
-		r.addError(key, printableClass(class), "Java classes cannot be loaded", "docs/guides/security.md lists the classes that have an equivalent")
+		r.addError(key, printableClass(class), "Java classes cannot be loaded",
+			"docs/guides/security.md lists the classes that have an equivalent")
 	}
 }
 
@@ -113,8 +123,10 @@ func (r *reader) finishLogin() {
 	}
 	hasTokenSource := login.TokenEndpoint != "" || login.TokenFile != "" || login.Token != ""
 	if r.handler == handlerEndpoint && login.Mechanism != "" && !hasTokenSource {
-		r.addError("sasl.oauthbearer.token.endpoint.url", "", "is missing, but the callback handler class requires it", "set the URL")
+		r.addError("sasl.oauthbearer.token.endpoint.url", "",
+			"is missing, but the callback handler class requires it", "set the URL")
 	}
+
 	// An assertion file takes precedence over a private key, and both over a client secret (KIP-1258).
 	switch a := login.Assertion; {
 	case a.File != "":
@@ -136,7 +148,8 @@ func readKerberos(s *cluster.SASL, o option) bool {
 		s.KeytabFile = strings.TrimPrefix(strings.TrimPrefix(o.value, "file:"), "//")
 	case "serviceName":
 		s.ServiceName = o.value
-	case "useKeyTab", "storeKey", "useTicketCache", "ticketCache", "renewTGT", "renewTicket", "doNotPrompt", "refreshKrb5Config",
+	case "useKeyTab", "storeKey", "useTicketCache", "ticketCache", "renewTGT", "renewTicket", "doNotPrompt",
+		"refreshKrb5Config",
 		"isInitiator", "client", "debug":
 		// These options have no effect, because the keytab is required and is always used.
 	default:
@@ -147,7 +160,8 @@ func readKerberos(s *cluster.SASL, o option) bool {
 
 // readAWS applies an option of the aws-msk-iam-auth library. It returns false if the option is not supported.
 func readAWS(s *cluster.SASL, o option) bool {
-	javaOnly := []string{"awsDebugCreds", "awsMaxRetries", "awsMaxBackOffTimeMs"} // these options only tune the Java library
+	// These options only tune the Java library.
+	javaOnly := []string{"awsDebugCreds", "awsMaxRetries", "awsMaxBackOffTimeMs"}
 	return slices.Contains(javaOnly, o.name) || o.assign(map[string]*string{
 		"awsProfileName":     &s.Profile,
 		"awsRoleArn":         &s.RoleARN,

@@ -114,26 +114,36 @@ func javaKeys() map[string]func(r *reader, key, value string) {
 		"client.rack":       func(r *reader, _, v string) { r.cfg.ClientRack = v },
 		"security.protocol": (*reader).protocol,
 
-		"ssl.truststore.location":               func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Location = v },
-		"ssl.truststore.password":               func(r *reader, k, _ string) { r.cfg.TLS.TrustStore.Password = r.secret(k) },
-		"ssl.truststore.type":                   func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Type = v },
-		"ssl.truststore.certificates":           func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Certificates = v },
-		"ssl.keystore.location":                 func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Location = v },
-		"ssl.keystore.password":                 func(r *reader, k, _ string) { r.cfg.TLS.KeyStore.Password = r.secret(k) },
-		"ssl.keystore.type":                     func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Type = v },
-		"ssl.keystore.key":                      func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Key = cluster.Secret(v) },
+		"ssl.truststore.location": func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Location = v },
+		"ssl.truststore.password": func(r *reader, k, _ string) {
+			r.cfg.TLS.TrustStore.Password = r.secret(k)
+		},
+		"ssl.truststore.type":         func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Type = v },
+		"ssl.truststore.certificates": func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Certificates = v },
+		"ssl.keystore.location":       func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Location = v },
+		"ssl.keystore.password": func(r *reader, k, _ string) {
+			r.cfg.TLS.KeyStore.Password = r.secret(k)
+		},
+		"ssl.keystore.type": func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Type = v },
+		"ssl.keystore.key": func(r *reader, _, v string) {
+			r.cfg.TLS.KeyStore.Key = cluster.Secret(v)
+		},
 		"ssl.keystore.certificate.chain":        func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Certificates = v },
 		"ssl.key.password":                      func(r *reader, k, _ string) { r.cfg.TLS.KeyPassword = r.secret(k) },
 		"ssl.endpoint.identification.algorithm": (*reader).endpointIdentification,
 		"ssl.enabled.protocols":                 (*reader).enabledProtocols,
 		"ssl.protocol":                          (*reader).sslProtocol,
 
-		"sasl.mechanism":                                    func(r *reader, _, v string) { r.cfg.SASL.Mechanism = strings.ToUpper(v) },
-		"sasl.jaas.config":                                  (*reader).jaas,
-		"sasl.oauthbearer.token.endpoint.url":               (*reader).endpoint,
-		"sasl.oauthbearer.scope":                            func(r *reader, _, v string) { r.cfg.SASL.Scope = v },
-		"sasl.oauthbearer.client.credentials.client.id":     func(r *reader, _, v string) { r.cfg.SASL.ClientID = v },
-		"sasl.oauthbearer.client.credentials.client.secret": func(r *reader, k, _ string) { r.cfg.SASL.ClientSecret = r.secret(k) },
+		"sasl.mechanism": func(r *reader, _, v string) {
+			r.cfg.SASL.Mechanism = strings.ToUpper(v)
+		},
+		"sasl.jaas.config":                              (*reader).jaas,
+		"sasl.oauthbearer.token.endpoint.url":           (*reader).endpoint,
+		"sasl.oauthbearer.scope":                        func(r *reader, _, v string) { r.cfg.SASL.Scope = v },
+		"sasl.oauthbearer.client.credentials.client.id": func(r *reader, _, v string) { r.cfg.SASL.ClientID = v },
+		"sasl.oauthbearer.client.credentials.client.secret": func(r *reader, k, _ string) {
+			r.cfg.SASL.ClientSecret = r.secret(k)
+		},
 	}
 	maps.Copy(keys, loginKeys())
 	return keys
@@ -178,7 +188,8 @@ func (r *reader) endpointIdentification(key, value string) {
 	case "":
 		r.cfg.TLS.SkipHostname = true
 	default:
-		r.addError(key, value, "is not a known algorithm", "use https, or an empty value to disable host name verification")
+		r.addError(key, value, "is not a known algorithm",
+			"use https, or an empty value to disable host name verification")
 	}
 }
 
@@ -238,7 +249,8 @@ func (r *reader) endpoint(_, value string) {
 func (r *reader) jaas(key, _ string) {
 	parsed, err := parseJAAS(r.given[key])
 	if err != nil {
-		r.addError(key, "", err.Error(), `example: org.apache.kafka.common.security.plain.PlainLoginModule required username="…" password="…";`)
+		r.addError(key, "", err.Error(),
+			`example: org.apache.kafka.common.security.plain.PlainLoginModule required username="…" password="…";`)
 		return
 	}
 	r.login = parsed
@@ -253,9 +265,13 @@ func (r *reader) finish() {
 		r.cfg.TLS = cluster.TLS{}
 		r.ignore("ssl.")
 	}
+
 	mechanism := cmp.Or(r.cfg.SASL.Mechanism, cluster.MechanismKerberos) // Java's default
 	r.cfg.SASL.Mechanism = mechanism
-	known := []string{cluster.MechanismPlain, cluster.MechanismScram256, cluster.MechanismScram512, cluster.MechanismOAuth, cluster.MechanismKerberos, cluster.MechanismMSK}
+	known := []string{
+		cluster.MechanismPlain, cluster.MechanismScram256, cluster.MechanismScram512, cluster.MechanismOAuth,
+		cluster.MechanismKerberos, cluster.MechanismMSK,
+	}
 	unknown := !slices.Contains(known, mechanism)
 	if unknown && (r.authenticated || r.unknownProtocol) {
 		is := cluster.UnknownMechanism(mechanism)
@@ -266,6 +282,7 @@ func (r *reader) finish() {
 		r.ignore("sasl.")
 		return
 	}
+
 	r.selectLogin()
 	if !unknown || r.login != nil { // also report login module errors if the mechanism is invalid
 		r.applyLogin()
@@ -283,10 +300,12 @@ func (r *reader) applyLogin() {
 			return
 		}
 		if r.given["sasl.mechanism"] == "" {
-			r.addError("sasl.mechanism", "", "is missing, and Java's default GSSAPI (Kerberos) needs a login module", cluster.MechanismHint)
+			r.addError("sasl.mechanism", "", "is missing, and Java's default GSSAPI (Kerberos) needs a login module",
+				cluster.MechanismHint)
 		}
 		if _, given := r.given["sasl.jaas.config"]; !given {
-			r.addError("sasl.jaas.config", "", "is missing; JAAS files are not read", "copy the login module from the JAAS file into this property")
+			r.addError("sasl.jaas.config", "", "is missing; JAAS files are not read",
+				"copy the login module from the JAAS file into this property")
 		}
 		r.cfg.SASL = cluster.SASL{} // so that validation does not report the same error again
 		return

@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// CopySearch finds out which records of one log are also in another log. It uses only the contents of the two logs, so the
-// result does not depend on how the records got there, or on what has been removed from either log since.
+// CopySearch finds out which records of one log are also in another log. It uses only the contents of the two logs, so
+// the result does not depend on how the records got there, or on what has been removed from either log since.
 //
 // A copy has the same key, value, headers and timestamp. Each record of Other counts as the copy of at most one record.
 //
@@ -29,8 +29,8 @@ type CopySearch struct {
 	Progress func(records int64)
 }
 
-// Run calls visit for each record of Log, in order, with the offset of its copy in Other, or with route.NoOffset. It usually
-// reads both logs once.
+// Run calls visit for each record of Log, in order, with the offset of its copy in Other, or with route.NoOffset. It
+// usually reads both logs once.
 func (s CopySearch) Run(ctx context.Context, visit func(offset, copyOffset route.Offset)) error {
 	own := &window{search: &s, log: s.Log, next: s.Log.Start}
 	other := &window{search: &s, log: s.Other, next: s.Other.Start}
@@ -65,8 +65,8 @@ func (s CopySearch) Run(ctx context.Context, visit func(offset, copyOffset route
 	}
 }
 
-// visitPaired advances both windows to the last record that they have in common, and reports whether there is one. The later
-// records stay, because their partners may not have been read yet.
+// visitPaired advances both windows to the last record that they have in common, and reports whether there is one. The
+// later records stay, because their partners may not have been read yet.
 func (s *CopySearch) visitPaired(own, other *window, visit func(offset, copyOffset route.Offset)) bool {
 	copies, ownPaired, otherPaired := pair(own.records, other.records)
 	for i, r := range own.take(ownPaired) {

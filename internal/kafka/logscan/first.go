@@ -40,7 +40,9 @@ type First struct {
 // FirstRecords finds the first record of each range, including records of open and aborted transactions. It usually
 // fetches one batch for each partition. FirstRecords returns the results of the partitions that succeeded, and one of
 // the errors. It omits partitions without a leader.
-func FirstRecords(ctx context.Context, client *wire.Client, ranges map[route.Partition]Range) (map[route.Partition]First, error) {
+func FirstRecords(
+	ctx context.Context, client *wire.Client, ranges map[route.Partition]Range,
+) (map[route.Partition]First, error) {
 	leaders, _, err := client.FindLeaders(ctx, slices.Collect(maps.Keys(ranges)))
 	if err != nil {
 		return nil, err
@@ -52,6 +54,7 @@ func FirstRecords(ctx context.Context, client *wire.Client, ranges map[route.Par
 		}
 		byBroker[broker][p] = ranges[p]
 	}
+
 	var (
 		mu       sync.Mutex
 		brokers  sync.WaitGroup
@@ -75,7 +78,13 @@ func FirstRecords(ctx context.Context, client *wire.Client, ranges map[route.Par
 }
 
 // firstRecordsAt reads the partitions of one broker, one at a time and in random order.
-func firstRecordsAt(ctx context.Context, client *wire.Client, broker int32, ranges map[route.Partition]Range, found func(route.Partition, First)) error {
+func firstRecordsAt(
+	ctx context.Context,
+	client *wire.Client,
+	broker int32,
+	ranges map[route.Partition]Range,
+	found func(route.Partition, First),
+) error {
 	leaders := make(map[route.Partition]int32, len(ranges))
 	for p := range ranges {
 		leaders[p] = broker
@@ -84,6 +93,7 @@ func firstRecordsAt(ctx context.Context, client *wire.Client, broker int32, rang
 	if err != nil {
 		return err
 	}
+
 	conn, err := client.Dial(ctx, broker)
 	if err != nil {
 		return err
@@ -132,6 +142,7 @@ func firstRecord(ctx context.Context, conn *wire.Conn, fetch wire.SingleFetch, t
 			return false, nil
 		},
 	}
+
 	for fetch.At < to && !first.Found {
 		response, buffer, err := conn.FetchOne(ctx, fetch)
 		if err != nil {

@@ -46,6 +46,7 @@ func Open(ctx context.Context, client *wire.Client, partition route.Partition, c
 	if log.broker, err = m.Leader(partition); err != nil {
 		return log, err
 	}
+
 	for _, other := range m.Topics[partition.Topic].Partitions {
 		if other.Partition == partition.Partition {
 			log.isr = other.ISR
@@ -96,7 +97,9 @@ func (l Log) Each(ctx context.Context, from, to route.Offset, visit func(batch.B
 
 // walk is like Each. It also reports whether the scanned offset range is complete. A range is complete if compaction
 // and retention have removed no records from it.
-func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.Batch) (more bool, err error)) (whole bool, err error) {
+func (l Log) walk(
+	ctx context.Context, from, to route.Offset, visit func(batch.Batch) (more bool, err error),
+) (whole bool, err error) {
 	at := max(from, l.Start)
 	to = min(to, l.End)
 	if at >= to {
@@ -109,6 +112,7 @@ func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.B
 		}
 	}
 	defer l.set.release(l.broker, conn)
+
 	reader := &scanner{
 		log:     l,
 		conn:    conn,
@@ -117,6 +121,7 @@ func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.B
 		visit:   visit,
 		hasGaps: from < l.Start,
 	}
+
 	size := int32(fetchBytes)
 	if l.set != nil {
 		size = firstFetchBytes
@@ -127,7 +132,8 @@ func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.B
 			return false, fmt.Errorf("cannot read %s at offset %d: %w", l.partition, at, err)
 		}
 		if next == at && !reader.stopped {
-			return false, fmt.Errorf("cannot read %s at offset %d: the broker returned no records although the log extends to offset %d", l.partition, at, to) //nolint:err113 // never matched
+			return false, fmt.Errorf("cannot read %s at offset %d: the broker returned no records although the log extends to offset %d",
+				l.partition, at, to) //nolint:err113 // never matched
 		}
 		at = next
 	}
@@ -180,6 +186,7 @@ func (r *scanner) scan(records []byte, at route.Offset) (route.Offset, error) {
 		if err = current.CheckCRC(); err != nil {
 			return at, err
 		}
+
 		records = rest
 		keep := r.aborted.Keeps(current)
 		if current.NextOffset() <= at {

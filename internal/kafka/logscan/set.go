@@ -14,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Set is a snapshot of many partitions of one cluster. Its logs share their connections, and each scan starts with a small
-// fetch. It is safe for concurrent use.
+// Set is a snapshot of many partitions of one cluster. Its logs share their connections, and each scan starts with a
+// small fetch. It is safe for concurrent use.
 type Set struct {
 	client   *wire.Client
 	err      error // of the Metadata request
@@ -27,8 +27,8 @@ type Set struct {
 	idle map[int32][]*wire.Conn // by broker; guarded by mu
 }
 
-// OpenAll is like Open for many partitions, with four requests for each broker. Errors are returned by Set.Log. The caller
-// must close the set.
+// OpenAll is like Open for many partitions, with four requests for each broker. Errors are returned by Set.Log. The
+// caller must close the set.
 func OpenAll(ctx context.Context, client *wire.Client, parts []route.Partition) *Set {
 	s := &Set{client: client, idle: map[int32][]*wire.Conn{}}
 	if s.leaders, s.metadata, s.err = client.FindLeaders(ctx, parts); s.err == nil {
@@ -49,6 +49,7 @@ func (s *Set) Log(partition route.Partition, committed bool) (Log, error) {
 	} else if listed.Err != nil {
 		return Log{}, fmt.Errorf("%s: cannot list the log offsets: %w", partition, listed.Err)
 	}
+
 	l := Log{
 		client:    s.client,
 		set:       s,

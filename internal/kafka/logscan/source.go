@@ -19,7 +19,9 @@ type Source struct {
 
 // forwarded calls visit for each batch in the offset range, and passes the batch's number of mirrored records. It skips
 // batches without mirrored records.
-func (s *Source) forwarded(ctx context.Context, from, to route.Offset, visit func(b batch.Batch, n int64) (more bool, err error)) error {
+func (s *Source) forwarded(
+	ctx context.Context, from, to route.Offset, visit func(b batch.Batch, n int64) (more bool, err error),
+) error {
 	return s.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
 		var n int64
 		if s.Records == nil && b.Dense() {
@@ -73,8 +75,11 @@ func (s *Source) decode(b batch.Batch, visit func(*batch.Record)) error {
 }
 
 // EachRecord calls visit for each mirrored record in the offset range [from, to), until visit returns false. A record has
-// the timestamp that a consumer sees. whole is false if compaction or retention has removed records from the scanned range.
-func (s *Source) EachRecord(ctx context.Context, from, to route.Offset, visit func(*batch.Record) (more bool)) (whole bool, err error) {
+// the timestamp that a consumer sees. whole is false if compaction or retention has removed records from the scanned
+// range.
+func (s *Source) EachRecord(
+	ctx context.Context, from, to route.Offset, visit func(*batch.Record) (more bool),
+) (whole bool, err error) {
 	more := true
 	return s.walk(ctx, from, to, func(b batch.Batch) (bool, error) {
 		err := s.decode(b, func(r *batch.Record) {
@@ -135,6 +140,7 @@ func (s *Source) Back(ctx context.Context, end route.Offset, count int64) (Back,
 		}
 		have += more
 	}
+
 	back := Back{First: end}
 	skip := have - count - 1
 	err := s.forwarded(ctx, from, end, func(in batch.Batch, some int64) (more bool, err error) {

@@ -53,6 +53,7 @@ func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit
 	if err != nil || last < 0 {
 		return Tail{}, err
 	}
+
 	t := Tail{earlier: map[uint64]bool{}}
 	records := Source{Log: l}
 	err = l.Each(ctx, first-contextOffsets, last+1, func(b batch.Batch) (bool, error) {
@@ -77,6 +78,7 @@ func (t *Tail) add(current batch.Batch, record *batch.Record) {
 		t.earlier[t.digest] = true
 		t.timestampsVary = t.timestampsVary || timestamp != t.Timestamp
 	}
+
 	t.Found = true
 	t.ProducerID = current.ProducerID()
 	t.ProducerEpoch = current.ProducerEpoch()

@@ -19,7 +19,9 @@ func producedBy(id int64, b batch.Batch) bool {
 
 // scanBackward reads a log from end toward its start, in ranges of growing size. Batches within a range are visited in
 // log order. After each range, scanBackward calls done, and stops if done returns true.
-func (l Log) scanBackward(ctx context.Context, end route.Offset, visit func(batch.Batch) (more bool, err error), done func() bool) error {
+func (l Log) scanBackward(
+	ctx context.Context, end route.Offset, visit func(batch.Batch) (more bool, err error), done func() bool,
+) error {
 	to := end
 	for span := route.Offset(1); to > l.Start && !done(); span *= 8 {
 		from := max(l.Start, to-span)
@@ -76,6 +78,7 @@ func (l Log) Find(ctx context.Context, s Sent, maxOffset route.Offset) (at route
 		if nth < 0 {
 			return false, nil
 		}
+
 		at = b.BaseOffset() + route.Offset(nth)
 		return false, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset == at {
@@ -90,7 +93,9 @@ func (l Log) Find(ctx context.Context, s Sent, maxOffset route.Offset) (at route
 // DigestsAfter returns the digests of the target records that follow a checkpoint, in log order. It includes only
 // records with the checkpoint's producer ID and epoch. The argument count is the number of such records that the caller
 // knows were written. The boolean result is false if some of the records have been removed from the log.
-func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, count int64) (digests []uint64, whole bool, err error) {
+func (l Log) DigestsAfter(
+	ctx context.Context, at offsets.Checkpoint, count int64,
+) (digests []uint64, whole bool, err error) {
 	whole = l.Start <= at.TargetOffset
 	all, err := l.walk(ctx, at.TargetOffset, l.End, func(b batch.Batch) (bool, error) {
 		if !producedBy(at.ProducerID, b) || b.ProducerEpoch() != at.ProducerEpoch {
@@ -118,7 +123,9 @@ func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, count int6
 // and headers, so it treats equal records in the same way. If a record was deleted from the log, a later equal record
 // could be matched by mistake. MatchDigests therefore returns false if records have been removed from the scanned
 // range.
-func (l Log) MatchDigests(ctx context.Context, from route.Position, digests []uint64, maxGap int64) (after route.Position, found bool, err error) {
+func (l Log) MatchDigests(
+	ctx context.Context, from route.Position, digests []uint64, maxGap int64,
+) (after route.Position, found bool, err error) {
 	after = from
 	if len(digests) == 0 {
 		return after, true, nil

@@ -41,7 +41,8 @@ func AwaitTransactions(ctx context.Context, list EndLister, timeout time.Duratio
 		return nil, fmt.Errorf("list the log end offsets of the source: %w", err)
 	}
 	partitions := slices.SortedFunc(maps.Keys(ends), route.Partition.Compare)
-	for deadline := time.Now().Add(timeout); ; {
+	deadline := time.Now().Add(timeout)
+	for {
 		stable, err := list(ctx, true)
 		if err != nil {
 			return nil, fmt.Errorf("list the last stable offsets of the source: %w", err)

@@ -60,6 +60,7 @@ func New(cl cluster.Config, cfg Config, log hclog.Logger) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid cluster configuration: %w", err)
 	}
+
 	c := &Client{
 		cluster:   cl,
 		mechanism: mechanism,
@@ -143,7 +144,8 @@ func (c *Client) Request(ctx context.Context, broker int32, req kmsg.Request) (k
 	})
 }
 
-// repeatIfSilent calls send a second time if its connection has died, so that the caller reports no failure of the broker.
+// repeatIfSilent calls send a second time if its connection has died, so that the caller reports no failure of the
+// broker.
 func repeatIfSilent(req kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
 	if r, err := send(); !errors.Is(err, network.ErrSilent) || req.Key() == keyProduce {
 		return r, err
@@ -172,7 +174,9 @@ func (c *Client) find(ctx context.Context, id int32) (Broker, error) {
 
 // requestAny sends a request that any broker can serve. If the cluster has a broker lookup and no known broker
 // responds, requestAny looks up the brokers and tries again, because all of them may have been replaced.
-func (c *Client) requestAny(ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error) (kmsg.Response, error) {
+func (c *Client) requestAny(
+	ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error,
+) (kmsg.Response, error) {
 	r, err := c.tryCandidates(ctx, req, accept)
 	if err == nil || c.cluster.Lookup == nil {
 		return r, err
@@ -188,7 +192,9 @@ func (c *Client) requestAny(ctx context.Context, req kmsg.Request, accept func(k
 }
 
 // tryCandidates sends a request to one broker after another, until the accept function returns nil for a response.
-func (c *Client) tryCandidates(ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error) (kmsg.Response, error) {
+func (c *Client) tryCandidates(
+	ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error,
+) (kmsg.Response, error) {
 	var errs []error
 	for _, b := range c.candidates() {
 		r, err := repeatIfSilent(req, func() (kmsg.Response, error) { return c.tryBroker(ctx, b, req) })
@@ -225,6 +231,7 @@ func (c *Client) tryBroker(ctx context.Context, broker Broker, req kmsg.Request)
 		}
 		return nil, err
 	}
+
 	short, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	started := time.Now()
@@ -272,6 +279,7 @@ func (c *Client) candidates() []Broker {
 			live = append(live, b)
 		}
 	}
+
 	for i := range c.order {
 		sort(c.brokers[c.order[(i+c.rotation)%len(c.order)]])
 	}
@@ -328,6 +336,7 @@ func (c *Client) setBrokers(order []int32, brokers map[int32]Broker) {
 	for _, addr := range c.bootstrap {
 		wanted[addr] = true
 	}
+
 	c.brokers = brokers
 	c.order = order
 	for addr, ctl := range c.controls {

@@ -133,6 +133,7 @@ func newConn(ctx context.Context, nc net.Conn, broker int32, addr string, client
 		sem:     make(chan struct{}, 1),
 		done:    make(chan struct{}),
 	}
+
 	conn.life, conn.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	conn.failed = conn.life.Done()
 	conn.stage.Store(int32(cluster.StageAPIVersions))
@@ -218,6 +219,7 @@ func (c *Conn) fail(op string, err error) {
 	if c.watched.Silent() {
 		err = network.ErrSilent
 	}
+
 	err = c.client.cluster.ExplainDisconnect(stage, err)
 	c.err = &LinkError{Op: op, Cluster: c.client.cluster.Label(), Broker: c.broker, Addr: c.addr, Err: err}
 	c.cancel()
@@ -255,6 +257,7 @@ func (c *Conn) pop() *waiter {
 		// deadline does not help, because the reader goroutine is waiting here. A write deadline prevents that.
 		_ = c.nc.SetWriteDeadline(time.Now().Add(c.cfg.WriteGrace))
 	}
+
 	writePending := !pending.written
 	for !pending.written {
 		c.cond.Wait()

@@ -37,8 +37,15 @@ func (c *Client) control(ctx context.Context, broker Broker, timeout time.Durati
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: broker.ID, Addr: broker.Addr, Err: ErrClosed}
+		return nil, &LinkError{
+			Op:      opConnect,
+			Cluster: c.cluster.Label(),
+			Broker:  broker.ID,
+			Addr:    broker.Addr,
+			Err:     ErrClosed,
+		}
 	}
+
 	ctl := c.controls[broker.Addr]
 	if ctl == nil {
 		ctl = newControl(c.cfg)
@@ -48,30 +55,42 @@ func (c *Client) control(ctx context.Context, broker Broker, timeout time.Durati
 	if conn := ctl.live(); conn != nil {
 		return conn, nil
 	}
+
 	select {
 	case ctl.dialLock <- struct{}{}:
 		defer func() { <-ctl.dialLock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	if conn := ctl.live(); conn != nil {
 		return conn, nil
 	}
 	if time.Now().Before(ctl.until) {
 		return nil, ctl.last
 	}
-	conn, err := ctl.open(ctx, func(ctx context.Context) (*Conn, error) { return c.dial(ctx, broker.ID, broker.Addr, timeout) })
+
+	conn, err := ctl.open(ctx, func(ctx context.Context) (*Conn, error) {
+		return c.dial(ctx, broker.ID, broker.Addr, timeout)
+	})
 	switch {
 	case err == nil:
 		ctl.wait.Reset()
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.Is(err, ErrClosed):
-		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: broker.ID, Addr: broker.Addr, Err: ErrClosed}
+		return nil, &LinkError{
+			Op:      opConnect,
+			Cluster: c.cluster.Label(),
+			Broker:  broker.ID,
+			Addr:    broker.Addr,
+			Err:     ErrClosed,
+		}
 	case !errors.Is(err, network.ErrSilent):
 		ctl.last = err
 		ctl.until = time.Now().Add(ctl.wait.Next())
-		c.log.Debug("failed to connect to broker", "broker", broker.ID, "addr", broker.Addr, "error", err, "failures", ctl.wait.Failures())
+		c.log.Debug("failed to connect to broker",
+			"broker", broker.ID, "addr", broker.Addr, "error", err, "failures", ctl.wait.Failures())
 	}
 	return conn, err
 }
@@ -85,6 +104,7 @@ func (k *control) open(ctx context.Context, dial func(context.Context) (*Conn, e
 		k.mu.Unlock()
 		return nil, ErrClosed
 	}
+
 	k.cancel = cancel
 	k.mu.Unlock()
 	conn, err := dial(ctx)

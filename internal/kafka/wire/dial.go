@@ -20,6 +20,7 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 	if err != nil {
 		return nil, link(opConnect, err)
 	}
+
 	identity := c.cluster.Identity() // the client certificate may have been replaced since the last connection
 	c.identity.Store(&identity)
 	conn := newConn(ctx, nc, broker, addr, c)
@@ -59,6 +60,7 @@ func (c *Client) verifyCluster(ctx context.Context, conn *Conn) error {
 	if !known || conn.MaxVersion(req.Key()) < 0 {
 		return nil
 	}
+
 	r, err := conn.Call(ctx, req)
 	if err != nil {
 		return err

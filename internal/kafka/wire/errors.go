@@ -126,7 +126,8 @@ type ClusterError struct {
 
 // Error names both cluster IDs.
 func (e *ClusterError) Error() string {
-	return fmt.Sprintf("the broker has cluster ID %s, expected %s (the cluster was replaced, or the bootstrap address or DNS is wrong)",
+	return fmt.Sprintf("the broker has cluster ID %s, expected %s (the cluster was replaced, "+
+		"or the bootstrap address or DNS is wrong)",
 		e.Got, e.Want)
 }
 

@@ -26,7 +26,9 @@ const (
 // have empty names.
 //
 // If ctx ends first, the connection stays usable and discards the response when it arrives.
-func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Pool, reserved int64) (*kmsg.FetchResponse, *slab.Slab, error) {
+func (c *Conn) Fetch(
+	ctx context.Context, req *kmsg.FetchRequest, pool *slab.Pool, reserved int64,
+) (*kmsg.FetchResponse, *slab.Slab, error) {
 	v := c.fetchVersion(req)
 	if v < minFetch {
 		pool.Budget().Return(reserved)
@@ -41,6 +43,7 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Poo
 		pool.Budget().Return(reserved)
 		return nil, nil, err
 	}
+
 	r, err := c.wait(ctx, pending)
 	if err != nil {
 		return nil, nil, err

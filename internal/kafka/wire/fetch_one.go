@@ -37,6 +37,7 @@ func (c *Conn) FetchOne(ctx context.Context, fetch SingleFetch) (*kmsg.FetchResp
 	if fetch.ReadCommitted {
 		req.IsolationLevel = 1
 	}
+
 	t := kmsg.NewFetchRequestTopic()
 	part := kmsg.NewFetchRequestTopicPartition()
 	t.Topic = fetch.Partition.Topic
@@ -47,6 +48,7 @@ func (c *Conn) FetchOne(ctx context.Context, fetch SingleFetch) (*kmsg.FetchResp
 	if fetch.LeaderEpoch != nil {
 		part.CurrentLeaderEpoch = *fetch.LeaderEpoch
 	}
+
 	t.Partitions = append(t.Partitions, part)
 	req.Topics = append(req.Topics, t)
 	if err := fetch.Pool.Budget().Reserve(ctx, int64(fetch.Bytes)); err != nil {

@@ -29,7 +29,8 @@ func plainSocket(nc net.Conn) syscall.RawConn {
 // when the missing bytes have arrived.
 func (c *Conn) fill(buf []byte) error {
 	raised := false
-	for missing := len(buf) - c.in.Buffered(); c.socket != nil && missing >= minLowWater; missing = len(buf) - c.in.Buffered() {
+	for missing := len(buf) - c.in.Buffered(); c.socket != nil &&
+		missing >= minLowWater; missing = len(buf) - c.in.Buffered() {
 		if missing > maxLowWater {
 			break
 		}
@@ -45,6 +46,7 @@ func (c *Conn) fill(buf []byte) error {
 		}
 		buf = buf[n:]
 	}
+
 	if raised { // the next response may be shorter
 		if err := setLowWater(c.socket, 1); err != nil {
 			return err

@@ -14,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// FenceEpoch is the producer epoch of a fence marker. No producer sends records in this epoch, so the broker rejects every
-// later batch of the marker's producer ID with INVALID_PRODUCER_EPOCH.
+// FenceEpoch is the producer epoch of a fence marker. No producer sends records in this epoch, so the broker rejects
+// every later batch of the marker's producer ID with INVALID_PRODUCER_EPOCH.
 const FenceEpoch = math.MaxInt16
 
 // Marker is an abort marker for one partition. It takes one offset, and no consumer sees it.
@@ -23,8 +23,8 @@ type Marker struct {
 	Partition     route.Partition
 	ProducerID    int64
 	ProducerEpoch int16
-	// CoordinatorEpoch must not be lower than that of the producer ID's previous marker in the partition. Otherwise the broker
-	// rejects the marker with TRANSACTION_COORDINATOR_FENCED, whatever its producer epoch is (KIP-98).
+	// CoordinatorEpoch must not be lower than that of the producer ID's previous marker in the partition. Otherwise the
+	// broker rejects the marker with TRANSACTION_COORDINATOR_FENCED, whatever its producer epoch is (KIP-98).
 	CoordinatorEpoch int32
 }
 
@@ -37,27 +37,38 @@ func (c *Client) WriteMarkers(ctx context.Context, leader int32, markers []Marke
 		return c.markerErrors(markers, nil, err)
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, conn.Abort)()
+	unregister := context.AfterFunc(ctx, conn.Abort)
+	defer unregister()
 	result := make(chan map[route.Partition]error, 1)
-	conn.WriteMarkers(ctx, markers, nil, func(failed map[route.Partition]error, _ map[route.Partition]ListedOffset) { result <- failed })
+	conn.WriteMarkers(ctx, markers, nil, func(failed map[route.Partition]error, _ map[route.Partition]ListedOffset) {
+		result <- failed
+	})
 	return <-result
 }
 
 // WriteMarkers pipelines a WriteTxnMarkers request. A ListOffsets request follows it for the high watermarks of the
 // partitions in list, because the response has no offsets. A broker processes the requests of a connection one at a time.
 //
-// done is called exactly once, under the rules of Conn.Produce. If a request cannot be sent, WriteMarkers calls done itself.
-// Every partition in list has either an error or an offset.
-func (c *Conn) WriteMarkers(ctx context.Context, markers []Marker, list []route.Partition, done func(map[route.Partition]error, map[route.Partition]ListedOffset)) {
+// done is called exactly once, under the rules of Conn.Produce. If a request cannot be sent, WriteMarkers calls done
+// itself. Every partition in list has either an error or an offset.
+func (c *Conn) WriteMarkers(
+	ctx context.Context,
+	markers []Marker,
+	list []route.Partition,
+	done func(map[route.Partition]error, map[route.Partition]ListedOffset),
+) {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	for _, m := range markers {
 		one := kmsg.NewWriteTxnMarkersRequestMarker()
 		one.ProducerID = m.ProducerID
 		one.ProducerEpoch = m.ProducerEpoch
 		one.CoordinatorEpoch = m.CoordinatorEpoch
-		one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: m.Partition.Topic, Partitions: []int32{m.Partition.Partition}}}
+		one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{
+			{Topic: m.Partition.Topic, Partitions: []int32{m.Partition.Partition}},
+		}
 		req.Markers = append(req.Markers, one)
 	}
+
 	var failed map[route.Partition]error // only the reader goroutine uses it
 	err := pipeline(ctx, c, req, func(resp *kmsg.WriteTxnMarkersResponse, err error) {
 		failed = c.client.markerErrors(markers, resp, err)
@@ -105,6 +116,7 @@ func (c *Client) markerErrors(markers []Marker, resp *kmsg.WriteTxnMarkersRespon
 			}
 		}
 	}
+
 	for _, m := range markers {
 		if !answered[m.Partition] {
 			failed[m.Partition] = errPartitionMissing

@@ -18,9 +18,11 @@ const metadataVersion0102, metadataVersion011 = 2, 4
 
 var (
 	// ErrSourceTooOld means that a broker lacks the Fetch and ListOffsets versions that a source needs.
-	ErrSourceTooOld = errors.New("unsupported Kafka version: the broker is older than 0.10.2, the oldest supported source; upgrade the brokers")
+	ErrSourceTooOld = errors.New("unsupported Kafka version: the broker is older than 0.10.2, " +
+		"the oldest supported source; upgrade the brokers")
 	// ErrTargetTooOld means that a broker does not accept record batches.
-	ErrTargetTooOld = errors.New("unsupported Kafka version: the broker is older than 0.11, the oldest supported target; upgrade the brokers")
+	ErrTargetTooOld = errors.New("unsupported Kafka version: the broker is older than 0.11, " +
+		"the oldest supported target; upgrade the brokers")
 )
 
 // CheckSource returns ErrSourceTooOld if the broker that responded cannot be a source.
@@ -110,6 +112,7 @@ func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, to
 		t.Topic = new(name)
 		req.Topics = append(req.Topics, t)
 	}
+
 	var resp *kmsg.MetadataResponse
 	_, err := c.requestAny(ctx, req, func(r kmsg.Response) error {
 		var ok bool
@@ -128,6 +131,7 @@ func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, to
 	if err != nil {
 		return nil, withRequestName(req, err)
 	}
+
 	metadata := &Metadata{
 		Brokers: make(map[int32]Broker, len(resp.Brokers)),
 		Topics:  make(map[string]TopicMetadata, len(resp.Topics)),
@@ -137,6 +141,7 @@ func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, to
 	if resp.ClusterID != nil {
 		metadata.ClusterID = *resp.ClusterID
 	}
+
 	order := make([]int32, 0, len(resp.Brokers))
 	brokers := make(map[int32]Broker, len(resp.Brokers))
 	for _, b := range resp.Brokers {
@@ -145,6 +150,7 @@ func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, to
 		brokers[b.NodeID] = known
 		order = append(order, b.NodeID)
 	}
+
 	c.setBrokers(order, brokers)
 	for i := range resp.Topics {
 		if t := &resp.Topics[i]; t.Topic != nil {
@@ -191,6 +197,7 @@ func (c *Client) topicMetadata(t *kmsg.MetadataResponseTopic) TopicMetadata {
 		Partitions: make([]PartitionMetadata, 0, len(t.Partitions)),
 		Operations: Operations(t.AuthorizedOperations),
 	}
+
 	for _, p := range t.Partitions {
 		out.Partitions = append(out.Partitions, PartitionMetadata{
 			Partition:   p.Partition,

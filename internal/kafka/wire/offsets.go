@@ -28,6 +28,7 @@ func (c *Client) LogOffsets(ctx context.Context, leaders map[route.Partition]int
 		maps.DeleteFunc(remaining, func(p route.Partition, _ int32) bool { return listed[p].Err != nil })
 		return listed
 	}
+
 	starts := list(AtStart, false)
 	stable := list(AtEnd, true)
 	ends := list(AtEnd, false)
@@ -64,7 +65,9 @@ func (c *Client) FindLeaders(ctx context.Context, parts []route.Partition) (map[
 // EndOffsets looks up the leaders of the partitions, and lists their last stable offsets if stable is true, and
 // otherwise their high watermarks. It omits partitions that do not exist or have an error. It also returns the
 // metadata, which has the topic IDs. If ctx ends, EndOffsets returns the offsets that it has, together with the error.
-func (c *Client) EndOffsets(ctx context.Context, parts []route.Partition, stable bool) (map[route.Partition]route.Offset, *Metadata, error) {
+func (c *Client) EndOffsets(
+	ctx context.Context, parts []route.Partition, stable bool,
+) (map[route.Partition]route.Offset, *Metadata, error) {
 	if len(parts) == 0 {
 		return map[route.Partition]route.Offset{}, &Metadata{}, nil
 	}

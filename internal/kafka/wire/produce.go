@@ -57,6 +57,7 @@ func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) er
 		produced:  done,
 		delayable: delaysResponse(keyProduce, version),
 	}
+
 	var err error
 	if w.size, err = c.out.produce(req, version, w.corr); err != nil {
 		return err

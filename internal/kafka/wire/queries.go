@@ -24,8 +24,9 @@ const (
 	AtStart int64 = -2 // the log start offset
 	// AtMaxTimestamp is the record with the largest timestamp (KIP-734, Kafka 3.0).
 	AtMaxTimestamp int64 = -3
-	// AtLogEnd is the log end offset, which includes unreplicated batches. It is not part of the protocol: a broker returns
-	// that offset to the debugging replica ID. Followers respond too, and other Kafka implementations may return an error.
+	// AtLogEnd is the log end offset, which includes unreplicated batches. It is not part of the protocol: a broker
+	// returns that offset to the debugging replica ID. Followers respond too, and other Kafka implementations may
+	// return an error.
 	AtLogEnd int64 = math.MinInt64
 )
 
@@ -35,7 +36,9 @@ const (
 //
 // The result has an entry for every requested partition, and failures are reported in that entry's Err. The returned
 // error is non-nil only if ctx has ended.
-func (c *Client) ListOffsets(ctx context.Context, leaders map[route.Partition]int32, at int64, committed bool) (map[route.Partition]ListedOffset, error) {
+func (c *Client) ListOffsets(
+	ctx context.Context, leaders map[route.Partition]int32, at int64, committed bool,
+) (map[route.Partition]ListedOffset, error) {
 	out := make(map[route.Partition]ListedOffset, len(leaders))
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -60,7 +63,9 @@ func (c *Client) ListOffsets(ctx context.Context, leaders map[route.Partition]in
 	return out, ctx.Err()
 }
 
-func (c *Client) listOffsets(ctx context.Context, broker int32, parts []route.Partition, at int64, committed bool) (map[route.Partition]ListedOffset, error) {
+func (c *Client) listOffsets(
+	ctx context.Context, broker int32, parts []route.Partition, at int64, committed bool,
+) (map[route.Partition]ListedOffset, error) {
 	if broker < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
@@ -78,6 +83,7 @@ func (c *Client) listOffsetsRequest(parts []route.Partition, at int64, committed
 		req.ReplicaID = debuggingReplica
 		at = AtEnd
 	}
+
 	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout) // applies to lookups in tiered storage
 	if committed {
 		req.IsolationLevel = 1
@@ -112,7 +118,9 @@ func (c *Client) listedOffsets(resp *kmsg.ListOffsetsResponse) map[route.Partiti
 
 // OffsetsForLeaderEpoch returns the end offsets of leader epochs, which callers use to detect log truncation (KIP-320).
 // It returns ErrUnsupported for brokers before Kafka 2.0, whose response does not include the epoch.
-func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, queries []EpochQuery) (map[route.Partition]EpochEnd, error) {
+func (c *Client) OffsetsForLeaderEpoch(
+	ctx context.Context, broker int32, queries []EpochQuery,
+) (map[route.Partition]EpochEnd, error) {
 	const firstVersionWithEpoch = 1
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
@@ -132,6 +140,7 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, querie
 		p.LeaderEpoch = a.LeaderEpoch
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
+
 	resp, err := request[*kmsg.OffsetForLeaderEpochResponse](ctx, c, broker, req)
 	if err != nil {
 		return nil, err
@@ -139,6 +148,7 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, querie
 	if resp.Version < firstVersionWithEpoch {
 		return nil, fmt.Errorf("cannot use OffsetForLeaderEpoch: %w", ErrUnsupported)
 	}
+
 	out := make(map[route.Partition]EpochEnd, len(queries))
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
@@ -155,7 +165,9 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, querie
 // DescribeProducers returns a broker's producer state for each partition (KIP-664). The result has an entry for every
 // requested partition. Followers also serve this request, so the state may be stale. DescribeProducers returns
 // ErrUnsupported for brokers before Kafka 2.8.
-func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []route.Partition) (map[route.Partition]Producers, error) {
+func (c *Client) DescribeProducers(
+	ctx context.Context, broker int32, parts []route.Partition,
+) (map[route.Partition]Producers, error) {
 	if len(parts) == 0 {
 		return map[route.Partition]Producers{}, nil
 	}
@@ -166,6 +178,7 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 		t.Partitions = parts
 		req.Topics = append(req.Topics, t)
 	}
+
 	resp, err := request[*kmsg.DescribeProducersResponse](ctx, c, broker, req)
 	if err != nil {
 		return nil, err
@@ -190,16 +203,18 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 			}
 		}
 	}
+
 	for _, p := range parts {
-		if _, ok := out[p]; !ok { // report an error, or the caller would conclude that the missing partition has no producers
+		// Report an error, or the caller would conclude that the missing partition has no producers.
+		if _, ok := out[p]; !ok {
 			out[p] = Producers{Err: kerr.UnknownServerError}
 		}
 	}
 	return out, nil
 }
 
-// ActiveProducers calls DescribeProducers for each leader, and returns an entry for each partition. The argument leaders maps
-// the partitions to broker IDs. A broker deletes the state of a producer after producer.id.expiration.ms.
+// ActiveProducers calls DescribeProducers for each leader, and returns an entry for each partition. The argument
+// leaders maps the partitions to broker IDs. A broker deletes the state of a producer after producer.id.expiration.ms.
 func (c *Client) ActiveProducers(ctx context.Context, leaders map[route.Partition]int32) map[route.Partition]Producers {
 	all := map[route.Partition]Producers{}
 	for leader, parts := range byLeader(leaders) {
@@ -231,7 +246,8 @@ func (c *Client) InitProducerID(ctx context.Context) (id int64, epoch int16, err
 			return resp.ProducerID, resp.ProducerEpoch, nil
 		}
 		if !errors.Is(err, kerr.CoordinatorLoadInProgress) || wait.Failures() == tries {
-			return 0, 0, fmt.Errorf("cannot obtain a producer ID: %w", c.Denied(cluster.ACLOnCluster("IdempotentWrite"), err))
+			return 0, 0, fmt.Errorf("cannot obtain a producer ID: %w",
+				c.Denied(cluster.ACLOnCluster("IdempotentWrite"), err))
 		}
 		if err := wait.Wait(ctx); err != nil {
 			return 0, 0, err
@@ -259,6 +275,7 @@ func (c *Client) Write(ctx context.Context, broker int32, partition route.Partit
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return fmt.Errorf("write to %s: %w", partition, errPartitionMissing)
 	}
+
 	err = c.ProduceError(partition.Topic, resp.Topics[0].Partitions[0].ErrorCode)
 	switch {
 	case err == nil:
@@ -293,6 +310,7 @@ func (c *Client) DeleteRecords(ctx context.Context, leader int32, before map[rou
 		}
 		req.Topics = append(req.Topics, topic)
 	}
+
 	r, err := conn.Call(ctx, req)
 	resp, ok := r.(*kmsg.DeleteRecordsResponse)
 	if err != nil || !ok {

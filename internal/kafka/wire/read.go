@@ -48,6 +48,7 @@ func (c *Conn) readResponse() (op string, err error) {
 	if err != nil {
 		return c.readFailureOp(), explainReadError(err)
 	}
+
 	size := int64(binary.BigEndian.Uint32(h))
 	corr := int32(binary.BigEndian.Uint32(h[4:]))
 	if _, err = c.in.Discard(8); err != nil {
@@ -56,12 +57,17 @@ func (c *Conn) readResponse() (op string, err error) {
 	pending := c.oldest()
 	switch {
 	case size < 4 || size > int64(c.cfg.MaxFrameBytes):
-		return "invalid response", &FrameError{"response size is out of bounds (check the port and the TLS settings)", size}
+		return "invalid response", &FrameError{
+			"response size is out of bounds (check the port and the TLS settings)", size,
+		}
 	case pending == nil:
 		return "invalid response", &FrameError{"no request is in flight for correlation ID", int64(corr)}
 	case pending.corr != corr:
-		return "invalid response", &FrameError{fmt.Sprintf("response is out of order: expected correlation ID %d, got", pending.corr), int64(corr)}
+		return "invalid response", &FrameError{
+			fmt.Sprintf("response is out of order: expected correlation ID %d, got", pending.corr), int64(corr),
+		}
 	}
+
 	body, err := c.readBody(pending, int(size-4))
 	if err != nil {
 		return "cannot read " + kmsg.NameForKey(pending.key) + " response", explainReadError(err)
@@ -115,6 +121,7 @@ func (c *Conn) readBody(pending *waiter, size int) ([]byte, error) {
 		b := make([]byte, size)
 		return b, c.readFull(b, pending.timeout)
 	}
+
 	if size > cap(c.produceBuf) {
 		c.produceBuf = make([]byte, size+size/2)
 	}
@@ -203,6 +210,7 @@ func (c *Conn) finish(pending *waiter, err error) {
 		pending.produced(nil, err)
 		return
 	}
+
 	c.mu.Lock()
 	pending.err = err
 	pending.finished = true

@@ -35,6 +35,7 @@ func (c *Conn) BrokerConfig(ctx context.Context, key string) (int, error) {
 		ResourceName: strconv.Itoa(int(c.broker)),
 		ConfigNames:  []string{key},
 	}}
+
 	r, err := c.Call(ctx, req)
 	if err != nil {
 		return 0, fmt.Errorf("read %s: %w", key, err)
@@ -43,6 +44,7 @@ func (c *Conn) BrokerConfig(ctx context.Context, key string) (int, error) {
 	if !ok {
 		panic("BUG: unexpected response type for DescribeConfigs")
 	}
+
 	for _, resource := range resp.Resources {
 		for i := range resource.Configs {
 			if config := &resource.Configs[i]; config.Name == key && config.Value != nil {

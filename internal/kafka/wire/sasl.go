@@ -23,6 +23,7 @@ func (c *Client) authenticate(ctx context.Context, conn *Conn) error {
 	if err := conn.loginLocked(ctx, c.mechanism); err != nil {
 		return err
 	}
+
 	later := context.WithoutCancel(ctx) // the connection outlives the caller's context
 	conn.login.renew = func() error {
 		if err := conn.drainLocked(); err != nil { // no other request may be in flight during the exchange

@@ -32,8 +32,8 @@ func (c *Conn) ResponseDue() time.Time {
 	return due
 }
 
-// KeepAlive implements network.Owner. Closing idle connections instead would add a TLS handshake and a login to the latency
-// of every quiet topic.
+// KeepAlive implements network.Owner. Closing idle connections instead would add a TLS handshake and a login to the
+// latency of every quiet topic.
 func (c *Conn) KeepAlive() {
 	if c.oldest() != nil || c.Throttled() > 0 {
 		return

@@ -22,7 +22,8 @@ const kip219Produce, kip219Fetch = 6, 8
 
 // delaysResponse reports whether a broker enforces quotas on a request version by delaying the response.
 func delaysResponse(key, version int16) bool {
-	return key == keyProduce && version >= 0 && version < kip219Produce || key == keyFetch && version >= 0 && version < kip219Fetch
+	return key == keyProduce && version >= 0 && version < kip219Produce ||
+		key == keyFetch && version >= 0 && version < kip219Fetch
 }
 
 // throttleMemory is how long a broker still counts as throttling after its last throttle time has ended. It is longer
@@ -94,12 +95,14 @@ func (c *Conn) throttle(resp kmsg.Response) {
 	if ms <= 0 {
 		return
 	}
+
 	reported := time.Duration(ms) * time.Millisecond
 	until := time.Now()
 	if clientSide { // otherwise the broker has already delayed the response for that long
 		until = until.Add(reported)
 	}
 	c.client.throttles.record(c.broker, reported, until)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if until.After(c.throttledUntil) {

@@ -49,8 +49,8 @@ func (m *Metadata) Leader(p route.Partition) (int32, error) {
 	return topic.Partitions[i].Leader, nil
 }
 
-// ReplicationFactor returns the lowest number of replicas of a partition, because a partition has more while it is reassigned.
-// The topic must have a partition.
+// ReplicationFactor returns the lowest number of replicas of a partition, because a partition has more while it is
+// reassigned. The topic must have a partition.
 func (t TopicMetadata) ReplicationFactor() int {
 	fewer := func(a, b PartitionMetadata) int { return len(a.Replicas) - len(b.Replicas) }
 	return len(slices.MinFunc(t.Partitions, fewer).Replicas)

@@ -23,7 +23,8 @@ func (c *Client) Credentials(ctx context.Context) (all []Credential, err error) 
 		return nil, err
 	}
 	if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, fmt.Errorf("describe SCRAM credentials on %s: %w", c.Label(), c.Denied(cluster.ACLOnCluster("Describe"), err))
+		return nil, fmt.Errorf("describe SCRAM credentials on %s: %w",
+			c.Label(), c.Denied(cluster.ACLOnCluster("Describe"), err))
 	}
 	mechanisms := map[int8]string{1: "SCRAM-SHA-256", 2: "SCRAM-SHA-512"}
 	for _, user := range resp.Results {
@@ -49,8 +50,10 @@ func (c *Client) Quotas(ctx context.Context) (all []Quota, err error) {
 		return nil, err
 	}
 	if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, fmt.Errorf("describe client quotas on %s: %w", c.Label(), c.Denied(cluster.ACLOnCluster("DescribeConfigs"), err))
+		return nil, fmt.Errorf("describe client quotas on %s: %w",
+			c.Label(), c.Denied(cluster.ACLOnCluster("DescribeConfigs"), err))
 	}
+
 	for _, entry := range resp.Entries {
 		names := map[string]string{}
 		for _, part := range entry.Entity {

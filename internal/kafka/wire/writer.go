@@ -49,6 +49,7 @@ func (w *writer) produce(req *Produce, version int16, corr int32) (int64, error)
 	} else {
 		buf = append(buf, 0xff, 0xff)
 	}
+
 	buf = binary.BigEndian.AppendUint16(buf, acksAll)
 	buf = binary.BigEndian.AppendUint32(buf, uint32(clampMillis(req.Timeout)))
 	buf, w.cuts = appendTopics(buf, w.cuts[:0], req.Batches, flexible)
@@ -62,6 +63,7 @@ func (w *writer) produce(req *Produce, version int16, corr int32) (int64, error)
 		w.pieces = append(w.pieces, buf[from:cut], records)
 		from = cut
 	}
+
 	if from < len(buf) {
 		w.pieces = append(w.pieces, buf[from:])
 	}
@@ -82,6 +84,7 @@ func appendTopics(buf []byte, cuts []int, batches []ProduceBatch, flexible bool)
 			topics++
 		}
 	}
+
 	buf = appendLength(buf, topics, flexible)
 	for i := 0; i < len(batches); {
 		end := i + 1

@@ -94,7 +94,8 @@ func (c Clusters) lookUpServers(ctx context.Context, names []string, f *config.F
 		}
 		brokers, err := zkconn.BrokerLookup{Address: address, Security: security}.Brokers(ctx)
 		if err != nil {
-			return fmt.Errorf("%s%s %q: look up the brokers: %w; or set %s%s", keyZooKeeper, name, address, err, keyServers, name)
+			return fmt.Errorf("%s%s %q: look up the brokers: %w; or set %s%s",
+				keyZooKeeper, name, address, err, keyServers, name)
 		}
 		c.Properties[keyServers+name] = strings.Join(brokers, ",")
 	}
@@ -113,11 +114,12 @@ func (c Clusters) ZooKeepers(names []string) map[string]string {
 	return addresses
 }
 
-// RequireZooKeeper returns an error if the section has no ZooKeeper for the offsets of a source cluster. A default would make the
-// process miss uReplicator's offsets.
+// RequireZooKeeper returns an error if the section has no ZooKeeper for the offsets of a source cluster. A default
+// would make the process miss uReplicator's offsets.
 func RequireZooKeeper(section *config.Offsets, source string) error {
 	if section.BySource[source] == "" {
-		return config.InvalidValue(keyZooKeeper+source, "", "is required, because it holds the offsets of this source cluster")
+		return config.InvalidValue(keyZooKeeper+source, "",
+			"is required, because it holds the offsets of this source cluster")
 	}
 	return nil
 }

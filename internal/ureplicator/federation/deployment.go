@@ -52,7 +52,8 @@ func isPipeline(f *config.Route) bool {
 
 // connect returns a session with the ZooKeeper of the Helix clusters. It does not wait for the connection.
 func connect(ctx context.Context, f *config.File, log hclog.Logger) (*helix.Session, error) {
-	security, err := zookeeper.ResolveSecurity(f.Coordination.ZooKeeperSecurity, "coordination", f.Coordination.ZooKeeper, f.Coordination)
+	security, err := zookeeper.ResolveSecurity(f.Coordination.ZooKeeperSecurity, "coordination",
+		f.Coordination.ZooKeeper, f.Coordination)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +76,10 @@ type LiveError struct {
 }
 
 func (e *LiveError) Error() string {
-	return fmt.Sprintf("uReplicator is running in deployment %q, and Causeway cannot run beside it in federated mode: stop all of its managers, "+
-		"controllers and workers; a killed process counts as running until its ZooKeeper session expires; znodes of running processes: %s",
+	return fmt.Sprintf("uReplicator is running in deployment %q, "+
+		"and Causeway cannot run beside it in federated mode: stop all of its managers, "+
+		"controllers and workers; a killed process counts as running until its ZooKeeper session expires; "+
+		"znodes of running processes: %s",
 		e.Deployment, strings.Join(e.Nodes, ", "))
 }
 

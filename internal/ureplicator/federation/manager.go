@@ -72,6 +72,7 @@ func (m *Manager) Open(ctx context.Context, file *config.File, routes Routes, lo
 	if err := errors.Join(file.ValidateRoute(), file.ValidateOffsets()); err != nil {
 		return err
 	}
+
 	session, err := connect(ctx, file, m.log)
 	if err != nil {
 		return err
@@ -149,7 +150,8 @@ func (m *Manager) check(ctx context.Context) error {
 // will look for them. Without the offsets, every topic would be copied again, or would skip its unread records.
 func (m *Manager) checkPipeline(ctx context.Context, pipeline rest.Pipeline) error {
 	if !m.cfg.API.Allows(pipeline) {
-		return fmt.Errorf("-srcClusters must include %s and -destClusters must include %s, and the clusters must differ", pipeline.Source, pipeline.Target)
+		return fmt.Errorf("-srcClusters must include %s and -destClusters must include %s, and the clusters must differ",
+			pipeline.Source, pipeline.Target)
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -158,6 +160,7 @@ func (m *Manager) checkPipeline(ctx context.Context, pipeline rest.Pipeline) err
 	if err != nil {
 		return err
 	}
+
 	s, err := zkconn.Connect(ctx, zkconn.Config{Address: address, Security: security}, m.log)
 	if err != nil {
 		return err
@@ -168,7 +171,8 @@ func (m *Manager) checkPipeline(ctx context.Context, pipeline rest.Pipeline) err
 	case err != nil:
 		return fmt.Errorf("%s%s %q: read the committed offsets: %w", keyZooKeeper, pipeline.Source, address, err)
 	case !exists:
-		return fmt.Errorf("%s%s %q: the committed offsets are missing; use the address that uReplicator's workers used, or create the znode %s "+
+		return fmt.Errorf("%s%s %q: the committed offsets are missing; "+
+			"use the address that uReplicator's workers used, or create the znode %s "+
 			"if uReplicator has never copied a record in this pipeline", keyZooKeeper, pipeline.Source, address, node)
 	}
 	return nil

@@ -64,7 +64,8 @@ func (ps *pipelines) Term(ctx context.Context, p rest.Pipeline) (*controller.Ter
 			return term, nil
 		}
 		if !ps.routes.Leads() || !backoff.Sleep(ctx, termPollInterval) {
-			return nil, fmt.Errorf("route %s is not running (see `causeway routes list`): %w", routeName(p), route.ErrNotLeader)
+			return nil, fmt.Errorf("route %s is not running (see `causeway routes list`): %w",
+				routeName(p), route.ErrNotLeader)
 		}
 	}
 	return nil, &route.NotFoundError{What: "pipeline", Name: p.String()}
@@ -80,10 +81,16 @@ func (ps *pipelines) lock(p rest.Pipeline) (unlock func()) {
 // change calls the given function with the term of a pipeline. It adds the pipeline's route if necessary, and removes
 // that route again if the function adds no topic.
 func (ps *pipelines) change(ctx context.Context, pipeline rest.Pipeline, do func(*controller.Term) error) error {
-	defer ps.lock(pipeline)()
+	unlock := ps.lock(pipeline)
+	defer unlock()
 	isNew := !slices.Contains(ps.Pipelines(), pipeline)
 	if isNew {
-		spec := route.Spec{Name: routeName(pipeline), Source: pipeline.Source, Target: pipeline.Target, OffsetsGroup: offsetsGroup(pipeline)}
+		spec := route.Spec{
+			Name:         routeName(pipeline),
+			Source:       pipeline.Source,
+			Target:       pipeline.Target,
+			OffsetsGroup: offsetsGroup(pipeline),
+		}
 		err := ps.routes.Add(ctx, spec)
 		if errors.Is(err, route.ErrExists) { // not wrapped, because the topic does not exist
 			return &route.InvalidError{
@@ -96,6 +103,7 @@ func (ps *pipelines) change(ctx context.Context, pipeline rest.Pipeline, do func
 			return fmt.Errorf("add route %s: %w", spec.Name, err)
 		}
 	}
+
 	term, err := ps.Term(ctx, pipeline)
 	if err != nil {
 		return err
@@ -129,7 +137,8 @@ func (ps *pipelines) RemovePipeline(ctx context.Context, p rest.Pipeline) error 
 	if err != nil {
 		return err
 	}
-	defer ps.lock(p)()
+	unlock := ps.lock(p)
+	defer unlock()
 	if state := term.State(); len(state.Topics) > 0 {
 		return &rest.NotEmptyError{Partitions: len(state.Partitions())}
 	}

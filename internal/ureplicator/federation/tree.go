@@ -62,6 +62,7 @@ func (t tree) requireStopped(ctx context.Context) error {
 	for _, of := range routes {
 		clusters = append(clusters, of...)
 	}
+
 	var nodes []string
 	for _, cluster := range clusters {
 		instances, err := t.session.ChildrenIfExists(ctx, path.Join(cluster.Root(), "LIVEINSTANCES"))
@@ -102,6 +103,7 @@ func (t tree) topics(ctx context.Context) (topicSet, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	routes, err := t.routes(ctx)
 	if err != nil {
 		return nil, err
@@ -147,6 +149,7 @@ func (s topicSet) merge(pipeline rest.Pipeline, name string, ideal *helix.Record
 	if !ok {
 		topic = state.Topic{Topic: name, Origin: coordination.OriginManual, Owners: map[int32]string{}}
 	}
+
 	count := min((&helix.IdealState{Record: ideal}).Partitions(), coordination.MaxPartitions)
 	topic.Partitions = max(topic.Partitions, int32(count)) // count is at most MaxPartitions
 	for partition := range topic.Partitions {
@@ -204,7 +207,8 @@ func (t tree) missingDeployment(ctx context.Context) (string, error) {
 	if len(others) == 0 || slices.Contains(others, string(t.deployment)) {
 		return "", err
 	}
-	return fmt.Sprintf("uReplicator has no deployment %q in this ZooKeeper, only: %s", t.deployment, strings.Join(others, ", ")), nil
+	return fmt.Sprintf("uReplicator has no deployment %q in this ZooKeeper, only: %s",
+		t.deployment, strings.Join(others, ", ")), nil
 }
 
 // fieldSettings is the field of the settings record that holds rest.ManagerSettings as JSON.
@@ -233,7 +237,9 @@ func (s store) Settings(ctx context.Context) (rest.ManagerSettings, error) {
 }
 
 // UpdateSettings implements rest.Federation.
-func (s store) UpdateSettings(ctx context.Context, change func(*rest.ManagerSettings)) (settings rest.ManagerSettings, err error) {
+func (s store) UpdateSettings(
+	ctx context.Context, change func(*rest.ManagerSettings),
+) (settings rest.ManagerSettings, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	err = s.session.Update(ctx, s.path(fieldSettings), fieldSettings, func(r *helix.Record) (err error) {

@@ -60,7 +60,8 @@ func (a *Admin) transact(ctx context.Context, ops ...Op) error {
 // the same data, create assumes that its first attempt succeeded. In all other cases, create returns ErrExists if the
 // znode exists.
 func (a *Admin) create(ctx context.Context, path string, data []byte) error {
-	for lost := false; ; {
+	lost := false
+	for {
 		err := a.transact(ctx, zkconn.CreateOp(path, data))
 		switch {
 		case errors.Is(err, ErrDeposed):
@@ -143,12 +144,14 @@ func (s *Session) checkSetUp(ctx context.Context, subject string, paths []string
 	if err != nil {
 		return err
 	}
+
 	missing := &MissingError{Subject: subject}
 	for i, path := range paths {
 		if !exists[i] {
 			missing.Paths = append(missing.Paths, path)
 		}
 	}
+
 	if missing.Paths == nil {
 		return nil
 	}
@@ -181,7 +184,8 @@ func (a *Admin) remove(ctx context.Context, paths ...string) error {
 		switch {
 		case errors.Is(err, ErrDeposed):
 			return err
-		case errors.Is(err, ErrNotEmpty), errors.Is(err, ErrNotFound), errors.Is(err, ErrLost): // list the znodes again and retry
+		case errors.Is(err, ErrNotEmpty), errors.Is(err, ErrNotFound), errors.Is(err, ErrLost):
+			// List the znodes again and retry.
 		default:
 			return err
 		}
@@ -300,6 +304,7 @@ func (a *Admin) AddResource(ctx context.Context, is *IdealState) error {
 	if _, _, err := a.session.Get(ctx, a.cluster.stateModel(is.Record.Simple[keyStateModelRef]), nil); err != nil {
 		return fmt.Errorf("add resource %s: %w", resource, err)
 	}
+
 	data, err := is.Record.Encode()
 	if err != nil {
 		return err
@@ -443,6 +448,7 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 	if err != nil {
 		return fmt.Errorf("reset %s on %s: %w", resource, instance, err)
 	}
+
 	is, err := a.IdealState(ctx, resource)
 	if err != nil {
 		return fmt.Errorf("reset %s on %s: %w", resource, instance, err)
@@ -451,6 +457,7 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 	if err != nil {
 		return err
 	}
+
 	pending, err := a.pending(ctx, instance, resource)
 	if err != nil {
 		return err
@@ -459,6 +466,7 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 	if err != nil {
 		host = "causeway"
 	}
+
 	var ops []Op
 	for _, partitionName := range partitions {
 		switch {
@@ -469,6 +477,7 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 		case pending[partitionName]:
 			return reject(partitionName, "a state transition message is pending")
 		}
+
 		m := newTransition(Message{
 			Source:        host + "-ADMIN",
 			Target:        instance,
@@ -478,12 +487,14 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 			To:            Offline,
 			Created:       time.Now(),
 		}, partitionName)
+
 		data, err := m.record().Encode()
 		if err != nil {
 			return err
 		}
 		ops = append(ops, zkconn.CreateOp(a.cluster.message(instance, m.ID), data))
 	}
+
 	for _, chunk := range zkconn.Chunks(ops, zkconn.DeletesPerTransaction) {
 		if err := a.transact(ctx, chunk...); err != nil {
 			return fmt.Errorf("reset %s on %s: %w", resource, instance, err)
@@ -509,6 +520,7 @@ func (a *Admin) pending(ctx context.Context, instance, resource string) (map[str
 		}
 		return err
 	})
+
 	pending := map[string]bool{}
 	for _, m := range found {
 		if m != nil && m.Type == msgTransition && m.Resource == resource {

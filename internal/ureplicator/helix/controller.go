@@ -118,6 +118,7 @@ func (c *Controller) runSession(ctx context.Context, retry *backoff.Backoff) err
 	c.mu.Lock()
 	c.open = session
 	c.mu.Unlock()
+
 	// Cancel pending requests when the session ends.
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -133,6 +134,7 @@ func (c *Controller) runSession(ctx context.Context, retry *backoff.Backoff) err
 	if err := NewAdmin(session, c.cfg.Cluster).CheckCluster(ctx); err != nil {
 		return err
 	}
+
 	for {
 		guard, err := c.elect(ctx, session)
 		if err != nil {
@@ -166,6 +168,7 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	elected := newTerm(c, s, guard)
 	c.deps.Log.Info("became the leader", "epoch", elected.Epoch(), "session", s.ID())
 	defer c.deps.Log.Info("no longer the leader", "epoch", elected.Epoch(), "session", s.ID())
+
 	err := elected.prepare(ctx)
 	if err == nil {
 		c.metrics.leader.Set(1)
@@ -257,12 +260,14 @@ func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 		if err != nil && !errors.Is(err, ErrBadVersion) && !errors.Is(err, ErrLost) && !errors.Is(err, ErrNotFound) {
 			return Guard{}, err
 		}
+
 		wait := pollInterval
 		if err != nil { // another controller won the election, or the response was lost
 			wait = campaignRetryDelay
 		} else {
 			watched = true
 		}
+
 		select {
 		case <-changed:
 			watched = false
@@ -298,6 +303,7 @@ func (c *Controller) campaign(ctx context.Context, session *Session, notify Noti
 	case !errors.Is(err, ErrNotFound):
 		return Guard{}, false, err
 	}
+
 	c.setLeader("")
 	epoch, version, err := c.readEpoch(ctx, session)
 	if err != nil {
@@ -307,7 +313,9 @@ func (c *Controller) campaign(ctx context.Context, session *Session, notify Noti
 	if err != nil {
 		return Guard{}, false, err
 	}
-	err = session.Multi(ctx, zkconn.SetOp(c.cfg.Cluster.epochPath(), set, version), zkconn.CreateEphemeralOp(c.cfg.Cluster.leader(), create))
+
+	err = session.Multi(ctx, zkconn.SetOp(c.cfg.Cluster.epochPath(), set, version),
+		zkconn.CreateEphemeralOp(c.cfg.Cluster.leader(), create))
 	if errors.Is(err, ErrExists) { // make the caller read LEADER again and watch it
 		return Guard{}, false, ErrBadVersion
 	}
@@ -343,7 +351,8 @@ func (c *Controller) guard(ctx context.Context, s *Session) (Guard, bool, error)
 		return Guard{}, false, err
 	}
 	if record.Simple[keySessionID] != s.ID() {
-		return Guard{}, false, fmt.Errorf("%w: the epoch znode was written by session %q", ErrRejected, record.Simple[keySessionID])
+		return Guard{}, false, fmt.Errorf("%w: the epoch znode was written by session %q",
+			ErrRejected, record.Simple[keySessionID])
 	}
 	return Guard{Path: c.cfg.Cluster.epochPath(), Version: stat.Version}, true, nil
 }
@@ -369,6 +378,7 @@ func (c *Controller) readEpoch(ctx context.Context, s *Session) (epoch int64, ve
 	if err != nil {
 		return 0, 0, err
 	}
+
 	epoch, err = strconv.ParseInt(record.Simple[keyEpoch], 10, 64)
 	if err != nil {
 		epoch = 0
@@ -394,6 +404,7 @@ func (t *Term) install(ctx context.Context) error {
 	if err != nil && !errors.Is(err, ErrMalformed) { // the history is only informational
 		return err
 	}
+
 	model := stateModelRecord()
 	write := func(r *Record) error {
 		*r = *model.Clone()

@@ -42,6 +42,7 @@ func newTerm(c *Controller, s *Session, guard Guard) *Term {
 		watcher: newWatcher(s, c.deps.Log),
 		snap:    newSnapshot(),
 	}
+
 	term.watcher.unwatched = term.readOnce
 	term.watcher.awaited = func(p znodeRef) bool {
 		return p.path == term.cluster().pause() || p.path == term.cluster().maintenance()
@@ -119,6 +120,7 @@ func (t *Term) Resource(name string) (Resource, bool) {
 	if ideal == nil && reported == nil {
 		return Resource{}, false
 	}
+
 	r := Resource{Name: name, States: map[string]map[string]State{}}
 	if ideal != nil {
 		r.Ideal = &IdealState{Record: ideal.record, Version: ideal.version}
@@ -156,7 +158,9 @@ func (t *Term) prepare(ctx context.Context) error {
 		return err
 	}
 	c := t.cluster()
-	for _, dir := range []string{c.liveInstances(), c.configParticipants(), c.idealStates(), c.externalViews(), c.controllerMessages()} {
+	for _, dir := range []string{
+		c.liveInstances(), c.configParticipants(), c.idealStates(), c.externalViews(), c.controllerMessages(),
+	} {
 		t.watcher.mark(znodeRef{dir, true})
 	}
 	t.watcher.mark(znodeRef{c.pause(), false}, znodeRef{c.maintenance(), false})
@@ -182,6 +186,7 @@ func (t *Term) run(ctx context.Context) error {
 			}
 		case <-ctx.Done():
 		}
+
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -237,6 +242,7 @@ func (t *Term) applyResult(result readResult) []znodeRef {
 		}
 		return ""
 	}
+
 	switch at(0) {
 	case "LIVEINSTANCES":
 		return t.applyLiveInstance(result, at(1))
@@ -335,9 +341,11 @@ func (t *Term) applyIdealState(result readResult, name string) []znodeRef {
 		t.snap.setIdeal(name, nil)
 		return nil
 	}
+
 	ideal := newIdeal(result.record, result.stat.Version)
 	if !ideal.usable {
-		t.log.Warn("skipping ideal state that does not use CUSTOMIZED mode and the OnlineOffline state model", "resource", name)
+		t.log.Warn("skipping ideal state that does not use CUSTOMIZED mode and the OnlineOffline state model",
+			"resource", name)
 	}
 	t.snap.setIdeal(name, ideal)
 	return nil
@@ -351,7 +359,8 @@ func (t *Term) applyView(r readResult, name string) []znodeRef {
 	}
 	if r.exists {
 		if r.record == nil {
-			r.record = NewRecord("") // this empty record differs from every valid external view, so the controller overwrites the znode
+			// This empty record differs from every valid external view, so the controller overwrites the znode.
+			r.record = NewRecord("")
 		}
 		t.views.written[name] = r.record
 		t.snap.markDirty(name)
@@ -407,7 +416,8 @@ func (t *Term) applyCurrentState(r readResult, instance, session, resource strin
 	case r.record != nil:
 		reported := newReportedStates(r.record, session)
 		if reported == nil {
-			t.log.Warn("skipping a Helix current-state record that belongs to another session or state model", "instance", instance, "resource", resource)
+			t.log.Warn("skipping a Helix current-state record that belongs to another session or state model",
+				"instance", instance, "resource", resource)
 		}
 		t.snap.setReported(resource, instance, reported)
 	case !r.exists:
@@ -428,6 +438,7 @@ func (t *Term) applyMessage(r readResult, instance, id string) []znodeRef {
 	case !r.exists:
 		return t.messageDeleted(instance, id)
 	}
+
 	var m *Message
 	if r.record != nil {
 		m = parseMessage(id, r.record)
@@ -462,5 +473,6 @@ func distinct(refs []znodeRef) []znodeRef {
 // isOpError reports whether a ZooKeeper transaction failed because of an ordinary operation. The other operations can
 // then be retried individually. It returns false if the leader's fencing check failed.
 func isOpError(err error) bool {
-	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrNotEmpty) || errors.Is(err, ErrDenied)
+	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrNotEmpty) ||
+		errors.Is(err, ErrDenied)
 }

@@ -58,7 +58,8 @@ func (d *dispatcher) compose(transitions []transition) []*Message {
 	var messages []*Message
 	var last transition
 	for i, next := range transitions {
-		if n := len(messages); i > 0 && next.batch && next.canBatchWith(last) && len(messages[n-1].Partitions) < partitionsPerBatch {
+		n := len(messages)
+		if i > 0 && next.batch && next.canBatchWith(last) && len(messages[n-1].Partitions) < partitionsPerBatch {
 			messages[n-1].Partitions = append(messages[n-1].Partitions, next.partition)
 			continue
 		}
@@ -71,6 +72,7 @@ func (d *dispatcher) compose(transitions []transition) []*Message {
 			To:            next.to,
 			Created:       now,
 		}, next.partition)
+
 		m.SourceSession = d.t.session.ID()
 		m.Factory = next.factory
 		m.Timeout = next.timeout
@@ -123,18 +125,21 @@ func (d *dispatcher) write(ctx context.Context, messages []*Message) error {
 	for _, m := range messages {
 		data, err := m.record().Encode()
 		if err != nil {
-			d.t.log.Error("failed to encode Helix message; skipping it", "resource", m.Resource, "instance", m.Target, "error", err)
+			d.t.log.Error("failed to encode Helix message; skipping it",
+				"resource", m.Resource, "instance", m.Target, "error", err)
 			continue
 		}
 		ops = append(ops, zkconn.CreateOp(d.t.cluster().message(m.Target, m.ID), data))
 		encodable = append(encodable, m)
 	}
+
 	chunks := zkconn.Chunks(ops, messagesPerTransaction)
 	starts := make([]int, len(chunks))
 	for i, n := 0, 0; i < len(chunks); i++ {
 		starts[i] = n
 		n += len(chunks[i])
 	}
+
 	var mu sync.Mutex
 	var sent, unknown []*Message
 	err := d.t.session.Each(ctx, len(chunks), func(ctx context.Context, i int) error {
@@ -164,9 +169,11 @@ func (d *dispatcher) writeChunk(ctx context.Context, messages []*Message, ops []
 		return nil, err
 	}
 	if len(ops) == 1 { // for example, the instance's queue was deleted
-		d.t.log.Warn("failed to write Helix message to the instance's queue", "instance", messages[0].Target, "resource", messages[0].Resource, "error", err)
+		d.t.log.Warn("failed to write Helix message to the instance's queue",
+			"instance", messages[0].Target, "resource", messages[0].Resource, "error", err)
 		return nil, nil
 	}
+
 	var sent []*Message
 	for i := range ops { // one operation made the transaction fail, so retry each operation separately
 		written, err := d.writeChunk(ctx, messages[i:i+1], ops[i:i+1])
@@ -234,6 +241,7 @@ func (d *dispatcher) sweep(ctx context.Context) error {
 			d.stale[path] = since
 		}
 	}
+
 	for _, path := range slices.Sorted(maps.Keys(d.stale)) {
 		if now.Sub(d.stale[path]) < d.t.c.cfg.StaleAfter {
 			continue

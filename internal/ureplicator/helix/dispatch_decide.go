@@ -21,7 +21,8 @@ type transition struct {
 // compare defines the order in which transitions are sent.
 func (t transition) compare(o transition) int {
 	return cmp.Or(
-		cmp.Compare(t.instance, o.instance), cmp.Compare(t.resource, o.resource), cmp.Compare(t.from, o.from), cmp.Compare(t.to, o.to),
+		cmp.Compare(t.instance, o.instance), cmp.Compare(t.resource, o.resource), cmp.Compare(t.from, o.from),
+		cmp.Compare(t.to, o.to),
 		comparePartitions(t.partition, o.partition),
 	)
 }
@@ -69,6 +70,7 @@ func (s *snapshot) decide(resource string) []transition {
 			partitions[partition] = true
 		}
 	}
+
 	for _, h := range holders {
 		for partition := range h.states {
 			partitions[partition] = true
@@ -121,6 +123,7 @@ func (s *snapshot) decidePartition(resource, partition string, busy inFlightMess
 			instances[instance] = true
 		}
 	}
+
 	if ideal != nil {
 		for instance := range ideal.record.Map[partition] {
 			instances[instance] = true
@@ -137,6 +140,7 @@ func (s *snapshot) decidePartition(resource, partition string, busy inFlightMess
 		if to == "" {
 			continue
 		}
+
 		t := transition{
 			instance:  instance,
 			session:   live.session,
@@ -178,6 +182,7 @@ func (s *snapshot) desired(resource, partition, instance string) State {
 	if ideal == nil {
 		return Dropped
 	}
+
 	state, assigned := ideal.record.Map[partition][instance]
 	blocked := ideal.disabled || config.blocks(resource, partition)
 	switch {
@@ -191,7 +196,9 @@ func (s *snapshot) desired(resource, partition, instance string) State {
 	case blocked || current == Error:
 		return ""
 	}
-	if to := State(strings.ToUpper(state)); reported || to != Dropped { // an instance cannot drop a partition that it does not have
+
+	// An instance cannot drop a partition that it does not have.
+	if to := State(strings.ToUpper(state)); reported || to != Dropped {
 		return to
 	}
 	return ""
@@ -216,12 +223,14 @@ func (s *snapshot) limitReplicas(wanted []transition, partition string, busy inF
 	if bound < 0 {
 		return wanted
 	}
+
 	online := 0
 	for _, h := range s.reported[resource] {
 		if h.states[partition] == Online {
 			online++
 		}
 	}
+
 	for _, messages := range busy {
 		for _, m := range messages {
 			if m.From == Online {
@@ -232,7 +241,10 @@ func (s *snapshot) limitReplicas(wanted []transition, partition string, busy inF
 			}
 		}
 	}
-	slices.SortStableFunc(wanted, func(a, b transition) int { return cmp.Compare(precedence(a.from, a.to), precedence(b.from, b.to)) })
+
+	slices.SortStableFunc(wanted, func(a, b transition) int {
+		return cmp.Compare(precedence(a.from, a.to), precedence(b.from, b.to))
+	})
 	accepted := wanted[:0]
 	for _, t := range wanted {
 		if t.to == Online {
@@ -257,6 +269,7 @@ func (s *snapshot) view(resource string, before *Record) *Record {
 	case ideal != nil && ideal.viewDisabled:
 		return nil
 	}
+
 	record := NewRecord(resource)
 	record.Simple[keyBucketSize] = "0"
 	switch {
@@ -265,6 +278,7 @@ func (s *snapshot) view(resource string, before *Record) *Record {
 	case before != nil:
 		maps.Copy(record.Simple, before.Simple)
 	}
+
 	for instance, h := range holders {
 		if s.live[instance] == nil {
 			continue

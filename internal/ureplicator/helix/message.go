@@ -72,6 +72,7 @@ func (m *Message) record() *Record {
 	if m.Type != msgTransition && m.Type != msgCancellation {
 		return stored
 	}
+
 	maps.Copy(stored.Simple, map[string]string{
 		keyResource:   m.Resource,
 		keyPartition:  m.Partitions[0],
@@ -113,6 +114,7 @@ func parseMessage(name string, record *Record) *Message {
 	if created, err := strconv.ParseInt(record.Simple[keyCreated], 10, 64); err == nil {
 		message.Created = time.UnixMilli(created)
 	}
+
 	switch p := record.Simple[keyPartition]; {
 	case message.Batch:
 		message.Partitions = record.List[keyPartition]
@@ -135,7 +137,8 @@ func millis(text string) time.Duration {
 func (m *Message) invalidFields() []string {
 	var missing []string
 	for key, value := range map[string]string{
-		keyMsgState: m.Status, keyTarget: m.Target, keyResource: m.Resource, keyFrom: string(m.From), keyTo: string(m.To), keyStateModel: m.StateModel,
+		keyMsgState: m.Status, keyTarget: m.Target, keyResource: m.Resource, keyFrom: string(m.From),
+		keyTo: string(m.To), keyStateModel: m.StateModel,
 	} {
 		if value == "" {
 			missing = append(missing, key)

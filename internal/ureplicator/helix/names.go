@@ -155,7 +155,8 @@ func (c Cluster) Property(parts ...string) string {
 // required returns the znodes that must exist before a Java HelixManager can connect.
 func (c Cluster) required() []string {
 	return []string{
-		c.idealStates(), c.configCluster(), c.configParticipants(), c.configResources(), c.Property(), c.liveInstances(), c.instances(),
+		c.idealStates(), c.configCluster(), c.configParticipants(), c.configResources(), c.Property(),
+		c.liveInstances(), c.instances(),
 		c.externalViews(), c.controller(), c.stateModels(), c.controllerMessages(), c.join("CONTROLLER", "ERRORS"),
 		c.join("CONTROLLER", "STATUSUPDATES"), c.controllerHistory(),
 	}
@@ -164,7 +165,9 @@ func (c Cluster) required() []string {
 // instanceDirs returns the child znodes of an instance. Only some Helix versions require the last three; the other
 // versions ignore them.
 func (c Cluster) instanceDirs(i string) []string {
-	dirs := []string{"MESSAGES", "CURRENTSTATES", "ERRORS", "STATUSUPDATES", "HISTORY", "TASKCURRENTSTATES", "CUSTOMIZEDSTATES"}
+	dirs := []string{
+		"MESSAGES", "CURRENTSTATES", "ERRORS", "STATUSUPDATES", "HISTORY", "TASKCURRENTSTATES", "CUSTOMIZEDSTATES",
+	}
 	for n, dir := range dirs {
 		dirs[n] = c.join("INSTANCES", i, dir)
 	}
@@ -179,7 +182,8 @@ const requiredInstanceDirs = 4
 func checkName(kind, name string) error {
 	illegalCharacter := strings.ContainsRune(name, '/') || strings.ContainsFunc(name, unprintable)
 	if name == "" || name == "." || name == ".." || illegalCharacter {
-		return fmt.Errorf("%s: %q: must be a valid znode name (not empty, . or .., and without / or control characters)", kind, name)
+		return fmt.Errorf("%s: %q: must be a valid znode name (not empty, . or .., and without / or control characters)",
+			kind, name)
 	}
 	return nil
 }

@@ -146,7 +146,8 @@ func (p *Participant) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // cancellation is a normal shutdown
 		}
-		if _, taken := errors.AsType[*InstanceInUseError](err); taken || !joined && !wasMember && errors.Is(err, ErrNotSetUp) {
+		_, taken := errors.AsType[*InstanceInUseError](err)
+		if taken || !joined && !wasMember && errors.Is(err, ErrNotSetUp) {
 			return err
 		}
 		if wasMember {
@@ -173,13 +174,16 @@ func (p *Participant) serve(ctx context.Context) (wasMember bool, err error) {
 	if err := p.join(ctx, joined); err != nil {
 		return false, fmt.Errorf("join cluster %s: %w", p.cfg.Cluster, err)
 	}
+
 	p.metrics.joins.Inc()
-	p.log.Info("joined the cluster", "cluster", string(p.cfg.Cluster), "session", session.ID(), "partitions", len(joined.states))
+	p.log.Info("joined the cluster",
+		"cluster", string(p.cfg.Cluster), "session", session.ID(), "partitions", len(joined.states))
 	p.session.Store(session)
 	defer p.session.Store(nil)
 	if p.suspended {
 		p.resume()
 	}
+
 	err = joined.run(ctx)
 	drain := context.WithoutCancel(ctx)
 	if toReset := joined.partitionsToReset(); len(toReset) > 0 {

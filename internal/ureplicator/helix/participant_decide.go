@@ -91,6 +91,7 @@ func (b participantState) decideTransition(m *Message) decision {
 			result.invalid = append(result.invalid, p)
 		}
 	}
+
 	if len(result.valid)+len(result.invalid) > 0 { // the current states are written after the transition anyway
 		result.verdict = run
 		result.reason = ""
@@ -102,7 +103,8 @@ func (b participantState) decideTransition(m *Message) decision {
 // expected reports whether this decision is part of normal operation. No warning is logged for such a decision.
 func (d decision) expected() bool {
 	switch d.reason {
-	case "", "no operation", "the message is addressed to another session", "the message's FROM_STATE does not match the partition's current state",
+	case "", "no operation", "the message is addressed to another session",
+		"the message's FROM_STATE does not match the partition's current state",
 		"cancellation", "expired":
 		return true
 	}

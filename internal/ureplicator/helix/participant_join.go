@@ -48,6 +48,7 @@ func (t *participantSession) setUp(ctx context.Context) error {
 	if !errors.Is(err, ErrNotSetUp) {
 		return err
 	}
+
 	config, _, configErr := t.session.GetRecord(ctx, t.cluster.configCluster(), nil)
 	if configErr != nil && !errors.Is(configErr, ErrEmpty) && !errors.Is(configErr, ErrMalformed) {
 		return configErr
@@ -55,11 +56,13 @@ func (t *participantSession) setUp(ctx context.Context) error {
 	if configErr != nil || !config.flag(keyAutoJoin) {
 		return fmt.Errorf("%w, and auto-join is not enabled in the cluster config (%s)", err, keyAutoJoin)
 	}
+
 	data, err := newInstanceRecord(t.instance).Encode()
 	if err != nil {
 		return err
 	}
-	if err := t.session.CreateAll(ctx, t.cluster.configParticipant(t.instance), data); err != nil && !errors.Is(err, ErrExists) {
+	err = t.session.CreateAll(ctx, t.cluster.configParticipant(t.instance), data)
+	if err != nil && !errors.Is(err, ErrExists) {
 		return err
 	}
 	return t.createDirs(ctx, dirs)
@@ -86,6 +89,7 @@ func (t *participantSession) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	liveOp := zkconn.CreateEphemeralOp(t.cluster.liveInstance(t.instance), data)
 	for {
 		if err := t.awaitName(ctx); err != nil {
@@ -109,7 +113,9 @@ func (t *participantSession) register(ctx context.Context) error {
 // needsFallback if the states are too large for one transaction, or if one of their znodes cannot be created. Both
 // boolean results are false if another process took the instance name first. They are also false if the response was
 // lost and the transaction was not applied.
-func (t *participantSession) registerAtomically(ctx context.Context, liveOp Op, ops []Op) (registered, needsFallback bool, err error) {
+func (t *participantSession) registerAtomically(
+	ctx context.Context, liveOp Op, ops []Op,
+) (registered, needsFallback bool, err error) {
 	all := append(slices.Clone(ops), liveOp)
 	if len(zkconn.Chunks(all, len(all))) > 1 {
 		return false, true, nil
@@ -191,6 +197,7 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 			}
 			return taken
 		}
+
 		t.log.Info("instance name is in use by another session; waiting for that session to expire",
 			"owner", stat.Owner, "timeout", timeout.String())
 		for again := false; !again; {
@@ -239,7 +246,8 @@ func (t *participantSession) readLiveInstance(ctx context.Context, notify Notify
 // needsReread reports whether a znode must be read again after a failed write. That is necessary if another client
 // changed the znode, or if the outcome of the write is unknown.
 func needsReread(err error) bool {
-	return errors.Is(err, ErrBadVersion) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrNotEmpty) || errors.Is(err, ErrLost)
+	return errors.Is(err, ErrBadVersion) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrNotEmpty) ||
+		errors.Is(err, ErrLost)
 }
 
 // nameChecks is the number of deadline checks that awaitName makes per session timeout.
@@ -260,6 +268,7 @@ func (t *participantSession) carryOver(ctx context.Context) ([]Op, error) {
 			return nil, err
 		}
 	}
+
 	t.states = map[Partition]State{}
 	ops := []Op{zkconn.CreateOp(t.cluster.sessionStates(t.instance, t.session.ID()), nil)}
 	for resource, r := range t.reports {
@@ -291,6 +300,7 @@ func (t *participantSession) carryOverSession(ctx context.Context, former string
 	if err != nil {
 		return err
 	}
+
 	for i, old := range records {
 		if old == nil || old.Simple[keyStateModel] != OnlineOffline {
 			continue

@@ -135,6 +135,7 @@ func (t *participantSession) messageLoop(ctx context.Context) error {
 	backoff.Wake(live)
 	ticker := time.NewTicker(rescanInterval)
 	defer ticker.Stop()
+
 	retry := time.NewTimer(neverDue)
 	defer retry.Stop()
 	for {
@@ -218,6 +219,7 @@ func (t *participantSession) scan(ctx context.Context, notify Notify) error {
 	if err != nil {
 		return err
 	}
+
 	var found []*Message
 	for i, record := range records {
 		if record != nil {
@@ -259,6 +261,7 @@ func (t *participantSession) process(ctx context.Context, messages []*Message) e
 			rest = append(rest, m)
 		}
 	}
+
 	for _, m := range cancels {
 		rest = t.cancelLocked(m, rest)
 	}
@@ -317,7 +320,8 @@ func (t *participantSession) cancelLocked(m *Message, messages []*Message) []*Me
 		}
 	}
 	return slices.DeleteFunc(messages, func(o *Message) bool {
-		hit := o.Type == msgTransition && o.TargetSession == t.session.ID() && same(o) && slices.Equal(o.Partitions, m.Partitions)
+		hit := o.Type == msgTransition && o.TargetSession == t.session.ID() && same(o) &&
+			slices.Equal(o.Partitions, m.Partitions)
 		if hit {
 			t.finishLocked(messageResult{message: o})
 		}
@@ -343,6 +347,7 @@ func (t *participantSession) requestSync(ctx context.Context) error {
 		keyTimeout:       "-1",
 		keyCreated:       strconv.FormatInt(time.Now().UnixMilli(), 10),
 	}
+
 	data, err := r.Encode()
 	if err != nil {
 		return err

@@ -70,19 +70,22 @@ func (t *participantSession) runJob(ctx context.Context, work *job) {
 		t.finishJob(work, nil)
 		return
 	}
+
 	change := stateChange{Transition: work.Transition, reached: work.To, startedAt: time.Now()}
 	err := t.call(ctx, work)
 	if ctx.Err() != nil {
 		t.p.metrics.transitions.WithLabelValues(string(work.From), string(work.To), "forgotten").Inc()
 		return
 	}
+
 	change.ended = time.Now()
 	result := "ok"
 	if err != nil {
 		result = "error"
 		change.reached = Error
 		change.info = shorten(err.Error())
-		t.log.Error("state transition failed", "resource", work.Resource, "partition", work.Name, "from", string(work.From), "to", string(work.To), "error", err)
+		t.log.Error("state transition failed", "resource", work.Resource, "partition", work.Name,
+			"from", string(work.From), "to", string(work.To), "error", err)
 	}
 	t.p.metrics.transitions.WithLabelValues(string(work.From), string(work.To), result).Inc()
 	t.finishJob(work, &change)
@@ -246,6 +249,7 @@ func (t *participantSession) reportOps(finished []messageResult) []Op {
 		}
 		byResource[resource] = append(byResource[resource], o)
 	}
+
 	var ops []Op
 	for _, resource := range order {
 		changed := false
@@ -255,6 +259,7 @@ func (t *participantSession) reportOps(finished []messageResult) []Op {
 			}
 			changed = changed || o.resendStates || len(o.changes) > 0
 		}
+
 		if changed {
 			states, err := t.stateOps(resource)
 			if err != nil { // keep this resource's messages in the queue and continue with the other resources
@@ -263,6 +268,7 @@ func (t *participantSession) reportOps(finished []messageResult) []Op {
 			}
 			ops = append(ops, states...)
 		}
+
 		for _, o := range byResource[resource] {
 			if o.message.ID != "" { // an automatic retry from ERROR has no message znode to delete
 				ops = append(ops, zkconn.DeleteOp(t.cluster.message(t.instance, o.message.ID), AnyVersion))
@@ -276,7 +282,8 @@ func (t *participantSession) reportOps(finished []messageResult) []Op {
 func (t *participantSession) merge(resource string, result messageResult) {
 	record := t.report(resource).record
 	if result.message.Batch {
-		record.Simple[keyBatchMode] = configTrue // lets a Java controller keep using batches after the ideal state is deleted
+		// Lets a Java controller keep using batches after the ideal state is deleted.
+		record.Simple[keyBatchMode] = configTrue
 	}
 	for _, change := range result.changes {
 		if change.reached == Dropped {

@@ -90,6 +90,7 @@ func (r *Record) Encode() ([]byte, error) {
 		Map:    maps.Clone(orEmpty(r.Map)),
 		Raw:    r.Raw,
 	}
+
 	for key, list := range encoded.List { // a nil list would be encoded as null
 		if list == nil {
 			encoded.List[key] = []string{}
@@ -98,18 +99,21 @@ func (r *Record) Encode() ([]byte, error) {
 	for key, m := range encoded.Map {
 		encoded.Map[key] = orEmpty(m)
 	}
+
 	var text bytes.Buffer
 	enc := json.NewEncoder(&text)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(encoded); err != nil {
 		return nil, fmt.Errorf("encode record %s: %w", r.ID, err)
 	}
+
 	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 	if r.flag(keyCompress) || len(data) > maxRecordBytes {
 		data = compress(data)
 	}
 	if len(data) > maxRecordBytes {
-		return nil, fmt.Errorf("encode record %s: %w: %d bytes, the limit is %d", r.ID, ErrTooLarge, len(data), maxRecordBytes)
+		return nil, fmt.Errorf("encode record %s: %w: %d bytes, the limit is %d",
+			r.ID, ErrTooLarge, len(data), maxRecordBytes)
 	}
 	return data, nil
 }
@@ -142,6 +146,7 @@ func DecodeRecord(data []byte) (*Record, error) {
 			return nil, err
 		}
 	}
+
 	// Use a Decoder to ignore any data after the JSON object, as Java Helix does.
 	var members map[string]json.RawMessage
 	if err := json.NewDecoder(bytes.NewReader(data)).Decode(&members); err != nil {
@@ -150,6 +155,7 @@ func DecodeRecord(data []byte) (*Record, error) {
 	if members == nil {
 		return nil, fmt.Errorf("%w: null", ErrMalformed)
 	}
+
 	id, ok := members["id"]
 	if !ok {
 		return nil, fmt.Errorf("%w: no id", ErrMalformed)
@@ -207,6 +213,7 @@ func decodeMaps(members map[string]json.RawMessage, record *Record) error {
 			}
 		}
 	}
+
 	record.Simple = stringMap(simple)
 	for key, values := range list {
 		record.List[key] = make([]string, 0, len(values))

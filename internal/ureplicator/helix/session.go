@@ -49,7 +49,9 @@ func (s *Session) GetRecord(ctx context.Context, path string, notify Notify) (*R
 
 // getRecords reads records of a directory concurrently, and returns them in the order of the names. The result is nil
 // for a znode that was deleted or is unreadable. skipped is called, concurrently, for each unreadable znode.
-func (s *Session) getRecords(ctx context.Context, dir string, names []string, skipped func(path string, err error)) ([]*Record, error) {
+func (s *Session) getRecords(
+	ctx context.Context, dir string, names []string, skipped func(path string, err error),
+) ([]*Record, error) {
 	records := make([]*Record, len(names))
 	err := s.Each(ctx, len(names), func(ctx context.Context, i int) (err error) {
 		path := dir + "/" + names[i]
@@ -77,7 +79,9 @@ type updateTarget struct {
 }
 
 // update works like Update, but sends the writes through the function that the caller provides.
-func (s *Session) update(ctx context.Context, target updateTarget, write func(context.Context, ...Op) error, change func(*Record) error) error {
+func (s *Session) update(
+	ctx context.Context, target updateTarget, write func(context.Context, ...Op) error, change func(*Record) error,
+) error {
 	for {
 		record, stat, err := s.GetRecord(ctx, target.path, nil)
 		absent := errors.Is(err, ErrNotFound) && !target.mustExist
@@ -91,6 +95,7 @@ func (s *Session) update(ctx context.Context, target updateTarget, write func(co
 		if record.ID == "" {
 			record.ID = target.id
 		}
+
 		before := record.Clone()
 		if err := change(record); err != nil {
 			return err
@@ -98,6 +103,7 @@ func (s *Session) update(ctx context.Context, target updateTarget, write func(co
 		if record.Equal(before) && !absent {
 			return nil
 		}
+
 		data, err := record.Encode()
 		if err != nil {
 			return &OpError{Op: "set", Path: target.path, Err: err}
@@ -106,6 +112,7 @@ func (s *Session) update(ctx context.Context, target updateTarget, write func(co
 		if absent {
 			op = zkconn.CreateOp(target.path, data)
 		}
+
 		switch err := write(ctx, op); {
 		case errors.Is(err, ErrDeposed):
 			return err
@@ -113,7 +120,8 @@ func (s *Session) update(ctx context.Context, target updateTarget, write func(co
 			if err := s.CreateParents(ctx, target.path); err != nil {
 				return err
 			}
-		case errors.Is(err, ErrBadVersion), errors.Is(err, ErrExists), errors.Is(err, ErrLost), errors.Is(err, ErrNotFound):
+		case errors.Is(err, ErrBadVersion), errors.Is(err, ErrExists), errors.Is(err, ErrLost),
+			errors.Is(err, ErrNotFound):
 		default:
 			return err
 		}
@@ -197,6 +205,7 @@ type InstanceInUseError struct {
 }
 
 func (e *InstanceInUseError) Error() string {
-	return fmt.Sprintf("instance %s is still in use by another process (%s, session %s) after waiting %s: give each worker its own id",
+	return fmt.Sprintf("instance %s is still in use by another process (%s, "+
+		"session %s) after waiting %s: give each worker its own id",
 		e.Instance, e.Process, e.Session, e.Waited)
 }

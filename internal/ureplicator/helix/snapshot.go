@@ -128,6 +128,7 @@ func newIdeal(record *Record, version int32) *idealNode {
 		viewDisabled: record.flag(keyExternalViewOff),
 		factory:      factoryOf(record),
 	}
+
 	replicas := record.Simple[keyReplicas]
 	node.anyLive = replicas == "ANY_LIVEINSTANCE"
 	if node.anyLive {
@@ -284,6 +285,7 @@ func (s *snapshot) setQueued(instance, id string, message *Message, gone bool) {
 	if s.queues[instance] == nil {
 		s.queues[instance] = map[string]*Message{}
 	}
+
 	s.queues[instance][id] = message
 	if message == nil {
 		return

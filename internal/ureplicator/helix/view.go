@@ -67,12 +67,14 @@ func (w *viewWriter) write(ctx context.Context) error {
 		}
 		changes = append(changes, change)
 	}
+
 	clear(w.due)
 	w.last = time.Now()
 	ops := make([]Op, len(changes))
 	for i, change := range changes {
 		ops[i] = w.op(change, w.written[change.resource] != nil)
 	}
+
 	for _, chunk := range zkconn.Chunks(ops, viewsPerTransaction) {
 		if err := w.writeChunk(ctx, changes[:len(chunk)], chunk); err != nil {
 			return err
@@ -102,6 +104,7 @@ func (w *viewWriter) writeChunk(ctx context.Context, changes []viewChange, ops [
 			}
 		}
 	}
+
 	switch {
 	case errors.Is(err, ErrLost): // retry later; overwriting a view that was already written is harmless
 		for _, change := range changes {
@@ -111,6 +114,7 @@ func (w *viewWriter) writeChunk(ctx context.Context, changes []viewChange, ops [
 	case err != nil:
 		return err
 	}
+
 	for _, change := range changes {
 		w.t.c.metrics.views.Inc()
 		if change.record == nil {

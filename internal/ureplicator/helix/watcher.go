@@ -161,6 +161,7 @@ func (f *watcher) read(ctx context.Context, ref znodeRef) (readResult, error) {
 		}
 		notify = nil // Exists has already set a watch; a second watch would duplicate the event
 	}
+
 	r := readResult{znodeRef: ref, exists: true}
 	var err error
 	r.record, r.stat, err = f.session.GetRecord(ctx, ref.path, notify)

@@ -62,6 +62,7 @@ func readBrokers(ctx context.Context, session *Session) ([]string, error) {
 			out = append(out, broker)
 		}
 	}
+
 	if len(out) == 0 {
 		return nil, ErrNoBrokers
 	}
@@ -83,6 +84,7 @@ func parseBroker(data []byte) string {
 	if json.Unmarshal(data, &registration) != nil {
 		return ""
 	}
+
 	for _, endpoint := range registration.Endpoints {
 		name, rest, ok := strings.Cut(endpoint, "://")
 		if protocol, mapped := registration.Protocols[name]; mapped {

@@ -145,7 +145,8 @@ func (d *dialer) lastError() error {
 func (d *dialer) setError(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.ctx.Err() == nil { // After the session has ended, keep the earlier error, which explains why the server was unreachable.
+	// After the session has ended, keep the earlier error, which explains why the server was unreachable.
+	if d.ctx.Err() == nil {
 		d.err = err
 	}
 }
@@ -217,15 +218,18 @@ func (c *serverConn) handshake() ([]byte, error) {
 		return nil, fmt.Errorf("server %s did not grant a session: %w; the server may have no quorum; %s",
 			c.server, err, security.transportAdvice())
 	}
+
 	session := int64(binary.BigEndian.Uint64(response[sessionIDOffset:]))
 	if session == 0 { // The session has expired.
 		return response, nil
 	}
 	if security.Digest != nil {
 		if err := authenticate(c.Conn, security.Digest); err != nil {
-			return nil, fmt.Errorf("digest authentication (%s) with server %s failed: %w", security.authKey(), c.server, err)
+			return nil, fmt.Errorf("digest authentication (%s) with server %s failed: %w",
+				security.authKey(), c.server, err)
 		}
 	}
+
 	timeout := time.Duration(binary.BigEndian.Uint32(response[timeoutOffset:])) * time.Millisecond
 	c.dialer.mu.Lock()
 	c.dialer.grant = grant{session: session, timeout: timeout, requested: c.opened}
@@ -266,6 +270,7 @@ func authenticate(conn net.Conn, digest *Digest) error {
 	for _, field := range [][]byte{[]byte(schemeDigest), digest.credentials()} {
 		request = append(binary.BigEndian.AppendUint32(request, uint32(len(field))), field...)
 	}
+
 	binary.BigEndian.PutUint32(request, uint32(len(request)-lengthSize))
 	if _, err := conn.Write(request); err != nil {
 		return err
@@ -346,7 +351,8 @@ func ValidateAddress(address string) error {
 	servers, chroot := SplitAddress(address)
 	for _, server := range servers {
 		if host, _, err := net.SplitHostPort(server); err != nil || host == "" {
-			return fmt.Errorf("zookeeper: %q: must be a comma-separated list of host:port, optionally followed by /chroot", address)
+			return fmt.Errorf("zookeeper: %q: must be a comma-separated list of host:port, optionally followed by /chroot",
+				address)
 		}
 	}
 	if chroot != "" && path.Clean(chroot) != chroot || strings.ContainsFunc(chroot, unicode.IsControl) {
@@ -374,10 +380,12 @@ func Probe(ctx context.Context, address string, security Security, timeout time.
 		return err
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	unregister := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer unregister()
 	if _, err = io.WriteString(conn, "srvr"); err != nil {
 		return fmt.Errorf("failed to send the srvr command: %w; %s", err, security.transportAdvice())
 	}
+
 	responses, _ := io.ReadAll(io.LimitReader(conn, maxResponse)) // a partial response is enough
 	switch text := string(responses); {
 	case strings.Contains(text, "not currently serving"), strings.Contains(text, "Mode: read-only"):
@@ -385,6 +393,7 @@ func Probe(ctx context.Context, address string, security Security, timeout time.
 	case strings.Contains(text, "Mode: "), strings.Contains(text, "srvr is not executed"):
 		return nil
 	default:
-		return errors.New("the server accepts connections, but does not respond like ZooKeeper; " + security.transportAdvice())
+		return errors.New("the server accepts connections, but does not respond like ZooKeeper; " +
+			security.transportAdvice())
 	}
 }

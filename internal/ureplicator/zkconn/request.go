@@ -352,6 +352,7 @@ func (s *Session) notify(e zk.Event) {
 	default:
 		return
 	}
+
 	var fired []*watch
 	s.mu.Lock()
 	for _, key := range keys {

@@ -63,7 +63,8 @@ func (s Security) ACL() []zk.ACL {
 // znode.
 func (s Security) denied(address string, err error) error {
 	if s.Digest == nil {
-		return fmt.Errorf("%w (NoAuth from ZooKeeper %s for an anonymous client): set %s to credentials that the node's ACL allows",
+		return fmt.Errorf("%w (NoAuth from ZooKeeper %s for an anonymous client): "+
+			"set %s to credentials that the node's ACL allows",
 			err, address, s.authKey())
 	}
 	return fmt.Errorf("%w (NoAuth from ZooKeeper %s for user %q): check the username and password in %s, and the node's ACL",

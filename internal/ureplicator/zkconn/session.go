@@ -88,6 +88,7 @@ func Connect(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error
 		done:        make(chan struct{}),
 		watches:     map[watchKey][]*watch{},
 	}
+
 	servers, chroot := SplitAddress(cfg.Address)
 	if !cfg.AbsolutePaths {
 		session.chroot = chroot
@@ -100,6 +101,7 @@ func Connect(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error
 		session.dialer.stop()
 		return nil, fmt.Errorf("connect to ZooKeeper %s: %w", cfg.Address, err)
 	}
+
 	session.conn = conn
 	session.goroutines.Go(func() {
 		for open := true; open; { // The library closes the channel when its goroutines have ended.
@@ -242,6 +244,7 @@ func (s *Session) handleGrant(granted grant) {
 		s.end(ErrExpired)
 		return
 	}
+
 	s.recordResponse(granted.requested)
 	s.connections.Add(1)
 	s.connected.Store(true)
@@ -264,7 +267,8 @@ func (s *Session) heartbeat(ctx context.Context) {
 	interval := s.Timeout() / heartbeatsPerTimeout
 	// The heartbeat interval is measured from the start of the previous request. If that request had to wait for a
 	// reconnect, the next request is therefore sent immediately.
-	for start := time.Now(); ; {
+	start := time.Now()
+	for {
 		select {
 		case <-s.done:
 			return
@@ -316,6 +320,7 @@ func (s *Session) once(ctx context.Context, call func() error) error {
 		})
 	}
 	s.mu.Unlock()
+
 	select {
 	case err := <-result:
 		if errors.Is(err, ErrLost) {

@@ -83,6 +83,7 @@ func (s *Session) Multi(ctx context.Context, ops ...Op) error {
 		requests[i] = op.request(s)
 		size += op.Size() + len(s.chroot)
 	}
+
 	if err := checkSize("transact", ops[0].Path, size); err != nil {
 		return err
 	}

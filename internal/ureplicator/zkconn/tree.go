@@ -96,10 +96,13 @@ func (t Tree) Secure(ctx context.Context, oldPassword string) (Report, error) {
 		return Report{}, err
 	}
 	defer w.session.Close()
+
 	w.update = true
 	if oldPassword != "" {
 		old := NewDigest(t.Security.Digest.username, oldPassword).credentials()
-		err = w.session.do(ctx, "authenticate for", t.Path, true, func() error { return w.session.conn.AddAuth(schemeDigest, old) })
+		err = w.session.do(ctx, "authenticate for", t.Path, true, func() error {
+			return w.session.conn.AddAuth(schemeDigest, old)
+		})
 		if err != nil {
 			return w.report, err
 		}
@@ -162,17 +165,20 @@ func (w *walker) walk(ctx context.Context, limit int) error {
 			return err
 		}
 	}
+
 	for level := []string{w.Path}; len(level) > 0 && limit > 0; {
 		level = level[:min(len(level), limit)]
 		limit -= len(level)
 		children := make([][]string, len(level))
 		errs := make([]error, len(level))
-		_ = w.session.Each(ctx, len(level), func(ctx context.Context, i int) error { // One failed node must not stop the others.
+		// One failed node must not stop the others.
+		_ = w.session.Each(ctx, len(level), func(ctx context.Context, i int) error {
 			if errs[i] = w.visit(ctx, level[i]); errs[i] == nil {
 				children[i], errs[i] = w.children(ctx, level[i])
 			}
 			return nil
 		})
+
 		for _, err := range errs {
 			if err != nil && !errors.Is(err, ErrDenied) {
 				return err
@@ -221,12 +227,14 @@ func (w *walker) visit(ctx context.Context, node string) error {
 	if err != nil {
 		return ignoreDeleted(err)
 	}
+
 	allowed := anonymousPermissions(w.Security.ACL())
 	if len(node) < len(w.Path) {
 		// Anonymous clients may read a znode above the route's tree. Such a znode holds no data, and administrators
 		// often leave a chroot readable.
 		allowed |= zk.PermRead
 	}
+
 	open := anonymousPermissions(acl)&^allowed != 0
 	changed := false
 	if w.update {
@@ -242,6 +250,7 @@ func (w *walker) visit(ctx context.Context, node string) error {
 			}
 		}
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.report.Nodes++
@@ -311,6 +320,7 @@ func (t Tree) audit(ctx context.Context, log hclog.Logger) {
 	if t.Security.TLS == nil {
 		log.Warn("the ZooKeeper password is sent in clear text because TLS is not configured", "key", t.Security.tlsKey())
 	}
+
 	retry := backoff.New(auditRetryMin, auditRetryMax)
 	for {
 		report, err := t.Inspect(ctx, auditLimit)
@@ -322,7 +332,8 @@ func (t Tree) audit(ctx context.Context, log hclog.Logger) {
 			log.Error("ZooKeeper denied access; check the credentials and ACLs", "error", err)
 			return
 		}
-		if err == nil || len(report.Open) > 0 || retry.Wait(ctx) != nil { // The process's own sessions log connection errors.
+		// The process's own sessions log connection errors.
+		if err == nil || len(report.Open) > 0 || retry.Wait(ctx) != nil {
 			return
 		}
 	}

@@ -1,6 +1,6 @@
-// Package zkoffsets stores checkpoints in ZooKeeper, compatibly with uReplicator. Each partition has two znodes. The offset
-// znode is at uReplicator's path and holds the next source offset as a decimal number, which uReplicator's workers and
-// operators can read and write. The checkpoint znode holds the full checkpoint.
+// Package zkoffsets stores checkpoints in ZooKeeper, compatibly with uReplicator. Each partition has two znodes. The
+// offset znode is at uReplicator's path and holds the next source offset as a decimal number, which uReplicator's
+// workers and operators can read and write. The checkpoint znode holds the full checkpoint.
 //
 // # Guarantees
 //

@@ -46,6 +46,7 @@ func (s *Store) saveRoute(ctx context.Context, r offsets.Route) (bool, error) {
 	if next.Version == now.Version { // an earlier attempt succeeded, but its response was lost
 		return true, nil
 	}
+
 	text, err := json.Marshal(next)
 	if err != nil {
 		return false, err
@@ -53,6 +54,7 @@ func (s *Store) saveRoute(ctx context.Context, r offsets.Route) (bool, error) {
 	if err := s.makeParents(ctx, s.paths.group); err != nil {
 		return false, err
 	}
+
 	err = s.session.Multi(ctx, replace(version, s.paths.causeway(), text))
 	if isConflict(err) {
 		s.parents.Clear()

@@ -84,6 +84,7 @@ func (s *Store) EventsAfter(ctx context.Context, cursor string) (found [][]byte,
 		if err != nil {
 			return err
 		}
+
 		names = names[max(0, len(names)-offsets.MaxEvents):]
 		first, known := slices.BinarySearch(names, cursor)
 		switch {
@@ -92,6 +93,7 @@ func (s *Store) EventsAfter(ctx context.Context, cursor string) (found [][]byte,
 		case first == len(names):
 			first = 0 // the parent znode was recreated, so the sequence numbers restarted at 0
 		}
+
 		names = names[first:]
 		nodes := make([]node, len(names))
 		err = s.session.Each(ctx, len(names), func(ctx context.Context, i int) (err error) {
@@ -101,6 +103,7 @@ func (s *Store) EventsAfter(ctx context.Context, cursor string) (found [][]byte,
 		if err != nil {
 			return err
 		}
+
 		for i, n := range nodes {
 			if n.version != absent {
 				found = append(found, n.data)

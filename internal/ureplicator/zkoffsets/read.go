@@ -80,6 +80,7 @@ func (s *Store) fetch(ctx context.Context, parts []route.Partition) (map[route.P
 	if err != nil {
 		return nil, err
 	}
+
 	entries := make(map[route.Partition]entry, len(parts))
 	for i, p := range parts {
 		entries[p] = read[i]
@@ -135,13 +136,15 @@ func (s *Store) parseEntry(partition route.Partition, offsetNode, checkpointNode
 		loaded.err = &NodeError{
 			Path: s.paths.offsetPath(partition),
 			Err: fmt.Errorf(
-				"%w: %s exists, but the offset znode does not; create it with the source offset to resume from", offsets.ErrMissing, s.paths.checkpointPath(partition)),
+				"%w: %s exists, but the offset znode does not; create it with the source offset to resume from",
+				offsets.ErrMissing, s.paths.checkpointPath(partition)),
 		}
 		return loaded
 	}
 	if loaded.offset, loaded.err = parseOffset(s.paths.offsetPath(partition), offsetNode.data); loaded.err != nil {
 		return loaded
 	}
+
 	stored := offsets.Checkpoint{Partition: partition, SourceOffset: route.NoOffset, ProducerID: -1, ProducerEpoch: -1}
 	if checkpointNode.version != absent {
 		switch err := json.Unmarshal(checkpointNode.data, &stored); {
@@ -149,7 +152,8 @@ func (s *Store) parseEntry(partition route.Partition, offsetNode, checkpointNode
 			loaded.err = corrupt(s.paths.checkpointPath(partition), checkpointNode.data, err)
 			return loaded
 		case stored.Partition != partition:
-			loaded.err = corrupt(s.paths.checkpointPath(partition), checkpointNode.data, fmt.Errorf("the checkpoint belongs to %s", stored.Partition))
+			loaded.err = corrupt(s.paths.checkpointPath(partition), checkpointNode.data,
+				fmt.Errorf("the checkpoint belongs to %s", stored.Partition))
 			return loaded
 		case stored.SourceOffset == loaded.offset:
 			loaded.checkpoint = &stored
@@ -160,6 +164,7 @@ func (s *Store) parseEntry(partition route.Partition, offsetNode, checkpointNode
 		loaded.err = corrupt(s.paths.offsetPath(partition), offsetNode.data, errors.New("offset must not be negative"))
 		return loaded
 	}
+
 	loaded.checkpoint = &offsets.Checkpoint{
 		Partition:     partition,
 		SourceOffset:  loaded.offset,
@@ -188,6 +193,7 @@ func (s *Store) markMissing(ctx context.Context, entries map[route.Partition]ent
 			topics[p.Topic] = &topicNode{}
 		}
 	}
+
 	names := slices.Collect(maps.Keys(topics))
 	err := s.session.Each(ctx, len(names), func(ctx context.Context, i int) (err error) {
 		*topics[names[i]], err = s.readTopic(ctx, names[i])
@@ -196,6 +202,7 @@ func (s *Store) markMissing(ctx context.Context, entries map[route.Partition]ent
 	if err != nil {
 		return err
 	}
+
 	for partition, stored := range entries {
 		if stored.offsetVersion != absent || stored.checkpointVersion != absent {
 			continue
@@ -206,6 +213,7 @@ func (s *Store) markMissing(ctx context.Context, entries map[route.Partition]ent
 				return err
 			}
 		}
+
 		switch {
 		case stored.err != nil, stored.offsetVersion != absent, stored.checkpointVersion != absent:
 		case t.err != nil:
@@ -214,7 +222,8 @@ func (s *Store) markMissing(ctx context.Context, entries map[route.Partition]ent
 			stored.err = &NodeError{
 				Path: s.paths.offsetPath(partition),
 				Err: fmt.Errorf(
-					"%w: the partition is listed in %s; create the offset znode with the source offset to resume from", offsets.ErrMissing, s.paths.topic(partition.Topic)),
+					"%w: the partition is listed in %s; create the offset znode with the source offset to resume from",
+					offsets.ErrMissing, s.paths.topic(partition.Topic)),
 			}
 		}
 		entries[partition] = stored
@@ -253,6 +262,7 @@ func (s *Store) Inventory(ctx context.Context) (all offsets.Inventory, err error
 		if err != nil {
 			return err
 		}
+
 		for _, topic := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(withOffsets, withCheckpoints)))) {
 			numbers, err := s.partitionsOf(ctx, topic)
 			if err != nil {

@@ -61,8 +61,15 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	_, chroot := zkconn.SplitAddress(cfg.Address)
-	return &Store{cfg: cfg, log: log, session: session, root: chroot, paths: layout{chroot + "/consumers/" + cfg.Group}}, nil
+	return &Store{
+		cfg:     cfg,
+		log:     log,
+		session: session,
+		root:    chroot,
+		paths:   layout{chroot + "/consumers/" + cfg.Group},
+	}, nil
 }
 
 // Close closes the session. A request that is in flight may still be applied.

@@ -97,6 +97,7 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 		if err == nil || pending.replacesMissing && errors.Is(err, offsets.ErrMissing) {
 			next, err = pending.decide(now.checkpoint)
 		}
+
 		switch {
 		case err != nil && now.cached:
 			s.cache.forget(pending.next.Partition) // the next attempt reads this partition from ZooKeeper
@@ -129,6 +130,7 @@ func (s *Store) current(ctx context.Context, todo []*change) (map[route.Partitio
 			unknown = append(unknown, c.next.Partition)
 		}
 	}
+
 	if len(unknown) == 0 {
 		return entries, nil
 	}
@@ -153,6 +155,7 @@ func (s *Store) write(ctx context.Context, writes []write) error {
 			plain = append(plain, w)
 		}
 	}
+
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxInFlight)
 	for _, batch := range chunks(plain) {
@@ -167,7 +170,8 @@ func (s *Store) write(ctx context.Context, writes []write) error {
 // changesTopic reports whether the write must also update the topic's znode, which holds the topic ID and the list of
 // partitions with a checkpoint.
 func (w *write) changesTopic() bool {
-	return w.now.checkpointVersion == absent || w.now.checkpoint == nil || w.now.checkpoint.SourceTopicID != w.next.SourceTopicID
+	return w.now.checkpointVersion == absent || w.now.checkpoint == nil ||
+		w.now.checkpoint.SourceTopicID != w.next.SourceTopicID
 }
 
 func chunks(writes []write) [][]write {
@@ -201,6 +205,7 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 			}
 			continue
 		}
+
 		numbers := make([]int32, len(batch))
 		for i, w := range batch {
 			numbers[i] = w.next.Partition.Partition
@@ -229,6 +234,7 @@ func (s *Store) transact(ctx context.Context, extra []zkconn.Op, batch []write) 
 		s.markStored(batch)
 		return nil
 	}
+
 	for _, w := range batch {
 		s.cache.forget(w.next.Partition)
 	}
@@ -236,7 +242,8 @@ func (s *Store) transact(ctx context.Context, extra []zkconn.Op, batch []write) 
 		return s.transactDenied(ctx, extra, batch, err)
 	}
 	if !isConflict(err) {
-		return fmt.Errorf("write checkpoints of %s and %d other partitions: %w", batch[0].next.Partition, len(batch)-1, err)
+		return fmt.Errorf("write checkpoints of %s and %d other partitions: %w",
+			batch[0].next.Partition, len(batch)-1, err)
 	}
 	s.parents.Clear() // a parent znode may have been deleted
 	return nil
@@ -254,6 +261,7 @@ func (s *Store) transactDenied(ctx context.Context, extra []zkconn.Op, batch []w
 		}
 		return nil
 	}
+
 	for _, w := range batch {
 		e, err := denied(s.paths.offsetPath(w.next.Partition), cause)
 		if err != nil {

@@ -53,6 +53,7 @@ func (c *Catalog) Read(ctx context.Context) ([]byte, error) {
 	if exists, _, err := s.Exists(ctx, c.path, c.watch(s)); err != nil || !exists {
 		return nil, err
 	}
+
 	record, _, err := s.GetRecord(ctx, c.path, nil)
 	if errors.Is(err, helix.ErrNotFound) || errors.Is(err, helix.ErrEmpty) {
 		return nil, nil

@@ -250,6 +250,7 @@ func (c *cluster) refresh() {
 			resources = append(resources, r)
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	state := &coordination.State{
@@ -259,6 +260,7 @@ func (c *cluster) refresh() {
 		Views:       make(map[string]coordination.Assignment, len(resources)),
 		Maintenance: c.term.Maintenance(),
 	}
+
 	for _, i := range instances {
 		state.Workers[i.Name] = coordination.Worker{
 			ID:       i.Name,
@@ -267,6 +269,7 @@ func (c *cluster) refresh() {
 			Disabled: !i.Enabled,
 		}
 	}
+
 	seen := make(map[string]seenTopic, len(resources))
 	for _, r := range resources {
 		if r.Ideal != nil {
@@ -274,6 +277,7 @@ func (c *cluster) refresh() {
 		}
 		state.Views[r.Name] = viewOf(r)
 	}
+
 	maps.DeleteFunc(c.unreadable, func(name string, _ int32) bool { return !state.Unreadable[name] })
 	c.seen = seen
 	now := time.Now()
@@ -305,6 +309,7 @@ func (c *cluster) publishLocked(state *coordination.State) {
 	if len(c.wrote) > 0 {
 		state.Topics = maps.Clone(state.Topics) // readers of an earlier state may share the map
 	}
+
 	for name, own := range c.wrote {
 		if own.gone {
 			delete(state.Topics, name)
@@ -312,6 +317,7 @@ func (c *cluster) publishLocked(state *coordination.State) {
 			state.Topics[name] = own.topic
 		}
 	}
+
 	if len(c.tagged) > 0 {
 		state.Workers = maps.Clone(state.Workers)
 	}
@@ -344,7 +350,8 @@ func (c *cluster) classifyLocked(s *coordination.State, seen map[string]seenTopi
 func (c *cluster) markUnreadableLocked(s *coordination.State, topic string) {
 	s.Unreadable[topic] = true
 	if c.firstWarningLocked(topic) {
-		c.log.Warn("cannot read the ideal state of a topic; the topic is not managed until the record is repaired or the topic is removed", "topic", topic)
+		c.log.Warn("cannot read the ideal state of a topic; "+
+			"the topic is not managed until the record is repaired or the topic is removed", "topic", topic)
 	}
 }
 
@@ -374,13 +381,16 @@ func (c *cluster) topicLocked(resource string, ideal *helix.IdealState) coordina
 	if n := ideal.Partitions(); n <= coordination.MaxPartitions {
 		topic.Partitions = int32(n)
 	} else if c.firstWarningLocked(resource + "/") {
-		c.log.Warn("ideal state has an implausible partition count; using only the assigned partitions", "topic", resource, "partitions", n)
+		c.log.Warn("ideal state has an implausible partition count; using only the assigned partitions",
+			"topic", resource, "partitions", n)
 	}
+
 	for name, workers := range ideal.Record.Map {
 		p, ok := parsePartition(name)
 		if !ok {
 			if c.firstWarningLocked(resource + "/" + name) {
-				c.log.Warn("skipping a partition whose name is not a valid number", "resource", resource, "partition", name)
+				c.log.Warn("skipping a partition whose name is not a valid number",
+					"resource", resource, "partition", name)
 			}
 			continue
 		}
@@ -432,6 +442,7 @@ func (c *cluster) idealState(topic coordination.Topic) *helix.IdealState {
 		}
 	}
 	c.mu.Unlock()
+
 	ideal.Version = topic.Version
 	if topic.Origin != "" {
 		ideal.Record.Simple[keyOrigin] = topic.Origin
@@ -504,7 +515,9 @@ func (c *cluster) reread(ctx context.Context, rejected *helix.IdealState) {
 }
 
 // each writes ideal states concurrently. It records the successful writes even if other writes fail.
-func (c *cluster) each(ctx context.Context, topics []coordination.Topic, write func(context.Context, *helix.IdealState) error) error {
+func (c *cluster) each(
+	ctx context.Context, topics []coordination.Topic, write func(context.Context, *helix.IdealState) error,
+) error {
 	var mu sync.Mutex
 	written := make([]ownWrite, 0, len(topics))
 	err := c.term.Session().Each(ctx, len(topics), func(ctx context.Context, i int) error {

@@ -55,7 +55,9 @@ type Coordinator struct {
 
 // NewCoordinator returns a coordinator. It does no I/O. address is the base URL of this controller's API. The config
 // must be valid.
-func NewCoordinator(cfg helix.ControllerConfig, address string, log hclog.Logger, reg prometheus.Registerer) *Coordinator {
+func NewCoordinator(
+	cfg helix.ControllerConfig, address string, log hclog.Logger, reg prometheus.Registerer,
+) *Coordinator {
 	h := &Coordinator{cfg: cfg, address: address, log: log, reg: reg, connecting: make(chan struct{}, 1)}
 	h.cfg.Waiting = h.setConnErr
 	h.connecting <- struct{}{}
@@ -107,7 +109,8 @@ func (h *Coordinator) Campaign(ctx context.Context, lead func(ctx context.Contex
 // awaitSetUp waits for ZooKeeper, and creates the cluster if it does not exist.
 func (h *Coordinator) awaitSetUp(ctx context.Context) error {
 	pause := backoff.New(retryBase, retryLimit)
-	for denied := false; ; {
+	denied := false
+	for {
 		err := h.setUp(ctx)
 		h.setConnErr(err)
 		if err == nil {
@@ -116,7 +119,8 @@ func (h *Coordinator) awaitSetUp(ctx context.Context) error {
 		wasDenied := denied
 		denied = errors.Is(err, helix.ErrDenied)
 		if pause.Failures() == 0 || denied && !wasDenied {
-			h.log.Warn("failed to set up the Helix cluster in ZooKeeper; retrying", "cluster", h.cfg.Cluster, "error", err)
+			h.log.Warn("failed to set up the Helix cluster in ZooKeeper; retrying",
+				"cluster", h.cfg.Cluster, "error", err)
 		}
 		if err = pause.Wait(ctx); err != nil {
 			return err
@@ -155,6 +159,7 @@ func (h *Coordinator) auxSession(ctx context.Context) (*helix.Session, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	if s := h.liveSession(); s != nil {
 		return s, nil
 	}
@@ -162,6 +167,7 @@ func (h *Coordinator) auxSession(ctx context.Context) (*helix.Session, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -193,7 +199,8 @@ func (h *Coordinator) lead(ctx context.Context, t *helix.Term) error {
 		return err
 	}
 	fields := map[string]string{fieldAddress: h.address, fieldProcess: h.process}
-	if err := publishAddress(ctx, t.Session(), h.cfg.Cluster.Property(propertyNode, controllersNode, h.cfg.Name), fields); err != nil {
+	err := publishAddress(ctx, t.Session(), h.cfg.Cluster.Property(propertyNode, controllersNode, h.cfg.Name), fields)
+	if err != nil {
 		return fmt.Errorf("publish the API address: %w", err)
 	}
 	var jobs sync.WaitGroup
@@ -239,6 +246,7 @@ func (h *Coordinator) lookUpLeader(ctx context.Context) (coordination.Leader, er
 	if c == nil {
 		return coordination.Leader{}, connErr
 	}
+
 	id := c.Leader()
 	switch id {
 	case "":
@@ -246,6 +254,7 @@ func (h *Coordinator) lookUpLeader(ctx context.Context) (coordination.Leader, er
 	case h.cfg.Name:
 		return coordination.Leader{ID: id, Address: h.address, Session: h.process}, nil
 	}
+
 	s, err := h.auxSession(ctx)
 	if err != nil {
 		return coordination.Leader{ID: id}, err
@@ -264,6 +273,7 @@ func (h *Coordinator) Workers(ctx context.Context) (map[string]coordination.Endp
 	if err != nil {
 		return nil, fmt.Errorf("list the workers' addresses: %w", err)
 	}
+
 	out := make(map[string]coordination.Endpoint, len(names))
 	for _, name := range names {
 		at, err := h.addressAt(ctx, s, workersNode, name)

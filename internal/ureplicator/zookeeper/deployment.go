@@ -89,7 +89,9 @@ func helixConfig(section *config.Coordination, trees Trees) helix.Config {
 	}
 }
 
-func (d *Deployment) newCoordinator(common helix.Config, reg prometheus.Registerer, log hclog.Logger) (*Coordinator, error) {
+func (d *Deployment) newCoordinator(
+	common helix.Config, reg prometheus.Registerer, log hclog.Logger,
+) (*Coordinator, error) {
 	cfg := helix.DefaultControllerConfig()
 	cfg.Config = common
 	cfg.Name = d.process.ID
@@ -136,8 +138,11 @@ type Route struct {
 	log   hclog.Logger
 }
 
-// Route connects to the route that routeConfig describes. It succeeds even if ZooKeeper is down. The caller must call Close.
-func (d *Deployment) Route(ctx context.Context, routeConfig *config.Route, reg prometheus.Registerer, log hclog.Logger) (*Route, error) {
+// Route connects to the route that routeConfig describes. It succeeds even if ZooKeeper is down. The caller must call
+// Close.
+func (d *Deployment) Route(
+	ctx context.Context, routeConfig *config.Route, reg prometheus.Registerer, log hclog.Logger,
+) (*Route, error) {
 	trees, err := TreesOf(routeConfig)
 	if err != nil {
 		return nil, err
@@ -149,7 +154,8 @@ func (d *Deployment) Route(ctx context.Context, routeConfig *config.Route, reg p
 		main:    d.main,
 		catalog: d.Catalog,
 		open: func(ctx context.Context, group string) (offsets.Store, error) {
-			return openOffsets(ctx, routeConfig, trees, cmp.Or(group, routeConfig.Group()), log) // without a recorded group, there is nothing to inherit
+			// Without a recorded group, there is nothing to inherit.
+			return openOffsets(ctx, routeConfig, trees, cmp.Or(group, routeConfig.Group()), log)
 		},
 	}
 	if d.process.Controller {
@@ -172,6 +178,7 @@ func (d *Deployment) Route(ctx context.Context, routeConfig *config.Route, reg p
 		opened.Member = member
 		common.session = member.withSession
 	}
+
 	opened.Shared = common
 	if trees.Offsets.Address == "" {
 		return opened, nil
@@ -182,7 +189,9 @@ func (d *Deployment) Route(ctx context.Context, routeConfig *config.Route, reg p
 	return opened, nil
 }
 
-func openOffsets(ctx context.Context, f *config.Route, trees Trees, group string, log hclog.Logger) (*zkoffsets.Store, error) {
+func openOffsets(
+	ctx context.Context, f *config.Route, trees Trees, group string, log hclog.Logger,
+) (*zkoffsets.Store, error) {
 	cfg := zkoffsets.DefaultConfig()
 	cfg.Address = trees.Offsets.Address
 	cfg.Group = group
@@ -229,6 +238,7 @@ func Secure(ctx context.Context, file *config.File, oldPassword string, secured 
 			}
 		}
 	}
+
 	// The deployment's own tree comes first. It holds the routes that were added at run time, and after a password change
 	// it is unreadable until it has the new ACL.
 	specs := file.RouteSpecs()
@@ -242,6 +252,7 @@ func Secure(ctx context.Context, file *config.File, oldPassword string, secured 
 		specs = append(specs, stored.Routes...)
 		errs = append(errs, err)
 	}
+
 	for i := range specs {
 		one, err := file.ForRoute(&specs[i])
 		if err == nil {

@@ -92,8 +92,10 @@ func (m *Member) waiting(err error) {
 // logs a warning only once a minute.
 func (m *Member) notSetUp(err error) {
 	reason := err.Error()
-	if missing, ok := errors.AsType[*helix.MissingError](err); ok && missing.AllMissing && missing.Subject == "cluster "+string(m.cfg.Cluster) {
-		reason = fmt.Sprintf("%s is not set up in zookeeper %s: no controller has started yet", missing.Subject, m.cfg.ZooKeeper)
+	missing, ok := errors.AsType[*helix.MissingError](err)
+	if ok && missing.AllMissing && missing.Subject == "cluster "+string(m.cfg.Cluster) {
+		reason = fmt.Sprintf("%s is not set up in zookeeper %s: no controller has started yet",
+			missing.Subject, m.cfg.ZooKeeper)
 		if missing.Root != "" {
 			reason = missing.Error() + ": no controller has started yet, or the path is wrong"
 		}
@@ -154,6 +156,7 @@ func (m *Member) watchSettings(ctx context.Context, s *helix.Session) error {
 			}
 			return err
 		}
+
 		settings := map[string]route.TopicSettings{}
 		for topic, v := range tree.Records() {
 			t, err := route.ReadTopicSettings(v.Record.Simple, v.Record.Map)

@@ -98,6 +98,7 @@ func updateRoute(ctx context.Context, s *helix.Session, cfg helix.Config, change
 			"target_bootstrap":  &r.TargetBootstrap,
 			"token":             &r.Token,
 		}
+
 		for name, value := range fields {
 			*value = record.Simple[name]
 		}

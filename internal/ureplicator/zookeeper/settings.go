@@ -114,7 +114,9 @@ func (c *cluster) AwaitCommand(ctx context.Context, partition route.Partition, c
 	session := c.term.Session()
 	for {
 		changed := make(chan struct{})
-		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsNode, partition)...), func() { close(changed) })
+		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsNode, partition)...), func() {
+			close(changed)
+		})
 		if errors.Is(err, helix.ErrNotFound) {
 			break
 		}
@@ -127,6 +129,7 @@ func (c *cluster) AwaitCommand(ctx context.Context, partition route.Partition, c
 			return "", ctx.Err()
 		}
 	}
+
 	record, _, err := session.GetRecord(ctx, c.cluster.Property(partitionKey(rejectionsNode, partition)...), nil)
 	if errors.Is(err, helix.ErrNotFound) || err == nil && record.Simple[fieldRejected] != command.String() {
 		return "", nil
@@ -163,7 +166,9 @@ func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) 
 }
 
 // readCommands reads the records of the pending commands, and calls skip for each unreadable record.
-func readCommands(ctx context.Context, tree *helix.Subtree, skip func(key string, version int32, err error)) ([]coordination.Command, error) {
+func readCommands(
+	ctx context.Context, tree *helix.Subtree, skip func(key string, version int32, err error),
+) ([]coordination.Command, error) {
 	if err := tree.Refresh(ctx); err != nil {
 		return nil, err
 	}

@@ -40,7 +40,9 @@ func (s shared) Update(ctx context.Context, keys []string, change kv.Change) err
 		if err := session.Sync(ctx, s.main.Root()); err != nil { // an unchanged value is not confirmed by a write
 			return err
 		}
-		return session.Each(ctx, len(keys), func(ctx context.Context, i int) error { return s.swap(ctx, session, keys[i], change) })
+		return session.Each(ctx, len(keys), func(ctx context.Context, i int) error {
+			return s.swap(ctx, session, keys[i], change)
+		})
 	})
 }
 
@@ -56,19 +58,22 @@ func (s shared) swap(ctx context.Context, session *helix.Session, key string, ch
 		if err != nil || bytes.Equal(old, next) {
 			return err
 		}
+
 		op := zkconn.SetOp(path, next, stat.Version)
 		if absent {
 			op = zkconn.CreateOp(path, next)
 		} else if next == nil {
 			op = zkconn.DeleteOp(path, stat.Version)
 		}
+
 		err = session.Multi(ctx, op)
 		switch {
 		case errors.Is(err, helix.ErrNotFound) && absent:
 			if err = session.CreateParents(ctx, path); err != nil {
 				return err
 			}
-		case errors.Is(err, helix.ErrBadVersion), errors.Is(err, helix.ErrExists), errors.Is(err, helix.ErrLost), errors.Is(err, helix.ErrNotFound):
+		case errors.Is(err, helix.ErrBadVersion), errors.Is(err, helix.ErrExists), errors.Is(err, helix.ErrLost),
+			errors.Is(err, helix.ErrNotFound):
 		default:
 			return err
 		}
