@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,8 +21,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// The leader publishes the fingerprints of its configuration, and a worker copies a topic only if its own are equal.
+// agreement publishes the fingerprints of the leader's configuration, and compares that configuration with those of the
+// other processes. A worker copies a topic only if its own fingerprints equal the published ones.
 // docs/adr/038-agreement.md gives the reasons for the rules in this file.
+type agreement struct {
+	id          string // the ID of this process
+	events      *events.Log
+	cluster     coordination.Cluster
+	config      *atomic.Pointer[Discovery]
+	differences func() map[string][]string
+	writer      *writer
+}
 
 // concurrentFingerprints limits how many fingerprints are written at the same time.
 const concurrentFingerprints = 256
@@ -49,43 +59,41 @@ func (d *Discovery) outdated(s *coordination.State) []string {
 	return d.decisiveDifferences(published)
 }
 
-// Outdated reports whether the configuration of this process is older than the one that a state of the route shows.
-func (c *Controller) Outdated(s *coordination.State) bool {
-	return len(c.discovery.Load().outdated(s)) > 0
-}
-
 // reportChange emits an event if the previous leader had another configuration. Without the event, a leader change
 // could turn off group sync or ACL sync unnoticed, after the last process that had the feature has stopped.
-func (t *Term) reportChange(d *Discovery) {
-	published := publishedRoute(t.State())
-	if keys := d.Fingerprints[route.AllTopics].Differences(published); published != nil && len(keys) > 0 {
-		t.deps.Events.EmitStored(events.Event{
+func (a *agreement) reportChange() {
+	cfg := a.config.Load()
+	published := publishedRoute(a.cluster.State())
+	if keys := cfg.Fingerprints[route.AllTopics].Differences(published); published != nil && len(keys) > 0 {
+		a.events.EmitStored(events.Event{
 			Type:     events.ConfigChanged,
 			Severity: events.Warning,
 			Reason:   strings.Join(keys, ", "),
-			Message:  "the configuration of the new leader " + t.deps.ID + " differs from that of the previous leader",
+			Message:  "the configuration of the new leader " + a.id + " differs from that of the previous leader",
 		})
 	}
 }
 
 // publish stores the fingerprints that have changed.
-func (t *Term) publish(ctx context.Context) error {
-	return t.change(ctx, func(s *coordination.State) error { return t.publishLocked(ctx, s, nil) })
+func (a *agreement) publish(ctx context.Context) error {
+	return a.writer.change(ctx, func(state *coordination.State) error { return a.publishLocked(ctx, state, nil) })
 }
 
 // publishLocked is like publish, for a caller that holds the write lock. The caller is about to create the given topics.
-func (t *Term) publishLocked(ctx context.Context, s *coordination.State, creating []coordination.Topic) error {
-	stored := route.PublishedFingerprints(s.Settings)
-	next := t.fingerprints(s, stored, creating)
+func (a *agreement) publishLocked(ctx context.Context, state *coordination.State, creating []coordination.Topic) error {
+	stored := route.PublishedFingerprints(state.Settings)
+	next := a.fingerprints(state, stored, creating)
 	write := func(topic string) error {
 		if maps.Equal(stored[topic], next[topic]) {
 			return nil
 		}
-		if err := t.cluster.Configure(ctx, route.FingerprintKey(topic), func(to *route.TopicSettings) { to.Digests = next[topic] }); err != nil {
+		setDigests := func(to *route.TopicSettings) { to.Digests = next[topic] }
+		if err := a.cluster.Configure(ctx, route.FingerprintKey(topic), setDigests); err != nil {
 			return fmt.Errorf("store the fingerprint of topic %s: %w", topic, err)
 		}
 		return nil
 	}
+
 	var group errgroup.Group
 	group.SetLimit(concurrentFingerprints)
 	for topic := range next {
@@ -100,19 +108,20 @@ func (t *Term) publishLocked(ctx context.Context, s *coordination.State, creatin
 }
 
 // fingerprints returns the fingerprints to publish. The result has an empty entry for each one that must be deleted.
-func (t *Term) fingerprints(s *coordination.State, stored route.Fingerprints, creating []coordination.Topic) route.Fingerprints {
-	d := t.discovery.config.Load()
+func (a *agreement) fingerprints(state *coordination.State, stored route.Fingerprints, creating []coordination.Topic) route.Fingerprints {
+	cfg := a.config.Load()
 	var next route.Fingerprints
-	if len(d.outdated(s)) > 0 {
-		next = withOwnFilters(stored, d.Fingerprints)
+	if len(cfg.outdated(state)) > 0 {
+		next = withOwnFilters(stored, cfg.Fingerprints)
 	} else {
-		next = d.replace(stored, t.differs(route.KeyOverrides))
+		next = cfg.replace(stored, a.differs(route.KeyOverrides))
 	}
+
 	if next[route.AllTopics][route.KeyInclude] == "" { // the workers do not compare their patterns
 		return next
 	}
-	for _, topic := range slices.AppendSeq(slices.Clone(creating), maps.Values(s.Topics)) {
-		if topic.Origin != coordination.OriginDiscovered && d.unselected(topic.Name) != "" {
+	for _, topic := range slices.AppendSeq(slices.Clone(creating), maps.Values(state.Topics)) {
+		if topic.Origin != coordination.OriginDiscovered && cfg.unselected(topic.Name) != "" {
 			next.Set(topic.Name, route.MarkManual, "true")
 		}
 	}
@@ -137,6 +146,7 @@ func (d *Discovery) replace(stored route.Fingerprints, keepFilters bool) route.F
 	if d.Fingerprints == nil {
 		return next
 	}
+
 	loaded := stored[route.AllTopics][route.MarkLoaded]
 	if loaded == "" || len(d.decisiveDifferences(stored[route.AllTopics])) > 0 {
 		loaded = d.loaded.UTC().Format(time.RFC3339Nano)
@@ -163,8 +173,8 @@ func withOwnFilters(stored, own route.Fingerprints) route.Fingerprints {
 }
 
 // differs reports whether a live process has another value of a key than the leader.
-func (t *Term) differs(key string) bool {
-	for _, keys := range t.deps.Differences() {
+func (a *agreement) differs(key string) bool {
+	for _, keys := range a.differences() {
 		if slices.Contains(keys, key) {
 			return true
 		}
@@ -172,15 +182,17 @@ func (t *Term) differs(key string) bool {
 	return false
 }
 
-// agreementConditions returns the conditions about the differences between the processes of the route.
-func (t *Term) agreementConditions() (all []status.Condition) {
-	if keys := t.discovery.config.Load().outdated(t.State()); len(keys) > 0 {
-		all = append(all, status.LeaderOutdated.OfRoute("process "+t.deps.ID+" has an earlier value of "+strings.Join(keys, ", ")))
+// conditions returns the conditions about the differences between the processes of the route. excluded holds the source
+// topics that are not mirrored.
+func (a *agreement) conditions(excluded map[string]string) (all []status.Condition) {
+	if keys := a.config.Load().outdated(a.cluster.State()); len(keys) > 0 {
+		all = append(all, status.LeaderOutdated.OfRoute("process "+a.id+" has an earlier value of "+strings.Join(keys, ", ")))
 	}
-	differences := t.deps.Differences()
+	differences := a.differences()
 	if len(differences) == 0 {
 		return all
 	}
+
 	c := status.ConfigurationDiffers.OfRoute("")
 	byKeys := map[string][]string{}
 	c.Workers = slices.Sorted(maps.Keys(differences))
@@ -192,11 +204,12 @@ func (t *Term) agreementConditions() (all []status.Condition) {
 	for _, keys := range slices.Sorted(maps.Keys(byKeys)) {
 		details = append(details, keys+" in "+human.And(byKeys[keys]))
 	}
-	c.Message = "compared with the leader " + t.deps.ID + ": " + strings.Join(details, "; ")
+	c.Message = "compared with the leader " + a.id + ": " + strings.Join(details, "; ")
+
 	// A digest does not show which topics the other patterns select, so any topic that is not mirrored may be wanted.
-	if t.differs(route.KeyInclude) {
-		for _, topic := range slices.Sorted(maps.Keys(t.Excluded())) {
-			if !selection.Reserved(topic) && !t.State().Excluded[topic] {
+	if a.differs(route.KeyInclude) {
+		for _, topic := range slices.Sorted(maps.Keys(excluded)) {
+			if !selection.Reserved(topic) && !a.cluster.State().Excluded[topic] {
 				all = append(all, status.PatternsDiffer.Of(status.ScopeTopic, topic, strconv.Quote(topic)+" is not mirrored"))
 			}
 		}
@@ -206,9 +219,9 @@ func (t *Term) agreementConditions() (all []status.Condition) {
 
 // avoided returns the workers that get no new partitions, because the partitions might wait there. If they are the
 // majority, as at the end of a rolling restart, none is avoided: the remaining workers could not carry the whole load.
-func (t *Term) avoided(workers []assign.Worker) map[string]bool {
-	d := t.discovery.config.Load()
-	differences := t.deps.Differences()
+func (a *agreement) avoided(workers []assign.Worker) map[string]bool {
+	cfg := a.config.Load()
+	differences := a.differences()
 	avoided := map[string]bool{}
 	live := 0
 	for _, w := range workers {
@@ -216,11 +229,12 @@ func (t *Term) avoided(workers []assign.Worker) map[string]bool {
 			continue
 		}
 		live++
-		if slices.ContainsFunc(differences[w.ID], func(key string) bool { return slices.Contains(d.Decisive, key) }) {
+		if slices.ContainsFunc(differences[w.ID], func(key string) bool { return slices.Contains(cfg.Decisive, key) }) {
 			avoided[w.ID] = true
 		}
 	}
-	if 2*len(avoided) > live || len(d.outdated(t.State())) > 0 {
+
+	if 2*len(avoided) > live || len(cfg.outdated(a.cluster.State())) > 0 {
 		return nil
 	}
 	return avoided

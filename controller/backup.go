@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -9,88 +10,112 @@ import (
 )
 
 // newBackups connects package backup to a term.
-func newBackups(t *Term) *backup.Service {
+func newBackups(c *Controller, t *Term) *backup.Service {
+	leader := &backupLeader{
+		config:        &c.discovery,
+		promoted:      c.deps.Promoted,
+		schedule:      t.schedule,
+		writer:        t.writer,
+		planner:       t.planner,
+		assigner:      t.assigner,
+		restore:       t.restore,
+		guard:         t.Promotions,
+		selection:     t.Selection,
+		wakeDiscovery: t.wakeDiscovery,
+	}
+
 	return backup.New(backup.Deps{
-		Features:            t.deps.Backup,
-		Route:               t.deps.Route,
-		Events:              t.deps.Events,
-		Leader:              backupLeader{t},
+		Features:            c.deps.Backup,
+		Route:               c.deps.Route,
+		Events:              c.deps.Events,
+		Leader:              leader,
 		Cluster:             t.cluster,
 		LostPromotionReason: reasonOnlyInLineage,
-		Owners:              t.deps.Owners,
-		Checkpoints:         t.deps.Checkpoints,
-		Target:              t.deps.Target,
+		Owners:              c.deps.Owners,
+		Checkpoints:         c.deps.Checkpoints,
+		Target:              c.deps.Target,
 	})
 }
 
 // backupLeader gives backups and restores their access to the topics of a term.
-type backupLeader struct{ term *Term }
+type backupLeader struct {
+	config        *atomic.Pointer[Discovery]
+	promoted      promotedLookup
+	schedule      *schedule
+	writer        *writer
+	planner       *planner
+	assigner      *assigner
+	restore       *restoreGate
+	guard         *PromotionGuard
+	selection     *Selection
+	wakeDiscovery chan struct{}
+}
 
 // RequireRestored implements backup.Leader.
-func (l backupLeader) RequireRestored(ctx context.Context) error {
-	return l.term.requireRestored(ctx)
+func (l *backupLeader) RequireRestored(ctx context.Context) error {
+	return l.restore.requireRestored(ctx)
 }
 
 // SetRestored implements backup.Leader.
-func (l backupLeader) SetRestored() {
-	l.term.wake()
-	l.term.discovery.restored.Store(true)
-	if l.term.discovery.config.Load().First == 0 { // uReplicator's options can delay the first discovery
-		backoff.Wake(l.term.discovery.wake)
+func (l *backupLeader) SetRestored() {
+	l.schedule.wake()
+	l.restore.open()
+	if l.config.Load().First == 0 { // uReplicator's options can delay the first discovery
+		backoff.Wake(l.wakeDiscovery)
 	}
 }
 
 // Discovered implements backup.Leader.
-func (l backupLeader) Discovered() bool {
-	return l.term.Discovered()
+func (l *backupLeader) Discovered() bool {
+	return l.selection.Discovered()
 }
 
 // ExcludedByConfig implements backup.Leader.
-func (l backupLeader) ExcludedByConfig(topic string) bool {
-	exclusion := l.term.discovery.config.Load().Exclusion
+func (l *backupLeader) ExcludedByConfig(topic string) bool {
+	exclusion := l.config.Load().Exclusion
 	return exclusion != nil && exclusion(topic) != ""
 }
 
 // TargetName implements backup.Leader.
-func (l backupLeader) TargetName(topic string) string {
-	if targetName := l.term.discovery.config.Load().TargetName; targetName != nil {
+func (l *backupLeader) TargetName(topic string) string {
+	if targetName := l.config.Load().TargetName; targetName != nil {
 		return targetName(topic)
 	}
 	return ""
 }
 
 // Promoted implements backup.Leader.
-func (l backupLeader) Promoted(ctx context.Context, topics []string) (map[string]bool, error) {
-	return l.term.promoted(ctx, topics)
+func (l *backupLeader) Promoted(ctx context.Context, topics []string) (map[string]bool, error) {
+	return l.promoted.among(ctx, topics)
 }
 
 // StopLostPromotions implements backup.Leader.
-func (l backupLeader) StopLostPromotions(ctx context.Context) error {
-	return l.term.checkLineage(ctx)
+func (l *backupLeader) StopLostPromotions(ctx context.Context) error {
+	return l.guard.checkLineage(ctx)
 }
 
 // SkipReason implements backup.Leader.
-func (l backupLeader) SkipReason(topic, origin string, promoted bool) string {
+func (l *backupLeader) SkipReason(topic, origin string, promoted bool) string {
 	switch {
 	case promoted:
 		return ReasonPromoted
-	case l.term.lineage.onlyInLineage(topic):
+	case l.guard.onlyInLineage(topic):
 		return reasonOnlyInLineage
 	}
-	return l.term.discovery.config.Load().stopReason(topic, origin)
+	return l.config.Load().stopReason(topic, origin)
 }
 
 // StopTopics implements backup.Leader.
-func (l backupLeader) StopTopics(ctx context.Context, promoted bool, topics []string) error {
-	return l.term.stopTopics(ctx, promoted, topics)
+func (l *backupLeader) StopTopics(ctx context.Context, promoted bool, topics []string) error {
+	return l.assigner.stop(ctx, promoted, topics)
 }
 
 // Change implements backup.Leader.
-func (l backupLeader) Change(ctx context.Context, do func(*coordination.State) error) error {
-	return l.term.change(ctx, do)
+func (l *backupLeader) Change(ctx context.Context, do func(*coordination.State) error) error {
+	return l.writer.change(ctx, do)
 }
 
 // Place implements backup.Leader.
-func (l backupLeader) Place(current *coordination.State, topic coordination.Topic) coordination.Topic {
-	return l.term.place(current, []coordination.Topic{topic})[0]
+func (l *backupLeader) Place(current *coordination.State, topic coordination.Topic) coordination.Topic {
+	return l.planner.place(current, []coordination.Topic{topic})[0]
 }

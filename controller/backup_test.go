@@ -23,13 +23,11 @@ import (
 )
 
 // termWithTopic returns the leader's Term for a cluster that mirrors one topic. The periodic jobs do not run.
-func termWithTopic(t *testing.T, backups backup.Config) *Term {
+func termWithTopic(t *testing.T) *Term {
 	t.Helper()
-	cfg := DefaultConfig()
-	cfg.Backup = backups
-	r := newRig(t, cfg, "w1")
+	r := newRig(t, DefaultConfig(), "w1")
 	term := newTerm(r.Controller, r.cluster)
-	require.NoError(t, term.Add(t.Context(), "orders", 2))
+	require.NoError(t, term.Topics.Add(t.Context(), "orders", 2))
 	return term
 }
 
@@ -41,10 +39,6 @@ func export(t *testing.T, term *Term) state.Snapshot {
 	return *snapshot
 }
 
-func backupDirectory(term *Term) *backup.Directory {
-	return backup.NewDirectory(term.cfg.Backup, term.Backups)
-}
-
 func restore(ctx context.Context, term *Term, saved state.Snapshot) error {
 	_, err := term.Backups.Restore(ctx, saved)
 	return err
@@ -52,8 +46,8 @@ func restore(ctx context.Context, term *Term, saved state.Snapshot) error {
 
 func TestBackupIsWrittenOnlyAfterAChange(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "backups")
-	term := termWithTopic(t, backup.Config{Dir: dir, Name: "env-mirrors"})
-	b := backupDirectory(term)
+	term := termWithTopic(t)
+	b := backup.NewDirectory(backup.Config{Dir: dir, Name: "env-mirrors"}, term.Backups)
 	require.NoError(t, b.Write(t.Context()))
 	read := func(name string, into any) {
 		text, err := os.ReadFile(filepath.Join(dir, name))
@@ -75,10 +69,10 @@ func TestBackupIsWrittenOnlyAfterAChange(t *testing.T) {
 	require.NoError(t, os.Remove(path))
 	require.NoError(t, b.Write(t.Context()))
 	require.NoFileExists(t, path, "nothing has changed")
-	require.NoError(t, term.Delete(t.Context(), "orders"))
+	require.NoError(t, term.Topics.Delete(t.Context(), "orders"))
 	require.NoError(t, b.Write(t.Context()))
 	require.NoFileExists(t, path, "an empty cluster must not overwrite a backup")
-	require.NoError(t, term.Add(t.Context(), "payments", 1))
+	require.NoError(t, term.Topics.Add(t.Context(), "payments", 1))
 	require.NoError(t, b.Write(t.Context()))
 	require.FileExists(t, path)
 }
@@ -105,9 +99,9 @@ func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 // Regression test: a restore lost the setting that disables balancing.
 func TestRestoreKeepsBalancingOff(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1").Controller, newFakeCluster(t, "w1"))
-	require.NoError(t, old.SetBalancing(t.Context(), false))
+	require.NoError(t, old.Rebalancer.SetBalancing(t.Context(), false))
 	off := export(t, old)
-	require.NoError(t, old.SetBalancing(t.Context(), true))
+	require.NoError(t, old.Rebalancer.SetBalancing(t.Context(), true))
 	on := export(t, old)
 	on.Time = off.Time
 	require.NotEqual(t, on, off, "disabling balancing must count as a change")
@@ -115,13 +109,13 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	term := newTerm(r.Controller, r.cluster)
 	require.NoError(t, restore(t.Context(), term, on))
-	require.True(t, term.Balancing())
+	require.True(t, term.Rebalancer.Balancing())
 	require.NoError(t, restore(t.Context(), term, off))
-	require.False(t, term.Balancing())
+	require.False(t, term.Rebalancer.Balancing())
 	require.NoError(t, restore(t.Context(), term, on))
-	require.False(t, term.Balancing(), "a restore must not enable balancing that was disabled after the backup")
+	require.False(t, term.Rebalancer.Balancing(), "a restore must not enable balancing that was disabled after the backup")
 	r.cluster.edit(func(s *coordination.State) { s.Balancing, s.Maintenance = true, true })
-	require.False(t, term.Balancing())
+	require.False(t, term.Rebalancer.Balancing())
 	require.False(t, export(t, term).BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
 }
 
@@ -129,9 +123,9 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 // that an operator placed manually.
 func TestRestoreKeepsPins(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1", "w2").Controller, newFakeCluster(t, "w1", "w2"))
-	require.NoError(t, old.Add(t.Context(), "orders", 3))
-	require.NoError(t, old.Move(t.Context(), part("orders", 0), "w2"))
-	require.NoError(t, old.Move(t.Context(), part("orders", 1), "w2"))
+	require.NoError(t, old.Topics.Add(t.Context(), "orders", 3))
+	require.NoError(t, old.Workers.Move(t.Context(), part("orders", 0), "w2"))
+	require.NoError(t, old.Workers.Move(t.Context(), part("orders", 1), "w2"))
 	text, err := json.Marshal(export(t, old))
 	require.NoError(t, err)
 	var saved state.Snapshot
@@ -139,8 +133,8 @@ func TestRestoreKeepsPins(t *testing.T) {
 
 	r := newRig(t, DefaultConfig(), "w1", "w2")
 	term := newTerm(r.Controller, r.cluster)
-	require.NoError(t, term.Add(t.Context(), "orders", 3))
-	require.NoError(t, term.Move(t.Context(), part("orders", 1), "w1"))
+	require.NoError(t, term.Topics.Add(t.Context(), "orders", 3))
+	require.NoError(t, term.Workers.Move(t.Context(), part("orders", 1), "w1"))
 	require.NoError(t, restore(t.Context(), term, saved))
 	require.Equal(t, map[route.Partition]string{part("orders", 0): "w2", part("orders", 1): "w1"}, term.State().Pins, "a restore must not remove pins")
 
@@ -191,7 +185,6 @@ func TestRestoreRejectsInvalidTopicsAndPartitions(t *testing.T) {
 func TestBackupFromBeforeTheLossOfTheStateIsKept(t *testing.T) {
 	dir := t.TempDir()
 	files := func(producerID int64, checkpoints int) []string {
-		term := termWithTopic(t, backup.Config{Dir: dir})
 		store, err := storetest.OpenDir(t.TempDir())
 		require.NoError(t, err)
 		defer store.Close()
@@ -200,9 +193,11 @@ func TestBackupFromBeforeTheLossOfTheStateIsKept(t *testing.T) {
 			first := offsets.BeginRequest{Next: storetest.Checkpoint("orders", int32(n), 0)}
 			require.NoError(t, store.BeginAll(t.Context(), []offsets.BeginRequest{first}))
 		}
-		term.deps.Backup.Store = &backup.Store{Checkpoints: store}
-		term.Backups = newBackups(term)
-		require.NoError(t, backupDirectory(term).Write(t.Context()))
+		r := newRig(t, DefaultConfig(), "w1")
+		r.deps.Backup.Store = &backup.Store{Checkpoints: store}
+		term := newTerm(r.Controller, r.cluster)
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 2))
+		require.NoError(t, backup.NewDirectory(backup.Config{Dir: dir}, term.Backups).Write(t.Context()))
 		names, err := filepath.Glob(filepath.Join(dir, "causeway-backup.json*"))
 		require.NoError(t, err)
 		return names
@@ -215,10 +210,10 @@ func TestBackupFromBeforeTheLossOfTheStateIsKept(t *testing.T) {
 // On ZooKeeper, a backup has no checkpoints that could show the loss. uReplicator's tools read the other two files.
 func TestBackupWithATopicThatTheStateLacksIsKept(t *testing.T) {
 	dir := t.TempDir()
-	term := termWithTopic(t, backup.Config{Dir: dir})
-	require.NoError(t, term.Add(t.Context(), "payments", 1))
-	require.NoError(t, backupDirectory(term).Write(t.Context()))
-	require.NoError(t, backupDirectory(termWithTopic(t, backup.Config{Dir: dir})).Write(t.Context()))
+	term := termWithTopic(t)
+	require.NoError(t, term.Topics.Add(t.Context(), "payments", 1))
+	require.NoError(t, backup.NewDirectory(backup.Config{Dir: dir}, term.Backups).Write(t.Context()))
+	require.NoError(t, backup.NewDirectory(backup.Config{Dir: dir}, termWithTopic(t).Backups).Write(t.Context()))
 
 	kept, err := filepath.Glob(filepath.Join(dir, "*Z"))
 	require.NoError(t, err)
@@ -255,7 +250,7 @@ func TestBackupFailsUntilARestoreHasFinished(t *testing.T) {
 		next := newTerm(r.Controller, r.cluster)
 		_, err := next.Backups.Backup(t.Context())
 		require.ErrorIs(t, err, backup.ErrIncomplete)
-		require.ErrorIs(t, backupDirectory(next).Write(t.Context()), backup.ErrIncomplete)
+		require.ErrorIs(t, backup.NewDirectory(r.cfg.Backup, next.Backups).Write(t.Context()), backup.ErrIncomplete)
 		require.NoFileExists(t, filepath.Join(dir, "causeway-backup.json"))
 	}
 
@@ -299,14 +294,14 @@ func TestRouteThatAwaitsARestoreHasNoBackupAndNoTopics(t *testing.T) {
 				pass(time.Minute)
 				_, err := term.Backups.Backup(t.Context())
 				require.ErrorIs(t, err, errAwaitRestore)
-				require.ErrorIs(t, term.Add(t.Context(), "manual", 2), route.ErrInvalid)
+				require.ErrorIs(t, term.Topics.Add(t.Context(), "manual", 2), route.ErrInvalid)
 				require.True(t, status.Has(topicConditions(term), status.AwaitingRestore))
-				require.Empty(t, term.Topics())
+				require.Empty(t, term.State().TopicNames())
 
 				require.NoError(t, restore(t.Context(), term, state.Snapshot{Version: state.Version, Topics: []state.Topic{{Topic: "orders", Partitions: 2}}}))
 				synctest.Wait()
 				require.False(t, status.Has(topicConditions(term), status.AwaitingRestore))
-				require.NoError(t, term.Add(t.Context(), "manual", 2))
+				require.NoError(t, term.Topics.Add(t.Context(), "manual", 2))
 				saved, err := newTerm(r.Controller, r.cluster).Backups.Backup(t.Context())
 				require.NoError(t, err, "the next leader must not wait again")
 				require.Len(t, saved.Topics, 2)
@@ -316,13 +311,13 @@ func TestRouteThatAwaitsARestoreHasNoBackupAndNoTopics(t *testing.T) {
 }
 
 func TestRouteWithOnlyPromotedTopicsAwaitsNoRestore(t *testing.T) {
-	term := termWithTopic(t, backup.Config{})
-	term.cfg.AwaitRestore = true
-	require.NoError(t, term.StopTopics(t.Context(), []string{"orders"}))
+	term := termWithTopic(t)
+	term.restore.enabled = true
+	require.NoError(t, term.Promotions.StopTopics(t.Context(), []string{"orders"}))
 	_, err := term.Backups.Backup(t.Context())
 	require.ErrorIs(t, err, errAwaitRestore, "a lineage record excludes a topic even after the state was lost")
 
-	term.deps.Promoted = func(context.Context, []string) (map[string]bool, error) { return map[string]bool{"orders": true}, nil }
+	term.restore.promoted = func(context.Context, []string) (map[string]bool, error) { return map[string]bool{"orders": true}, nil }
 	_, err = term.Backups.Backup(t.Context())
 	require.NoError(t, err)
 }

@@ -54,10 +54,10 @@ func TestATopicWhoseNameIsIllegalCanBeRemoved(t *testing.T) {
 			s.Topics["or ders"] = coordination.Topic{Name: "or ders", Partitions: 1}
 			s.Unreadable = map[string]bool{"torn ü": true}
 		})
-		require.NoError(t, term.Delete(t.Context(), "or ders"))
-		require.NoError(t, term.Delete(t.Context(), "torn ü"))
-		require.True(t, isNotFound(term.Delete(t.Context(), "a b")))
-		require.Empty(t, term.Topics())
+		require.NoError(t, term.Topics.Delete(t.Context(), "or ders"))
+		require.NoError(t, term.Topics.Delete(t.Context(), "torn ü"))
+		require.True(t, isNotFound(term.Topics.Delete(t.Context(), "a b")))
+		require.Empty(t, term.State().TopicNames())
 		require.Empty(t, r.cluster.State().Excluded)
 	})
 }
@@ -67,33 +67,33 @@ func TestTopicsAreAddedExpandedAndDeleted(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
 		term := r.lead(t)
 		ctx := t.Context()
-		require.NoError(t, term.Add(ctx, "orders", 3))
-		require.NoError(t, term.Add(ctx, "payments", 1))
+		require.NoError(t, term.Topics.Add(ctx, "orders", 3))
+		require.NoError(t, term.Topics.Add(ctx, "payments", 1))
 		require.Equal(t, map[string]int{"w1": 2, "w2": 2}, r.cluster.owners())
 		var exists *route.ExistsError
-		require.ErrorAs(t, term.Add(ctx, "orders", 3), &exists)
+		require.ErrorAs(t, term.Topics.Add(ctx, "orders", 3), &exists)
 		var invalid *route.InvalidError
-		require.ErrorAs(t, term.Add(ctx, "neg", -1), &invalid)
-		require.ErrorAs(t, term.Add(ctx, "a/b", 1), &invalid)
-		require.ErrorAs(t, term.Add(ctx, "..", 1), &invalid)
+		require.ErrorAs(t, term.Topics.Add(ctx, "neg", -1), &invalid)
+		require.ErrorAs(t, term.Topics.Add(ctx, "a/b", 1), &invalid)
+		require.ErrorAs(t, term.Topics.Add(ctx, "..", 1), &invalid)
 
 		before := r.cluster.State().Topics["orders"]
-		require.NoError(t, term.Expand(ctx, "orders", 6))
+		require.NoError(t, term.Topics.Expand(ctx, "orders", 6))
 		after := r.cluster.State().Topics["orders"]
 		require.EqualValues(t, 6, after.Partitions)
 		for p := range before.Partitions {
 			require.Equal(t, before.Owner(p), after.Owner(p), "partition %d stays where it is", p)
 		}
 		require.Len(t, after.Assigned, 6)
-		require.NoError(t, term.Expand(ctx, "orders", 2))
+		require.NoError(t, term.Topics.Expand(ctx, "orders", 2))
 		require.Equal(t, after, r.cluster.State().Topics["orders"], "fewer partitions change nothing")
-		require.True(t, isNotFound(term.Expand(ctx, "nosuch", 2)))
+		require.True(t, isNotFound(term.Topics.Expand(ctx, "nosuch", 2)))
 
-		require.Equal(t, []string{"orders", "payments"}, term.Topics())
-		require.NoError(t, term.Delete(ctx, "orders"))
-		require.True(t, isNotFound(term.Delete(ctx, "orders")))
-		require.Equal(t, []string{"payments"}, term.Topics())
-		_, _, err := term.Topic("orders")
+		require.Equal(t, []string{"orders", "payments"}, term.State().TopicNames())
+		require.NoError(t, term.Topics.Delete(ctx, "orders"))
+		require.True(t, isNotFound(term.Topics.Delete(ctx, "orders")))
+		require.Equal(t, []string{"payments"}, term.State().TopicNames())
+		_, _, err := term.Topics.Topic("orders")
 		require.True(t, isNotFound(err))
 	})
 }
@@ -104,12 +104,12 @@ func TestATopicIsAddedWithTheSourcesPartitions(t *testing.T) {
 		r.source.counts = map[string]int32{"orders": 4, "other": 9}
 		term := r.lead(t)
 		r.source.set(func() { r.source.queried = 0 })
-		n, err := term.AddFromSource(t.Context(), "orders")
+		n, err := term.Topics.AddFromSource(t.Context(), "orders")
 		require.NoError(t, err)
 		require.EqualValues(t, 4, n)
 		require.Equal(t, 1, r.source.queried, "only the added topic is queried")
 		var absent *route.AbsentError
-		_, err = term.AddFromSource(t.Context(), "nosuch")
+		_, err = term.Topics.AddFromSource(t.Context(), "nosuch")
 		require.ErrorAs(t, err, &absent)
 	})
 }
@@ -118,7 +118,7 @@ func TestATopicAddedWithoutWorkersWaitsForOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig())
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 3))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 3))
 		require.Equal(t, map[string]int{"": 3}, r.cluster.owners())
 		r.cluster.live("w1", true)
 		pass(time.Second)
@@ -130,13 +130,13 @@ func TestAnotherWritersChangeIsNotUndone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 1))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 1))
 		r.cluster.rival = func() {
 			topic := r.cluster.State().Topics["orders"].Clone()
 			topic.Assigned[0] = map[string]string{"w1": coordination.Offline}
 			require.NoError(t, r.cluster.Write(t.Context(), []coordination.Topic{topic}))
 		}
-		require.NoError(t, term.Expand(t.Context(), "orders", 2))
+		require.NoError(t, term.Topics.Expand(t.Context(), "orders", 2))
 		require.Equal(t, coordination.Assignment{0: {"w1": coordination.Offline}, 1: {"w1": coordination.Online}}, r.cluster.State().Topics["orders"].Assigned)
 	})
 }
@@ -146,24 +146,24 @@ func TestBlacklistSurvivesMovesAndExpansion(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
 		ctx := t.Context()
-		require.NoError(t, term.Add(ctx, "orders", 2))
-		require.NoError(t, term.Blacklist(ctx, part("orders", 0), true))
+		require.NoError(t, term.Topics.Add(ctx, "orders", 2))
+		require.NoError(t, term.Partitions.Blacklist(ctx, part("orders", 0), true))
 		var already *route.AlreadyError
-		require.ErrorAs(t, term.Blacklist(ctx, part("orders", 0), true), &already)
+		require.ErrorAs(t, term.Partitions.Blacklist(ctx, part("orders", 0), true), &already)
 		require.Equal(t, coordination.Offline, already.State)
-		require.ErrorAs(t, term.Blacklist(ctx, part("orders", 1), false), &already)
-		require.True(t, isNotFound(term.Blacklist(ctx, part("orders", 9), true)))
-		require.True(t, isNotFound(term.Blacklist(ctx, part("orders", -1), true)))
-		require.True(t, isNotFound(term.Blacklist(ctx, part("nosuch", 0), true)))
+		require.ErrorAs(t, term.Partitions.Blacklist(ctx, part("orders", 1), false), &already)
+		require.True(t, isNotFound(term.Partitions.Blacklist(ctx, part("orders", 9), true)))
+		require.True(t, isNotFound(term.Partitions.Blacklist(ctx, part("orders", -1), true)))
+		require.True(t, isNotFound(term.Partitions.Blacklist(ctx, part("nosuch", 0), true)))
 
-		require.NoError(t, term.Expand(ctx, "orders", 3))
+		require.NoError(t, term.Topics.Expand(ctx, "orders", 3))
 		r.cluster.live("w2", true)
 		r.cluster.live("w1", false)
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w2": 3}, r.cluster.owners())
-		require.Equal(t, []route.Partition{part("orders", 0)}, term.Blacklisted())
-		require.NoError(t, term.Blacklist(ctx, part("orders", 0), false))
-		require.Empty(t, term.Blacklisted())
+		require.Equal(t, []route.Partition{part("orders", 0)}, term.Partitions.Blacklisted())
+		require.NoError(t, term.Partitions.Blacklist(ctx, part("orders", 0), false))
+		require.Empty(t, term.Partitions.Blacklisted())
 	})
 }
 
@@ -171,8 +171,8 @@ func TestJoinMovesMinimalPartitionsAndWritesOnlyChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "big", 8))
-		require.NoError(t, term.Add(t.Context(), "small", 1))
+		require.NoError(t, term.Topics.Add(t.Context(), "big", 8))
+		require.NoError(t, term.Topics.Add(t.Context(), "small", 1))
 		pass(time.Second)
 		writes := r.cluster.written()
 		r.cluster.live("w2", true)
@@ -192,7 +192,7 @@ func TestAWorkerThatComesBackInTimeKeepsItsPartitions(t *testing.T) {
 		cfg.Rebalance.Delay = 2 * time.Minute
 		r := newRig(t, cfg, "w1", "w2")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 4))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 4))
 		pass(5 * time.Minute)
 		before := r.cluster.State().Topics["orders"].Assigned
 		r.cluster.live("w1", false)
@@ -216,11 +216,11 @@ func TestManualRebalanceIgnoresDelays(t *testing.T) {
 		cfg.Rebalance.Delay = time.Hour
 		r := newRig(t, cfg, "w1")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 4))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 4))
 		r.cluster.live("w2", true)
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w1": 4}, r.cluster.owners())
-		moved, err := term.Rebalance(t.Context())
+		moved, err := term.Rebalancer.Rebalance(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, 2, moved)
 	})
@@ -232,11 +232,11 @@ func TestDrainIgnoresTheRebalanceDelay(t *testing.T) {
 		cfg.Rebalance.Delay = time.Hour
 		r := newRig(t, cfg, "w1", "w2")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 4))
-		require.NoError(t, term.Drain(t.Context(), "w1", true))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 4))
+		require.NoError(t, term.Workers.Drain(t.Context(), "w1", true))
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w2": 4}, r.cluster.owners())
-		require.True(t, isNotFound(term.Drain(t.Context(), "nosuch", true)))
+		require.True(t, isNotFound(term.Workers.Drain(t.Context(), "nosuch", true)))
 	})
 }
 
@@ -244,12 +244,12 @@ func TestNothingMovesWhileBalancingIsOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 4))
-		require.NoError(t, term.SetBalancing(t.Context(), false))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 4))
+		require.NoError(t, term.Rebalancer.SetBalancing(t.Context(), false))
 		r.cluster.live("w1", false)
 		pass(time.Hour)
 		require.Equal(t, map[string]int{"w1": 2, "w2": 2}, r.cluster.owners())
-		require.NoError(t, term.SetBalancing(t.Context(), true))
+		require.NoError(t, term.Rebalancer.SetBalancing(t.Context(), true))
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w2": 4}, r.cluster.owners())
 	})
@@ -286,10 +286,10 @@ func TestUnresponsiveWorkerCausesNoMoves(t *testing.T) {
 		load.set(errFake)
 		pass(2 * time.Minute)
 		require.Equal(t, before, r.cluster.written(), "no worker responds")
-		_, known := term.Rate(part("light10", 0))
+		_, known := term.Workers.Rate(part("light10", 0))
 		require.True(t, known)
 		pass(30 * time.Minute)
-		_, known = term.Rate(part("light10", 0))
+		_, known = term.Workers.Rate(part("light10", 0))
 		require.False(t, known, "the sample has expired")
 	})
 }
@@ -321,20 +321,20 @@ func TestKilledWorkerGetsNoPartitionsBeforeItsSessionExpires(t *testing.T) {
 		}
 		load.mu.Unlock()
 		for range 10 { // repeat until the mean load has converged
-			require.NoError(t, term.weigh(t.Context()))
+			require.NoError(t, term.meter.weigh(t.Context()))
 		}
 		liveness.silence("w2")
 		pass(5 * time.Minute)
 		require.Equal(t, before, r.cluster.written(), "the other workers are balanced, and the silent worker keeps its partitions")
-		_, err := term.Rebalance(t.Context())
+		_, err := term.Rebalancer.Rebalance(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, before, r.cluster.written(), "a manual rebalance moves nothing either")
-		require.NoError(t, term.Add(t.Context(), "clicks", 4))
+		require.NoError(t, term.Topics.Add(t.Context(), "clicks", 4))
 		for n := range int32(4) {
 			require.NotEqual(t, "w2", r.cluster.State().Topics["clicks"].Owner(n))
 		}
 		var invalid *route.InvalidError
-		require.ErrorAs(t, term.Move(t.Context(), part("clicks", 0), "w2"), &invalid)
+		require.ErrorAs(t, term.Workers.Move(t.Context(), part("clicks", 0), "w2"), &invalid)
 		r.cluster.live("w2", false)
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w1": 8, "w3": 8}, r.cluster.owners(), "the session has expired")
@@ -366,7 +366,7 @@ func TestFailoverDoesNotWaitForRepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 4))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 4))
 		hold := make(chan struct{})
 		r.cluster.mu.Lock()
 		r.cluster.hold = hold
@@ -392,10 +392,10 @@ func TestSpareWorkerReplacesADeadWorker(t *testing.T) {
 		cfg.Rebalance.Spares = 1
 		r := newRig(t, cfg, "w1", "w2", "w3")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 6))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 6))
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w1": 3, "w2": 3}, r.cluster.owners())
-		loads := term.Loads()
+		loads := term.Workers.Loads()
 		require.False(t, loads[0].Spare)
 		require.True(t, loads[2].Spare)
 		r.cluster.live("w1", false)
@@ -408,17 +408,17 @@ func TestAMovedPartitionStaysWhereItWasMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 4))
-		topic, _, err := term.Topic("orders")
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 4))
+		topic, _, err := term.Topics.Topic("orders")
 		require.NoError(t, err)
 		for p := range topic.Partitions {
-			require.NoError(t, term.Move(t.Context(), part("orders", p), "w1"))
+			require.NoError(t, term.Workers.Move(t.Context(), part("orders", p), "w1"))
 		}
 		pass(10 * time.Minute)
 		require.Equal(t, map[string]int{"w1": 4}, r.cluster.owners())
-		require.True(t, isNotFound(term.Move(t.Context(), part("orders", 0), "nosuch")))
+		require.True(t, isNotFound(term.Workers.Move(t.Context(), part("orders", 0), "nosuch")))
 		for p := range topic.Partitions {
-			require.NoError(t, term.Move(t.Context(), part("orders", p), ""))
+			require.NoError(t, term.Workers.Move(t.Context(), part("orders", p), ""))
 		}
 		pass(10 * time.Minute)
 		require.Equal(t, map[string]int{"w1": 2, "w2": 2}, r.cluster.owners())
@@ -447,13 +447,13 @@ func TestAPinnedPartitionIsMirroredWhileItsWorkerCannot(t *testing.T) {
 		cfg.Rebalance.Delay = time.Minute
 		r := newRig(t, cfg, "w1", "w2")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 2))
-		require.NoError(t, term.Move(t.Context(), part("orders", 0), "w2"))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 2))
+		require.NoError(t, term.Workers.Move(t.Context(), part("orders", 0), "w2"))
 		owner := func() string { return r.cluster.State().Topics["orders"].Owner(0) }
-		require.NoError(t, term.Drain(t.Context(), "w2", true))
+		require.NoError(t, term.Workers.Drain(t.Context(), "w2", true))
 		pass(5 * time.Second)
 		require.Equal(t, "w1", owner(), "its worker drains")
-		require.NoError(t, term.Drain(t.Context(), "w2", false))
+		require.NoError(t, term.Workers.Drain(t.Context(), "w2", false))
 		pass(2 * time.Minute)
 		require.Equal(t, "w2", owner(), "it goes back")
 		r.cluster.live("w2", false)
@@ -461,7 +461,7 @@ func TestAPinnedPartitionIsMirroredWhileItsWorkerCannot(t *testing.T) {
 		require.Equal(t, "w2", owner(), "its worker may come back")
 		pass(time.Minute)
 		require.Equal(t, "w1", owner(), "its worker is gone")
-		require.NoError(t, term.Add(t.Context(), "payments", 1))
+		require.NoError(t, term.Topics.Add(t.Context(), "payments", 1))
 		require.Equal(t, map[string]int{"w1": 3}, r.cluster.owners())
 		r.cluster.live("w2", true)
 		pass(2 * time.Minute)
@@ -475,22 +475,22 @@ func TestTopicsAreDiscoveredByPattern(t *testing.T) {
 		r.source.counts = map[string]int32{"orders": 2, "orders.tmp": 1, "other": 1}
 		term := r.lead(t)
 		pass(time.Second)
-		require.Equal(t, []string{"orders"}, term.Topics())
-		require.Equal(t, map[string]string{"orders.tmp": "temporary", "other": "other"}, term.Excluded())
+		require.Equal(t, []string{"orders"}, term.State().TopicNames())
+		require.Equal(t, map[string]string{"orders.tmp": "temporary", "other": "other"}, term.Selection.Excluded())
 
 		r.source.set(func() { r.source.counts = map[string]int32{"orders": 5, "orders.new": 1} })
 		pass(time.Minute)
-		require.Equal(t, []string{"orders", "orders.new"}, term.Topics())
-		topic, _, err := term.Topic("orders")
+		require.Equal(t, []string{"orders", "orders.new"}, term.State().TopicNames())
+		topic, _, err := term.Topics.Topic("orders")
 		require.NoError(t, err)
 		require.EqualValues(t, 5, topic.Partitions)
 
 		r.source.set(func() { r.source.counts = map[string]int32{"orders": 1} })
 		pass(time.Hour)
-		topic, _, err = term.Topic("orders")
+		topic, _, err = term.Topics.Topic("orders")
 		require.NoError(t, err)
 		require.EqualValues(t, 5, topic.Partitions, "a topic never shrinks")
-		require.Contains(t, term.Topics(), "orders.new", "a topic stays mirrored if the source does not list it")
+		require.Contains(t, term.State().TopicNames(), "orders.new", "a topic stays mirrored if the source does not list it")
 		deleted := 0
 		all := r.events.Since(0)
 		for _, e := range all {
@@ -508,12 +508,12 @@ func TestADeletedTopicIsNotDiscoveredAgainUntilItIsAdded(t *testing.T) {
 		r.source.counts = map[string]int32{"orders": 2}
 		term := r.lead(t)
 		pass(time.Second)
-		require.NoError(t, term.Delete(t.Context(), "orders"))
-		require.True(t, isNotFound(term.Delete(t.Context(), "never")))
+		require.NoError(t, term.Topics.Delete(t.Context(), "orders"))
+		require.True(t, isNotFound(term.Topics.Delete(t.Context(), "never")))
 		pass(time.Hour)
-		require.Empty(t, term.Topics())
+		require.Empty(t, term.State().TopicNames())
 		require.Equal(t, map[string]bool{"orders": true, "never": true}, r.cluster.State().Excluded)
-		require.NoError(t, term.Add(t.Context(), "orders", 2))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 2))
 		require.Equal(t, map[string]bool{"never": true}, r.cluster.State().Excluded)
 	})
 }
@@ -530,7 +530,7 @@ func TestATopicThatIsDeletedWhileItIsDiscoveredDoesNotComeBack(t *testing.T) {
 				once.Do(func() {
 					term, err := r.Term()
 					require.NoError(t, err)
-					require.True(t, isNotFound(term.Delete(t.Context(), "orders")))
+					require.True(t, isNotFound(term.Topics.Delete(t.Context(), "orders")))
 				})
 			}
 			return ""
@@ -539,9 +539,9 @@ func TestATopicThatIsDeletedWhileItIsDiscoveredDoesNotComeBack(t *testing.T) {
 		r.source.counts = map[string]int32{"orders": 2, "clicks": 1}
 		term := r.lead(t)
 		pass(time.Hour)
-		require.Equal(t, []string{"clicks"}, term.Topics())
-		require.Len(t, term.Excluded(), 1)
-		require.Contains(t, term.Excluded()["orders"], "operator")
+		require.Equal(t, []string{"clicks"}, term.State().TopicNames())
+		require.Len(t, term.Selection.Excluded(), 1)
+		require.Contains(t, term.Selection.Excluded()["orders"], "operator")
 		require.Zero(t, testutil.ToFloat64(r.metrics.jobErrors.WithLabelValues("discovery")))
 	})
 }
@@ -555,7 +555,7 @@ func TestDiscoveryCanRequireTheTopicOnTheTarget(t *testing.T) {
 		r.target.counts = map[string]int32{"both": 2, "target": 1}
 		term := r.lead(t)
 		pass(time.Second)
-		require.Equal(t, []string{"both"}, term.Topics())
+		require.Equal(t, []string{"both"}, term.State().TopicNames())
 	})
 }
 
@@ -565,11 +565,11 @@ func TestAJobThatFailsRunsAgain(t *testing.T) {
 		r.source.err, r.source.counts = errFake, map[string]int32{"orders": 1}
 		term := r.lead(t)
 		pass(5 * time.Minute)
-		require.Empty(t, term.Topics())
+		require.Empty(t, term.State().TopicNames())
 		require.Positive(t, testutil.ToFloat64(r.metrics.jobErrors.WithLabelValues("discovery")))
 		r.source.set(func() { r.source.err = nil })
 		pass(time.Minute)
-		require.Equal(t, []string{"orders"}, term.Topics())
+		require.Equal(t, []string{"orders"}, term.State().TopicNames())
 	})
 }
 
@@ -579,13 +579,13 @@ func TestLagIsEndOffsetMinusCommittedOffset(t *testing.T) {
 		p := part("orders", 0)
 		r.source.ends[p], r.checkpoints.at[p] = 100, 100
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 2))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 2))
 		pass(time.Minute)
-		lag, ok := term.Lags().Latest(p)
+		lag, ok := term.Lag.Table().Latest(p)
 		require.True(t, ok)
 		require.Zero(t, lag.Records)
 		require.Zero(t, lag.Time)
-		unknown, ok := term.Lags().Latest(part("orders", 1))
+		unknown, ok := term.Lag.Table().Latest(part("orders", 1))
 		require.True(t, ok)
 		require.EqualValues(t, -1, unknown.Records, "an unknown lag is not reported as 0")
 
@@ -593,17 +593,17 @@ func TestLagIsEndOffsetMinusCommittedOffset(t *testing.T) {
 		pass(10 * time.Second)
 		r.source.set(func() { r.source.ends[p] = 170 })
 		pass(50 * time.Second)
-		lag, _ = term.Lags().Latest(p)
+		lag, _ = term.Lag.Table().Latest(p)
 		require.EqualValues(t, 70, lag.Records)
 		require.InDelta(t, 50, lag.Time.Seconds(), 11)
 		r.checkpoints.set(p, 155) // the first 50 records were copied, so only the later records count as lag
 		pass(10 * time.Second)
-		lag, _ = term.Lags().Latest(p)
+		lag, _ = term.Lag.Table().Latest(p)
 		require.EqualValues(t, 15, lag.Records)
 		require.InDelta(t, 50, lag.Time.Seconds(), 11)
 		require.InDelta(t, 15, testutil.ToFloat64(r.metrics.lagRecords), 0)
 
-		require.NoError(t, term.Delete(t.Context(), "orders"))
+		require.NoError(t, term.Topics.Delete(t.Context(), "orders"))
 		pass(10 * time.Second)
 		require.Zero(t, testutil.CollectAndCount(r.metrics.lagRecords), "the metrics of a deleted topic are removed")
 	})
@@ -617,7 +617,7 @@ func TestStaleLagExpires(t *testing.T) {
 		r.source.ends[lost], r.source.ends[down] = 100, 100
 		r.checkpoints.at[lost], r.checkpoints.at[down] = 90, 90
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 2))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 2))
 		pass(time.Minute)
 		require.Equal(t, 2, testutil.CollectAndCount(r.metrics.lagRecords))
 
@@ -629,17 +629,17 @@ func TestStaleLagExpires(t *testing.T) {
 		r.source.set(func() { r.source.err = errFake })
 		pass(30 * time.Second)
 		require.Equal(t, 1, testutil.CollectAndCount(r.metrics.lagRecords))
-		stale, _ := term.Lags().Latest(down)
+		stale, _ := term.Lag.Table().Latest(down)
 		require.EqualValues(t, 10, stale.Records, "a few failed measurements keep the last value")
 		pass(time.Minute)
 		require.Zero(t, testutil.CollectAndCount(r.metrics.lagRecords))
-		stale, _ = term.Lags().Latest(down)
+		stale, _ = term.Lag.Table().Latest(down)
 		require.EqualValues(t, -1, stale.Records, "the last value must expire if measurements keep failing")
 		require.Zero(t, stale.Time)
 		r.source.set(func() { r.source.err = nil })
 		pass(time.Minute)
 		require.Equal(t, 1, testutil.CollectAndCount(r.metrics.lagRecords), "the lag is reported again")
-		again, _ := term.Lags().Latest(down)
+		again, _ := term.Lag.Table().Latest(down)
 		require.EqualValues(t, 10, again.Records)
 	})
 }
@@ -650,7 +650,7 @@ func TestWaitReportsAMissingCheckpointStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		r.Controller.deps.Checkpoints = nil
-		_, _, err := r.lead(t).CaughtUp(t.Context(), "", 0)
+		_, _, err := r.lead(t).Lag.CaughtUp(t.Context(), "", 0)
 		require.ErrorIs(t, err, route.ErrNoCheckpoints)
 	})
 }
@@ -662,7 +662,7 @@ func TestCheckpointsOfIdlePartitionsAreReadRarely(t *testing.T) {
 		r.source.ends[idle], r.checkpoints.at[idle] = 100, 100
 		r.source.ends[behind], r.checkpoints.at[behind] = 100, 50
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 2))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 2))
 		pass(10 * time.Minute)
 		require.InDelta(t, 10, r.checkpoints.readsOf(idle), 2, "an idle partition is read once a minute, to detect a manual reset")
 		require.InDelta(t, 60, r.checkpoints.readsOf(behind), 2)
@@ -670,15 +670,15 @@ func TestCheckpointsOfIdlePartitionsAreReadRarely(t *testing.T) {
 		r.source.set(func() { r.source.ends[idle] = 150 })
 		r.checkpoints.set(idle, 120)
 		pass(11 * time.Second)
-		lag, _ := term.Lags().Latest(idle)
+		lag, _ := term.Lag.Table().Latest(idle)
 		require.EqualValues(t, 30, lag.Records, "the checkpoint of a partition with new records is read immediately")
 		r.checkpoints.set(idle, 150)
 		pass(11 * time.Second)
-		lag, _ = term.Lags().Latest(idle)
+		lag, _ = term.Lag.Table().Latest(idle)
 		require.Zero(t, lag.Records)
 		r.checkpoints.set(idle, 10)        // simulates an offset reset by an operator
 		pass(time.Minute + 11*time.Second) // the checkpoint of an idle partition is read once a minute
-		lag, _ = term.Lags().Latest(idle)
+		lag, _ = term.Lag.Table().Latest(idle)
 		require.EqualValues(t, 140, lag.Records)
 	})
 }
@@ -691,11 +691,11 @@ func TestAStuckPartitionTriesOtherWorkersAFewTimes(t *testing.T) {
 		p := part("orders", 0)
 		r.source.ends[p], r.checkpoints.at[p] = 100, 10
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 1))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 1))
 		pass(9 * time.Minute)
-		require.Empty(t, term.Lags().Stalled())
+		require.Empty(t, term.Lag.Table().Stalled())
 		pass(2 * time.Minute)
-		require.Equal(t, []route.Partition{p}, term.Lags().Stalled())
+		require.Equal(t, []route.Partition{p}, term.Lag.Table().Stalled())
 		moves := func() float64 { return testutil.ToFloat64(r.metrics.moves.WithLabelValues("stuck")) }
 		require.Zero(t, moves())
 		pass(15 * time.Minute)
@@ -704,7 +704,7 @@ func TestAStuckPartitionTriesOtherWorkersAFewTimes(t *testing.T) {
 		require.InDelta(t, 3, moves(), 0)
 		r.checkpoints.set(p, 50)
 		pass(time.Minute)
-		require.Empty(t, term.Lags().Stalled())
+		require.Empty(t, term.Lag.Table().Stalled())
 		pass(30 * time.Minute)
 		require.InDelta(t, 4, moves(), 0, "progress resets the move count")
 	})
@@ -714,7 +714,7 @@ func TestPartitionsInErrorAreResetWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 2))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 2))
 		r.cluster.edit(func(*coordination.State) { r.cluster.failing[part("orders", 1)] = true })
 		pass(500 * time.Millisecond)
 		require.Empty(t, r.cluster.reset())
@@ -733,15 +733,15 @@ func TestValidationCountsAndComparesWithoutChangingAnything(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		r.source.counts = map[string]int32{"orders": 2}
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 2))
-		require.NoError(t, term.Add(t.Context(), "ghost", 1))
-		require.NoError(t, term.Blacklist(t.Context(), part("orders", 0), true))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 2))
+		require.NoError(t, term.Topics.Add(t.Context(), "ghost", 1))
+		require.NoError(t, term.Partitions.Blacklist(t.Context(), part("orders", 0), true))
 		r.source.set(func() { r.source.counts["orders"] = 5 })
 		writes := r.cluster.written()
 		require.Equal(t, Validation{
 			Topics: 2, Partitions: 3, Online: 2, Offline: 1, Ideal: map[string]int{"w1": 3}, External: map[string]int{"w1": 3},
-		}, term.Validate())
-		d, err := term.Compare(t.Context())
+		}, term.Validator.Validate())
+		d, err := term.Validator.Compare(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, Discrepancy{Missing: 1, Mismatched: map[string]int32{"orders": 3}, Partitions: 3}, d)
 		require.Equal(t, writes, r.cluster.written())
@@ -753,17 +753,17 @@ func TestABackupRestoresTheAssignmentInAnEmptyCluster(t *testing.T) {
 		r := newRig(t, discovering("orders"), "w1", "w2", "w3")
 		term := r.lead(t)
 		ctx := t.Context()
-		require.NoError(t, term.Add(ctx, "orders", 5))
-		require.NoError(t, term.Add(ctx, "payments", 2))
-		require.NoError(t, term.Blacklist(ctx, part("orders", 3), true))
-		require.NoError(t, term.Drain(ctx, "w3", true))
-		require.True(t, isNotFound(term.Delete(ctx, "unwanted")))
+		require.NoError(t, term.Topics.Add(ctx, "orders", 5))
+		require.NoError(t, term.Topics.Add(ctx, "payments", 2))
+		require.NoError(t, term.Partitions.Blacklist(ctx, part("orders", 3), true))
+		require.NoError(t, term.Workers.Drain(ctx, "w3", true))
+		require.True(t, isNotFound(term.Topics.Delete(ctx, "unwanted")))
 		pass(time.Second)
 		saved := export(t, term)
 
 		other := newRig(t, discovering("orders"), "w1", "w2", "w3")
 		restored := other.lead(t)
-		require.NoError(t, restored.Add(ctx, "payments", 1)) // the cluster already has a topic
+		require.NoError(t, restored.Topics.Add(ctx, "payments", 1)) // the cluster already has a topic
 		require.NoError(t, restore(ctx, restored, saved))
 		pass(time.Second)
 		again := export(t, restored)
@@ -787,7 +787,7 @@ func TestPartitionWithTwoWorkersHasOneOwner(t *testing.T) {
 	require.Equal(t, "w1", term.State().Topics["orders"].Owner(0))
 
 	r.cluster.live("w1", false)
-	moved, err := term.Rebalance(t.Context())
+	moved, err := term.Rebalancer.Rebalance(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, 1, moved)
 	require.Len(t, term.State().Topics["orders"].Assigned[0], 1)
@@ -814,7 +814,7 @@ func TestRestartedWorkerGetsPartitionsBeforeTheNextPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, liveness := newRig(t, DefaultConfig(), "w1", "w2", "w3"), &fakeLiveness{}
 		r.Controller.deps.Liveness = liveness
-		require.NoError(t, r.lead(t).Add(t.Context(), "orders", 12))
+		require.NoError(t, r.lead(t).Topics.Add(t.Context(), "orders", 12))
 		pass(time.Minute)
 		liveness.silence("w1")
 		require.NoError(t, liveness.Poll(t.Context()))

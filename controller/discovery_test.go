@@ -84,17 +84,17 @@ func TestDeselectedTopicsStop(t *testing.T) {
 				r := discoveryRig(t, selecting([]string{"orders", "clicks", "old"}), all...)
 				require.NoError(t, r.cluster.Create(t.Context(), coordination.Topic{Name: "old", Partitions: 2}))
 				term := r.lead(t)
-				require.NoError(t, term.Add(t.Context(), "manual", 2))
+				require.NoError(t, term.Topics.Add(t.Context(), "manual", 2))
 				pass(time.Second)
-				require.Equal(t, all, term.Topics())
+				require.Equal(t, all, term.State().TopicNames())
 
 				r.source.set(func() { r.source.err = errFake })
 				pass(time.Hour)
-				require.Equal(t, all, term.Topics(), "an unreachable source stops nothing")
+				require.Equal(t, all, term.State().TopicNames(), "an unreachable source stops nothing")
 				r.SetDiscovery(row.next)
 				synctest.Wait()
 				require.Equal(t, row.stopped, r.topicsOf(events.TopicDeselected), "an unreachable source does not delay the removal")
-				require.ElementsMatch(t, all, append(term.Topics(), row.stopped...))
+				require.ElementsMatch(t, all, append(term.State().TopicNames(), row.stopped...))
 			})
 		})
 	}
@@ -105,7 +105,7 @@ func TestTopicOfUnknownOriginOutsideIncludeIsReported(t *testing.T) {
 		r := discoveryRig(t, selecting([]string{"orders"}), "orders", "old", "manual")
 		require.NoError(t, r.cluster.Create(t.Context(), coordination.Topic{Name: "old", Partitions: 2}))
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "manual", 2))
+		require.NoError(t, term.Topics.Add(t.Context(), "manual", 2))
 		pass(time.Minute)
 		require.Equal(t, map[string]bool{"old": false}, blocking(term))
 	})
@@ -116,23 +116,23 @@ func TestTypoThatDeselectsEverythingIsReportedAndKeepsPauses(t *testing.T) {
 		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
 		term := r.lead(t)
 		pass(time.Second)
-		require.NoError(t, term.PauseTopic(t.Context(), "orders", true))
-		require.NoError(t, term.Blacklist(t.Context(), part("orders", 1), true))
+		require.NoError(t, term.Partitions.PauseTopic(t.Context(), "orders", true))
+		require.NoError(t, term.Partitions.Blacklist(t.Context(), part("orders", 1), true))
 
 		r.SetDiscovery(selecting([]string{"odrers"}))
 		synctest.Wait()
 		missing, _ := status.Find(topicConditions(term), status.TopicMissing)
 		require.Equal(t, []string{"odrers"}, missing.Subjects)
 		require.Equal(t, map[string]bool{"odrers": true}, blocking(term))
-		require.Equal(t, map[string]string{"orders": "not included", "odrers": selection.ReasonMissing}, term.Excluded())
+		require.Equal(t, map[string]string{"orders": "not included", "odrers": selection.ReasonMissing}, term.Selection.Excluded())
 
 		r.SetDiscovery(selecting([]string{"orders"}))
 		synctest.Wait()
-		require.Equal(t, []string{"orders"}, term.Topics())
+		require.Equal(t, []string{"orders"}, term.State().TopicNames())
 		require.True(t, term.State().Paused("orders"))
-		require.NoError(t, term.PauseTopic(t.Context(), "orders", false))
+		require.NoError(t, term.Partitions.PauseTopic(t.Context(), "orders", false))
 		require.True(t, term.State().Settings["orders"].IsPaused(1))
-		_ = term.Blacklist(t.Context(), part("orders", 1), false) // the partition is already ONLINE in the assignment
+		_ = term.Partitions.Blacklist(t.Context(), part("orders", 1), false) // the partition is already ONLINE in the assignment
 		require.False(t, term.State().Settings["orders"].IsPaused(1))
 	})
 }
@@ -155,10 +155,10 @@ func TestDeletedTopicIsMissingOnlyIfAnOperatorHasNamedIt(t *testing.T) {
 		d.Lists.Include = selection.Entries("include", "named", "ma.*")
 		r := discoveryRig(t, d, "named", "matched", "masked", "manual")
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "manual", 2))
+		require.NoError(t, term.Topics.Add(t.Context(), "manual", 2))
 		pass(time.Second)
 		r.source.set(func() { r.source.counts, r.source.hidden = map[string]int32{}, map[string]error{"masked": errFake} })
-		require.NoError(t, term.RefreshTopics(t.Context()))
+		require.NoError(t, term.Discoverer.Refresh(t.Context()))
 		found := status.Group(topicConditions(term), time.Now())
 		missing, _ := status.Find(found, status.TopicMissing)
 		deleted, _ := status.Find(found, status.SourceTopicDeleted)
@@ -171,13 +171,13 @@ func TestExcludedTopicIsNeitherAddedNorRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		before := discoveryRig(t, selecting([]string{"orders"}), "orders").lead(t)
 		for _, name := range []string{"manual", "secret"} {
-			require.NoError(t, before.Add(t.Context(), name, 1))
+			require.NoError(t, before.Topics.Add(t.Context(), name, 1))
 		}
 		pass(time.Second)
 		term := discoveryRig(t, selecting([]string{"orders"}, "secret")).lead(t)
-		require.ErrorIs(t, term.Add(t.Context(), "secret", 1), route.ErrInvalid)
+		require.ErrorIs(t, term.Topics.Add(t.Context(), "secret", 1), route.ErrInvalid)
 		require.NoError(t, restore(t.Context(), term, export(t, before)))
-		require.Equal(t, []string{"manual", "orders"}, term.Topics())
+		require.Equal(t, []string{"manual", "orders"}, term.State().TopicNames())
 		require.Equal(t, coordination.OriginManual, term.State().Topics["manual"].Origin)
 		require.Equal(t, coordination.OriginDiscovered, term.State().Topics["orders"].Origin)
 	})
@@ -193,8 +193,8 @@ func TestCopiesAreNotCopiedAgain(t *testing.T) {
 			d.SameCluster, d.TargetName = same, func(topic string) string { return "a." + topic }
 			term := discoveryRig(t, d, all...).lead(t)
 			pass(time.Minute)
-			require.Equal(t, want, term.Topics())
-			require.Len(t, term.Excluded(), len(all)-len(want))
+			require.Equal(t, want, term.State().TopicNames())
+			require.Len(t, term.Selection.Excluded(), len(all)-len(want))
 			require.NotContains(t, slices.Collect(maps.Values(blocking(term))), true, "a copy does not block a wait")
 		})
 	}
@@ -208,7 +208,7 @@ func TestRenamedTopicIsFoundOnATargetThatMustHaveIt(t *testing.T) {
 		r.target.counts = map[string]int32{"a.orders": 2, "clicks": 2}
 		term := r.lead(t)
 		pass(time.Second)
-		require.Equal(t, []string{"orders"}, term.Topics())
+		require.Equal(t, []string{"orders"}, term.State().TopicNames())
 	})
 }
 
@@ -221,7 +221,7 @@ func TestSharedTargetTopicIsLoggedOnce(t *testing.T) {
 		r.deps.Log = hclog.New(&hclog.LoggerOptions{Output: &text})
 		term := newTerm(r.Controller, r.cluster)
 		for range 2 {
-			require.NoError(t, term.discover(t.Context()))
+			require.NoError(t, term.Discoverer.discover(t.Context()))
 		}
 		require.Equal(t, 1, strings.Count(text.String(), `topics="a,b" target=all`))
 	})
@@ -233,14 +233,14 @@ func TestFailedDiscoveryIsReportedAndRetriedSoon(t *testing.T) {
 		r.target.err = errFake
 		term := r.lead(t)
 		pass(time.Second)
-		require.False(t, term.Discovered())
+		require.False(t, term.Selection.Discovered())
 		failure, _ := status.Find(topicConditions(term), status.DiscoveryFailed)
 		require.Contains(t, failure.Message, errFake.Error())
-		require.Empty(t, term.Topics())
+		require.Empty(t, term.State().TopicNames())
 
 		r.target.set(func() { r.target.err = nil })
 		pass(time.Second)
-		require.True(t, term.Discovered())
+		require.True(t, term.Selection.Discovered())
 		require.Empty(t, topicConditions(term))
 		for _, once := range []events.Type{events.RouteDegraded, events.RouteRecovered, events.TopicDiscovered} {
 			require.Len(t, r.topicsOf(once), 1, once)
@@ -255,7 +255,7 @@ func TestRouteThatRanBeforeStartsWithoutItsTarget(t *testing.T) {
 		r.checkpoints.stored, r.target.err = offsets.Route{Discovered: true}, errFake
 		term := r.lead(t)
 		pass(time.Second)
-		require.Equal(t, []string{"orders"}, term.Topics())
+		require.Equal(t, []string{"orders"}, term.State().TopicNames())
 	})
 }
 
@@ -269,7 +269,7 @@ func (silentKafka) Counts(ctx context.Context, _ ...string) (map[string]int32, e
 
 // topicConditions returns the conditions that discovery contributes to the verdict now.
 func topicConditions(term *Term) []status.Condition {
-	observed := term.TopicsObservation(time.Now())
+	observed := term.Selection.Observation(time.Now())
 	return observed.Current(time.Now(), status.TopicsUnknown)
 }
 
@@ -279,7 +279,7 @@ func TestTopicsAreUnknownWhileAClusterDoesNotRespond(t *testing.T) {
 		r.deps.Target = silentKafka{}
 		term := r.lead(t)
 		pass(10 * time.Second)
-		require.False(t, term.Discovered())
+		require.False(t, term.Selection.Discovered())
 		require.True(t, status.Has(topicConditions(term), status.TopicsUnknown))
 	})
 }
@@ -293,7 +293,7 @@ func TestResultOfDiscoveryExpiresOnlyIfDiscoveryStops(t *testing.T) {
 			require.Empty(t, topicConditions(term))
 		}
 		later := time.Now().Add(time.Hour)
-		require.True(t, term.TopicsObservation(later).ValidUntil.Before(later))
+		require.True(t, term.Selection.Observation(later).ValidUntil.Before(later))
 	})
 }
 
@@ -310,12 +310,12 @@ func (c crashAfterDrop) Drop(ctx context.Context, topics ...string) error {
 func TestInterruptedDeselectionKeepsPauses(t *testing.T) {
 	r, ctx := discoveryRig(t, selecting([]string{"orders"}), "orders"), t.Context()
 	term := newTerm(r.Controller, crashAfterDrop{r.cluster})
-	require.NoError(t, term.discover(ctx))
-	require.NoError(t, term.PauseTopic(ctx, "orders", true))
-	require.NoError(t, term.PausePartition(ctx, part("orders", 1), true))
+	require.NoError(t, term.Discoverer.discover(ctx))
+	require.NoError(t, term.Partitions.PauseTopic(ctx, "orders", true))
+	require.NoError(t, term.Partitions.PausePartition(ctx, part("orders", 1), true))
 	r.SetDiscovery(selecting([]string{"clicks"}))
-	require.ErrorIs(t, term.discover(ctx), errFake)
-	require.Empty(t, term.Topics())
+	require.ErrorIs(t, term.Discoverer.discover(ctx), errFake)
+	require.Empty(t, term.State().TopicNames())
 	require.True(t, term.State().Paused("orders"))
 	require.True(t, term.State().Settings["orders"].Partitions[1].Paused)
 }
@@ -336,13 +336,13 @@ func TestTopicsDiscoveredLaterAreCopiedFromTheirFirstRecord(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t, discovering("orders"), "w1")
 				r.source.counts, r.target.counts = first, map[string]int32{"orders": 2, "orders.eu": 1}
-				require.NoError(t, newTerm(r.Controller, r.cluster).discover(t.Context()))
+				require.NoError(t, newTerm(r.Controller, r.cluster).Discoverer.discover(t.Context()))
 				existed := len(first) > 0
 
 				r.source.counts = map[string]int32{"orders": 3, "orders.eu": 1}
 				restarted := newTerm(r.Controller, r.cluster)
-				require.NoError(t, restarted.discover(t.Context()))
-				require.Contains(t, restarted.Topics(), "orders.eu")
+				require.NoError(t, restarted.Discoverer.discover(t.Context()))
+				require.Contains(t, restarted.State().TopicNames(), "orders.eu")
 				require.Equal(t, existed, r.obeysStart(t, "orders", 1))
 				require.False(t, r.obeysStart(t, "orders", 2))
 				require.False(t, r.obeysStart(t, "orders.eu", 0))
@@ -357,10 +357,10 @@ func TestTopicCreatedDuringAnUpgradeIsCopiedFromItsFirstRecord(t *testing.T) {
 		r.source.counts = map[string]int32{"orders": 2, "orders.eu": 1, "bills": 1}
 		r.target.counts = r.source.counts
 		term := newTerm(r.Controller, r.cluster)
-		require.NoError(t, term.Add(t.Context(), "orders", 1))
-		require.NoError(t, term.Add(t.Context(), "bills", 1))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 1))
+		require.NoError(t, term.Topics.Add(t.Context(), "bills", 1))
 		r.checkpoints.set(part("orders", 0), 10)
-		require.NoError(t, term.discover(t.Context()))
+		require.NoError(t, term.Discoverer.discover(t.Context()))
 		require.False(t, r.obeysStart(t, "orders.eu", 0))
 		require.False(t, r.obeysStart(t, "orders", 1))
 		require.True(t, r.obeysStart(t, "bills", 0))
@@ -373,12 +373,12 @@ func TestTopicsAddedThroughTheAPIObeyStart(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t, cfg, "w1")
 				term := newTerm(r.Controller, r.cluster)
-				require.NoError(t, term.discover(t.Context()))
+				require.NoError(t, term.Discoverer.discover(t.Context()))
 				r.source.counts = map[string]int32{"bills": 2, "orders": 1}
-				require.NoError(t, term.Add(t.Context(), "bills", 2))
-				require.NoError(t, term.Add(t.Context(), "orders", 1))
+				require.NoError(t, term.Topics.Add(t.Context(), "bills", 2))
+				require.NoError(t, term.Topics.Add(t.Context(), "orders", 1))
 				require.True(t, r.obeysStart(t, "bills", 1))
-				require.Equal(t, !term.discovers(), r.obeysStart(t, "orders", 0))
+				require.Equal(t, !term.Discoverer.config.Load().usesPatterns(), r.obeysStart(t, "orders", 0))
 			})
 		})
 	}
@@ -391,10 +391,10 @@ func TestNoTopicIsAddedBeforeTheFirstDiscoveryIsStored(t *testing.T) {
 		r.target.counts = r.source.counts
 		r.checkpoints.saveErr = errFake
 		term := newTerm(r.Controller, r.cluster)
-		require.ErrorIs(t, term.discover(t.Context()), errFake)
-		require.Empty(t, term.Topics())
+		require.ErrorIs(t, term.Discoverer.discover(t.Context()), errFake)
+		require.Empty(t, term.State().TopicNames())
 		r.checkpoints.saveErr = nil
-		require.NoError(t, term.discover(t.Context()))
-		require.Equal(t, []string{"orders"}, term.Topics())
+		require.NoError(t, term.Discoverer.discover(t.Context()))
+		require.Equal(t, []string{"orders"}, term.State().TopicNames())
 	})
 }

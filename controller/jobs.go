@@ -44,26 +44,24 @@ type namedJob struct {
 }
 
 // jobs lists all jobs of the leader.
-func (t *Term) jobs() []namedJob {
-	cfg := &t.cfg
-	features := t.deps.Jobs
-	measuresLag := t.deps.Source != nil && t.deps.Checkpoints != nil
+func (t *Term) jobs(cfg *Config, deps *Deps) []namedJob {
+	measuresLag := deps.Source != nil && deps.Checkpoints != nil
 	backups := backup.NewDirectory(cfg.Backup, t.Backups)
 
 	return []namedJob{
-		{"discovery", Loop(t.runDiscovery)},
-		{"membership", Loop(t.watch)},
-		{"repair", Loop(t.repairAll)},
-		{"validation", periodicIf(true, cfg.ValidateInterval, cfg.ValidateInterval, t.validate)},
-		{"lag", periodicIf(measuresLag, 0, cfg.Lag.Interval, t.MeasureLag)},
-		{"workload", periodicIf(t.deps.Workload != nil, 0, cfg.WeighInterval, t.weigh)},
-		{"balance", periodicIf(true, cfg.Rebalance.Period, cfg.Rebalance.Period, t.balanceLoad)},
+		{"discovery", Loop(t.Discoverer.run)},
+		{"membership", Loop(t.Rebalancer.watch)},
+		{"repair", Loop(t.repairer.run)},
+		{"validation", periodicIf(true, cfg.ValidateInterval, cfg.ValidateInterval, t.Validator.publish)},
+		{"lag", periodicIf(measuresLag, 0, cfg.Lag.Interval, t.Lag.Measure)},
+		{"workload", periodicIf(deps.Workload != nil, 0, cfg.WeighInterval, t.meter.weigh)},
+		{"balance", periodicIf(true, cfg.Rebalance.Period, cfg.Rebalance.Period, t.Rebalancer.balanceLoad)},
 		{"backup", periodicIf(cfg.Backup.Dir != "", cfg.Backup.Interval, cfg.Backup.Interval, backups.Write)},
-		{"cutovers", features.Cutovers},
-		{"inventory", features.Inventory},
-		{"markers", features.LineageRenewal},
-		{"groups", features.GroupSync},
-		{"sync", features.ConfigSync},
+		{"cutovers", deps.Jobs.Cutovers},
+		{"inventory", deps.Jobs.Inventory},
+		{"markers", deps.Jobs.LineageRenewal},
+		{"groups", deps.Jobs.GroupSync},
+		{"sync", deps.Jobs.ConfigSync},
 	}
 }
 

@@ -8,25 +8,38 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Lags returns the lag measurements of this term.
-func (t *Term) Lags() *lag.Table { return t.lag }
+// LagMeter compares the checkpoints of the mirrored partitions with the end offsets of the source.
+type LagMeter struct {
+	cluster     coordination.Cluster
+	source      Kafka
+	checkpoints Checkpoints
+	lags        *lag.Table
+	schedule    *schedule
+	discoverer  *Discoverer
+}
 
-// MeasureLag measures the lag of every partition, including paused and unassigned partitions, and requests a rebalance
+// Table returns the lag measurements of this term.
+func (m *LagMeter) Table() *lag.Table { return m.lags }
+
+// Measure measures the lag of every partition, including paused and unassigned partitions, and requests a rebalance
 // if a partition is stuck. It is also a periodic job. Deps.Source and Deps.Checkpoints must be set.
-func (t *Term) MeasureLag(ctx context.Context) error {
-	state := t.cluster.State()
+func (m *LagMeter) Measure(ctx context.Context) error {
+	state := m.cluster.State()
 	parts := state.Partitions()
-	if err := t.lag.Measure(ctx, t.deps.Source, t.deps.Checkpoints, parts); err != nil {
+	if err := m.lags.Measure(ctx, m.source, m.checkpoints, parts); err != nil {
 		return err
 	}
+
 	now := time.Now()
-	if slices.ContainsFunc(parts, func(p route.Partition) bool { return !state.Paused(p.Topic) && t.lag.Stuck(p, now) }) {
-		t.schedule.request(now)
-		t.wake()
+	stuck := func(p route.Partition) bool { return !state.Paused(p.Topic) && m.lags.Stuck(p, now) }
+	if slices.ContainsFunc(parts, stuck) {
+		m.schedule.request(now)
+		m.schedule.wake()
 	}
 	return nil
 }
@@ -42,34 +55,36 @@ const waitPollInterval = 500 * time.Millisecond
 // those reads would be most of the load on ZooKeeper.
 //
 // Errors: route.ErrNoSource, route.ErrNoCheckpoints, *route.NotFoundError and *route.TruncatedError.
-func (t *Term) CaughtUp(ctx context.Context, topic string, limit int64) (present int64, ok bool, err error) {
-	if t.deps.Source == nil {
+func (m *LagMeter) CaughtUp(ctx context.Context, topic string, limit int64) (present int64, ok bool, err error) {
+	if m.source == nil {
 		return 0, false, route.ErrNoSource
 	}
-	if t.deps.Checkpoints == nil {
+	if m.checkpoints == nil {
 		return 0, false, route.ErrNoCheckpoints
 	}
-	if err = t.RefreshTopics(ctx); err != nil {
+
+	if err = m.discoverer.Refresh(ctx); err != nil {
 		return 0, false, err
 	}
-	s := t.cluster.State()
-	if _, existsErr := s.Topics[topic]; topic != "" && !existsErr {
+	state := m.cluster.State()
+	if _, mirrored := state.Topics[topic]; topic != "" && !mirrored {
 		return 0, false, &route.NotFoundError{What: "topic", Name: topic}
 	}
-	parts := slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
+	parts := slices.DeleteFunc(state.Partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
+
 	// Read the checkpoints before the log end offsets. In this order, a checkpoint that is past the log end offset
 	// proves that the source log was truncated.
-	stored, err := t.deps.Checkpoints.Load(ctx, parts)
+	stored, err := m.checkpoints.Load(ctx, parts)
 	if err != nil {
 		return 0, false, fmt.Errorf("read checkpoints: %w", err)
 	}
-	ends, err := t.deps.Source.LogEnds(ctx, parts)
+	ends, err := m.source.LogEnds(ctx, parts)
 	if err != nil {
 		return 0, false, fmt.Errorf("list the log end offsets of the source: %w", err)
 	}
 	// Read the topic IDs last, so that the ID of a deleted topic is never combined with the offsets of a recreated
 	// topic.
-	ids, err := t.topicIDs(ctx, parts)
+	ids, err := m.topicIDs(ctx, parts)
 	if err != nil {
 		return 0, false, fmt.Errorf("read the topic IDs of the source: %w", err)
 	}
@@ -81,6 +96,7 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, limit int64) (present
 			return 0, false, &route.TruncatedError{Partition: p, Checkpoint: stored[p].SourceOffset, End: end}
 		}
 	}
+
 	for {
 		present = 0
 		parts = slices.DeleteFunc(parts, func(p route.Partition) bool {
@@ -94,14 +110,14 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, limit int64) (present
 		if !backoff.Sleep(ctx, waitPollInterval) {
 			return present, false, nil
 		}
-		if stored, err = t.deps.Checkpoints.Load(ctx, parts); err != nil {
+		if stored, err = m.checkpoints.Load(ctx, parts); err != nil {
 			return present, false, fmt.Errorf("read checkpoints: %w", err)
 		}
 	}
 }
 
 // topicIDs returns the current IDs of the source topics of parts.
-func (t *Term) topicIDs(ctx context.Context, parts []route.Partition) (map[string]route.TopicID, error) {
+func (m *LagMeter) topicIDs(ctx context.Context, parts []route.Partition) (map[string]route.TopicID, error) {
 	if len(parts) == 0 { // a request without names would list all topics
 		return map[string]route.TopicID{}, nil
 	}
@@ -110,7 +126,7 @@ func (t *Term) topicIDs(ctx context.Context, parts []route.Partition) (map[strin
 		topics[i] = p.Topic
 	}
 	slices.Sort(topics)
-	return t.deps.Source.TopicIDs(ctx, slices.Compact(topics)...)
+	return m.source.TopicIDs(ctx, slices.Compact(topics)...)
 }
 
 // copiedUpTo returns the committed source offset of a checkpoint. It returns 0 if the checkpoint's topic ID differs

@@ -7,6 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/controller/lag"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -26,6 +29,71 @@ const (
 	// normal rates can be measured before balancing resumes.
 	outagePause = time.Minute
 )
+
+// loadMeter measures the load of the partitions, and converts it to the weights that balancing uses.
+type loadMeter struct {
+	workload Workload
+	liveness Liveness
+	schedule *schedule
+	loads    *loadTable
+	lags     *lag.Table
+}
+
+// weigh takes a sample of every partition's rate.
+func (m *loadMeter) weigh(ctx context.Context) error {
+	rates, err := m.workload.Rates(ctx)
+	now := time.Now()
+	m.checkOutage(now)
+	m.loads.add(rates, now)
+	if err != nil {
+		return fmt.Errorf("measure the load: %w", err)
+	}
+	return nil
+}
+
+// checkOutage pauses balancing if a worker cannot reach the source or the target cluster. The measured rates do not
+// reflect the real load during such an outage. Stuck partitions then move only if another worker can reach both
+// clusters.
+func (m *loadMeter) checkOutage(now time.Time) {
+	if m.liveness == nil {
+		return
+	}
+	some, all := m.liveness.Degraded()
+	if some {
+		m.loads.distort(now.Add(catchUpTime))
+		m.schedule.pause(now.Add(outagePause))
+		m.schedule.wake()
+	}
+	if all {
+		m.lags.RecordOutage(now)
+	}
+}
+
+// weightedPartitions returns all partitions with their weights, as input for package assign.
+func (m *loadMeter) weightedPartitions(state *coordination.State) []assign.Partition {
+	now := time.Now()
+	parts := state.Partitions()
+	out := make([]assign.Partition, 0, len(parts))
+	for _, p := range parts {
+		topic := state.Topics[p.Topic]
+		part := assign.Partition{
+			Partition:   p,
+			Weight:      assign.UnknownWeight,
+			Owner:       topic.Owner(p.Partition),
+			Pin:         state.Pins[p],
+			Blacklisted: topic.Blacklisted(p.Partition),
+			Stuck:       !state.Paused(p.Topic) && m.lags.Stuck(p, now),
+		}
+		if known, ok := m.loads.get(p); ok {
+			part.Weight = max(known.mean, idleWeight)
+		}
+		if sample, ok := m.lags.Lagging(p, now); ok {
+			part.Lag = sample.Time
+		}
+		out = append(out, part)
+	}
+	return out
+}
 
 // loadTable holds the measured load of each partition.
 type loadTable struct {
@@ -87,40 +155,4 @@ func (l *loadTable) get(p route.Partition) (load, bool) {
 	defer l.mu.Unlock()
 	found, ok := l.loads[p]
 	return found, ok
-}
-
-// Rate returns a partition's most recent rate, or false if it has not been measured.
-func (t *Term) Rate(p route.Partition) (Rate, bool) {
-	found, ok := t.loads.get(p)
-	return found.latest, ok
-}
-
-// weigh takes a sample of every partition's rate.
-func (t *Term) weigh(ctx context.Context) error {
-	rates, err := t.deps.Workload.Rates(ctx)
-	now := time.Now()
-	t.checkOutage(now)
-	t.loads.add(rates, now)
-	if err != nil {
-		return fmt.Errorf("measure the load: %w", err)
-	}
-	return nil
-}
-
-// checkOutage pauses balancing if a worker cannot reach the source or the target cluster. The measured rates do not
-// reflect the real load during such an outage. Stuck partitions then move only if another worker can reach both
-// clusters.
-func (t *Term) checkOutage(now time.Time) {
-	if t.deps.Liveness == nil {
-		return
-	}
-	some, all := t.deps.Liveness.Degraded()
-	if some {
-		t.loads.distort(now.Add(catchUpTime))
-		t.schedule.pause(now.Add(outagePause))
-		t.wake()
-	}
-	if all {
-		t.lag.RecordOutage(now)
-	}
 }

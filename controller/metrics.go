@@ -92,7 +92,7 @@ func (c lagCollector) Describe(ch chan<- *prometheus.Desc) { ch <- c.desc }
 // Collect implements prometheus.Collector.
 func (c lagCollector) Collect(ch chan<- prometheus.Metric) {
 	if t := c.term.Load(); t != nil {
-		for p, records := range t.lag.Known() {
+		for p, records := range t.Lag.Table().Known() {
 			ch <- prometheus.MustNewConstMetric(c.desc, prometheus.GaugeValue, float64(records), p.Topic, strconv.Itoa(int(p.Partition)))
 		}
 	}

@@ -33,52 +33,57 @@ type Pool struct {
 
 // share is the load that one route puts on the workers.
 type share struct {
-	term    *Term
+	cluster  coordination.Cluster
+	schedule *schedule
+	meter    *loadMeter
+	liveness Liveness
+
+	// Pool.mu guards the remaining fields.
 	parts   []assign.Partition
 	state   *coordination.State // the snapshot from which parts was computed, or nil
 	at      time.Time           // when parts was computed
 	planned bool                // parts is a plan that the route is still writing
 }
 
-func (p *Pool) enter(t *Term) {
+func (p *Pool) enter(own *share) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.shares = append(p.shares, &share{term: t})
+	p.shares = append(p.shares, own)
 	if p.running.Load() > 1 {
 		p.pauseLocked()
 	}
 }
 
-func (p *Pool) leave(t *Term) {
+func (p *Pool) leave(own *share) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.shares = slices.DeleteFunc(p.shares, func(s *share) bool { return s.term == t })
+	p.shares = slices.DeleteFunc(p.shares, func(s *share) bool { return s == own })
 	p.pauseLocked()
 }
 
 func (p *Pool) pauseLocked() {
 	for _, s := range p.shares {
-		s.term.schedule.pause(time.Now().Add(electionPause))
-		s.term.wake()
+		s.schedule.pause(time.Now().Add(electionPause))
+		s.schedule.wake()
 	}
 }
 
 // plan calls decide with the partitions of the other routes. The other routes then see the partitions in parts on their
 // planned owners, until the caller calls written.
-func (p *Pool) plan(t *Term, parts []assign.Partition, decide func(others [][]assign.Partition) assign.Plan) assign.Plan {
+func (p *Pool) plan(own *share, parts []assign.Partition, decide func(others [][]assign.Partition) assign.Plan) assign.Plan {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var others [][]assign.Partition
-	own := &share{} // remains unused if the term has ended
+	entered := false // false before and after the term
 	for _, s := range p.shares {
-		if s.term == t {
-			own = s
+		if s == own {
+			entered = true
 		} else if of := s.partitions(); len(of) > 0 {
 			others = append(others, of)
 		}
 	}
 	plan := decide(others)
-	if len(plan.Moves) > 0 {
+	if entered && len(plan.Moves) > 0 {
 		own.parts = slices.Clone(parts)
 		own.state = nil
 		own.planned = true
@@ -91,11 +96,11 @@ func (p *Pool) plan(t *Term, parts []assign.Partition, decide func(others [][]as
 
 // written makes the other routes see the route's stored assignment again, instead of its plan. It must be called after
 // a failed write too.
-func (p *Pool) written(t *Term) {
+func (p *Pool) written(own *share) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.shares {
-		if s.term == t && s.planned {
+		if s == own && s.planned {
 			s.parts = nil
 			s.planned = false
 		}
@@ -104,18 +109,17 @@ func (p *Pool) written(t *Term) {
 
 // partitions returns the route's partitions for assign.Options.Others. The caller must hold the pool's lock.
 func (s *share) partitions() []assign.Partition {
-	t := s.term
 	now := time.Now()
-	state := t.State()
+	state := s.cluster.State()
 	if s.planned || state == s.state && now.Sub(s.at) < maxShareAge {
 		return s.parts
 	}
-	s.parts = t.weightedPartitions(state)
+	s.parts = s.meter.weightedPartitions(state)
 	s.state = state
 	s.at = now
 	outage := false
-	if t.deps.Liveness != nil {
-		outage, _ = t.deps.Liveness.Degraded()
+	if s.liveness != nil {
+		outage, _ = s.liveness.Degraded()
 	}
 	for i := range s.parts {
 		// During an outage, a route keeps the load that was measured before. Its growing lag must not count, because
@@ -128,24 +132,24 @@ func (s *share) partitions() []assign.Partition {
 	return s.parts
 }
 
-// others returns the current terms of the other routes.
-func (p *Pool) others(t *Term) (terms []*Term) {
+// others returns the shares of the other routes.
+func (p *Pool) others(own *share) (others []*share) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.shares {
-		if s.term != t {
-			terms = append(terms, s.term)
+		if s != own {
+			others = append(others, s)
 		}
 	}
-	return terms
+	return others
 }
 
 // draining returns the workers that are draining in any route. A route that was added after the drain has not stored
 // the flag, and must avoid the worker too.
 func (p *Pool) draining() map[string]bool {
 	draining := map[string]bool{}
-	for _, t := range p.others(nil) {
-		for id, w := range t.State().Workers {
+	for _, s := range p.others(nil) {
+		for id, w := range s.cluster.State().Workers {
 			draining[id] = draining[id] || w.Draining
 		}
 	}
@@ -153,10 +157,10 @@ func (p *Pool) draining() map[string]bool {
 }
 
 // owners returns the workers that own partitions of other routes.
-func (p *Pool) owners(t *Term) map[string]bool {
+func (p *Pool) owners(own *share) map[string]bool {
 	owners := map[string]bool{}
-	for _, other := range p.others(t) {
-		maps.Copy(owners, ownersOf(other.State()))
+	for _, other := range p.others(own) {
+		maps.Copy(owners, ownersOf(other.cluster.State()))
 	}
 	return owners
 }

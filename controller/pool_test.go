@@ -76,7 +76,7 @@ func (p *pooledRoutes) start(t *testing.T, partitions int32, routes ...*pooledRo
 	}
 	var adding sync.WaitGroup
 	for _, r := range routes {
-		adding.Go(func() { _ = r.term.Add(t.Context(), "orders", partitions) }) // the callers count the partitions
+		adding.Go(func() { _ = r.term.Topics.Add(t.Context(), "orders", partitions) }) // the callers count the partitions
 	}
 	adding.Wait()
 	p.all = append(p.all, routes...)
@@ -171,16 +171,16 @@ func TestDrainAppliesToAllRoutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pooledRoutes{}
 		p.startIdle(t, 6)
-		require.NoError(t, p.all[0].term.Drain(t.Context(), "w1", true))
+		require.NoError(t, p.all[0].term.Workers.Drain(t.Context(), "w1", true))
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w0": 3, "w2": 3}, p.owners())
 
 		p.startIdle(t, 6)
 		pass(2 * time.Minute)
 		require.Equal(t, map[string]int{"w0": 6, "w2": 6}, p.owners(), "routes that were added after the drain")
-		require.True(t, p.all[11].term.Loads()[1].Draining)
+		require.True(t, p.all[11].term.Workers.Loads()[1].Draining)
 
-		require.NoError(t, p.all[11].term.Drain(t.Context(), "w1", false))
+		require.NoError(t, p.all[11].term.Workers.Drain(t.Context(), "w1", false))
 		pass(2 * time.Minute)
 		require.Equal(t, []int{4, 4, 4}, p.counts())
 	})

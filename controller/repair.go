@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -17,6 +19,70 @@ const (
 	maxResetBackoff = time.Minute
 )
 
+// repairer resets the partitions that are in the ERROR state.
+type repairer struct {
+	log     hclog.Logger
+	cluster coordination.Cluster
+}
+
+// run resets the partitions that live workers report as ERROR, with exponential backoff, until ctx ends.
+// Partitions normally leave the ERROR state without help, so the reset is a fallback. It has its own goroutine
+// because each reset reads the worker's whole Helix message queue, and a failover must not wait for that.
+func (r *repairer) run(ctx context.Context) {
+	for tries := (repairs{}); ctx.Err() == nil; {
+		changed := r.cluster.Changed()
+		backoff.SleepOrWake(ctx, r.repair(ctx, r.cluster.State(), tries), changed)
+	}
+}
+
+// repair resets the partitions in the ERROR state whose backoff has passed, and returns the time until the next check.
+func (r *repairer) repair(ctx context.Context, state *coordination.State, tries repairs) time.Duration {
+	failed := map[route.Partition]string{}
+	for topic := range state.Topics {
+		for p, workers := range state.Views[topic] {
+			for worker, partitionState := range workers {
+				if partitionState == coordination.Failed && state.Workers[worker].Live {
+					failed[route.Partition{Topic: topic, Partition: p}] = worker
+				}
+			}
+		}
+	}
+
+	due, wait := tries.due(failed, time.Now())
+	type request struct{ worker, topic string }
+	requests := map[request][]int32{}
+	for _, p := range due {
+		at := request{failed[p], p.Topic}
+		requests[at] = append(requests[at], p.Partition)
+	}
+	for at, partitions := range requests {
+		if ctx.Err() != nil {
+			return wait
+		}
+		slices.Sort(partitions)
+		r.reset(ctx, at.worker, at.topic, partitions)
+	}
+	return wait
+}
+
+// reset resets partitions of one topic in a single request. If the request is rejected because some of them have
+// already left the ERROR state, it resets them one at a time.
+func (r *repairer) reset(ctx context.Context, worker, topic string, partitions []int32) {
+	err := r.cluster.Reset(ctx, worker, topic, partitions...)
+	switch {
+	case err == nil:
+		r.log.Warn("partitions in the ERROR state were reset",
+			"topic", topic, "partitions", partitions, "worker", worker)
+	case errors.Is(err, coordination.ErrNotFailed) && len(partitions) > 1:
+		for _, p := range partitions {
+			r.reset(ctx, worker, topic, []int32{p})
+		}
+	case ctx.Err() == nil:
+		r.log.Warn("failed to reset partitions in the ERROR state",
+			"topic", topic, "partitions", partitions, "worker", worker, "error", err)
+	}
+}
+
 // repairs counts the resets of each partition that is in the ERROR state.
 type repairs map[route.Partition]*reset
 
@@ -24,61 +90,6 @@ type reset struct {
 	worker string
 	times  int
 	next   time.Time
-}
-
-// repairAll resets the partitions that live workers report as ERROR, with exponential backoff, until ctx ends.
-// Partitions normally leave the ERROR state without help, so the reset is a fallback. repairAll has its own goroutine
-// because each reset reads the worker's whole Helix message queue, and a failover must not wait for that.
-func (t *Term) repairAll(ctx context.Context) {
-	for tries := (repairs{}); ctx.Err() == nil; {
-		changed := t.cluster.Changed()
-		backoff.SleepOrWake(ctx, t.repair(ctx, t.cluster.State(), tries), changed)
-	}
-}
-
-// repair resets the partitions in the ERROR state whose backoff has passed, and returns the time until the next check.
-func (t *Term) repair(ctx context.Context, s *coordination.State, tries repairs) time.Duration {
-	failed := map[route.Partition]string{}
-	for topic := range s.Topics {
-		for p, workers := range s.Views[topic] {
-			for worker, state := range workers {
-				if state == coordination.Failed && s.Workers[worker].Live {
-					failed[route.Partition{Topic: topic, Partition: p}] = worker
-				}
-			}
-		}
-	}
-	due, wait := tries.due(failed, time.Now())
-	type share struct{ worker, topic string }
-	shares := map[share][]int32{}
-	for _, p := range due {
-		at := share{failed[p], p.Topic}
-		shares[at] = append(shares[at], p.Partition)
-	}
-	for at, partitions := range shares {
-		if ctx.Err() != nil {
-			return wait
-		}
-		slices.Sort(partitions)
-		t.reset(ctx, at.worker, at.topic, partitions)
-	}
-	return wait
-}
-
-// reset resets partitions of one topic in a single request. If the request is rejected because some of them have
-// already left the ERROR state, it resets them one at a time.
-func (t *Term) reset(ctx context.Context, worker, topic string, partitions []int32) {
-	err := t.cluster.Reset(ctx, worker, topic, partitions...)
-	switch {
-	case err == nil:
-		t.deps.Log.Warn("partitions in the ERROR state were reset", "topic", topic, "partitions", partitions, "worker", worker)
-	case errors.Is(err, coordination.ErrNotFailed) && len(partitions) > 1:
-		for _, p := range partitions {
-			t.reset(ctx, worker, topic, []int32{p})
-		}
-	case ctx.Err() == nil:
-		t.deps.Log.Warn("failed to reset partitions in the ERROR state", "topic", topic, "partitions", partitions, "worker", worker, "error", err)
-	}
 }
 
 // due returns the partitions to reset now, and the time until the next reset.
@@ -90,6 +101,7 @@ func (r repairs) due(failed map[route.Partition]string, now time.Time) ([]route.
 			delete(r, p)
 		}
 	}
+
 	wait := time.Hour
 	var out []route.Partition
 	for p, worker := range failed {

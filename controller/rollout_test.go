@@ -47,7 +47,7 @@ func newSimulation(t *testing.T, cfg Config, steady func(int32) float64) *simula
 	r.deps.Workload = s
 	r.deps.Liveness = s
 	s.startController(t)
-	require.NoError(t, r.await(t).Add(t.Context(), "orders", simulatedPartitions))
+	require.NoError(t, r.await(t).Topics.Add(t.Context(), "orders", simulatedPartitions))
 	pass(3 * time.Minute)
 	s.requireBalanced(t)
 	s.takeMoves()
@@ -302,7 +302,7 @@ func TestBalancingFollowsALastingChangeAndIgnoresABurst(t *testing.T) {
 		pass(45 * time.Second)
 		s.set(func() { s.distort = double })
 		pass(10 * time.Second)
-		_, err := s.rig.await(t).Rebalance(t.Context())
+		_, err := s.rig.await(t).Rebalancer.Rebalance(t.Context())
 		require.NoError(t, err)
 		require.Zero(t, s.takeMoves(), "after one sample")
 		pass(3 * time.Minute)

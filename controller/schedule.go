@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
@@ -21,7 +22,8 @@ const (
 // balancing pauses until no worker has joined or left for Rebalance.SettleTime. The restarted worker therefore has no
 // partitions when the next worker stops. It then receives exactly the partitions of that next worker.
 type schedule struct {
-	cfg Rebalance
+	cfg   Rebalance
+	woken chan struct{} // see wake
 
 	mu          sync.Mutex
 	members     map[string]member // nil before the first call of observe
@@ -84,6 +86,9 @@ func (c *schedule) followRolloutLocked(now time.Time, left, joined bool) {
 		c.pauseLocked(now.Add(min(c.cfg.SettleTime, c.rolloutEnd.Sub(now))))
 	}
 }
+
+// wake makes Rebalancer.watch check the state and the schedule again.
+func (c *schedule) wake() { backoff.Wake(c.woken) }
 
 // pause suspends load balancing until the given time, and schedules a reassignment for that time.
 func (c *schedule) pause(until time.Time) {

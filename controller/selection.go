@@ -5,25 +5,91 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // mirroredKey is the name that messages use for the topics that were added by discovery or through the REST API.
 const mirroredKey = "mirrored topics"
 
-// SelectionProblems returns the topics and patterns that were ignored or matched nothing at the last discovery.
-func (t *Term) SelectionProblems() []selection.Problem { return t.discovery.problems.Problems() }
+// Selection holds the result of the latest topic discovery: which source topics are not mirrored, and why. The Discoverer
+// updates it. Its exported methods do no I/O.
+type Selection struct {
+	events    *events.Log
+	cluster   coordination.Cluster
+	config    *atomic.Pointer[Discovery]
+	source    Kafka
+	agreement *agreement
+	guard     *PromotionGuard
 
-// checkSelection compares the configured topic lists and the mirrored topics with the topics of the source cluster. The
+	problems   selection.Reporter
+	report     atomic.Pointer[discoveryReport]  // never nil
+	failure    atomic.Pointer[status.Condition] // why the last discovery failed; nil if it succeeded
+	validUntil atomic.Pointer[time.Time]        // when the last result expires; nil until a discovery has succeeded
+}
+
+// discoveryReport is the result of the last discovery that could list the topics of the source cluster.
+type discoveryReport struct {
+	excluded map[string]string   // topic → why it is not mirrored
+	missing  map[string]bool     // mirrored topics that the source does not list
+	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
+	promoted map[string]bool
+	listed   map[string]int32 // the partition counts of all source topics
+
+	ended      bool     // after a cutover of the whole route, the patterns select no more topics
+	unmirrored []string // the topics that they would have selected
+}
+
+// Discovered reports whether discovery has determined which topics to mirror. Call it before Term.State, so that the state
+// includes these topics.
+func (s *Selection) Discovered() bool {
+	cfg := s.config.Load()
+	awaitsDiscovery := cfg.usesPatterns() && cfg.First <= 0 && s.source != nil
+	return !awaitsDiscovery || s.validUntil.Load() != nil
+}
+
+// Excluded returns the topics that are not mirrored, each with the reason, as of the last discovery.
+func (s *Selection) Excluded() map[string]string { return s.report.Load().excluded }
+
+// Unmirrored returns the topics that the latest discovery would have added without a cutover of the whole route.
+func (s *Selection) Unmirrored() []string { return s.report.Load().unmirrored }
+
+// WouldMirror reports whether the route would mirror a topic that the source lists.
+func (s *Selection) WouldMirror(topic string) bool {
+	return s.config.Load().discovers(topic) && !s.cluster.State().Excluded[topic]
+}
+
+// Problems returns the topics and patterns that were ignored or matched nothing at the last discovery.
+func (s *Selection) Problems() []selection.Problem { return s.problems.Problems() }
+
+// Observation returns the result of the latest discovery. Call it before Term.State.
+func (s *Selection) Observation(now time.Time) status.Observation {
+	o := status.Observation{Conditions: append(s.problems.Conditions(), s.agreement.conditions(s.Excluded())...)}
+	if failure := s.failure.Load(); failure != nil {
+		o.Conditions = append(o.Conditions, *failure)
+	}
+	if until := s.validUntil.Load(); until != nil && s.config.Load().usesPatterns() {
+		o.ValidUntil = *until
+	} else if s.Discovered() { // the topics come from the operators, or uReplicator's options delay the first discovery
+		o.ValidUntil = now
+	}
+	return o
+}
+
+// check compares the configured topic lists and the mirrored topics with the topics of the source cluster. The
 // parameter found contains the reasons why discovery did not add certain topics.
-func (t *Term) checkSelection(ctx context.Context, source map[string]int32, found *discoveryReport) {
+func (s *Selection) check(ctx context.Context, source map[string]int32, found *discoveryReport) {
 	excluded := found.excluded
 	copies := found.sources
-	s := t.cluster.State()
-	discovery := t.discovery.config.Load()
+	state := s.cluster.State()
+	discovery := s.config.Load()
 	names := slices.Sorted(maps.Keys(source))
+
 	var incomplete []selection.Problem
 	report := func(topic, reason, hint string) {
 		incomplete = append(incomplete, selection.Problem{
@@ -34,69 +100,41 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 		})
 	}
 	for _, name := range names {
-		topic, mirrored := s.Topics[name]
+		topic, mirrored := state.Topics[name]
 		switch {
 		case mirrored && topic.Partitions < source[name]:
 			report(name, fmt.Sprintf("has %d partitions on the source, but only %d are mirrored", source[name], topic.Partitions),
 				"expand the topic")
-		case !mirrored && t.lineage.onlyInLineage(name) && discovery.unselected(name) == "":
+		case !mirrored && s.guard.onlyInLineage(name) && discovery.unselected(name) == "":
 			report(name, "is not mirrored: "+reasonOnlyInLineage, "")
-		case mirrored || excluded[name] == "" || s.Excluded[name]:
+		case mirrored || excluded[name] == "" || state.Excluded[name]:
 		case discovery.SameCluster && copies[name] != nil: // the route's own target topics are skipped on purpose
 		case len(discovery.Lists.Include) > 0 && discovery.SkipReason(name) == "":
 			// uReplicator's auto-whitelist has no include list. It selects only the topics that both clusters have.
 			report(name, "is selected but not mirrored: "+excluded[name], "")
 		}
 	}
+
 	lists := discovery.Lists
 	if found.ended {
 		lists = selection.Lists{}
 	}
-	lists.Added = selection.Entries(mirroredKey, s.TopicNames()...)
+	lists.Added = selection.Entries(mirroredKey, state.TopicNames()...)
 	// A promoted topic counts as mirrored, even after it has been deleted on the source.
 	known := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(names), maps.Keys(found.promoted)))))
 	problems := lists.Check(selection.Source{
 		Topics:     known,
 		SkipReason: func(topic string) string { return excluded[topic] },
 	})
-	selection.ExplainHidden(ctx, problems, t.deps.Source.HiddenTopics)
+	selection.ExplainHidden(ctx, problems, s.source.HiddenTopics)
 	for i := range problems {
 		p := &problems[i]
-		if p.Key == mirroredKey && p.Reason == selection.ReasonMissing && s.Topics[p.Text].Origin == coordination.OriginDiscovered {
-			p.Deleted, p.Hint = true, "" // a pattern selected the topic, so its name has no typing error
+		missing := p.Key == mirroredKey && p.Reason == selection.ReasonMissing
+		if missing && state.Topics[p.Text].Origin == coordination.OriginDiscovered {
+			p.Deleted = true
+			p.Hint = "" // a pattern selected the topic, so its name has no typing error
 		}
 	}
-	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s)))
-}
 
-// unknownOrigins warns about mirrored topics that the patterns do not select. They stay mirrored because it is unknown
-// whether discovery or an operator added them. Without this warning, removing such a topic from include would silently
-// have no effect.
-func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
-	if d.Exclusion == nil || d.SkipReason == nil {
-		return nil
-	}
-	names := slices.DeleteFunc(s.TopicNames(), func(name string) bool { return s.Topics[name].Origin != "" || d.SkipReason(name) == "" })
-	if len(names) == 0 {
-		return nil
-	}
-	return []selection.Problem{{
-		Entry:  selection.Entry{Key: mirroredKey, Text: names[0]},
-		Reason: fmt.Sprintf("matches no include pattern but stays mirrored, because it may have been added manually (topics affected: %d)", len(names)),
-		Hint:   "add the topic to route.topics.include to keep mirroring it, or to route.topics.exclude to stop",
-	}}
-}
-
-// RefreshTopics brings topic discovery up to date, so that each current source topic and partition is either mirrored
-// or reported as not mirrored. Deps.Source must be set.
-func (t *Term) RefreshTopics(ctx context.Context) error {
-	if t.cfg.Discovery.Interval > 0 {
-		return t.discover(ctx)
-	}
-	source, err := t.deps.Source.Counts(ctx)
-	if err != nil {
-		return fmt.Errorf("list the source's topics: %w", err)
-	}
-	t.checkSelection(ctx, source, &discoveryReport{})
-	return nil
+	s.problems.Update(s.events, slices.Concat(incomplete, problems, discovery.unknownOrigins(state)))
 }

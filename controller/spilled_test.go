@@ -18,7 +18,7 @@ func TestPartitionsWithSpilledRecordsDoNotMove(t *testing.T) {
 		liveness := &fakeLiveness{}
 		r.Controller.deps.Liveness = liveness
 		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 8))
+		require.NoError(t, term.Topics.Add(t.Context(), "orders", 8))
 		mine := []route.Partition{}
 		for n := range int32(8) {
 			p := part("orders", n)
@@ -28,10 +28,10 @@ func TestPartitionsWithSpilledRecordsDoNotMove(t *testing.T) {
 		}
 		require.Len(t, mine, 4)
 		liveness.spill("w1", mine[:3]...)
-		require.NoError(t, term.Drain(t.Context(), "w1", true))
+		require.NoError(t, term.Workers.Drain(t.Context(), "w1", true))
 		pass(5 * time.Minute)
 		require.Equal(t, map[string]int{"w1": 3, "w2": 5}, r.cluster.owners(), "a draining worker first produces its spilled records")
-		require.ErrorContains(t, term.Move(t.Context(), mine[0], "w2"), "spilled")
+		require.ErrorContains(t, term.Workers.Move(t.Context(), mine[0], "w2"), "spilled")
 		liveness.spill("w1", mine[0])
 		pass(5 * time.Minute)
 		require.Equal(t, map[string]int{"w1": 1, "w2": 7}, r.cluster.owners())

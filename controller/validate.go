@@ -4,9 +4,20 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
+
+// Validator compares the assignment with the states that the workers report, and with the topics of the source. It changes
+// nothing.
+type Validator struct {
+	log     hclog.Logger
+	metrics *metrics
+	cluster coordination.Cluster
+	source  Kafka
+}
 
 // Validation is the result of comparing the desired assignment (the Helix ideal states) with the partition states that
 // the workers report (the external views).
@@ -17,35 +28,36 @@ type Validation struct {
 }
 
 // Validate compares the current ideal states with the external views. It does no I/O.
-func (t *Term) Validate() Validation {
-	s := t.cluster.State()
-	v := Validation{Topics: len(s.Topics), Ideal: map[string]int{}, External: map[string]int{}}
-	for name, topic := range s.Topics {
-		v.Partitions += int(topic.Partitions)
+func (v *Validator) Validate() Validation {
+	state := v.cluster.State()
+	result := Validation{Topics: len(state.Topics), Ideal: map[string]int{}, External: map[string]int{}}
+	for name, topic := range state.Topics {
+		result.Partitions += int(topic.Partitions)
 		for _, workers := range topic.Assigned {
 			for id := range workers {
-				v.Ideal[id]++
+				result.Ideal[id]++
 			}
 		}
-		view := s.Views[name]
+
+		view := state.Views[name]
 		if len(view) != int(topic.Partitions) {
-			v.ErrorTopics++
+			result.ErrorTopics++
 		}
 		for _, workers := range view {
-			for id, state := range workers {
-				v.External[id]++
-				switch state {
+			for id, partitionState := range workers {
+				result.External[id]++
+				switch partitionState {
 				case coordination.Online:
-					v.Online++
+					result.Online++
 				case coordination.Offline:
-					v.Offline++
+					result.Offline++
 				case coordination.Failed:
-					v.Error++
+					result.Error++
 				}
 			}
 		}
 	}
-	return v
+	return result
 }
 
 // Discrepancy describes how the mirrored topics differ from the source.
@@ -57,20 +69,21 @@ type Discrepancy struct {
 
 // Compare fetches the partition counts of the source and compares them with the mirrored topics. It changes nothing. It
 // returns route.ErrNoSource if no source is configured.
-func (t *Term) Compare(ctx context.Context) (Discrepancy, error) {
-	if t.deps.Source == nil {
+func (v *Validator) Compare(ctx context.Context) (Discrepancy, error) {
+	if v.source == nil {
 		return Discrepancy{}, route.ErrNoSource
 	}
-	s := t.cluster.State()
+	state := v.cluster.State()
 	d := Discrepancy{Mismatched: map[string]int32{}}
-	if len(s.Topics) == 0 {
+	if len(state.Topics) == 0 {
 		return d, nil
 	}
-	counts, err := t.deps.Source.Counts(ctx, s.TopicNames()...)
+
+	counts, err := v.source.Counts(ctx, state.TopicNames()...)
 	if err != nil {
 		return d, fmt.Errorf("list the source's topics: %w", err)
 	}
-	for name, topic := range s.Topics {
+	for name, topic := range state.Topics {
 		n, ok := counts[name]
 		switch diff := max(n-topic.Partitions, topic.Partitions-n); {
 		case !ok:
@@ -83,12 +96,13 @@ func (t *Term) Compare(ctx context.Context) (Discrepancy, error) {
 	return d, nil
 }
 
-// validate is the periodic job that publishes the result of Validate as metrics.
-func (t *Term) validate(context.Context) error {
-	v := t.Validate()
-	if v.Error > 0 || v.ErrorTopics > 0 {
-		t.deps.Log.Warn("some partitions are in the ERROR state or are not running as assigned", "error_topics", v.ErrorTopics, "error_partitions", v.Error)
+// publish is the periodic job that publishes the result of Validate as metrics.
+func (v *Validator) publish(context.Context) error {
+	result := v.Validate()
+	if result.Error > 0 || result.ErrorTopics > 0 {
+		v.log.Warn("some partitions are in the ERROR state or are not running as assigned",
+			"error_topics", result.ErrorTopics, "error_partitions", result.Error)
 	}
-	t.metrics.observe(v)
+	v.metrics.observe(result)
 	return nil
 }

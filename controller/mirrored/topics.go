@@ -82,7 +82,7 @@ func (t *Topics) CheckMapping(topic, target string) error {
 func (t *Topics) Excluded() []status.Excluded {
 	reasons := t.deps.Workers.Excluded()
 	if term, err := t.deps.Term(); err == nil {
-		maps.Copy(reasons, term.Excluded())
+		maps.Copy(reasons, term.Selection.Excluded())
 	}
 
 	out := make([]status.Excluded, 0, len(reasons))
@@ -133,7 +133,7 @@ func (t *Topics) Selected(names []string) map[string]string {
 	state := term.State()
 	for _, name := range names {
 		_, assigned := state.Topics[name]
-		if assigned || term.WouldMirror(name) && term.Excluded()[name] == "" {
+		if assigned || term.Selection.WouldMirror(name) && term.Selection.Excluded()[name] == "" {
 			selected[name] = t.TargetName(name)
 		}
 	}
@@ -149,7 +149,7 @@ func (t *Topics) ForGroupSync(names []string, promoted map[string]bool) map[stri
 	if err != nil {
 		return nil
 	}
-	discovered := term.Discovered()
+	discovered := term.Selection.Discovered()
 	state := term.State()
 	known := t.deps.Workers.Current()
 
@@ -187,7 +187,7 @@ func (t *Topics) ForCutover(ctx context.Context) (map[string]cutover.Topic, erro
 		return nil, err
 	}
 
-	discovered := term.Discovered()
+	discovered := term.Selection.Discovered()
 	counts := map[string]int32{}
 	for name, topic := range term.State().Topics {
 		counts[name] = topic.Partitions
@@ -198,7 +198,7 @@ func (t *Topics) ForCutover(ctx context.Context) (map[string]cutover.Topic, erro
 			return nil, fmt.Errorf("list the checkpoints: %w", err)
 		}
 		for _, p := range stored.Partitions {
-			if term.WouldMirror(p.Topic) {
+			if term.Selection.WouldMirror(p.Topic) {
 				counts[p.Topic] = max(counts[p.Topic], p.Partition+1)
 			}
 		}
@@ -217,7 +217,7 @@ func (t *Topics) ForCutover(ctx context.Context) (map[string]cutover.Topic, erro
 func (t *Topics) LostPromotions(ctx context.Context) (map[string]cutover.Topic, error) {
 	topics := map[string]cutover.Topic{}
 	term, err := t.deps.Term()
-	if err != nil || len(term.OnlyInLineage()) == 0 {
+	if err != nil || len(term.Promotions.OnlyInLineage()) == 0 {
 		return topics, err
 	}
 	stored, err := t.deps.Store.Inventory(ctx)
@@ -227,7 +227,7 @@ func (t *Topics) LostPromotions(ctx context.Context) (map[string]cutover.Topic, 
 
 	// A failback would copy a partition without a checkpoint back in full. The count therefore ends before that partition.
 	for _, p := range slices.SortedFunc(slices.Values(stored.Partitions), route.Partition.Compare) {
-		if term.OnlyInLineage()[p.Topic] && p.Partition == topics[p.Topic].Partitions {
+		if term.Promotions.OnlyInLineage()[p.Topic] && p.Partition == topics[p.Topic].Partitions {
 			topics[p.Topic] = cutover.Topic{Target: t.TargetName(p.Topic), Partitions: p.Partition + 1}
 		}
 	}
@@ -285,7 +285,7 @@ func (t *Topics) MayDiscover(discovers bool, promoting []metasync.Topic) func(pr
 	named := map[string]bool{} // the target topics of the names in the configuration
 	for _, name := range slices.Concat(selection.Literals(patterns.Include), patterns.Mapped) {
 		mapped, renamed := t.deps.Mapping.Sources(rename(name))
-		named[rename(name)] = slices.ContainsFunc(append(mapped, renamed...), term.WouldMirror)
+		named[rename(name)] = slices.ContainsFunc(append(mapped, renamed...), term.Selection.WouldMirror)
 	}
 	for _, topic := range promoting {
 		delete(named, topic.Target)

@@ -34,7 +34,7 @@ func (c *CatchUp) WaitCaughtUp(ctx context.Context, topic string, limit int64) (
 	waiting, endWait := context.WithCancel(ctx)
 	var commits sync.WaitGroup
 	commits.Go(func() { c.Workers.RequestCommits(waiting) })
-	present, ok, err = term.CaughtUp(ctx, topic, limit)
+	present, ok, err = term.Lag.CaughtUp(ctx, topic, limit)
 	endWait()
 	commits.Wait()
 	if !ok {
@@ -45,7 +45,7 @@ func (c *CatchUp) WaitCaughtUp(ctx context.Context, topic string, limit int64) (
 	if err = ctx.Err(); err != nil {
 		return present, false, err
 	}
-	err = term.MeasureLag(ctx)
+	err = term.Lag.Measure(ctx)
 	return present, err == nil, err
 }
 

@@ -214,7 +214,7 @@ func (c *Collector) addOwnFacts(facts *status.Facts, known *reports.Snapshot, no
 // addLeaderFacts adds the assignment, the reports of all live workers, and the results of the leader's jobs.
 func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, known *reports.Snapshot, now time.Time) {
 	facts.CompleteAt = now
-	facts.Topics = term.TopicsObservation(now)
+	facts.Topics = term.Selection.Observation(now)
 	facts.Inventory = c.observeInventory(now)
 	facts.Ignore = c.deps.Ignored()
 	facts.Groups = status.Observed(now) // without group sync, the inventory reports the groups
@@ -246,7 +246,7 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 			p := assigned(s, id, known.Partition(topic.Owner(n), id) != nil)
 			p.TargetTopic = target
 			p.RecoveryPointSeconds = c.deps.Progress.recoveryPointSeconds(known.Progress(id, p.Worker, now))
-			sample, measured := term.Lags().Latest(id)
+			sample, measured := term.Lag.Table().Latest(id)
 			if measured && len(facts.Source.Conditions) == 0 { // during an outage, the measurement is old
 				addMeasuredLag(sample, &p)
 			}

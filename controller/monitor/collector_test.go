@@ -116,7 +116,7 @@ func newViewRig(t *testing.T) viewRig {
 		LiveWorkers: func() []string {
 			term, err := c.Term()
 			require.NoError(t, err)
-			return term.LiveWorkers()
+			return term.Workers.LiveWorkers()
 		},
 	})
 	return viewRig{withoutFeatures(c, poller, "c1"), t, backend, c, workers}
@@ -161,7 +161,7 @@ func leadingRig(t *testing.T, worker *remoteWorker) (r viewRig, leave func()) {
 	leave = r.join("w1", worker)
 	term, err := r.controller.Term()
 	require.NoError(t, err)
-	require.NoError(t, term.Add(t.Context(), "orders", 1))
+	require.NoError(t, term.Topics.Add(t.Context(), "orders", 1))
 	r.await(func(s *coordination.State) bool { return s.Views["orders"][0]["w1"] == coordination.Online })
 	return r, leave
 }

@@ -152,7 +152,7 @@ func (r *Progress) progressOf(ctx context.Context, term *controller.Term) []lag.
 // Before the first topic discovery, the offsets of all topics would be deleted as no longer mirrored.
 func (r *Progress) groupState(ctx context.Context) (lag.GroupState, bool) {
 	term, err := r.deps.Term()
-	if err != nil || !term.Discovered() {
+	if err != nil || !term.Selection.Discovered() {
 		return lag.GroupState{}, false
 	}
 	stored, err := r.deps.Store.Route(ctx)

@@ -57,7 +57,7 @@ func (b *Rebinder) Rebind(ctx context.Context) error {
 
 	change := fmt.Sprintf("the IDs of %s and %s were %s and %s, and are %s and %s now",
 		b.Source.Config.Label(), b.Target.Config.Label(), oldSource, oldTarget, source, target)
-	if topics := term.Topics(); len(topics) > 0 {
+	if topics := term.State().TopicNames(); len(topics) > 0 {
 		return fmt.Errorf("%w: a cluster was replaced (%s), but route %s still mirrors %d topics, such as %s; "+
 			"fail them over or remove them first",
 			route.ErrInvalid, change, b.Route.Key(), len(topics), topics[0])

@@ -118,7 +118,7 @@ func (t *Translator) undiscovered() error {
 	if err != nil {
 		return err
 	}
-	if !term.Discovered() {
+	if !term.Selection.Discovered() {
 		return errors.New("cannot translate offsets before the topics are discovered; `causeway status` shows the reason")
 	}
 	return nil

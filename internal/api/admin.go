@@ -68,12 +68,15 @@ func (l leadership) Admin() (Admin, bool) {
 	if err != nil {
 		return nil, false
 	}
-	return termAdmin{term, term.Backups}, true
+	return termAdmin{term.Topics, term.Partitions, term.Workers, term.Rebalancer, term.Backups}, true
 }
 
 // termAdmin implements Admin.
 type termAdmin struct {
-	*controller.Term
+	*controller.TopicCommands
+	*controller.PartitionCommands
+	*controller.WorkerCommands
+	*controller.Rebalancer
 	*backup.Service
 }
 

@@ -219,7 +219,7 @@ func TestProcessWithTheOldFileDoesNotBypassANewFilter(t *testing.T) {
 
 	term, err := leader.route.Controller.Term()
 	require.NoError(t, err)
-	require.NoError(t, term.Move(t.Context(), route.Partition{Topic: "customers"}, "p1"))
+	require.NoError(t, term.Workers.Move(t.Context(), route.Partition{Topic: "customers"}, "p1"))
 	leader.await(t, status.FingerprintMismatch, "p1", route.KeyOverrides)
 	d.produce("customers", "secret")
 	d.produce("customers", "public")
@@ -267,8 +267,8 @@ func TestLeaderWithTheOldFileDoesNotUndoARollingChange(t *testing.T) {
 	d.produce("customers", "public")
 	term, err := second.route.Controller.Term()
 	require.NoError(t, err)
-	require.NoError(t, term.RefreshTopics(t.Context()))
-	require.Equal(t, []string{"customers", "orders"}, term.Topics())
+	require.NoError(t, term.Discoverer.Refresh(t.Context()))
+	require.Equal(t, []string{"customers", "orders"}, term.State().TopicNames())
 
 	require.NoError(t, second.routes.reload(d.file(next...)))
 	d.requireCopy("customers")
@@ -305,7 +305,7 @@ func TestOutdatedLeaderAddsNoTopicToARunTimeRoute(t *testing.T) {
 			require.NoError(t, first.routes.reload(d.file(including("orders"), change)))
 			term, err := first.route.Controller.Term()
 			require.NoError(t, err)
-			require.NoError(t, term.RefreshTopics(t.Context()))
+			require.NoError(t, term.Discoverer.Refresh(t.Context()))
 			first.end(t)
 			second.await(t, status.LeaderOutdated)
 			d.produce("customers", "secret")
@@ -341,9 +341,9 @@ func TestProcessStopsATopicThatItHasDeselectedButNotOneThatWasAddedByHand(t *tes
 	leader, other := d.start("p0", both), d.start("p1", both)
 	term, err := leader.route.Controller.Term()
 	require.NoError(t, err)
-	require.NoError(t, term.Add(t.Context(), "manual", rolloutPartitions))
+	require.NoError(t, term.Topics.Add(t.Context(), "manual", rolloutPartitions))
 	for _, topic := range []string{"manual", "customers"} {
-		require.NoError(t, term.Move(t.Context(), route.Partition{Topic: topic}, "p1"))
+		require.NoError(t, term.Workers.Move(t.Context(), route.Partition{Topic: topic}, "p1"))
 		d.awaitCopying(other, topic)
 	}
 	require.NoError(t, other.routes.reload(d.file(including("orders", "other"))))
@@ -509,9 +509,9 @@ func (m *rolloutModel) leader() (i int) {
 func (m *rolloutModel) settle(leader *mirrorProcess) {
 	term, err := leader.route.Controller.Term()
 	require.NoError(m.t, err)
-	require.NoError(m.t, term.RefreshTopics(m.t.Context()))
+	require.NoError(m.t, term.Discoverer.Refresh(m.t.Context()))
 	if slices.ContainsFunc(m.steps[:m.enforced], func(step rolloutStep) bool { return step.topic == "customers" }) {
-		require.Contains(m.t, term.Topics(), "customers", "the leader has dropped a new topic")
+		require.Contains(m.t, term.State().TopicNames(), "customers", "the leader has dropped a new topic")
 	}
 	leader.awaitVerdict(m.t, func(status.Route) bool { // each partition is copied or is waiting
 		var reports []*status.Report

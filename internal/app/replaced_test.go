@@ -76,7 +76,7 @@ func resumeOrders(t *testing.T, r *Route) {
 			SourceTopicID: source.Topics["orders"].ID, TargetTopicID: target.Topics["orders"].ID,
 		}))
 	}
-	require.NoError(t, termOf(t, r).ResumeTopics(ctx, map[string]int32{"orders": rolloutPartitions}))
+	require.NoError(t, termOf(t, r).Promotions.ResumeTopics(ctx, map[string]int32{"orders": rolloutPartitions}))
 }
 
 func withRoles(id string, worker, leads bool) Program {
@@ -163,7 +163,7 @@ func TestRouteWithStateElsewhereIsReboundToAReplacedTarget(t *testing.T) {
 	r, _ := p.routes.Route(route.DefaultName)
 	awaitCondition(t, r, status.TargetUnreachable)
 	require.Zero(t, ordersOn(d.target))
-	require.NoError(t, termOf(t, r).StopTopics(ctx, []string{"orders"}))
+	require.NoError(t, termOf(t, r).Promotions.StopTopics(ctx, []string{"orders"}))
 	require.NoError(t, r.Controller.Rebinder.Rebind(ctx))
 	stored, err := r.backend.Store.Route(ctx)
 	require.NoError(t, err)

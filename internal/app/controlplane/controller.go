@@ -146,7 +146,7 @@ func (c *Controller) newPoller() *reports.Poller {
 		NewClient: workerClients(&http.Client{Transport: c.deps.Transport}, route.Direction(c.file.RouteName().Key())),
 		LiveWorkers: func() []string {
 			if term, err := c.Term(); err == nil {
-				return term.LiveWorkers()
+				return term.Workers.LiveWorkers()
 			}
 			return nil
 		},

@@ -100,7 +100,7 @@ func (m *cutoverMirror) Discover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return term.RefreshTopics(ctx)
+	return term.Discoverer.Refresh(ctx)
 }
 
 // Topics implements cutover.Mirror.
@@ -111,7 +111,7 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]cutover.Topic, e
 // Unmirrored implements cutover.Mirror.
 func (m *cutoverMirror) Unmirrored() []string {
 	if term, err := m.term(); err == nil {
-		return term.Unmirrored()
+		return term.Selection.Unmirrored()
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (m *cutoverMirror) Stop(ctx context.Context, topics []string) error {
 	if err != nil {
 		return err
 	}
-	return term.StopTopics(ctx, topics)
+	return term.Promotions.StopTopics(ctx, topics)
 }
 
 // Stopped implements cutover.Mirror.
@@ -185,7 +185,7 @@ func (m *cutoverMirror) Resume(ctx context.Context, topics map[string]int32) err
 	if err = m.lineage.End(ctx, topics); err != nil {
 		return fmt.Errorf("remove the promotions from the route's lineage records on the target: %w", err)
 	}
-	return term.ResumeTopics(ctx, topics)
+	return term.Promotions.ResumeTopics(ctx, topics)
 }
 
 // OnlyMarked implements cutover.Mirror.

@@ -79,7 +79,7 @@ func (d *deadLetters) check(topic string) error {
 	if err != nil {
 		return err
 	}
-	if _, _, err = term.Topic(topic); err != nil {
+	if _, _, err = term.Topics.Topic(topic); err != nil {
 		return err
 	}
 	if d.queue == nil {

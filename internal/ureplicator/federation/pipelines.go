@@ -109,7 +109,7 @@ func (ps *pipelines) change(ctx context.Context, pipeline rest.Pipeline, do func
 		return err
 	}
 	err = do(term)
-	if isNew && len(term.Topics()) == 0 {
+	if isNew && len(term.State().TopicNames()) == 0 {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
 		// A new route without topics is removed again, above all if the change has failed.
@@ -124,7 +124,7 @@ func (ps *pipelines) AddTopic(ctx context.Context, p rest.Pipeline, topic string
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return ps.change(ctx, p, func(term *controller.Term) error {
-		_, err := term.AddFromSource(ctx, topic)
+		_, err := term.Topics.AddFromSource(ctx, topic)
 		return err
 	})
 }

@@ -253,7 +253,7 @@ func (m *Manager) balancing(terms map[Pipeline]*controller.Term) map[string]any 
 		body[m.controllerName(p, len(terms))] = map[string]any{
 			"pipeline":    p.String(),
 			"hostname":    m.cfg.ID,
-			"autoBalance": term.Balancing(),
+			"autoBalance": term.Rebalancer.Balancing(),
 		}
 	}
 	return body
@@ -301,7 +301,7 @@ func (m *Manager) rebalance(req request, force bool) error {
 	}
 	terms, err := m.terms(req.Context())
 	for term := range maps.Values(terms) {
-		_, failure := term.Rebalance(req.Context())
+		_, failure := term.Rebalancer.Rebalance(req.Context())
 		err = errors.Join(err, failure)
 	}
 	return err
@@ -325,7 +325,7 @@ func (m *Manager) setBalancing(w http.ResponseWriter, req request) {
 	execution := map[string]string{}
 	for p, term := range terms {
 		result := "success"
-		if term.SetBalancing(req.Context(), on) != nil {
+		if term.Rebalancer.SetBalancing(req.Context(), on) != nil {
 			result = "failed"
 		}
 		execution[m.controllerName(p, len(terms))] = result

@@ -36,7 +36,7 @@ func (m *Manager) listTopics(w http.ResponseWriter, terms map[Pipeline]*controll
 	topics := map[string]map[string]any{}
 	for p, term := range terms {
 		holder := map[string]any{"controller": m.cfg.ID, "route": p.route(), "workers": liveWorkers(term)}
-		for _, topic := range term.Topics() {
+		for _, topic := range term.State().TopicNames() {
 			if topics[topic] == nil {
 				topics[topic] = map[string]any{}
 			}
@@ -59,7 +59,7 @@ func (m *Manager) describeTopic(w http.ResponseWriter, terms map[Pipeline]*contr
 	views := map[string]any{}
 	workers := map[string][]string{}
 	for p, term := range terms {
-		if topic, view, err := term.Topic(name); err == nil {
+		if topic, view, err := term.Topics.Topic(name); err == nil {
 			views[p.route()], workers[p.route()] = topicView(name, topic.Assigned, view), liveWorkers(term)
 		}
 	}
@@ -155,7 +155,7 @@ func (m *Manager) expand(req request, name, count string) error {
 	if err != nil {
 		return err
 	}
-	topic, _, err := term.Topic(name)
+	topic, _, err := term.Topics.Topic(name)
 	if err != nil {
 		return err
 	}
@@ -167,11 +167,11 @@ func (m *Manager) expand(req request, name, count string) error {
 		const text = "New partition %d is not bigger than current partition %d of topic %s, abandon expanding topic!"
 		return fmt.Errorf(text, wanted, topic.Partitions, name) //nolint:staticcheck // clients parse the exact text
 	}
-	inSource, err := term.InSource(req.Context(), name)
+	inSource, err := term.Topics.InSource(req.Context(), name)
 	if err != nil {
 		return err
 	}
-	return term.Expand(req.Context(), name, inSource)
+	return term.Topics.Expand(req.Context(), name, inSource)
 }
 
 func (m *Manager) deleteTopic(w http.ResponseWriter, req request) {
@@ -187,7 +187,7 @@ func (m *Manager) deleteTopic(w http.ResponseWriter, req request) {
 	}
 	term, err := m.federation.Term(req.Context(), p)
 	if err == nil {
-		err = term.Delete(req.Context(), topic)
+		err = term.Topics.Delete(req.Context(), topic)
 	}
 	switch {
 	case err == nil:

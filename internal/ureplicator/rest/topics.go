@@ -19,7 +19,7 @@ import (
 func (*Controller) getTopics(w http.ResponseWriter, req request) {
 	name := req.arg(0)
 	if name == "" {
-		topics := req.term.Topics()
+		topics := req.term.State().TopicNames()
 		if len(topics) == 0 {
 			writeText(w, http.StatusOK, "No topic is added in MirrorMaker Controller!")
 			return
@@ -27,7 +27,7 @@ func (*Controller) getTopics(w http.ResponseWriter, req request) {
 		writeText(w, http.StatusOK, "Current serving topics: [%s]", strings.Join(topics, ", "))
 		return
 	}
-	topic, view, err := req.term.Topic(name)
+	topic, view, err := req.term.Topics.Topic(name)
 	if err != nil {
 		writeText(w, http.StatusNotFound, "Failed to get ExternalView for topic: %s, it is not existed!", name)
 		return
@@ -123,7 +123,7 @@ func (c *Controller) postTopic(w http.ResponseWriter, req request) {
 	switch {
 	case errors.Is(err, errNoBody) && req.arg(0) != "" && c.cfg.UseSource:
 		body.topic = req.arg(0)
-		body.partitions, err = req.term.AddFromSource(req.Context(), body.topic)
+		body.partitions, err = req.term.Topics.AddFromSource(req.Context(), body.topic)
 	case err != nil:
 		writeException(w, req, err)
 		return
@@ -134,7 +134,7 @@ func (c *Controller) postTopic(w http.ResponseWriter, req request) {
 			Reason: "must not be negative",
 		}
 	default:
-		err = req.term.Add(req.Context(), body.topic, body.partitions)
+		err = req.term.Topics.Add(req.Context(), body.topic, body.partitions)
 	}
 	switch {
 	case err == nil:
@@ -154,7 +154,7 @@ func (c *Controller) postTopic(w http.ResponseWriter, req request) {
 func (*Controller) putTopic(w http.ResponseWriter, req request) {
 	body, err := parseTopic(req.Request)
 	if err == nil {
-		err = req.term.Expand(req.Context(), body.topic, body.partitions)
+		err = req.term.Topics.Expand(req.Context(), body.topic, body.partitions)
 	}
 	switch {
 	case err == nil:
@@ -172,7 +172,7 @@ func (*Controller) deleteTopic(w http.ResponseWriter, req request) {
 		writeText(w, http.StatusNotFound, "Failed to delete not existed topic: null")
 		return
 	}
-	switch err := req.term.Delete(req.Context(), name); {
+	switch err := req.term.Topics.Delete(req.Context(), name); {
 	case err == nil:
 		writeText(w, http.StatusOK, "Successfully finished delete topic: %s", name)
 	case errors.Is(err, route.ErrNotFound):
@@ -183,7 +183,7 @@ func (*Controller) deleteTopic(w http.ResponseWriter, req request) {
 }
 
 func (c *Controller) getHealth(w http.ResponseWriter, req request) {
-	measured := req.term.Lags().MeasuredAt()
+	measured := req.term.Lag.Table().MeasuredAt()
 	if measured.IsZero() { // no lag measurement has run yet
 		measured = req.term.StartTime()
 	}
@@ -199,7 +199,7 @@ func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 		d := controller.Discrepancy{}
 		err := route.ErrNoSource
 		if c.cfg.UseSource {
-			d, err = req.term.Compare(req.Context())
+			d, err = req.term.Validator.Compare(req.Context())
 		}
 		switch {
 		case errors.Is(err, route.ErrNoSource):
@@ -216,7 +216,7 @@ func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 		}
 		return
 	}
-	v := req.term.Validate()
+	v := req.term.Validator.Validate()
 	writeJSON(w, map[string]any{
 		"numTopics":                 v.Topics,
 		"numTopicPartitions":        v.Partitions,
@@ -232,10 +232,10 @@ func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 // lagOf returns the latest lag measurement of a partition. For a lagging partition, the result comes from Table.Lagging,
 // and its Time field is an estimate.
 func lagOf(t *controller.Term, p route.Partition) (lag.Sample, bool) {
-	if sample, lagging := t.Lags().Lagging(p, time.Now()); lagging {
+	if sample, lagging := t.Lag.Table().Lagging(p, time.Now()); lagging {
 		return sample, true
 	}
-	return t.Lags().Latest(p)
+	return t.Lag.Table().Latest(p)
 }
 
 // lagBody returns a partition's lag in the format of GET /offset.
@@ -275,7 +275,7 @@ func (*Controller) getOffset(w http.ResponseWriter, req request) {
 }
 
 func (*Controller) getNoProgress(w http.ResponseWriter, req request) {
-	stalled := req.term.Lags().Stalled()
+	stalled := req.term.Lag.Table().Stalled()
 	if len(stalled) == 0 {
 		writeJSON(w, map[string]any{})
 		return
@@ -283,7 +283,7 @@ func (*Controller) getNoProgress(w http.ResponseWriter, req request) {
 	var topics []map[string]any
 	for _, p := range stalled {
 		entry := map[string]any{"topic": p.Topic, "partition": p.Partition}
-		if topic, view, err := req.term.Topic(p.Topic); err == nil {
+		if topic, view, err := req.term.Topics.Topic(p.Topic); err == nil {
 			for worker := range topic.Assigned[p.Partition] {
 				entry["idealWorker"] = worker
 			}
@@ -298,7 +298,7 @@ func (*Controller) getNoProgress(w http.ResponseWriter, req request) {
 
 func (*Controller) getBlacklist(w http.ResponseWriter, req request) {
 	list := []map[string]any{}
-	for _, p := range req.term.Blacklisted() {
+	for _, p := range req.term.Partitions.Blacklisted() {
 		list = append(list, map[string]any{"topic": p.Topic, "partition": p.Partition})
 	}
 	writeJSON(w, map[string]any{"blacklist": list})
@@ -327,7 +327,7 @@ func (*Controller) postBlacklist(w http.ResponseWriter, req request) {
 			return
 		}
 	}
-	err = req.term.Blacklist(req.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off)
+	err = req.term.Partitions.Blacklist(req.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off)
 	switch {
 	case err == nil:
 		writeText(w, http.StatusOK, "OK")

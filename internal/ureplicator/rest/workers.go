@@ -20,7 +20,7 @@ const (
 
 // rateOf returns the measured rate of a partition, or uReplicator's default if there is no current measurement.
 func rateOf(t *controller.Term, w controller.Load, p route.Partition) controller.Rate {
-	if rate, ok := t.Rate(p); ok && w.Silent == 0 {
+	if rate, ok := t.Workers.Rate(p); ok && w.Silent == 0 {
 		return rate
 	}
 	return controller.Rate{Bytes: unmeasuredBytes, Messages: unmeasuredMessages}
@@ -34,7 +34,7 @@ func (*Controller) getInstances(w http.ResponseWriter, req request) {
 	all := []string{}
 	draining := []string{}
 	instances := map[string][]string{}
-	for _, worker := range req.term.Loads() {
+	for _, worker := range req.term.Workers.Loads() {
 		if worker.Live {
 			all = append(all, worker.ID)
 		}
@@ -59,7 +59,7 @@ func (*Controller) getInstances(w http.ResponseWriter, req request) {
 func (c *Controller) postInstance(w http.ResponseWriter, req request) {
 	worker := req.arg(0)
 	if worker == "" {
-		switch _, err := req.term.Rebalance(req.Context()); {
+		switch _, err := req.term.Rebalancer.Rebalance(req.Context()); {
 		case errors.Is(err, route.ErrNotLeader):
 			noLeader(w)
 			return
@@ -71,7 +71,7 @@ func (c *Controller) postInstance(w http.ResponseWriter, req request) {
 		writeText(w, http.StatusOK, "Cluster is rebalanced\n")
 		return
 	}
-	if err := req.term.Drain(req.Context(), worker, false); err != nil {
+	if err := req.term.Workers.Drain(req.Context(), worker, false); err != nil {
 		writeFailure(w, err, "Failed to whitelist instance %s, with exception: %s", worker, c.workerError(worker, err))
 		return
 	}
@@ -84,7 +84,7 @@ func (c *Controller) deleteInstance(w http.ResponseWriter, req request) {
 		writeText(w, http.StatusOK, "Instance name is required to blacklist")
 		return
 	}
-	if err := req.term.Drain(req.Context(), worker, true); err != nil {
+	if err := req.term.Workers.Drain(req.Context(), worker, true); err != nil {
 		writeFailure(w, err, "Failed to blacklist instance %s, with exception: %s", worker, c.workerError(worker, err))
 		return
 	}
@@ -104,7 +104,7 @@ func noOption(w http.ResponseWriter) { writeJSON(w, map[string]any{"opt": "No va
 func (c *Controller) getAdmin(w http.ResponseWriter, req request) {
 	switch strings.ToLower(req.arg(0)) {
 	case "autobalancing_status":
-		writeJSON(w, map[string]any{"auto_balancing": req.term.Balancing()})
+		writeJSON(w, map[string]any{"auto_balancing": req.term.Rebalancer.Balancing()})
 	case "workloadinfo":
 		writeJSON(w, c.workload(req.term))
 	default:
@@ -119,7 +119,7 @@ func (*Controller) postAdmin(w http.ResponseWriter, req request) {
 		noOption(w)
 		return
 	}
-	switch err := req.term.SetBalancing(req.Context(), on); {
+	switch err := req.term.Rebalancer.SetBalancing(req.Context(), on); {
 	case errors.Is(err, route.ErrNotLeader):
 		noLeader(w)
 		return
@@ -127,7 +127,7 @@ func (*Controller) postAdmin(w http.ResponseWriter, req request) {
 		writeException(w, req, err)
 		return
 	}
-	writeJSON(w, map[string]any{"opt": opt, "auto_balancing": req.term.Balancing()})
+	writeJSON(w, map[string]any{"opt": opt, "auto_balancing": req.term.Rebalancer.Balancing()})
 }
 
 // load is the total throughput of a set of partitions.
@@ -165,7 +165,7 @@ func (c *Controller) workload(term *controller.Term) map[string]any {
 	var total load
 	workers := []map[string]any{}
 	lagging := 0
-	for _, worker := range term.Loads() {
+	for _, worker := range term.Workers.Loads() {
 		if !serving(worker) || len(worker.Partitions) == 0 {
 			continue
 		}
@@ -175,7 +175,7 @@ func (c *Controller) workload(term *controller.Term) map[string]any {
 			rate := rateOf(term, worker, p)
 			own.add(rate)
 			total.add(rate)
-			if lag, ok := term.Lags().Lagging(p, time.Now()); ok {
+			if lag, ok := term.Lag.Table().Lagging(p, time.Now()); ok {
 				entry := lagBody(lag)
 				entry["topicName"], entry["partitionId"] = p.Topic, p.Partition
 				laggingPartitions = append(laggingPartitions, entry)
@@ -197,7 +197,7 @@ func (c *Controller) workload(term *controller.Term) map[string]any {
 	}
 	expected += max(0, lagging-int(float64(len(workers))*c.cfg.DedicatedRatio))
 	return map[string]any{
-		"autoBalancingEnabled": term.Balancing(),
+		"autoBalancingEnabled": term.Rebalancer.Balancing(),
 		"numOfExpectedWorkers": expected,
 		"numOfLaggingWorkers":  lagging,
 		"topicWorkload":        total.body(),

@@ -106,7 +106,7 @@ func (r *fixture) join(t *testing.T, name string) {
 // online waits until the given number of partitions is online.
 func online(t *testing.T, term *controller.Term, partitions int) {
 	t.Helper()
-	testkit.AwaitTrue(t, func() bool { return term.Validate().Online == partitions }, "%d partitions online", partitions)
+	testkit.AwaitTrue(t, func() bool { return term.Validator.Validate().Online == partitions }, "%d partitions online", partitions)
 }
 
 func TestExistingUReplicatorClusterIsAdopted(t *testing.T) {
@@ -130,12 +130,12 @@ func TestExistingUReplicatorClusterIsAdopted(t *testing.T) {
 	r.join(t, "w_1")
 	term := r.start(t)
 	testkit.AwaitTrue(t, func() bool {
-		topic, view, err := term.Topic("orders")
+		topic, view, err := term.Topics.Topic("orders")
 		return err == nil && topic.Owner(2) == "w_1" && view[0]["w_1"] == coordination.Online && view[2]["w_1"] == coordination.Online
 	}, "a partition without a worker gets one")
-	require.Equal(t, []route.Partition{part("orders", 1)}, term.Blacklisted())
+	require.Equal(t, []route.Partition{part("orders", 1)}, term.Partitions.Blacklisted())
 	require.Equal(t, map[string]bool{"gone": true}, term.State().Excluded)
-	require.NoError(t, term.Add(ctx, "payments", 2))
+	require.NoError(t, term.Topics.Add(ctx, "payments", 2))
 	online(t, term, 4)
 }
 
@@ -155,8 +155,8 @@ func TestMalformedSettingsDoNotPreventLeadership(t *testing.T) {
 			require.NoError(t, r.session.Put(ctx, r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors", []byte(text)))
 			r.join(t, "w_1")
 			term := r.start(t)
-			require.True(t, term.Balancing())
-			require.NoError(t, term.Add(ctx, "orders", 1))
+			require.True(t, term.Rebalancer.Balancing())
+			require.NoError(t, term.Topics.Add(ctx, "orders", 1))
 			online(t, term, 1)
 		})
 	}
@@ -176,19 +176,19 @@ func TestUnreadableIdealStateIsKeptAndBlocksNoOtherTopic(t *testing.T) {
 	r.join(t, "w_1")
 	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Usable() })
 	var invalid *route.InvalidError
-	require.ErrorAs(t, term.Expand(ctx, "before", 2), &invalid, "as discovery does")
-	require.ErrorAs(t, term.Add(ctx, "before", 2), &invalid)
-	require.ErrorAs(t, term.Move(ctx, part("before", 0), "w_1"), &invalid)
+	require.ErrorAs(t, term.Topics.Expand(ctx, "before", 2), &invalid, "as discovery does")
+	require.ErrorAs(t, term.Topics.Add(ctx, "before", 2), &invalid)
+	require.ErrorAs(t, term.Workers.Move(ctx, part("before", 0), "w_1"), &invalid)
 
-	require.NoError(t, term.Add(ctx, "later", 1))
-	require.NoError(t, term.Add(ctx, "good", 1))
+	require.NoError(t, term.Topics.Add(ctx, "later", 1))
+	require.NoError(t, term.Topics.Add(ctx, "good", 1))
 	online(t, term, 2)
 	_, err := r.session.Set(ctx, r.cluster.Root()+"/IDEALSTATES/later", []byte(unreadable), helix.AnyVersion)
 	require.NoError(t, err)
 	r.join(t, "w_2")
 	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_2"].Usable() })
-	require.NoError(t, term.Drain(ctx, "w_1", true))
-	_, err = term.Rebalance(ctx)
+	require.NoError(t, term.Workers.Drain(ctx, "w_1", true))
+	_, err = term.Rebalancer.Rebalance(ctx)
 	require.NoError(t, err)
 	require.Equal(t, "w_2", term.State().Topics["good"].Owner(0))
 	require.Equal(t, map[string]bool{"before": true, "later": true}, term.State().Unreadable)
@@ -203,12 +203,12 @@ func TestUnreadableIdealStateIsKeptAndBlocksNoOtherTopic(t *testing.T) {
 	require.NoError(t, err)
 	_, err = r.session.Set(ctx, r.cluster.Root()+"/IDEALSTATES/later", repaired, helix.AnyVersion)
 	require.NoError(t, err)
-	require.NoError(t, term.Delete(ctx, "before"))
+	require.NoError(t, term.Topics.Delete(ctx, "before"))
 	testkit.AwaitTrue(t, func() bool {
 		s := term.State()
 		return len(s.Unreadable) == 0 && s.Topics["later"].Partitions == 3
 	})
-	require.NoError(t, term.Add(ctx, "before", 2))
+	require.NoError(t, term.Topics.Add(ctx, "before", 2))
 }
 
 // Regression test: a mistyped partition count exhausted the leader's memory.
@@ -230,13 +230,13 @@ func TestAdminWritesReplaceUnreadableRecords(t *testing.T) {
 	term := r.start(t)
 	r.join(t, "w_1")
 	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Usable() })
-	require.NoError(t, term.Add(ctx, "orders", 1))
+	require.NoError(t, term.Topics.Add(ctx, "orders", 1))
 	for _, path := range []string{"topics/orders", "commands/orders/0", "pins/orders/0"} {
 		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property(propertyNode)+"/"+path, []byte(`{"id":"x"`)))
 	}
-	require.NoError(t, term.PauseTopic(ctx, "orders", true))
-	require.NoError(t, term.Retry(ctx, part("orders", 0)))
-	require.NoError(t, term.Move(ctx, part("orders", 0), "w_1"))
+	require.NoError(t, term.Partitions.PauseTopic(ctx, "orders", true))
+	require.NoError(t, term.Partitions.Retry(ctx, part("orders", 0)))
+	require.NoError(t, term.Workers.Move(ctx, part("orders", 0), "w_1"))
 	for _, path := range []string{"topics/orders", "commands/orders/0", "pins/orders/0"} {
 		_, _, err := r.session.GetRecord(ctx, r.cluster.Property(propertyNode)+"/"+path, nil)
 		require.NoError(t, err, path)
@@ -249,15 +249,15 @@ func TestFormerLeaderCannotExcludeTopics(t *testing.T) {
 	r := newFixture(t)
 	ctx := t.Context()
 	term := r.start(t)
-	require.NoError(t, term.Exclude(ctx, "before", true))
-	require.NoError(t, term.Exclude(ctx, "before", true), "repeating the call is not an error")
+	require.NoError(t, term.Topics.Exclude(ctx, "before", true))
+	require.NoError(t, term.Topics.Exclude(ctx, "before", true), "repeating the call is not an error")
 	at := r.cluster.Property(propertyNode, "epoch")
 	text, _, err := r.session.Get(ctx, at, nil)
 	require.NoError(t, err)
 	_, err = r.session.Set(ctx, at, text, helix.AnyVersion) // simulates the next leader
 	require.NoError(t, err)
-	require.ErrorIs(t, term.Exclude(ctx, "x", true), route.ErrNotLeader)
-	require.ErrorIs(t, term.Exclude(ctx, "before", false), route.ErrNotLeader)
+	require.ErrorIs(t, term.Topics.Exclude(ctx, "x", true), route.ErrNotLeader)
+	require.ErrorIs(t, term.Topics.Exclude(ctx, "before", false), route.ErrNotLeader)
 	names, err := r.session.Children(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS", nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"before"}, names)
@@ -289,7 +289,7 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	r.join(t, "w_1")
 	ctx := t.Context()
 	admin := helix.NewAdmin(r.session, r.cluster)
-	require.NoError(t, term.Add(ctx, "orders", 2))
+	require.NoError(t, term.Topics.Add(ctx, "orders", 2))
 	online(t, term, 2)
 	require.NoError(t, r.session.Update(ctx, r.cluster.Root()+"/IDEALSTATES/orders", "orders", func(record *helix.Record) error {
 		s := helix.IdealState{Record: record}
@@ -297,7 +297,7 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 		s.Assign("0", "w_1", helix.Offline)
 		return nil
 	}))
-	require.NoError(t, term.Expand(ctx, "orders", 3))
+	require.NoError(t, term.Topics.Expand(ctx, "orders", 3))
 	ideal, err := admin.IdealState(ctx, "orders")
 	require.NoError(t, err)
 	require.Equal(t, 3, ideal.Partitions())
@@ -305,15 +305,15 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	require.Equal(t, map[string]string{"w_1": "OFFLINE"}, ideal.Record.Map["0"])
 
 	require.NoError(t, admin.SetConfig(ctx, map[string]string{"AutoBalancing": "disable"}))
-	testkit.AwaitTrue(t, func() bool { return !term.Balancing() })
+	testkit.AwaitTrue(t, func() bool { return !term.Rebalancer.Balancing() })
 	require.NoError(t, admin.AddTag(ctx, "w_1", "blacklisted"))
 	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Draining })
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/x", nil))
 	testkit.AwaitTrue(t, func() bool { return term.State().Excluded["x"] })
-	require.NoError(t, term.Exclude(ctx, "x", false))
-	require.NoError(t, term.Delete(ctx, "orders"))
-	require.NoError(t, term.Add(ctx, "orders", 1), "a topic may be added again at once")
-	require.ErrorIs(t, term.Drain(ctx, "nosuch", true), route.ErrNotFound)
+	require.NoError(t, term.Topics.Exclude(ctx, "x", false))
+	require.NoError(t, term.Topics.Delete(ctx, "orders"))
+	require.NoError(t, term.Topics.Add(ctx, "orders", 1), "a topic may be added again at once")
+	require.ErrorIs(t, term.Workers.Drain(ctx, "nosuch", true), route.ErrNotFound)
 }
 
 // Regression test: it must be possible to move a partition to a worker that was just enabled. A late watch event may
@@ -325,8 +325,8 @@ func TestEnabledWorkerDoesNotDrainAgain(t *testing.T) {
 	r.join(t, "w_1")
 	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Usable() })
 	for range 20 {
-		require.NoError(t, term.Drain(t.Context(), "w_1", true))
-		require.NoError(t, term.Drain(t.Context(), "w_1", false))
+		require.NoError(t, term.Workers.Drain(t.Context(), "w_1", true))
+		require.NoError(t, term.Workers.Drain(t.Context(), "w_1", false))
 		r.backend.cluster.Load().refresh() // applies the ZooKeeper watch events that have arrived so far
 		require.False(t, term.State().Workers["w_1"].Draining)
 	}
@@ -346,9 +346,9 @@ func TestPinsOutliveATerm(t *testing.T) { //nolint:tparallel // the subtest is t
 			s := term.State()
 			return s.Workers["w_1"].Usable() && s.Workers["w_2"].Usable()
 		})
-		require.NoError(t, term.Add(ctx, "orders", 4))
+		require.NoError(t, term.Topics.Add(ctx, "orders", 4))
 		for p := range int32(4) {
-			require.NoError(t, term.Move(ctx, part("orders", p), "w_2"))
+			require.NoError(t, term.Workers.Move(ctx, part("orders", p), "w_2"))
 		}
 		online(t, term, 4)
 	})
@@ -357,10 +357,10 @@ func TestPinsOutliveATerm(t *testing.T) { //nolint:tparallel // the subtest is t
 	term := r.start(t)
 	online(t, term, 4)
 	require.Len(t, term.State().Pins, 4)
-	_, err := term.Rebalance(ctx)
+	_, err := term.Rebalancer.Rebalance(ctx)
 	require.NoError(t, err)
-	require.Equal(t, map[string]int{"w_2": 4}, term.Validate().Ideal)
-	require.NoError(t, term.Move(ctx, part("orders", 0), ""))
+	require.Equal(t, map[string]int{"w_2": 4}, term.Validator.Validate().Ideal)
+	require.NoError(t, term.Workers.Move(ctx, part("orders", 0), ""))
 	require.Len(t, term.State().Pins, 3)
 }
 
@@ -373,10 +373,10 @@ func TestPinsAreDeletedWithTheirTopic(t *testing.T) {
 	r.join(t, "w_1")
 	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Usable() })
 	for _, name := range []string{"orders", "payments"} {
-		require.NoError(t, term.Add(t.Context(), name, 1))
-		require.NoError(t, term.Move(t.Context(), part(name, 0), "w_1"))
+		require.NoError(t, term.Topics.Add(t.Context(), name, 1))
+		require.NoError(t, term.Workers.Move(t.Context(), part(name, 0), "w_1"))
 	}
-	require.NoError(t, term.Delete(t.Context(), "orders"))
+	require.NoError(t, term.Topics.Delete(t.Context(), "orders"))
 	require.Equal(t, map[route.Partition]string{part("payments", 0): "w_1"}, term.State().Pins)
 	topics, err := r.session.Children(t.Context(), r.cluster.Property(propertyNode, pinsNode), nil)
 	require.NoError(t, err)
@@ -406,7 +406,7 @@ func TestAddingATopicDoesNotDisturbManyRunningTopics(t *testing.T) {
 	require.NoError(t, restoreErr)
 	online(t, term, topics*int(partitions))
 	before := term.State().Topics
-	require.NoError(t, term.Add(t.Context(), "one-more", 3))
+	require.NoError(t, term.Topics.Add(t.Context(), "one-more", 3))
 	online(t, term, topics*int(partitions)+3)
 	for name, topic := range before {
 		require.Equal(t, topic.Version, term.State().Topics[name].Version, name)
@@ -429,7 +429,7 @@ func TestRecreatedSettingsAreWatched(t *testing.T) {
 		testkit.AwaitTrue(t, func() bool { return term.State().Excluded[name] })
 	}
 	require.NoError(t, r.session.CreateAll(ctx, settings, []byte(`{"id":"mirrors","simpleFields":{"AutoBalancing":"disable"},"mapFields":{},"listFields":{}}`)))
-	testkit.AwaitTrue(t, func() bool { return !term.Balancing() })
+	testkit.AwaitTrue(t, func() bool { return !term.Rebalancer.Balancing() })
 }
 
 // Only the leader writes settings and commands. They are stored where the workers read them, and they survive a change
@@ -439,9 +439,9 @@ func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 	r := newFixture(t)
 	ctx := t.Context()
 	term := r.start(t)
-	require.NoError(t, term.Add(ctx, "orders", 2))
-	require.NoError(t, term.PauseTopic(ctx, "orders", true))
-	require.NoError(t, term.LimitPartition(ctx, part("orders", 1), route.Limits{RecordsPerSecond: 5}))
+	require.NoError(t, term.Topics.Add(ctx, "orders", 2))
+	require.NoError(t, term.Partitions.PauseTopic(ctx, "orders", true))
+	require.NoError(t, term.Partitions.LimitPartition(ctx, part("orders", 1), route.Limits{RecordsPerSecond: 5}))
 	record, _, err := r.session.GetRecord(ctx, r.cluster.Property("causeway", "topics", "orders"), nil)
 	require.NoError(t, err)
 	require.Equal(t, "orders", record.ID)
@@ -453,10 +453,10 @@ func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 		require.NoError(t, err)
 		return record.Simple
 	}
-	require.NoError(t, term.Retry(ctx, part("orders", 0)))
+	require.NoError(t, term.Partitions.Retry(ctx, part("orders", 0)))
 	require.Equal(t, map[string]string{"command": "retry"}, command())
-	require.NoError(t, term.Reset(ctx, part("orders", 0), offsetSpec(t, "7")))
-	require.NoError(t, term.Retry(ctx, part("orders", 0)))
+	require.NoError(t, term.Partitions.Reset(ctx, part("orders", 0), offsetSpec(t, "7")))
+	require.NoError(t, term.Partitions.Retry(ctx, part("orders", 0)))
 	require.Equal(t, map[string]string{"command": "reset", "to": "7"}, command(), "a retry does not replace a reset")
 
 	// other tools may store arbitrary data
@@ -465,9 +465,9 @@ func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 	require.NoError(t, h.readSettings(ctx))
 	require.Equal(t, term.State().Settings, h.settings, "the next leader reads the same")
 
-	require.NoError(t, term.Delete(ctx, "orders"))
+	require.NoError(t, term.Topics.Delete(ctx, "orders"))
 	require.True(t, term.State().Paused("orders"), "the pause lasts while the partitions go offline")
-	require.NoError(t, term.Add(ctx, "orders", 2))
+	require.NoError(t, term.Topics.Add(ctx, "orders", 2))
 	require.Empty(t, term.State().Settings)
 	require.NoError(t, h.readSettings(ctx))
 	require.True(t, h.settings["orders"].IsZero(), "a topic that is added again starts without stored settings")

@@ -16,21 +16,21 @@ func TestNothingMovesInHelixMaintenanceMode(t *testing.T) {
 	term := r.start(t)
 	r.join(t, "w_1")
 	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Live })
-	require.NoError(t, term.Add(t.Context(), "orders", 4))
+	require.NoError(t, term.Topics.Add(t.Context(), "orders", 4))
 	online(t, term, 4)
 	node := r.cluster.Root() + "/CONTROLLER/MAINTENANCE"
 	require.NoError(t, r.session.Create(t.Context(), node, []byte(`{"id":"maintenance"}`)))
-	balancing := term.Balancing
+	balancing := term.Rebalancer.Balancing
 	testkit.AwaitTrue(t, func() bool { return !balancing() })
 	r.join(t, "w_2")
 	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_2"].Live })
-	moved, err := term.Rebalance(t.Context())
+	moved, err := term.Rebalancer.Rebalance(t.Context())
 	require.NoError(t, err)
 	require.Zero(t, moved)
 	require.NoError(t, r.session.Delete(t.Context(), node, -1))
 	testkit.AwaitTrue(t, balancing)
 	testkit.AwaitTrue(t, func() bool {
-		_, err := term.Rebalance(t.Context()) // the rebalance may already have happened automatically
+		_, err := term.Rebalancer.Rebalance(t.Context()) // the rebalance may already have happened automatically
 		return err == nil && owned(term, "w_2") == 2
 	})
 }

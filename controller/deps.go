@@ -1,0 +1,85 @@
+package controller
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state/backup"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Deps are the dependencies of a controller. Source, Target, Checkpoints, Workload and Liveness may be nil, which
+// disables the features that need them.
+type Deps struct {
+	Log            hclog.Logger
+	Registerer     prometheus.Registerer
+	Route          route.Route
+	ID             string // instance name
+	Coordinator    coordination.Coordinator
+	Source, Target Kafka
+	Checkpoints    Checkpoints
+	Workload       Workload
+	Liveness       Liveness
+	Events         *events.Log
+	Jobs           FeatureJobs
+	// Differences returns the config keys whose values differ from those of this process, by the ID of each other live
+	// process. It does no I/O, and may be nil.
+	Differences func() map[string][]string
+	// Owners may be nil if no other route can write to the target.
+	Owners *ownership.Table
+	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
+	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
+	// LineagePromoted returns the topics that the route's lineage records on the target list as promoted. It may be nil.
+	LineagePromoted func(ctx context.Context) ([]string, error)
+	// Backup holds the optional dependencies of backups and restores.
+	Backup backup.Features
+	// CheckAuthority returns an error while the route must not get new topics. It does no I/O, and may be nil.
+	CheckAuthority func() error
+	// Discovers reports whether discovery may add topics, which ends with a cutover of the whole route. If idle is true too,
+	// the route no longer needs its source. Discovers may be nil.
+	Discovers func(ctx context.Context) (discovers, idle bool, err error)
+	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
+	Pool *Pool
+}
+
+// Checkpoints reads the stored checkpoints, and reads and writes the route's metadata in the same store. offsets.Store
+// implements it.
+type Checkpoints interface {
+	offsets.RouteStore
+	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+}
+
+// Rate is the throughput of a partition or a topic.
+type Rate struct {
+	Bytes    float64 // per second
+	Messages float64 // per second
+}
+
+// Workload measures the throughput of partitions.
+type Workload interface {
+	// Rates returns the recent rates, as measured by the workers or by another source. It omits partitions whose rate
+	// is unknown.
+	Rates(ctx context.Context) (map[route.Partition]Rate, error)
+}
+
+// Liveness polls the workers and reports which of them respond.
+type Liveness interface {
+	// Poll queries all workers now and returns within a few seconds. An error means that no worker could be queried.
+	Poll(ctx context.Context) error
+	// Silent returns the workers that have stopped responding, each with the time of its last response. These workers
+	// responded to an earlier poll but not to the latest poll. It does no I/O.
+	Silent() map[string]time.Time
+	// Spilled returns, by worker, the partitions that had spilled records at the latest poll. These records are on the
+	// worker's disk and not yet on the target. It does no I/O.
+	Spilled() map[string][]route.Partition
+	// Degraded reports two results of the latest poll. The first is whether any worker could not reach the source or
+	// the target cluster. The second is whether all workers with partitions had that problem. It does no I/O.
+	Degraded() (some, all bool)
+}

@@ -1,0 +1,47 @@
+package controller
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+)
+
+// recordingJob counts the calls of its phases.
+type recordingJob struct {
+	started, stopped *atomic.Int32
+	startedAtRun     chan int32
+}
+
+func (j recordingJob) Start(ctx context.Context, _ func(error)) func() {
+	synctest.Wait() // a job that was run too early runs now
+	j.started.Add(1)
+	return func() {
+		j.startedAtRun <- j.started.Load()
+		<-ctx.Done()
+		<-time.After(time.Second)
+		j.stopped.Add(1)
+	}
+}
+
+func TestJobsRunAfterAllHaveStartedAndAreAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 150*time.Second)
+		defer cancel()
+		job := recordingJob{&atomic.Int32{}, &atomic.Int32{}, make(chan int32, 2)}
+		failing := Periodic{Interval: time.Minute, Do: func(context.Context) error { return io.EOF }}
+		jobs := []namedJob{{"first", job}, {"off", nil}, {"failing", failing}, {"last", job}}
+		failures := newMetrics(nil, "", nil).jobErrors
+
+		runJobs(ctx, jobs, hclog.NewNullLogger(), failures)
+		require.Equal(t, []int32{2, 2}, []int32{<-job.startedAtRun, <-job.startedAtRun})
+		require.EqualValues(t, 2, job.stopped.Load())
+		require.InDelta(t, 3, testutil.ToFloat64(failures.WithLabelValues("failing")), 0, "an error does not stop a job")
+	})
+}
