@@ -43,7 +43,9 @@ func publishedRoute(s *coordination.State) route.Digests {
 
 // decisiveDifferences returns the keys that select or change records, and whose values differ from those in other.
 func (d *Discovery) decisiveDifferences(other route.Digests) []string {
-	return slices.DeleteFunc(d.Fingerprints[route.AllTopics].Differences(other), func(key string) bool { return !slices.Contains(d.Decisive, key) })
+	return slices.DeleteFunc(d.Fingerprints[route.AllTopics].Differences(other), func(key string) bool {
+		return !slices.Contains(d.Decisive, key)
+	})
 }
 
 // outdated returns the decisive keys that an earlier leader has changed after this process loaded its configuration.
@@ -108,7 +110,9 @@ func (a *agreement) publishLocked(ctx context.Context, state *coordination.State
 }
 
 // fingerprints returns the fingerprints to publish. The result has an empty entry for each one that must be deleted.
-func (a *agreement) fingerprints(state *coordination.State, stored route.Fingerprints, creating []coordination.Topic) route.Fingerprints {
+func (a *agreement) fingerprints(
+	state *coordination.State, stored route.Fingerprints, creating []coordination.Topic,
+) route.Fingerprints {
 	cfg := a.config.Load()
 	var next route.Fingerprints
 	if len(cfg.outdated(state)) > 0 {
@@ -186,17 +190,18 @@ func (a *agreement) differs(key string) bool {
 // topics that are not mirrored.
 func (a *agreement) conditions(excluded map[string]string) (all []status.Condition) {
 	if keys := a.config.Load().outdated(a.cluster.State()); len(keys) > 0 {
-		all = append(all, status.LeaderOutdated.OfRoute("process "+a.id+" has an earlier value of "+strings.Join(keys, ", ")))
+		all = append(all, status.LeaderOutdated.OfRoute(
+			"process "+a.id+" has an earlier value of "+strings.Join(keys, ", ")))
 	}
 	differences := a.differences()
 	if len(differences) == 0 {
 		return all
 	}
 
-	c := status.ConfigurationDiffers.OfRoute("")
+	differs := status.ConfigurationDiffers.OfRoute("")
 	byKeys := map[string][]string{}
-	c.Workers = slices.Sorted(maps.Keys(differences))
-	for _, id := range c.Workers {
+	differs.Workers = slices.Sorted(maps.Keys(differences))
+	for _, id := range differs.Workers {
 		keys := strings.Join(differences[id], ", ")
 		byKeys[keys] = append(byKeys[keys], id)
 	}
@@ -204,7 +209,7 @@ func (a *agreement) conditions(excluded map[string]string) (all []status.Conditi
 	for _, keys := range slices.Sorted(maps.Keys(byKeys)) {
 		details = append(details, keys+" in "+human.And(byKeys[keys]))
 	}
-	c.Message = "compared with the leader " + a.id + ": " + strings.Join(details, "; ")
+	differs.Message = "compared with the leader " + a.id + ": " + strings.Join(details, "; ")
 
 	// A digest does not show which topics the other patterns select, so any topic that is not mirrored may be wanted.
 	if a.differs(route.KeyInclude) {
@@ -214,7 +219,7 @@ func (a *agreement) conditions(excluded map[string]string) (all []status.Conditi
 			}
 		}
 	}
-	return append(all, c)
+	return append(all, differs)
 }
 
 // avoided returns the workers that get no new partitions, because the partitions might wait there. If they are the

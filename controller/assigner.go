@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// assigner adds topics to the assignment and removes them. It keeps the fingerprints and the owner records consistent with
-// the assignment. Its callers decide whether a topic should be mirrored.
+// assigner adds topics to the assignment and removes them. It keeps the fingerprints and the owner records consistent
+// with the assignment. Its callers decide whether a topic should be mirrored.
 type assigner struct {
 	events         *events.Log
 	cluster        coordination.Cluster
@@ -89,7 +89,9 @@ func (a *assigner) stop(ctx context.Context, promoted bool, topics []string) err
 		if err := a.cluster.Exclude(ctx, true, topics...); err != nil {
 			return fmt.Errorf("exclude the topics from discovery: %w", err)
 		}
-		assigned := slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return isNotFound(state.CheckTopic(name)) })
+		assigned := slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
+			return isNotFound(state.CheckTopic(name))
+		})
 		if len(assigned) == 0 {
 			return nil
 		}

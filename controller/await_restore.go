@@ -45,7 +45,8 @@ func (g *restoreGate) requireRestored(ctx context.Context) error {
 }
 
 // hasState reports whether the route has run with the stored state. A route without topic patterns never stores a first
-// discovery, so its topics and promotions decide. Exclusions are no evidence, because checkLineage adds them to an empty state.
+// discovery, so its topics and promotions decide. Exclusions are no evidence, because checkLineage adds them to an
+// empty state.
 func (g *restoreGate) hasState(ctx context.Context) (bool, error) {
 	if g.config.Load().usesPatterns() && g.checkpoints != nil {
 		r, err := g.checkpoints.Route(ctx)

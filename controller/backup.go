@@ -10,30 +10,30 @@ import (
 )
 
 // newBackups connects package backup to a term.
-func newBackups(c *Controller, t *Term) *backup.Service {
+func newBackups(ctrl *Controller, term *Term) *backup.Service {
 	leader := &backupLeader{
-		config:        &c.discovery,
-		promoted:      c.deps.Promoted,
-		schedule:      t.schedule,
-		writer:        t.writer,
-		planner:       t.planner,
-		assigner:      t.assigner,
-		restore:       t.restore,
-		guard:         t.Promotions,
-		selection:     t.Selection,
-		wakeDiscovery: t.wakeDiscovery,
+		config:        &ctrl.discovery,
+		promoted:      ctrl.deps.Promoted,
+		schedule:      term.schedule,
+		writer:        term.writer,
+		planner:       term.planner,
+		assigner:      term.assigner,
+		restore:       term.restore,
+		guard:         term.Promotions,
+		selection:     term.Selection,
+		wakeDiscovery: term.wakeDiscovery,
 	}
 
 	return backup.New(backup.Deps{
-		Features:            c.deps.Backup,
-		Route:               c.deps.Route,
-		Events:              c.deps.Events,
+		Features:            ctrl.deps.Backup,
+		Route:               ctrl.deps.Route,
+		Events:              ctrl.deps.Events,
 		Leader:              leader,
-		Cluster:             t.cluster,
+		Cluster:             term.cluster,
 		LostPromotionReason: reasonOnlyInLineage,
-		Owners:              c.deps.Owners,
-		Checkpoints:         c.deps.Checkpoints,
-		Target:              c.deps.Target,
+		Owners:              ctrl.deps.Owners,
+		Checkpoints:         ctrl.deps.Checkpoints,
+		Target:              ctrl.deps.Target,
 	})
 }
 

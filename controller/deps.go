@@ -42,8 +42,8 @@ type Deps struct {
 	Backup backup.Features
 	// CheckAuthority returns an error while the route must not get new topics. It does no I/O, and may be nil.
 	CheckAuthority func() error
-	// Discovers reports whether discovery may add topics, which ends with a cutover of the whole route. If idle is true too,
-	// the route no longer needs its source. Discovers may be nil.
+	// Discovers reports whether discovery may add topics, which ends with a cutover of the whole route. If idle is true
+	// too, the route no longer needs its source. Discovers may be nil.
 	Discovers func(ctx context.Context) (discovers, idle bool, err error)
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
 	Pool *Pool

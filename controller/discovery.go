@@ -226,7 +226,9 @@ func listTopics(ctx context.Context, cluster Kafka) (map[string]int32, error) {
 
 // newReport creates the report for one run of discovery. It warns once about each deleted source topic. It also warns
 // once about each target topic that has several source topics.
-func (d *Discoverer) newReport(ctx context.Context, cfg *Discovery, state *coordination.State, source map[string]int32) *discoveryReport {
+func (d *Discoverer) newReport(
+	ctx context.Context, cfg *Discovery, state *coordination.State, source map[string]int32,
+) *discoveryReport {
 	before := d.selection.report.Load()
 	report := &discoveryReport{
 		excluded: map[string]string{},
@@ -276,7 +278,9 @@ func (d *Discoverer) newReport(ctx context.Context, cfg *Discovery, state *coord
 
 // withoutPromoted removes the promoted topics from the discovered ones, and records all promoted topics in the report. A
 // cutover of the whole route covers all discovered topics.
-func (d *Discoverer) withoutPromoted(ctx context.Context, found []coordination.Topic, report *discoveryReport) ([]coordination.Topic, error) {
+func (d *Discoverer) withoutPromoted(
+	ctx context.Context, found []coordination.Topic, report *discoveryReport,
+) ([]coordination.Topic, error) {
 	names := slices.Collect(maps.Keys(d.cluster.State().Excluded))
 	for _, topic := range found {
 		names = append(names, topic.Name)

@@ -82,7 +82,9 @@ func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
 	if d.Exclusion == nil || d.SkipReason == nil {
 		return nil
 	}
-	names := slices.DeleteFunc(s.TopicNames(), func(name string) bool { return s.Topics[name].Origin != "" || d.SkipReason(name) == "" })
+	names := slices.DeleteFunc(s.TopicNames(), func(name string) bool {
+		return s.Topics[name].Origin != "" || d.SkipReason(name) == ""
+	})
 	if len(names) == 0 {
 		return nil
 	}

@@ -113,7 +113,9 @@ func (k kafka) LogEnds(ctx context.Context, parts []route.Partition) (map[route.
 	return k.listEnds(ctx, parts, false)
 }
 
-func (k kafka) listEnds(ctx context.Context, parts []route.Partition, stable bool) (map[route.Partition]route.Offset, error) {
+func (k kafka) listEnds(
+	ctx context.Context, parts []route.Partition, stable bool,
+) (map[route.Partition]route.Offset, error) {
 	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
 	ends, _, err := k.Control.EndOffsets(ctx, parts, stable)

@@ -22,7 +22,8 @@ func newMetrics(reg prometheus.Registerer, route string, term *atomic.Pointer[Te
 	with := promauto.With(reg)
 	labels := prometheus.Labels{"route": route}
 	lagRecords := lagCollector{term, prometheus.NewDesc("causeway_controller_lag_records",
-		"Lag of each partition in offsets: the readable end offset of the source minus the committed offset.", []string{"topic", "partition"}, labels)}
+		"Lag of each partition in offsets: the readable end offset of the source minus the committed offset.",
+		[]string{"topic", "partition"}, labels)}
 	if reg != nil {
 		reg.MustRegister(lagRecords)
 	}

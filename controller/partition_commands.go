@@ -54,38 +54,39 @@ func (c *PartitionCommands) PausePartition(ctx context.Context, p route.Partitio
 
 // Blacklist stops mirroring one partition if off is true, and resumes it otherwise. Errors: *route.NotFoundError,
 // *route.AlreadyError, and *route.InvalidError if no worker is available to own the partition.
-func (c *PartitionCommands) Blacklist(ctx context.Context, p route.Partition, off bool) error {
+func (c *PartitionCommands) Blacklist(ctx context.Context, partition route.Partition, off bool) error {
 	return c.writer.change(ctx, func(state *coordination.State) error {
-		if err := state.CheckPartition(p); err != nil {
+		if err := state.CheckPartition(partition); err != nil {
 			return err
 		}
-		topic := state.Topics[p.Topic]
+		topic := state.Topics[partition.Topic]
 		partitionState := coordination.Online
 		if off {
 			partitionState = coordination.Offline
 		}
 
-		if !off && state.Settings[p.Topic].Partitions[p.Partition].Paused { // see PausePartition and savePartitionPauses
-			resume := func(now *route.TopicSettings) { now.Pause(p.Partition, false) }
-			if err := c.cluster.Configure(ctx, p.Topic, resume); err != nil {
+		// See PausePartition and savePartitionPauses.
+		if !off && state.Settings[partition.Topic].Partitions[partition.Partition].Paused {
+			resume := func(now *route.TopicSettings) { now.Pause(partition.Partition, false) }
+			if err := c.cluster.Configure(ctx, partition.Topic, resume); err != nil {
 				return err
 			}
 		}
-		owner := topic.Owner(p.Partition)
-		if owner != "" && topic.Blacklisted(p.Partition) == off {
+		owner := topic.Owner(partition.Partition)
+		if owner != "" && topic.Blacklisted(partition.Partition) == off {
 			return &route.AlreadyError{State: partitionState}
 		}
 
 		topic = c.planner.place(state, []coordination.Topic{topic})[0]
-		owner = topic.Owner(p.Partition)
+		owner = topic.Owner(partition.Partition)
 		if owner == "" {
 			return &route.InvalidError{
 				Key:    "partition",
-				Value:  p.String(),
+				Value:  partition.String(),
 				Reason: "no worker is available to own the partition",
 			}
 		}
-		topic.Assigned[p.Partition] = map[string]string{owner: partitionState}
+		topic.Assigned[partition.Partition] = map[string]string{owner: partitionState}
 		return c.cluster.Write(ctx, []coordination.Topic{topic})
 	})
 }
@@ -93,7 +94,9 @@ func (c *PartitionCommands) Blacklist(ctx context.Context, p route.Partition, of
 // Blacklisted returns the blacklisted partitions in sorted order.
 func (c *PartitionCommands) Blacklisted() []route.Partition {
 	state := c.cluster.State()
-	return slices.DeleteFunc(state.Partitions(), func(p route.Partition) bool { return !state.Topics[p.Topic].Blacklisted(p.Partition) })
+	return slices.DeleteFunc(state.Partitions(), func(p route.Partition) bool {
+		return !state.Topics[p.Topic].Blacklisted(p.Partition)
+	})
 }
 
 // LimitTopic sets the rate limits of a topic. They apply to each worker separately. Errors: *route.NotFoundError and
@@ -142,19 +145,19 @@ const resetWait = 5 * time.Second
 // Reset waits up to resetWait for the result. If the worker rejects the command after that time, the rejection is
 // reported only as an event. Errors: *route.NotFoundError, and route.ErrInvalid for an offset that the source does
 // not have.
-func (c *PartitionCommands) Reset(ctx context.Context, p route.Partition, to route.OffsetSpec) error {
-	if err := c.cluster.State().CheckPartition(p); err != nil {
+func (c *PartitionCommands) Reset(ctx context.Context, partition route.Partition, to route.OffsetSpec) error {
+	if err := c.cluster.State().CheckPartition(partition); err != nil {
 		return err
 	}
 	if c.resetError != nil {
 		return fmt.Errorf("%w: %w", route.ErrUnsupported, c.resetError)
 	}
 	if at, ok := to.Offset(); ok && c.source != nil {
-		ends, err := c.source.Ends(ctx, []route.Partition{p})
+		ends, err := c.source.Ends(ctx, []route.Partition{partition})
 		if err != nil {
 			return fmt.Errorf("list the end offset of the source: %w", err)
 		}
-		if end, known := ends[p]; known && at > end {
+		if end, known := ends[partition]; known && at > end {
 			return &route.InvalidError{
 				Key:    "to",
 				Value:  at,
@@ -164,17 +167,19 @@ func (c *PartitionCommands) Reset(ctx context.Context, p route.Partition, to rou
 	}
 
 	command := route.Command{To: &to}
-	if err := c.command(ctx, p, command); err != nil {
+	if err := c.command(ctx, partition, command); err != nil {
 		return err
 	}
 
 	state := c.cluster.State()
-	if topic := state.Topics[p.Topic]; topic.Blacklisted(p.Partition) || !state.Workers[topic.Owner(p.Partition)].Live {
+	topic := state.Topics[partition.Topic]
+	if topic.Blacklisted(partition.Partition) || !state.Workers[topic.Owner(partition.Partition)].Live {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, resetWait)
 	defer cancel()
-	if rejection, _ := c.cluster.AwaitCommand(ctx, p, command); rejection != "" { // after an error the command stays pending
+	// After an error the command stays pending.
+	if rejection, _ := c.cluster.AwaitCommand(ctx, partition, command); rejection != "" {
 		return fmt.Errorf("%w: %s", route.ErrInvalid, rejection)
 	}
 	return nil

@@ -178,23 +178,24 @@ func ownersOf(s *coordination.State) map[string]bool {
 // applied returns the topics that the moves change, with the moves applied.
 func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
 	changed := map[string]coordination.Topic{}
-	for _, m := range moves {
-		topic, ok := changed[m.Partition.Topic]
+	for _, move := range moves {
+		topic, ok := changed[move.Partition.Topic]
 		if !ok {
-			topic = s.Topics[m.Partition.Topic]
-			assigned := make(coordination.Assignment, len(topic.Assigned)) // entries are replaced, so they need no deep copy
+			topic = s.Topics[move.Partition.Topic]
+			// Entries are replaced, so they need no deep copy.
+			assigned := make(coordination.Assignment, len(topic.Assigned))
 			maps.Copy(assigned, topic.Assigned)
 			topic.Assigned = assigned
 			changed[topic.Name] = topic
 		}
 
-		p := m.Partition.Partition
+		p := move.Partition.Partition
 		state := coordination.Online
 		if topic.Blacklisted(p) {
 			state = coordination.Offline
 		}
-		if m.To != "" {
-			topic.Assigned[p] = map[string]string{m.To: state}
+		if move.To != "" {
+			topic.Assigned[p] = map[string]string{move.To: state}
 		}
 	}
 

@@ -70,7 +70,9 @@ func (p *Pool) pauseLocked() {
 
 // plan calls decide with the partitions of the other routes. The other routes then see the partitions in parts on their
 // planned owners, until the caller calls written.
-func (p *Pool) plan(own *share, parts []assign.Partition, decide func(others [][]assign.Partition) assign.Plan) assign.Plan {
+func (p *Pool) plan(
+	own *share, parts []assign.Partition, decide func(others [][]assign.Partition) assign.Plan,
+) assign.Plan {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var others [][]assign.Partition

@@ -24,8 +24,8 @@ type predecessors struct {
 	wakeDiscovery chan struct{}
 }
 
-// inherit takes over the changes that operators have made to the predecessors of a new route. A predecessor was renamed or
-// removed while it mirrored one of the found topics. inherit reports whether there is one. It is idempotent.
+// inherit takes over the changes that operators have made to the predecessors of a new route. A predecessor was renamed
+// or removed while it mirrored one of the found topics. inherit reports whether there is one. It is idempotent.
 func (p *predecessors) inherit(ctx context.Context, found []coordination.Topic) (bool, error) {
 	owners, err := p.owners.others(ctx)
 	if err != nil {
@@ -38,25 +38,25 @@ func (p *predecessors) inherit(ctx context.Context, found []coordination.Topic) 
 		}
 	}
 
-	for name, a := range earlier {
-		e := events.Event{Type: events.ConfigChanged, Severity: events.Info, Message: "this route continues route " + name}
-		if a.Manual == nil {
-			e.Severity = events.Warning
-			e.Reason = "on ZooKeeper, repeat the commands that added, removed, paused or limited topics of that route"
+	for name, activity := range earlier {
+		event := events.Event{Type: events.ConfigChanged, Severity: events.Info, Message: "this route continues route " + name}
+		if activity.Manual == nil {
+			event.Severity = events.Warning
+			event.Reason = "on ZooKeeper, repeat the commands that added, removed, paused or limited topics of that route"
 		}
 
 		// A promoted topic is not excluded, so that it halts and the status shows it.
-		excluded := slices.DeleteFunc(slices.Collect(maps.Keys(a.Excluded)), func(topic string) bool {
+		excluded := slices.DeleteFunc(slices.Collect(maps.Keys(activity.Excluded)), func(topic string) bool {
 			o := owners[topic]
 			return o.Promoted || earlier[o.Route] != nil && o.Assigned[topic]
 		})
-		if err = p.backups.Inherit(ctx, a.Settings, excluded); err != nil {
+		if err = p.backups.Inherit(ctx, activity.Settings, excluded); err != nil {
 			return false, fmt.Errorf("continue route %s: %w", name, err)
 		}
 
 		var manual []coordination.Topic
 		cfg := p.config.Load()
-		for topic, partitions := range a.Manual {
+		for topic, partitions := range activity.Manual {
 			if owners[topic].Route == name && cfg.unselected(topic) != "" && cfg.stopReason(topic, coordination.OriginManual) == "" {
 				manual = append(manual, coordination.Topic{
 					Name:       topic,
@@ -68,7 +68,7 @@ func (p *predecessors) inherit(ctx context.Context, found []coordination.Topic) 
 		if err = p.assigner.adopt(ctx, manual); err != nil {
 			return false, fmt.Errorf("continue route %s: %w", name, err)
 		}
-		p.events.Emit(e)
+		p.events.Emit(event)
 		backoff.Wake(p.wakeDiscovery) // the report of the running discovery lacks these changes
 	}
 	return len(earlier) > 0, nil

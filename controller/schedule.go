@@ -42,12 +42,12 @@ type member struct {
 // observe returns the workers that joined and left since the last call. In the first call, live workers can receive
 // partitions immediately. For workers that are down, Rebalance.Delay starts at the first call, because it is unknown
 // when they left.
-func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left []string) {
+func (c *schedule) observe(state *coordination.State, now time.Time) (joined, left []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	first := c.members == nil
-	members := make(map[string]member, len(s.Workers))
-	for id, w := range s.Workers {
+	members := make(map[string]member, len(state.Workers))
+	for id, w := range state.Workers {
 		was, known := c.members[id]
 		is := member{live: w.Live, usable: w.Usable(), delayedUntil: was.delayedUntil, joinedAt: was.joinedAt}
 		switch {
@@ -74,7 +74,7 @@ func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left [
 	c.members = members
 	// A new leader of a running route pauses balancing. It cannot know whether a rolling restart is in progress, and it
 	// has not measured any load yet.
-	c.followRolloutLocked(now, len(left) > 0 || first && len(ownersOf(s)) > 0, len(joined) > 0)
+	c.followRolloutLocked(now, len(left) > 0 || first && len(ownersOf(state)) > 0, len(joined) > 0)
 	return joined, left
 }
 

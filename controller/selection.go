@@ -45,8 +45,8 @@ type discoveryReport struct {
 	unmirrored []string // the topics that they would have selected
 }
 
-// Discovered reports whether discovery has determined which topics to mirror. Call it before Term.State, so that the state
-// includes these topics.
+// Discovered reports whether discovery has determined which topics to mirror. Call it before Term.State, so that the
+// state includes these topics.
 func (s *Selection) Discovered() bool {
 	cfg := s.config.Load()
 	awaitsDiscovery := cfg.usesPatterns() && cfg.First <= 0 && s.source != nil

@@ -30,15 +30,17 @@ type startPositions struct {
 // saveFirstDiscovery stores the topics that the route's first discovery finds. The setting route.start applies only to
 // these topics; workers copy all other partitions from their first record. The parameter source holds the partition
 // counts of the source cluster, and the parameter found holds the topics that are about to be added.
-func (s *startPositions) saveFirstDiscovery(ctx context.Context, state *coordination.State, source map[string]int32, found []coordination.Topic) error {
+func (s *startPositions) saveFirstDiscovery(
+	ctx context.Context, state *coordination.State, source map[string]int32, found []coordination.Topic,
+) error {
 	if !s.config.Load().usesPatterns() || s.checkpoints == nil || s.firstSaved.Load() {
 		return nil
 	}
-	r, err := s.checkpoints.Route(ctx)
+	stored, err := s.checkpoints.Route(ctx)
 	if err != nil {
 		return fmt.Errorf("read the result of the first topic discovery from the offset store: %w", err)
 	}
-	if r.Discovered {
+	if stored.Discovered {
 		s.firstSaved.Store(true)
 		return nil
 	}
@@ -61,7 +63,7 @@ func (s *startPositions) saveFirstDiscovery(ctx context.Context, state *coordina
 		}
 	}
 
-	if err := offsets.SaveFirstDiscovery(ctx, s.checkpoints, r, first); err != nil {
+	if err := offsets.SaveFirstDiscovery(ctx, s.checkpoints, stored, first); err != nil {
 		return fmt.Errorf("save the result of the first topic discovery to the offset store "+
 			"(required before topics are added): %w", err)
 	}
@@ -73,7 +75,9 @@ func (s *startPositions) saveFirstDiscovery(ctx context.Context, state *coordina
 // mirrored and newly discovered topics without checkpoints. If a mirrored topic has a checkpoint, the route has run
 // before, under uReplicator or without topic patterns. The newly discovered topics are then omitted, because this
 // is not the route's first start.
-func (s *startPositions) firstTopics(ctx context.Context, state *coordination.State, source map[string]int32, found []coordination.Topic) (map[string]int32, error) {
+func (s *startPositions) firstTopics(
+	ctx context.Context, state *coordination.State, source map[string]int32, found []coordination.Topic,
+) (map[string]int32, error) {
 	first := map[string]int32{}
 	for name := range state.Topics {
 		if source[name] > 0 {

@@ -75,32 +75,32 @@ func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 }
 
 // buildAssignment builds the components that compute and write the assignment.
-func (t *Term) buildAssignment(c *Controller) {
-	deps := &c.deps
-	t.schedule = &schedule{cfg: c.cfg.Rebalance, woken: make(chan struct{}, 1)}
+func (t *Term) buildAssignment(ctrl *Controller) {
+	deps := &ctrl.deps
+	t.schedule = &schedule{cfg: ctrl.cfg.Rebalance, woken: make(chan struct{}, 1)}
 	t.meter = &loadMeter{
 		workload: deps.Workload,
 		liveness: deps.Liveness,
 		schedule: t.schedule,
-		loads:    newLoadTable(c.cfg),
-		lags:     lag.NewTable(c.cfg.Lag, c.cfg.Stuck, deps.Log),
+		loads:    newLoadTable(ctrl.cfg),
+		lags:     lag.NewTable(ctrl.cfg.Lag, ctrl.cfg.Stuck, deps.Log),
 	}
 	t.meter.loads.distort(t.start.Add(warmUpTime)) // The previous leader may just have moved partitions.
 
 	t.share = &share{cluster: t.cluster, schedule: t.schedule, meter: t.meter, liveness: deps.Liveness}
 	t.writer = &writer{cluster: t.cluster, pool: deps.Pool, share: t.share}
-	t.owners = &topicOwners{table: deps.Owners, config: &c.discovery}
+	t.owners = &topicOwners{table: deps.Owners, config: &ctrl.discovery}
 	t.agreement = &agreement{
 		id:          deps.ID,
 		events:      deps.Events,
 		cluster:     t.cluster,
-		config:      &c.discovery,
+		config:      &ctrl.discovery,
 		differences: deps.Differences,
 		writer:      t.writer,
 	}
 	t.planner = &planner{
-		cfg:       c.cfg.Rebalance,
-		catchUp:   c.cfg.Lag.MinTime,
+		cfg:       ctrl.cfg.Rebalance,
+		catchUp:   ctrl.cfg.Lag.MinTime,
 		liveness:  deps.Liveness,
 		pool:      deps.Pool,
 		share:     t.share,
@@ -120,19 +120,19 @@ func (t *Term) buildAssignment(c *Controller) {
 }
 
 // buildSelection builds the components that decide whether a topic may be mirrored, and where it starts.
-func (t *Term) buildSelection(c *Controller) {
-	deps := &c.deps
+func (t *Term) buildSelection(ctrl *Controller) {
+	deps := &ctrl.deps
 	t.restore = &restoreGate{
-		enabled:     c.cfg.AwaitRestore,
+		enabled:     ctrl.cfg.AwaitRestore,
 		cluster:     t.cluster,
-		config:      &c.discovery,
+		config:      &ctrl.discovery,
 		checkpoints: deps.Checkpoints,
 		promoted:    deps.Promoted,
 	}
 	t.Promotions = &PromotionGuard{
 		events:      deps.Events,
 		cluster:     t.cluster,
-		config:      &c.discovery,
+		config:      &ctrl.discovery,
 		writer:      t.writer,
 		assigner:    t.assigner,
 		owners:      t.owners,
@@ -143,17 +143,17 @@ func (t *Term) buildSelection(c *Controller) {
 	t.Selection = &Selection{
 		events:    deps.Events,
 		cluster:   t.cluster,
-		config:    &c.discovery,
+		config:    &ctrl.discovery,
 		source:    deps.Source,
 		agreement: t.agreement,
 		guard:     t.Promotions,
 	}
 	t.Selection.report.Store(&discoveryReport{})
 
-	t.Backups = newBackups(c, t)
+	t.Backups = newBackups(ctrl, t)
 	renamed := &predecessors{
 		events:        deps.Events,
-		config:        &c.discovery,
+		config:        &ctrl.discovery,
 		owners:        t.owners,
 		assigner:      t.assigner,
 		backups:       t.Backups,
@@ -161,7 +161,7 @@ func (t *Term) buildSelection(c *Controller) {
 	}
 	t.starts = &startPositions{
 		cluster:      t.cluster,
-		config:       &c.discovery,
+		config:       &ctrl.discovery,
 		source:       deps.Source,
 		target:       deps.Target,
 		checkpoints:  deps.Checkpoints,
@@ -171,13 +171,13 @@ func (t *Term) buildSelection(c *Controller) {
 }
 
 // buildCommands builds the components that execute admin commands.
-func (t *Term) buildCommands(c *Controller) {
-	deps := &c.deps
+func (t *Term) buildCommands(ctrl *Controller) {
+	deps := &ctrl.deps
 	t.Topics = &TopicCommands{
-		startAtTarget: c.cfg.StartAtTarget,
+		startAtTarget: ctrl.cfg.StartAtTarget,
 		log:           deps.Log,
 		cluster:       t.cluster,
-		config:        &c.discovery,
+		config:        &ctrl.discovery,
 		source:        deps.Source,
 		writer:        t.writer,
 		planner:       t.planner,
@@ -188,8 +188,8 @@ func (t *Term) buildCommands(c *Controller) {
 		starts:        t.starts,
 	}
 	t.Partitions = &PartitionCommands{
-		pauseAsSetting: c.cfg.PauseAsSetting,
-		resetError:     c.cfg.ResetError,
+		pauseAsSetting: ctrl.cfg.PauseAsSetting,
+		resetError:     ctrl.cfg.ResetError,
 		cluster:        t.cluster,
 		source:         deps.Source,
 		writer:         t.writer,
@@ -207,15 +207,15 @@ func (t *Term) buildCommands(c *Controller) {
 }
 
 // buildJobs builds the components that run in the background.
-func (t *Term) buildJobs(c *Controller) {
-	deps := &c.deps
+func (t *Term) buildJobs(ctrl *Controller) {
+	deps := &ctrl.deps
 	t.Discoverer = &Discoverer{
-		startAtTarget: c.cfg.StartAtTarget,
+		startAtTarget: ctrl.cfg.StartAtTarget,
 		log:           deps.Log,
 		events:        deps.Events,
-		metrics:       c.metrics,
+		metrics:       ctrl.metrics,
 		cluster:       t.cluster,
-		config:        &c.discovery,
+		config:        &ctrl.discovery,
 		source:        deps.Source,
 		target:        deps.Target,
 		promoted:      deps.Promoted,
@@ -232,12 +232,12 @@ func (t *Term) buildJobs(c *Controller) {
 		wake:          t.wakeDiscovery,
 	}
 	t.Rebalancer = &Rebalancer{
-		minInterval:   c.cfg.Rebalance.MinInterval,
-		localWorker:   c.cfg.LocalWorker,
+		minInterval:   ctrl.cfg.Rebalance.MinInterval,
+		localWorker:   ctrl.cfg.LocalWorker,
 		start:         t.start,
 		log:           deps.Log,
 		events:        deps.Events,
-		metrics:       c.metrics,
+		metrics:       ctrl.metrics,
 		cluster:       t.cluster,
 		liveness:      deps.Liveness,
 		differences:   deps.Differences,
@@ -255,6 +255,6 @@ func (t *Term) buildJobs(c *Controller) {
 		schedule:    t.schedule,
 		discoverer:  t.Discoverer,
 	}
-	t.Validator = &Validator{log: deps.Log, metrics: c.metrics, cluster: t.cluster, source: deps.Source}
+	t.Validator = &Validator{log: deps.Log, metrics: ctrl.metrics, cluster: t.cluster, source: deps.Source}
 	t.repairer = &repairer{log: deps.Log, cluster: t.cluster}
 }

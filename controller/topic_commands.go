@@ -151,7 +151,8 @@ func (c *TopicCommands) InSource(ctx context.Context, name string) (int32, error
 	}
 	n, ok := counts[name]
 	if !ok {
-		hidden, _ := c.source.HiddenTopics(ctx, name) // the result only adds detail to the error message, so a failure is ignored
+		// The result only adds detail to the error message, so a failure is ignored.
+		hidden, _ := c.source.HiddenTopics(ctx, name)
 		return 0, &route.AbsentError{Topic: name, Denied: hidden[name]}
 	}
 	return n, nil

@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Validator compares the assignment with the states that the workers report, and with the topics of the source. It changes
-// nothing.
+// Validator compares the assignment with the states that the workers report, and with the topics of the source. It
+// changes nothing.
 type Validator struct {
 	log     hclog.Logger
 	metrics *metrics
@@ -74,26 +74,26 @@ func (v *Validator) Compare(ctx context.Context) (Discrepancy, error) {
 		return Discrepancy{}, route.ErrNoSource
 	}
 	state := v.cluster.State()
-	d := Discrepancy{Mismatched: map[string]int32{}}
+	result := Discrepancy{Mismatched: map[string]int32{}}
 	if len(state.Topics) == 0 {
-		return d, nil
+		return result, nil
 	}
 
 	counts, err := v.source.Counts(ctx, state.TopicNames()...)
 	if err != nil {
-		return d, fmt.Errorf("list the source's topics: %w", err)
+		return result, fmt.Errorf("list the source's topics: %w", err)
 	}
 	for name, topic := range state.Topics {
 		n, ok := counts[name]
 		switch diff := max(n-topic.Partitions, topic.Partitions-n); {
 		case !ok:
-			d.Missing++
+			result.Missing++
 		case diff != 0:
-			d.Mismatched[name] = diff
-			d.Partitions += int(diff)
+			result.Mismatched[name] = diff
+			result.Partitions += int(diff)
 		}
 	}
-	return d, nil
+	return result, nil
 }
 
 // publish is the periodic job that publishes the result of Validate as metrics.

@@ -45,16 +45,16 @@ func (c *WorkerCommands) Drain(ctx context.Context, worker string, on bool) erro
 // Move assigns a partition to a worker and pins it there, so that balancing does not move it. While that worker is
 // draining, disabled or down, another worker runs the partition, and it moves back afterwards. An empty worker name
 // removes the pin without moving the partition. Errors: *route.NotFoundError and *route.InvalidError.
-func (c *WorkerCommands) Move(ctx context.Context, p route.Partition, worker string) error {
+func (c *WorkerCommands) Move(ctx context.Context, partition route.Partition, worker string) error {
 	return c.writer.change(ctx, func(state *coordination.State) error {
-		if err := state.CheckPartition(p); err != nil {
+		if err := state.CheckPartition(partition); err != nil {
 			return err
 		}
-		topic := state.Topics[p.Topic]
+		topic := state.Topics[partition.Topic]
 		w, ok := state.Workers[worker]
 		switch {
 		case worker == "":
-			return c.cluster.Pin(ctx, p, "")
+			return c.cluster.Pin(ctx, partition, "")
 		case !ok:
 			return &route.NotFoundError{What: "worker", Name: worker}
 		case !w.Usable():
@@ -66,22 +66,22 @@ func (c *WorkerCommands) Move(ctx context.Context, p route.Partition, worker str
 		case !c.planner.silent()[worker].IsZero():
 			return &route.InvalidError{Key: "worker", Value: worker, Reason: "is not responding"}
 		}
-		if owner := topic.Owner(p.Partition); owner != worker && c.planner.hasSpilled(owner, p) {
+		if owner := topic.Owner(partition.Partition); owner != worker && c.planner.hasSpilled(owner, partition) {
 			return &route.InvalidError{
 				Key:   "worker",
 				Value: worker,
-				Reason: "worker " + owner + " has spilled records of " + p.String() +
+				Reason: "worker " + owner + " has spilled records of " + partition.String() +
 					" on its disk that the source may have deleted; retry after they have been written to the target",
 			}
 		}
 
-		if err := c.cluster.Pin(ctx, p, worker); err != nil {
+		if err := c.cluster.Pin(ctx, partition, worker); err != nil {
 			return err
 		}
-		if topic.Owner(p.Partition) == worker {
+		if topic.Owner(partition.Partition) == worker {
 			return nil
 		}
-		return c.cluster.Write(ctx, applied(state, []assign.Move{{Partition: p, To: worker}}))
+		return c.cluster.Write(ctx, applied(state, []assign.Move{{Partition: partition, To: worker}}))
 	})
 }
 
@@ -130,22 +130,22 @@ func (c *WorkerCommands) Loads() []Load {
 	for _, id := range slices.Sorted(maps.Keys(state.Workers)) {
 		w := state.Workers[id]
 		w.Draining = w.Draining || draining[id]
-		l := Load{Worker: w, Partitions: owned[id]}
+		entry := Load{Worker: w, Partitions: owned[id]}
 		if options.MaxActive > 0 && !occupied[id] && w.Usable() {
-			l.Spare = active >= options.MaxActive
-			if !l.Spare {
+			entry.Spare = active >= options.MaxActive
+			if !entry.Spare {
 				active++
 			}
 		}
 		if at, is := silent[id]; is && w.Live && time.Since(at) >= minSilence {
-			l.Silent = time.Since(at).Truncate(time.Second)
+			entry.Silent = time.Since(at).Truncate(time.Second)
 		}
-		for _, p := range l.Partitions {
-			if rate, ok := c.Rate(p); ok && l.Silent == 0 {
-				l.Rate = Rate{Bytes: l.Rate.Bytes + rate.Bytes, Messages: l.Rate.Messages + rate.Messages}
+		for _, p := range entry.Partitions {
+			if rate, ok := c.Rate(p); ok && entry.Silent == 0 {
+				entry.Rate = Rate{Bytes: entry.Rate.Bytes + rate.Bytes, Messages: entry.Rate.Messages + rate.Messages}
 			}
 		}
-		out = append(out, l)
+		out = append(out, entry)
 	}
 	return out
 }

@@ -112,23 +112,23 @@ func Decide(workers []Worker, partitions []Partition, o Options) Plan {
 // Place assigns only the partitions that have no owner, such as those of a new or expanded topic. It moves no other
 // partition, even if its owner is down, because the owner may come back.
 func Place(workers []Worker, partitions []Partition, o Options) Plan {
-	p := newPool(workers, partitions, o)
-	if len(p.active) > 0 {
-		for i := range p.parts {
-			part := &p.parts[i]
+	placement := newPool(workers, partitions, o)
+	if len(placement.active) > 0 {
+		for i := range placement.parts {
+			part := &placement.parts[i]
 			if part.Owner != "" {
 				continue
 			}
 			part.reason = New
-			if at := p.pinnedWorker(part); at != nil {
-				p.put(i, at)
+			if at := placement.pinnedWorker(part); at != nil {
+				placement.put(i, at)
 			} else {
-				p.unassigned = append(p.unassigned, i)
+				placement.unassigned = append(placement.unassigned, i)
 			}
 		}
-		p.placeUnassigned()
+		placement.placeUnassigned()
 	}
-	return p.plan()
+	return placement.plan()
 }
 
 // plan compares the new assignment with the old assignment.

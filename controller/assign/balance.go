@@ -36,7 +36,9 @@ func (p *pool) balance() {
 	for _, w := range p.active {
 		p.measure(w)
 	}
-	order, byIndivisible := slices.Clone(p.active), slices.Clone(p.active) // one move leaves both almost sorted
+	// One move leaves both lists almost sorted.
+	order := slices.Clone(p.active)
+	byIndivisible := slices.Clone(p.active)
 	for {
 		slices.SortFunc(byIndivisible, func(x, y *worker) int {
 			return descending(x, y, x.indivisible(), y.indivisible())
@@ -132,7 +134,7 @@ func (p *pool) band(byIndivisible []*worker) band {
 // pick chooses a partition to move between two workers, and returns its index. The best move brings both loads closest
 // to the allowed range. pick returns -1 if no move improves the balance. In a tie, it picks the move that spreads a
 // topic most evenly across workers, and then the partition with the lowest load. pick considers every step-th partition.
-func (p *pool) pick(from, to *worker, b band, step int) int {
+func (p *pool) pick(from, to *worker, allowed band, step int) int {
 	const none = -1
 	best := none
 	least := math.Inf(1)
@@ -145,10 +147,10 @@ func (p *pool) pick(from, to *worker, b band, step int) int {
 		}
 		left := from.load - part.weight
 		right := to.load + part.weight
-		if gain := before - max(left, right); gain <= 0 || gain < b.gain {
+		if gain := before - max(left, right); gain <= 0 || gain < allowed.gain {
 			continue
 		}
-		outside := b.outside(left) + b.outside(right)
+		outside := allowed.outside(left) + allowed.outside(right)
 		if best != none && (outside > least || (outside == least && !p.spreads(part, &p.parts[best], from, to))) {
 			continue
 		}

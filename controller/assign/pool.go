@@ -80,46 +80,46 @@ type pool struct {
 	unassigned []int // indices of the partitions that need an owner
 }
 
-func newPool(workers []Worker, partitions []Partition, o Options) *pool {
-	if !(o.Threshold >= 1) { // the negated comparison is also true for NaN
-		o.Threshold = DefaultThreshold
+func newPool(workers []Worker, partitions []Partition, options Options) *pool {
+	if !(options.Threshold >= 1) { // the negated comparison is also true for NaN
+		options.Threshold = DefaultThreshold
 	}
-	p := &pool{Options: o, byID: map[string]*worker{}}
+	placement := &pool{Options: options, byID: map[string]*worker{}}
 	topics := 0
 	partitions = sorted(partitions, byPartition)
-	scale := newScale(partitions, o)
-	p.parts = make([]part, 0, len(partitions))
-	p.even = scale.even
+	scale := newScale(partitions, options)
+	placement.parts = make([]part, 0, len(partitions))
+	placement.even = scale.even
 	for partition, weight := range scale.weights(partitions) {
-		if n := len(p.parts); n > 0 && p.parts[n-1].Topic != partition.Topic {
+		if n := len(placement.parts); n > 0 && placement.parts[n-1].Topic != partition.Topic {
 			topics++
 		}
-		p.parts = append(p.parts, part{Partition: *partition, topic: topics, weight: weight})
+		placement.parts = append(placement.parts, part{Partition: *partition, topic: topics, weight: weight})
 	}
 	for _, w := range sorted(workers, byID) {
 		at := &worker{Worker: w, topics: make([]int, topics+1)}
-		p.workers = append(p.workers, at)
-		p.byID[w.ID] = at
+		placement.workers = append(placement.workers, at)
+		placement.byID[w.ID] = at
 	}
-	for i := range p.parts {
-		part := &p.parts[i]
-		if at := p.byID[part.Pin]; at != nil {
+	for i := range placement.parts {
+		part := &placement.parts[i]
+		if at := placement.byID[part.Pin]; at != nil {
 			at.pinned = true
 		}
-		if at := p.byID[part.Owner]; at != nil {
-			p.put(i, at)
+		if at := placement.byID[part.Owner]; at != nil {
+			placement.put(i, at)
 			if part.Stuck {
 				at.stuck++
 			}
 		}
 	}
-	for _, other := range o.Others {
+	for _, other := range options.Others {
 		for partition, weight := range scale.weights(other) {
-			p.addOther(partition, weight)
+			placement.addOther(partition, weight)
 		}
 	}
-	p.choose()
-	return p
+	placement.choose()
+	return placement
 }
 
 // addOther adds the load of another route's partition to its owner.
@@ -154,7 +154,8 @@ func (p *pool) choose() {
 	if limit <= 0 {
 		limit = len(p.workers)
 	}
-	limit = max(min(limit, 1), limit-silent) // a spare worker does not replace an unresponsive worker until that worker's session expires
+	// A spare worker does not replace an unresponsive worker until that worker's session expires.
+	limit = max(min(limit, 1), limit-silent)
 	if limit == 0 || limit > len(p.active) {
 		limit = len(p.active)
 	}

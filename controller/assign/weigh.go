@@ -21,25 +21,25 @@ type scale struct {
 
 func newScale(own []Partition, o Options) scale {
 	routes := append([][]Partition{own}, o.Others...)
-	s := scale{catchUp: o.CatchUp}
+	result := scale{catchUp: o.CatchUp}
 	for _, parts := range routes {
 		of := measured(parts)
-		s.all = sum{s.all.weight + of.weight, s.all.n + of.n}
+		result.all = sum{result.all.weight + of.weight, result.all.n + of.n}
 	}
 	first := 0.0
 	for _, parts := range routes {
-		for p, weight := range s.weights(parts) {
+		for p, weight := range result.weights(parts) {
 			switch {
 			case p.Blacklisted:
 			case first == 0:
 				first = weight
 			case weight != first:
-				return s
+				return result
 			}
 		}
 	}
-	s.even = true
-	return s
+	result.even = true
+	return result
 }
 
 // weights yields each partition of a route with its effective weight. The partitions of a topic must be adjacent.
@@ -63,23 +63,23 @@ func (s scale) weights(parts []Partition) iter.Seq2[*Partition, float64] {
 
 // weight returns the effective weight of a partition, given the known weights of its topic. Blacklisted partitions
 // have no weight.
-func (s scale) weight(p *Partition, topic sum) (weight float64) {
+func (s scale) weight(part *Partition, topic sum) (weight float64) {
 	switch {
-	case p.Blacklisted:
+	case part.Blacklisted:
 		return 0
 	case s.even: // use whole numbers, so that sums have no rounding errors
 		return 1
 	case s.all.weight == 0:
 		weight = 1
-	case known(p.Weight):
-		weight = max(p.Weight, s.all.mean()*minShare)
+	case known(part.Weight):
+		weight = max(part.Weight, s.all.mean()*minShare)
 	case topic.n > 0:
 		weight = max(topic.mean(), s.all.mean()*minShare)
 	default:
 		weight = s.all.mean()
 	}
-	if s.catchUp > 0 && p.Lag > 0 {
-		weight *= 1 + min(float64(p.Lag)/float64(s.catchUp), maxLagFactor)
+	if s.catchUp > 0 && part.Lag > 0 {
+		weight *= 1 + min(float64(part.Lag)/float64(s.catchUp), maxLagFactor)
 	}
 	return weight
 }

@@ -70,8 +70,11 @@ func readConnect(ctx context.Context, client *wire.Client, names []string) (conn
 	return state, err
 }
 
-// readTopics calls visit for the committed records of each topic, for as long as the topic is wanted. An error does not end it.
-func readTopics(ctx context.Context, client *wire.Client, names []string, wanted func(topic string) bool, visit func(string, *batch.Record)) error {
+// readTopics calls visit for the committed records of each topic, for as long as the topic is wanted. An error does not
+// end it.
+func readTopics(
+	ctx context.Context, client *wire.Client, names []string, wanted func(topic string) bool, visit func(string, *batch.Record),
+) error {
 	if len(names) == 0 {
 		return nil
 	}
@@ -86,7 +89,9 @@ func readTopics(ctx context.Context, client *wire.Client, names []string, wanted
 				return wanted(p.Topic)
 			})
 		}
-		err = cmp.Or(err, log.Err)
+		if err == nil { // keep the first error
+			err = log.Err
+		}
 	}
 	return err
 }
@@ -106,7 +111,9 @@ func (s *connectState) add(topic string, r *batch.Record) {
 }
 
 // scan calls visit for the committed records in the last offsets of a partition, until visit returns false after a batch.
-func scan(ctx context.Context, client *wire.Client, p route.Partition, last route.Offset, visit func(*batch.Record) bool) error {
+func scan(
+	ctx context.Context, client *wire.Client, p route.Partition, last route.Offset, visit func(*batch.Record) bool,
+) error {
 	log, err := logscan.Open(ctx, client, p, true)
 	if err != nil {
 		return err
@@ -127,29 +134,34 @@ func (r *reader) readConnectClusters(ctx context.Context, workers []string) {
 	if !r.recordError(partGroups, err) {
 		return
 	}
-	state, _ := readConnect(ctx, r.Source.Control, slices.Clone(names)) // the condition names the roles whose topics were not found
-	c := &connectCluster{
+	// The condition names the roles whose topics were not found.
+	state, _ := readConnect(ctx, r.Source.Control, slices.Clone(names))
+	connect := &connectCluster{
 		topics:   slices.Sorted(maps.Keys(state.roles)),
 		notFound: []string{configRole, offsetsRole, statusRole},
 	}
-	c.notFound = slices.DeleteFunc(c.notFound, func(role string) bool { return slices.Contains(slices.Collect(maps.Values(state.roles)), role) })
-	used := slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.topics, slices.Concat(slices.Collect(maps.Values(state.topics))...)))))
+	connect.notFound = slices.DeleteFunc(connect.notFound, func(role string) bool {
+		return slices.Contains(slices.Collect(maps.Values(state.roles)), role)
+	})
+	ofConnectors := slices.Concat(slices.Collect(maps.Values(state.topics))...)
+	used := slices.Compact(slices.Sorted(slices.Values(slices.Concat(connect.topics, ofConnectors))))
 	for _, topic := range used {
 		if _, mirrored := find(r.topics, topic); !mirrored && slices.Contains(names, topic) {
-			c.unmirrored = append(c.unmirrored, topic)
+			connect.unmirrored = append(connect.unmirrored, topic)
 		}
 	}
-	if len(c.unmirrored) == len(used) && slices.Contains(c.notFound, statusRole) { // it is unknown whether the cluster concerns the route
+	// It is unknown whether the cluster concerns the route.
+	if len(connect.unmirrored) == len(used) && slices.Contains(connect.notFound, statusRole) {
 		used = namesOf(r.topics, sourceName)
-		c.unmirrored = nil
+		connect.unmirrored = nil
 	}
 	for _, name := range workers {
-		r.addGroup(name, group{connect: c}, used)
+		r.addGroup(name, group{connect: connect}, used)
 	}
 }
 
-// connectCluster describes the group of some Connect workers. Kafka does not show which of several clusters owns a topic, so
-// the fields cover all Connect clusters of the source.
+// connectCluster describes the group of some Connect workers. Kafka does not show which of several clusters owns a
+// topic, so the fields cover all Connect clusters of the source.
 type connectCluster struct {
 	topics     []string // the internal topics
 	unmirrored []string // the internal topics and the topics of connectors that the route does not mirror
@@ -192,14 +204,19 @@ type connector struct {
 // ConnectorsAhead returns a connector_ahead condition for each source connector that would resume on the target after
 // records that may be missing there, and one without a subject if the connectors are unknown. It reads only the target.
 //
-// complete holds, by source partition, a time before which all records are mirrored. Without an entry, the timestamp of the
-// last record on the target is used, and is added.
-func (j *Job) ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) (found []status.Condition) {
+// complete holds, by source partition, a time before which all records are mirrored. Without an entry, the timestamp of
+// the last record on the target is used, and is added.
+func (j *Job) ConnectorsAhead(
+	ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time,
+) (found []status.Condition) {
 	client := j.deps.Target.Control
 	connectors := map[string]*connector{}
 	state, err := readConnect(ctx, client, namesOf(topics, targetName))
-	stores := slices.DeleteFunc(slices.Collect(maps.Keys(state.roles)), func(topic string) bool { return state.roles[topic] != offsetsRole })
-	err = cmp.Or(err, readTopics(ctx, client, stores, func(string) bool { return true }, func(_ string, r *batch.Record) {
+	stores := slices.DeleteFunc(slices.Collect(maps.Keys(state.roles)), func(topic string) bool {
+		return state.roles[topic] != offsetsRole
+	})
+
+	visit := func(_ string, r *batch.Record) {
 		var name string
 		var partition json.RawMessage
 		if json.Unmarshal(r.Key, &[]any{&name, &partition}) != nil {
@@ -215,27 +232,37 @@ func (j *Job) ConnectorsAhead(ctx context.Context, topics []metasync.Topic, comp
 		if !c.ahead[key] {
 			c.safe[key] = string(r.Value)
 		}
-	}))
+	}
+	// The offsets topics that were found are read even after an error, because each connector that is ahead matters.
+	readErr := readTopics(ctx, client, stores, func(string) bool { return true }, visit)
+	if err == nil {
+		err = readErr
+	}
+
 	for _, name := range slices.Sorted(maps.Keys(connectors)) {
 		if c := connectors[name]; c.topic != "" && slices.Contains(slices.Collect(maps.Values(c.ahead)), true) {
 			found = append(found, status.ConnectorAhead.Of(status.ScopeResource, name, c.describe(name)))
 		}
 	}
 	hasConnect := status.Has(j.Uncovered(namesOf(topics, sourceName)), status.ConnectCluster)
-	if len(stores) == 0 && hasConnect {
-		err = cmp.Or(err, errNoOffsetsTopic)
+	if err == nil && len(stores) == 0 && hasConnect {
+		err = errNoOffsetsTopic
 	}
 	if err != nil && (len(state.roles) > 0 || errclass.Of(err) != errclass.Authorization || hasConnect) {
-		found = append(found, status.ConnectorAhead.OfRoute("the offsets of the source connectors, if there are any, were not checked: "+err.Error()))
+		found = append(found, status.ConnectorAhead.OfRoute(
+			"the offsets of the source connectors, if there are any, were not checked: "+err.Error()))
 	}
 	return found
 }
 
-var errNoOffsetsTopic = errors.New("the source has a Connect cluster, but its offsets topic was not found among the topics of the failover")
+var errNoOffsetsTopic = errors.New("the source has a Connect cluster, " +
+	"but its offsets topic was not found among the topics of the failover")
 
 // newConnector returns a connector that may write the given topics.
-func (j *Job) newConnector(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) *connector {
-	c := &connector{ahead: map[string]bool{}, safe: map[string]string{}}
+func (j *Job) newConnector(
+	ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time,
+) *connector {
+	found := &connector{ahead: map[string]bool{}, safe: map[string]string{}}
 	for _, t := range topics {
 		for n := range t.Partitions {
 			p := route.Partition{Topic: t.Source, Partition: n}
@@ -246,13 +273,13 @@ func (j *Job) newConnector(ctx context.Context, topics []metasync.Topic, complet
 					return true
 				})
 			}
-			if c.topic == "" || complete[p].Before(c.until) {
-				c.until = complete[p]
-				c.topic = t.Source
+			if found.topic == "" || complete[p].Before(found.until) {
+				found.until = complete[p]
+				found.topic = t.Source
 			}
 		}
 	}
-	return c
+	return found
 }
 
 // describe returns the request that sets the connector back to its safe offsets (KIP-875).

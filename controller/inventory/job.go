@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -82,7 +81,8 @@ func (j *Job) Observation() status.Observation {
 		return !known
 	})
 	if i >= 0 && !j.latest.ValidUntil.IsZero() {
-		conditions = append(conditions, status.InventoryIncomplete.Of(status.ScopeResource, partTopics, "topic "+topics[i].Source+" has not been read yet"))
+		conditions = append(conditions, status.InventoryIncomplete.Of(status.ScopeResource, partTopics,
+			"topic "+topics[i].Source+" has not been read yet"))
 	}
 	return status.Observed(j.latest.ValidUntil, conditions...)
 }
@@ -99,7 +99,9 @@ func (j *Job) Uncovered(topics []string) []status.Condition {
 	if j.latest.ValidUntil.IsZero() {
 		return []status.Condition{status.InventoryUnknown.OfRoute("the groups of the source have not been listed yet")}
 	}
-	found := uncoveredGroups(j.groups, j.cfg.Groups, func(t metasync.Topic) bool { return slices.Contains(topics, t.Source) })
+	found := uncoveredGroups(j.groups, j.cfg.Groups, func(t metasync.Topic) bool {
+		return slices.Contains(topics, t.Source)
+	})
 	for _, c := range j.latest.Conditions {
 		if c.Code == status.InventoryIncomplete && c.Subjects[0] == partGroups {
 			found = append(found, c)
@@ -109,12 +111,15 @@ func (j *Job) Uncovered(topics []string) []status.Condition {
 		_, known := find(j.topics, name)
 		return !known
 	}); i >= 0 {
-		found = append(found, status.InventoryIncomplete.Of(status.ScopeResource, partTopics, "topic "+topics[i]+" has not been read yet"))
+		found = append(found, status.InventoryIncomplete.Of(status.ScopeResource, partTopics,
+			"topic "+topics[i]+" has not been read yet"))
 	}
 	if time.Now().After(j.latest.ValidUntil) {
 		found = append(found, status.InventoryUnknown.OfRoute("the groups of the source have not been listed recently"))
 	}
-	return slices.DeleteFunc(found, func(c status.Condition) bool { return j.deps.Ignored != nil && status.Ignored(j.deps.Ignored(), c) })
+	return slices.DeleteFunc(found, func(c status.Condition) bool {
+		return j.deps.Ignored != nil && status.Ignored(j.deps.Ignored(), c)
+	})
 }
 
 // ReadAt returns when the latest successful run has ended, or the zero time if there was none. It does no I/O.
@@ -133,7 +138,10 @@ func (j *Job) ReadAt() time.Time {
 // backoff, because config sync, ACL sync or the next commit of a consumer may cover the item within seconds.
 func (j *Job) Run(ctx context.Context) {
 	j.mu.Lock()
-	j.latest, j.sourceOffline, j.targetOffline = status.Observation{}, nil, nil // those of an earlier term
+	// Forget the results of an earlier term.
+	j.latest = status.Observation{}
+	j.sourceOffline = nil
+	j.targetOffline = nil
 	j.mu.Unlock()
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -193,7 +201,10 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	}
 	defer j.runLock.Unlock()
 	f, err := read(ctx, j.cfg, j.deps, topics)
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err = ctx.Err(); err != nil {
 		return nil, err
 	}
 	found := uncoveredItems(j.cfg, f)

@@ -70,7 +70,7 @@ type reader struct {
 }
 
 func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (*facts, error) {
-	r := &reader{
+	reading := &reader{
 		Deps: deps,
 		facts: facts{
 			topics:    topics,
@@ -80,13 +80,16 @@ func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (
 			clientID:  deps.Source.Config.EffectiveClientID(),
 		},
 	}
-	readFence := func(ctx context.Context) { r.readFence(ctx, cfg.AtLeastOnce) }
-	for _, part := range []func(context.Context){r.readGroups, readFence, r.readConfigs, r.readACLs, r.readForecast, r.readUsers} {
-		if len(topics) > 0 && r.err == nil {
+	readFence := func(ctx context.Context) { reading.readFence(ctx, cfg.AtLeastOnce) }
+	parts := []func(context.Context){
+		reading.readGroups, readFence, reading.readConfigs, reading.readACLs, reading.readForecast, reading.readUsers,
+	}
+	for _, part := range parts {
+		if len(topics) > 0 && reading.err == nil {
 			part(ctx)
 		}
 	}
-	return &r.facts, r.err
+	return &reading.facts, reading.err
 }
 
 // recordError records an error, and reports whether there is none. A rejected request makes only one part unknown.
@@ -96,9 +99,11 @@ func (r *reader) recordError(part string, err error) bool {
 	case err == nil:
 	case class == errclass.Authorization, class == errclass.Invalid, class == errclass.NotFound,
 		class == errclass.Other && fromBroker && !code.Retriable, errors.Is(err, errclass.ErrUnsupported):
-		r.unread[part] = cmp.Or(r.unread[part], err)
-	default:
-		r.err = cmp.Or(r.err, fmt.Errorf("read the %s: %w", part, err))
+		if r.unread[part] == nil {
+			r.unread[part] = err
+		}
+	case r.err == nil:
+		r.err = fmt.Errorf("read the %s: %w", part, err)
 	}
 	return err == nil
 }
@@ -111,7 +116,7 @@ func (r *reader) recordErrorUnlessUnsupported(part string, err error) bool {
 
 func (r *reader) readGroups(ctx context.Context) {
 	listing, err := r.Source.Groups.List(ctx)
-	if !r.recordErrorUnlessUnsupported(partGroups, cmp.Or(err, listing.Err)) {
+	if !r.recordErrorUnlessUnsupported(partGroups, err) || !r.recordErrorUnlessUnsupported(partGroups, listing.Err) {
 		return
 	}
 	var workers []string
@@ -173,7 +178,9 @@ func (r *reader) readConfigs(ctx context.Context) {
 		}
 	}
 	describe(r.Source, namesOf(r.topics, sourceName), &r.source, r.recordErrorUnlessUnsupported)
-	tuned := slices.DeleteFunc(slices.Clone(r.topics), func(t metasync.Topic) bool { return len(r.source.configs[t.Source].Overrides) == 0 })
+	tuned := slices.DeleteFunc(slices.Clone(r.topics), func(t metasync.Topic) bool {
+		return len(r.source.configs[t.Source].Overrides) == 0
+	})
 	describe(r.Target, namesOf(tuned, targetName), &r.target, r.recordError)
 }
 
@@ -195,7 +202,8 @@ func (r *reader) readACLs(ctx context.Context) {
 	}
 }
 
-// readForecast reads what a failover would apply. After an error, the configs that it would set are listed as differences.
+// readForecast reads what a failover would apply. After an error, the configs that it would set are listed as
+// differences.
 func (r *reader) readForecast(ctx context.Context) {
 	if r.AfterFailover != nil {
 		var err error
@@ -208,11 +216,14 @@ func (r *reader) readForecast(ctx context.Context) {
 
 func (r *reader) readUsers(ctx context.Context) {
 	var err error
-	if r.source.credentials, err = r.Source.Control.Credentials(ctx); r.recordErrorUnlessUnsupported(partUsers, err) && len(r.source.credentials) > 0 {
+	r.source.credentials, err = r.Source.Control.Credentials(ctx)
+	if r.recordErrorUnlessUnsupported(partUsers, err) && len(r.source.credentials) > 0 {
 		r.target.credentials, err = r.Target.Control.Credentials(ctx)
 		r.recordError(partUsers, err)
 	}
-	if r.source.quotas, err = r.Source.Control.Quotas(ctx); r.recordErrorUnlessUnsupported(partQuotas, err) && len(r.source.quotas) > 0 {
+
+	r.source.quotas, err = r.Source.Control.Quotas(ctx)
+	if r.recordErrorUnlessUnsupported(partQuotas, err) && len(r.source.quotas) > 0 {
 		r.target.quotas, err = r.Target.Control.Quotas(ctx)
 		r.recordError(partQuotas, err)
 	}
@@ -227,7 +238,9 @@ func metadata(ctx context.Context, c *clients.Set, names []string) (*wire.Metada
 }
 
 func find(topics []metasync.Topic, source string) (int, bool) {
-	return slices.BinarySearchFunc(topics, source, func(t metasync.Topic, name string) int { return cmp.Compare(t.Source, name) })
+	return slices.BinarySearchFunc(topics, source, func(t metasync.Topic, name string) int {
+		return cmp.Compare(t.Source, name)
+	})
 }
 
 func sourceName(t metasync.Topic) string { return t.Source }

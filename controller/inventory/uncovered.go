@@ -27,7 +27,8 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient), f.failover.Limits)
 	for _, t := range f.topics {
 		if names := groups.PurgingGroups(t.Source); len(names) > 0 && !slices.ContainsFunc(names, cfg.Groups.Selects) {
-			found = append(found, status.CopiesNotPurged.Of(status.ScopeTopic, t.Source, "group sync does not select the application of topic "+t.Source))
+			found = append(found, status.CopiesNotPurged.Of(status.ScopeTopic, t.Source,
+				"group sync does not select the application of topic "+t.Source))
 		}
 	}
 	if f.noFence != "" {
@@ -39,11 +40,15 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	slices.SortStableFunc(found, func(a, b status.Condition) int {
 		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Subjects[0], b.Subjects[0]))
 	})
-	return slices.CompactFunc(found, func(a, b status.Condition) bool { return a.Code == b.Code && a.Subjects[0] == b.Subjects[0] })
+	return slices.CompactFunc(found, func(a, b status.Condition) bool {
+		return a.Code == b.Code && a.Subjects[0] == b.Subjects[0]
+	})
 }
 
 // uncoveredGroups returns a condition for each group that group sync does not cover, if it reads a topic that matters.
-func uncoveredGroups(all map[string]group, selected selection.Groups, matters func(metasync.Topic) bool) (found []status.Condition) {
+func uncoveredGroups(
+	all map[string]group, selected selection.Groups, matters func(metasync.Topic) bool,
+) (found []status.Condition) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		g := all[name]
 		code := status.GroupNotSelected
@@ -83,7 +88,8 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 		}
 		target.Configs = topicconfig.With(target.Configs, f.failover.Configs[t.Target])
 		if differences := policy.Differences(set[t.Source], sources[t.Target], target); len(differences) > 0 {
-			found = append(found, status.ConfigDiffers.Of(status.ScopeTopic, t.Source, "topic "+t.Source+" has "+strings.Join(differences, ", ")))
+			found = append(found, status.ConfigDiffers.Of(status.ScopeTopic, t.Source,
+				"topic "+t.Source+" has "+strings.Join(differences, ", ")))
 		}
 	}
 	return found
@@ -117,7 +123,8 @@ func (f *facts) uncoveredACLs(source admin.BindingIndex, isClient func(string) b
 	check := func(b, needed admin.Binding) {
 		switch {
 		case f.target.noAuthorizer:
-			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, partACLs, "the source has ACLs, and the target has no authorizer"))
+			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, partACLs,
+				"the source has ACLs, and the target has no authorizer"))
 		case target.Covers(needed):
 		case b.Deny:
 			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, b.String(), ""))
@@ -168,8 +175,9 @@ func (f *facts) restrictsOpenTopic(target admin.BindingIndex, topic string) bool
 			Operation: op,
 		})
 	}
-	return !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic) || !allowsAll(kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, topic) ||
-		f.source.noAuthorizer && !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, "*")
+	readable := allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic)
+	writable := allowsAll(kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, topic)
+	return !readable || !writable || f.source.noAuthorizer && !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, "*")
 }
 
 // deniedOnTarget returns the DENY ACLs of the target that override access which the source allows.
@@ -186,14 +194,17 @@ func (f *facts) deniedOnTarget(source admin.BindingIndex, isClient func(string) 
 		}
 	}
 	denies := slices.DeleteFunc(slices.Clone(f.target.acls), func(b admin.Binding) bool {
-		return !b.Deny || b.Operation == kmsg.ACLOperationClusterAction || b.Resource == kmsg.ACLResourceTypeGroup && selection.OwnGroup(b.Name)
+		ownGroup := b.Resource == kmsg.ACLResourceTypeGroup && selection.OwnGroup(b.Name)
+		return !b.Deny || b.Operation == kmsg.ACLOperationClusterAction || ownGroup
 	})
 	target := admin.NewBindingIndex(denies)
 	checkUsed := func(kind kmsg.ACLResourceType, name, targetName string) {
 		for _, deny := range target.On(kind, targetName) {
 			renamed := deny
+			renamed.Name = name
+			renamed.Prefixed = false
 			allowed := source.On(kind, name)
-			if renamed.Name, renamed.Prefixed = name, false; len(allowed) == 0 { // it is in use without an ACL, so it is open
+			if len(allowed) == 0 { // it is in use without an ACL, so it is open
 				allowed = allowAll(kind)
 			}
 			check(deny, renamed, allowed, func(string) bool { return true })
@@ -208,7 +219,8 @@ func (f *facts) deniedOnTarget(source admin.BindingIndex, isClient func(string) 
 	for _, deny := range denies {
 		switch {
 		case deny.Resource == kmsg.ACLResourceTypeTopic, source.Covers(deny):
-		case f.source.noAuthorizer && deny.Resource != kmsg.ACLResourceTypeGroup: // it is unknown which of these resources are in use
+		// It is unknown which of these resources are in use.
+		case f.source.noAuthorizer && deny.Resource != kmsg.ACLResourceTypeGroup:
 			check(deny, deny, allowAll(deny.Resource), isClient)
 		default:
 			check(deny, deny, f.source.acls, isClient)
@@ -260,7 +272,8 @@ func implied(op kmsg.ACLOperation) kmsg.ACLOperation {
 func (f *facts) uncoveredUsers(isClient func(string) bool) (found []status.Condition) {
 	for _, c := range missing(f.source.credentials, f.target.credentials) {
 		if f.unread[partUsers] == nil && isClient("User:"+c.User) {
-			found = append(found, status.ScramUserMissing.Of(status.ScopeResource, c.User, "user "+c.User+" has a "+c.Mechanism+" credential on the source"))
+			found = append(found, status.ScramUserMissing.Of(status.ScopeResource, c.User,
+				"user "+c.User+" has a "+c.Mechanism+" credential on the source"))
 		}
 	}
 	for _, q := range missing(f.source.quotas, f.target.quotas) {
@@ -281,7 +294,9 @@ func missing[T comparable](source, target []T) []T {
 }
 
 // offline returns a condition for each source partition whose partition in a cluster has no leader.
-func offline(topics []metasync.Topic, name func(metasync.Topic) string, m *wire.Metadata, code status.Code) (found []status.Condition) {
+func offline(
+	topics []metasync.Topic, name func(metasync.Topic) string, m *wire.Metadata, code status.Code,
+) (found []status.Condition) {
 	for _, t := range topics {
 		parts := m.Topics[name(t)].Partitions
 		for _, p := range parts {

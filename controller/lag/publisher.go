@@ -41,7 +41,8 @@ func CheckUnused(g groups.Contents, tag string) error {
 		switch metadata := g.Offsets[p].Metadata; {
 		case metadata == tag:
 		case IsTag(metadata):
-			return fmt.Errorf("%w: it holds the progress of another route (%s)", ErrInUse, strings.TrimPrefix(metadata, tagPrefix))
+			return fmt.Errorf("%w: it holds the progress of another route (%s)",
+				ErrInUse, strings.TrimPrefix(metadata, tagPrefix))
 		default:
 			return fmt.Errorf("%w: its offset for %s was committed by another client", ErrInUse, p)
 		}
@@ -101,24 +102,24 @@ func (p *Publisher) Publish(ctx context.Context, s GroupState) {
 }
 
 // publish returns the message of the event together with an error.
-func (p *Publisher) publish(ctx context.Context, s GroupState) (string, error) {
+func (p *Publisher) publish(ctx context.Context, state GroupState) (string, error) {
 	const notCommitted = "cannot commit the mirror's progress on the source; mirroring is not affected"
 	stored, err := p.source.InspectGroup(ctx, p.group)
 	if err != nil {
 		return notCommitted, err
 	}
-	if err = CheckUnused(stored, s.Tag); err != nil {
+	if err = CheckUnused(stored, state.Tag); err != nil {
 		return "the mirror's progress is not committed; choose an unused name for the progress group", err
 	}
 	known := groups.Offsets{}
-	for partition, offset := range s.Offsets {
+	for partition, offset := range state.Offsets {
 		if offset >= 0 {
-			known[partition] = groups.Committed{Offset: offset, Metadata: s.Tag}
+			known[partition] = groups.Committed{Offset: offset, Metadata: state.Tag}
 		}
 	}
 	commitErr := p.source.CommitGroup(ctx, p.group, known, true) // a source topic may just have been deleted
 	removed := slices.DeleteFunc(slices.Collect(maps.Keys(stored.Offsets)), func(p route.Partition) bool {
-		_, mirrored := s.Offsets[p]
+		_, mirrored := state.Offsets[p]
 		return mirrored
 	})
 	if len(removed) > 0 {

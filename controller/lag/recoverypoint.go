@@ -40,7 +40,9 @@ func NewSource(client *wire.Client) Source { return kafkaSource{client} }
 type kafkaSource struct{ client *wire.Client }
 
 // LogEnds implements Source.
-func (s kafkaSource) LogEnds(ctx context.Context, parts []route.Partition) (ends map[route.Partition]route.Offset, err error) {
+func (s kafkaSource) LogEnds(
+	ctx context.Context, parts []route.Partition,
+) (ends map[route.Partition]route.Offset, err error) {
 	if len(parts) > 0 {
 		ends, _, err = s.client.EndOffsets(ctx, parts, false)
 	}
@@ -48,7 +50,9 @@ func (s kafkaSource) LogEnds(ctx context.Context, parts []route.Partition) (ends
 }
 
 // FirstRecords implements Source.
-func (s kafkaSource) FirstRecords(ctx context.Context, ranges map[route.Partition]logscan.Range) (map[route.Partition]logscan.First, error) {
+func (s kafkaSource) FirstRecords(
+	ctx context.Context, ranges map[route.Partition]logscan.Range,
+) (map[route.Partition]logscan.First, error) {
 	return logscan.FirstRecords(ctx, s.client, ranges)
 }
 
@@ -95,18 +99,25 @@ func (m *Monitor) Run(ctx context.Context, interval time.Duration, r Route, sour
 			log.Debug("failed to list the log end offsets of the source; retrying", "error", err)
 			due = start
 		} else {
-			measured, due = count, start.Add(interval-minInterval/2) // without the margin, jitter would skip a tick
+			measured = count
+			due = start.Add(interval - minInterval/2) // without the margin, jitter would skip a tick
 		}
 		if err = m.readRecords(ctx, ranges, source); err == nil {
 			failures = 0
-		} else if failures++; failures == 2 && ctx.Err() == nil { // the first failure may be only a dead connection
-			log.Warn("failed to read record timestamps from the source; the recovery point may be unknown or too high", "error", err)
+			return
+		}
+		failures++
+		if failures == 2 && ctx.Err() == nil { // the first failure may be only a dead connection
+			log.Warn("failed to read record timestamps from the source; the recovery point may be unknown or too high",
+				"error", err)
 		}
 	})
 }
 
 // listEnds adds the current log end offsets to the histories. It returns the ranges whose first record must be read.
-func (m *Monitor) listEnds(ctx context.Context, progress []Progress, source Source) (map[route.Partition]logscan.Range, error) {
+func (m *Monitor) listEnds(
+	ctx context.Context, progress []Progress, source Source,
+) (map[route.Partition]logscan.Range, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	parts := make([]route.Partition, len(progress))
@@ -213,9 +224,9 @@ func newHistory() *history { return &history{offset: route.NoOffset, recordFrom:
 
 // observe adds a measurement. The progress must have been read before the log end offset was listed. end is NoOffset if
 // the listing failed. observe reports whether the record at h.offset should be read from the source.
-func (h *history) observe(p Progress, end route.Offset, now time.Time) (read bool) {
-	if p.Acked >= 0 || p.NeverStarted {
-		h.offset = max(p.Acked, 0)
+func (h *history) observe(progress Progress, end route.Offset, now time.Time) (read bool) {
+	if progress.Acked >= 0 || progress.NeverStarted {
+		h.offset = max(progress.Acked, 0)
 	}
 	h.failed = end < 0
 	if h.failed {
@@ -225,11 +236,11 @@ func (h *history) observe(p Progress, end route.Offset, now time.Time) (read boo
 	// transactions. Only a record that is still missing after a whole interval is worth a Fetch request.
 	_, seen := h.bounds(h.offset)
 	h.addListing(end, now)
-	if !p.Oldest.IsZero() {
-		h.setRecord(h.offset, logscan.First{Offset: h.offset, Found: true, Time: p.Oldest})
+	if !progress.Oldest.IsZero() {
+		h.setRecord(h.offset, logscan.First{Offset: h.offset, Found: true, Time: progress.Oldest})
 	}
-	offset := h.position(p)
-	return offset >= 0 && offset < end && !h.hasRecord(offset) && (!p.CaughtUp || !seen.IsZero())
+	offset := h.position(progress)
+	return offset >= 0 && offset < end && !h.hasRecord(offset) && (!progress.CaughtUp || !seen.IsZero())
 }
 
 func (h *history) setRecord(from route.Offset, r logscan.First) {
@@ -305,23 +316,24 @@ func (h *history) position(p Progress) route.Offset {
 	return offset
 }
 
-// age returns the recovery point at the time p.At, or Unknown.
-func (h *history) age(p Progress) time.Duration {
-	offset := h.position(p)
+// age returns the recovery point at the time progress.At, or Unknown.
+func (h *history) age(progress Progress) time.Duration {
+	offset := h.position(progress)
 	if offset < 0 {
 		return Unknown
 	}
-	if p.CaughtUp && !h.failed && !h.hasRecord(offset) {
+	if progress.CaughtUp && !h.failed && !h.hasRecord(offset) {
 		return 0
 	}
 	absent, seen := h.bounds(offset)
-	if seen.IsZero() && p.End <= offset && p.Oldest.IsZero() {
-		return h.ageWithoutLag(p, offset)
+	if seen.IsZero() && progress.End <= offset && progress.Oldest.IsZero() {
+		return h.ageWithoutLag(progress, offset)
 	}
-	if seen.IsZero() && !absent.IsZero() && !h.failed && p.LaggingSince.After(absent) {
-		absent = p.LaggingSince // the record is newer than the latest listing, and the worker knows its arrival better
+	if seen.IsZero() && !absent.IsZero() && !h.failed && progress.LaggingSince.After(absent) {
+		// The record is newer than the latest listing, and the worker knows its arrival better.
+		absent = progress.LaggingSince
 	}
-	return h.ageOfRecord(p, offset, absent, seen)
+	return h.ageOfRecord(progress, offset, absent, seen)
 }
 
 // ageOfRecord returns the age of the missing record at offset. absent and seen are the results of bounds.

@@ -145,14 +145,18 @@ const idleReloadInterval = time.Minute
 // checkpointsToRead returns the partitions whose checkpoints must be read. For all other partitions, it returns the
 // cached committed offset. The cache is used if a partition had no lag and its end offset has not changed. With
 // thousands of idle partitions, reading every checkpoint in every run would be most of the load on ZooKeeper.
-func (l *Table) checkpointsToRead(parts []route.Partition, ends map[route.Partition]route.Offset, now time.Time) ([]route.Partition, map[route.Partition]route.Offset) {
+func (l *Table) checkpointsToRead(
+	parts []route.Partition, ends map[route.Partition]route.Offset, now time.Time,
+) ([]route.Partition, map[route.Partition]route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var toLoad []route.Partition
 	committed := make(map[route.Partition]route.Offset, len(parts))
 	for _, p := range parts {
 		tr := l.histories[p]
-		if end, ok := ends[p]; ok && tr != nil && tr.last.Records == 0 && tr.last.End == end && now.Sub(tr.loadedAt) < idleReloadInterval {
+		end, listed := ends[p]
+		idle := listed && tr != nil && tr.last.Records == 0 && tr.last.End == end
+		if idle && now.Sub(tr.loadedAt) < idleReloadInterval {
 			committed[p] = tr.last.Committed
 			continue
 		}
@@ -194,21 +198,21 @@ func (l *Table) addSampleLocked(p route.Partition, end, committed route.Offset, 
 		l.histories[p] = tr
 	}
 	was := tr.last
-	s := Sample{At: now, End: end, Committed: committed, Records: -1}
+	sample := Sample{At: now, End: end, Committed: committed, Records: -1}
 	if end >= 0 && committed >= 0 {
-		s.Records = max(0, int64(end-committed))
+		sample.Records = max(0, int64(end-committed))
 	}
 	if dt := now.Sub(was.At).Seconds(); was.End >= 0 && end >= was.End && dt > 0 {
 		tr.rate += 0.3 * (float64(end-was.End)/dt - tr.rate)
 	}
 	tr.remember(end, committed, now)
-	if s.Records > 0 && len(tr.endSamples) > 0 {
-		s.Time = now.Sub(tr.endSamples[0].at)
+	if sample.Records > 0 && len(tr.endSamples) > 0 {
+		sample.Time = now.Sub(tr.endSamples[0].at)
 	}
 	switch {
-	case s.Records <= 0 || committed != was.Committed:
+	case sample.Records <= 0 || committed != was.Committed:
 		tr.stalledSince = time.Time{}
-		if s.Records == 0 || s.Records > 0 && was.Committed >= 0 { // the partition has no lag or has advanced
+		if sample.Records == 0 || sample.Records > 0 && was.Committed >= 0 { // the partition has no lag or has advanced
 			tr.moves = 0
 			tr.moved = time.Time{}
 		}
@@ -216,10 +220,10 @@ func (l *Table) addSampleLocked(p route.Partition, end, committed route.Offset, 
 		tr.stalledSince = was.At
 	}
 	if !tr.stalledSince.IsZero() {
-		s.Stalled = now.Sub(tr.stalledSince)
+		sample.Stalled = now.Sub(tr.stalledSince)
 	}
-	tr.last = s
-	return s
+	tr.last = sample
+	return sample
 }
 
 // remember stores the source end offsets that the committed offset has not reached yet. For each end offset, it keeps
@@ -347,15 +351,19 @@ func (l *Table) Stalled() []route.Partition {
 	return out
 }
 
-// Stuck reports whether the partition should move to another worker. That requires a stall of at least StuckConfig.After. In
-// that time the partition must not have moved, and Kafka must not have been unreachable. A partition moves at most
-// StuckConfig.MaxMoves times.
+// Stuck reports whether the partition should move to another worker. That requires a stall of at least
+// StuckConfig.After. In that time the partition must not have moved, and Kafka must not have been unreachable. A
+// partition moves at most StuckConfig.MaxMoves times.
 func (l *Table) Stuck(p route.Partition, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	tr := l.histories[p]
-	return tr != nil && l.stuckCfg.After > 0 && tr.last.Stalled > l.stuckCfg.After && tr.moves < l.stuckCfg.MaxMoves && now.Sub(tr.moved) > l.stuckCfg.After &&
-		now.Sub(l.outage) > l.stuckCfg.After
+	after := l.stuckCfg.After
+	if tr == nil || after <= 0 {
+		return false
+	}
+	mayMove := tr.moves < l.stuckCfg.MaxMoves && now.Sub(tr.moved) > after
+	return tr.last.Stalled > after && mayMove && now.Sub(l.outage) > after
 }
 
 // RecordOutage restarts the timer after which stuck partitions are moved. During a Kafka outage, moving a partition to

@@ -225,7 +225,8 @@ func (t *Topics) LostPromotions(ctx context.Context) (map[string]cutover.Topic, 
 		return nil, fmt.Errorf("list the checkpoints: %w", err)
 	}
 
-	// A failback would copy a partition without a checkpoint back in full. The count therefore ends before that partition.
+	// A failback would copy a partition without a checkpoint back in full. The count therefore ends before that
+	// partition.
 	for _, p := range slices.SortedFunc(slices.Values(stored.Partitions), route.Partition.Compare) {
 		if term.Promotions.OnlyInLineage()[p.Topic] && p.Partition == topics[p.Topic].Partitions {
 			topics[p.Topic] = cutover.Topic{Target: t.TargetName(p.Topic), Partitions: p.Partition + 1}

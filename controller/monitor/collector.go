@@ -177,7 +177,8 @@ func (c *Collector) processConditions() []status.Condition {
 
 	leads := c.deps.Leader.leads()
 	switch {
-	// A process that has never seen a leader may not have joined the election, so it does not know whether there is a leader.
+	// A process that has never seen a leader may not have joined the election, so it does not know whether there is a
+	// leader.
 	case !leads && !leader.seen && (problem == nil || time.Since(c.created) < joinGrace):
 		message := "waiting for a leader"
 		if problem != nil {
@@ -222,28 +223,28 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 		facts.Groups = c.deps.Groups.Observation()
 	}
 
-	s := term.State()
+	state := term.State()
 	for id, r := range known.ByWorker {
-		if s.Workers[id].Live {
+		if state.Workers[id].Live {
 			facts.Reports[id] = &r.Report
 		}
 	}
 	for _, id := range known.WithoutAPI {
-		if s.Workers[id].Live && facts.Reports[id] == nil {
+		if state.Workers[id].Live && facts.Reports[id] == nil {
 			facts.Reports[id] = &status.Report{Observation: status.Observed(now, status.WorkerWithoutAPI.OfRoute(""))}
 		}
 	}
-	if s.Paused(route.AllTopics) {
+	if state.Paused(route.AllTopics) {
 		facts.Process.Conditions = append(facts.Process.Conditions, status.RoutePaused.OfRoute(""))
 	}
 
-	facts.Expected = make([]status.Partition, 0, s.PartitionCount())
-	for _, name := range s.TopicNames() {
-		topic := s.Topics[name]
+	facts.Expected = make([]status.Partition, 0, state.PartitionCount())
+	for _, name := range state.TopicNames() {
+		topic := state.Topics[name]
 		target := cmp.Or(c.deps.TargetName(name), known.TargetName(name))
 		for n := range topic.Partitions {
 			id := route.Partition{Topic: name, Partition: n}
-			p := assigned(s, id, known.Partition(topic.Owner(n), id) != nil)
+			p := assigned(state, id, known.Partition(topic.Owner(n), id) != nil)
 			p.TargetTopic = target
 			p.RecoveryPointSeconds = c.deps.Progress.recoveryPointSeconds(known.Progress(id, p.Worker, now))
 			sample, measured := term.Lag.Table().Latest(id)
@@ -251,12 +252,12 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 				addMeasuredLag(sample, &p)
 			}
 			if r := facts.Reports[p.Worker]; r != nil && status.Has(r.Conditions, status.WorkerWithoutAPI) {
-				r.Partitions = append(r.Partitions, fromExternalView(&p, s.Views[name][n][p.Worker], sample.Stalled))
+				r.Partitions = append(r.Partitions, fromExternalView(&p, state.Views[name][n][p.Worker], sample.Stalled))
 			}
 			facts.Expected = append(facts.Expected, p)
 		}
 	}
-	c.addCutovers(facts, s.TopicNames())
+	c.addCutovers(facts, state.TopicNames())
 }
 
 // observeInventory returns status.Facts.Inventory.
@@ -293,30 +294,30 @@ func (c *Collector) addCutovers(facts *status.Facts, assigned []string) {
 
 // assigned returns what the coordination state says about a partition. A pause is shown only when the owner no longer
 // runs the partition or reports the pause itself, so that no record is copied after the status says paused.
-func assigned(s *coordination.State, id route.Partition, reported bool) status.Partition {
-	p := status.UnknownPartition(id)
-	topic := s.Topics[id.Topic]
-	p.TopicOrigin = cmp.Or(topic.Origin, "unknown")
+func assigned(state *coordination.State, id route.Partition, reported bool) status.Partition {
+	expected := status.UnknownPartition(id)
+	topic := state.Topics[id.Topic]
+	expected.TopicOrigin = cmp.Or(topic.Origin, "unknown")
 
 	switch owner := topic.Owner(id.Partition); {
 	case owner == "":
-		p.Add(status.NoWorker, "no worker is available")
-	case !s.Workers[owner].Live:
-		p.Add(status.NoWorker, "its worker "+owner+" is down")
+		expected.Add(status.NoWorker, "no worker is available")
+	case !state.Workers[owner].Live:
+		expected.Add(status.NoWorker, "its worker "+owner+" is down")
 	default:
-		p.Worker = owner
+		expected.Worker = owner
 	}
 
 	switch {
 	case reported:
 	case topic.Blacklisted(id.Partition):
-		p.Add(status.PartitionPaused, "it is blacklisted")
-	case s.Paused(route.AllTopics):
-		p.Add(status.PartitionPaused, "its route is paused")
-	case s.Paused(id.Topic):
-		p.Add(status.PartitionPaused, "its topic is paused")
+		expected.Add(status.PartitionPaused, "it is blacklisted")
+	case state.Paused(route.AllTopics):
+		expected.Add(status.PartitionPaused, "its route is paused")
+	case state.Paused(id.Topic):
+		expected.Add(status.PartitionPaused, "its topic is paused")
 	}
-	return p
+	return expected
 }
 
 // addMeasuredLag fills in the lag that the controller has measured from the source and the checkpoints.

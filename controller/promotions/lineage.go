@@ -88,7 +88,9 @@ func (l *Lineage) record(ctx context.Context, inherited []cutover.Promotion) err
 		for i := range all {
 			target := all[i].TargetTopic
 			own := lineage.Promotion{Cluster: source, Topic: all[i].Topic, Plan: all[i].Plan}
-			others := slices.DeleteFunc(lineage.Promoted(stored[target]), func(p lineage.Promotion) bool { return p.Topic == own.Topic && p.From(source) })
+			others := slices.DeleteFunc(lineage.Promoted(stored[target]), func(p lineage.Promotion) bool {
+				return p.Topic == own.Topic && p.From(source)
+			})
 			stored[target] = lineage.WithPromoted(stored[target], append(others, own))
 			changed[target] = stored[target]
 		}

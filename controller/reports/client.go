@@ -17,7 +17,8 @@ const RequestTimeout = 5 * time.Second
 
 // Client is the interface through which the controller queries one worker.
 type Client interface {
-	// Report returns the worker's current status. The caller must not change the slices in it. Calls of Report never overlap.
+	// Report returns the worker's current status. The caller must not change the slices in it. Calls of Report never
+	// overlap.
 	Report(ctx context.Context) (status.Report, error)
 	// ConfirmTarget checks that the target cluster still has the records that it acknowledged for a topic ("" means all
 	// topics).

@@ -34,7 +34,8 @@ const (
 	maxConcurrentWorkers = 16
 	// maxReportAge is how long a report counts. It covers the time until the next poll, and the timeouts of that poll.
 	maxReportAge = PollInterval + 2*RequestTimeout
-	// The pause of RequestCommits grows between these values, so that a long wait causes few additional writes to the store.
+	// The pause of RequestCommits grows between these values, so that a long wait causes few additional writes to the
+	// store.
 	minCommitPause, maxCommitPause = 250 * time.Millisecond, 5 * time.Second
 )
 
@@ -286,7 +287,8 @@ func (p *Poller) Rates(ctx context.Context) (map[route.Partition]controller.Rate
 	return rates, nil
 }
 
-// CommitCheckpoints makes the workers commit their checkpoints now. A worker that fails still commits at its own interval.
+// CommitCheckpoints makes the workers commit their checkpoints now. A worker that fails still commits at its own
+// interval.
 func (p *Poller) CommitCheckpoints(ctx context.Context, except ...string) {
 	clients, _ := p.Clients(ctx)
 	for _, id := range except {
@@ -332,7 +334,9 @@ type ackedCheckpoints struct {
 }
 
 // Load implements controller.Checkpoints.
-func (a ackedCheckpoints) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+func (a ackedCheckpoints) Load(
+	ctx context.Context, parts []route.Partition,
+) (map[route.Partition]offsets.Checkpoint, error) {
 	stored, err := a.Checkpoints.Load(ctx, parts)
 	if len(stored) == 0 { // the usual case for idle partitions, for which the report would be the only work
 		return stored, err

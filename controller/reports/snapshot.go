@@ -23,7 +23,8 @@ func (s *Snapshot) Partition(worker string, p route.Partition) *status.Partition
 	return nil
 }
 
-// TargetName returns a topic's name on the target according to any worker, or "". The controller may lack the mapping file.
+// TargetName returns a topic's name on the target according to any worker, or "". The controller may lack the mapping
+// file.
 func (s *Snapshot) TargetName(topic string) string {
 	for id := range s.ByWorker {
 		if p := s.Partition(id, route.Partition{Topic: topic}); p != nil && p.TargetTopic != "" {

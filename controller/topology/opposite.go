@@ -39,8 +39,8 @@ func (o *Opposite) key() string { return route.Opposite(o.routes.Own.Name.Key())
 
 func (o *Opposite) reverseKey() string { return route.NameOf(o.key()) + route.ReverseSuffix }
 
-// spec returns the definition of the opposite direction, and whether it exists. A new reverse direction of a route in the file
-// stores no settings, because each process takes them from its own file.
+// spec returns the definition of the opposite direction, and whether it exists. A new reverse direction of a route in
+// the file stores no settings, because each process takes them from its own file.
 func (o *Opposite) spec() (spec route.Spec, exists bool, err error) {
 	e, exists := o.routes.entry(o.key())
 	switch own := o.routes.Own.Name; {
@@ -104,7 +104,8 @@ func (o *Opposite) Others() cutover.Others {
 				found.Writers[topic.Target] = key
 				conflict(topic.Target)
 			}
-			if toSource && o.routes.SameCluster(other.Source, own.Target) { // a two-way mirror copies the topic to the source already
+			// A two-way mirror copies the topic to the source already.
+			if toSource && o.routes.SameCluster(other.Source, own.Target) {
 				conflict(topic.Source)
 			} else if toSource { // the records of a chain would stay on the source, where no client reads them
 				conflict(own.Topics.TargetName(topic.Target))
@@ -114,8 +115,8 @@ func (o *Opposite) Others() cutover.Others {
 	return found
 }
 
-// Allows implements cutover.Opposite. The topics come from stored state, so they must not make Causeway write to a topic of
-// the source that the file does not connect with the route.
+// Allows implements cutover.Opposite. The topics come from stored state, so they must not make Causeway write to a
+// topic of the source that the file does not connect with the route.
 func (o *Opposite) Allows(topics map[string]cutover.Topic) error {
 	rules, err := o.rules()
 	if err != nil {

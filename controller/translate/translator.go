@@ -135,11 +135,11 @@ func (t *Translator) owners(ctx context.Context) (*coordination.State, map[strin
 
 // translateAll returns one result for each offset in a mirrored or promoted topic. If an offset cannot be translated,
 // its result contains the reason.
-func (t *Translator) translateAll(ctx context.Context, s *coordination.State, workers map[string]reports.Client,
+func (t *Translator) translateAll(ctx context.Context, state *coordination.State, workers map[string]reports.Client,
 	committed groups.Offsets, promoted map[string]bool,
 ) []route.Translation {
 	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
-		return errors.Is(s.CheckTopic(p.Topic), route.ErrNotFound) && !promoted[p.Topic]
+		return errors.Is(state.CheckTopic(p.Topic), route.ErrNotFound) && !promoted[p.Topic]
 	})
 
 	all := make([]route.Translation, len(parts))
@@ -158,11 +158,11 @@ func (t *Translator) translateAll(ctx context.Context, s *coordination.State, wo
 
 	byWorker := map[string][]int{}
 	for i, p := range parts {
-		if err := s.CheckPartition(p); err != nil && !promoted[p.Topic] {
+		if err := state.CheckPartition(p); err != nil && !promoted[p.Topic] {
 			fail(i, err)
 			continue
 		}
-		worker := chooseWorker(s, workers, p)
+		worker := chooseWorker(state, workers, p)
 		byWorker[worker] = append(byWorker[worker], i)
 	}
 

@@ -47,8 +47,9 @@ func (rs *Routes) forbidden(ctx context.Context, f *config.Route, targets map[st
 	return found, nil
 }
 
-// admit returns the check that a worker runs before it starts topics. The assignment is stored state, so the worker does
-// not rely on the leader to have applied the file. A forbidden topic does not reach the route check, which would record it.
+// admit returns the check that a worker runs before it starts topics. The assignment is stored state, so the worker
+// does not rely on the leader to have applied the file. A forbidden topic does not reach the route check, which would
+// record it.
 func (rs *Routes) admit(r *Route) connector.AdmitFunc {
 	return func(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
 		forbidden, err := rs.forbidden(ctx, r.file.Load(), targets)

@@ -18,8 +18,8 @@ import (
 // Backend is the connection of a process to the coordination state and the checkpoints of its deployment. There are two
 // implementations: OpenState, and ZooKeeper in package ureplicator. No method waits for Kafka or ZooKeeper.
 type Backend interface {
-	// Catalogs returns the catalogs of the routes that were added at run time, by config.Coordination.StateLocation. There is none
-	// if the process cannot have such routes.
+	// Catalogs returns the catalogs of the routes that were added at run time, by config.Coordination.StateLocation.
+	// There is none if the process cannot have such routes.
 	Catalogs() map[string]coordination.Catalog
 	// OpenRoute returns the part of the backend that belongs to the route of f.
 	OpenRoute(ctx context.Context, f *config.Route, reg prometheus.Registerer, log hclog.Logger) (*RouteBackend, error)

@@ -25,8 +25,9 @@ const (
 )
 
 var (
-	errNoCatalog = fmt.Errorf("%w: routes can be changed only in a process that has a YAML configuration file", route.ErrUnsupported)
-	errUnread    = errors.New("the routes that were added at run time have not been read yet")
+	errNoCatalog = fmt.Errorf("%w: routes can be changed only in a process that has a YAML configuration file",
+		route.ErrUnsupported)
+	errUnread = errors.New("the routes that were added at run time have not been read yet")
 	// errNoTarget means that a catalog is not read, because the file allows no route to write to its cluster.
 	errNoTarget = errors.New("the configuration allows no route to write to the cluster")
 	// errLost means that a cluster has had run-time routes, and that its state topic does not exist.
@@ -69,22 +70,22 @@ func (rs *Routes) rereadCatalogs() {
 }
 
 // follow applies each change of a catalog until ctx ends. While the catalog is unreadable, its known routes continue.
-func (rs *Routes) follow(ctx context.Context, c *catalog) {
+func (rs *Routes) follow(ctx context.Context, cat *catalog) {
 	for retry := backoff.New(100*time.Millisecond, 2*time.Second); ctx.Err() == nil; {
 		attempt, cancel := context.WithTimeout(ctx, readTimeout)
-		err := rs.read(attempt, c)
+		err := rs.read(attempt, cat)
 		cancel()
 		rs.mu.Lock()
 		if err != nil && ctx.Err() == nil {
-			c.err = err
+			cat.err = err
 			rs.mergeLocked()
 			rs.publishLocked()
 		}
 		// If no catalog is readable, none can report that this cluster has got a route.
-		absent := !c.inUse && (errors.Is(err, errNoTarget) || errors.Is(err, ErrNoState) && !c.expected && rs.anyReadLocked())
+		absent := !cat.inUse && (errors.Is(err, errNoTarget) || errors.Is(err, ErrNoState) && !cat.expected && rs.anyReadLocked())
 		rs.mu.Unlock()
 		if err == nil {
-			err = rs.nameOtherTargets(ctx, c)
+			err = rs.nameOtherTargets(ctx, cat)
 		}
 		var search <-chan time.Time
 		if absent {
@@ -95,8 +96,8 @@ func (rs *Routes) follow(ctx context.Context, c *catalog) {
 		}
 		retry.Reset()
 		select {
-		case <-c.Changed():
-		case <-c.reread:
+		case <-cat.Changed():
+		case <-cat.reread:
 		case <-search:
 		case <-ctx.Done():
 		}
@@ -104,23 +105,23 @@ func (rs *Routes) follow(ctx context.Context, c *catalog) {
 }
 
 // read reads a catalog, and starts and stops routes accordingly.
-func (rs *Routes) read(ctx context.Context, c *catalog) error {
-	if err := c.reading.Lock(ctx); err != nil {
+func (rs *Routes) read(ctx context.Context, cat *catalog) error {
+	if err := cat.reading.Lock(ctx); err != nil {
 		return fmt.Errorf("read the stored routes: %w", err)
 	}
-	defer c.reading.Unlock()
+	defer cat.reading.Unlock()
 	rs.mu.Lock()
-	allowed := c.location == config.SharedLocation || c.inUse || slices.Contains(rs.file.Authority().Targets(), c.location)
-	named := c.named
+	allowed := cat.location == config.SharedLocation || cat.inUse || slices.Contains(rs.file.Authority().Targets(), cat.location)
+	named := cat.named
 	rs.mu.Unlock()
 	if !allowed && !named {
 		return errNoTarget
 	}
 	// The routes into a cluster that is no longer allowed are read, so that the status shows that they have stopped.
-	stored, err := coordination.ReadRoutes(ctx, c)
+	stored, err := coordination.ReadRoutes(ctx, cat)
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	lost := hasNoTopic(err) && len(c.stored.Routes)+len(c.stored.Removed) > 0 // the cluster was replaced
+	lost := hasNoTopic(err) && len(cat.stored.Routes)+len(cat.stored.Removed) > 0 // the cluster was replaced
 	if err != nil && !allowed {
 		err = errNoTarget
 	}
@@ -128,20 +129,21 @@ func (rs *Routes) read(ctx context.Context, c *catalog) error {
 		return err
 	}
 	for _, s := range rs.slots {
-		if err == nil && errors.Is(s.err, errReplaced) && rs.holdsLocked(c, &s.entry.Spec) {
+		if err == nil && errors.Is(s.err, errReplaced) && rs.holdsLocked(cat, &s.entry.Spec) {
 			s.retryAt = time.Time{}
 		}
 	}
-	rs.logNewRoutes(c.stored.Routes, stored.Routes)
-	c.stored = stored
-	c.err = err
+	rs.logNewRoutes(cat.stored.Routes, stored.Routes)
+	cat.stored = stored
+	cat.err = err
 	rs.mergeLocked()
 	rs.reconcileLocked(ctx)
 	return err
 }
 
-// CreateState creates the state topic for the routes into a target if it is missing, and returns when this process has built
-// those routes. After that target was replaced, the routes of the file then start with an empty state. Add does this too.
+// CreateState creates the state topic for the routes into a target if it is missing, and returns when this process has
+// built those routes. After that target was replaced, the routes of the file then start with an empty state. Add does
+// this too.
 func (rs *Routes) CreateState(ctx context.Context, target string) error {
 	location := rs.listed.Load().file.Coordination.StateLocation(target)
 	i := slices.IndexFunc(rs.catalogs, func(c *catalog) bool { return c.location == location })
@@ -237,7 +239,8 @@ func (rs *Routes) updateExpectedLocked(c *catalog) {
 // unnamedTargetsLocked returns the clusters that hold run-time routes, and that a catalog does not name yet.
 func (rs *Routes) unnamedTargetsLocked(c *catalog) (names []string) {
 	for _, other := range rs.catalogs {
-		if c.inUse && other != c && other.inUse && len(other.stored.Routes) > 0 && !slices.Contains(c.stored.OtherTargets, other.location) {
+		holdsRoutes := other.inUse && len(other.stored.Routes) > 0
+		if c.inUse && other != c && holdsRoutes && !slices.Contains(c.stored.OtherTargets, other.location) {
 			names = append(names, other.location)
 		}
 	}

@@ -106,30 +106,30 @@ func deploymentAt(ctx context.Context, s config.Server) string {
 }
 
 // apiConfig converts the server section of the configuration file to the API's configuration.
-func apiConfig(s config.Server) api.Config {
+func apiConfig(server config.Server) api.Config {
 	cfg := api.DefaultConfig()
-	cfg.IdleTimeout = s.IdleTimeout.Duration()
+	cfg.IdleTimeout = server.IdleTimeout.Duration()
 	cfg.Connections = network.Quotas{
-		PerAddress: s.MaxConnectionsPerAddress,
+		PerAddress: server.MaxConnectionsPerAddress,
 		Overrides:  map[string]int{},
-		Total:      s.MaxConnections,
+		Total:      server.MaxConnections,
 	}
-	for text, n := range s.MaxConnectionsOf {
+	for text, n := range server.MaxConnectionsOf {
 		if address, err := netip.ParseAddr(text); err == nil { // validation has already rejected invalid addresses
 			cfg.Connections.Overrides[address.String()] = n // canonical form, to match the addresses of connections
 		}
 	}
-	cfg.CertFile = s.TLS.CertFile
-	cfg.KeyFile = s.TLS.KeyFile
-	cfg.TokenFile = s.Auth.OwnTokenFile()
-	for _, t := range s.Auth.Tokens {
+	cfg.CertFile = server.TLS.CertFile
+	cfg.KeyFile = server.TLS.KeyFile
+	cfg.TokenFile = server.Auth.OwnTokenFile()
+	for _, t := range server.Auth.Tokens {
 		cfg.Tokens = append(cfg.Tokens, api.Token{Name: t.Name, Role: api.Role(t.Role), File: t.TokenFile})
 	}
-	cfg.ReadOnly = s.ReadOnly
-	cfg.ProtectReads = s.Auth.ProtectReads
-	cfg.AllowedHosts = s.AllowedHosts
-	cfg.Pprof = s.Pprof
-	cfg.ListenHost, _, _ = net.SplitHostPort(s.Listen) // the address was validated
+	cfg.ReadOnly = server.ReadOnly
+	cfg.ProtectReads = server.Auth.ProtectReads
+	cfg.AllowedHosts = server.AllowedHosts
+	cfg.Pprof = server.Pprof
+	cfg.ListenHost, _, _ = net.SplitHostPort(server.Listen) // the address was validated
 	return cfg
 }
 

@@ -59,13 +59,13 @@ func (p *Process) checkOwners(ctx context.Context, spec *route.Spec) error {
 }
 
 func (p *Process) findConflict(ctx context.Context, spec *route.Spec) (string, error) {
-	f, err := p.routes.listed.Load().file.ForRoute(spec)
-	if err != nil || len(spec.Topics) == 0 || f.Compat.ClustersOnly {
+	cfg, err := p.routes.listed.Load().file.ForRoute(spec)
+	if err != nil || len(spec.Topics) == 0 || cfg.Compat.ClustersOnly {
 		return "", err
 	}
-	mapping, mappingErr := f.Handler()
-	source, sourceErr := p.connect(cluster.RoleSource, f.Source, p.log)
-	target, targetErr := p.connect(cluster.RoleTarget, f.Target, p.log)
+	mapping, mappingErr := cfg.Handler()
+	source, sourceErr := p.connect(cluster.RoleSource, cfg.Source, p.log)
+	target, targetErr := p.connect(cluster.RoleTarget, cfg.Target, p.log)
 	defer func() {
 		source.Close()
 		target.Close()
@@ -78,7 +78,7 @@ func (p *Process) findConflict(ctx context.Context, spec *route.Spec) (string, e
 	if err = errors.Join(sourceErr, targetErr); err != nil {
 		return "", err
 	}
-	backend, err := p.backend.OpenRoute(ctx, f, prometheus.NewRegistry(), p.log)
+	backend, err := p.backend.OpenRoute(ctx, cfg, prometheus.NewRegistry(), p.log)
 	if err != nil {
 		return "", err
 	}
@@ -86,8 +86,8 @@ func (p *Process) findConflict(ctx context.Context, spec *route.Spec) (string, e
 	scope := func(context.Context) (ownership.Scope, error) {
 		return ownership.Scope{Source: sourceID, Target: targetID}, nil
 	}
-	owners := p.owners(&Route{initial: f, backend: backend, source: source, target: target}, scope)
-	targets, err := owners.Targets(ctx, agreement.RouteCheck(f, mapping).TargetTopic)
+	owners := p.owners(&Route{initial: cfg, backend: backend, source: source, target: target}, scope)
+	targets, err := owners.Targets(ctx, agreement.RouteCheck(cfg, mapping).TargetTopic)
 	if err != nil {
 		return "", err
 	}

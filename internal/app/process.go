@@ -82,26 +82,26 @@ type Process struct {
 }
 
 // newProcess does no I/O.
-func newProcess(f *config.File, prog Program) *Process {
-	p := &Process{
+func newProcess(file *config.File, prog Program) *Process {
+	process := &Process{
 		program:   prog,
-		initial:   f,
+		initial:   file,
 		log:       prog.Log,
 		registry:  prometheus.NewRegistry(),
 		started:   time.Now(),
 		self:      coordination.NewProcess(),
-		peers:     api.NewPeerTransport(f.Server.TLS.CAFile, f.Server.TLS.PeerName),
-		resources: worker.NewResources(f),
+		peers:     api.NewPeerTransport(file.Server.TLS.CAFile, file.Server.TLS.PeerName),
+		resources: worker.NewResources(file),
 	}
-	p.monitor = network.NewMonitor(network.DefaultMonitorConfig(), p.log.Named("network"))
-	p.starting.Store(new("the process is starting"))
-	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	p.reloaded = newReloadedGauge(p.registry, p.label())
-	p.workers = p.peers.Clone()
-	p.workers.MaxConnsPerHost = maxWorkerConnections
-	p.workers.MaxIdleConnsPerHost = maxWorkerConnections
-	p.toWorkers = api.WithToken(p.workers, apiConfig(f.Server))
-	return p
+	process.monitor = network.NewMonitor(network.DefaultMonitorConfig(), process.log.Named("network"))
+	process.starting.Store(new("the process is starting"))
+	process.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	process.reloaded = newReloadedGauge(process.registry, process.label())
+	process.workers = process.peers.Clone()
+	process.workers.MaxConnsPerHost = maxWorkerConnections
+	process.workers.MaxIdleConnsPerHost = maxWorkerConnections
+	process.toWorkers = api.WithToken(process.workers, apiConfig(file.Server))
+	return process
 }
 
 // Routes returns the routes of the process.
@@ -116,10 +116,12 @@ func (p *Process) openBackend(ctx context.Context) error {
 	}
 	self.Process = p.self
 	backend, err := p.program.OpenBackend(ctx, p.initial, self, p.log)
-	if err == nil {
-		p.backend, p.routes = backend, newRoutes(p, backend.Catalogs())
+	if err != nil {
+		return err
 	}
-	return err
+	p.backend = backend
+	p.routes = newRoutes(p, backend.Catalogs())
+	return nil
 }
 
 // buildServer builds the API server of the process, which passes most requests to the server of a route.
@@ -128,8 +130,14 @@ func (p *Process) buildServer() (err error) {
 	if p.program.ProcessAPI != nil {
 		deps = p.program.ProcessAPI(p.routes)
 	}
-	deps.Log, deps.Registry, deps.Identity, deps.Peers = p.log.Named("api"), p.registry, p.identity(p.label()), p.peers
-	deps.Routes, deps.Address, deps.Session, deps.Deployment = p.routes, p.Address(), p.self.Session(), p.deploymentID()
+	deps.Log = p.log.Named("api")
+	deps.Registry = p.registry
+	deps.Identity = p.identity(p.label())
+	deps.Peers = p.peers
+	deps.Routes = p.routes
+	deps.Address = p.Address()
+	deps.Session = p.self.Session()
+	deps.Deployment = p.deploymentID()
 	deps.Startup = func() string { return *p.starting.Load() }
 	p.server, err = api.New(apiConfig(p.initial.Server), deps)
 	return err
@@ -181,5 +189,8 @@ func (p *Process) abandon() error {
 	if p.backend == nil {
 		return nil
 	}
-	return errors.Join(p.routes.stopControllers(), p.backend.Close())
+	// The backend must be closed even if a route fails to close.
+	routesErr := p.routes.stopControllers()
+	closeErr := p.backend.Close()
+	return errors.Join(routesErr, closeErr)
 }

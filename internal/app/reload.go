@@ -47,10 +47,7 @@ func (p *Process) reloadOnHangup(ctx context.Context) {
 			p.log.Warn("SIGHUP ignored: the process was started without a YAML configuration file")
 			continue
 		}
-		next, err := p.program.Reload()
-		if err == nil {
-			err = p.routes.reload(next)
-		}
+		err := p.reloadFile()
 		if err != nil {
 			p.reloaded.Set(0)
 			p.routes.emit(events.Event{
@@ -64,6 +61,15 @@ func (p *Process) reloadOnHangup(ctx context.Context) {
 		p.reloaded.Set(1)
 		p.routes.emit(events.Event{Type: events.ConfigReloaded, Severity: events.Info, Message: "configuration reloaded"})
 	}
+}
+
+// reloadFile reads the configuration file again, and applies it to the routes.
+func (p *Process) reloadFile() error {
+	next, err := p.program.Reload()
+	if err != nil {
+		return err
+	}
+	return p.routes.reload(next)
 }
 
 func newReloadedGauge(reg prometheus.Registerer, label route.Route) prometheus.Gauge {
@@ -93,9 +99,9 @@ func (rs *Routes) emit(e events.Event) {
 // reload applies all of a validated configuration, or none of it. It also starts and stops the entries that were added
 // to or removed from the YAML list `routes`.
 func (rs *Routes) reload(next *config.File) error {
-	p := rs.process
-	keys := p.initial.RestartKeys(next)
-	if next.HasRoute(route.DefaultName) != p.initial.HasRoute(route.DefaultName) {
+	process := rs.process
+	keys := process.initial.RestartKeys(next)
+	if next.HasRoute(route.DefaultName) != process.initial.HasRoute(route.DefaultName) {
 		keys = append(keys, "routes[default]")
 	}
 	if len(keys) > 0 {
@@ -112,8 +118,9 @@ func (rs *Routes) reload(next *config.File) error {
 		if err != nil {
 			return withName(spec.Name, err)
 		}
-		mapping, err := p.readMapping(f)
-		if s := rs.slots[spec.Name]; err == nil && s != nil && s.route != nil && !s.retired { // any other route starts with the new file
+		mapping, err := process.readMapping(f)
+		// Any other route starts with the new file.
+		if s := rs.slots[spec.Name]; err == nil && s != nil && s.route != nil && !s.retired {
 			err = s.route.checkReload(f, mapping)
 			changes = append(changes, func() { s.route.reconfigure(f, mapping) })
 		}
@@ -177,7 +184,8 @@ func (r *Route) checkReload(next *config.Route, mapping *handler.Handler) error 
 	disagreement := agreement.Disagreement(r.file.Load(), r.handler, published)
 	for _, topic := range topics {
 		key := r.handler.ChangedKey(mapping, topic)
-		if current, _ := r.handler.Topic(topic); key != "" && len(disagreement(current)) == 0 { // otherwise it waits for a reload
+		// Otherwise it waits for a reload.
+		if current, _ := r.handler.Topic(topic); key != "" && len(disagreement(current)) == 0 {
 			return &restartError{keys: []string{"route.topics." + key}, topic: topic}
 		}
 	}

@@ -60,45 +60,46 @@ type Route struct {
 	selfCopyAt, promotedAt time.Time
 }
 
-// buildRoute builds the route that f describes, for any roles and any backend. It does no network I/O, because a
+// buildRoute builds the route that cfg describes, for any roles and any backend. It does no network I/O, because a
 // request of the API may be waiting for it. Route.run starts the components.
-func (p *Process) buildRoute(ctx context.Context, f *config.Route) (_ *Route, err error) {
+func (p *Process) buildRoute(ctx context.Context, cfg *config.Route) (_ *Route, err error) {
 	if p.program.AdaptRoute != nil {
-		if err = p.program.AdaptRoute(f); err != nil {
+		if err = p.program.AdaptRoute(cfg); err != nil {
 			return nil, err
 		}
 	}
-	r := p.newRoute(f)
+	hosted := p.newRoute(cfg)
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, r.close())
+			err = errors.Join(err, hosted.close())
 		}
 	}()
 
 	// What both roles use: the topic mapping, one client set for each cluster, and the route's part of the backend.
+	// All four steps run, so that the operator sees all configuration errors at once.
 	var handlerErr, sourceErr, targetErr, backendErr error
-	r.handler, handlerErr = p.readMapping(f)
-	r.source, sourceErr = p.connect(cluster.RoleSource, f.Source, r.Log)
-	r.target, targetErr = p.connect(cluster.RoleTarget, f.Target, r.Log)
-	r.backend, backendErr = p.backend.OpenRoute(ctx, f, r.registry, r.Log)
+	hosted.handler, handlerErr = p.readMapping(cfg)
+	hosted.source, sourceErr = p.connect(cluster.RoleSource, cfg.Source, hosted.Log)
+	hosted.target, targetErr = p.connect(cluster.RoleTarget, cfg.Target, hosted.Log)
+	hosted.backend, backendErr = p.backend.OpenRoute(ctx, cfg, hosted.registry, hosted.Log)
 	if err = errors.Join(handlerErr, sourceErr, targetErr, backendErr); err != nil {
 		return nil, err
 	}
-	r.check = p.routeCheck(r)
+	hosted.check = p.routeCheck(hosted)
 
 	if p.program.Worker {
-		r.Worker, err = worker.New(f, worker.Deps{ //nolint:contextcheck // a reload has no context
-			Log:       r.Log,
-			Registry:  r.registry,
-			Events:    r.events.Log,
+		hosted.Worker, err = worker.New(cfg, worker.Deps{ //nolint:contextcheck // a reload has no context
+			Log:       hosted.Log,
+			Registry:  hosted.registry,
+			Events:    hosted.events.Log,
 			ID:        p.program.ID,
-			Handler:   r.handler,
-			Source:    r.source,
-			Target:    r.target,
-			Store:     r.backend.Store,
-			Member:    r.backend.Member,
-			Admit:     p.routes.admit(r),
-			Owners:    r.check.Owners,
+			Handler:   hosted.handler,
+			Source:    hosted.source,
+			Target:    hosted.target,
+			Store:     hosted.backend.Store,
+			Member:    hosted.backend.Member,
+			Admit:     p.routes.admit(hosted),
+			Owners:    hosted.check.Owners,
 			Resources: p.resources,
 		})
 		if err != nil {
@@ -106,15 +107,15 @@ func (p *Process) buildRoute(ctx context.Context, f *config.Route) (_ *Route, er
 		}
 	}
 	if p.program.Controller {
-		if r.Controller, err = p.buildController(r); err != nil {
+		if hosted.Controller, err = p.buildController(hosted); err != nil {
 			return nil, err
 		}
-		if r.backend.HoldUntil != nil {
-			r.backend.HoldUntil(r.Controller.Elected())
+		if hosted.backend.HoldUntil != nil {
+			hosted.backend.HoldUntil(hosted.Controller.Elected())
 		}
 	}
-	p.buildRouteServer(r) //nolint:contextcheck // each request has its own context
-	return r, nil
+	p.buildRouteServer(hosted) //nolint:contextcheck // each request has its own context
+	return hosted, nil
 }
 
 // newRoute returns a route that has only its log, its metrics and its events.
@@ -142,25 +143,25 @@ func (p *Process) connect(role string, cfg cluster.Config, log hclog.Logger) (*c
 	return clients.New(role, cfg, log)
 }
 
-// routeCheck returns the check that compares the configuration of r with the route record in the backend.
-func (p *Process) routeCheck(r *Route) *coordination.RouteCheck {
-	f := r.initial
-	c := agreement.RouteCheck(f, r.handler)
-	c.Log = r.Log
-	c.Store = r.backend.Coordinator
-	c.Owners = p.owners(r, c.Scope)
+// routeCheck returns the check that compares the configuration of a route with the route record in the backend.
+func (p *Process) routeCheck(hosted *Route) *coordination.RouteCheck {
+	f := hosted.initial
+	check := agreement.RouteCheck(f, hosted.handler)
+	check.Log = hosted.Log
+	check.Store = hosted.backend.Coordinator
+	check.Owners = p.owners(hosted, check.Scope)
 	if !p.program.Controller { // a worker cannot become the leader, and Admit keeps it from copying for the wrong route
-		c.Store = r.backend.Member
-		c.WorkerOnly = true
+		check.Store = hosted.backend.Member
+		check.WorkerOnly = true
 	}
-	c.Binding = &coordination.Binding{Store: c.Store, Owners: c.Owners, Source: r.source, Target: r.target}
-	if r.source != nil {
-		c.Source = r.source.ClusterID
+	check.Binding = &coordination.Binding{Store: check.Store, Owners: check.Owners, Source: hosted.source, Target: hosted.target}
+	if hosted.source != nil {
+		check.Source = hosted.source.ClusterID
 	}
-	if r.target != nil {
-		c.Target = r.target.ClusterID
+	if hosted.target != nil {
+		check.Target = hosted.target.ClusterID
 	}
-	return c
+	return check
 }
 
 // verify waits for the backend, and returns an error if its state belongs to another deployment or to another route.
@@ -173,61 +174,64 @@ func (r *Route) verify(ctx context.Context) error {
 	return r.check.Verify(ctx)
 }
 
-func (p *Process) buildController(r *Route) (*controlplane.Controller, error) {
-	f := r.initial
+func (p *Process) buildController(hosted *Route) (*controlplane.Controller, error) {
+	cfg := hosted.initial
 	deps := controlplane.Deps{
-		Log:         r.Log,
-		Registry:    r.registry,
-		Events:      r.events.Log,
+		Log:         hosted.Log,
+		Registry:    hosted.registry,
+		Events:      hosted.events.Log,
 		ID:          p.program.ID,
-		Handler:     r.handler,
-		Source:      r.source,
-		Target:      r.target,
-		Coordinator: r.backend.Coordinator,
-		Store:       r.backend.Store,
-		Backend:     r.backend.Health,
-		Differences: r.backend.Differences,
-		State:       r.backend.State,
-		Binding:     r.check.Binding,
+		Handler:     hosted.handler,
+		Source:      hosted.source,
+		Target:      hosted.target,
+		Coordinator: hosted.backend.Coordinator,
+		Store:       hosted.backend.Store,
+		Backend:     hosted.backend.Health,
+		Differences: hosted.backend.Differences,
+		State:       hosted.backend.State,
+		Binding:     hosted.check.Binding,
 		Transport:   p.toWorkers,
 		Routes:      p.routes,
 		Pool:        &p.pool,
 		ResetError:  p.program.ResetError,
-		Owners:      r.check.Owners,
+		Owners:      hosted.check.Owners,
 	}
-	if r.Worker != nil { // a nil pointer in an interface would not compare equal to nil
-		deps.Worker = r.Worker
+	if hosted.Worker != nil { // a nil pointer in an interface would not compare equal to nil
+		deps.Worker = hosted.Worker
 	}
-	if r.backend.Store != nil { // the next leader lists the stored events of this one
-		r.events.SetStore(r.backend.Store, offsets.MaxEvents)
+	if hosted.backend.Store != nil { // the next leader lists the stored events of this one
+		hosted.events.SetStore(hosted.backend.Store, offsets.MaxEvents)
 	}
-	return controlplane.New(f, deps)
+	return controlplane.New(cfg, deps)
 }
 
 // buildRouteServer builds the API server of a route. With both roles, it responds as the controller, except at the paths
 // of the worker.
-func (p *Process) buildRouteServer(r *Route) {
+func (p *Process) buildRouteServer(hosted *Route) {
 	var deps api.Deps
-	if r.Controller == nil {
-		deps = api.Deps{Mirror: r.Worker, Translator: r.Worker, Worker: r.Worker}
-	} else if deps = r.Controller.API(); r.Worker != nil {
-		r.ready = make(chan struct{})
-		deps.Worker = r.Worker
-		deps.Ready = r.ready
+	if hosted.Controller == nil {
+		deps = api.Deps{Mirror: hosted.Worker, Translator: hosted.Worker, Worker: hosted.Worker}
+	} else {
+		deps = hosted.Controller.API()
 	}
-	deps.Log = r.Log.Named("api")
-	deps.Events = r.events
-	deps.Registry = r.registry
-	deps.Identity = p.identity(r.initial.RouteName())
-	if !r.initial.Compat.NoCatalog { // otherwise the configuration holds only a part of uReplicator's options
-		deps.Config = func() any { return r.file.Load() }
+	if hosted.Controller != nil && hosted.Worker != nil {
+		hosted.ready = make(chan struct{})
+		deps.Worker = hosted.Worker
+		deps.Ready = hosted.ready
+	}
+	deps.Log = hosted.Log.Named("api")
+	deps.Events = hosted.events
+	deps.Registry = hosted.registry
+	deps.Identity = p.identity(hosted.initial.RouteName())
+	if !hosted.initial.Compat.NoCatalog { // otherwise the configuration holds only a part of uReplicator's options
+		deps.Config = func() any { return hosted.file.Load() }
 		deps.DefaultConfig = new(config.Default())
 	}
 	if p.program.RouteAPI != nil {
-		deps.Fallback = p.program.RouteAPI(r.initial, r)
+		deps.Fallback = p.program.RouteAPI(hosted.initial, hosted)
 	}
-	r.mirror = deps.Mirror
-	r.server = p.server.ForRoute(deps)
+	hosted.mirror = deps.Mirror
+	hosted.server = p.server.ForRoute(deps)
 }
 
 // jobs returns the background jobs of the route.

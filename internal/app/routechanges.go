@@ -53,7 +53,8 @@ func (rs *Routes) catalogFor(ctx context.Context, spec *route.Spec) (*catalog, e
 	if c.location == location { // otherwise the target is unknown, and the edit reports that
 		switch err := rs.readNow(ctx, c); {
 		case errors.Is(err, kerr.TopicAuthorizationFailed):
-			return nil, fmt.Errorf("%w: a route keeps its state on its target; grant the ACLs in docs/guides/run.md#prerequisites: %w", route.ErrInvalid, err)
+			return nil, fmt.Errorf("%w: a route keeps its state on its target; "+
+				"grant the ACLs in docs/guides/run.md#prerequisites: %w", route.ErrInvalid, err)
 		case err != nil && !errors.Is(err, ErrNoState) && !errors.Is(err, errNoTarget):
 			return nil, err
 		}
@@ -113,14 +114,16 @@ func (rs *Routes) Remove(ctx context.Context, name string) error {
 	return nil
 }
 
-// checkNoGateways returns an error if gateways follow one of the directions. They could neither move nor start without it.
+// checkNoGateways returns an error if gateways follow one of the directions. They could neither move nor start without
+// it.
 func (rs *Routes) checkNoGateways(ctx context.Context, keys []string) error {
 	for _, key := range keys {
 		if c, running := rs.Controller(key); running && c != nil && c.Cutovers() != nil {
 			if ids, err := c.Cutovers().StoredGateways(ctx); err != nil && !errors.Is(err, offsets.ErrCorrupt) {
 				return err
 			} else if len(ids) > 0 {
-				return fmt.Errorf("%w: the gateways %q follow route %s; stop them, and run `causeway gateways remove ID` for those that stay listed",
+				return fmt.Errorf("%w: the gateways %q follow route %s; "+
+					"stop them, and run `causeway gateways remove ID` for those that stay listed",
 					route.ErrExists, ids, route.NameOf(key))
 			}
 		}
@@ -175,11 +178,13 @@ func (rs *Routes) apply(c *catalog, own *coordination.StoredRoutes, change edit)
 	}
 	f := rs.file
 	rs.mu.Unlock()
-	others.Routes, others.Removed = without(others.Routes, own.Routes), without(others.Removed, own.Removed)
+	others.Routes = without(others.Routes, own.Routes)
+	others.Removed = without(others.Removed, own.Removed)
 	own.Routes = slices.Concat(own.Routes, others.Routes)
 	own.Removed = slices.Concat(own.Removed, others.Removed)
 	err := change(own, f)
-	own.Routes, own.Removed = without(own.Routes, others.Routes), without(own.Removed, others.Removed)
+	own.Routes = without(own.Routes, others.Routes)
+	own.Removed = without(own.Removed, others.Removed)
 	return err
 }
 
@@ -192,7 +197,8 @@ func without(all, unwanted []route.Spec) []route.Spec {
 
 // change updates a catalog, and waits until the named route has passed its checks, has failed, or is gone.
 func (rs *Routes) change(ctx context.Context, c *catalog, name string, change edit) error {
-	if err := coordination.UpdateRoutes(ctx, c, func(own *coordination.StoredRoutes) error { return rs.apply(c, own, change) }); err != nil {
+	apply := func(own *coordination.StoredRoutes) error { return rs.apply(c, own, change) }
+	if err := coordination.UpdateRoutes(ctx, c, apply); err != nil {
 		return err
 	}
 	if err := rs.readNow(ctx, c); err != nil {

@@ -246,9 +246,11 @@ func (s *slot) runs(entry *route.Entry) bool {
 func (rs *Routes) buildLocked(ctx context.Context, entry route.Entry) *slot {
 	s := &slot{entry: entry, drained: make(chan struct{}), done: make(chan struct{})}
 	f, err := rs.file.ForRoute(&entry.Spec)
-	if err == nil {
-		s.route, err = rs.process.buildRoute(context.WithoutCancel(ctx), f)
+	if err != nil {
+		rs.failLocked(s, err)
+		return s
 	}
+	s.route, err = rs.process.buildRoute(context.WithoutCancel(ctx), f)
 	if err != nil {
 		rs.failLocked(s, err)
 	}
@@ -260,32 +262,36 @@ func (rs *Routes) failLocked(s *slot, err error) {
 	s.err = err
 	s.retryAt = time.Now().Add(retryInterval)
 	if rs.started && rs.fatal == nil { // otherwise Run returns the error
-		rs.process.log.Error("route failed; the other routes continue", "route", s.entry.Name, "error", err, "backoff", retryInterval)
+		rs.process.log.Error("route failed; the other routes continue",
+			"route", s.entry.Name, "error", err, "backoff", retryInterval)
 	}
 }
 
-func (rs *Routes) run(ctx context.Context, s *slot) {
-	defer close(s.done)
+func (rs *Routes) run(ctx context.Context, routeSlot *slot) {
+	defer close(routeSlot.done)
 	drained := func() {
 		rs.mu.Lock()
 		stopping := rs.stopping
 		rs.mu.Unlock()
 		if stopping {
-			close(s.drained)
+			close(routeSlot.drained)
 			<-rs.release
 		}
 	}
-	err := errors.Join(s.route.run(ctx, drained), s.route.close())
+	runErr := routeSlot.route.run(ctx, drained)
+	closeErr := routeSlot.route.close() // also after a failure
+	err := errors.Join(runErr, closeErr)
+
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	s.stop()
-	s.route = nil
-	s.err = err
+	routeSlot.stop()
+	routeSlot.route = nil
+	routeSlot.err = err
 	if err != nil {
-		if rs.isFatalLocked(s) {
-			rs.fatal = errors.Join(rs.fatal, withName(s.entry.Name, err))
+		if rs.isFatalLocked(routeSlot) {
+			rs.fatal = errors.Join(rs.fatal, withName(routeSlot.entry.Name, err))
 		}
-		rs.failLocked(s, err)
+		rs.failLocked(routeSlot, err)
 	}
 	if !rs.stopping { // the API shows a draining route until the process exits
 		rs.publishLocked()
@@ -294,7 +300,8 @@ func (rs *Routes) run(ctx context.Context, s *slot) {
 }
 
 // isFatalLocked reports whether the error of a route must end the process. That is the case if the backend rejects the
-// process, if the process has an internal error, if the default route has failed, or if all routes of the file have failed.
+// process, if the process has an internal error, if the default route has failed, or if all routes of the file have
+// failed.
 func (rs *Routes) isFatalLocked(failed *slot) bool {
 	if errors.Is(failed.err, coordination.ErrRefused) {
 		return !errors.Is(rs.fatal, coordination.ErrRefused) // every route gets the same error
@@ -339,32 +346,32 @@ func (rs *Routes) publishLocked() {
 // order of its clusters.
 func describe(key string, all map[string]route.Entry) api.HostedRoute {
 	name := route.NameOf(key)
-	h := api.HostedRoute{Entry: all[key], Key: key, Label: key}
+	hosted := api.HostedRoute{Entry: all[key], Key: key, Label: key}
 	share := all[name+route.ReverseSuffix].Share
 	forward, hasForward := all[name]
 	if _, exists := all[route.Opposite(key)]; exists {
-		h.Opposite = route.Direction(route.Opposite(key))
+		hosted.Opposite = route.Direction(route.Opposite(key))
 	}
 	switch {
 	case key == name && share == route.ShareAll, key != name && share == route.ShareNone && hasForward:
-		h.Label = ""
+		hosted.Label = ""
 	case share == route.ShareAll || !hasForward:
-		h.Label = name
+		hosted.Label = name
 	}
 	if key != name && hasForward {
-		h.Entry = forward
-		h.Source, h.Target = forward.Target, forward.Source
+		hosted.Entry = forward
+		hosted.Source, hosted.Target = forward.Target, forward.Source
 	}
-	h.Name = name
-	h.Share = route.ShareNone
-	return h
+	hosted.Name = name
+	hosted.Share = route.ShareNone
+	return hosted
 }
 
 // Hosted implements api.Routes. The caller must not change the result.
 func (rs *Routes) Hosted() []api.HostedRoute { return rs.listed.Load().routes }
 
-// Entries returns the definitions of the routes and of their reverse directions, sorted by key. It does no I/O. The caller
-// must not change the result.
+// Entries returns the definitions of the routes and of their reverse directions, sorted by key. It does no I/O. The
+// caller must not change the result.
 func (rs *Routes) Entries() []route.Entry { return rs.listed.Load().entries }
 
 // Clusters implements api.Routes.

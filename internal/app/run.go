@@ -45,7 +45,8 @@ func (p *Process) open(ctx context.Context) error {
 	}
 
 	// 4. The routes of the configuration file (see buildRoute).
-	return errors.Join(listenErr, p.routes.open(ctx))
+	routesErr := p.routes.open(ctx)
+	return errors.Join(listenErr, routesErr)
 }
 
 // run starts the process, waits for a reason to stop, and stops the process. The end of ctx cancels nothing that start or
@@ -82,13 +83,14 @@ func (p *Process) run(ctx context.Context) error {
 
 	// Stop 3: the process leaves the backend, so that the next leader need not wait for the process to exit.
 	stopReloads()
-	backendErr := errors.Join(backend.stop(), p.backend.Close())
+	backendErr := backend.stop()
+	closeErr := p.backend.Close()
 
 	// Stop 4: the API is last, so that operators and health checks can watch the partitions drain.
 	serverErr := server.stop()
 	p.closeConnections()
 
-	err := errors.Join(routesErr, backendErr, serverErr)
+	err := errors.Join(routesErr, backendErr, closeErr, serverErr)
 	if err == nil {
 		p.log.Info("stopped")
 	}
@@ -179,7 +181,7 @@ func stopWorker(membership, dataPath *task, limit time.Duration) error {
 	if !dataPath.stopBy(deadline) {
 		return errors.Join(membership.stop(), fmt.Errorf("%w: mirror did not stop within %s", program.ErrInternal, limit))
 	}
-	return errors.Join(membership.stop(), dataPath.stop())
+	return errors.Join(membership.stop(), dataPath.stop()) // both have stopped, so this only collects their errors
 }
 
 // close releases what buildRoute has opened, in the opposite order. It also accepts a route that is only partly built.

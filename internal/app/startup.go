@@ -35,28 +35,29 @@ func (p *Process) awaitStartup(ctx context.Context) {
 
 // startupObstacle returns why a route has not started yet, or "" if all have.
 func (rs *Routes) startupObstacle(ctx context.Context) string {
-	l := rs.listed.Load()
-	lost := l.lostClusters(ctx)
-	for i := range l.routes {
-		hosted := &l.routes[i]
+	listed := rs.listed.Load()
+	lost := listed.lostClusters(ctx)
+	for i := range listed.routes {
+		hosted := &listed.routes[i]
 		// Without the first exception, one stored record could block every rollout.
 		if errors.Is(hosted.Err, route.ErrNotAllowed) || lost[hosted.Target] || hosted.Label == "" {
 			continue
 		}
-		if r := l.built[hosted.Key]; r == nil {
+		if r := listed.built[hosted.Key]; r == nil {
 			return "route " + hosted.Name + ": " + hosted.StoppedStatus().Reason
 		} else if obstacle := r.startupObstacle(ctx); obstacle != "" {
 			return "route " + hosted.Name + ": " + obstacle
 		}
 	}
-	if l.catalogErr != nil && len(lost) == 0 && !errors.Is(l.catalogErr, errLost) { // a restore needs a pod that is ready
-		return l.catalogErr.Error()
+	// A restore needs a pod that is ready.
+	if listed.catalogErr != nil && len(lost) == 0 && !errors.Is(listed.catalogErr, errLost) {
+		return listed.catalogErr.Error()
 	}
 	return ""
 }
 
-// lostClusters returns the unreachable clusters from which a route has failed over. They may be gone for good, so the routes
-// that write to them must not keep every new pod from becoming ready.
+// lostClusters returns the unreachable clusters from which a route has failed over. They may be gone for good, so the
+// routes that write to them must not keep every new pod from becoming ready.
 func (l *listing) lostClusters(ctx context.Context) map[string]bool {
 	lost := map[string]bool{}
 	for _, r := range l.built {
@@ -132,13 +133,15 @@ func (r *Route) selfCopy(ctx context.Context) error {
 	for name, t := range source.Topics {
 		mapped, _ := r.handler.Sources(name) // discovery skips the route's own target topics
 		if filter.SkipReason(name, t.Internal) == "" && r.handler.TargetName(name) == name && len(mapped) == 0 {
-			return fmt.Errorf("the source and target addresses lead to the same cluster, so topic %s would be mirrored onto itself", name)
+			return fmt.Errorf("the source and target addresses lead to the same cluster, so topic %s would be mirrored onto itself",
+				name)
 		}
 	}
 	return nil
 }
 
-// unreached returns why a cluster is not known to respond, or "". The cluster is nil if the configuration does not name it.
+// unreached returns why a cluster is not known to respond, or "". The cluster is nil if the configuration does not name
+// it.
 func unreached(cluster *clients.Set, unknown status.Code) string {
 	observed := cluster.Status()
 	if problems := observed.Current(time.Now(), unknown); cluster != nil && len(problems) > 0 {

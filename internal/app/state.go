@@ -74,7 +74,8 @@ type connection struct {
 	store  kv.Store
 	node   *coordination.Node
 	routes coordination.Catalog
-	// The store closes replaced if another cluster is at its address. location.monitor then closes lost, which stops the routes.
+	// The store closes replaced if another cluster is at its address. location.monitor then closes lost, which stops
+	// the routes.
 	replaced, lost chan struct{}
 }
 
@@ -88,26 +89,28 @@ func (c *connection) close() error {
 func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig, log hclog.Logger) (Backend, error) {
 	log = log.Named("coordination")
 	if node.Worker && f.Worker.Spill.MaxBytes > 0 && stateOnTarget(f) {
-		log.Warn("the state topic is on the target, so a process that starts during a target outage cannot spill; see docs/guides/spill.md")
+		log.Warn("the state topic is on the target, so a process that starts during a target outage cannot spill; " +
+			"see docs/guides/spill.md")
 	}
-	node.Host, node.ForgetAfter = config.HostName("", ""), coordination.DefaultNodeConfig().ForgetAfter
-	s := &state{node: node, locations: map[string]*location{}}
-	s.file.Store(f)
+	node.Host = config.HostName("", "")
+	node.ForgetAfter = coordination.DefaultNodeConfig().ForgetAfter
+	opened := &state{node: node, locations: map[string]*location{}}
+	opened.file.Store(f)
 	for target := range f.NamedClusters() {
-		l := &location{state: s, name: f.Coordination.StateLocation(target), cluster: f.StateClusterOf(target), log: log}
+		l := &location{state: opened, name: f.Coordination.StateLocation(target), cluster: f.StateClusterOf(target), log: log}
 		l.opened = make(chan struct{}, 1)
 		l.changed = make(chan struct{}, 1)
-		s.locations[l.name] = l
+		opened.locations[l.name] = l
 		if l.name != config.SharedLocation {
 			l.log = log.With("cluster", l.name)
 		}
 	}
-	if shared := s.locations[config.SharedLocation]; shared != nil {
+	if shared := opened.locations[config.SharedLocation]; shared != nil {
 		if _, err := shared.open(ctx, true); err != nil {
 			return nil, err
 		}
 	}
-	return s, nil
+	return opened, nil
 }
 
 func stateOnTarget(f *config.File) bool {
@@ -125,29 +128,31 @@ func (s *state) Catalogs() map[string]coordination.Catalog {
 }
 
 // OpenRoute implements Backend. The key of the route's state is its name, so a renamed cluster keeps its checkpoints.
-func (s *state) OpenRoute(ctx context.Context, f *config.Route, _ prometheus.Registerer, _ hclog.Logger) (*RouteBackend, error) {
-	l := s.locations[s.file.Load().Coordination.StateLocation(f.Target.Name)]
-	c, err := l.open(ctx, false)
+func (s *state) OpenRoute(
+	ctx context.Context, f *config.Route, _ prometheus.Registerer, _ hclog.Logger,
+) (*RouteBackend, error) {
+	loc := s.locations[s.file.Load().Coordination.StateLocation(f.Target.Name)]
+	conn, err := loc.open(ctx, false)
 	if err != nil {
 		return nil, err
 	}
 	name := f.RouteName().Key()
-	client := c.node.Route(name)
+	client := conn.node.Route(name)
 	return &RouteBackend{
-		Store:       kvstore.New(c.store, name),
+		Store:       kvstore.New(conn.store, name),
 		Member:      client.Member(),
 		Coordinator: client,
 		Close: func() error {
 			client.Close()
 			return nil
 		},
-		Health:      c.node,
+		Health:      conn.node,
 		HoldUntil:   client.HoldUntil,
 		Differences: client.Differences,
 		State:       client.State,
-		Admit:       func(ctx context.Context) error { return l.admit(ctx, c.node) },
+		Admit:       func(ctx context.Context) error { return loc.admit(ctx, conn.node) },
 		Shared:      client.Shared(),
-		Lost:        c.lost,
+		Lost:        conn.lost,
 	}, nil
 }
 
@@ -209,8 +214,8 @@ func (s *state) Close() error {
 	return closing.Wait()
 }
 
-// open opens the store unless it is open. It does not wait for Kafka. Without acceptNew, it returns errReplaced instead of
-// opening the store on a cluster that has replaced the previous one.
+// open opens the store unless it is open. It does not wait for Kafka. Without acceptNew, it returns errReplaced instead
+// of opening the store on a cluster that has replaced the previous one.
 func (l *location) open(ctx context.Context, acceptNew bool) (*connection, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -248,14 +253,17 @@ func (l *location) monitor(ctx context.Context, c *connection) error {
 		case <-c.routes.Changed():
 			backoff.Wake(l.changed)
 		case <-c.replaced:
-			l.log.Error("the cluster that held the state was replaced; stopping the routes that write to it", "error", c.store.Problem())
+			l.log.Error("the cluster that held the state was replaced; stopping the routes that write to it",
+				"error", c.store.Problem())
 			l.mu.Lock()
 			l.replaced = true
 			l.current.Store(nil)
 			l.mu.Unlock()
 			close(c.lost)
 			backoff.Wake(l.changed)
-			return errors.Join(node.stop(), c.close())
+			stopErr := node.stop()
+			closeErr := c.close() // also after a failure
+			return errors.Join(stopErr, closeErr)
 		case <-node.done:
 			return node.stop()
 		case <-ctx.Done():
@@ -265,23 +273,23 @@ func (l *location) monitor(ctx context.Context, c *connection) error {
 }
 
 func (l *location) openStore(ctx context.Context, onReplaced func()) (kv.Store, coordination.Group, error) {
-	f := l.state.file.Load()
-	if f.Coordination.OnDisk() {
-		store, err := bolt.Open(f.Offsets.Dir)
+	file := l.state.file.Load()
+	if file.Coordination.OnDisk() {
+		store, err := bolt.Open(file.Offsets.Dir)
 		if err != nil {
-			return nil, nil, fmt.Errorf("offsets.dir (--state) %q: %w", f.Offsets.Dir, err)
+			return nil, nil, fmt.Errorf("offsets.dir (--state) %q: %w", file.Offsets.Dir, err)
 		}
 		return store, &coordination.LocalGroup{}, nil
 	}
 	topic := statelog.DefaultConfig()
 	group := coordination.DefaultKafkaGroup()
 	topic.Cluster = l.cluster
-	topic.Topic = f.Coordination.StateName()
-	topic.ReplicationFactor = f.Coordination.Kafka.ReplicationFactor
+	topic.Topic = file.Coordination.StateName()
+	topic.ReplicationFactor = file.Coordination.Kafka.ReplicationFactor
 	topic.Cluster.Monitor = network.NewMonitor(network.DefaultMonitorConfig(), l.log)
 	group.Cluster = topic.Cluster
-	group.Name = f.Coordination.StateName()
-	group.SessionTimeout = f.Coordination.SessionTimeout.Duration()
+	group.Name = file.Coordination.StateName()
+	group.SessionTimeout = file.Coordination.SessionTimeout.Duration()
 	topic.Timeout = max(group.SessionTimeout, minStateTimeout)
 	if l.name != config.SharedLocation { // the targets of a shared location still work, so running partitions continue
 		topic.OnReplaced = onReplaced
@@ -294,7 +302,9 @@ func (l *location) openStore(ctx context.Context, onReplaced func()) (kv.Store, 
 // Each route calls it before its first write. The first success is final, so the check never ends a running route. A
 // state directory has no default name that two deployments could share, and only a leader could do harm.
 func (l *location) admit(ctx context.Context, node *coordination.Node) error {
-	for f := l.state.file.Load(); f.Coordination.OnKafka() && l.state.node.Candidate && !l.admitted.Load() && !l.state.reloaded.Load(); {
+	f := l.state.file.Load()
+	needsCheck := f.Coordination.OnKafka() && l.state.node.Candidate
+	for needsCheck && !l.admitted.Load() && !l.state.reloaded.Load() {
 		if stored, err := node.Selections(ctx); err == nil { // Node.Problem reports the problem of the store
 			return l.admitOnce(f, stored)
 		}
@@ -321,9 +331,10 @@ func (l *location) Read(ctx context.Context) ([]byte, error) {
 	c := l.current.Load()
 	if c == nil {
 		err := FindStateTopic(ctx, l.cluster, l.state.file.Load().Coordination.StateName(), l.log)
-		if err == nil {
-			c, err = l.open(ctx, true)
+		if err != nil {
+			return nil, err
 		}
+		c, err = l.open(ctx, true)
 		if err != nil {
 			return nil, err
 		}
@@ -333,7 +344,8 @@ func (l *location) Read(ctx context.Context) ([]byte, error) {
 
 // RouteLister is implemented by the catalogs of OpenState.
 type RouteLister interface {
-	// RoutesWithCheckpoints lists the routes that have checkpoints in the catalog's store. Call it after a successful Read.
+	// RoutesWithCheckpoints lists the routes that have checkpoints in the catalog's store. Call it after a successful
+	// Read.
 	RoutesWithCheckpoints(ctx context.Context) ([]string, error)
 }
 
@@ -342,9 +354,9 @@ func (l *location) RoutesWithCheckpoints(ctx context.Context) ([]string, error) 
 	return kvstore.Routes(ctx, l.current.Load().store)
 }
 
-// FindStateTopic returns nil if a cluster has the state topic, and an error that wraps ErrNoState if it does not. A missing
-// ACL counts as a missing topic, because it is normal on a source, and because a process that cannot read the state cannot
-// run its routes either.
+// FindStateTopic returns nil if a cluster has the state topic, and an error that wraps ErrNoState if it does not. A
+// missing ACL counts as a missing topic, because it is normal on a source, and because a process that cannot read the
+// state cannot run its routes either.
 func FindStateTopic(ctx context.Context, on cluster.Config, name string, log hclog.Logger) error {
 	client, err := wire.NewClient(on, log)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config/agreement"
 )
 
-// ControllerConfig returns the configuration of the route's controller. cfg must be validated. mapping is nil if the process
-// does not know the topic mapping.
+// ControllerConfig returns the configuration of the route's controller. cfg must be validated. mapping is nil if the
+// process does not know the topic mapping.
 func ControllerConfig(cfg *config.Route, mapping *handler.Handler) controller.Config {
 	out := controller.DefaultConfig()
 	rebalance := cfg.Controller.Rebalance

@@ -42,7 +42,8 @@ type Deps struct {
 	Source, Target *clients.Set
 
 	Coordinator coordination.Coordinator
-	// Store is nil if uReplicator's options name no checkpoint store. Lag is then not measured, and there are no cutovers.
+	// Store is nil if uReplicator's options name no checkpoint store. Lag is then not measured, and there are no
+	// cutovers.
 	Store Store
 	// Backend is nil if the coordination backend reports no problems of its own.
 	Backend monitor.Backend
@@ -107,33 +108,33 @@ type Controller struct {
 // Some components need one that is built later. They get a closure that reads the field when it is called, because a
 // method value would bind the nil pointer.
 func New(f *config.Route, deps Deps) (*Controller, error) {
-	c := &Controller{file: f, deps: deps}
-	c.reloaded.setTopics(f)
-	c.reloaded.setIgnored(f)
-	c.reload = config.Hooks(config.InController, c.reloadHooks()...)
+	ctrl := &Controller{file: f, deps: deps}
+	ctrl.reloaded.setTopics(f)
+	ctrl.reloaded.setIgnored(f)
+	ctrl.reload = config.Hooks(config.InController, ctrl.reloadHooks()...)
 
 	// 1. The views that all features share.
-	c.workers = c.newPoller()
-	c.topics = c.newTopics()
-	c.neighbors = c.newNeighbors()
+	ctrl.workers = ctrl.newPoller()
+	ctrl.topics = ctrl.newTopics()
+	ctrl.neighbors = ctrl.newNeighbors()
 
 	// 2. The features.
-	c.translator = c.newTranslator()
-	c.deadLetters = newDeadLetters(f, deps.Target, c.currentTerm, deps.Log.Named("letters"))
+	ctrl.translator = ctrl.newTranslator()
+	ctrl.deadLetters = newDeadLetters(f, deps.Target, ctrl.currentTerm, deps.Log.Named("letters"))
 	if deps.Store != nil && deps.Source != nil && deps.Target != nil {
-		c.buildFeatures()
+		ctrl.buildFeatures()
 	}
 
 	// 3. The controller, which runs the jobs of the features while it is the leader.
 	var err error
-	if c.Controller, err = c.newController(); err != nil {
+	if ctrl.Controller, err = ctrl.newController(); err != nil {
 		return nil, err
 	}
 
 	// 4. The status, which reads all of the above.
-	c.LeaderWatch = monitor.NewLeaderWatch(deps.ID, c.Controller)
-	c.Monitor = c.newMonitor()
-	return c, nil
+	ctrl.LeaderWatch = monitor.NewLeaderWatch(deps.ID, ctrl.Controller)
+	ctrl.Monitor = ctrl.newMonitor()
+	return ctrl, nil
 }
 
 // currentTerm is Term for the components that are built before the embedded controller.

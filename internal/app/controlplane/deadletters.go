@@ -46,23 +46,23 @@ func newDeadLetterQueue(f *config.Route, target *clients.Set) *deadletter.Queue 
 }
 
 // RetryDeadLetters implements api.DeadLetterStore.
-func (d *deadLetters) RetryDeadLetters(ctx context.Context, topic string) (r api.DeadLetters, err error) {
-	r.Topic = topic
-	r.DeadLetterTopic = deadletter.Topic(d.template, topic)
+func (d *deadLetters) RetryDeadLetters(ctx context.Context, topic string) (letters api.DeadLetters, err error) {
+	letters.Topic = topic
+	letters.DeadLetterTopic = deadletter.Topic(d.template, topic)
 	if err = d.check(topic); err != nil {
-		return r, err
+		return letters, err
 	}
 
-	r.Result, err = d.queue.Replay(ctx, topic, r.DeadLetterTopic)
-	if r.Replayed > 0 || r.Rejected > 0 {
-		d.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", r.DeadLetterTopic,
-			"replayed", r.Replayed, "rejected", r.Rejected)
+	letters.Result, err = d.queue.Replay(ctx, topic, letters.DeadLetterTopic)
+	if letters.Replayed > 0 || letters.Rejected > 0 {
+		d.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", letters.DeadLetterTopic,
+			"replayed", letters.Replayed, "rejected", letters.Rejected)
 		if err != nil {
 			err = fmt.Errorf("the replay failed after %d dead letters were written and %d were rejected again: %w",
-				r.Replayed, r.Rejected, err)
+				letters.Replayed, letters.Rejected, err)
 		}
 	}
-	return r, err
+	return letters, err
 }
 
 // DeadLetters implements api.DeadLetterStore.

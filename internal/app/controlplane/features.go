@@ -160,7 +160,8 @@ func (c *Controller) newInventory() *inventory.Job {
 	deps := inventory.Deps{Log: c.deps.Log.Named("inventory"), Source: c.deps.Source, Target: c.deps.Target}
 	deps.Topics = func() ([]metasync.Topic, bool) {
 		term, err := c.Term()
-		discovered := err == nil && term.Selection.Discovered() // call this first, so that the topics include the discovered ones
+		// Call this first, so that the topics include the discovered ones.
+		discovered := err == nil && term.Selection.Discovered()
 		return c.topics.Copied(), discovered
 	}
 	deps.TopicsGrew = func() { c.DiscoverSoon() }

@@ -12,8 +12,8 @@ import (
 
 // groupSyncMirror implements groupsync.Mirror.
 type groupSyncMirror struct {
-	// Store must be the store itself. The wrapper of reports.Poller.WithAcked changes a checkpoint's source offset but not
-	// its target offset.
+	// Store must be the store itself. The wrapper of reports.Poller.WithAcked changes a checkpoint's source offset but
+	// not its target offset.
 	Store
 
 	topics     *mirrored.Topics

@@ -69,24 +69,24 @@ func mappingOf(h *handler.Handler, topic string) (mapping handler.Topic) {
 }
 
 // PlanSync returns the sync plan of a route that has not run yet. It reads both clusters but no stored state, and it
-// plans for the topics that the patterns in f select. The caller must have validated f.
-func PlanSync(ctx context.Context, f *config.Route) (plan metasync.Plan, err error) {
-	h, err := f.Handler()
+// plans for the topics that the patterns in cfg select. The caller must have validated cfg.
+func PlanSync(ctx context.Context, cfg *config.Route) (plan metasync.Plan, err error) {
+	mapping, err := cfg.Handler()
 	if err != nil {
 		return plan, err
 	}
-	filter, err := f.Filter()
+	filter, err := cfg.Filter()
 	if err != nil {
 		return plan, err
 	}
 
 	var topics []metasync.Topic
-	deps := metasync.Deps{Route: f.RouteName(), TargetName: h.TargetName, Topics: func() []metasync.Topic { return topics }}
-	if deps.Source, err = clients.New(cluster.RoleSource, f.Source, hclog.NewNullLogger()); err != nil {
+	deps := metasync.Deps{Route: cfg.RouteName(), TargetName: mapping.TargetName, Topics: func() []metasync.Topic { return topics }}
+	if deps.Source, err = clients.New(cluster.RoleSource, cfg.Source, hclog.NewNullLogger()); err != nil {
 		return plan, err
 	}
 	defer deps.Source.Close()
-	if deps.Target, err = clients.New(cluster.RoleTarget, f.Target, hclog.NewNullLogger()); err != nil {
+	if deps.Target, err = clients.New(cluster.RoleTarget, cfg.Target, hclog.NewNullLogger()); err != nil {
 		return plan, err
 	}
 	defer deps.Target.Close()
@@ -97,16 +97,16 @@ func PlanSync(ctx context.Context, f *config.Route) (plan metasync.Plan, err err
 	}
 	for _, name := range slices.Sorted(maps.Keys(source.Topics)) {
 		listed := source.Topics[name]
-		t := topicMapping{h}.Describe(name, int32(len(listed.Partitions)))
+		t := topicMapping{mapping}.Describe(name, int32(len(listed.Partitions)))
 		if t.Target != "" && filter.SkipReason(name, listed.Internal) == "" {
 			topics = append(topics, t)
 		}
 	}
-	if config.SameCluster(f.Source.Bootstrap, f.Target.Bootstrap) { // discovery skips the route's own target topics
+	if config.SameCluster(cfg.Source.Bootstrap, cfg.Target.Bootstrap) { // discovery skips the route's own target topics
 		selected := slices.Clone(topics)
 		topics = slices.DeleteFunc(topics, func(t metasync.Topic) bool {
 			return slices.ContainsFunc(selected, func(other metasync.Topic) bool { return other.Target == t.Source })
 		})
 	}
-	return metasync.New(metaSyncConfig(f), deps).Plan(ctx), nil
+	return metasync.New(metaSyncConfig(cfg), deps).Plan(ctx), nil
 }

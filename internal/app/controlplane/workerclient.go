@@ -104,18 +104,18 @@ type workerRequest struct {
 
 // send decodes the body of the response, if it has one, and returns its entity tag. It fails unless the expected process
 // has responded.
-func (c *httpClient) send(ctx context.Context, r workerRequest, into any) (tag string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+func (c *httpClient) send(ctx context.Context, request workerRequest, into any) (tag string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, request.timeout)
 	defer cancel()
 	query := url.Values{api.RouteParameter: {c.route}}
-	maps.Copy(query, r.query)
-	req, err := http.NewRequestWithContext(ctx, r.method, c.endpoint.Address+r.path+"?"+query.Encode(), http.NoBody)
+	maps.Copy(query, request.query)
+	req, err := http.NewRequestWithContext(ctx, request.method, c.endpoint.Address+request.path+"?"+query.Encode(), http.NoBody)
 	if err != nil {
 		return "", err
 	}
 	req.Header.Set(api.SessionHeader, c.endpoint.Session)
-	if r.unless != "" {
-		req.Header.Set("If-None-Match", r.unless)
+	if request.unless != "" {
+		req.Header.Set("If-None-Match", request.unless)
 	}
 
 	resp, err := c.client.Do(req)
@@ -132,7 +132,7 @@ func (c *httpClient) send(ctx context.Context, r workerRequest, into any) (tag s
 	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
 	switch resp.StatusCode {
 	case http.StatusNotModified, http.StatusNoContent:
-		return r.unless, nil
+		return request.unless, nil
 	case http.StatusOK:
 		if err = decoder.Decode(into); err != nil {
 			return "", fmt.Errorf("%s: %w", req.URL, err)
