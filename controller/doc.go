@@ -14,9 +14,10 @@
 //   - An error never stops a periodic job. It is logged and counted, and the job runs again.
 //   - Read operations have no side effects.
 //
-// Run owns the goroutines of a term: the worker watch, repair, discovery, lag, validation and backups. They exit before
-// the term ends, and the term ends before Run returns. All other methods run on the caller's goroutine.
+// Each election creates a [Term], whose components do the leader's work. DESIGN.md lists them. All background work of a
+// term is a [Job]. The jobs return before the term ends, and the term ends before Run returns. All other methods run on
+// the caller's goroutine.
 //
-// The package accesses the workers through interfaces that it declares, and package fleet implements them. It must not
-// import api or the data path.
+// The package accesses the workers through interfaces that it declares, and package reports implements them. No package
+// in this directory may import the API, the configuration file, the wiring or the data path.
 package controller
