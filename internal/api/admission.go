@@ -3,9 +3,25 @@ package api
 import (
 	"context"
 	"fmt"
-	"net/http"
 
 	"github.com/causeway-mirror/causeway/internal/network"
+)
+
+// pool names the limit of concurrent requests that applies to an operation.
+type pool int
+
+const (
+	// poolRequests has Config.MaxRequests slots.
+	poolRequests pool = iota
+	// poolWaits has Config.MaxWaits slots. Long polls can last for minutes, and must not starve other requests.
+	poolWaits
+	// poolUnlimited is for health probes and metric scrapes, which must work even when the process is overloaded.
+	poolUnlimited
+	// poolScans is poolRequests for a handler of respondsJSON that reads Kafka logs. The handler also waits until fewer
+	// than maxScans such handlers are running.
+	poolScans
+	// poolWorkerScans is like poolScans, for the scans that the leader requests from a worker.
+	poolWorkerScans
 )
 
 // admission limits the number of concurrent requests, so that the server stays responsive under load. The connection
@@ -19,9 +35,6 @@ type admission struct {
 	verdicts scans
 }
 
-// scans is a semaphore for expensive requests, such as those that read Kafka logs.
-type scans chan struct{}
-
 func newAdmission(cfg Config, deps Deps) *admission {
 	name := deps.Identity.Route.Key()
 	return &admission{
@@ -33,49 +46,48 @@ func newAdmission(cfg Config, deps Deps) *admission {
 	}
 }
 
+// slotsOf returns the semaphore that admits the requests of a pool, or nil if they are not limited.
+func (a *admission) slotsOf(kind pool) *network.Pool {
+	switch kind {
+	case poolUnlimited:
+		return nil
+	case poolWaits:
+		return a.waits
+	default:
+		return a.requests
+	}
+}
+
+// scansOf returns the semaphore for which the handlers of a pool wait, or nil if there is none.
+func (a *admission) scansOf(kind pool) scans {
+	switch kind {
+	case poolScans:
+		return a.scans
+	case poolWorkerScans:
+		return a.workerScans
+	default:
+		return nil
+	}
+}
+
+// scans is a semaphore for expensive requests, such as those that read Kafka logs.
+type scans chan struct{}
+
 // maxScans is the maximum number of API requests that may read Kafka logs at the same time. Each such request holds a
 // fetch response and decompressed batches in memory. That memory is then unavailable for mirroring.
 const maxScans = 2
 
-// scanPage is like pageOf, for a list that scan reads. It validates the query before the slow read.
-func scanPage[T any](w http.ResponseWriter, r *http.Request, limit scans, l lister[T], read func() ([]T, error)) (List[T], bool) {
-	if empty, ok := pageOf(w, r, l, nil); !ok {
-		return empty, false
+// scan runs an expensive request. It first waits for a slot of limit, unless limit is nil.
+func scan[T any](ctx context.Context, limit scans, read func() (T, error)) (zero T, _ error) {
+	if limit == nil {
+		return read()
 	}
-	items, err := scan(r.Context(), limit, read)
-	if err != nil {
-		writeAdminError(w, err)
-		return List[T]{}, false
-	}
-	return pageOf(w, r, l, items)
-}
-
-// scan runs an expensive request. It first waits until fewer than maxScans such requests are running.
-func scan[T any](ctx context.Context, limit scans, read func() (T, error)) (none T, _ error) {
 	select {
 	case limit <- struct{}{}:
 	case <-ctx.Done():
-		return none, fmt.Errorf("timed out waiting for other expensive requests, such as scans of Kafka logs; retry later: %w", ctx.Err())
+		return zero, fmt.Errorf("timed out waiting for other expensive requests, "+
+			"such as scans of Kafka logs; retry later: %w", ctx.Err())
 	}
 	defer func() { <-limit }()
 	return read()
-}
-
-// poolOf returns the semaphore that limits the concurrency of this kind of request. Long polls can last for minutes, so
-// they have their own semaphore and cannot starve other requests. For health probes and metric scrapes poolOf returns
-// nil, because they must work even when the process is overloaded.
-func (a *admission) poolOf(r *http.Request) *network.Pool {
-	switch r.URL.Path {
-	case "/healthz", "/readyz", "/startupz", "/metrics":
-		return nil
-	case "/api/v1/wait", "/api/v1/events", gatewayReportsPath:
-		return a.waits
-	}
-	return a.requests
-}
-
-// rejectBusy responds with an error to a request that exceeds the limit of concurrent requests.
-func rejectBusy(w http.ResponseWriter) {
-	w.Header().Set("Retry-After", "1")
-	writeError(w, http.StatusServiceUnavailable, "busy", "too many concurrent requests; retry later")
 }

@@ -24,7 +24,7 @@ func harnessWithConfig(t *testing.T, change func(*Config)) harness {
 	cfg := DefaultConfig()
 	change(&cfg)
 	h.reg = prometheus.NewRegistry()
-	h.server = newServer(t, cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: h.reg, Identity: h.server.deps.Identity})
+	h.server = newServer(t, cfg, RouteDeps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: h.reg, Identity: h.server.deps.Identity})
 	return h
 }
 

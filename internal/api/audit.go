@@ -15,6 +15,18 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
+// auditRule says how a write is recorded. Reads are never recorded, and writes that the guard rejects always are.
+type auditRule int
+
+const (
+	// auditCommand logs the request, and emits an event if it succeeds.
+	auditCommand auditRule = iota
+	// auditLogOnly logs a request that changes nothing.
+	auditLogOnly
+	// auditPeriodic records nothing. It is for the writes that the processes and the gateways send all the time.
+	auditPeriodic
+)
+
 // Limits of the audit log.
 const (
 	maxLoggedPath        = 1000        // bytes
@@ -25,7 +37,8 @@ const (
 // audit logs the client, the request and the response status of each write request. Write requests that fail
 // authorization are logged at most once per second, so that an unauthenticated client cannot fill the disk.
 type audit struct {
-	log hclog.Logger
+	log    hclog.Logger
+	routes Routes
 
 	mu         sync.Mutex
 	lastLogged time.Time // when a rejection was last logged; guarded by mu
@@ -44,22 +57,22 @@ func captureBody(r *http.Request) *prefixReader {
 	return body
 }
 
-// isPeriodic reports whether a request is one of the writes that the processes and the gateways send all the time.
-func isPeriodic(r *http.Request) bool { return isCommit(r) || isGatewayReport(r) }
-
 // record adds a finished write request to the audit log, and emits an event if it was a successful command. admitted
 // says whether the request passed authorization.
-func (s *Server) record(r *http.Request, body *prefixReader, status int, admitted bool) {
-	if !isWrite(r.Method) || admitted && isPeriodic(r) {
+func (a *audit) record(ex *exchange, body *prefixReader, admitted bool) {
+	r := ex.request
+	if !isWrite(r.Method) || admitted && ex.op.audit == auditPeriodic {
 		return
 	}
-	suppressed, ok := s.audit.shouldLog(admitted)
+	suppressed, ok := a.shouldLog(admitted)
 	if !ok {
 		return
 	}
+
+	code := ex.response.status()
 	args := []any{
-		"actor", stateOf(r).caller.Name, "method", loggable(r.Method), "uri", loggable(r.URL.RequestURI()),
-		"status", status, "client", r.RemoteAddr,
+		"actor", ex.caller.Name, "method", loggable(r.Method), "uri", loggable(r.URL.RequestURI()),
+		"status", code, "client", r.RemoteAddr,
 	}
 	// A standby controller sets this header when it forwards a request, but any client can forge it.
 	if forwardedFor := r.Header.Get("X-Forwarded-For"); forwardedFor != "" {
@@ -72,20 +85,20 @@ func (s *Server) record(r *http.Request, body *prefixReader, status int, admitte
 	if suppressed > 0 {
 		args = append(args, "suppressed_rejections", suppressed)
 	}
-	s.audit.log.Info("write request", args...)
-	if stateOf(r).command && status < http.StatusMultipleChoices {
-		s.emitCommand(r, text)
+	a.log.Info("write request", args...)
+
+	if ex.isCommand && code < http.StatusMultipleChoices {
+		a.emitCommand(ex, text)
 	}
 }
 
 // emitCommand emits the event for a command. Only routes have events, so a command for the whole process goes to the
 // route that it has added, or else to the first running route.
-func (s *Server) emitCommand(r *http.Request, body string) {
-	state := stateOf(r)
-	owner := s
-	if s.deps.Events == nil {
-		all := Listed(s.deps.Routes.Hosted())
-		added, _ := findRoute(all, state.added)
+func (a *audit) emitCommand(ex *exchange, body string) {
+	owner := ex.route
+	if owner == nil {
+		all := Listed(a.routes.Hosted())
+		added, _ := findRoute(all, ex.addedRoute)
 		owner = added.Server
 		for i := range all {
 			owner = cmp.Or(owner, all[i].Server)
@@ -94,16 +107,17 @@ func (s *Server) emitCommand(r *http.Request, body string) {
 	if owner == nil || owner.deps.Events == nil {
 		return
 	}
-	target := *r.URL
-	query := r.URL.Query()
+
+	target := *ex.request.URL
+	query := target.Query()
 	query.Del(RouteParameter) // the event names the route
 	target.RawQuery = query.Encode()
 	owner.deps.Events.Emit(events.Event{
 		Type:     events.CommandAccepted,
 		Severity: events.Info,
-		Actor:    state.caller.Name,
-		Topic:    loggable(r.PathValue("topic")),
-		Message:  state.caller.Name + " ran " + loggable(r.Method+" "+target.RequestURI()),
+		Actor:    ex.caller.Name,
+		Topic:    loggable(ex.request.PathValue("topic")),
+		Message:  ex.caller.Name + " ran " + loggable(ex.request.Method+" "+target.RequestURI()),
 		Reason:   body,
 	})
 }

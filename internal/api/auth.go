@@ -2,23 +2,17 @@ package api
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
-
-	"github.com/causeway-mirror/causeway/controller/cutover"
 )
 
 // Role is what a token allows.
@@ -44,22 +38,29 @@ type Caller struct {
 	Role Role   `json:"role"`
 }
 
-// requestState is what the stages of a request record for the later stages.
-type requestState struct {
-	caller  Caller
-	command bool   // the request makes a change in this process; forwarding resets the field
-	added   string // the route that the request has added
-}
+// OpenWrites is the warning that other hosts can send write requests to the API without a token. It appears in the log
+// and in `causeway check`. OpenWritesFix lists the ways to fix the problem.
+const (
+	OpenWrites    = "the API accepts writes without a token on a non-loopback address"
+	OpenWritesFix = "set server.auth.token_file or server.read_only in the --config file, or listen on 127.0.0.1"
+)
 
-type requestStateKey struct{}
+// access says which callers may use an operation if the server has tokens. It is x-access in openapi.yaml.
+type access int
 
-// stateOf returns the state that Server.handle has attached to a request.
-func stateOf(r *http.Request) *requestState {
-	state, _ := r.Context().Value(requestStateKey{}).(*requestState)
-	return state
-}
-
-func whoami(w http.ResponseWriter, r *http.Request) { respond(w, http.StatusOK, stateOf(r).caller) }
+const (
+	// accessOperator needs the operator role. Every write has it. It is the zero value, so an omission opens nothing.
+	accessOperator access = iota
+	// accessProfile is accessOperator with server.pprof, because a profile costs CPU time. Otherwise it is accessRead,
+	// and the response says that profiling is disabled.
+	accessProfile
+	// accessViewer needs any token.
+	accessViewer
+	// accessRead needs a token only with server.auth.protect_reads.
+	accessRead
+	// accessPublic needs no token.
+	accessPublic
+)
 
 // guard authenticates and authorizes all requests. No handler checks a token or a role.
 type guard struct {
@@ -120,44 +121,49 @@ func (g *guard) identify(r *http.Request) (Caller, error) {
 	return anonymous, fmt.Errorf("the tokens %s and %s have the same value; replace one", matches[0].Name, matches[1].Name)
 }
 
-// requiredRole returns the lowest role that may send a request, on any path. It ignores the body; see isDryRun.
-func (g *guard) requiredRole(r *http.Request) Role {
+// lowestRole returns the lowest role that has the given access.
+func (g *guard) lowestRole(needed access) Role {
 	switch {
-	case isWrite(r.Method), g.cfg.Pprof && strings.HasPrefix(r.URL.Path, ProfilePath): // a profile costs CPU time
-		return Operator
-	case isProbe(r), isStatic(r):
+	case needed == accessPublic:
 		return noRole
-	case g.cfg.ProtectReads, r.URL.Path == configPath: // the configuration has addresses, user names and file paths
+	case needed == accessOperator, needed == accessProfile && g.cfg.Pprof:
+		return Operator
+	case needed == accessViewer, g.cfg.ProtectReads:
 		return Viewer
 	}
 	return noRole
 }
 
-// allows reports whether the request may proceed, and fills in its state. If it returns false, it has written the error
+// allows reports whether the request may proceed, and records its caller. If it returns false, it has written the error
 // response.
-func (g *guard) allows(w http.ResponseWriter, r *http.Request, state *requestState) bool {
+func (g *guard) allows(ex *exchange) bool {
+	w := ex.response
+	r := ex.request
 	caller, err := g.identify(r)
-	state.caller = caller
-	required := g.requiredRole(r)
+	ex.caller = caller
+
+	required := g.lowestRole(ex.op.access)
 	write := isWrite(r.Method)
-	if caller.Role != noRole && isDryRun(r) { // the body of an unauthenticated request is never read
+	if caller.Role != noRole && isDryRun(r, ex.op) { // the body of an unauthenticated request is never read
 		required = Viewer
 		write = false
 	}
+
 	switch {
 	case g.origins.Check(r) != nil: // prevents cross-site request forgery
 		writeError(w, http.StatusForbidden, "cross_origin", "cross-origin write requests are not allowed")
-	case write && g.cfg.ReadOnly && !isCommit(r):
+	case write && g.cfg.ReadOnly && !ex.op.ignoresReadOnly:
 		writeError(w, http.StatusForbidden, "read_only", "the API is read-only because server.read_only is set")
 	case required == noRole, caller.Role == required, caller.Role == Operator:
 		if caller.Role == noRole || len(g.tokens) == 0 { // other credentials must not be forwarded to the leader
 			r.Header.Del("Authorization")
 		}
-		state.command = write && !isPeriodic(r) && r.URL.Path != gapRecordsPath
+		ex.isCommand = write && ex.op.audit == auditCommand
 		return true
 	case err != nil:
 		g.log.Error("request rejected: a token file is invalid", "error", err)
-		writeError(w, http.StatusServiceUnavailable, "unavailable", "a token file of the server is invalid; see the server log for details")
+		writeError(w, http.StatusServiceUnavailable, "unavailable",
+			"a token file of the server is invalid; see the server log for details")
 	case caller.Role == noRole:
 		rejectUnauthenticated(w, r)
 	default:
@@ -167,26 +173,21 @@ func (g *guard) allows(w http.ResponseWriter, r *http.Request, state *requestSta
 	return false
 }
 
-// isDryRun reports whether a request only asks for the plan of a cutover. The handler later decodes the same bytes with
-// the same function, so a repeated or differently spelled field cannot make the two disagree.
-func isDryRun(r *http.Request) bool {
-	if r.Method != http.MethodPost || r.URL.Path != cutoversPath {
+// isDryRun applies operation.isDryRun, and leaves the body of the request readable from its start.
+func isDryRun(r *http.Request, op *operation) bool {
+	if op.isDryRun == nil {
 		return false
 	}
 	var consumed bytes.Buffer
-	var req cutover.Request
-	body := http.MaxBytesReader(nil, r.Body, maxBodyBytes) // repeats a read error for the handler
-	r.Body = io.NopCloser(io.TeeReader(body, &consumed))
-	err := decode(r, &req)
+	body := http.MaxBytesReader(nil, r.Body, op.bodyLimit()) // repeats a read error for the handler
+	dryRun := op.isDryRun(io.TeeReader(body, &consumed))
 	r.Body = io.NopCloser(io.MultiReader(&consumed, body))
-	return err == nil && req.DryRun
+	return dryRun
 }
 
-// isStatic reports whether the request is for a static file that is the same in every installation. Such files need no
-// token, because the web UI must load before it can prompt for the token.
-func isStatic(r *http.Request) bool {
-	path := r.URL.Path
-	return path == "/" || path == "/ui" || strings.HasPrefix(path, "/ui/") || path == "/api/v1/openapi.yaml"
+// mayRead reports whether the response to a health probe may include details, such as topic names and broker addresses.
+func (g *guard) mayRead(ex *exchange) bool {
+	return !ex.foreignHost && (ex.caller.Role != noRole || !g.cfg.ProtectReads)
 }
 
 func rejectUnauthenticated(w http.ResponseWriter, r *http.Request) {
@@ -200,9 +201,10 @@ func rejectUnauthenticated(w http.ResponseWriter, r *http.Request) {
 	writeError(w, http.StatusUnauthorized, "unauthorized", message)
 }
 
-// isWrite reports whether an HTTP method can modify state.
-func isWrite(method string) bool {
-	return method != http.MethodGet && method != http.MethodHead && method != http.MethodOptions
+// bearerToken returns the token of the Authorization header, and false if the header has another scheme or is missing.
+func bearerToken(r *http.Request) (string, bool) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return strings.TrimSpace(token), strings.EqualFold(scheme, "Bearer")
 }
 
 // constantTimeEqual compares two secrets. It hashes them first, so the comparison does not leak their lengths.
@@ -210,99 +212,4 @@ func constantTimeEqual(a, b string) bool {
 	x := sha256.Sum256([]byte(a))
 	y := sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
-}
-
-// OpenWrites is the warning that other hosts can send write requests to the API without a token. It appears in the log
-// and in `causeway check`. OpenWritesFix lists the ways to fix the problem.
-const (
-	OpenWrites    = "the API accepts writes without a token on a non-loopback address"
-	OpenWritesFix = "set server.auth.token_file or server.read_only in the --config file, or listen on 127.0.0.1"
-)
-
-// protect returns the HTTP handler for a listener at addr. It logs a warning if anyone on the network can send write
-// requests without a token.
-func (s *Server) protect(addr net.Addr) http.Handler {
-	if s.cfg.TokenFile == "" && !s.cfg.ReadOnly && !isLoopback(addr) {
-		s.deps.Log.Warn(OpenWrites, "listen", addr.String(), "fix", OpenWritesFix)
-	}
-	if s.cfg.TokenFile != "" && len(s.cfg.AllowedHosts) == 0 {
-		return s
-	}
-	allowed := slices.Clone(s.cfg.AllowedHosts)
-	if own, ok := parseOrigin(s.deps.Address); ok {
-		allowed = append(allowed, own.Hostname())
-	}
-	filter := NewHostFilter(addr, append(allowed, s.cfg.ListenHost))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case filter.Allows(r), s.cert != nil && s.cert.current().Leaf.VerifyHostname(hostOf(r)) == nil:
-			s.ServeHTTP(w, r)
-		case isProbe(r):
-			s.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), foreignHostKey{}, true)))
-		default:
-			s.deps.Log.Warn("request rejected: the host is not in server.allowed_hosts", "host", hostOf(r), "client", r.RemoteAddr)
-			s.metrics.count("guard", http.StatusForbidden)
-			writeError(w, http.StatusForbidden, "host_not_allowed",
-				fmt.Sprintf("host %q is not allowed; add it to server.allowed_hosts, or use an IP address", hostOf(r)))
-		}
-	})
-}
-
-// foreignHostKey marks the context of a health probe whose Host header is not allowed.
-type foreignHostKey struct{}
-
-// HostFilter prevents DNS rebinding. In that attack, a web page points its own DNS name at the server, and the browser
-// then treats requests to the server as same-origin. The Host header still holds the attacker's name.
-type HostFilter struct {
-	patterns []string
-	loopback bool
-}
-
-// NewHostFilter returns the filter for a listener at addr. It allows IP addresses, localhost, the machine's host name,
-// and the patterns in allowed. A pattern is a host name, *.DOMAIN, or * for any host.
-func NewHostFilter(addr net.Addr, allowed []string) HostFilter {
-	// If the host name lookup fails, the name is empty. That is safe: an empty pattern matches only requests without a
-	// Host header, and browsers always send that header.
-	machine, _ := os.Hostname()
-	f := HostFilter{loopback: isLoopback(addr)}
-	for _, pattern := range append([]string{"", "localhost", "*.localhost", machine}, allowed...) {
-		f.patterns = append(f.patterns, normalizeHost(pattern))
-	}
-	return f
-}
-
-// Allows reports whether the request may be served. On a non-loopback listener, /metrics is served for every host:
-// Prometheus often scrapes by a DNS name that the process does not know, and a failed scrape would disable the alerts.
-func (f HostFilter) Allows(r *http.Request) bool {
-	host := hostOf(r)
-	if _, err := netip.ParseAddr(host); err == nil || (r.URL.Path == "/metrics" && !f.loopback) {
-		return true
-	}
-	return slices.ContainsFunc(f.patterns, func(pattern string) bool {
-		suffix, wildcard := strings.CutPrefix(pattern, "*")
-		return host == pattern || (wildcard && strings.HasSuffix(host, suffix))
-	})
-}
-
-func hostOf(r *http.Request) string { return normalizeHost((&url.URL{Host: r.Host}).Hostname()) }
-
-func normalizeHost(host string) string { return strings.TrimSuffix(strings.ToLower(host), ".") }
-
-func isLoopback(addr net.Addr) bool {
-	tcp, ok := addr.(*net.TCPAddr)
-	return ok && tcp.IP.IsLoopback()
-}
-
-// isProbe reports whether the request is a health probe. Probes need neither the token nor an allowed host.
-func isProbe(r *http.Request) bool {
-	switch r.URL.Path {
-	case "/healthz", "/readyz", "/startupz", "/health", "/health/":
-		return !isWrite(r.Method)
-	}
-	return false
-}
-
-// mayRead reports whether the response to a health check may include details, such as topic names and broker addresses.
-func (s *Server) mayRead(r *http.Request) bool {
-	return r.Context().Value(foreignHostKey{}) == nil && (stateOf(r).caller.Role != noRole || !s.cfg.ProtectReads)
 }

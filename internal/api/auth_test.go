@@ -97,7 +97,7 @@ func TestUReplicatorAPIRequiresToken(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.TokenFile = tokenFile(t, "s3cret")
 	var rate float64
-	s := newServer(t, cfg, Deps{
+	s := newServer(t, cfg, RouteDeps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity,
 		Fallback: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { rate = 5 }),
 	})

@@ -75,7 +75,7 @@ type operatorAdmin struct {
 func operatorServer(t *testing.T, o *fakeOperator) *Server {
 	t.Helper()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
-	deps := Deps{
+	deps := RouteDeps{
 		Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), DeadLetters: o, Leadership: leader{operatorAdmin{fakeOperator: o}},
 		Identity: Identity{Role: "controller", Worker: "w1", Route: r},
 		Mirror: &fakeMirror{partitions: []status.Partition{

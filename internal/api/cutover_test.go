@@ -109,7 +109,7 @@ func TestOnlyTheFirstPageOfGapsMeasuresTheSource(t *testing.T) {
 	t.Parallel()
 	counting := &countingCutovers{}
 	s := serverOf(t, "controller", leader{fakeAdmin{}}, unchanged)
-	routeOf(s).deps.Cutovers = counting
+	routeOf(s).deps.Gaps = counting
 	for _, query := range []string{"", "?after=a"} {
 		require.Equal(t, http.StatusOK, send(t, s, http.MethodGet, "/api/v1/gaps"+query).Code)
 		require.Equal(t, 1, counting.measured, query)

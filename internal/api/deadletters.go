@@ -9,6 +9,26 @@ import (
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 )
 
+func deadLetterOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET /api/v1/dead-letters/{topic}",
+			scope:   scopeAdmin,
+			access:  accessRead,
+			pool:    poolScans,
+			timeout: untilMaxWait,
+			handler: respondsJSON(http.StatusOK, parseDeadLettersInput, newDeadLetterQueue, deadLetterQueue.list),
+		},
+		{
+			pattern: "POST /api/v1/dead-letters/{topic}/retry",
+			scope:   scopeAdmin,
+			access:  accessOperator,
+			timeout: untilMaxWait,
+			handler: respondsJSON(http.StatusOK, topicInPath, newDeadLetterQueue, deadLetterQueue.retry),
+		},
+	}
+}
+
 // DeadLetterStore lists and replays the dead letters of a source topic.
 type DeadLetterStore interface {
 	// RetryDeadLetters replays the dead letters to the target partitions that rejected them. It blocks until the replay
@@ -42,24 +62,32 @@ func deadLetterLister() lister[deadletter.Letter] {
 	}
 }
 
-// listDeadLetters responds with one page of a topic's dead letters. It reads all of the topic's dead letters for every
-// page, which is acceptable because there are normally only a few.
-func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
-	r, cancel := s.slow(w, r, s.cfg.MaxWait)
-	defer cancel()
-	read := func() ([]deadletter.Letter, error) {
-		return s.deps.DeadLetters.DeadLetters(r.Context(), r.PathValue("topic"))
-	}
-	if page, ok := scanPage(w, r, s.admission.scans, deadLetterLister(), read); ok {
-		respond(w, http.StatusOK, page)
-	}
+// deadLetterQueue serves the dead letters of a route.
+type deadLetterQueue struct{ store DeadLetterStore }
+
+func newDeadLetterQueue(ex *exchange) deadLetterQueue {
+	return deadLetterQueue{store: ex.route.deps.DeadLetters}
 }
 
-// retryDeadLetters blocks until the replay ends. If the client disconnects, the records already written remain on the
-// target.
-func (s *Server) retryDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
-	r, cancel := s.slow(w, r, s.cfg.MaxWait)
-	defer cancel()
-	letters, err := s.deps.DeadLetters.RetryDeadLetters(r.Context(), r.PathValue("topic"))
-	writeResult(w, http.StatusOK, letters, err)
+type deadLettersInput struct {
+	topic string
+	page  page
+}
+
+func parseDeadLettersInput(p *parser) deadLettersInput {
+	return deadLettersInput{topic: topicInPath(p), page: deadLetterLister().parsePage(p)}
+}
+
+// list reads all of the topic's dead letters for every page, which is acceptable because there are normally only a few.
+func (h deadLetterQueue) list(ctx context.Context, input deadLettersInput) (List[deadletter.Letter], error) {
+	letters, err := h.store.DeadLetters(ctx, input.topic)
+	if err != nil {
+		return List[deadletter.Letter]{}, err
+	}
+	return deadLetterLister().list(letters, input.page)
+}
+
+// retry blocks until the replay ends. If the client disconnects, the records already written remain on the target.
+func (h deadLetterQueue) retry(ctx context.Context, topic string) (DeadLetters, error) {
+	return h.store.RetryDeadLetters(ctx, topic)
 }

@@ -2,7 +2,7 @@ package api
 
 import (
 	"bytes"
-	"errors"
+	"context"
 	"fmt"
 	"net/http"
 	"runtime/pprof"
@@ -14,7 +14,48 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
+
+// diagnosticOperations are never forwarded, because each process has its own log level, profiles and configuration.
+func diagnosticOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET /api/v1/whoami",
+			scope:   scopeProcess,
+			access:  accessRead,
+			handler: respondsJSON(http.StatusOK, noInput, newDiagnostics, diagnostics.whoami),
+		},
+		{
+			pattern: "GET " + LogLevelPath,
+			scope:   scopeProcess,
+			access:  accessRead,
+			handler: respondsJSON(http.StatusOK, noInput, newDiagnostics, diagnostics.logLevel),
+		},
+		{
+			pattern: "PUT " + LogLevelPath,
+			scope:   scopeProcess,
+			access:  accessOperator,
+			maxBody: maxLogLevelBody,
+			handler: respondsJSON(http.StatusOK, parseLogLevel, newDiagnostics, diagnostics.setLogLevel),
+		},
+		{
+			pattern:  "GET " + ProfilePath + "{profile}",
+			scope:    scopeProcess,
+			access:   accessProfile,
+			requires: requireProfiling,
+			longPoll: parseProfileTime,
+			handler:  respondsItself(parseProfile, newDiagnostics, diagnostics.profile),
+		},
+		{
+			// The configuration has addresses, user names and file paths, so it always needs a token.
+			pattern: "GET /api/v1/config",
+			scope:   scopeRoute,
+			access:  accessViewer,
+			handler: respondsJSON(http.StatusOK, noInput, newConfigReader, configReader.get),
+		},
+	}
+}
 
 // LogLevelPath is the path of the log level of the responding process.
 const LogLevelPath = "/api/v1/log-level"
@@ -42,66 +83,94 @@ type LogLevel struct {
 // audit log, including the entry for the request itself.
 func LogLevels() []string { return []string{"trace", "debug", "info", "warn", "error"} }
 
-// getLogLevel is never forwarded, because the log level belongs to the process. The same holds for the profiles.
-func (s *Server) getLogLevel(w http.ResponseWriter, _ *http.Request) {
-	respond(w, http.StatusOK, LogLevel{ID: s.deps.Identity.Worker, Level: s.deps.Log.GetLevel().String()})
+// diagnostics describes the responding process.
+type diagnostics struct {
+	process string
+	log     hclog.Logger
+	caller  Caller
 }
 
-func (s *Server) setLogLevel(w http.ResponseWriter, r *http.Request) {
-	var body struct {
+func newDiagnostics(ex *exchange) diagnostics {
+	return diagnostics{process: ex.server.deps.Identity.Worker, log: ex.server.deps.Log, caller: ex.caller}
+}
+
+func (h diagnostics) whoami(context.Context, none) (Caller, error) { return h.caller, nil }
+
+func (h diagnostics) logLevel(context.Context, none) (LogLevel, error) {
+	return LogLevel{ID: h.process, Level: h.log.GetLevel().String()}, nil
+}
+
+func parseLogLevel(p *parser) hclog.Level {
+	body := jsonBody[struct {
 		Level string `json:"level"`
+	}](p)
+	if !p.failed() && !slices.Contains(LogLevels(), body.Level) {
+		p.failf("level %q: must be one of %s", body.Level, strings.Join(LogLevels(), ", "))
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, maxLogLevelBody)
-	err := decode(r, &body)
-	if err == nil && !slices.Contains(LogLevels(), body.Level) {
-		err = fmt.Errorf("level %q: must be one of %s", body.Level, strings.Join(LogLevels(), ", "))
-	}
-	if err != nil {
-		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
-		return
-	}
-	s.deps.Log.SetLevel(hclog.LevelFromString(body.Level)) // applies to all loggers of the process
-	s.getLogLevel(w, r)
+	return hclog.LevelFromString(body.Level)
 }
 
-// profile does not use net/http/pprof, because that package also serves the command line, which can contain credentials.
-func (s *Server) profile(w http.ResponseWriter, r *http.Request) {
-	if !s.cfg.Pprof || s.cfg.TokenFile == "" {
-		writeError(w, http.StatusNotFound, CodeProfilingDisabled, "profiling is disabled; set server.pprof and server.auth.token_file")
-		return
+func (h diagnostics) setLogLevel(ctx context.Context, level hclog.Level) (LogLevel, error) {
+	h.log.SetLevel(level) // applies to all loggers of the process
+	return h.logLevel(ctx, none{})
+}
+
+func requireProfiling(ex *exchange) error {
+	if ex.server.cfg.Pprof && ex.server.cfg.TokenFile != "" {
+		return nil
 	}
-	seconds, secondsErr := parseNumber(r.URL.Query(), "seconds", int64(defaultProfileTime/time.Second))
-	if limit := int64(MaxProfileTime / time.Second); secondsErr == nil && (seconds < 1 || seconds > limit) {
-		secondsErr = fmt.Errorf("query parameter seconds \"%d\": must be between 1 and %d", seconds, limit)
+	return &responseError{
+		status:  http.StatusNotFound,
+		code:    CodeProfilingDisabled,
+		message: "profiling is disabled; set server.pprof and server.auth.token_file",
 	}
-	debug, debugErr := parseNumber(r.URL.Query(), "debug", 0)
-	if err := errors.Join(secondsErr, debugErr); err != nil {
-		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
-		return
+}
+
+type profileInput struct {
+	name     string
+	duration time.Duration // of a CPU profile
+	debug    int           // see pprof.Profile.WriteTo
+}
+
+func parseProfile(p *parser) profileInput {
+	return profileInput{
+		name:     p.request.PathValue("profile"),
+		duration: parseProfileTime(p),
+		debug:    int(min(p.number("debug", 0), 2)),
 	}
+}
+
+func parseProfileTime(p *parser) time.Duration {
+	const limit = int64(MaxProfileTime / time.Second)
+	seconds := p.number("seconds", int64(defaultProfileTime/time.Second))
+	if seconds < 1 || seconds > limit {
+		p.failf(`query parameter seconds "%d": must be between 1 and %d`, seconds, limit)
+		return 0
+	}
+	return time.Duration(seconds) * time.Second
+}
+
+// profile does not use net/http/pprof, because that package also serves the command line, which can hold credentials.
+func (diagnostics) profile(w http.ResponseWriter, r *http.Request, input profileInput) error {
 	var out bytes.Buffer
-	switch name := r.PathValue("profile"); name {
+	switch input.name {
 	case "profile":
 		if err := pprof.StartCPUProfile(&out); err != nil {
-			writeError(w, http.StatusConflict, "conflict", "another CPU profile is being recorded; retry later")
-			return
+			return fmt.Errorf("%w: another CPU profile is being recorded; retry later", route.ErrAlready)
 		}
-		duration := time.Duration(seconds) * time.Second
-		s.extendDeadline(w, duration)
-		backoff.Sleep(r.Context(), duration)
+		backoff.Sleep(r.Context(), input.duration)
 		pprof.StopCPUProfile()
 	case "heap", "allocs", "goroutine":
-		_ = pprof.Lookup(name).WriteTo(&out, int(min(debug, 2))) // writing to memory cannot fail
+		_ = pprof.Lookup(input.name).WriteTo(&out, input.debug) // writing to memory cannot fail
 	default:
-		writeError(w, http.StatusNotFound, "not_found", fmt.Sprintf("no such profile: %q; use profile (CPU), heap, allocs or goroutine", name))
-		return
+		return notFoundf("no such profile: %q; use profile (CPU), heap, allocs or goroutine", input.name)
 	}
+
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	_, _ = out.WriteTo(w)
+	return nil
 }
-
-const configPath = "/api/v1/config"
 
 // ConfigResponse is the response of GET /api/v1/config.
 type ConfigResponse struct {
@@ -112,18 +181,36 @@ type ConfigResponse struct {
 	Defaults string `json:"defaults,omitempty"`
 }
 
-// getConfig is not forwarded to the leader, because each process has its own configuration.
-func (s *Server) getConfig(w http.ResponseWriter, _ *http.Request) {
-	var text, defaults []byte
-	if s.deps.Config != nil {
-		var err error
-		if text, err = yaml.Marshal(s.deps.Config()); err == nil && s.deps.DefaultConfig != nil {
-			defaults, err = yaml.Marshal(s.deps.DefaultConfig)
-		}
-		if err != nil {
-			writeError(w, http.StatusInternalServerError, "internal", "failed to encode the configuration: "+err.Error())
-			return
-		}
+// configReader serves RouteDeps.Config and RouteDeps.DefaultConfig.
+type configReader struct {
+	effective func() any
+	defaults  any
+}
+
+func newConfigReader(ex *exchange) configReader {
+	return configReader{effective: ex.route.deps.Config, defaults: ex.route.deps.DefaultConfig}
+}
+
+func (h configReader) get(context.Context, none) (ConfigResponse, error) {
+	if h.effective == nil {
+		return ConfigResponse{}, nil
 	}
-	respond(w, http.StatusOK, ConfigResponse{YAML: string(text), Defaults: string(defaults)})
+	effective, err := encodeConfig(h.effective())
+	if err != nil {
+		return ConfigResponse{}, err
+	}
+	if h.defaults == nil {
+		return ConfigResponse{YAML: effective}, nil
+	}
+	defaults, err := encodeConfig(h.defaults)
+	return ConfigResponse{YAML: effective, Defaults: defaults}, err
+}
+
+func encodeConfig(config any) (string, error) {
+	text, err := yaml.Marshal(config)
+	if err != nil {
+		message := "failed to encode the configuration: " + err.Error()
+		return "", &responseError{status: http.StatusInternalServerError, code: "internal", message: message}
+	}
+	return string(text), nil
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // testedInDiagnostics reports whether the tests in this file check the responses of an operation.
-func testedInDiagnostics(o operation) bool {
+func testedInDiagnostics(o documentedOperation) bool {
 	return o.path == LogLevelPath || strings.HasPrefix(o.path, ProfilePath)
 }
 

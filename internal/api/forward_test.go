@@ -48,7 +48,7 @@ func standbyOf(t *testing.T, address string, change func(*Config, *fakeMirror)) 
 	peers := NewPeerTransport("", "")
 	t.Cleanup(peers.CloseIdleConnections)
 	s := serverOf(t, "controller", standby{address}, change)
-	routeOf(s).deps.Peers = peers
+	s.peers.transport = peers
 	routeOf(s).deps.Fallback = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
 	return s
 }

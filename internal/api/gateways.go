@@ -1,66 +1,75 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 )
 
-const (
-	gatewaysPath       = "/api/v1/gateways"
-	gatewayReportsPath = "/api/v1/gateway-reports"
-)
+func gatewayOperations() []operation {
+	return []operation{
+		{
+			pattern:   "GET /api/v1/gateways",
+			scope:     scopeAdmin,
+			access:    accessRead,
+			selection: selectGatewayOwner,
+			requires:  requireCutovers,
+			timeout:   cutoverTimeout,
+			handler:   respondsJSON(http.StatusOK, noInput, newGatewayRegistry, gatewayRegistry.list),
+		},
+		{
+			pattern:   "DELETE /api/v1/gateways/{id}",
+			scope:     scopeAdmin,
+			access:    accessOperator,
+			selection: selectGatewayOwner,
+			requires:  requireCutovers,
+			timeout:   cutoverTimeout,
+			handler:   respondsEmpty(http.StatusNoContent, inPath("id"), newGatewayRegistry, gatewayRegistry.remove),
+		},
+		{
+			pattern:  "POST /api/v1/gateway-reports",
+			scope:    scopeAdmin,
+			access:   accessOperator,
+			audit:    auditPeriodic,
+			pool:     poolWaits,
+			maxBody:  maxLargeBodyBytes,
+			requires: requireCutovers,
+			timeout:  cutoverTimeout,
+			handler:  respondsJSON(http.StatusOK, jsonBody[clientswitch.Report], newGatewayRegistry, gatewayRegistry.report),
+		},
+	}
+}
+
+// Gateways keeps the registrations of the gateways that follow a route.
+type Gateways interface {
+	OwnsGateways() bool
+	ReportGateway(ctx context.Context, report *clientswitch.Report) (*clientswitch.Directive, error)
+	Gateways(ctx context.Context) ([]clientswitch.Gateway, error)
+	RemoveGateway(ctx context.Context, id string) error
+}
 
 // GatewayList is the response of GET /api/v1/gateways.
 type GatewayList struct {
 	Gateways []clientswitch.Gateway `json:"gateways"`
 }
 
-func isGatewayReport(r *http.Request) bool {
-	return r.Method == http.MethodPost && r.URL.Path == gatewayReportsPath
+// gatewayRegistry serves the gateways of a route.
+type gatewayRegistry struct{ gateways Gateways }
+
+func newGatewayRegistry(ex *exchange) gatewayRegistry {
+	return gatewayRegistry{gateways: ex.route.deps.Gateways}
 }
 
-// serverForGateways returns the direction that owns the gateways of a route, or else one that another process leads. The
-// route's name can select the other direction, whose cluster may be lost.
-func serverForGateways(ctx context.Context, named, opposite *Server) *Server {
-	if named == nil || opposite == nil {
-		return cmp.Or(named, opposite)
-	}
-	both := []*Server{named, opposite}
-	for _, s := range both {
-		if s.deps.Cutovers != nil && s.deps.Cutovers.OwnsGateways() {
-			return s
-		}
-	}
-	for _, s := range both {
-		if !s.leads() {
-			if _, _, found := s.leaderURL(ctx); found {
-				return s
-			}
-		}
-	}
-	return named
+func (h gatewayRegistry) list(ctx context.Context, _ none) (GatewayList, error) {
+	all, err := h.gateways.Gateways(ctx)
+	return GatewayList{Gateways: all}, err
 }
 
-func (s *Server) reportGateway(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
-	var report clientswitch.Report
-	if err := decode(r, &report); err != nil {
-		return nil, err
-	}
-	return s.deps.Cutovers.ReportGateway(ctx, &report)
+func (h gatewayRegistry) remove(ctx context.Context, id string) error {
+	return h.gateways.RemoveGateway(ctx, id)
 }
 
-func (s *Server) listGateways(ctx context.Context, _ http.ResponseWriter, _ *http.Request) (any, error) {
-	all, err := s.deps.Cutovers.Gateways(ctx)
-	return GatewayList{all}, err
-}
-
-func (s *Server) removeGateway(ctx context.Context, w http.ResponseWriter, r *http.Request) (any, error) {
-	err := s.deps.Cutovers.RemoveGateway(ctx, r.PathValue("id"))
-	if err == nil {
-		w.WriteHeader(http.StatusNoContent)
-	}
-	return nil, err
+func (h gatewayRegistry) report(ctx context.Context, report clientswitch.Report) (*clientswitch.Directive, error) {
+	return h.gateways.ReportGateway(ctx, &report)
 }

@@ -3,15 +3,36 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
+
+func groupOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET /api/v1/groups",
+			scope:   scopeAdmin,
+			access:  accessRead,
+			handler: respondsJSON(http.StatusOK, groupLister().parsePage, newConsumerGroups, consumerGroups.list),
+		},
+		{
+			pattern: "GET /api/v1/groups/{group}",
+			scope:   scopeAdmin,
+			access:  accessRead,
+			handler: respondsJSON(http.StatusOK, inPath("group"), newConsumerGroups, consumerGroups.get),
+		},
+		{
+			pattern: "POST /api/v1/groups/{group}/sync",
+			scope:   scopeAdmin,
+			access:  accessOperator,
+			timeout: untilMaxWait,
+			handler: respondsJSON(http.StatusOK, parseGroupSyncInput, newConsumerGroups, consumerGroups.sync),
+		},
+	}
+}
 
 // GroupSyncer syncs the consumer groups of a route. *groupsync.Syncer implements it and documents the methods.
 type GroupSyncer interface {
@@ -56,86 +77,96 @@ func groupLister() lister[groupsync.Group] {
 	}
 }
 
-func (s *Server) listGroups(w http.ResponseWriter, r *http.Request, _ Admin) {
-	summary := GroupSync{Enabled: s.deps.Groups != nil, States: map[groupsync.State]int{}, Problems: []string{}}
+// consumerGroups serves the results of group sync.
+type consumerGroups struct {
+	syncer GroupSyncer // nil if group sync is off
+}
+
+func newConsumerGroups(ex *exchange) consumerGroups {
+	return consumerGroups{syncer: ex.route.deps.Groups}
+}
+
+func (h consumerGroups) list(_ context.Context, wanted page) (GroupList, error) {
+	summary := GroupSync{Enabled: h.syncer != nil, States: map[groupsync.State]int{}, Problems: []string{}}
 	var all []groupsync.Group
 	if summary.Enabled {
-		status, err := s.deps.Groups.Status()
+		latest, err := h.syncer.Status()
 		if err != nil {
-			writeAdminError(w, err)
-			return
+			return GroupList{}, err
 		}
-		all = status.Groups
-		summary.LastRound = status.Round
-		summary.IntervalSeconds = status.Interval.Seconds()
-		summary.AgeSeconds = time.Since(status.Current).Seconds()
-		if status.Error != "" {
-			summary.Problems = append(summary.Problems, "failed to list the consumer groups: "+status.Error)
+		all = latest.Groups
+		summary.LastRound = latest.Round
+		summary.IntervalSeconds = latest.Interval.Seconds()
+		summary.AgeSeconds = time.Since(latest.Current).Seconds()
+		if latest.Error != "" {
+			summary.Problems = append(summary.Problems, "failed to list the consumer groups: "+latest.Error)
 		}
-		summary.Problems = append(summary.Problems, status.Unmatched...)
+		summary.Problems = append(summary.Problems, latest.Unmatched...)
 	}
 	for i := range all {
 		summary.States[all[i].State]++
 	}
-	if page, ok := pageOf(w, r, groupLister(), all); ok {
-		for i := range page.Items {
-			page.Items[i].Partitions = nil
-		}
-		respond(w, http.StatusOK, GroupList{page, summary})
-	}
-}
 
-func (s *Server) getGroup(w http.ResponseWriter, r *http.Request, _ Admin) {
-	s.respondGroup(w, r, GroupSyncer.Status)
-}
-
-// syncGroup runs a round of group sync, and responds with the group's result.
-func (s *Server) syncGroup(w http.ResponseWriter, r *http.Request, _ Admin) {
-	force, err := parseFlag(r.URL.Query(), "force")
+	list, err := groupLister().list(all, wanted)
 	if err != nil {
-		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
-		return
+		return GroupList{}, err
+	}
+	for i := range list.Items {
+		list.Items[i].Partitions = nil
+	}
+	return GroupList{List: list, Sync: summary}, nil
+}
+
+func (h consumerGroups) get(_ context.Context, name string) (groupsync.Group, error) {
+	if h.syncer == nil {
+		return groupsync.Group{}, notFoundf(GroupSyncOff)
+	}
+	latest, err := h.syncer.Status()
+	if err != nil {
+		return groupsync.Group{}, err
+	}
+	return findGroup(latest, name)
+}
+
+type groupSyncInput struct {
+	group  string
+	force  bool
+	topics []string // limits force
+}
+
+func parseGroupSyncInput(p *parser) groupSyncInput {
+	return groupSyncInput{group: p.request.PathValue("group"), force: p.flag("force"), topics: p.texts("topics")}
+}
+
+// sync runs a round of group sync, and returns the group's result.
+func (h consumerGroups) sync(ctx context.Context, input groupSyncInput) (groupsync.Group, error) {
+	if h.syncer == nil {
+		return groupsync.Group{}, notFoundf(GroupSyncOff)
 	}
 	var req groupsync.Request
-	if force {
-		req.Force = r.PathValue("group")
-		req.Topics = r.URL.Query()["topics"]
+	if input.force {
+		req.Force = input.group
+		req.Topics = input.topics
 	}
-	s.extendDeadline(w, s.cfg.MaxWait)
-	s.respondGroup(w, r, func(syncer GroupSyncer) (*groupsync.Status, error) { return syncer.SyncNow(r.Context(), req) })
+	latest, err := h.syncer.SyncNow(ctx, req)
+	if err != nil {
+		return groupsync.Group{}, err
+	}
+	return findGroup(latest, input.group)
 }
 
-// respondGroup responds with the status of the group that the path names.
-func (s *Server) respondGroup(w http.ResponseWriter, r *http.Request, read func(GroupSyncer) (*groupsync.Status, error)) {
-	if s.deps.Groups == nil {
-		writeAdminError(w, fmt.Errorf("%w: %s", route.ErrNotFound, GroupSyncOff))
-		return
-	}
-	status, err := read(s.deps.Groups)
-	if err != nil {
-		writeAdminError(w, err)
-		return
-	}
-	name := r.PathValue("group")
-	group, found := status.Group(name)
+// findGroup returns the status of a group, or the reason why it has none.
+func findGroup(latest *groupsync.Status, name string) (groupsync.Group, error) {
+	group, found := latest.Group(name)
 	switch {
 	case found:
-	case status.Round.IsZero():
-		err = fmt.Errorf("%w: consumer group %q is not known yet: the first round of group sync has not finished", route.ErrNotFound, name)
-	case status.Error != "":
-		err = fmt.Errorf("%w: consumer group %q is not known: failed to list the consumer groups: %s", route.ErrNotFound, name, status.Error)
-	default:
-		err = fmt.Errorf("%w: consumer group %q is not synced: route.sync.groups does not select it, it has no committed offsets "+
-			"on the source, the principal may not describe it, or its topics are promoted (`causeway groups sync GROUP --force` syncs those)", route.ErrNotFound, name)
+		return group, nil
+	case latest.Round.IsZero():
+		return group, notFoundf("consumer group %q is not known yet: the first round of group sync has not finished", name)
+	case latest.Error != "":
+		return group, notFoundf("consumer group %q is not known: failed to list the consumer groups: %s", name, latest.Error)
 	}
-	writeResult(w, http.StatusOK, group, err)
-}
-
-// parseFlag parses a boolean query parameter whose default is false.
-func parseFlag(q url.Values, key string) (bool, error) {
-	text := q.Get(key)
-	if q.Has(key) && text != "true" && text != "false" {
-		return false, fmt.Errorf("query parameter %s %q: must be true or false", key, text)
-	}
-	return text == "true", rejectRepeated(q)
+	return group, notFoundf("consumer group %q is not synced: route.sync.groups does not select it, "+
+		"it has no committed offsets on the source, the principal may not describe it, "+
+		"or its topics are promoted (`causeway groups sync GROUP --force` syncs those)", name)
 }

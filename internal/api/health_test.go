@@ -45,8 +45,8 @@ func TestStandbyServesTheVerdictOfTheLeader(t *testing.T) {
 		}
 		var leaders *fakeMirror
 		first := serverOf(t, "controller", nil, func(c *Config, m *fakeMirror) { protect(c); leaders = m })
-		first.deps.Address = newRecordedPeer(t, first).URL
-		s := standbyOf(t, first.deps.Address, func(c *Config, m *fakeMirror) { protect(c); withoutLeader(c, m) })
+		first.peers.address = newRecordedPeer(t, first).URL
+		s := standbyOf(t, first.peers.address, func(c *Config, m *fakeMirror) { protect(c); withoutLeader(c, m) })
 		token := []string{"Authorization", "Bearer s3cret"}
 
 		got := requireVerdict(t, s, status.RecordTooLarge, token...)

@@ -2,19 +2,28 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/status"
 )
+
+func historyOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET /api/v1/history",
+			scope:   scopeLeaderOrLocal,
+			access:  accessRead,
+			handler: respondsJSON(http.StatusOK, parseHistoryInput, newHistoryReader, historyReader.get),
+		},
+	}
+}
 
 // Limits of the metric history. Each topic has a ring buffer of historySamples × 5 float32 values, so the maximum
 // number of topics (historyTopics) uses less than 8 MB. The routes of a process divide that number equally. Ring
@@ -53,8 +62,8 @@ type ring struct {
 
 // put stores the sample for a tick. The ticks that were skipped since the previous sample become unknown.
 func (r *ring) put(tick int, m sampleValues) {
-	for gap := max(r.last+1, tick-historySamples+1); gap < tick; gap++ {
-		r.samples[gap%historySamples] = unknownSample()
+	for skipped := max(r.last+1, tick-historySamples+1); skipped < tick; skipped++ {
+		r.samples[skipped%historySamples] = unknownSample()
 	}
 	r.samples[tick%historySamples] = m
 	r.last = tick
@@ -118,17 +127,22 @@ func (h *history) add(at time.Time, total *status.Route, topics []Topic) {
 	h.tick++
 	h.times[h.tick%historySamples] = at
 	full := len(h.topics) >= h.limit
-	maps.DeleteFunc(h.topics, func(_ string, r *ring) bool { return r.last <= h.tick-historySamples || full && r.last < h.tick-1 })
+	maps.DeleteFunc(h.topics, func(_ string, r *ring) bool {
+		return r.last <= h.tick-historySamples || full && r.last < h.tick-1
+	})
+
 	for i := range topics {
 		t := &topics[i]
 		if h.topics[t.Topic] == nil && len(h.topics) < h.limit {
 			h.topics[t.Topic] = &ring{first: h.tick}
 		}
 		if r := h.topics[t.Topic]; r != nil {
-			r.put(h.tick, sampleOf(t.RecordsPerSecond, t.BytesPerSecond, float64(t.LagRecords), t.LagSeconds, t.RecoveryPointSeconds))
+			r.put(h.tick, sampleOf(t.RecordsPerSecond, t.BytesPerSecond,
+				float64(t.LagRecords), t.LagSeconds, t.RecoveryPointSeconds))
 		}
 	}
-	h.total.put(h.tick, sampleOf(total.RecordsPerSecond, total.BytesPerSecond, float64(total.LagRecords), total.LagSeconds, total.RecoveryPointSeconds))
+	h.total.put(h.tick, sampleOf(total.RecordsPerSecond, total.BytesPerSecond,
+		float64(total.LagRecords), total.LagSeconds, total.RecoveryPointSeconds))
 }
 
 // read returns the samples of a topic ("" means the whole route) taken at or after since, oldest first. It returns
@@ -168,15 +182,6 @@ func (h *history) trend(topic string, metric int) []*float64 {
 	return out
 }
 
-// metricIndex returns the index of a metric in sampleValues. key is the query parameter to name in the error.
-func metricIndex(key, name string) (int, error) {
-	metric := slices.Index(historyMetrics(), name)
-	if metric < 0 {
-		return 0, fmt.Errorf("query parameter %s %q: must be one of %s", key, name, strings.Join(historyMetrics(), ", "))
-	}
-	return metric, nil
-}
-
 // sampledStatus is the leader's status at its latest sample. The other processes record it as their own sample. Otherwise the
 // leader would evaluate all partitions once more for each process.
 type sampledStatus struct {
@@ -187,63 +192,26 @@ type sampledStatus struct {
 // acceptsSample is the Cache-Control header of a status request that a sampledStatus can answer.
 const acceptsSample = "max-age=10"
 
-// Sample records samples until ctx is canceled. A standby records the totals of the leader, so that the history of the
-// route survives a change of leader. It has no samples of topics.
-func (s *Server) Sample(ctx context.Context) {
-	ticker := time.NewTicker(historyInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-ticker.C:
-			current := s.status(ctx, true)
-			if current.partitions != nil && !current.Route.Partial {
-				totals := current
-				totals.partitions = nil
-				s.history.sampled.Store(&sampledStatus{totals, now})
-			}
-			if status.Has(current.Route.Conditions, status.PartialView) { // the sums of one process would look like a drop
-				current.Route.RecordsPerSecond = -1
-				current.Route.BytesPerSecond = -1
-				current.partitions = nil
-			}
-			s.history.share(len(s.deps.Routes.Hosted()))
-			s.history.add(now, &current.Route, totalsOfTopics(current.partitions))
-		}
-	}
+// metricIndex returns the index in sampleValues of one of historyMetrics.
+func metricIndex(name string) int { return slices.Index(historyMetrics(), name) }
+
+type historyInput struct {
+	metric string
+	topic  string // "" means the whole route
+	since  time.Time
 }
 
-// getHistory handles GET /api/v1/history.
-func (s *Server) getHistory(w http.ResponseWriter, r *http.Request) {
-	q := r.URL.Query()
-	name := q.Get("metric")
-	topic := q.Get("topic")
+func parseHistoryInput(p *parser) historyInput {
+	metric := p.oneOf("metric", historyMetrics())
+	topic := topicInQuery(p)
+
 	now := time.Now()
-	metric, err := metricIndex("metric", name)
-	since, sinceErr := parseSince(q.Get("since"), now)
-	if err = errors.Join(rejectRepeated(q), err, sinceErr); err != nil {
-		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
-		return
-	}
+	since, err := parseSince(p.text("since"), now)
+	p.check(err)
 	if hourAgo := now.Add(-historySpan); since.Before(hourAgo) {
 		since = hourAgo // the history can hold older samples if sampling was interrupted
 	}
-	items, found := s.history.read(topic, metric, since)
-	switch {
-	case found:
-		respond(w, http.StatusOK, History{
-			Metric:          name,
-			Topic:           topic,
-			IntervalSeconds: historyInterval.Seconds(),
-			Items:           items,
-			Partial:         s.partial(),
-		})
-	case s.partitionsOrNotFound(w, topic) != nil:
-		message := fmt.Sprintf("topic %q has no samples yet, or history is not recorded for it (the limit is %d topics for all routes together)",
-			topic, historyTopics)
-		writeError(w, http.StatusNotFound, "not_kept", message)
-	}
+	return historyInput{metric: metric, topic: topic, since: since}
 }
 
 // parseSince parses an RFC 3339 time or a duration before now. It returns the zero time for "".
@@ -258,4 +226,34 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 		return now.Add(-back), nil
 	}
 	return time.Time{}, fmt.Errorf("query parameter since %q: must be an RFC 3339 time or a duration such as 15m", text)
+}
+
+// historyReader serves the metric history of a route.
+type historyReader struct {
+	history *history
+	view    *routeView
+}
+
+func newHistoryReader(ex *exchange) historyReader {
+	return historyReader{history: ex.route.history, view: ex.route.view}
+}
+
+func (h historyReader) get(_ context.Context, input historyInput) (History, error) {
+	items, found := h.history.read(input.topic, metricIndex(input.metric), input.since)
+	if found {
+		return History{
+			Metric:          input.metric,
+			Topic:           input.topic,
+			IntervalSeconds: historyInterval.Seconds(),
+			Items:           items,
+			Partial:         h.view.partial(),
+		}, nil
+	}
+
+	if _, err := h.view.partitionsOf(input.topic); err != nil {
+		return History{}, err
+	}
+	message := fmt.Sprintf("topic %q has no samples yet, or history is not recorded for it "+
+		"(the limit is %d topics for all routes together)", input.topic, historyTopics)
+	return History{}, &responseError{status: http.StatusNotFound, code: "not_kept", message: message}
 }

@@ -60,7 +60,7 @@ func values(h History) (out []float64) {
 func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &mutableMirror{}
-		s := newServer(t, DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
+		s := newServer(t, DefaultConfig(), RouteDeps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer synctest.Wait()
 		defer cancel()
@@ -115,7 +115,7 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 func TestUnknownLagIsGapInHistory(t *testing.T) {
 	t.Parallel()
 	m := &mutableMirror{}
-	s := newServer(t, DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
+	s := newServer(t, DefaultConfig(), RouteDeps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
 	m.set()
 	for _, lag := range []int64{3, -1, 0} {
 		routeOf(s).history.add(time.Now(), &status.Route{Totals: status.Totals{LagRecords: lag, RecoveryPointSeconds: float64(lag)}},

@@ -18,7 +18,7 @@ func TestHostIsCheckedWithoutAToken(t *testing.T) {
 	s := standbyOf(t, "", func(c *Config, _ *fakeMirror) {
 		c.AllowedHosts, c.ListenHost = []string{"Mirror.example.com", "*.svc"}, "listen-name"
 	})
-	s.deps.Address = "http://advertised:8080"
+	s.peers.address = "http://advertised:8080"
 	h := s.protect(&net.TCPAddr{})
 	for host, allowed := range map[string]bool{
 		"127.0.0.1:1": true, "10.1.2.3": true, "[::1]:8080": true, "localhost:9": true, "ui.localhost": true, machine: true,

@@ -2,15 +2,20 @@ package api
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/causeway-mirror/causeway/internal/status"
 )
+
+// List is the response of every list endpoint. Next is the value of `after` for the next page. It is empty on the last
+// page.
+type List[T any] struct {
+	Items []T    `json:"items"`
+	Next  string `json:"next"`
+	// Partial is true if the list has only what the responding process sees, because it is a worker or has no leader.
+	Partial bool `json:"partial,omitempty"`
+}
 
 const (
 	defaultLimit = 100
@@ -26,27 +31,18 @@ type page struct {
 	filter     string
 }
 
-func parsePage(q url.Values) (page, error) {
-	p := page{limit: defaultLimit, after: q.Get("after"), filter: strings.ToLower(q.Get("filter"))}
-	p.sort, p.descending = strings.CutPrefix(q.Get("sort"), "-")
-	if text := q.Get("limit"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 1 || n > maxLimit {
-			return p, fmt.Errorf("query parameter limit %q: must be a number from 1 to %d", text, maxLimit)
+// parsePage does not check the sort key; see lister.parsePage.
+func parsePage(p *parser) page {
+	wanted := page{limit: defaultLimit, after: p.text("after"), filter: strings.ToLower(p.text("filter"))}
+	wanted.sort, wanted.descending = strings.CutPrefix(p.text("sort"), "-")
+	if text := p.text("limit"); text != "" {
+		limit, err := strconv.Atoi(text)
+		if err != nil || limit < 1 || limit > maxLimit {
+			p.failf("query parameter limit %q: must be a number from 1 to %d", text, maxLimit)
 		}
-		p.limit = n
+		wanted.limit = limit
 	}
-	return p, rejectRepeated(q)
-}
-
-// rejectRepeated returns an error if a query parameter occurs more than once, which would be ambiguous.
-func rejectRepeated(q url.Values) error {
-	for name, values := range q {
-		if len(values) > 1 {
-			return fmt.Errorf("query parameter %s occurs %d times; it is allowed only once", name, len(values))
-		}
-	}
-	return nil
+	return wanted
 }
 
 // lister defines how items of one type are identified, filtered and sorted.
@@ -56,34 +52,41 @@ type lister[T any] struct {
 	sorts map[string]func(a, b *T) int // comparison functions, keyed by JSON field name
 }
 
-// list returns one page of items. The filter is a case-insensitive substring match on the fields that l.text returns.
-func (l lister[T]) list(items []T, p page) (List[T], error) {
-	order := func(_, _ *T) int { return 0 }
-	if p.sort != "" {
-		var known bool
-		order, known = l.sorts[p.sort]
-		if !known {
-			return List[T]{}, fmt.Errorf("query parameter sort %q: must be one of %s", p.sort, strings.Join(l.sortNames(), ", "))
-		}
+// parsePage returns the argument for list.
+func (l lister[T]) parsePage(p *parser) page {
+	wanted := parsePage(p)
+	if wanted.sort != "" && l.sorts[wanted.sort] == nil {
+		p.failf("query parameter sort %q: must be one of %s", wanted.sort, strings.Join(l.sortNames(), ", "))
 	}
+	return wanted
+}
+
+// list returns one page of items. The filter is a case-insensitive substring match on the fields that l.text returns.
+func (l lister[T]) list(items []T, wanted page) (List[T], error) {
 	matching := make([]keyed[T], 0, len(items))
 	for i := range items {
-		if item := &items[i]; l.matches(item, p.filter) {
+		if item := &items[i]; l.matches(item, wanted.filter) {
 			matching = append(matching, keyed[T]{item, l.key(item)})
 		}
 	}
+
+	order, sorted := l.sorts[wanted.sort]
+	if !sorted {
+		order = func(_, _ *T) int { return 0 }
+	}
 	slices.SortStableFunc(matching, func(a, b keyed[T]) int {
 		c := order(a.item, b.item)
-		if p.descending {
+		if wanted.descending {
 			c = -c
 		}
 		return cmp.Or(c, cmp.Compare(a.key, b.key))
 	})
-	rest, err := after(matching, p)
+
+	rest, err := after(matching, wanted)
 	if err != nil {
 		return List[T]{}, err
 	}
-	n := min(p.limit, len(rest))
+	n := min(wanted.limit, len(rest))
 	out := List[T]{Items: make([]T, n)}
 	for i, k := range rest[:n] {
 		out.Items[i] = *k.item
@@ -93,6 +96,15 @@ func (l lister[T]) list(items []T, p page) (List[T], error) {
 	}
 	return out, nil
 }
+
+func (l lister[T]) matches(item *T, filter string) bool {
+	if filter == "" {
+		return true
+	}
+	return slices.ContainsFunc(l.text(item), func(s string) bool { return strings.Contains(strings.ToLower(s), filter) })
+}
+
+func (l lister[T]) sortNames() []string { return slices.Sorted(maps.Keys(l.sorts)) }
 
 // keyed caches the key of an item, so that sorting does not rebuild the key for every comparison.
 type keyed[T any] struct {
@@ -111,80 +123,7 @@ func after[T any](items []keyed[T], p page) ([]keyed[T], error) {
 	}
 	at := slices.IndexFunc(items, func(k keyed[T]) bool { return k.key == p.after })
 	if at < 0 {
-		return nil, fmt.Errorf("query parameter after %q: the item is not in the list; start again from the first page", p.after)
+		return nil, invalidf("query parameter after %q: the item is not in the list; start again from the first page", p.after)
 	}
 	return items[at+1:], nil
-}
-
-func (l lister[T]) matches(item *T, filter string) bool {
-	if filter == "" {
-		return true
-	}
-	return slices.ContainsFunc(l.text(item), func(s string) bool { return strings.Contains(strings.ToLower(s), filter) })
-}
-
-func (l lister[T]) sortNames() []string { return slices.Sorted(maps.Keys(l.sorts)) }
-
-func topicLister() lister[Topic] {
-	return lister[Topic]{
-		key: func(t *Topic) string { return t.Topic },
-		text: func(t *Topic) []string {
-			fields := []string{t.Topic, t.TargetTopic}
-			for state := range t.States {
-				fields = append(fields, string(state))
-			}
-			return fields
-		},
-		sorts: map[string]func(a, b *Topic) int{
-			"topic":                  func(a, b *Topic) int { return cmp.Compare(a.Topic, b.Topic) },
-			"lag_records":            func(a, b *Topic) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
-			"lag_seconds":            func(a, b *Topic) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) },
-			"recovery_point_seconds": func(a, b *Topic) int { return compareRecoveryPoints(a.RecoveryPointSeconds, b.RecoveryPointSeconds) },
-			"records_per_second":     func(a, b *Topic) int { return cmp.Compare(a.RecordsPerSecond, b.RecordsPerSecond) },
-			"bytes_per_second":       func(a, b *Topic) int { return cmp.Compare(a.BytesPerSecond, b.BytesPerSecond) },
-		},
-	}
-}
-
-func partitionLister() lister[status.Partition] {
-	return lister[status.Partition]{
-		// The numbers are zero-padded so that the pagination keys sort numerically.
-		key: func(p *status.Partition) string {
-			return p.Topic + "/" + strconv.FormatInt(1e10+int64(p.Partition), 10)[1:]
-		},
-		text: func(p *status.Partition) []string {
-			return []string{p.Source().String(), p.TargetTopic, string(p.State)}
-		},
-		sorts: map[string]func(a, b *status.Partition) int{
-			"topic":       func(a, b *status.Partition) int { return cmp.Compare(a.Topic, b.Topic) },
-			"state":       func(a, b *status.Partition) int { return cmp.Compare(a.State, b.State) },
-			"lag_records": func(a, b *status.Partition) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
-			"lag_bytes":   func(a, b *status.Partition) int { return cmp.Compare(a.LagBytes, b.LagBytes) },
-			"lag_seconds": func(a, b *status.Partition) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) },
-			"recovery_point_seconds": func(a, b *status.Partition) int {
-				return compareRecoveryPoints(a.RecoveryPointSeconds, b.RecoveryPointSeconds)
-			},
-			"records_per_second": func(a, b *status.Partition) int { return cmp.Compare(a.RecordsPerSecond, b.RecordsPerSecond) },
-			"bytes_per_second":   func(a, b *status.Partition) int { return cmp.Compare(a.BytesPerSecond, b.BytesPerSecond) },
-		},
-	}
-}
-
-func excludedLister() lister[status.Excluded] {
-	return lister[status.Excluded]{
-		key:  func(e *status.Excluded) string { return e.Topic },
-		text: func(e *status.Excluded) []string { return []string{e.Topic, e.Reason} },
-		sorts: map[string]func(a, b *status.Excluded) int{
-			"topic":  func(a, b *status.Excluded) int { return cmp.Compare(a.Topic, b.Topic) },
-			"reason": func(a, b *status.Excluded) int { return cmp.Compare(a.Reason, b.Reason) },
-		},
-	}
-}
-
-// compareRecoveryPoints sorts an unknown recovery point after all others.
-func compareRecoveryPoints(a, b float64) int {
-	if a < 0 || b < 0 {
-		return cmp.Compare(b, a)
-	}
-	return cmp.Compare(a, b)
 }

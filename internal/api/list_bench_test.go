@@ -3,7 +3,6 @@ package api
 import (
 	"encoding/json"
 	"io"
-	"net/url"
 	"strconv"
 	"testing"
 
@@ -18,13 +17,9 @@ func BenchmarkListOf10000Partitions(b *testing.B) {
 			Worker: "worker_1", State: status.StateMirroring, SourceEnd: 1234, SourceLastStable: 1234, Position: 1234, Acked: 1234, Committed: 1234, TargetEnd: 1234,
 		})
 	}
-	page, err := parsePage(url.Values{"limit": {strconv.Itoa(maxLimit)}})
-	if err != nil {
-		b.Fatal(err)
-	}
 	b.ReportAllocs()
 	for b.Loop() {
-		list, err := partitionLister().list(parts, page)
+		list, err := partitionLister().list(parts, page{limit: maxLimit})
 		if err != nil {
 			b.Fatal(err)
 		}

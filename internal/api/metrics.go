@@ -2,14 +2,57 @@ package api
 
 import (
 	"context"
+	"net/http"
 	"runtime"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+func metricOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET /metrics",
+			scope:   scopeProcess,
+			access:  accessRead,
+			hosts:   hostsOfScrape,
+			pool:    poolUnlimited,
+			handler: respondsItself(noInput, newExporter, exporter.scrape),
+		},
+	}
+}
+
+// exporter serves the metrics of the process and of its routes.
+type exporter struct {
+	process prometheus.Gatherer
+	routes  Routes
+}
+
+func newExporter(ex *exchange) exporter {
+	return exporter{process: ex.server.deps.Registry, routes: ex.server.deps.Routes}
+}
+
+func (h exporter) scrape(w http.ResponseWriter, r *http.Request, _ none) error {
+	all := prometheus.Gatherers{h.process}
+	for _, hosted := range Listed(h.routes.Hosted()) {
+		if hosted.Server != nil {
+			all = append(all, prometheus.GathererFunc(hosted.gather))
+		}
+	}
+	promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	return nil
+}
+
+// The values of the label pattern for requests that do not reach an operation.
+const (
+	labelUnrouted = "none"
+	labelGuard    = "guard"
+	labelBusy     = "busy"
 )
 
 type metrics struct {
@@ -30,6 +73,12 @@ func newMetrics(reg prometheus.Registerer, id Identity) *metrics {
 	}
 }
 
+// count increments the response counter. The metric label is the URL pattern of the handler and not the request path,
+// because clients control the path and could create an unlimited number of series.
+func (m *metrics) count(pattern string, code int) {
+	m.requests.WithLabelValues(pattern, strconv.Itoa(code)).Inc()
+}
+
 func exportBuildInfo(reg prometheus.Registerer, id Identity) {
 	promauto.With(reg).NewGaugeVec(prometheus.GaugeOpts{
 		Name:        "causeway_build_info",
@@ -48,22 +97,24 @@ func watchCertificate(reg prometheus.Registerer, id Identity, c *certificate) {
 }
 
 // statusCollector exports the routes of a process with their verdicts, as GET /api/v1/routes shows them.
-type statusCollector struct{ server *Server }
+type statusCollector struct{ routes routeReader }
 
 // Describe implements prometheus.Collector. The metrics are not described in advance.
 func (statusCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c statusCollector) Collect(out chan<- prometheus.Metric) {
-	list := c.server.routeList(context.Background()) //nolint:forbidigo // a collector gets no context
-	routeGauges{out, c.server.deps.Identity.Route.Key()}.of("causeway_routes_incomplete",
+	list := c.routes.all(context.Background()) //nolint:forbidigo // a collector gets no context
+	routeGauges{out, c.routes.identity.Route.Key()}.of("causeway_routes_incomplete",
 		"1 if the process may lack routes, because it cannot read those that were added at run time.")(oneIf(list.Problem != ""))
 	routes := list.Routes
 	for i := range routes {
 		g := routeGauges{out, routes[i].Label}
 		r := &routes[i].Status.Route
-		g.of("causeway_route_info", "Always 1. The labels describe a route.", "name", "source", "target")(1, r.Name, routes[i].Source, routes[i].Target)
-		g.of("causeway_route_running", "0 if the route has failed to start in this process, otherwise 1.")(oneIf(r.State != status.StateFailed))
+		info := g.of("causeway_route_info", "Always 1. The labels describe a route.", "name", "source", "target")
+		info(1, r.Name, routes[i].Source, routes[i].Target)
+		g.of("causeway_route_running",
+			"0 if the route has failed to start in this process, otherwise 1.")(oneIf(r.State != status.StateFailed))
 		g.conditions(r)
 		// A worker sees only a part of the route. If it exported a verdict, a route without controllers would look healthy.
 		if routes[i].Status.Role != "worker" {
@@ -89,19 +140,14 @@ func (g routeGauges) of(name, help string, labels ...string) func(value float64,
 	}
 }
 
-func oneIf(holds bool) float64 {
-	if holds {
-		return 1
-	}
-	return 0
-}
-
 func (g routeGauges) conditions(r *status.Route) {
 	subjects := map[status.Code]int{} // a code can occur with several scopes
 	for i := range r.Conditions {
 		subjects[r.Conditions[i].Code] += max(r.Conditions[i].Count, 1)
 	}
-	condition := g.of("causeway_conditions", "The number of topics, partitions or groups that a condition concerns, at least 1. Absent unless it holds.", "code", "severity")
+	condition := g.of("causeway_conditions",
+		"The number of topics, partitions or groups that a condition concerns, at least 1. Absent unless it holds.",
+		"code", "severity")
 	for code, n := range subjects {
 		condition(float64(n), string(code), string(code.Entry().Severity))
 	}
@@ -112,16 +158,19 @@ func (g routeGauges) conditions(r *status.Route) {
 }
 
 func (g routeGauges) verdict(r *status.Route) {
-	g.of("causeway_route_healthy", "1 if everything was checked recently, and no condition is a warning or an error.")(oneIf(r.Healthy))
+	g.of("causeway_route_healthy",
+		"1 if everything was checked recently, and no condition is a warning or an error.")(oneIf(r.Healthy))
 	g.of("causeway_route_paused", "1 while an operator has paused the route.")(oneIf(r.Paused))
 	if r.Failover != "" {
-		g.of("causeway_route_failover_ready", "1 if the failover readiness is ready, without limits. Absent if the route has ended.")(oneIf(r.Failover == status.Ready))
+		g.of("causeway_route_failover_ready",
+			"1 if the failover readiness is ready, without limits. Absent if the route has ended.")(oneIf(r.Failover == status.Ready))
 	}
 }
 
 func (g routeGauges) partitions(r *status.Route, parts []status.Partition) {
 	age := g.of("causeway_recovery_point_seconds",
-		"Age of the oldest source record that is not yet on the target, or 0 if there is none. Absent if it is unknown.", "topic", "partition")
+		"Age of the oldest source record that is not yet on the target, or 0 if there is none. Absent if it is unknown.",
+		"topic", "partition")
 	unknown := 0
 	halted := map[string]float64{}
 	for i := range parts {
@@ -149,8 +198,9 @@ func (g routeGauges) partitions(r *status.Route, parts []status.Partition) {
 	}
 }
 
-// count increments the response counter. The metric label is the URL pattern of the handler and not the request path,
-// because clients control the path and could create an unlimited number of series.
-func (m *metrics) count(pattern string, code int) {
-	m.requests.WithLabelValues(pattern, strconv.Itoa(code)).Inc()
+func oneIf(holds bool) float64 {
+	if holds {
+		return 1
+	}
+	return 0
 }

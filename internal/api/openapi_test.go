@@ -32,8 +32,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// operation is one method of one path in the OpenAPI document.
-type operation struct {
+// documentedOperation is one method of one path in the OpenAPI document.
+type documentedOperation struct {
 	method, path string
 	roles        []string
 	node         map[string]any
@@ -48,25 +48,25 @@ var parsedDocument = sync.OnceValues(func() (root map[string]any, err error) {
 	return root, err
 })
 
-func readDescription(t *testing.T) (description, []operation) {
+func readDescription(t *testing.T) (description, []documentedOperation) {
 	t.Helper()
 	root, err := parsedDocument()
 	require.NoError(t, err)
 	d := description{root}
-	var all []operation
+	var all []documentedOperation
 	for path, item := range table(d.root, "paths") {
 		for method, node := range item.(map[string]any) {
 			if method == "parameters" {
 				continue
 			}
-			o := operation{method: strings.ToUpper(method), path: path, node: node.(map[string]any)}
+			o := documentedOperation{method: strings.ToUpper(method), path: path, node: node.(map[string]any)}
 			for _, role := range o.node["x-roles"].([]any) {
 				o.roles = append(o.roles, role.(string))
 			}
 			all = append(all, o)
 		}
 	}
-	slices.SortFunc(all, func(a, b operation) int { return strings.Compare(a.path+a.method, b.path+b.method) })
+	slices.SortFunc(all, func(a, b documentedOperation) int { return strings.Compare(a.path+a.method, b.path+b.method) })
 	return d, all
 }
 
@@ -178,13 +178,15 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	change(&cfg, h.mirror)
 	id := h.server.deps.Identity
 	id.Role = role
-	deps := Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: id}
+	deps := RouteDeps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: id}
 	if role != "worker" {
 		deps.Leadership = cmp.Or[Leadership](lead, leader{fakeAdmin{}})
 		l, _ := deps.Leadership.(leader)
 		deps.DeadLetters, _ = l.admin.(DeadLetterStore)
 		admin, _ := l.admin.(fakeAdmin)
 		deps.Cutovers = fakeCutovers(admin)
+		deps.Gaps = fakeCutovers(admin)
+		deps.Gateways = fakeCutovers(admin)
 		if admin.err == nil {
 			deps.SyncPlanner = fakeSyncPlanner{}
 		}
@@ -193,7 +195,6 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	}
 	deps.Translator = fakeTranslator{}
 	deps.Groups = fakeGroups{}
-	deps.Deployment = "causeway"
 	s := newServer(t, cfg, deps)
 	switch l := lead.(type) { // changes of the routes fail in the same way as the other commands
 	case standby:
@@ -223,7 +224,7 @@ func TestOpenAPIMatchesRoutesOfEachRole(t *testing.T) {
 				documented = append(documented, pattern)
 			}
 		}
-		require.ElementsMatch(t, documented, slices.Collect(maps.Keys(routeOf(serverOf(t, role, leader{fakeAdmin{}}, unchanged)).routes())), role)
+		require.ElementsMatch(t, documented, slices.Collect(maps.Keys(routeOf(serverOf(t, role, leader{fakeAdmin{}}, unchanged)).router.operations)), role)
 	}
 }
 
@@ -319,7 +320,7 @@ func queries(path string, code int) string {
 }
 
 // requestFor returns a request that makes the server respond with the given HTTP status.
-func requestFor(t *testing.T, o operation, code int) request {
+func requestFor(t *testing.T, o documentedOperation, code int) request {
 	t.Helper()
 	topic := "orders"
 	if (code == http.StatusNotFound || code == http.StatusServiceUnavailable) && o.method == http.MethodGet {
@@ -393,7 +394,7 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 
 // needsLeader reports whether a response means that the leader is unavailable. Only a controller returns such a
 // response.
-func needsLeader(o operation, code int) bool {
+func needsLeader(o documentedOperation, code int) bool {
 	return code == http.StatusServiceUnavailable && !slices.Contains([]string{"/readyz", "/startupz", ConfirmTargetPath}, o.path)
 }
 
@@ -465,7 +466,7 @@ func TestSortKeysMatchOpenAPI(t *testing.T) {
 		"/api/v1/dead-letters/{topic}": deadLetterLister().sortNames(), "/api/v1/offsets/translate": translationLister().sortNames(),
 		"/api/v1/groups": groupLister().sortNames(),
 	} {
-		at := slices.IndexFunc(operations, func(o operation) bool { return o.path == path && o.method == http.MethodGet })
+		at := slices.IndexFunc(operations, func(o documentedOperation) bool { return o.path == path && o.method == http.MethodGet })
 		var documented []string
 		for _, p := range operations[at].node["parameters"].([]any) {
 			if parameter := p.(map[string]any); parameter["name"] == "sort" {

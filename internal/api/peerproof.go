@@ -118,18 +118,6 @@ func parseOrigin(address string) (*url.URL, bool) {
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, true
 }
 
-// addProof adds the response to a PeerVerifier's authentication challenge, if the request contains a challenge.
-func (s *Server) addProof(w http.ResponseWriter, r *http.Request) {
-	challenge := r.Header.Get(challengeHeader)
-	own, advertised := parseOrigin(s.deps.Address)
-	if challenge == "" || !advertised {
-		return
-	}
-	if token, err := readToken(s.cfg.TokenFile); err == nil {
-		w.Header().Set(proofHeader, s.verifier.prove(challenge, token, originOf(own)))
-	}
-}
-
 // WithToken returns an HTTP transport for the read requests that one cluster member sends to another. It adds the token
 // of cfg to a request if the peer proves that it already knows the token. Otherwise it sends the request without the
 // token. That keeps reads working while the token is being replaced, unless the peer requires the token for reads.

@@ -20,7 +20,7 @@ func memberWith(t *testing.T, token string) *recordedPeer {
 	})
 	routeOf(s).deps.Fallback = http.NotFoundHandler()
 	member := newRecordedPeer(t, s)
-	s.deps.Address = member.URL
+	s.peers.address = member.URL
 	return member
 }
 

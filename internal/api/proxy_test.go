@@ -77,7 +77,7 @@ func TestRequestIsForwardedAtMostOnce(t *testing.T) {
 // controller was gaining or losing leadership.
 func TestControllerDoesNotForwardToItself(t *testing.T) {
 	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8080"}, unchanged)
-	routeOf(s).deps.Address = "http://me:8080"
+	s.peers.address = "http://me:8080"
 	for _, row := range [][2]string{{"DELETE", "/api/v1/topics/x"}, {"POST", "/api/v1/topics/x/pause"}, {"GET", "/api/v1/workers"}} {
 		w := send(t, s, row[0], row[1])
 		require.Equal(t, http.StatusServiceUnavailable, w.Code, row)
@@ -123,7 +123,7 @@ func TestForwardedWaitHonorsRequestedTimeout(t *testing.T) {
 		} {
 			p := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
 			s := serverOf(t, "controller", standby{"http://leader"}, unchanged)
-			routeOf(s).deps.Peers = p
+			s.peers.transport = p
 			s.ServeHTTP(p, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/"+query, http.NoBody))
 			require.GreaterOrEqual(t, p.forwardTimeout, least, query)
 			require.Greater(t, p.writeTimeout, p.forwardTimeout, query)
@@ -190,8 +190,8 @@ func TestPartitionCountAboveSourceIsRejected(t *testing.T) {
 func TestStandbyForwardsToALeaderWithTheSameID(t *testing.T) {
 	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8081"}, unchanged)
 	require.Equal(t, "w1", s.deps.Identity.Worker)
-	routeOf(s).deps.Address = "http://me:8080"
-	leader, _, ok := routeOf(s).leaderURL(t.Context())
+	s.peers.address = "http://me:8080"
+	leader, _, ok := routeOf(s).forwarder.leaderURL(t.Context())
 	require.True(t, ok)
 	require.Equal(t, "me:8081", leader.Host)
 }

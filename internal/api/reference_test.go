@@ -22,7 +22,7 @@ func TestReferenceListsTheEndpointsOfOpenAPI(t *testing.T) {
 	require.True(t, found)
 	want := []byte(prose + marker + "\n| Request | Access | Purpose |\n|---|---|---|\n")
 	_, operations := readDescription(t)
-	slices.SortStableFunc(operations, func(a, b operation) int { return cmp.Compare(a.path, b.path) })
+	slices.SortStableFunc(operations, func(a, b documentedOperation) int { return cmp.Compare(a.path, b.path) })
 	for _, o := range operations {
 		if !strings.HasPrefix(o.path, "/api/v1/worker/") {
 			sentence, _, _ := strings.Cut(o.node["summary"].(string)+" ", ". ")

@@ -17,6 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
+const cutoversPath = "/api/v1/cutovers"
+
 // withNamedTokens configures the tokens that sendAs calls own, viewer and operator.
 func withNamedTokens(t *testing.T) func(*Config, *fakeMirror) {
 	t.Helper()
@@ -79,7 +81,7 @@ func TestEveryOperationNeedsItsDocumentedRoleAndNamesItsActor(t *testing.T) {
 }
 
 // checkAccess sends a valid request as every caller. rejections has the status for each caller that must be rejected.
-func checkAccess(t *testing.T, s *Server, o operation, in request, rejections map[string]int) {
+func checkAccess(t *testing.T, s *Server, o documentedOperation, in request, rejections map[string]int) {
 	t.Helper()
 	at := fmt.Sprintf("%s %s on a %s, protect_reads %t", o.method, o.path, s.deps.Identity.Role, s.cfg.ProtectReads)
 	for _, caller := range []string{"", "wrong", "viewer", "operator", "own"} {
@@ -90,7 +92,7 @@ func checkAccess(t *testing.T, s *Server, o operation, in request, rejections ma
 			require.Less(t, w.Code, http.StatusBadRequest, "%s, caller %q: %s", at, caller, w.Body)
 		}
 	}
-	if o.method == http.MethodGet || slices.Contains([]string{CommitPath, gatewayReportsPath, gapRecordsPath}, o.path) {
+	if o.method == http.MethodGet || slices.Contains([]string{CommitPath, "/api/v1/gateway-reports", "/api/v1/gaps/records"}, o.path) {
 		require.Empty(t, actors(s), at)
 	} else {
 		require.Equal(t, []string{"on-call", "deployment"}, actors(s), at)
@@ -150,8 +152,8 @@ func TestAViewerCanStartOnlyDryRuns(t *testing.T) {
 func TestTheLeaderAuthenticatesAForwardedRequestItself(t *testing.T) {
 	t.Parallel()
 	leading := serverOf(t, "controller", nil, withNamedTokens(t))
-	leading.deps.Address = newRecordedPeer(t, leading).URL
-	s := standbyOf(t, leading.deps.Address, withNamedTokens(t))
+	leading.peers.address = newRecordedPeer(t, leading).URL
+	s := standbyOf(t, leading.peers.address, withNamedTokens(t))
 	require.Equal(t, http.StatusOK, sendAs(t, s, "viewer", "POST", cutoversPath, `{"dry_run":true}`).Code)
 	require.Equal(t, http.StatusOK, sendAs(t, s, "operator", "POST", cutoversPath, `{"kind":"failover"}`).Code)
 	s.guard.tokens[0].Role = Operator

@@ -2,60 +2,67 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	dto "github.com/prometheus/client_model/go"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// RouteParameter is the query parameter that selects a route. It is optional if the process has one route.
-const RouteParameter = "route"
-
-// CodeRouteRequired is the error code for a request that does not name one of several routes.
-const CodeRouteRequired = "route_required"
-
-const (
-	routesPath = "/api/v1/routes"
-	// routeChangeTimeout limits a change of the routes, which needs the coordination backend.
-	routeChangeTimeout = 20 * time.Second
-)
-
-// Routes gives the API access to the routes of a process. Errors wrap the sentinel errors of package route.
-type Routes interface {
-	// Hosted returns both directions of all routes, sorted by key. It does no I/O.
-	Hosted() []HostedRoute
-	// Clusters returns the sorted names of the clusters in the configuration.
-	Clusters() []string
-	// Problem returns the reason why Hosted may be incomplete, or nil. It does no I/O.
-	Problem() error
-	// Refresh makes Hosted include the routes that other processes have just added.
-	Refresh(ctx context.Context) error
-	Add(ctx context.Context, spec route.Spec) error
-	Remove(ctx context.Context, name string) error
+func routeOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET /api/v1/routes",
+			scope:   scopeProcess,
+			access:  accessRead,
+			handler: respondsJSON(http.StatusOK, noInput, routeReaderOf, routeReader.list),
+		},
+		{
+			pattern: "GET /api/v1/routes/{name}",
+			scope:   scopeProcess,
+			access:  accessRead,
+			handler: respondsJSON(http.StatusOK, inPath("name"), routeReaderOf, routeReader.get),
+		},
+		{
+			pattern: "POST /api/v1/routes",
+			scope:   scopeProcess,
+			access:  accessOperator,
+			timeout: routeChangeTimeout,
+			handler: respondsJSON(http.StatusCreated, parseRouteSpec, newRouteEditor, routeEditor.add),
+		},
+		{
+			pattern: "DELETE /api/v1/routes/{name}",
+			scope:   scopeProcess,
+			access:  accessOperator,
+			timeout: routeChangeTimeout,
+			handler: respondsEmpty(http.StatusNoContent, inPath("name"), newRouteEditor, routeEditor.remove),
+		},
+		{
+			pattern:   "POST /api/v1/routes/{name}/pause",
+			scope:     scopeAdmin,
+			access:    accessOperator,
+			selection: selectRouteInPath,
+			handler:   respondsJSON(http.StatusOK, inPath("name"), newRoutePauser, routePauser.pause),
+		},
+		{
+			pattern:   "POST /api/v1/routes/{name}/resume",
+			scope:     scopeAdmin,
+			access:    accessOperator,
+			selection: selectRouteInPath,
+			handler:   respondsJSON(http.StatusOK, inPath("name"), newRoutePauser, routePauser.resume),
+		},
+	}
 }
 
-// HostedRoute is one direction of a route in this process.
-type HostedRoute struct {
-	route.Entry
+// routeChangeTimeout limits a change of the routes, which needs the coordination backend.
+const routeChangeTimeout = 20 * time.Second
 
-	Key             string // see route.Route.Key
-	Label, Opposite string // see RouteInfo
-
-	Server *Server // nil if the route is not running
-	Err    error   // why the route is not running; nil while it is starting
-}
-
-// Listed omits the directions that have no topics.
-func Listed(all []HostedRoute) []HostedRoute {
-	return slices.DeleteFunc(slices.Clone(all), func(h HostedRoute) bool { return h.Label == "" })
-}
+// maxStatusRequests limits the concurrent requests for the status of the routes.
+const maxStatusRequests = 4
 
 // RouteInfo is a route with its health. A route whose topics are mirrored in both directions has one for each direction.
 type RouteInfo struct {
@@ -87,205 +94,118 @@ type RouteList struct {
 	Problem  string        `json:"problem,omitempty"` // why the list may be incomplete
 }
 
-func findRoute(all []HostedRoute, name string) (HostedRoute, bool) {
-	i := slices.IndexFunc(all, func(h HostedRoute) bool { return name != "" && (h.Label == name || route.Direction(h.Key) == name) })
-	if i < 0 {
-		return HostedRoute{}, false
-	}
-	return all[i], true
+// routeReader returns the routes of a process with their verdicts, for the API, the probes and the metrics.
+type routeReader struct {
+	routes        Routes
+	selector      routeSelector
+	identity      Identity
+	leaderTimeout time.Duration
 }
 
-// selectedName returns the name of the route that a request is for, or "" if the request must name a route but does not.
-func selectedName(r *http.Request, all []HostedRoute) string {
-	if rest, ok := strings.CutPrefix(r.URL.Path, routesPath+"/"); ok {
-		name, _, _ := strings.Cut(rest, "/")
-		return name
-	}
-	if name := r.URL.Query().Get(RouteParameter); name != "" {
-		return name
-	}
-	all = Listed(all)
-	switch {
-	case len(all) == 1:
-		return all[0].Label
-	case len(all) == 2 && all[0].Name == all[1].Name && strings.HasPrefix(r.URL.Path, gatewaysPath): // both directions of the only route
-		return all[0].Name
-	case !isNative(r): // uReplicator's clients know only one route
-		return route.DefaultName
-	case isWorkerCommand(r):
-		return routeForWorkerCommand(r.Context(), all)
-	}
-	return ""
-}
+func routeReaderOf(ex *exchange) routeReader { return ex.server.routes }
 
-// routeForWorkerCommand returns a running route, and prefers one that has a leader. That leader applies the command to all
-// routes that it leads, so a lost target does not block the command.
-func routeForWorkerCommand(ctx context.Context, all []HostedRoute) (name string) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	for i := range all {
-		if s := all[i].Server; s != nil {
-			name = all[i].Label
-			if s.leads() {
-				break
-			}
-			if s.deps.Leadership.Leader(ctx).ID != "" {
-				break
-			}
-		}
-	}
-	return name
-}
+func (h routeReader) list(ctx context.Context, _ none) (RouteList, error) { return h.all(ctx), nil }
 
-// needsRoute reports whether only the server of a route can respond to a request that the process does not serve.
-// Under routesPath, a route serves only POST requests. Other methods get 404 or 405, whether or not the route exists.
-func needsRoute(r *http.Request) bool {
-	if rest, ok := strings.CutPrefix(r.URL.Path, routesPath); ok {
-		return r.Method == http.MethodPost && strings.Count(rest, "/") > 1
-	}
-	return strings.HasPrefix(r.URL.Path, "/api/v1/")
-}
-
-// isWorkerCommand reports whether a request drains or enables a worker.
-func isWorkerCommand(r *http.Request) bool {
-	return r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/api/v1/workers/")
-}
-
-// serverFor returns the server of the route that must handle a request. It returns nil if s handles the request.
-func (s *Server) serverFor(r *http.Request) *Server {
-	if s.deps.Fallback != nil && !isNative(r) {
-		return nil
-	}
-	if _, pattern := s.mux.Handler(r); pattern != "" && isNative(r) {
-		return nil
-	}
-	if s.unknownRoutesOfWait(r) != nil {
-		return nil
-	}
-	all := s.deps.Routes.Hosted()
-	hosted, _ := findRoute(all, selectedName(r, all))
-	if strings.HasPrefix(r.URL.Path, gatewaysPath) {
-		opposite, _ := findRoute(all, hosted.Opposite)
-		return serverForGateways(r.Context(), hosted.Server, opposite.Server)
-	}
-	return hosted.Server
-}
-
-// unknownRoutesOfWait returns an error if a request waits for the whole deployment, but this process may not know all
-// routes. The only known route must then not respond, because its success would stand for the unknown routes too.
-func (s *Server) unknownRoutesOfWait(r *http.Request) error {
-	q := r.URL.Query()
-	if r.URL.Path != "/api/v1/wait" || q.Get(RouteParameter) != "" || q.Get("topic") != "" {
-		return nil
-	}
-	if err := s.deps.Routes.Problem(); err != nil && len(Listed(s.deps.Routes.Hosted())) == 1 {
-		return fmt.Errorf("the list of routes may be incomplete: %w", err)
-	}
-	return nil
-}
-
-// rejectUnselected responds to an authorized request for which serverFor found no running route.
-func (s *Server) rejectUnselected(w http.ResponseWriter, r *http.Request) {
-	if s.unknownRoutesOfWait(r) != nil { // the process may have only just started
-		ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
-		defer cancel()
-		_ = s.deps.Routes.Refresh(ctx) // the problem remains after an error
-	}
-	if err := s.unknownRoutesOfWait(r); err != nil {
-		writeError(w, http.StatusServiceUnavailable, "unavailable", err.Error())
-		return
-	}
-	all := s.deps.Routes.Hosted()
-	name := selectedName(r, all)
-	if name == "" {
-		writeError(w, http.StatusBadRequest, CodeRouteRequired, "select a route with --route NAME or ?route=NAME; "+routeNames(all))
-		return
-	}
-	switch hosted, err := s.lookUpRoute(r.Context(), name); {
-	case err != nil:
-		writeAdminError(w, err)
-	case hosted.Server != nil:
-		stateOf(r).command = false // the server of the route emits the event
-		hosted.Server.handle(w, r)
-	case r.Method == http.MethodGet && r.URL.Path == "/api/v1/status":
-		respond(w, http.StatusOK, s.info(r.Context(), &hosted).Status)
-	default:
-		w.Header().Set("Retry-After", "1")
-		writeError(w, http.StatusServiceUnavailable, "unavailable", fmt.Sprintf("route %s is not running: %s", name, hosted.StoppedStatus().Reason))
-	}
-}
-
-// lookUpRoute finds a route, even if another process has only just added it.
-func (s *Server) lookUpRoute(ctx context.Context, name string) (HostedRoute, error) {
-	if hosted, found := findRoute(s.deps.Routes.Hosted(), name); found {
-		return hosted, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	err := s.deps.Routes.Refresh(ctx)
-	all := s.deps.Routes.Hosted()
-	switch hosted, found := findRoute(all, name); {
-	case found: // an error concerns the routes of another target
-		return hosted, nil
-	case err != nil:
-		return hosted, fmt.Errorf("look up route %q: %w", name, err)
-	}
-	return HostedRoute{}, fmt.Errorf("%w: route %q is not known to process %s; %s", route.ErrNotFound, name, s.deps.Identity.Worker, routeNames(all))
-}
-
-func routeNames(all []HostedRoute) string {
-	all = Listed(all)
-	if len(all) == 0 {
-		return "there are no routes; add one with `causeway routes add`"
-	}
-	names := make([]string, len(all))
-	for i := range all {
-		names[i] = all[i].Label
-	}
-	return "the routes are " + strings.Join(names, ", ")
-}
-
-func (s *Server) listRoutes(w http.ResponseWriter, r *http.Request) {
-	respond(w, http.StatusOK, s.routeList(r.Context()))
-}
-
-func (s *Server) getRoute(w http.ResponseWriter, r *http.Request) {
-	s.writeRoute(w, r, http.StatusOK, r.PathValue("name"))
-}
-
-func (s *Server) writeRoute(w http.ResponseWriter, r *http.Request, code int, name string) {
-	if hosted, err := s.lookUpRoute(r.Context(), name); err != nil {
-		writeAdminError(w, err)
-	} else {
-		respond(w, code, s.info(r.Context(), &hosted))
-	}
-}
-
-func (s *Server) addRoute(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), routeChangeTimeout)
-	defer cancel()
-	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
-	var spec route.Spec
-	err := decode(r, &spec)
-	if err == nil {
-		err = checkDirection(r, &spec)
-	}
-	if err == nil {
-		err = s.deps.Routes.Add(ctx, spec)
-	}
+func (h routeReader) get(ctx context.Context, name string) (RouteInfo, error) {
+	hosted, err := h.selector.lookUp(ctx, name)
 	if err != nil {
-		writeAdminError(w, err)
-		return
+		return RouteInfo{}, err
 	}
-	stateOf(r).added = route.Direction(spec.Name)
-	s.writeRoute(w, r, http.StatusCreated, stateOf(r).added)
+	return h.info(ctx, &hosted), nil
+}
+
+// all returns the verdict on all routes of the process.
+func (h routeReader) all(ctx context.Context) RouteList {
+	out := RouteList{Clusters: []ClusterInfo{}}
+	if err := h.routes.Problem(); err != nil { // checked first, so that an empty problem means a complete list
+		out.Problem = err.Error()
+	}
+	for _, name := range h.routes.Clusters() {
+		out.Clusters = append(out.Clusters, ClusterInfo{Name: name})
+	}
+
+	// A hanging leader must not cost the timeout for each route.
+	ctx, cancel := context.WithTimeout(ctx, h.leaderTimeout)
+	defer cancel()
+	all := Listed(h.routes.Hosted())
+	out.Routes = make([]RouteInfo, len(all))
+	var requests errgroup.Group
+	requests.SetLimit(maxStatusRequests)
+	for i := range all {
+		requests.Go(func() error {
+			out.Routes[i] = h.info(ctx, &all[i])
+			return nil
+		})
+	}
+	_ = requests.Wait() // the functions return no error
+	out.Healthy = out.Problem == "" && len(all) > 0 && allHealthy(out.Routes)
+	return out
+}
+
+// named returns the verdict on the directions that a name selects.
+func (h routeReader) named(ctx context.Context, name string) RouteList {
+	directions, err := h.selector.directions(name)
+	if err != nil {
+		return RouteList{Problem: err.Error()}
+	}
+	var out RouteList
+	for i := range directions {
+		out.Routes = append(out.Routes, h.info(ctx, &directions[i]))
+	}
+	out.Healthy = allHealthy(out.Routes)
+	return out
+}
+
+// info adds the status to a route.
+func (h routeReader) info(ctx context.Context, hosted *HostedRoute) RouteInfo {
+	out := RouteInfo{
+		Entry:     hosted.Entry,
+		Label:     hosted.Label,
+		Direction: route.Direction(hosted.Key),
+		Opposite:  hosted.Opposite,
+	}
+	if hosted.Server != nil {
+		out.Status = hosted.Server.Status(ctx)
+	} else {
+		out.Status = statusOfStopped(h.identity, hosted)
+	}
+	out.State = out.Status.Route.State
+	out.Reason = out.Status.Route.Reason
+	out.Paused = out.Status.Route.Paused
+	return out
+}
+
+func allHealthy(routes []RouteInfo) bool {
+	return !slices.ContainsFunc(routes, func(r RouteInfo) bool { return !r.Status.Route.Healthy })
+}
+
+// routeEditor adds and removes routes.
+type routeEditor struct {
+	routes  Routes
+	reader  routeReader
+	onAdded func(name string)
+}
+
+func newRouteEditor(ex *exchange) routeEditor {
+	return routeEditor{
+		routes:  ex.server.deps.Routes,
+		reader:  ex.server.routes,
+		onAdded: func(name string) { ex.addedRoute = name },
+	}
+}
+
+func parseRouteSpec(p *parser) route.Spec {
+	spec := jsonBody[route.Spec](p)
+	restore := p.flag("restore")
+	if !p.failed() {
+		p.check(checkDirection(&spec, restore))
+	}
+	return spec
 }
 
 // checkDirection rejects the definition of a reverse direction. Only a failback adds one, or the restore of a backup.
-func checkDirection(r *http.Request, spec *route.Spec) error {
-	switch restore, err := parseFlag(r.URL.Query(), "restore"); {
-	case err != nil:
-		return fmt.Errorf("%w: %w", route.ErrInvalid, err)
+func checkDirection(spec *route.Spec, restore bool) error {
+	switch {
 	case restore && route.IsReverse(spec.Name):
 	case route.IsReverse(spec.Name) || strings.HasSuffix(spec.Name, route.ForwardSuffix):
 		return &route.InvalidError{
@@ -303,50 +223,45 @@ func checkDirection(r *http.Request, spec *route.Spec) error {
 	return nil
 }
 
-func (s *Server) removeRoute(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), routeChangeTimeout)
-	defer cancel()
-	writeResult(w, http.StatusNoContent, nil, s.deps.Routes.Remove(ctx, r.PathValue("name")))
+func (h routeEditor) add(ctx context.Context, spec route.Spec) (RouteInfo, error) {
+	if err := h.routes.Add(ctx, spec); err != nil {
+		return RouteInfo{}, err
+	}
+	added := route.Direction(spec.Name)
+	h.onAdded(added)
+	// Add may have used the whole timeout. Reading the route has its own timeouts.
+	return h.reader.get(context.WithoutCancel(ctx), added)
 }
 
-func (s *Server) pauseRoute(on bool) adminHandler {
-	return func(w http.ResponseWriter, r *http.Request, admin Admin) {
-		name := r.PathValue("name")
-		if h, _ := findRoute(s.deps.Routes.Hosted(), name); h.Key != s.deps.Identity.Route.Key() {
-			writeAdminError(w, &route.NotFoundError{What: "route", Name: name})
-		} else if err := admin.PauseRoute(r.Context(), on); err != nil {
-			writeAdminError(w, err)
-		} else {
-			s.writeRoute(w, r, http.StatusOK, name)
-		}
-	}
+func (h routeEditor) remove(ctx context.Context, name string) error {
+	return h.routes.Remove(ctx, name)
 }
 
-// gather returns the metrics of the process and of its routes.
-func (s *Server) gather() ([]*dto.MetricFamily, error) {
-	all := prometheus.Gatherers{s.deps.Registry}
-	for _, hosted := range Listed(s.deps.Routes.Hosted()) {
-		if hosted.Server != nil {
-			all = append(all, prometheus.GathererFunc(hosted.gather))
-		}
-	}
-	return all.Gather()
+// routePauser pauses and resumes the selected route.
+type routePauser struct {
+	admin  SettingsAdmin
+	key    string // of the direction that admin leads
+	reader routeReader
 }
 
-// gather returns the metrics of one direction. Its components know only its key, but the dashboards and the alerts of a
-// route must continue after a failback.
-func (h *HostedRoute) gather() ([]*dto.MetricFamily, error) {
-	families, err := h.Server.deps.Registry.Gather()
-	if h.Label == h.Key {
-		return families, err
+func newRoutePauser(ex *exchange) routePauser {
+	return routePauser{admin: ex.admin, key: ex.route.deps.Identity.Route.Key(), reader: ex.server.routes}
+}
+
+func (h routePauser) pause(ctx context.Context, name string) (RouteInfo, error) {
+	return h.setPaused(ctx, name, true)
+}
+
+func (h routePauser) resume(ctx context.Context, name string) (RouteInfo, error) {
+	return h.setPaused(ctx, name, false)
+}
+
+func (h routePauser) setPaused(ctx context.Context, name string, paused bool) (RouteInfo, error) {
+	if hosted, _ := findRoute(h.reader.routes.Hosted(), name); hosted.Key != h.key {
+		return RouteInfo{}, &route.NotFoundError{What: "route", Name: name}
 	}
-	for _, family := range families {
-		for _, m := range family.GetMetric() {
-			if i := slices.IndexFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return l.GetName() == "route" }); i >= 0 {
-				m.Label = slices.Clone(m.GetLabel()) // the collector owns the slice and its elements
-				m.Label[i] = &dto.LabelPair{Name: new("route"), Value: &h.Label}
-			}
-		}
+	if err := h.admin.PauseRoute(ctx, paused); err != nil {
+		return RouteInfo{}, err
 	}
-	return families, err
+	return h.reader.get(ctx, name)
 }

@@ -94,7 +94,7 @@ func TestOnlyARestoreAddsAReverseDirection(t *testing.T) {
 		{"restore=true", `"name":"x.reverse","share":"all"`, http.StatusConflict},
 	} {
 		w, body := httptest.NewRecorder(), strings.NewReader(`{"source":"a","target":"b",`+row.fields+`}`)
-		h.server.addRoute(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, routesPath+"?"+row.query, body))
+		h.server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/routes?"+row.query, body))
 		require.Equal(t, row.want, w.Code, "%+v: %s", row, w.Body)
 	}
 }

@@ -87,13 +87,13 @@ func (f *fakeMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int
 }
 
 // newServer returns the server of a process whose only route has the given dependencies. The process gets deps.Registry.
-func newServer(t *testing.T, cfg Config, deps Deps) *Server {
+func newServer(t *testing.T, cfg Config, deps RouteDeps) *Server {
 	t.Helper()
 	if cfg.LeaderTimeout == DefaultConfig().LeaderTimeout {
 		cfg.LeaderTimeout = testkit.Timeout // a busy machine can delay a response for several seconds
 	}
 	routes := &fakeRoutes{}
-	s, err := New(cfg, Deps{Log: deps.Log, Identity: deps.Identity, Registry: deps.Registry, Routes: routes, Peers: deps.Peers, Deployment: deps.Deployment})
+	s, err := New(cfg, Deps{Log: deps.Log, Identity: deps.Identity, Registry: deps.Registry, Routes: routes, Deployment: "causeway"})
 	require.NoError(t, err)
 	deps.Registry = prometheus.NewRegistry()
 	spec := route.Spec{Name: deps.Identity.Route.Key(), Source: "a", Target: "b"}
@@ -106,7 +106,7 @@ func newServer(t *testing.T, cfg Config, deps Deps) *Server {
 func routesOf(s *Server) *fakeRoutes { return s.deps.Routes.(*fakeRoutes) }
 
 // routeOf returns the server of the first route of a process.
-func routeOf(s *Server) *Server { return routesOf(s).hosted[0].Server }
+func routeOf(s *Server) *RouteServer { return routesOf(s).hosted[0].Server }
 
 type harness struct {
 	mirror *fakeMirror
@@ -136,7 +136,7 @@ func newHarness(t *testing.T) harness {
 	parts[2].LagSeconds = 1
 	parts[2].RecordsPerSecond = 2
 	parts[2].BytesPerSecond = 3
-	h.server = newServer(t, DefaultConfig(), Deps{
+	h.server = newServer(t, DefaultConfig(), RouteDeps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg,
 		Identity: Identity{Role: "controller", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	})

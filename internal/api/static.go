@@ -2,13 +2,37 @@ package api
 
 import (
 	"embed"
-	_ "embed"
 	"io"
 	"io/fs"
 	"net/http"
 
 	"github.com/causeway-mirror/causeway/docs"
 )
+
+// staticOperations serve the files that are the same in every installation. They need no token, because the web UI must
+// load before it can prompt for the token.
+func staticOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET /{$}",
+			scope:   scopeProcess,
+			access:  accessPublic,
+			handler: respondsWith(http.RedirectHandler("/ui/", http.StatusFound)),
+		},
+		{
+			pattern: "GET /ui/",
+			scope:   scopeProcess,
+			access:  accessPublic,
+			handler: respondsWith(ui()),
+		},
+		{
+			pattern: "GET /api/v1/openapi.yaml",
+			scope:   scopeProcess,
+			access:  accessPublic,
+			handler: respondsWith(http.HandlerFunc(openAPI)),
+		},
+	}
+}
 
 //go:embed web
 var web embed.FS

@@ -11,6 +11,19 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
+func syncPlanOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET /api/v1/sync/plan",
+			scope:   scopeAdmin,
+			access:  accessRead,
+			pool:    poolScans,
+			timeout: SyncPlanTimeout,
+			handler: respondsJSON(http.StatusOK, changeLister().parsePage, newSyncPlanReader, syncPlanReader.get),
+		},
+	}
+}
+
 // SyncPlanner compares the topic configs and the ACLs of both clusters. *metasync.Syncer implements it.
 type SyncPlanner interface {
 	Plan(ctx context.Context) metasync.Plan
@@ -39,19 +52,22 @@ func changeLister() lister[metasync.Change] {
 	}
 }
 
-// syncPlan reads both clusters for every request. An unreachable cluster is described in the response.
-func (s *Server) syncPlan(w http.ResponseWriter, r *http.Request, _ Admin) {
-	r, cancel := s.slow(w, r, SyncPlanTimeout)
-	defer cancel()
-	var plan metasync.Plan
-	read := func() ([]metasync.Change, error) {
-		if s.deps.SyncPlanner == nil {
-			return nil, fmt.Errorf("%w: config sync and ACL sync need a controller with a YAML configuration file", route.ErrUnsupported)
-		}
-		plan = s.deps.SyncPlanner.Plan(r.Context())
-		return plan.Changes, nil
+// syncPlanReader serves the plan of config sync and ACL sync.
+type syncPlanReader struct {
+	planner SyncPlanner // may be nil
+}
+
+func newSyncPlanReader(ex *exchange) syncPlanReader {
+	return syncPlanReader{planner: ex.route.deps.SyncPlanner}
+}
+
+// get reads both clusters for every request. An unreachable cluster is described in the response.
+func (h syncPlanReader) get(ctx context.Context, wanted page) (SyncPlan, error) {
+	if h.planner == nil {
+		return SyncPlan{}, fmt.Errorf("%w: config sync and ACL sync need a controller with a YAML configuration file",
+			route.ErrUnsupported)
 	}
-	if page, ok := scanPage(w, r, s.admission.scans, changeLister(), read); ok {
-		respond(w, http.StatusOK, SyncPlan{List: page, Configs: plan.Configs, ACLs: plan.ACLs})
-	}
+	plan := h.planner.Plan(ctx)
+	changes, err := changeLister().list(plan.Changes, wanted)
+	return SyncPlan{List: changes, Configs: plan.Configs, ACLs: plan.ACLs}, err
 }

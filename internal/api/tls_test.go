@@ -31,7 +31,7 @@ func startTLSServer(t *testing.T, ca *testkit.Authority, log hclog.Logger) (addr
 	h := newHarness(t)
 	cfg := DefaultConfig()
 	cfg.CertFile, cfg.KeyFile = ca.Files(t, "first")
-	h.server = newServer(t, cfg, Deps{Log: log, Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
+	h.server = newServer(t, cfg, RouteDeps{Log: log, Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
 	base, stop := startServer(t, h)
 	t.Cleanup(func() { require.NoError(t, stop()) })
 	return base[len("http://"):], cfg.CertFile, cfg.KeyFile
@@ -144,10 +144,11 @@ func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 	peers := NewPeerTransport(ca.File, "")
 	defer peers.CloseIdleConnections()
 	h := newHarness(t)
-	s := newServer(t, DefaultConfig(), Deps{
+	s := newServer(t, DefaultConfig(), RouteDeps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity,
-		Leadership: standby{"https://" + address}, Peers: peers,
+		Leadership: standby{"https://" + address},
 	})
+	s.peers.transport = peers
 	w := send(t, s, http.MethodGet, "/api/v1/topics/orders")
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	require.Contains(t, w.Body.String(), `"topic":"orders"`)
@@ -167,7 +168,7 @@ func TestConnectionLimitIsPerAddress(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Connections.PerAddress = 2
 	reg := prometheus.NewRegistry()
-	h.server = newServer(t, cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg, Identity: h.server.deps.Identity})
+	h.server = newServer(t, cfg, RouteDeps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg, Identity: h.server.deps.Identity})
 	base, stop := startServer(t, h)
 	defer func() { require.NoError(t, stop()) }()
 	address := base[len("http://"):]

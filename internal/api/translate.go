@@ -3,13 +3,25 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"net/http"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
+
+func translateOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET /api/v1/offsets/translate",
+			scope:   scopeLeader,
+			access:  accessRead,
+			pool:    poolScans,
+			timeout: untilMaxWait,
+			handler: respondsJSON(http.StatusOK, parseTranslateInput, newTranslations, translations.list),
+		},
+	}
+}
 
 // Translator translates source offsets to target offsets. It returns route.ErrNotFound for a partition that is not
 // mirrored by this process or its cluster.
@@ -29,42 +41,66 @@ func translationLister() lister[route.Translation] {
 	}
 }
 
-// translate returns the handler of GET /api/v1/offsets/translate. The response is always a list, even for a single offset.
-func (s *Server) translate(translator Translator, limit scans) http.HandlerFunc {
-	//nolint:contextcheck // the request carries the context
-	return func(w http.ResponseWriter, r *http.Request) { s.translateWith(w, r, translator, limit) }
+// translateInput has either a group, or a partition and an offset.
+type translateInput struct {
+	group     string
+	partition route.Partition
+	offset    route.Offset
+	page      page
 }
 
-func (s *Server) translateWith(w http.ResponseWriter, r *http.Request, translator Translator, limit scans) {
-	q := r.URL.Query()
-	group := q.Get("group")
-	topic := q.Get("topic")
-	partition, err := parseNumber(q, "partition", 0)
-	offset, err2 := parseNumber(q, "offset", -1)
-	switch singleOffset := topic != "" && offset >= 0; {
-	case err != nil || err2 != nil:
+func parseTranslateInput(p *parser) translateInput {
+	group := p.text("group")
+	topic := topicInQuery(p)
+	partition := p.number("partition", 0)
+	offset := p.number("offset", -1)
+
+	switch {
+	case p.failed():
 	case partition > math.MaxInt32:
-		err = fmt.Errorf("query parameter partition: %d: must be at most %d", partition, math.MaxInt32)
-	case group == "" && !singleOffset:
-		err = errors.New("set either the query parameter \"group\", or both \"topic\" and \"offset\"") //nolint:err113 // only used as a message
-	case group != "" && (topic != "" || offset >= 0 || q.Has("partition")):
-		err = errors.New("query parameter \"group\" cannot be combined with \"topic\", \"partition\" or \"offset\"") //nolint:err113 // only used as a message
+		p.failf("query parameter partition: %d: must be at most %d", partition, math.MaxInt32)
+	case group == "" && (topic == "" || offset < 0):
+		p.failf(`set either the query parameter "group", or both "topic" and "offset"`)
+	case group != "" && (topic != "" || offset >= 0 || p.query.Has("partition")):
+		p.failf(`query parameter "group" cannot be combined with "topic", "partition" or "offset"`)
 	}
-	if err = errors.Join(err, err2, rejectRepeated(q)); err != nil {
-		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
-		return
+	return translateInput{
+		group:     group,
+		partition: route.Partition{Topic: topic, Partition: int32(partition)},
+		offset:    route.Offset(offset),
+		page:      translationLister().parsePage(p),
 	}
-	r, cancel := s.slow(w, r, s.cfg.MaxWait)
-	defer cancel()
-	read := func() ([]route.Translation, error) {
-		if group != "" {
-			return translator.TranslateGroup(r.Context(), group)
-		}
-		one, err := translator.Translate(r.Context(), route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
-		return []route.Translation{one}, err
+}
+
+// translations serves the results of a Translator.
+type translations struct {
+	translator Translator
+	role       string // of this process
+}
+
+func newTranslations(ex *exchange) translations {
+	return translations{translator: ex.route.deps.Translator, role: ex.route.deps.Identity.Role}
+}
+
+func newWorkerTranslations(ex *exchange) translations {
+	return translations{translator: ex.route.deps.Worker, role: ex.route.deps.Identity.Role}
+}
+
+// list returns a list even for a single offset.
+func (h translations) list(ctx context.Context, input translateInput) (List[route.Translation], error) {
+	all, err := h.translate(ctx, input)
+	if err != nil {
+		return List[route.Translation]{}, err
 	}
-	if page, ok := scanPage(w, r, limit, translationLister(), read); ok {
-		page.Partial = group != "" && s.deps.Identity.Role == "worker" // a worker translates only its own partitions
-		respond(w, http.StatusOK, page)
+	out, err := translationLister().list(all, input.page)
+	out.Partial = input.group != "" && h.role == "worker" // a worker translates only its own partitions
+	return out, err
+}
+
+func (h translations) translate(ctx context.Context, input translateInput) ([]route.Translation, error) {
+	if input.group != "" {
+		return h.translator.TranslateGroup(ctx, input.group)
 	}
+	one, err := h.translator.Translate(ctx, input.partition, input.offset)
+	return []route.Translation{one}, err
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"net/http"
-	"net/http/httptest"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -47,10 +46,11 @@ func TestManyTranslationsDoNotReadLogsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := serverOf(t, "worker", nil, unchanged)
 		translator := &blockedTranslator{release: make(chan struct{})}
+		routeOf(s).deps.Translator = translator
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() {
-				s.translate(translator, s.admission.scans)(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/?topic=orders&offset=5", http.NoBody))
+				send(t, s, http.MethodGet, "/api/v1/offsets/translate?topic=orders&offset=5")
 			})
 		}
 		synctest.Wait()

@@ -15,6 +15,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
+func waitOperations() []operation {
+	return []operation{
+		{
+			pattern:   "GET /api/v1/wait",
+			scope:     scopeLeader,
+			access:    accessRead,
+			selection: selectIfAllRoutesKnown,
+			pool:      poolWaits,
+			longPoll:  parseWaitTimeout,
+			handler:   respondsItself(parseWaitInput, newWaiter, waiter.wait),
+		},
+	}
+}
+
 const (
 	// defaultWaitTimeout is the default timeout of /api/v1/wait.
 	defaultWaitTimeout = 30 * time.Second
@@ -26,73 +40,86 @@ const (
 	startGrace = 2 * time.Second
 )
 
-func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
-	q := r.URL.Query()
-	topic := q.Get("topic")
-	limit, err := parseNumber(q, "lag", 0)
-	timeout, err2 := s.parseWait(q, "timeout", defaultWaitTimeout)
-	if err = errors.Join(rejectRepeated(q), err, err2); err != nil {
-		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
-		return
-	}
-	s.extendDeadline(w, timeout)
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+// WaitResponse is the response of GET /api/v1/wait. Code and Message are set only with status 408.
+type WaitResponse struct {
+	Code       string   `json:"code,omitempty"`
+	Message    string   `json:"message,omitempty"`
+	Topic      string   `json:"topic"`
+	LagRecords int64    `json:"lag_records"`
+	Warnings   []string `json:"warnings,omitempty"` // configured topics and patterns that have no effect
+	Partial    bool     `json:"partial,omitempty"`  // see List.Partial
+}
+
+type waitInput struct {
+	topic   string // "" means all topics
+	maxLag  int64
+	timeout time.Duration
+}
+
+func parseWaitInput(p *parser) waitInput {
+	return waitInput{topic: topicInQuery(p), maxLag: p.number("lag", 0), timeout: parseWaitTimeout(p)}
+}
+
+func parseWaitTimeout(p *parser) time.Duration { return p.waitTime("timeout", defaultWaitTimeout) }
+
+// waiter waits until a route has caught up.
+type waiter struct {
+	mirror Mirror
+	view   *routeView
+}
+
+func newWaiter(ex *exchange) waiter { return waiter{mirror: ex.route.deps.Mirror, view: ex.route.view} }
+
+func (h waiter) wait(w http.ResponseWriter, r *http.Request, input waitInput) error {
+	ctx, cancel := context.WithTimeout(r.Context(), input.timeout)
 	defer cancel()
-	if err = s.discover(r.Context(), topic, timeout); err != nil {
-		writeError(w, http.StatusServiceUnavailable, "unavailable", whyNotCaughtUp(s.deps.Mirror.Status(), "", err.Error()))
-		return
+
+	topic := input.topic
+	if err := h.discover(r.Context(), topic, input.timeout); err != nil {
+		return unavailable(whyNotCaughtUp(h.mirror.Status(), "", err.Error()))
 	}
-	if topic != "" && s.partitionsOrNotFound(w, topic) == nil {
-		return
-	}
-	lag, ok, err := s.awaitCaughtUp(ctx, topic, limit)
-	current := s.deps.Mirror.Status()
-	// A small topic is copied before the first inventory is complete. A script that runs `status` next would fail.
-	for end := time.Now().Add(startGrace); ok && current.Route.State == status.StateStarting && time.Now().Before(end) && backoff.Sleep(ctx, minRecheck); {
-		current = s.deps.Mirror.Status()
-	}
-	switch {
-	case ok && current.Route.Failover == "": // the route has ended, whatever it has left behind
-		respond(w, http.StatusOK, WaitResponse{
-			Topic:      topic,
-			LagRecords: -1,
-			Message:    "nothing to wait for: " + current.Route.Summary,
-		})
-	case ok:
-		respond(w, http.StatusOK, WaitResponse{
-			Topic:      topic,
-			LagRecords: lag,
-			Warnings:   current.Route.Problems(),
-			Partial:    current.Route.Partial,
-		})
-	case err != nil && ctx.Err() == nil:
-		writeError(w, http.StatusServiceUnavailable, "unavailable", whyNotCaughtUp(current, topic, err.Error()))
-	default:
-		finding := ""
-		if lag > limit {
-			finding = fmt.Sprintf("still %d records behind", lag) + heldBack(current.Of(topic))
-		} else if lag < 0 && err != nil {
-			finding = err.Error()
+	if topic != "" {
+		if _, err := h.view.partitionsOf(topic); err != nil {
+			return err
 		}
-		respond(w, http.StatusRequestTimeout, WaitResponse{
-			Code:       "timeout",
-			Message:    whyNotCaughtUp(current, topic, finding),
-			Topic:      topic,
-			LagRecords: lag,
-		})
 	}
+
+	lag, caughtUp, err := h.awaitCaughtUp(ctx, topic, input.maxLag)
+	if caughtUp {
+		current := h.awaitStarted(ctx)
+		respond(w, http.StatusOK, caughtUpResponse(&current.Route, topic, lag))
+		return nil
+	}
+
+	current := h.mirror.Status()
+	var finding string
+	switch {
+	case err != nil && ctx.Err() == nil:
+		return unavailable(whyNotCaughtUp(current, topic, err.Error()))
+	case lag > input.maxLag:
+		finding = fmt.Sprintf("still %d records behind", lag) + heldBack(current.Of(topic))
+	case lag < 0 && err != nil:
+		finding = err.Error()
+	}
+	respond(w, http.StatusRequestTimeout, WaitResponse{
+		Code:       "timeout",
+		Message:    whyNotCaughtUp(current, topic, finding),
+		Topic:      topic,
+		LagRecords: lag,
+	})
+	return nil
 }
 
 // discover makes the leader look for new topics if a wait names a topic that the route does not have. A client that waits
 // for all routes skips a route that responds with 404, so that status must not mean "not discovered yet".
-func (s *Server) discover(ctx context.Context, topic string, timeout time.Duration) error {
-	current := s.deps.Mirror.Status()
+func (h waiter) discover(ctx context.Context, topic string, timeout time.Duration) error {
+	current := h.mirror.Status()
 	if topic == "" || len(current.Of(topic)) > 0 || current.Route.Partial || current.Route.Promoted {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(timeout, lookupTimeout))
 	defer cancel()
-	if _, _, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, math.MaxInt64); !errors.Is(err, route.ErrNotFound) {
+	if _, _, err := h.mirror.WaitCaughtUp(ctx, topic, math.MaxInt64); !errors.Is(err, route.ErrNotFound) {
 		return err
 	}
 	return nil
@@ -103,18 +130,18 @@ func (s *Server) discover(ctx context.Context, topic string, timeout time.Durati
 //
 // Offsets alone do not prove that the target has the data. For example, after the source log is truncated, a partition
 // halts with a checkpoint past the log end offset. That partition shows no lag.
-func (s *Server) awaitCaughtUp(ctx context.Context, topic string, limit int64) (lag int64, ok bool, err error) {
+func (h waiter) awaitCaughtUp(ctx context.Context, topic string, limit int64) (lag int64, ok bool, err error) {
 	lag = -1
 	for pause := minRecheck; ; pause = min(2*pause, maxRecheck) {
-		remaining, reached, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, limit)
+		remaining, reached, err := h.mirror.WaitCaughtUp(ctx, topic, limit)
 		if err == nil || remaining > 0 {
 			lag = remaining
 		}
 		if !reached {
 			return lag, false, err
 		}
-		if _, blocked := s.deps.Mirror.Status().Obstacle(topic); !blocked {
-			err = s.deps.Mirror.ConfirmTarget(ctx, topic)
+		if _, blocked := h.mirror.Status().Obstacle(topic); !blocked {
+			err = h.mirror.ConfirmTarget(ctx, topic)
 			return lag, err == nil, err
 		}
 		if !backoff.Sleep(ctx, pause) {
@@ -123,19 +150,43 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, limit int64) (
 	}
 }
 
+// awaitStarted waits up to startGrace while the route is starting, and returns the status. A small topic is copied
+// before the first inventory is complete. Without this wait, a script that runs `status` next would fail.
+func (h waiter) awaitStarted(ctx context.Context) *status.Status {
+	current := h.mirror.Status()
+	end := time.Now().Add(startGrace)
+	for current.Route.State == status.StateStarting && time.Now().Before(end) {
+		if !backoff.Sleep(ctx, minRecheck) {
+			break
+		}
+		current = h.mirror.Status()
+	}
+	return current
+}
+
+func caughtUpResponse(verdict *status.Route, topic string, lag int64) WaitResponse {
+	if verdict.Failover == "" { // the route has ended, whatever it has left behind
+		return WaitResponse{Topic: topic, LagRecords: -1, Message: "nothing to wait for: " + verdict.Summary}
+	}
+	return WaitResponse{Topic: topic, LagRecords: lag, Warnings: verdict.Problems(), Partial: verdict.Partial}
+}
+
 // whyNotCaughtUp adds the cause that the status shows to the finding of a wait, which may be empty.
 func whyNotCaughtUp(s *status.Status, topic, finding string) string {
 	var cause string
 	if obstacle, blocked := s.Obstacle(topic); blocked {
 		cause = obstacle.String()
 		headline := slices.IndexFunc(s.Route.Conditions, func(c status.Condition) bool { return c.Severity != status.Info })
-		if typo, found := status.Find(s.Route.Conditions, status.TopicPatternSuspicious); found && obstacle.Code == status.NothingMirrored {
+		typo, found := status.Find(s.Route.Conditions, status.TopicPatternSuspicious)
+		if found && obstacle.Code == status.NothingMirrored {
 			cause += ": " + typo.Message
 		} else if topic == "" && headline >= 0 && s.Route.Conditions[headline].Code != obstacle.Code {
 			cause = s.Route.Summary + "; " + cause // the headline of `causeway status`
 		}
 	}
-	for i, parts := 0, s.Of(topic); cause == "" && i < len(parts); i++ {
+
+	parts := s.Of(topic)
+	for i := 0; cause == "" && i < len(parts); i++ {
 		if p := &parts[i]; p.LagRecords != 0 && p.Reason != "" { // for example, a pause or a rate limit
 			cause = fmt.Sprintf("%s is %s: %s", p.Source(), p.State, p.Reason)
 		}

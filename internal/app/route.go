@@ -50,7 +50,7 @@ type Route struct {
 	backend        *RouteBackend
 	check          *coordination.RouteCheck
 	mirror         api.Mirror // the status that the API serves
-	server         *api.Server
+	server         *api.RouteServer
 	checked        chan struct{} // closed when the route check has passed and the spill directory is open
 	ready          chan struct{} // if not nil, the API holds its requests until it is closed
 
@@ -208,9 +208,9 @@ func (p *Process) buildController(hosted *Route) (*controlplane.Controller, erro
 // buildRouteServer builds the API server of a route. With both roles, it responds as the controller, except at the paths
 // of the worker.
 func (p *Process) buildRouteServer(hosted *Route) {
-	var deps api.Deps
+	var deps api.RouteDeps
 	if hosted.Controller == nil {
-		deps = api.Deps{Mirror: hosted.Worker, Translator: hosted.Worker, Worker: hosted.Worker}
+		deps = api.RouteDeps{Mirror: hosted.Worker, Translator: hosted.Worker, Worker: hosted.Worker}
 	} else {
 		deps = hosted.Controller.API()
 	}

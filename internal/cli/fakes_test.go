@@ -316,8 +316,8 @@ func apiAt(t *testing.T, address, role string, backend any, change ...func(*api.
 	for _, f := range change {
 		f(&cfg)
 	}
-	deps := api.Deps{
-		Log: hclog.NewNullLogger(), Mirror: &fakeMirror{}, Events: log, Registry: reg, Address: address,
+	deps := api.RouteDeps{
+		Log: hclog.NewNullLogger(), Mirror: &fakeMirror{}, Events: log, Registry: reg,
 		Identity: api.Identity{Role: role, Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	}
 	switch b := backend.(type) {
@@ -329,7 +329,7 @@ func apiAt(t *testing.T, address, role string, backend any, change ...func(*api.
 			deps.Mirror = b.mirror
 		}
 	}
-	server := apitest.New(t, cfg, deps)
+	server := apitest.NewMember(t, cfg, deps, address, nil)
 	return server
 }
 

@@ -287,7 +287,7 @@ func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Re
 	hosts := api.NewHostFilter(l.Addr(), nil)
 	metrics := promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
-		if !hosts.Allows(r) {
+		if !hosts.AllowsScrape(r) {
 			http.Error(w, "host not allowed; use localhost or an IP address", http.StatusForbidden)
 			return
 		}

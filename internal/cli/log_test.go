@@ -27,7 +27,7 @@ func TestAuditLogIgnoresLogLevel(t *testing.T) {
 		)
 		s.Log.Level = level
 		log, reg := s.Log.Logger("causeway", &text), prometheus.NewRegistry()
-		server := apitest.New(t, api.DefaultConfig(), api.Deps{
+		server := apitest.New(t, api.DefaultConfig(), api.RouteDeps{
 			Log: log.Named("api"), Mirror: &fakeMirror{}, Events: events.NewLog(route.Route{}, "w1", 1, log, reg), Registry: reg, Fallback: http.NotFoundHandler(),
 		})
 		for range 50 {

@@ -79,7 +79,7 @@ func newAPI(t *testing.T, partitions int) (server *api.Server, log *events.Log, 
 			SourceEnd: 1234, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10, SpilledBytes: 2e6,
 		})
 	}
-	server = apitest.New(t, api.DefaultConfig(), api.Deps{
+	server = apitest.New(t, api.DefaultConfig(), api.RouteDeps{
 		Log: hclog.NewNullLogger(), Mirror: mirror, Events: log, Registry: reg,
 		Identity: api.Identity{Role: "controller", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	})

@@ -3,6 +3,7 @@ package apitest
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"testing"
 
@@ -14,11 +15,17 @@ import (
 )
 
 // New returns the server of a process whose only route has the given dependencies.
-func New(tb testing.TB, cfg api.Config, deps api.Deps) *api.Server {
+func New(tb testing.TB, cfg api.Config, deps api.RouteDeps) *api.Server {
+	tb.Helper()
+	return NewMember(tb, cfg, deps, "", nil)
+}
+
+// NewMember is like New, for a process that publishes an address or forwards requests. See api.Deps.
+func NewMember(tb testing.TB, cfg api.Config, deps api.RouteDeps, address string, peers http.RoundTripper) *api.Server {
 	tb.Helper()
 	id, only := deps.Identity.Route, &oneRoute{}
 	process, err := api.New(cfg, api.Deps{
-		Log: deps.Log, Identity: deps.Identity, Registry: prometheus.NewRegistry(), Routes: only, Peers: deps.Peers, Address: deps.Address,
+		Log: deps.Log, Identity: deps.Identity, Registry: prometheus.NewRegistry(), Routes: only, Peers: peers, Address: address,
 	})
 	require.NoError(tb, err)
 	only.Spec, only.Origin = route.Spec{Name: id.Key(), Source: id.Source, Target: id.Target}, route.OriginFile

@@ -286,19 +286,17 @@ func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, acces
 		require.NoError(t, os.WriteFile(cfg.TokenFile, []byte(access.token), 0o600))
 	}
 	cfg.ProtectReads = access.protectReads
-	deps := api.Deps{
+	deps := api.RouteDeps{
 		Log: hclog.NewNullLogger(), Mirror: c, Events: c.log, Registry: reg, Leadership: lead, DeadLetters: c, Groups: &fakeGroups{},
 		SyncPlanner: fakeSyncPlanner{},
 		Identity:    api.Identity{Role: role, Version: "v1", Worker: "mirror-1", Route: r, Started: time.Now()},
 	}
 	if role == "controller" && lead == nil {
 		deps.Leadership = leader{c}
-	} else {
-		peers := api.NewPeerTransport("", "")
-		t.Cleanup(peers.CloseIdleConnections)
-		deps.Peers = peers
 	}
-	server := apitest.New(t, cfg, deps)
+	peers := api.NewPeerTransport("", "")
+	t.Cleanup(peers.CloseIdleConnections)
+	server := apitest.NewMember(t, cfg, deps, "", peers)
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))

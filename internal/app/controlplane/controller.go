@@ -311,9 +311,9 @@ type apiMirror struct {
 }
 
 // API returns the controller's part of the API server's dependencies.
-func (c *Controller) API() api.Deps {
+func (c *Controller) API() api.RouteDeps {
 	catchUp := &monitor.CatchUp{Term: c.Term, Workers: c.workers, Collector: c.Monitor, Cutovers: c.cutovers}
-	deps := api.Deps{
+	deps := api.RouteDeps{
 		Mirror:          apiMirror{c.Monitor, catchUp, c.topics},
 		OnLeaderVerdict: c.Monitor.Remember,
 		Leadership:      api.Lead(c.Controller),
@@ -325,6 +325,8 @@ func (c *Controller) API() api.Deps {
 	// A nil pointer in an interface would not compare equal to nil.
 	if c.cutovers != nil {
 		deps.Cutovers = c.cutovers
+		deps.Gaps = c.cutovers
+		deps.Gateways = c.cutovers
 	}
 	if c.groups != nil {
 		deps.Groups = c.groups

@@ -136,7 +136,7 @@ func TestWorkerThatWasNeverReachedFailsAWaitAndDegradesTheRoute(t *testing.T) {
 func TestPollDecodesPartitionsOnlyAfterAChange(t *testing.T) {
 	t.Parallel()
 	worker := workerWith(reportOf(status.Partition{Topic: "orders"}))
-	server := apitest.New(t, api.DefaultConfig(), api.Deps{Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), Mirror: apiMirror{}, Worker: worker})
+	server := apitest.New(t, api.DefaultConfig(), api.RouteDeps{Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), Mirror: apiMirror{}, Worker: worker})
 	listener := httptest.NewServer(server)
 	t.Cleanup(listener.Close)
 	pool := poolOf(t, addresses{"w1": listener.URL})

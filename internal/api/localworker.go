@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
-	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -19,10 +18,39 @@ const (
 	CommitPath          = "/api/v1/worker/commit"
 )
 
-// SessionHeader holds a session: that of the worker at the paths above, and otherwise that of the process. In a request, it
-// names the intended recipient, and any other recipient rejects the request. In a response, it names the sender. An address
-// proves nothing, because a restarted process, another deployment or another service may respond there.
-const SessionHeader = "Causeway-Session"
+func localWorkerOperations() []operation {
+	return []operation{
+		{
+			pattern: "GET " + ReportPath,
+			scope:   scopeWorker,
+			access:  accessRead,
+			handler: respondsItself(noInput, newWorkerEndpoint, workerEndpoint.report),
+		},
+		{
+			pattern: "GET " + ConfirmTargetPath,
+			scope:   scopeWorker,
+			access:  accessRead,
+			handler: respondsEmpty(http.StatusNoContent, topicInQuery, newWorkerEndpoint, workerEndpoint.confirmTarget),
+		},
+		{
+			pattern: "GET " + WorkerTranslatePath,
+			scope:   scopeWorker,
+			access:  accessRead,
+			pool:    poolWorkerScans,
+			timeout: untilMaxWait,
+			handler: respondsJSON(http.StatusOK, parseTranslateInput, newWorkerTranslations, translations.list),
+		},
+		{
+			// The request only does earlier what the worker does anyway, and group sync sends it in every round.
+			pattern:         "POST " + CommitPath,
+			scope:           scopeWorker,
+			access:          accessOperator,
+			ignoresReadOnly: true,
+			audit:           auditPeriodic,
+			handler:         respondsEmpty(http.StatusNoContent, noInput, newWorkerEndpoint, workerEndpoint.commit),
+		},
+	}
+}
 
 // LocalWorker is the worker of a route in this process.
 type LocalWorker interface {
@@ -39,30 +67,31 @@ type LocalWorker interface {
 	Session() string
 }
 
-func (s *Server) workerRoutes(all endpoints) {
-	worker := s.deps.Worker
-	all["GET "+ReportPath] = func(w http.ResponseWriter, r *http.Request) {
-		report := worker.Report()
-		report.Version = s.deps.Identity.Version
-		respondIfChanged(w, r, report)
-	}
-	all["GET "+ConfirmTargetPath] = func(w http.ResponseWriter, r *http.Request) {
-		writeResult(w, http.StatusNoContent, nil, worker.ConfirmTarget(r.Context(), r.URL.Query().Get("topic")))
-	}
-	all["GET "+WorkerTranslatePath] = s.translate(worker, s.admission.workerScans)
-	all["POST "+CommitPath] = func(w http.ResponseWriter, r *http.Request) {
-		worker.CommitCheckpoints(r.Context())
-		w.WriteHeader(http.StatusNoContent)
-	}
+// workerEndpoint responds to the requests of the leader.
+type workerEndpoint struct {
+	worker  LocalWorker
+	version string
 }
 
-// isForWorker reports whether a request has one of the paths above.
-func isForWorker(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/api/v1/worker/") }
+func newWorkerEndpoint(ex *exchange) workerEndpoint {
+	return workerEndpoint{worker: ex.route.deps.Worker, version: ex.route.deps.Identity.Version}
+}
 
-// isCommit reports whether the request is for CommitPath. Such a request needs the token, like every write. It only
-// does earlier what the worker does anyway, and group sync sends it in every round. It is therefore allowed with
-// server.read_only, and is written to the audit log only if it is rejected.
-func isCommit(r *http.Request) bool { return r.URL.Path == CommitPath }
+func (h workerEndpoint) report(w http.ResponseWriter, r *http.Request, _ none) error {
+	report := h.worker.Report()
+	report.Version = h.version
+	respondIfChanged(w, r, report)
+	return nil
+}
+
+func (h workerEndpoint) confirmTarget(ctx context.Context, topic string) error {
+	return h.worker.ConfirmTarget(ctx, topic)
+}
+
+func (h workerEndpoint) commit(ctx context.Context, _ none) error {
+	h.worker.CommitCheckpoints(ctx)
+	return nil
+}
 
 // respondIfChanged is like respond with status 200, and adds an entity tag. If the request names that tag in
 // If-None-Match, the response is 304 without a body (RFC 9110, section 13.1.2). The leader polls the reports of all

@@ -1,0 +1,78 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
+)
+
+// exchange is one request with its response. Each stage of the request records its result here for the later stages.
+type exchange struct {
+	server   *Server
+	request  *http.Request
+	response *countingWriter
+
+	op          *operation
+	foreignHost bool         // the request is a health probe whose Host header is not allowed
+	route       *RouteServer // nil for scopeProcess, and while no running route is selected
+	caller      Caller
+	admin       Admin // set for scopeAdmin, on the leader
+
+	isCommand  bool   // the request makes a change in this process; forwarding resets the field
+	addedRoute string // the route that the request has added
+}
+
+// runHandler runs the handler of the operation in this process, within the limits of the operation.
+func (ex *exchange) runHandler() {
+	if ex.op.requires != nil {
+		if err := ex.op.requires(ex); err != nil {
+			writeFailure(ex.response, err)
+			return
+		}
+	}
+
+	ctx := ex.request.Context()
+	if ex.op.timeout != 0 {
+		timeout := ex.blockingTime()
+		ex.extendDeadline(timeout)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+
+	r := ex.request.WithContext(ctx)
+	r.Body = http.MaxBytesReader(ex.response, r.Body, ex.op.bodyLimit())
+	if err := ex.op.handler.serve(ex, r); err != nil {
+		writeFailure(ex.response, err)
+	}
+}
+
+func (ex *exchange) blockingTime() time.Duration {
+	return ex.op.blockingTime(ex.request, ex.server.cfg.MaxWait)
+}
+
+// extendDeadline sets the write deadline of a long-running request to wait plus the normal write timeout.
+func (ex *exchange) extendDeadline(wait time.Duration) {
+	// Setting the deadline fails for writers that do not support deadlines, such as test recorders. Those writers do
+	// not need a deadline, so the error is ignored.
+	_ = http.NewResponseController(ex.response).SetWriteDeadline(time.Now().Add(wait + ex.server.cfg.WriteTimeout))
+}
+
+// countingWriter records the response status for the metrics and the audit log.
+type countingWriter struct {
+	http.ResponseWriter
+
+	code int
+}
+
+// WriteHeader records the first status and writes it.
+func (c *countingWriter) WriteHeader(code int) {
+	c.code = cmp.Or(c.code, code)
+	c.ResponseWriter.WriteHeader(code)
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (c *countingWriter) Unwrap() http.ResponseWriter { return c.ResponseWriter }
+
+func (c *countingWriter) status() int { return cmp.Or(c.code, http.StatusOK) }

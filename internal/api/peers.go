@@ -1,0 +1,96 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// SessionHeader holds a session: that of the worker in the requests for a LocalWorker, and otherwise that of the
+// process. In a request, it names the intended recipient, and any other recipient rejects the request. In a response,
+// it names the sender. An address proves nothing, because a restarted process, another deployment or another service
+// may respond there.
+const SessionHeader = "Causeway-Session"
+
+// peers connects this process to the other processes of its deployment. All routes share it.
+type peers struct {
+	id, address, session string // of this process
+
+	transport     http.RoundTripper
+	withOwnToken  http.RoundTripper // sends the process's own token, because a probe or a scrape has none
+	leaderTimeout time.Duration
+	tokenFile     string
+	verifier      PeerVerifier
+}
+
+func newPeers(cfg Config, deps Deps) *peers {
+	transport := cmp.Or(deps.Peers, http.DefaultTransport)
+	return &peers{
+		id:            deps.Identity.Worker,
+		address:       deps.Address,
+		session:       deps.Session,
+		transport:     transport,
+		withOwnToken:  WithToken(transport, cfg),
+		leaderTimeout: cfg.LeaderTimeout,
+		tokenFile:     cfg.TokenFile,
+	}
+}
+
+// verify is PeerVerifier.Verify with the deployment's own token.
+func (p *peers) verify(ctx context.Context, peer *url.URL, requireTLS bool) error {
+	token, err := readToken(p.tokenFile)
+	if err != nil {
+		return fmt.Errorf("%w %s: %w", ErrUnverified, peer, err)
+	}
+	return p.verifier.Verify(ctx, p.transport, peer, token, requireTLS)
+}
+
+// addProof adds the response to a PeerVerifier's authentication challenge, if the request contains a challenge.
+func (p *peers) addProof(w http.ResponseWriter, r *http.Request) {
+	challenge := r.Header.Get(challengeHeader)
+	own, advertised := parseOrigin(p.address)
+	if challenge == "" || !advertised {
+		return
+	}
+	if token, err := readToken(p.tokenFile); err == nil {
+		w.Header().Set(proofHeader, p.verifier.prove(challenge, token, originOf(own)))
+	}
+}
+
+// ErrMisdirected means that a request has not reached the process that published the address. The usual causes are a
+// process that was killed and whose session has not expired yet, and a loopback address of another host.
+var ErrMisdirected = errors.New("another process responds at the published address")
+
+// isRecipient adds the session to the response. If the request is meant for another session, it responds with an error and
+// returns false.
+func isRecipient(w http.ResponseWriter, r *http.Request, session string) bool {
+	w.Header().Set(SessionHeader, cmp.Or(session, "none"))
+	if intended := r.Header.Get(SessionHeader); intended != "" && intended != session {
+		writeError(w, http.StatusMisdirectedRequest, "misdirected", "the request is meant for another process")
+		return false
+	}
+	return true
+}
+
+// addressed is a transport to the process with the given session.
+type addressed struct {
+	next    http.RoundTripper
+	session string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (a addressed) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set(SessionHeader, a.session)
+	resp, err := a.next.RoundTrip(r)
+	if err != nil || a.session == "" || resp.Header.Get(SessionHeader) == a.session {
+		return resp, err
+	}
+	_ = resp.Body.Close()
+	return nil, fmt.Errorf("%w %s (HTTP status %d); if this lasts, correct server.listen or server.advertise of the leader",
+		ErrMisdirected, originOf(r.URL), resp.StatusCode)
+}

@@ -1,0 +1,129 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+func topicAdminOperations() []operation {
+	return []operation{
+		{
+			pattern: "POST /api/v1/topics",
+			scope:   scopeAdmin,
+			access:  accessOperator,
+			handler: respondsJSON(http.StatusCreated, parseNewTopic, newTopicEditor, topicEditor.add),
+		},
+		{
+			pattern: "DELETE /api/v1/topics/{topic}",
+			scope:   scopeAdmin,
+			access:  accessOperator,
+			handler: respondsEmpty(http.StatusNoContent, topicInPath, newTopicEditor, topicEditor.remove),
+		},
+		{
+			pattern: "POST /api/v1/topics/{topic}/expand",
+			scope:   scopeAdmin,
+			access:  accessOperator,
+			handler: respondsEmpty(http.StatusAccepted, parseExpansion, newTopicEditor, topicEditor.expand),
+		},
+	}
+}
+
+// TopicAdmin is the part of Admin that changes which topics and partitions are mirrored.
+type TopicAdmin interface {
+	Topic(name string) (coordination.Topic, coordination.Assignment, error)
+	InSource(ctx context.Context, topic string) (partitions int32, err error)
+	Add(ctx context.Context, topic string, partitions int32) error
+	AddFromSource(ctx context.Context, topic string) (partitions int32, err error)
+	Expand(ctx context.Context, topic string, partitions int32) error
+	Delete(ctx context.Context, topic string) error
+}
+
+// topicEditor adds, expands and removes topics.
+type topicEditor struct{ admin TopicAdmin }
+
+func newTopicEditor(ex *exchange) topicEditor { return topicEditor{admin: ex.admin} }
+
+// newTopic is the body of POST /api/v1/topics. Partitions defaults to the partition count of the source topic.
+type newTopic struct {
+	Topic      string `json:"topic"`
+	Partitions int32  `json:"partitions,omitempty"`
+}
+
+func parseNewTopic(p *parser) newTopic {
+	body := jsonBody[newTopic](p)
+	switch {
+	case p.failed():
+	case body.Topic == "":
+		p.failf(`field "topic" is required`)
+	case body.Partitions < 0:
+		p.failf(`field "partitions" is %d, but must be at least 1`, body.Partitions)
+	}
+	return body
+}
+
+func (h topicEditor) add(ctx context.Context, input newTopic) (newTopic, error) {
+	if input.Partitions == 0 {
+		partitions, err := h.admin.AddFromSource(ctx, input.Topic)
+		return newTopic{Topic: input.Topic, Partitions: partitions}, err
+	}
+	if err := h.checkPartitionCount(ctx, input.Topic, input.Partitions); err != nil {
+		return newTopic{}, err
+	}
+	return input, h.admin.Add(ctx, input.Topic, input.Partitions)
+}
+
+func (h topicEditor) remove(ctx context.Context, topic string) error {
+	// Like uReplicator, Delete excludes even an unknown topic from discovery. In this API, a 404 must change nothing.
+	if _, _, err := h.admin.Topic(topic); errors.Is(err, route.ErrNotFound) {
+		return err
+	}
+	return h.admin.Delete(ctx, topic)
+}
+
+type expansion struct {
+	topic      string
+	partitions int32
+}
+
+func parseExpansion(p *parser) expansion {
+	topic := topicInPath(p)
+	body := jsonBody[struct {
+		Partitions int32 `json:"partitions"`
+	}](p)
+	return expansion{topic: topic, partitions: body.Partitions}
+}
+
+func (h topicEditor) expand(ctx context.Context, input expansion) error {
+	current, _, err := h.admin.Topic(input.topic)
+	if err != nil {
+		return notFoundf("topic %q is not mirrored", input.topic)
+	}
+	if input.partitions < current.Partitions {
+		return invalidf(`field "partitions" is %d, but the topic already has %d, `+
+			"and the partition count cannot be reduced", input.partitions, current.Partitions)
+	}
+	if err := h.checkPartitionCount(ctx, input.topic, input.partitions); err != nil {
+		return err
+	}
+	return h.admin.Expand(ctx, input.topic, input.partitions)
+}
+
+// checkPartitionCount rejects a request for more partitions than the source topic has. The check is skipped if the
+// source's partition count is unknown. The extra partitions could not be mirrored, and the count cannot be reduced
+// later.
+func (h topicEditor) checkPartitionCount(ctx context.Context, topic string, partitions int32) error {
+	n, err := h.admin.InSource(ctx, topic)
+	switch {
+	case errors.Is(err, route.ErrNoSource), errors.Is(err, route.ErrAbsent):
+		return nil
+	case err != nil:
+		return err
+	case partitions > n:
+		return invalidf("field \"partitions\" is %d, but the source topic has only %d", partitions, n)
+	}
+	return nil
+}
