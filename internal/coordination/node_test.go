@@ -15,8 +15,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/kv"
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 	"github.com/causeway-mirror/causeway/test/kafkatest"

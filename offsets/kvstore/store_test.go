@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/kv"
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 	"github.com/causeway-mirror/causeway/test/kafkatest"

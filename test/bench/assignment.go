@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/kvtest"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 )
 
 // stateTopicKey is the key of the findings about the state topic and the group of the Kafka backend.
