@@ -252,7 +252,7 @@ func (r *RouteClient) runTerm(ctx context.Context, lead func(context.Context, Cl
 		return nil
 	}
 	r.awaitWorkers(ctx)
-	t := &term{route: r, over: ctx.Done()}
+	t := &leaderCluster{route: r, over: ctx.Done()}
 	background.Go(func() {
 		defer cancel()
 		t.awaitEnd()

@@ -138,7 +138,7 @@ func (st *fixture) lead(t *testing.T, address string) {
 	cfg.Config, cfg.Name = helix.Config{ZooKeeper: address, Cluster: helix.Cluster(st.cluster), SessionTimeout: time.Minute}, "c"
 	c := helix.NewController(cfg, helix.ControllerDeps{
 		Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry(),
-		Lead: func(ctx context.Context, _ *helix.Term) error { <-ctx.Done(); return nil },
+		Lead: func(ctx context.Context, _ *helix.Leadership) error { <-ctx.Done(); return nil },
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)

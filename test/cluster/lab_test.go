@@ -70,7 +70,7 @@ func (l *lab) lead(t *testing.T) {
 	leading.Config, leading.Name = cfg, "controller"
 	c := helix.NewController(leading, helix.ControllerDeps{
 		Log: log, Registerer: prometheus.NewRegistry(),
-		Lead: func(ctx context.Context, _ *helix.Term) error { <-ctx.Done(); return nil },
+		Lead: func(ctx context.Context, _ *helix.Leadership) error { <-ctx.Done(); return nil },
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)

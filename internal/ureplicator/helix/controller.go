@@ -24,7 +24,7 @@ type ControllerDeps struct {
 	// return promptly when its context is canceled. That happens when leadership is lost, when ZooKeeper has not
 	// responded for too long, or when the context of Run is canceled. If Lead returns earlier, the controller logs the
 	// error and gives up leadership so that another process can become the leader.
-	Lead func(ctx context.Context, t *Term) error
+	Lead func(ctx context.Context, t *Leadership) error
 }
 
 // Controller takes part in the leader election of a cluster. While it is the leader, it sends participants the state
@@ -388,7 +388,7 @@ func (c *Controller) readEpoch(ctx context.Context, s *Session) (epoch int64, ve
 
 // install does what every newly elected Helix controller must do. It adds an entry to the controller history and
 // overwrites the state model definition.
-func (t *Term) install(ctx context.Context) error {
+func (t *Leadership) install(ctx context.Context) error {
 	name := t.c.cfg.Name
 	now := time.Now()
 	cluster := string(t.c.cfg.Cluster)

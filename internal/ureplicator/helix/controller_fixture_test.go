@@ -16,11 +16,11 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// testController is a running controller and a channel that receives a Term each time it becomes the leader.
+// testController is a running controller and a channel that receives a Leadership each time it becomes the leader.
 type testController struct {
 	*Controller
 	reg   *prometheus.Registry
-	terms chan *Term
+	terms chan *Leadership
 	stop  func()
 }
 
@@ -34,8 +34,8 @@ func (r *fixture) controller(name string, change ...func(*ControllerConfig)) *te
 		f(&cfg)
 	}
 	require.NoError(r.t, cfg.Validate())
-	l := &testController{reg: prometheus.NewRegistry(), terms: make(chan *Term, 100)}
-	l.Controller = NewController(cfg, ControllerDeps{Log: testLog(r.t).Named(name), Registerer: l.reg, Lead: func(ctx context.Context, t *Term) error {
+	l := &testController{reg: prometheus.NewRegistry(), terms: make(chan *Leadership, 100)}
+	l.Controller = NewController(cfg, ControllerDeps{Log: testLog(r.t).Named(name), Registerer: l.reg, Lead: func(ctx context.Context, t *Leadership) error {
 		l.terms <- t
 		<-ctx.Done()
 		return nil
@@ -51,8 +51,8 @@ func (r *fixture) controller(name string, change ...func(*ControllerConfig)) *te
 	return l
 }
 
-// term waits until the controller next becomes the leader, and returns the new Term.
-func (l *testController) term(t *testing.T) *Term {
+// term waits until the controller next becomes the leader, and returns the new Leadership.
+func (l *testController) term(t *testing.T) *Leadership {
 	t.Helper()
 	return testkit.Receive(t, l.terms, "the controller was not elected")
 }

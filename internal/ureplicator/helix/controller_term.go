@@ -14,9 +14,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// Term is one period of leadership of a controller. Its methods return the cluster state from memory, as of the last
+// Leadership is one period of leadership of a controller. Its methods return the cluster state from memory, as of the last
 // watch event that was processed. They are safe for concurrent use. Callers must not modify the returned records.
-type Term struct {
+type Leadership struct {
 	c        *Controller
 	log      hclog.Logger
 	admin    *Admin
@@ -28,11 +28,11 @@ type Term struct {
 	views    viewWriter
 
 	mu   sync.RWMutex
-	snap *snapshot // guarded by mu; modified only by the goroutine that executes Term.run
+	snap *snapshot // guarded by mu; modified only by the goroutine that executes Leadership.run
 }
 
-func newTerm(c *Controller, s *Session, guard Guard) *Term {
-	term := &Term{
+func newTerm(c *Controller, s *Session, guard Guard) *Leadership {
+	term := &Leadership{
 		c:       c,
 		log:     c.deps.Log,
 		admin:   NewAdmin(s, c.cfg.Cluster).Guarded(guard),
@@ -55,17 +55,17 @@ func newTerm(c *Controller, s *Session, guard Guard) *Term {
 }
 
 // Epoch returns the version of the znode that fences the leader's writes. It increases with every election.
-func (t *Term) Epoch() int32 { return t.guard.Version }
+func (t *Leadership) Epoch() int32 { return t.guard.Version }
 
 // Admin returns an Admin whose writes fail with ErrDeposed once another leader has been elected.
-func (t *Term) Admin() *Admin { return t.admin }
+func (t *Leadership) Admin() *Admin { return t.admin }
 
 // Session returns the leader's session. The caller must not close it.
-func (t *Term) Session() *Session { return t.session }
+func (t *Leadership) Session() *Session { return t.session }
 
 // Changed returns a channel that is signaled when the cluster state may have changed. Only one goroutine may receive
 // from it.
-func (t *Term) Changed() <-chan struct{} { return t.changed }
+func (t *Leadership) Changed() <-chan struct{} { return t.changed }
 
 // LiveInstance describes a Helix instance that has a ZooKeeper session, a stored config, or both.
 type LiveInstance struct {
@@ -77,7 +77,7 @@ type LiveInstance struct {
 func (i LiveInstance) Live() bool { return i.Session != "" }
 
 // Instances returns all instances that are live or have a config, sorted by name.
-func (t *Term) Instances() []LiveInstance {
+func (t *Leadership) Instances() []LiveInstance {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	names := sortedUnion(t.snap.configs, t.snap.live)
@@ -105,14 +105,14 @@ type Resource struct {
 }
 
 // Resources returns the sorted names of the resources that have an ideal state or have partitions on a live instance.
-func (t *Term) Resources() []string {
+func (t *Leadership) Resources() []string {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.snap.resources()
 }
 
 // Resource returns the named resource, or false if it does not exist.
-func (t *Term) Resource(name string) (Resource, bool) {
+func (t *Leadership) Resource(name string) (Resource, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	ideal := t.snap.ideals[name]
@@ -138,22 +138,22 @@ func (t *Term) Resource(name string) (Resource, bool) {
 
 // Maintenance reports whether the cluster is in maintenance mode, in which assignments should not change. The caller
 // must enforce that. The controller keeps sending the transitions that the ideal states require.
-func (t *Term) Maintenance() bool {
+func (t *Leadership) Maintenance() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.snap.maintenance
 }
 
-func (t *Term) cluster() Cluster { return t.c.cfg.Cluster }
+func (t *Leadership) cluster() Cluster { return t.c.cfg.Cluster }
 
 // readOnce reports whether a znode can be read without a watch. That is true for external views, which only the leader
 // writes, and for messages, which never change.
-func (t *Term) readOnce(p znodeRef) bool {
+func (t *Leadership) readOnce(p znodeRef) bool {
 	return strings.HasPrefix(p.path, t.cluster().externalViews()) || !p.dir && strings.Contains(p.path, "/MESSAGES/")
 }
 
 // prepare performs the initial ZooKeeper writes of a newly elected leader, and loads the whole cluster state.
-func (t *Term) prepare(ctx context.Context) error {
+func (t *Leadership) prepare(ctx context.Context) error {
 	if err := t.install(ctx); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (t *Term) prepare(ctx context.Context) error {
 
 // run keeps the in-memory copy of the cluster state up to date and acts on changes, until ctx is canceled or a
 // non-retriable error occurs.
-func (t *Term) run(ctx context.Context) error {
+func (t *Leadership) run(ctx context.Context) error {
 	tick := time.NewTicker(t.c.cfg.StaleAfter / staleChecks)
 	defer tick.Stop()
 	for {
@@ -197,7 +197,7 @@ func (t *Term) run(ctx context.Context) error {
 }
 
 // idleTimeout returns how long run may sleep if no watch fires.
-func (t *Term) idleTimeout() time.Duration {
+func (t *Leadership) idleTimeout() time.Duration {
 	if t.snap.paused {
 		return neverDue
 	}
@@ -205,7 +205,7 @@ func (t *Term) idleTimeout() time.Duration {
 }
 
 // act sends transition messages and writes external views for the resources that have changed.
-func (t *Term) act(ctx context.Context) error {
+func (t *Leadership) act(ctx context.Context) error {
 	if t.snap.paused {
 		return nil // changed resources are processed after the cluster is resumed
 	}
@@ -222,7 +222,7 @@ func (t *Term) act(ctx context.Context) error {
 }
 
 // apply updates the cached cluster state with the znodes that were read, and returns the znodes to read next.
-func (t *Term) apply(results []readResult) []znodeRef {
+func (t *Leadership) apply(results []readResult) []znodeRef {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var more []znodeRef
@@ -234,7 +234,7 @@ func (t *Term) apply(results []readResult) []znodeRef {
 }
 
 // applyResult passes a znode that was read to the handler for its path, which has the form /<cluster>/<directory>/….
-func (t *Term) applyResult(result readResult) []znodeRef {
+func (t *Leadership) applyResult(result readResult) []znodeRef {
 	parts := strings.Split(strings.TrimPrefix(result.path, t.cluster().Root()+"/"), "/")
 	at := func(i int) string {
 		if i < len(parts) {
@@ -265,7 +265,7 @@ func (t *Term) applyResult(result readResult) []znodeRef {
 
 // children processes a directory listing. It calls gone for each deleted child and returns the new children, which must
 // be read.
-func (t *Term) children(r readResult, gone func(name string)) []znodeRef {
+func (t *Leadership) children(r readResult, gone func(name string)) []znodeRef {
 	added, removed := t.watcher.diffChildren(r)
 	for _, name := range removed {
 		gone(name)
@@ -277,7 +277,7 @@ func (t *Term) children(r readResult, gone func(name string)) []znodeRef {
 	return refs
 }
 
-func (t *Term) applyLiveInstance(r readResult, name string) []znodeRef {
+func (t *Leadership) applyLiveInstance(r readResult, name string) []znodeRef {
 	if r.dir {
 		return t.children(r, func(name string) { t.setLive(name, nil) })
 	}
@@ -294,7 +294,7 @@ func (t *Term) applyLiveInstance(r readResult, name string) []znodeRef {
 
 // setLive records the session of an instance. A nil node means that the instance is not live. setLive stops tracking the
 // directories of the previous session and returns the directories of the new session, which must be read.
-func (t *Term) setLive(name string, node *liveNode) []znodeRef {
+func (t *Leadership) setLive(name string, node *liveNode) []znodeRef {
 	cluster := t.cluster()
 	before := t.snap.live[name]
 	if before != nil && node != nil && before.session == node.session {
@@ -314,7 +314,7 @@ func (t *Term) setLive(name string, node *liveNode) []znodeRef {
 	return []znodeRef{{cluster.sessionStates(name, node.session), true}, {cluster.messages(name), true}}
 }
 
-func (t *Term) applyConfig(r readResult, name string) []znodeRef {
+func (t *Leadership) applyConfig(r readResult, name string) []znodeRef {
 	if r.dir {
 		return t.children(r, func(name string) { t.snap.setConfig(name, nil) })
 	}
@@ -326,7 +326,7 @@ func (t *Term) applyConfig(r readResult, name string) []znodeRef {
 	return nil
 }
 
-func (t *Term) applyIdealState(result readResult, name string) []znodeRef {
+func (t *Leadership) applyIdealState(result readResult, name string) []znodeRef {
 	switch {
 	case result.dir:
 		return t.children(result, func(name string) { t.snap.setIdeal(name, nil) })
@@ -353,7 +353,7 @@ func (t *Term) applyIdealState(result readResult, name string) []znodeRef {
 
 // applyView loads an existing external view when this controller becomes the leader. After that, only this controller
 // writes external views.
-func (t *Term) applyView(r readResult, name string) []znodeRef {
+func (t *Leadership) applyView(r readResult, name string) []znodeRef {
 	if r.dir {
 		return t.children(r, func(string) {})
 	}
@@ -368,7 +368,7 @@ func (t *Term) applyView(r readResult, name string) []znodeRef {
 	return nil
 }
 
-func (t *Term) applyController(result readResult, name, message string) []znodeRef {
+func (t *Leadership) applyController(result readResult, name, message string) []znodeRef {
 	switch {
 	case name == "PAUSE":
 		paused := result.record != nil // an empty PAUSE znode does not pause the cluster
@@ -391,7 +391,7 @@ func (t *Term) applyController(result readResult, name, message string) []znodeR
 
 // applySync handles a message to the controller. If a participant receives a message for one of its old sessions, it
 // sends a "session change" message to the controller. The controller then reads all live instances again.
-func (t *Term) applySync(r readResult, id string) []znodeRef {
+func (t *Leadership) applySync(r readResult, id string) []znodeRef {
 	m := parseMessage(id, r.record)
 	if m.Type != msgSessionChange && m.Type != msgNoOp {
 		return nil
@@ -406,7 +406,7 @@ func (t *Term) applySync(r readResult, id string) []znodeRef {
 	return refs
 }
 
-func (t *Term) applyCurrentState(r readResult, instance, session, resource string) []znodeRef {
+func (t *Leadership) applyCurrentState(r readResult, instance, session, resource string) []znodeRef {
 	if live := t.snap.live[instance]; live == nil || live.session != session {
 		return nil
 	}
@@ -426,7 +426,7 @@ func (t *Term) applyCurrentState(r readResult, instance, session, resource strin
 	return nil
 }
 
-func (t *Term) applyMessage(r readResult, instance, id string) []znodeRef {
+func (t *Leadership) applyMessage(r readResult, instance, id string) []znodeRef {
 	if t.snap.live[instance] == nil {
 		return nil
 	}
@@ -455,7 +455,7 @@ func (t *Term) applyMessage(r readResult, instance, id string) []znodeRef {
 // znode, which the caller must read again. The cached copy of that znode may be outdated, for example after a
 // connection loss. With an outdated copy, the controller could treat an ONLINE partition as OFFLINE and give the
 // partition a second owner.
-func (t *Term) messageDeleted(instance, id string) []znodeRef {
+func (t *Leadership) messageDeleted(instance, id string) []znodeRef {
 	m := t.snap.queues[instance][id]
 	live := t.snap.live[instance]
 	t.snap.setQueued(instance, id, nil, true)

@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// offlineTerm returns a Term without a ZooKeeper session. Tests pass read results directly to apply.
-func offlineTerm() *Term {
+// offlineTerm returns a Leadership without a ZooKeeper session. Tests pass read results directly to apply.
+func offlineTerm() *Leadership {
 	cfg := DefaultControllerConfig()
 	cfg.Cluster, cfg.Name = "C", "ctrl"
 	c := NewController(cfg, ControllerDeps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})

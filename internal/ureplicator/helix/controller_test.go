@@ -260,7 +260,7 @@ func TestPause(t *testing.T) {
 // to be written.
 func TestPausedLeaderDoesNotBusyLoop(t *testing.T) {
 	t.Parallel()
-	term := &Term{c: &Controller{cfg: DefaultControllerConfig()}, snap: newSnapshot()}
+	term := &Leadership{c: &Controller{cfg: DefaultControllerConfig()}, snap: newSnapshot()}
 	term.views = viewWriter{t: term, due: map[string]struct{}{"topic": {}}}
 	require.Zero(t, term.idleTimeout(), "a view is due")
 	term.snap.paused = true
@@ -640,7 +640,7 @@ func TestLeadErrorGivesUpLeadership(t *testing.T) {
 	cfg := DefaultControllerConfig()
 	cfg.Config, cfg.Name = r.cfg, "failing"
 	tries := make(chan struct{}, 100)
-	failing := NewController(cfg, ControllerDeps{Log: testLog(t), Registerer: prometheus.NewRegistry(), Lead: func(context.Context, *Term) error {
+	failing := NewController(cfg, ControllerDeps{Log: testLog(t), Registerer: prometheus.NewRegistry(), Lead: func(context.Context, *Leadership) error {
 		tries <- struct{}{}
 		return errors.New("no store")
 	}})

@@ -20,9 +20,9 @@ const (
 	staleChecks = 4
 )
 
-// dispatcher writes messages to the queues of instances. Only the goroutine of Term.run uses it.
+// dispatcher writes messages to the queues of instances. Only the goroutine of Leadership.run uses it.
 type dispatcher struct {
-	t *Term
+	t *Leadership
 	// deferred maps an instance to the resources that are waiting for free space in its queue.
 	deferred map[string]map[string]bool
 	stale    map[string]time.Time // message path → when the message was first found to be stale

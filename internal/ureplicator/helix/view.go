@@ -16,9 +16,9 @@ const viewsPerTransaction = 50
 // neverDue is the timer duration used when no work is scheduled.
 const neverDue = time.Hour
 
-// viewWriter writes external views, at most once per ViewInterval. Only the goroutine of Term.run uses it.
+// viewWriter writes external views, at most once per ViewInterval. Only the goroutine of Leadership.run uses it.
 type viewWriter struct {
-	t       *Term
+	t       *Leadership
 	written map[string]*Record  // views as stored in ZooKeeper
 	due     map[string]struct{} // resources whose view may have changed
 	last    time.Time           // time of the last write

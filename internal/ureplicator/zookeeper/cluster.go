@@ -38,7 +38,7 @@ const keyOrigin = "CAUSEWAY_ORIGIN"
 // cluster implements coordination.Cluster for one term of leadership in Helix. It serves reads from memory. The data
 // comes from ZooKeeper watches. The leader's own writes are applied on top of that data until the watches report them.
 type cluster struct {
-	term    *helix.Term
+	term    *helix.Leadership
 	cluster helix.Cluster
 	log     hclog.Logger
 	woken   chan struct{}
@@ -81,7 +81,7 @@ type seenTopic struct {
 	topic   coordination.Topic
 }
 
-func newCluster(t *helix.Term, name helix.Cluster, log hclog.Logger) *cluster {
+func newCluster(t *helix.Leadership, name helix.Cluster, log hclog.Logger) *cluster {
 	return &cluster{
 		term:       t,
 		cluster:    name,

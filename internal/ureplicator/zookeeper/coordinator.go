@@ -193,7 +193,7 @@ func (h *Coordinator) liveSession() *helix.Session {
 }
 
 // lead runs one term of leadership.
-func (h *Coordinator) lead(ctx context.Context, t *helix.Term) error {
+func (h *Coordinator) lead(ctx context.Context, t *helix.Leadership) error {
 	c := newCluster(t, h.cfg.Cluster, h.log)
 	if err := c.prepare(ctx); err != nil {
 		return err

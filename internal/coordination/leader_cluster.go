@@ -10,17 +10,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// term implements Cluster.
-type term struct {
+// leaderCluster implements Cluster for one term of leadership.
+type leaderCluster struct {
 	route *RouteClient
 	over  <-chan struct{}
 }
 
 // check returns route.ErrNotLeader if the term has ended as of the given snapshot.
-func (t *term) check(s *snapshot) error {
-	node := t.route.node
+func (l *leaderCluster) check(s *snapshot) error {
+	node := l.route.node
 	select {
-	case <-t.over:
+	case <-l.over:
 	default:
 		if status, _ := node.snapshot(); node.leads(status) && s.leader == node.session {
 			return nil
@@ -29,17 +29,17 @@ func (t *term) check(s *snapshot) error {
 	return route.ErrNotLeader
 }
 
-func (t *term) awaitEnd() {
+func (l *leaderCluster) awaitEnd() {
 	for {
-		_, nodeChanged := t.route.node.snapshot()
-		s, changed := t.route.snapshot()
-		if t.check(s) != nil {
+		_, nodeChanged := l.route.node.snapshot()
+		s, changed := l.route.snapshot()
+		if l.check(s) != nil {
 			return
 		}
 		select {
 		case <-nodeChanged:
 		case <-changed:
-		case <-t.over:
+		case <-l.over:
 		}
 	}
 }
@@ -47,7 +47,7 @@ func (t *term) awaitEnd() {
 // write is like update, but only for the current leader. The leader record is checked after the process has seen all
 // completed writes, so a leader that was paused and replaced writes nothing. A write that was already sent can still
 // succeed, but only for a key that the new leader has not changed.
-func write[V any](ctx context.Context, t *term, keys []string, change func(key string, old *V) (*V, error)) error {
+func write[V any](ctx context.Context, t *leaderCluster, keys []string, change func(key string, old *V) (*V, error)) error {
 	if err := t.check(t.route.refresh()); err != nil {
 		return err
 	}
@@ -60,8 +60,8 @@ func write[V any](ctx context.Context, t *term, keys []string, change func(key s
 }
 
 // setFlag creates or deletes records whose presence is their meaning.
-func (t *term) setFlag(ctx context.Context, on bool, keys ...string) error {
-	return write(ctx, t, keys, func(string, *bool) (next *bool, _ error) {
+func (l *leaderCluster) setFlag(ctx context.Context, on bool, keys ...string) error {
+	return write(ctx, l, keys, func(string, *bool) (next *bool, _ error) {
 		if on {
 			next = &on
 		}
@@ -70,30 +70,30 @@ func (t *term) setFlag(ctx context.Context, on bool, keys ...string) error {
 }
 
 // State implements Cluster.
-func (t *term) State() *State {
-	s, _ := t.route.snapshot()
+func (l *leaderCluster) State() *State {
+	s, _ := l.route.snapshot()
 	return &s.State
 }
 
 // Changed implements Cluster.
-func (t *term) Changed() <-chan struct{} {
-	_, changed := t.route.snapshot()
+func (l *leaderCluster) Changed() <-chan struct{} {
+	_, changed := l.route.snapshot()
 	return changed
 }
 
-func (t *term) writeTopics(ctx context.Context, topics []Topic, change func(Topic, *storedTopic) (*storedTopic, error)) error {
+func (l *leaderCluster) writeTopics(ctx context.Context, topics []Topic, change func(Topic, *storedTopic) (*storedTopic, error)) error {
 	byKey := make(map[string]Topic, len(topics))
 	for _, topic := range topics {
 		byKey[keyTopic+topic.Name] = topic
 	}
-	return write(ctx, t, slices.Collect(maps.Keys(byKey)), func(key string, old *storedTopic) (*storedTopic, error) {
+	return write(ctx, l, slices.Collect(maps.Keys(byKey)), func(key string, old *storedTopic) (*storedTopic, error) {
 		return change(byKey[key], old)
 	})
 }
 
 // Create implements Cluster.
-func (t *term) Create(ctx context.Context, topics ...Topic) error {
-	return t.writeTopics(ctx, topics, func(topic Topic, old *storedTopic) (*storedTopic, error) {
+func (l *leaderCluster) Create(ctx context.Context, topics ...Topic) error {
+	return l.writeTopics(ctx, topics, func(topic Topic, old *storedTopic) (*storedTopic, error) {
 		if old != nil {
 			return nil, &route.ExistsError{Topic: topic.Name}
 		}
@@ -103,8 +103,8 @@ func (t *term) Create(ctx context.Context, topics ...Topic) error {
 }
 
 // Write implements Cluster.
-func (t *term) Write(ctx context.Context, topics []Topic) error {
-	return t.writeTopics(ctx, topics, func(topic Topic, old *storedTopic) (*storedTopic, error) {
+func (l *leaderCluster) Write(ctx context.Context, topics []Topic) error {
+	return l.writeTopics(ctx, topics, func(topic Topic, old *storedTopic) (*storedTopic, error) {
 		if old == nil || old.Version != topic.Version {
 			return nil, route.ErrConflict
 		}
@@ -115,18 +115,18 @@ func (t *term) Write(ctx context.Context, topics []Topic) error {
 
 // Drop implements Cluster. It deletes the assignment last, so that the call can be repeated after a
 // failure.
-func (t *term) Drop(ctx context.Context, topics ...string) error {
+func (l *leaderCluster) Drop(ctx context.Context, topics ...string) error {
 	keys := prefixed(keyPins, topics)
-	for p := range t.route.refresh().commands {
+	for p := range l.route.refresh().commands {
 		if slices.Contains(topics, p.Topic) {
 			keys = append(keys, commandKey(p))
 		}
 	}
 	remove := func(string, *any) (next *any, _ error) { return next, nil }
-	if err := write(ctx, t, keys, remove); err != nil {
+	if err := write(ctx, l, keys, remove); err != nil {
 		return err
 	}
-	return write(ctx, t, prefixed(keyTopic, topics), remove)
+	return write(ctx, l, prefixed(keyTopic, topics), remove)
 }
 
 func prefixed(prefix string, names []string) []string {
@@ -138,26 +138,26 @@ func prefixed(prefix string, names []string) []string {
 }
 
 // Drain implements Cluster.
-func (t *term) Drain(ctx context.Context, worker string, on bool) error {
-	if _, known := t.State().Workers[worker]; !known {
+func (l *leaderCluster) Drain(ctx context.Context, worker string, on bool) error {
+	if _, known := l.State().Workers[worker]; !known {
 		return &route.NotFoundError{What: "worker", Name: worker}
 	}
-	return t.setFlag(ctx, on, keyDraining+worker)
+	return l.setFlag(ctx, on, keyDraining+worker)
 }
 
 // SetBalancing implements Cluster.
-func (t *term) SetBalancing(ctx context.Context, on bool) error {
-	return t.setFlag(ctx, !on, keyFrozen)
+func (l *leaderCluster) SetBalancing(ctx context.Context, on bool) error {
+	return l.setFlag(ctx, !on, keyFrozen)
 }
 
 // Exclude implements Cluster.
-func (t *term) Exclude(ctx context.Context, on bool, topics ...string) error {
-	return t.setFlag(ctx, on, prefixed(keyExcluded, topics)...)
+func (l *leaderCluster) Exclude(ctx context.Context, on bool, topics ...string) error {
+	return l.setFlag(ctx, on, prefixed(keyExcluded, topics)...)
 }
 
 // Pin implements Cluster.
-func (t *term) Pin(ctx context.Context, p route.Partition, worker string) error {
-	return write(ctx, t, []string{keyPins + p.Topic}, func(_ string, old *map[int32]string) (next *map[int32]string, _ error) {
+func (l *leaderCluster) Pin(ctx context.Context, p route.Partition, worker string) error {
+	return write(ctx, l, []string{keyPins + p.Topic}, func(_ string, old *map[int32]string) (next *map[int32]string, _ error) {
 		pins := map[int32]string{}
 		if old != nil {
 			maps.Copy(pins, *old)
@@ -174,8 +174,8 @@ func (t *term) Pin(ctx context.Context, p route.Partition, worker string) error 
 }
 
 // Configure implements Cluster.
-func (t *term) Configure(ctx context.Context, topic string, change func(*route.TopicSettings)) error {
-	return write(ctx, t, []string{keySettings + topic}, func(_ string, old *route.TopicSettings) (next *route.TopicSettings, _ error) {
+func (l *leaderCluster) Configure(ctx context.Context, topic string, change func(*route.TopicSettings)) error {
+	return write(ctx, l, []string{keySettings + topic}, func(_ string, old *route.TopicSettings) (next *route.TopicSettings, _ error) {
 		if old == nil {
 			old = &route.TopicSettings{}
 		}
@@ -189,8 +189,8 @@ func (t *term) Configure(ctx context.Context, topic string, change func(*route.T
 }
 
 // Command implements Cluster.
-func (t *term) Command(ctx context.Context, p route.Partition, c route.Command) error {
-	return write(ctx, t, []string{commandKey(p)}, func(_ string, old *storedCommand) (*storedCommand, error) {
+func (l *leaderCluster) Command(ctx context.Context, p route.Partition, c route.Command) error {
+	return write(ctx, l, []string{commandKey(p)}, func(_ string, old *storedCommand) (*storedCommand, error) {
 		if pending, ok := old.pending(); ok && !c.Replaces(pending) {
 			return old, nil
 		}
@@ -204,8 +204,8 @@ func (t *term) Command(ctx context.Context, p route.Partition, c route.Command) 
 }
 
 // Pending implements Cluster.
-func (t *term) Pending(ctx context.Context) ([]Command, error) {
-	s, err := t.route.sync(ctx)
+func (l *leaderCluster) Pending(ctx context.Context) ([]Command, error) {
+	s, err := l.route.sync(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -213,9 +213,9 @@ func (t *term) Pending(ctx context.Context) ([]Command, error) {
 }
 
 // AwaitCommand implements Cluster.
-func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c route.Command) (string, error) {
+func (l *leaderCluster) AwaitCommand(ctx context.Context, p route.Partition, c route.Command) (string, error) {
 	for {
-		s, changed := t.route.snapshot()
+		s, changed := l.route.snapshot()
 		switch stored := s.commands[p]; {
 		case stored == nil:
 			return "", nil
@@ -234,12 +234,12 @@ func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c route.Comm
 }
 
 // Reset implements Cluster.
-func (t *term) Reset(ctx context.Context, worker, topic string, partitions ...int32) error {
-	s, err := t.route.sync(ctx)
+func (l *leaderCluster) Reset(ctx context.Context, worker, topic string, partitions ...int32) error {
+	s, err := l.route.sync(ctx)
 	if err != nil {
 		return err
 	}
-	if err := t.check(s); err != nil {
+	if err := l.check(s); err != nil {
 		return err
 	}
 	for _, p := range partitions {
@@ -249,16 +249,16 @@ func (t *term) Reset(ctx context.Context, worker, topic string, partitions ...in
 	}
 	requested := slices.Concat(s.resets[topic][worker], partitions)
 	slices.Sort(requested)
-	return t.route.put(ctx, map[string][]byte{keyReset + topic + "/" + worker: encode(slices.Compact(requested))})
+	return l.route.put(ctx, map[string][]byte{keyReset + topic + "/" + worker: encode(slices.Compact(requested))})
 }
 
 // forgetWorkers deletes the records of the workers that have been gone for NodeConfig.ForgetAfter and have no partitions.
 // A worker that returns writes its records again.
-func (t *term) forgetWorkers(ctx context.Context) {
-	after := t.route.node.cfg.ForgetAfter
+func (l *leaderCluster) forgetWorkers(ctx context.Context) {
+	after := l.route.node.cfg.ForgetAfter
 	var gone map[string]time.Time
 	backoff.Every(ctx, after/4, func() {
-		s, _ := t.route.snapshot()
+		s, _ := l.route.snapshot()
 		since := map[string]time.Time{}
 		deleted := map[string][]byte{}
 		for _, id := range s.unusedWorkers() {
@@ -273,8 +273,8 @@ func (t *term) forgetWorkers(ctx context.Context) {
 			}
 		}
 		gone = since
-		if err := t.route.put(ctx, deleted); err != nil && ctx.Err() == nil {
-			t.route.log.Warn("failed to delete the records of former workers; retrying later", "error", err)
+		if err := l.route.put(ctx, deleted); err != nil && ctx.Err() == nil {
+			l.route.log.Warn("failed to delete the records of former workers; retrying later", "error", err)
 		}
 	})
 }
