@@ -22,9 +22,9 @@ type damagedStore struct {
 func (s *damagedStore) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	known, err := s.Store.Load(ctx, parts)
 	for _, p := range parts {
-		if damage, hole := s.without[p.Topic]; hole && damage != nil {
+		if damage, damaged := s.without[p.Topic]; damaged && damage != nil {
 			return nil, damage
-		} else if hole {
+		} else if damaged {
 			delete(known, p)
 		}
 	}

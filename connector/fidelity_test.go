@@ -132,7 +132,7 @@ func compacted() map[string]string {
 	}
 }
 
-func TestCompactedBatchesAreCopiedWithoutOffsetGaps(t *testing.T) {
+func TestCompactedBatchesAreCopiedWithoutHoles(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, "thin", 1, compacted())

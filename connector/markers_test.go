@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// The source deletes the records during the outage, so only the spill files show where the gaps were.
+// The source deletes the records during the outage, so only the spill files show where the holes were.
 func TestOffsetsStayIdenticalThroughSpillFilesAndALostRequest(t *testing.T) {
 	testkit.NotShort(t)
 	t.Parallel()

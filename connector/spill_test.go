@@ -317,7 +317,7 @@ func TestRecreatedTargetReceivesSpilledRecords(t *testing.T) {
 	stop()
 }
 
-func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
+func TestRecreatedTargetDoesNotHideDeletedSourceRecords(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)

@@ -168,7 +168,7 @@ func (r *Status) addPadding(s *status.Partition, paused bool) {
 		message = fmt.Sprintf("padded the target partition to offset %s of %s", human.Count(p.Reached), human.Count(p.To))
 		switch {
 		case p.Surveying:
-			message = "estimating the offset gaps of the compacted source partition"
+			message = "estimating the holes in the offsets of the compacted source partition"
 		case p.Postponed:
 			message += "; the filler records are removed when the topic's other partitions have copied their old records, " +
 				"because a lower max.compaction.lag.ms would make those partitions roll too many segments"

@@ -38,7 +38,7 @@ type Translation struct {
 //
 // The refinement finds a source record on the target by its sequence number. The checkpoint has a known sequence
 // number, so it needs only the number of records between the source record and the checkpoint. That number is first
-// estimated as the difference of the two source offsets, which is exact for a log without gaps. If the estimate is
+// estimated as the difference of the two source offsets, which is exact for a log without holes. If the estimate is
 // wrong, the source log is read and its records are counted. The result is verified by comparing the two records.
 type Translator struct {
 	readCommitted  bool

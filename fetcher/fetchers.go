@@ -158,7 +158,7 @@ type Lane interface {
 	// that were filtered out. The position can therefore advance without batches, in which case s is nil.
 	//
 	// The lane must increment the reference count of s once for each batch that it keeps. The batches slice is valid only
-	// during the call. A batch may start before the position, have gaps from compaction, or use a legacy message format.
+	// during the call. A batch may start before the position, have holes from compaction, or use a legacy message format.
 	Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets)
 	// Extent reports changed log offsets when there are no new batches.
 	Extent(x route.LogOffsets)

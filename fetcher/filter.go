@@ -36,7 +36,7 @@ func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (
 		if b.NextOffset() <= from {
 			continue // a response may start before the fetch offset
 		}
-		// Gaps between batches are normal, for example after compaction. Overlapping batches are corrupt.
+		// Holes between batches are normal, for example after compaction. Overlapping batches are corrupt.
 		if end.Offset > from && b.BaseOffset() < end.Offset {
 			return end, &batch.CorruptError{
 				Offset: b.BaseOffset(),

@@ -107,12 +107,12 @@ func (id *LogIdentity) pausedAtLogEnd() {
 	id.requested = time.Time{}
 }
 
-// hotFetch records that the partition is included in a Fetch request for active partitions. If more than maxGap has
+// hotFetch records that the partition is included in a Fetch request for active partitions. If more than maxPause has
 // passed since the previous such request, the fetcher checks for a recreated topic.
-func (id *LogIdentity) hotFetch(now time.Time, maxGap time.Duration) {
+func (id *LogIdentity) hotFetch(now time.Time, maxPause time.Duration) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	if now.Sub(id.requested) > maxGap && !id.justProbed && id.state != probeFirst {
+	if now.Sub(id.requested) > maxPause && !id.justProbed && id.state != probeFirst {
 		id.state = probeLast
 	}
 	id.requested = now

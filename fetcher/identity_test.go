@@ -72,19 +72,19 @@ func TestUncleanElectionIsNotTakenForARecreatedTopic(t *testing.T) {
 	}
 }
 
-func TestGapBetweenFetchesNeedsAProbeButCannotStarveThePartition(t *testing.T) {
+func TestPauseBetweenFetchesNeedsAProbeButCannotStarveThePartition(t *testing.T) {
 	t.Parallel()
 	marks := route.LogMarks{First: route.BatchMark{Next: 1}, Last: route.BatchMark{Next: 20}}
 	id, now := NewLogIdentity(marks), time.Now()
-	probeAfterGap := func() probe {
+	probeAfterPause := func() probe {
 		now = now.Add(time.Minute)
 		id.hotFetch(now, time.Second)
 		return id.nextProbe(20)
 	}
-	require.Equal(t, logUnchanged, id.probed(probeAfterGap(), sameBatch))
-	require.False(t, probeAfterGap().active, "a second probe before any record was read")
+	require.Equal(t, logUnchanged, id.probed(probeAfterPause(), sameBatch))
+	require.False(t, probeAfterPause().active, "a second probe before any record was read")
 	id.read(marks)
-	require.True(t, probeAfterGap().active)
+	require.True(t, probeAfterPause().active)
 }
 
 // A topic can be recreated and filled during a very short pause in fetching. The fetcher must detect that, even if the

@@ -444,7 +444,7 @@ func fetchResponse(req *kmsg.FetchRequest, raw []byte) *kmsg.FetchResponse {
 	return resp
 }
 
-func TestCompactionGapIsNotAnError(t *testing.T) {
+func TestCompactionHoleIsNotAnError(t *testing.T) {
 	t.Parallel()
 	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
 	r := newRig(t, kc, fast(), 64<<20)
@@ -452,13 +452,13 @@ func TestCompactionGapIsNotAnError(t *testing.T) {
 	r.produce("a", 0, 0, 3)
 	raw := rawBatches(t, cl)
 	third := len(raw) / 3
-	gap := append(append([]byte(nil), raw[:third]...), raw[2*third:]...)
+	hole := append(append([]byte(nil), raw[:third]...), raw[2*third:]...)
 	kc.ControlKey(int16(kmsg.Fetch), func(kr kmsg.Request) (kmsg.Response, error, bool) {
 		req, ok := kr.(*kmsg.FetchRequest)
 		if !ok || len(req.Topics) == 0 {
 			return nil, nil, false
 		}
-		return fetchResponse(req, gap), nil, true
+		return fetchResponse(req, hole), nil, true
 	})
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, []string{value(0), value(2)})

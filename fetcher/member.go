@@ -14,7 +14,7 @@ import (
 // fetches it. A partition has no owner while it waits to be assigned to a broker. It also has no owner while fetching
 // is suspended (parked), usually after an error.
 //
-// A partition moves between fetch loops without a gap in fetching. First, the method offer chooses the next loop. The
+// A partition moves between fetch loops without a pause in fetching. First, the method offer chooses the next loop. The
 // current loop keeps fetching. The next loop takes over by calling the method take, just before it sends a request.
 type member struct {
 	p    route.Partition

@@ -74,7 +74,7 @@ func realIdlePartitionThatComesBackHasAnExtent(t *testing.T, c *kafkatest.Cluste
 	}
 }
 
-// realCompaction checks a compacted log, which has gaps between and within batches, and empty batches.
+// realCompaction checks a compacted log, which has holes between and within batches, and empty batches.
 func realCompaction(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	t.Helper()
 	c.CreateTopic(t, "compacted", 1, map[string]string{
@@ -101,7 +101,7 @@ func realCompaction(t *testing.T, c *kafkatest.Cluster, r *rig) {
 		require.Empty(t, l.violations)
 		return l.count() < 70
 	}
-	testkit.AwaitTrue(t, compacted, "the log cleaner leaves gaps")
+	testkit.AwaitTrue(t, compacted, "the log cleaner leaves holes")
 }
 
 // realFaults disconnects, blackholes, kills and restarts the broker while records are written.

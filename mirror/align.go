@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// This file connects a lane to its align.Machine, which fills offset gaps with abort markers.
+// This file connects a lane to its align.Machine, which fills holes with abort markers.
 
 // aligner is the part of a lane that keeps the offsets identical. It is nil unless Plan.Align is set.
 type aligner struct {
@@ -37,15 +37,15 @@ var errUnexpectedOffset = &route.PartitionError{
 	Err:   errors.New("the target's log does not end at the expected offset; reading the log"),
 }
 
-// keepsGapsLocked reports whether no batch may span an offset gap. That no longer matters once refused markers have
+// keepsHolesLocked reports whether no batch may span a hole. That no longer matters once refused markers have
 // left the target offsets too low.
-func (l *Lane) keepsGapsLocked() bool {
+func (l *Lane) keepsHolesLocked() bool {
 	c := &l.pos.checkpoint
 	return l.align != nil && (!l.align.Off() || c.TargetOffset >= c.SourceOffset)
 }
 
 // wantedLocked returns the offset at which the target's log must end before entry i is sent. If i is the queue's tail,
-// that is the end of the last gap. Such a gap is filled at once, because consumers store the offset after it.
+// that is the end of the last hole. Such a hole is filled at once, because consumers store the offset after it.
 func (l *Lane) wantedLocked(i uint64) route.Offset {
 	o := &l.out
 	if i >= o.queue.tail {
@@ -148,7 +148,7 @@ type Alignment struct {
 	Source, Target route.Offset  // the checkpoint
 	Shifted        []route.Shift // omits the records that the source has deleted
 	Filling        bool          // markers are about to close the difference between Source and Target
-	Refusal        string        // why gaps are not being filled, or ""
+	Refusal        string        // why holes are not being filled, or ""
 }
 
 // Alignment returns the lane's alignment.

@@ -38,7 +38,7 @@ func scanned(last int32, end route.Offset, markers ...route.Range) offsets.Query
 	return h
 }
 
-func TestGapsCostOneRoundTripAndBatchesStayRaw(t *testing.T) {
+func TestHolesCostOneRoundTripAndBatchesStayRaw(t *testing.T) {
 	t.Parallel()
 	r, _ := newAlignedRig(t)
 	require.EqualValues(t, 1, r.lane.Status().LagRecords, "the partition is caught up before the marker is stored")
@@ -77,7 +77,7 @@ func TestLostMarkerIsSentAgainOnlyAfterTheLogIsIdleAndReplicated(t *testing.T) {
 	require.True(t, r.commit().Identical())
 }
 
-func TestSurplusMarkerShiftsOnlyTheRecordsBeforeTheNextGap(t *testing.T) {
+func TestSurplusMarkerShiftsOnlyTheRecordsBeforeTheNextHole(t *testing.T) {
 	t.Parallel()
 	r, _ := newAlignedRig(t)
 	r.lane.HandleMarkers(4, nil)
@@ -121,7 +121,7 @@ func TestRefusedMarkersDoNotStopRecordsAndAreRetried(t *testing.T) {
 	require.Equal(t, Alignment{Source: 6, Target: 6, Shifted: []route.Shift{{Range: route.Range{From: 3, To: 6}}}}, r.lane.Alignment())
 }
 
-func TestHugeGapIsNotFilled(t *testing.T) {
+func TestHugeHoleIsNotFilled(t *testing.T) {
 	t.Parallel()
 	r, _ := newAlignedRig(t)
 	r.lane.HandleMarkers(3, nil)
@@ -133,7 +133,7 @@ func TestHugeGapIsNotFilled(t *testing.T) {
 }
 
 // On a congested connection, the lane's turn always comes seconds after its query.
-func TestSlowTurnsDoNotStarveAGap(t *testing.T) {
+func TestSlowTurnsDoNotStarveAHole(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), Plan{Align: true})
 	r.confirmFirst()

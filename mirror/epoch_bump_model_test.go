@@ -139,10 +139,10 @@ func (w *world) collectEvents(o *owner) {
 	}
 }
 
-// checkGaps verifies a checkpoint in the scenario where the source deletes records before they are copied. Each missing
+// checkDeletedRanges verifies a checkpoint in the scenario where the source deletes records before they are copied. Each missing
 // record must have been reported in an event. Duplicates are checked only at the end of the test, because the worker
 // reports them only after the first batch of the new producer epoch is acknowledged.
-func (w *world) checkGaps(c offsets.Checkpoint, atEnd bool) {
+func (w *world) checkDeletedRanges(c offsets.Checkpoint, atEnd bool) {
 	for _, o := range w.owners {
 		w.collectEvents(o)
 	}

@@ -42,7 +42,7 @@ func TestPositionCarriesItsLeaderEpoch(t *testing.T) {
 	require.Equal(t, route.Position{Offset: 11, LeaderEpoch: 4}, r.at(), "the checkpoint's epoch again after a reset")
 }
 
-func TestLeaderEpochIsUnknownAfterAGap(t *testing.T) {
+func TestLeaderEpochIsUnknownAfterADeletedRange(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)
 	from.LeaderEpoch = 3
@@ -51,7 +51,7 @@ func TestLeaderEpochIsUnknownAfterAGap(t *testing.T) {
 	gone := partitionError(route.SourceChanged, CodeOutOfRange)
 	gone.LogOffsets = route.LogOffsets{Start: 50, LastStable: 60, End: 60}
 	r.lane.Fail(0, gone)
-	r.restartAfterGap(10, 50)
+	r.restartAfterDeletedRange(10, 50)
 	require.Equal(t, route.Position{Offset: 50, LeaderEpoch: -1}, r.at())
 }
 

@@ -65,7 +65,7 @@ type fetchSide struct {
 	// The following fields can each stop fetching, independently of one another.
 	state       fetchState
 	err         *route.PartitionError
-	gap         route.Offset  // the source has deleted the records from position up to this offset; 0 = no gap
+	deletedTo   route.Offset  // the source has deleted the records from position up to this offset; 0 = none
 	awaitCommit route.Offset  // fetching waits until this offset, which follows deleted records, is committed; 0 = no wait
 	rejected    rejectedRange // the batch or record that the target has rejected
 	lookupSince time.Time     // when the pending lookup of producer IDs for loop detection began; zero if there is none
@@ -171,7 +171,7 @@ func (in *fetchSide) reread() {
 	in.entries = in.entries[:0]
 	in.position = in.handled
 	in.epoch = in.handledEpoch
-	in.gap = 0
+	in.deletedTo = 0
 	in.generation++
 }
 
@@ -214,7 +214,7 @@ func (in *fetchSide) responded(x route.LogOffsets) {
 
 // blocked reports whether fetching has stopped at a source error, at deleted records or at a rejected record.
 func (in *fetchSide) blocked() bool {
-	return in.state == fetchFailed || in.gap > 0 || in.awaitCommit > 0 || in.rejected.blocks(in.position)
+	return in.state == fetchFailed || in.deletedTo > 0 || in.awaitCommit > 0 || in.rejected.blocks(in.position)
 }
 
 // allPrepared reports whether everything that was fetched has reached the send side.
@@ -223,12 +223,12 @@ func (in *fetchSide) allPrepared() bool { return in.handled == in.position }
 // exhausted reports whether the source has been read to its end, and everything has reached the send side.
 func (in *fetchSide) exhausted() bool {
 	end := in.end()
-	return in.state != fetchFailed && in.gap == 0 && in.allPrepared() && end >= 0 && in.position >= end
+	return in.state != fetchFailed && in.deletedTo == 0 && in.allPrepared() && end >= 0 && in.position >= end
 }
 
 // idle reports whether the fetch side needs no periodic work.
 func (in *fetchSide) idle() bool {
-	return in.state == fetchHealthy && len(in.entries) == 0 && in.gap == 0 && in.awaitCommit == 0 && in.rejected.err == nil
+	return in.state == fetchHealthy && len(in.entries) == 0 && in.deletedTo == 0 && in.awaitCommit == 0 && in.rejected.err == nil
 }
 
 // loopLookupTimeout is how long a producer ID lookup for replication loop detection may take before the partition is

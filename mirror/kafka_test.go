@@ -176,7 +176,7 @@ func (w *twins) rules() {
 		{"the last batch again", 1, 0, 60, 10, ""},
 		{"the fifth last again", 1, 0, 20, 10, ""},
 		{"an older one again", 1, 0, 10, 10, outOfOrder},
-		{"a gap", 1, 0, 71, 10, outOfOrder},
+		{"a sequence jump", 1, 0, 71, 10, outOfOrder},
 		{"an overlap", 1, 0, 65, 10, outOfOrder},
 		{"the last with another count", 1, 0, 60, 9, outOfOrder},
 		{"the next epoch, not from 0", 1, 1, 70, 10, outOfOrder},

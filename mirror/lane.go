@@ -266,9 +266,9 @@ func (l *Lane) setHold(h hold, on bool) {
 }
 
 // freeIfPausedLocked frees the batches of a paused lane once none is in flight, because a pause can last for days. The
-// lane fetches them again when it resumes. The batches before a gap stay, because the source has deleted their records.
+// lane fetches them again when it resumes. The batches before a deleted range stay, because the source has deleted their records.
 func (l *Lane) freeIfPausedLocked() {
-	if l.holds&holdPaused != 0 && l.mem.held > 0 && !l.out.busy() && l.in.gap == 0 {
+	if l.holds&holdPaused != 0 && l.mem.held > 0 && !l.out.busy() && l.in.deletedTo == 0 {
 		l.merging.setBacklog(false)
 		l.resetLocked()
 	}

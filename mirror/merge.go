@@ -43,10 +43,10 @@ func smallBytes(slowBacklogs int) int {
 
 // mergeRule selects the batches that are merged. The zero value merges nothing.
 type mergeRule struct {
-	small    int          // batches below this size in bytes are merged
-	maxBytes int          // maximum total size of the batches that are merged into one
-	from     route.Offset // batches that start before this source offset are not merged
-	keepGaps bool         // no batch may span an offset gap, because markers must be appended there
+	small     int          // batches below this size in bytes are merged
+	maxBytes  int          // maximum total size of the batches that are merged into one
+	from      route.Offset // batches that start before this source offset are not merged
+	keepHoles bool         // no batch may span a hole, because markers must be appended there
 }
 
 // accepts reports whether an entry may be merged with its neighbors. An uncompressed message in format 0 or 1 is
@@ -61,7 +61,7 @@ func (r mergeRule) group(es []entry, rejected *rejectedRange) int {
 	n, size := 0, 0
 	for n < len(es) && r.accepts(&es[n]) && !rejected.affects(&es[n]) {
 		size += len(es[n].batch)
-		if size > r.maxBytes || r.keepGaps && n > 0 && es[n].first != es[n-1].next {
+		if size > r.maxBytes || r.keepHoles && n > 0 && es[n].first != es[n-1].next {
 			break
 		}
 		n++
@@ -91,7 +91,7 @@ func (l *Lane) mergeRuleLocked() mergeRule {
 	if m.backlog {
 		backlogs = int(m.backlogs.Load())
 	}
-	return mergeRule{small: smallBytes(backlogs), maxBytes: m.maxBytes, from: m.from, keepGaps: l.keepsGapsLocked()}
+	return mergeRule{small: smallBytes(backlogs), maxBytes: m.maxBytes, from: m.from, keepHoles: l.keepsHolesLocked()}
 }
 
 // setBacklog adds the lane to, or removes it from, the count of lanes that have a backlog and slow requests.

@@ -164,7 +164,7 @@ func (w *world) check(c offsets.Checkpoint) {
 		w.shiftedRecords(c)
 	}
 	if w.variant.truncates {
-		w.checkGaps(c, false)
+		w.checkDeletedRanges(c, false)
 		return
 	}
 	before := 0
@@ -540,7 +540,7 @@ func (w *world) drain() {
 		}
 	}
 	if w.variant.truncates {
-		w.checkGaps(w.store.now, true)
+		w.checkDeletedRanges(w.store.now, true)
 	} else if got := w.target.forwarded(foreignID); !slices.Equal(got, w.want) {
 		broken("the target has\n%v, not\n%v", got, w.want)
 	}
@@ -658,7 +658,7 @@ func TestModelDetectsInjectedBugs(t *testing.T) {
 		"resend after the producer ID expired":         {ignoreExpiry: true, from: 200},
 		"resend while the first copy may still arrive": {ignoreLateWrites: true, from: 600},
 		"record skipped without an epoch bump":         {rejections: true, sameEpoch: true},
-		"gap skipped without an epoch bump":            {truncates: true, sameEpoch: true},
+		"deleted range skipped without an epoch bump":  {truncates: true, sameEpoch: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -146,7 +146,7 @@ func (t *mapTracker) acknowledged(e *entry, base route.Offset) {
 	// A rebuilt batch ends with the entry's last record, but it starts with another record.
 	if base >= 0 && e.records == e.sourceRecords {
 		if len(t.markers) > 0 {
-			t.next = max(t.next, e.first) // the markers belong to the gap before the entry
+			t.next = max(t.next, e.first) // the markers belong to the hole before the entry
 		}
 		t.place(base)
 	}

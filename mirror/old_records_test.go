@@ -120,7 +120,7 @@ func TestOldRecordsInTheLogAreNotResent(t *testing.T) {
 }
 
 // Several batches are in flight. The broker rejects one batch and then expires the producer ID, so it accepts the next
-// batch despite the gap in the sequence numbers. The last sequence number on the target does not show that records are
+// batch despite the jump in the sequence numbers. The last sequence number on the target does not show that records are
 // missing.
 func TestMissingRecordsAfterProducerIDExpiryAreReported(t *testing.T) {
 	t.Parallel()

@@ -36,7 +36,7 @@ type variant struct {
 	sameEpoch        bool // bug: there is no epoch bump after skipped or deleted records
 	merges           bool // scenario: most workers merge batches, each at different boundaries
 	restores         bool // scenario: the checkpoint is restored from old backups (see restoreModel)
-	aligned          bool // scenario: markers fill the offset gaps
+	aligned          bool // scenario: markers fill the holes
 	oneOwner         bool // scenario: an owner starts only after the previous one was killed
 	soleWriter       bool // scenario: there is no unrelated producer
 	markerFaults     bool // scenario: the broker refuses markers, or appends another number of them

@@ -85,7 +85,7 @@ func TestSkippedRangeShowsInTheState(t *testing.T) {
 		r := newRig(t, firstAt(0), Plan{On: Policies{Truncated: policy}})
 		r.confirmFirst()
 		r.lane.Fail(0, truncatedTo(20))
-		r.restartAfterGap(2, 20)
+		r.restartAfterDeletedRange(2, 20)
 		r.feed(21, batchSpec{base: 20, numbers: []int{20}})
 		r.take(0, 20)
 		r.ok(2)

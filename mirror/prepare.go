@@ -22,14 +22,14 @@ type preparer struct {
 	rewriter batch.Rewriter
 	output   outputBudget
 
-	plan     *Plan
-	maxBytes int  // larger batches are split; 0 = unlimited
-	keepGaps bool // see mergeRule
-	rejected rejectedRange
-	stats    *rewriteStats
-	from     route.Offset // source offset at which the input batches start
-	producer batch.Producer
-	queued   int64 // bytes used by the partition's prepared batches, including the output so far
+	plan      *Plan
+	maxBytes  int  // larger batches are split; 0 = unlimited
+	keepHoles bool // see mergeRule
+	rejected  rejectedRange
+	stats     *rewriteStats
+	from      route.Offset // source offset at which the input batches start
+	producer  batch.Producer
+	queued    int64 // bytes used by the partition's prepared batches, including the output so far
 }
 
 // freeEntries is the number of fetch queue entries that a lane may use without charging them to the memory budget. One
@@ -137,7 +137,7 @@ func total(es []entry) (bytes int64) {
 // free.
 func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
 	h.out = h.out[:0]
-	h.keepGaps = merge.keepGaps
+	h.keepHoles = merge.keepHoles
 	for i := 0; i < len(h.in); {
 		n := merge.group(h.in[i:], &h.rejected)
 		h.rewriter.MaxDecoded = merge.maxDecoded(n)
@@ -174,10 +174,10 @@ func (h *preparer) step(es []entry) error {
 	e := &es[0]
 	b := e.batch
 	o := batch.Options{
-		From:        h.from,
-		MaxBytes:    cmp.Or(h.maxBytes, math.MaxInt32),
-		Map:         h.plan.Records,
-		SplitAtGaps: h.keepGaps,
+		From:         h.from,
+		MaxBytes:     cmp.Or(h.maxBytes, math.MaxInt32),
+		Map:          h.plan.Records,
+		SplitAtHoles: h.keepHoles,
 	}
 	switch {
 	case len(b) == 0:
@@ -299,7 +299,7 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 			runs:    p.Runs,
 		}
 		e.next = min(e.next, es[from].next) // the leader epoch of the offsets between two source batches is unknown
-		if h.keepGaps {                     // the checkpoint must not pass a gap with the acknowledgement of the batch before it
+		if h.keepHoles {                    // the checkpoint must not pass a hole with the acknowledgement of the batch before it
 			e.next = p.Last() + 1
 		} else if i == len(pieces)-1 && done == last.next {
 			e.next = last.next

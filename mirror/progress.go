@@ -53,9 +53,9 @@ func (p *progress) advance(e *entry, targetEnd route.Offset) {
 	c.SourceOffset, c.Sequence, c.LeaderEpoch, c.TargetOffset = e.next, e.end(), e.epoch, targetEnd
 }
 
-// passOffsetGap extends the offset map over offsets without records, up to the checkpoint's source offset. The checkpoint's
+// passHole extends the offset map over offsets without records, up to the checkpoint's source offset. The checkpoint's
 // target offset passes the markers that fill them.
-func (p *progress) passOffsetGap() {
+func (p *progress) passHole() {
 	t := &p.offsets
 	c := &p.checkpoint
 	source, target := t.placed.End()

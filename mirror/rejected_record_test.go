@@ -145,7 +145,7 @@ func TestRejectedRecordDeletedByTheSourceDoesNotBlockFetching(t *testing.T) {
 	r.lane.in.rejected.first, r.lane.in.rejected.next = 3, 4 // as if the next record had been rejected
 	r.lane.Fail(generation, truncatedTo(20))
 	r.respond(lastSequence(1))
-	r.restartAfterGap(2, 20)
+	r.restartAfterDeletedRange(2, 20)
 	_, _, capacity := r.lane.Want()
 	require.Positive(t, capacity)
 	r.requireBump(0)

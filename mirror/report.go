@@ -30,7 +30,7 @@ type reporter struct {
 	log    *events.Log
 
 	conditions condition
-	gap        span // the range of deleted source offsets in the latest source_truncated event
+	deleted    span // the range of deleted source offsets in the latest source_truncated event
 	purged     bool // the deleted range at the fetch position was purged, so it is no loss
 	lastError  string
 	note       string // describes the records that the lane has skipped
@@ -126,35 +126,35 @@ func (r *reporter) diverged(at route.Offset, f *route.PartitionError) {
 }
 
 // truncated emits the source_truncated event for a range of deleted source offsets.
-func (r *reporter) truncated(gap span) {
-	r.gap = gap
+func (r *reporter) truncated(deleted span) {
+	r.deleted = deleted
 	r.log.Emit(events.Of(r.source, events.SourceTruncated, events.Error,
-		"the source deleted records before they were copied").Range(gap.from, gap.to-1))
+		"the source deleted records before they were copied").Range(deleted.from, deleted.to-1))
 }
 
-// gapSkipped adds the known gap and emits the events for skipping a range of deleted source records. The argument stored
+// deletedRangeSkipped adds the known gap and emits the events for skipping a range of deleted source records. The argument stored
 // is the number of records that were already copied to the target, counted from the start of the range. Those records
 // take at least as many offsets, so the known gap starts after them.
 //
-// Call gapSkipped only when the target has all records before the deleted range. Two workers can report different
+// Call deletedRangeSkipped only when the target has all records before the deleted range. Two workers can report different
 // ranges with the same end offset, and the latest event is then the valid one. For example, worker A may have fetched
 // some records just before the source deleted them, so it reports a smaller range. If worker B skips the whole range
 // before A has produced those records, they are lost too.
-func (r *reporter) gapSkipped(topic route.TopicID, gap span, stored int64) {
+func (r *reporter) deletedRangeSkipped(topic route.TopicID, deleted span, stored int64) {
 	if !r.purged {
 		r.log.AddGap(r.source, offsets.Gap{
 			Kind:    offsets.GapTruncated,
 			TopicID: topic,
-			From:    gap.from + route.Offset(stored),
-			To:      gap.to,
+			From:    deleted.from + route.Offset(stored),
+			To:      deleted.to,
 			Inexact: stored > 0,
 		})
 		r.log.Emit(events.Of(r.source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
-			Range(gap.from, gap.to-1).Because(string(events.SourceTruncated)))
+			Range(deleted.from, deleted.to-1).Because(string(events.SourceTruncated)))
 	}
 	if stored > 0 {
-		r.duplicatesPossible(gap.from, gap.to-1,
-			"the source deleted records that were in flight; if the deleted range had offset gaps, the target may store some later records twice", "")
+		r.duplicatesPossible(deleted.from, deleted.to-1,
+			"the source deleted records that were in flight; if the deleted range had holes in its offsets, the target may store some later records twice", "")
 	}
 }
 

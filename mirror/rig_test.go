@@ -199,13 +199,13 @@ func (r *rig) commit() offsets.Checkpoint {
 	return r.saved[len(r.saved)-1]
 }
 
-// restartAfterGap simulates the connector for a lane that has reached deleted source records: it starts a new producer
+// restartAfterDeletedRange simulates the connector for a lane that has reached deleted source records: it starts a new producer
 // epoch after them.
-func (r *rig) restartAfterGap(from, to route.Offset) {
+func (r *rig) restartAfterDeletedRange(from, to route.Offset) {
 	r.t.Helper()
 	a := r.requireBump(RecordsDeleted)
 	require.Equal(r.t, []route.Offset{from, to}, []route.Offset{a.At, a.To})
-	require.Zero(r.t, r.lane.Next(), "the lane sends records after the gap in the old epoch")
+	require.Zero(r.t, r.lane.Next(), "the lane sends records after the deleted range in the old epoch")
 	at := r.lane.pos.checkpoint
 	plan := r.lane.plan
 	wake := r.lane.wake

@@ -56,7 +56,7 @@ func (l *Lane) nextLocked() (uint64, align.Step) {
 	}
 	i, ok := o.next()
 	if l.align != nil && l.align.Missing(l.wantedLocked(i)) > align.MarkersPerRequest && !o.busy() {
-		ok = false // the check can wait for the last markers of a long offset gap; each takeover would read all of them
+		ok = false // the check can wait for the last markers of a long hole; each takeover would read all of them
 	}
 	if ok && !o.busy() {
 		if e := o.queue.at(i); !o.takeover.CheckBeforeSend(l.stream.now(), e.batch.MaxTimestamp(), e.fetched, o.incomplete) {
@@ -204,7 +204,7 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 // skipUnsentLocked whenever the checkpoint, the queue or the target's last sequence has changed.
 func (l *Lane) skipUnsentLocked() {
 	l.trimLocked()
-	l.skipGapLocked()
+	l.skipDeletedRangeLocked()
 	l.skipRejectedLocked()
 }
 
@@ -219,16 +219,16 @@ func (l *Lane) trimLocked() {
 	}
 	for q.len() > 0 && q.at(q.head).records == 0 {
 		if l.align != nil && l.align.Missing(q.at(q.head).next) > 0 {
-			break // the partition is caught up only when the gap is filled
+			break // the partition is caught up only when the hole is filled
 		}
 		l.pos.checkpoint.SourceOffset, l.pos.checkpoint.LeaderEpoch = q.at(q.head).next, q.at(q.head).epoch
 		l.pos.offsets.pass(q.at(q.head))
-		l.pos.passOffsetGap()
+		l.pos.passHole()
 		l.pos.moved()
 		q.pop()
 	}
 	if len(l.pos.offsets.markers) > 0 { // they may fill offsets that the checkpoint has passed, such as a skipped record
-		l.pos.passOffsetGap()
+		l.pos.passHole()
 	}
 	l.out.sent = max(l.out.sent, q.head)
 	l.out.confirm = max(l.out.confirm, q.head)

@@ -299,12 +299,12 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	e := q.at(last)
 	dense := int64(e.next-c.SourceOffset) == offsets.Ahead(c.Sequence, e.end())
 	if dense && e.epoch == c.LeaderEpoch && c.Opened {
-		// Compaction never reuses an offset, so it would have left a gap. A record that replaces a truncated record is
+		// Compaction never reuses an offset, so it would have left a hole. A record that replaces a truncated record is
 		// written by a new leader, so it would have a higher leader epoch (KIP-101). No record was removed or replaced.
 		return true
 	}
 	// Counting records is not reliable here, so compare the source records with the target's records. There are three
-	// possible reasons. The source has gaps in its offsets, as in a compacted, transactional or filtered topic. Or the
+	// possible reasons. The source has holes in its offsets, as in a compacted, transactional or filtered topic. Or the
 	// source's leader epoch has changed since the checkpoint. Or no batch of this producer epoch has been acknowledged,
 	// so the epoch may not have started at this checkpoint.
 	if !l.requireLogLocked() {

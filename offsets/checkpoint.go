@@ -256,7 +256,7 @@ func (p Padding) Active() bool { return p != Padding{} }
 // no offsets, so no reader can translate an offset of the partition or take it for caught up.
 func (c Checkpoint) BeginPadding(producerID int64) Checkpoint {
 	c.Padding = Padding{From: c.TargetOffset, To: c.SourceOffset, ProducerID: producerID}
-	if c.TargetOffset == c.SourceOffset { // only the gaps after the start offset are left to pad
+	if c.TargetOffset == c.SourceOffset { // only the holes after the start offset are left to pad
 		c.Padding.CopyTo = route.NoOffset
 	}
 	c.SourceOffset = route.NoOffset

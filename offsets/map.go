@@ -18,7 +18,7 @@ type Map struct {
 	encoded string // the two numbers of a recopy, and then the series; empty for the zero Map
 }
 
-// The limits for the size of an encoded map, in bytes. A gap in the source offsets takes one or two bytes.
+// The limits for the size of an encoded map, in bytes. A hole in the source offsets takes one or two bytes.
 const (
 	MinMapBytes = 256
 	MaxMapBytes = 16 << 10
@@ -133,7 +133,7 @@ const (
 )
 
 // Translate returns the target offset for a consumer whose committed source offset is given. The offset may be in a
-// gap, such as a transaction marker. Translate reads neither log, so it cannot notice that a topic was recreated or
+// hole, such as a transaction marker. Translate reads neither log, so it cannot notice that a topic was recreated or
 // truncated after the checkpoint was written. Compare the topic IDs and TargetOffset with the clusters for that.
 func (c Checkpoint) Translate(source route.Offset) Translation {
 	again, encoded := c.CurrentMap().split()
@@ -359,12 +359,12 @@ func (c Checkpoint) NextForeign(from route.Offset) route.Offset {
 	at := route.Offset(0)
 	for r := range decodeSeries(encoded) {
 		length := route.Offset(r.target)
-		gap := route.Offset(r.target - r.records)
+		hole := route.Offset(r.target - r.records)
 		end := at + length*route.Offset(r.count)
 		from = max(from, at)
-		if gap > 0 && from < end {
+		if hole > 0 && from < end {
 			into := (from - at) % length
-			if into < gap || !r.exact {
+			if into < hole || !r.exact {
 				return from
 			}
 			if next := from - into + length; next < end {
@@ -391,7 +391,7 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 		}
 	}
 	for r := range decodeSeries(encoded) {
-		gap := r.target - r.records
+		hole := r.target - r.records
 		end := at + r.target*r.count
 		if !begun && r.records == 0 {
 			at = end
@@ -399,17 +399,17 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 			continue
 		} else if !begun {
 			if passed+r.source == r.records {
-				add(0, at+gap, true)
+				add(0, at+hole, true)
 			}
-			start = max(start, at+gap)
+			start = max(start, at+hole)
 			begun = true
 		}
 		switch {
-		case r.exact && gap > 0 && r.count <= maxGaps:
+		case r.exact && hole > 0 && r.count <= maxGaps:
 			for n := range r.count {
-				add(at+n*r.target, at+n*r.target+gap, false)
+				add(at+n*r.target, at+n*r.target+hole, false)
 			}
-		case r.exact && gap > 0, !r.exact && (r.target-r.source)*r.count > max(0, start-at): // each source offset may have a copy
+		case r.exact && hole > 0, !r.exact && (r.target-r.source)*r.count > max(0, start-at): // each source offset may have a copy
 			add(at, end, true)
 		}
 		at = end

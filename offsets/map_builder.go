@@ -101,7 +101,7 @@ func (b *MapBuilder) addSeries(r series) {
 }
 
 // Add adds records that have consecutive offsets in both logs, starting at the given offsets. The caller guarantees
-// that no mirrored record lies between the end of the map and these offsets. With 0 records, Add adds only that gap.
+// that no mirrored record lies between the end of the map and these offsets. With 0 records, Add adds only that hole.
 // Offsets before the end of the map cut the map, as in MoveTo.
 func (b *MapBuilder) Add(source, target route.Offset, records int64) {
 	to := position{int64(source), int64(target)}
@@ -112,8 +112,8 @@ func (b *MapBuilder) Add(source, target route.Offset, records int64) {
 }
 
 // AddFilled is like Add, if the target has only markers between the end of the map and its offset. Markers that have the
-// offsets of a source gap count as records. A partition with identical offsets thus needs only one segment, which Thin
-// never makes inexact, and an offset inside a gap is translated to itself.
+// offsets of a source hole count as records. A partition with identical offsets thus needs only one segment, which Thin
+// never makes inexact, and an offset inside a hole is translated to itself.
 func (b *MapBuilder) AddFilled(source, target route.Offset, records int64) {
 	if first := route.Offset(max(b.end.source, b.end.target)); source == target && first < source {
 		source, target, records = first, first, records+int64(source-first)
@@ -223,7 +223,7 @@ func (b *MapBuilder) Thin(limit int) {
 
 // joinOld joins neighbouring series, in place, as long as the result is shorter than a fraction of its distance from
 // the end of the map. The records that a consumer reads again are thus a small part of its lag, and a long range
-// without gaps stays exact.
+// without holes stays exact.
 func joinOld(all []series, end position, fraction float64) []series {
 	joined := all[:1]
 	at := position{}.after(all[0].total())

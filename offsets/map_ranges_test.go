@@ -8,14 +8,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func TestNextForeignFindsEveryTargetGap(t *testing.T) {
+func TestNextForeignFindsEveryTargetHole(t *testing.T) {
 	t.Parallel()
 	var b MapBuilder
 	b.Add(0, 0, 3)
 	for i := range route.Offset(3) { // equal segments, which are stored as one series
 		b.Add(3+2*i, 4+3*i, 2)
 	}
-	b.Add(10, 12, 2)   // a source gap only
+	b.Add(10, 12, 2)   // a source hole only
 	b.Cover(14, 17, 2) // one of three target offsets has another record
 	b.Add(14, 17, 2)
 	c := Checkpoint{SourceOffset: 16, TargetOffset: 19}.WithMap(&b)

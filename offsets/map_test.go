@@ -29,8 +29,8 @@ func requireTranslation(t *testing.T, got Translation, offset route.Offset, prec
 	require.Equal(t, precision == Exact, got.Reason == "")
 }
 
-// withGaps has records at source offsets 0-9, 11-20, 22-31 and 40-44. Another producer wrote target offsets 30-36.
-func withGaps() Checkpoint {
+// withHoles has records at source offsets 0-9, 11-20, 22-31 and 40-44. Another producer wrote target offsets 30-36.
+func withHoles() Checkpoint {
 	var b MapBuilder
 	b.Add(0, 0, 10)
 	b.Add(11, 10, 10)
@@ -40,9 +40,9 @@ func withGaps() Checkpoint {
 	return at(&b)
 }
 
-func TestOffsetsInAndAroundGapsAreExact(t *testing.T) {
+func TestOffsetsInAndAroundHolesAreExact(t *testing.T) {
 	t.Parallel()
-	c := withGaps()
+	c := withHoles()
 	for source, target := range map[route.Offset]route.Offset{0: 0, 9: 9, 10: 10, 11: 10, 12: 11, 21: 20, 31: 29, 32: 37, 39: 37, 41: 38, 45: 42, 46: 42} {
 		require.Equal(t, exact(target), c.Translate(source), source)
 	}
@@ -60,12 +60,12 @@ func TestOffsetsInAndAroundGapsAreExact(t *testing.T) {
 // The encoding is a stored format. Changing it requires a new format version.
 func TestMapIsStored(t *testing.T) {
 	t.Parallel()
-	text, err := json.Marshal(withGaps())
+	text, err := json.Marshal(withHoles())
 	require.NoError(t, err)
 	require.Contains(t, string(text), `"offset_map":"AAApAAooLwgHAA=="`)
 	var read Checkpoint
 	require.NoError(t, json.Unmarshal(text, &read))
-	require.True(t, read.Equal(withGaps()))
+	require.True(t, read.Equal(withHoles()))
 	require.Error(t, json.Unmarshal([]byte(strings.Replace(string(text), `AAApAAooLwgHAA==`, `AAApAAooLwg=`, 1)), &read))
 }
 
@@ -133,9 +133,9 @@ func TestResetBackwardsUsesTheFirstCopyUntilTheSecondIsComplete(t *testing.T) {
 
 func TestResetAfterACrashUsesTheRecordsThatWereInFlight(t *testing.T) {
 	t.Parallel()
-	next := withGaps()
+	next := withHoles()
 	next.TargetOffset += 5
-	b := next.Continuing(withGaps()).MapBuilder()
+	b := next.Continuing(withHoles()).MapBuilder()
 	b.Add(46, 47, 2)
 	requireTranslation(t, at(&b).Translate(48), 42, Earlier)
 	b.Add(48, 49, 3)
@@ -149,10 +149,10 @@ func TestMapIsNotContinuedInAnotherLog(t *testing.T) {
 		"target topic":     func(c *Checkpoint) { c.TargetTopicID = route.TopicID{9} },
 		"target partition": func(c *Checkpoint) { c.Fingerprint += TargetMark + "1" },
 	} {
-		next := withGaps()
-		require.Equal(t, next, next.Continuing(withGaps()))
+		next := withHoles()
+		require.Equal(t, next, next.Continuing(withHoles()))
 		change(&next)
-		require.Equal(t, Translation{0, Earlier, ReasonApproximate}, next.Continuing(withGaps()).Translate(12), name)
+		require.Equal(t, Translation{0, Earlier, ReasonApproximate}, next.Continuing(withHoles()).Translate(12), name)
 	}
 }
 
@@ -166,8 +166,8 @@ func TestMapSize(t *testing.T) {
 
 	rng := rand.New(rand.NewPCG(1, 1))
 	var sources, targets []route.Offset
-	grow := func(gaps int) Checkpoint {
-		for range gaps {
+	grow := func(holes int) Checkpoint {
+		for range holes {
 			source, target := random.End()
 			source += 1 + route.Offset(rng.IntN(100))
 			sources, targets = append(sources, source), append(targets, target)
@@ -195,7 +195,7 @@ type history struct {
 	b       MapBuilder
 	records []copied
 	rewound bool // some records are on the target twice
-	// removed has the source offsets that a gap has covered. A record that was copied before a reset is gone there.
+	// removed has the source offsets that a hole has covered. A record that was copied before a reset is gone there.
 	removed map[route.Offset]bool
 }
 
@@ -206,24 +206,24 @@ func (h *history) step(t *rapid.T) {
 	source, target := h.b.End()
 	switch op := draw("operation", 19); {
 	case op < 14:
-		gap := draw("gap", 3)
+		hole := draw("hole", 3)
 		foreign := draw("foreign", 7) / 7
 		n := draw("records", 4)
 		for range 1 + draw("repeats", 3) {
-			for i := range gap {
+			for i := range hole {
 				h.removed[source+i] = true
 			}
 			for i := range n {
-				delete(h.removed, source+gap+i)
-				h.records = append(h.records, copied{source + gap + i, target + foreign + i})
+				delete(h.removed, source+hole+i)
+				h.records = append(h.records, copied{source + hole + i, target + foreign + i})
 			}
-			h.b.Add(source+gap, target+foreign, int64(n))
+			h.b.Add(source+hole, target+foreign, int64(n))
 			source, target = h.b.End()
 		}
 	case op < 16:
 		n := draw("records", 4)
 		for range n {
-			source, target = source+draw("gap", 2), target+draw("foreign", 1)
+			source, target = source+draw("hole", 2), target+draw("foreign", 1)
 			h.records = append(h.records, copied{source, target})
 			source, target = source+1, target+1
 		}
@@ -280,7 +280,7 @@ func reversedOf(c Checkpoint) Checkpoint {
 }
 
 func FuzzMap(f *testing.F) {
-	f.Add([]byte(withGaps().Map.encoded), int64(12))
+	f.Add([]byte(withHoles().Map.encoded), int64(12))
 	f.Add([]byte{9, 0, 0xfe, 0xff, 0xff, 0xff, 0x0f, 0x28, 3, 0, 5}, int64(1<<33))
 	f.Fuzz(func(t *testing.T, raw []byte, offset int64) {
 		text, err := Map{string(raw)}.MarshalText()

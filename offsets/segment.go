@@ -12,7 +12,7 @@ type segment struct {
 	source, target int64 // lengths of the two ranges
 	// records is the number of mirrored records. In a segment that is not exact, it is a lower bound.
 	records int64
-	// exact is true if the records have the last offsets of both ranges. The offsets before them are a gap: transaction
+	// exact is true if the records have the last offsets of both ranges. The offsets before them are a hole: transaction
 	// markers or removed records on the source, and records of other producers on the target.
 	exact bool
 }
@@ -69,10 +69,10 @@ func (r series) total() segment {
 // The encoding of a series starts with an unsigned varint. Its two low bits are one of these tags, and the other bits
 // are a number. docs/development/formats.md describes the encoding.
 const (
-	tagMarker  = 0 // the number of records after a source gap of one offset
-	tagGap     = 1 // the number of records; the length of the source gap follows
+	tagMarker  = 0 // the number of records after a source hole of one offset
+	tagHole    = 1 // the number of records; the length of the source hole follows
 	tagRepeat  = 2 // the count of the series; its segment follows
-	tagGeneral = 3 // twice the number of records, plus 1 if exact; the source gap and the target gap follow
+	tagGeneral = 3 // twice the number of records, plus 1 if exact; the source hole and the target hole follow
 
 	tagBits = 2
 )
@@ -90,16 +90,16 @@ func (r series) appendTo(b []byte) []byte {
 	if r.count > 1 {
 		b = appendNumbers(b, r.count<<tagBits|tagRepeat)
 	}
-	gap := r.source - r.records
+	hole := r.source - r.records
 	switch {
 	case !r.exact:
-		return appendNumbers(b, 2*r.records<<tagBits|tagGeneral, gap, r.target-r.records)
+		return appendNumbers(b, 2*r.records<<tagBits|tagGeneral, hole, r.target-r.records)
 	case r.target != r.records:
-		return appendNumbers(b, (2*r.records+1)<<tagBits|tagGeneral, gap, r.target-r.records)
-	case gap == 1:
+		return appendNumbers(b, (2*r.records+1)<<tagBits|tagGeneral, hole, r.target-r.records)
+	case hole == 1:
 		return appendNumbers(b, r.records<<tagBits|tagMarker)
 	}
-	return appendNumbers(b, r.records<<tagBits|tagGap, gap)
+	return appendNumbers(b, r.records<<tagBits|tagHole, hole)
 }
 
 func appendNumbers(b []byte, numbers ...int64) []byte {
@@ -148,7 +148,7 @@ func (d *decoder) series() series {
 	switch first & (1<<tagBits - 1) {
 	case tagMarker:
 		r.source = 1
-	case tagGap:
+	case tagHole:
 		r.source = d.offset()
 	case tagGeneral:
 		r.records, r.exact = r.records/2, r.records%2 == 1

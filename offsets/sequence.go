@@ -39,7 +39,7 @@ type Query struct {
 	ProducerEpoch int16
 	From          route.Offset // first target offset to scan, for QueryLog
 	Sequence      int32        // the checkpoint's sequence number; QueryResult.Stored covers the records from here on
-	Markers       bool         // also get the results for a lane that fills offset gaps
+	Markers       bool         // also get the results for a lane that fills holes
 }
 
 // RecordMark identifies a record without holding its content.
@@ -131,7 +131,7 @@ func (r *Run) Add(sequence int32, digest uint64) {
 // compares epochs for equality, so they can wrap around.
 func NextEpochWithoutID(epoch int16) int16 { return epoch%math.MaxInt16 + 1 }
 
-// MarkerID returns the producer ID of the abort markers that fill the offset gaps between the records of a producer ID.
+// MarkerID returns the producer ID of the abort markers that fill the holes between the records of a producer ID.
 // Kafka allocates IDs upwards from 0, so no client has the result.
 //
 // The markers must not have the ID of the records. If the broker had expired that ID, a marker would create a producer

@@ -187,7 +187,7 @@ func (l *link) serve(ctx context.Context, conn *wire.Conn) {
 	defer linger.Stop()
 	var gather gatherer
 	for l.waitToSend(ctx, conn, linger) {
-		if !l.forMarkers { // a lane passes one offset gap per round trip, so a delay would lower its rate
+		if !l.forMarkers { // a lane passes one hole per round trip, so a delay would lower its rate
 			gather.wait(ctx, l.p.cfg.Gather)
 		}
 		r := l.build(conn)
@@ -242,7 +242,7 @@ func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Tim
 }
 
 // A connection for markers has at most maxSmallRequests in flight, if their mean size is below smallRequestBytes. The broker
-// processes them one by one, and every offset gap waits for all of them. With the limit, more lanes share each request.
+// processes them one by one, and every hole waits for all of them. With the limit, more lanes share each request.
 const (
 	maxSmallRequests  = 8
 	smallRequestBytes = 8 << 10

@@ -198,7 +198,7 @@ func (p *Producer) Run(ctx context.Context) error {
 }
 
 // linkKey identifies a shared connection. Lanes that have sent markers share a second connection to each broker. They wait
-// for a response at every offset gap, and would otherwise wait each time for the megabytes that other lanes have in flight.
+// for a response at every hole, and would otherwise wait each time for the megabytes that other lanes have in flight.
 type linkKey struct {
 	broker  int32
 	markers bool

@@ -19,7 +19,7 @@ const (
 	readLogBytes    = 1 << 20
 	maxReads        = 4               // concurrent log scans per broker; they do not count toward the memory budget
 	scanTimeLimit   = 5 * time.Second // time limit for one scan of a log; the next query continues the scan
-	maxMarkerRanges = 1 << 16         // bounds the memory of a scan; a partition passes fewer gaps between two commits
+	maxMarkerRanges = 1 << 16         // bounds the memory of a scan; a partition passes fewer holes between two commits
 )
 
 // logQuery is a producer state query that must be answered by scanning the target log. It also holds the partial

@@ -92,7 +92,7 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 	const maxDoublings = 5
 	switch elapsed := time.Since(c.attemptStart); {
 	case c.attemptStart.IsZero():
-		// A previous owner may have lowered the config and appended a marker. Each marker takes one offset of the gap, so
+		// A previous owner may have lowered the config and appended a marker. Each marker takes one offset of the hole, so
 		// the first attempt of a new owner appends no second marker.
 		c.attemptStart = time.Now()
 		c.lagChanged = true
@@ -124,7 +124,7 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 	if !settled || c.rolled {
 		return err
 	}
-	// If the gap has no offset left, another marker shifts the next records. It is appended only after maxDoublings attempts.
+	// If the hole has no offset left, another marker shifts the next records. It is appended only after maxDoublings attempts.
 	if c.seen.marked && c.attempts < maxDoublings {
 		if next, err := c.nextRecord(ctx, log.End+1); err != nil || next <= log.End {
 			c.rolled = err == nil

@@ -27,7 +27,7 @@ var errRoundEnded = errors.New("the round has ended")
 
 // copier is the job of a compacted partition. It copies the source's records, with a filler at each missing offset:
 //
-//	records and fillers in producer epoch 0 │ the last filler, in epoch 1 │ markers │ the rest of the gap
+//	records and fillers in producer epoch 0 │ the last filler, in epoch 1 │ markers │ the rest of the hole
 //	▲ From                                  ▲ CopyTo
 //
 // All fillers are tombstones of one key that no application uses. The log cleaner removes them as older versions of the
@@ -127,7 +127,7 @@ func (c *copier) openSource(ctx context.Context) (logscan.Source, error) {
 		err = fmt.Errorf("source: %w", err)
 	}
 	source := logscan.Source{Log: log}
-	if c.Records != nil { // a record on which the handler fails is not a gap; the lane reports the error
+	if c.Records != nil { // a record on which the handler fails is not a hole; the lane reports the error
 		source.Records = func(r *batch.Record) (batch.Verdict, error) {
 			if verdict, err := c.Records(r); err == nil {
 				return verdict, nil

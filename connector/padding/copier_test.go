@@ -51,7 +51,7 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 	}
 	require.NoError(t, k.Client(t).ProduceSync(t.Context(), records...).FirstErr())
 	manual := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	// A filter makes the gaps. The record at the offset rejected loses its key.
+	// A filter makes the holes. The record at the offset rejected loses its key.
 	newCopy := func(t *testing.T, rejected route.Offset) *rig {
 		t.Helper()
 		target := kafkatest.Name(t, "target")
@@ -92,7 +92,7 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 		require.Zero(t, denied.CopyTo)
 		require.NotEmpty(t, denied.Reason)
 		r.task.Records = nil
-		require.Zero(t, r.start(t, nil).result(t), "no gaps")
+		require.Zero(t, r.start(t, nil).result(t), "no holes")
 		r.requireLog(t, 0, 0)
 	})
 	t.Run("target with records", func(t *testing.T) {

@@ -126,7 +126,7 @@ type Result struct {
 // Progress describes a padding that has not ended.
 type Progress struct {
 	From, Reached, To route.Offset
-	// Surveying is set while the gaps of the source are estimated, and Cleaning while the padding waits for the log cleaner.
+	// Surveying is set while the holes of the source are estimated, and Cleaning while the padding waits for the log cleaner.
 	Surveying, Cleaning bool
 	// Postponed is set while the log cleaner is not triggered, because other partitions of the topic are copying old records.
 	Postponed bool

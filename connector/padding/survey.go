@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// MinMissingOffsets and MinGaps are the thresholds for copying a compacted partition with fillers. Below both, the
+	// MinMissingOffsets and MinHoles are the thresholds for copying a compacted partition with fillers. Below both, the
 	// lane's markers are faster than a wait for the log cleaner.
 	MinMissingOffsets = 100_000
-	// MinGaps counts ranges of missing offsets. Each costs a lane one round trip.
-	MinGaps = 5_000
+	// MinHoles counts ranges of missing offsets. Each costs a lane one round trip.
+	MinHoles = 5_000
 	// CompactedOffsetsPerSecond is a cautious estimate of the rate at which fillers are appended and cleaned.
 	CompactedOffsetsPerSecond = 200_000
 
-	// The copy ends in a gap, and leaves some of its offsets for the last filler and the markers that roll the segment.
+	// The copy ends in a hole, and leaves some of its offsets for the last filler and the markers that roll the segment.
 	minReserve, maxReserve = 4, 32
 	// A survey reads this many samples of an offset range, with this many records each.
 	samples, sampleRecords = 16, 1000
@@ -40,18 +40,18 @@ func (c *copier) survey(ctx context.Context, target logscan.Log) (Result, error)
 		return result, err
 	}
 	found, err := c.sample(ctx, source, c.To, source.End)
-	if err != nil || found.missing < MinMissingOffsets && found.gaps < MinGaps {
+	if err != nil || found.missing < MinMissingOffsets && found.holes < MinHoles {
 		return result, err
 	}
 	var copyTo route.Offset
-	for found.copyTo > 0 { // the unread offsets after the last gap may have more gaps
+	for found.copyTo > 0 { // the unread offsets after the last hole may have more holes
 		copyTo = found.copyTo
 		if found, err = c.sample(ctx, source, found.unreadFrom, found.unreadTo); err != nil {
 			return result, err
 		}
 	}
 	if err = c.checkTarget(ctx, target); status.IsHalt(err) || wire.MarkersRefused(err) {
-		result.Reason = "the gaps of the compacted partition cannot be padded with filler records: " + err.Error()
+		result.Reason = "the holes of the compacted partition cannot be padded with filler records: " + err.Error()
 		return result, nil
 	}
 	if err != nil || copyTo <= c.To {
@@ -88,15 +88,15 @@ func (c *copier) checkTarget(ctx context.Context, target logscan.Log) error {
 	return c.deps.Policies.CheckCompactionLag(ctx, c.Target.Topic)
 }
 
-// estimate describes the gaps in a range of source offsets.
+// estimate describes the holes in a range of source offsets.
 type estimate struct {
-	missing, gaps float64
-	// copyTo is an offset in the last sampled gap that is large enough to end the copy, or 0. The offsets from unreadFrom
+	missing, holes float64
+	// copyTo is an offset in the last sampled hole that is large enough to end the copy, or 0. The offsets from unreadFrom
 	// to unreadTo lie between that sample and the next one.
 	copyTo, unreadFrom, unreadTo route.Offset
 }
 
-// sample reads evenly spaced parts of a range, so that a large partition without gaps is not read twice. It stops at a
+// sample reads evenly spaced parts of a range, so that a large partition without holes is not read twice. It stops at a
 // record that is younger than min.compaction.lag.ms, because the log cleaner would skip the segment with that record.
 func (c *copier) sample(ctx context.Context, source logscan.Source, from, to route.Offset) (e estimate, err error) {
 	cleanable := c.cleanableBefore()
@@ -104,13 +104,13 @@ func (c *copier) sample(ctx context.Context, source logscan.Source, from, to rou
 	for at := max(from, source.Start); at < to && !young; {
 		next := at
 		records := 0
-		gaps := 0
+		holes := 0
 		before := e.copyTo
 		reach := func(offset route.Offset) {
 			if offset-next >= minReserve {
 				e.copyTo = max(next, offset-maxReserve)
 			}
-			gaps += int(min(1, offset-next))
+			holes += int(min(1, offset-next))
 			next = offset
 		}
 		if _, err = source.EachRecord(ctx, at, to, func(r *batch.Record) bool {
@@ -128,7 +128,7 @@ func (c *copier) sample(ctx context.Context, source logscan.Source, from, to rou
 		end := min(to, max(next, at+(to-from)/samples))
 		scale := float64(end-at) / float64(next-at)
 		e.missing = e.missing + scale*float64(int(next-at)-records)
-		e.gaps = e.gaps + scale*float64(gaps)
+		e.holes = e.holes + scale*float64(holes)
 		at = end
 		if e.copyTo != before {
 			e.unreadFrom, e.unreadTo = next-1, end // the next sample sees whether the last record was young

@@ -25,7 +25,7 @@ type decision struct {
 	next           offsets.Checkpoint // the checkpoint that is being computed; not valid after an error
 	sourceReplaced bool               // the source topic was recreated, even if it has no topic ID that shows it
 	repeatsStrays  bool               // a reset copies records again that reached a recreated target topic (see locateTarget)
-	hasGaps        bool               // copying resumes after records on the target that may have markers between them
+	hasHoles       bool               // copying resumes after records on the target that may have markers between them
 	onStored       []func()           // run after next has been stored in a new epoch
 }
 

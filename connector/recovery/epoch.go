@@ -132,9 +132,9 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if !d.sourceReplaced {
 		d.next = d.next.Continuing(d.at)
 	}
-	// The map is lost, and equal end offsets do not prove identical offsets: a later gap may have absorbed a surplus marker.
+	// The map is lost, and equal end offsets do not prove identical offsets: a later hole may have absorbed a surplus marker.
 	// Without a record in its first segment, the map would look like the result of a padding.
-	if d.hasGaps && d.cfg.PreserveOffsets && d.next.Map == (offsets.Map{}) {
+	if d.hasHoles && d.cfg.PreserveOffsets && d.next.Map == (offsets.Map{}) {
 		var unknown offsets.MapBuilder
 		unknown.Cover(d.next.SourceOffset, d.next.TargetOffset, 1)
 		d.next = d.next.WithMap(&unknown)

@@ -130,7 +130,7 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 	}
 	d.reposition(result.resume)
 	d.next.TargetOffset = result.targetEnd
-	d.hasGaps = result.tail.Found && !result.dense
+	d.hasHoles = result.tail.Found && !result.dense
 	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
 		return result, nil
 	}

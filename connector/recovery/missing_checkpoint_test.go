@@ -64,7 +64,7 @@ func TestPaddingDoesNotEraseAnUnknownOffsetMap(t *testing.T) {
 	f.cfg.PreserveOffsets, f.pair.Configs = true, map[string]string{"cleanup.policy": "compact"}
 	d := f.decision(f.at, mirror.EpochBump{})
 	d.sourceEnds = map[route.Partition]route.Offset{d.source: 1_000_000}
-	d.hasGaps, d.sourceReplaced = true, true // the new epoch inherits no map, as after a lost checkpoint
+	d.hasHoles, d.sourceReplaced = true, true // the new epoch inherits no map, as after a lost checkpoint
 	require.NoError(t, d.bumpEpoch(t.Context()))
 	require.Zero(t, f.load().Padding)
 	require.True(t, f.load().Map.HasRecords())

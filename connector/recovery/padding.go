@@ -35,9 +35,9 @@ func (a *attempt) mayPad(c offsets.Checkpoint) bool {
 	return a.cfg.PreserveOffsets && unused && c.TargetOffset <= c.SourceOffset && !a.pair.SharesTarget(c.Partition)
 }
 
-// mayHaveManyGaps reports whether the target topic is compacted, and the source has enough offsets after a checkpoint to
-// reach a threshold for fillers. The padding then estimates the gaps in the background.
-func (a *attempt) mayHaveManyGaps(ctx context.Context, c offsets.Checkpoint) bool {
+// mayHaveManyHoles reports whether the target topic is compacted, and the source has enough offsets after a checkpoint to
+// reach a threshold for fillers. The padding then estimates the holes in the background.
+func (a *attempt) mayHaveManyHoles(ctx context.Context, c offsets.Checkpoint) bool {
 	if !topicconfig.Compacts(a.pair.Configs) {
 		return false
 	}
@@ -45,13 +45,13 @@ func (a *attempt) mayHaveManyGaps(ctx context.Context, c offsets.Checkpoint) boo
 		a.sourceEnds, _, _ = a.deps.Source.EndOffsets(ctx, a.allSourcePartitions(), false)
 	}
 	end, known := a.sourceEnds[c.Partition]
-	return !known || end-c.SourceOffset >= 2*padding.MinGaps
+	return !known || end-c.SourceOffset >= 2*padding.MinHoles
 }
 
 // withPadding returns the form in which the first checkpoint of a producer epoch is stored. The padding is part of the
 // same write, so no reader ever sees offsets that the padding is about to change.
 func (a *attempt) withPadding(ctx context.Context, c offsets.Checkpoint) (offsets.Checkpoint, error) {
-	if !a.mayPad(c) || c.TargetOffset == c.SourceOffset && !a.mayHaveManyGaps(ctx, c) {
+	if !a.mayPad(c) || c.TargetOffset == c.SourceOffset && !a.mayHaveManyHoles(ctx, c) {
 		return c, nil
 	}
 	if a.fillerProducerID == nil { // a broker tracks sequence numbers by partition, so a topic's partitions share the ID
@@ -162,7 +162,7 @@ func (d *decision) finishPadding(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The padding up to the start offset can be followed by a padding of the gaps.
+	// The padding up to the start offset can be followed by a padding of the holes.
 	leading := d.at.Padding.CopyTo == 0 && cancel == ""
 	next := afterPadding(d.at, result)
 	again := leading && (result.Again || result.Reason == "")

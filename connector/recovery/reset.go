@@ -140,7 +140,7 @@ func (d *decision) locateTarget(ctx context.Context) error {
 			Source: d.source,
 			Target: d.target,
 			Reason: fmt.Sprintf(
-				"the record at target offset %d was written after the target had lost records, so resuming after it would leave a gap", found.tail.Offset),
+				"the record at target offset %d was written after the target had lost records, so resuming after it would skip the lost records", found.tail.Offset),
 		}
 	}
 	// Copy everything again, but never move forward. If the source has deleted records that follow the checkpoint, the

@@ -31,7 +31,7 @@ func TestStrayRecordsDifferFromAnOutdatedCheckpoint(t *testing.T) {
 		"a later epoch has copied it anew": {id: id, tail: last(id, 3, 59, 59), resume: 60, recreated: true},
 		"another producer":                 {id: id, tail: last(8, 2, 59, 9), resume: 210, recreated: true},
 		"a batch in a recreated topic":     {id: id, tail: last(id, 2, 59, 9), resume: 210, want: 10},
-		"a batch after a gap":              {id: id, tail: last(id, 2, 59, 104), resume: 210, want: 10},
+		"a batch after a sequence jump":    {id: id, tail: last(id, 2, 59, 104), resume: 210, want: 10},
 		"at least once, outdated":          {id: -1, tail: last(-1, -1, -1, 109), resume: 210},
 		"at least once, end is lost":       {id: -1, tail: last(-1, -1, -1, 89), resume: 190},
 		"at least once, recreated":         {id: -1, tail: last(-1, -1, -1, 9), resume: 210, want: 10},

@@ -156,7 +156,7 @@ type attempt struct {
 
 	topicProducerID  *int64                           // see firstProducerID
 	fillerProducerID *int64                           // see withPadding
-	sourceEnds       map[route.Partition]route.Offset // see mayHaveManyGaps
+	sourceEnds       map[route.Partition]route.Offset // see mayHaveManyHoles
 	producers        func() (knownProducers, error)   // loads the route's producer IDs on the first call
 	searchDeadline   time.Time                        // when Resolve stops waiting for log searches; zero before the first wait
 }

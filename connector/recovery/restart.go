@@ -79,7 +79,7 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 // again which records the target has.
 //
 // All three causes need a new epoch. A sequence number counts the records since the checkpoint, and the broker accepts no
-// gap in the sequence. A skipped or deleted record therefore shifts all later sequence numbers, while a paused previous
+// jump in the sequence. A skipped or deleted record therefore shifts all later sequence numbers, while a paused previous
 // owner still uses the old numbers (ADR 13). And a broker before KIP-360 rejects a producer ID that it has forgotten with
 // UNKNOWN_PRODUCER_ID, unless the batch has sequence 0.
 func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.EpochBump) error {

@@ -70,7 +70,7 @@ func (r *round) consumedCopies(ctx context.Context) (originals []string, furthes
 			active.Groups[name] = listed
 		}
 		for p, c := range fetched.Offsets {
-			if r.target.markers[name][p] == nil {
+			if r.target.syncRecords[name][p] == nil {
 				furthest[p] = max(furthest[p], c.Offset)
 				copies[p.Topic] = true
 			}
@@ -155,7 +155,7 @@ func (r *round) addCopies(ctx context.Context, names map[string]bool) {
 // keepReversed adds the row for an offset in a copy while the source is down, if an earlier translation is still on the
 // target and skips nothing. The offset maps are on the source, so the offset cannot be translated again.
 func (p *plan) keepReversed(source route.Partition, c commit) bool {
-	for target, m := range p.target.markers[p.name] {
+	for target, m := range p.target.syncRecords[p.name] {
 		if m.reversed && len(m.sources) == 1 && m.sources[0].partition == source && m.sources[0].offset <= c.offset && !m.outdated {
 			p.addRow(source, m.offset, Result{State: Earlier, Reason: reasonStale}, Effect{Repeats: Unknown})
 			row := &p.rows[len(p.rows)-1]

@@ -12,14 +12,14 @@ import (
 // situation is everything that the decision for one group and one target partition depends on.
 type situation struct {
 	// want holds the source offsets and their translation, which is inside the target's log.
-	want       marker
+	want       syncRecord
 	logEnd     route.Offset // of the target partition
 	incomplete bool         // the target lacks records that the group has not read
 
 	current route.Offset // the group's offset on the target; route.NoOffset if it has none
-	written *marker      // the marker of current; nil if group sync did not commit it
-	// lastWritten is the latest marker that this leader has seen on the partition, even if it has been replaced since.
-	lastWritten *marker
+	written *syncRecord  // the sync record of current; nil if group sync did not commit it
+	// lastWritten is the latest sync record that this leader has seen on the partition, even if it has been replaced since.
+	lastWritten *syncRecord
 
 	refresh time.Duration // the age at which an unchanged offset is committed again
 	force   bool          // replace the offset, even if another client committed it
@@ -27,8 +27,8 @@ type situation struct {
 
 // decision is the outcome for one group and one target partition.
 type decision struct {
-	result  marker // the group's offset on the target after the round; valid if problem is empty
-	commit  bool   // result must be committed
+	result  syncRecord // the group's offset on the target after the round; valid if problem is empty
+	commit  bool       // result must be committed
 	problem Problem
 }
 
@@ -74,8 +74,8 @@ func decideAfterConsumer(s *situation) decision {
 	return decision{result: s.want, commit: s.current < s.want.offset}
 }
 
-// sameRoute reports whether two markers describe offsets of the same source cluster and topic.
-func sameRoute(written, want *marker) bool {
+// sameRoute reports whether two sync records describe offsets of the same source cluster and topic.
+func sameRoute(written, want *syncRecord) bool {
 	shared := func(a sourceOffset) bool {
 		return slices.ContainsFunc(want.sources, func(b sourceOffset) bool { return a.partition.Topic == b.partition.Topic })
 	}
@@ -84,7 +84,7 @@ func sameRoute(written, want *marker) bool {
 
 // rewound reports whether the written offset may skip records that the group now needs. That is the case if a source
 // offset has decreased, or if the written offset did not take a source partition into account.
-func rewound(written, want *marker) bool {
+func rewound(written, want *syncRecord) bool {
 	return written.outdated || !slices.EqualFunc(written.sources, want.sources, func(before, now sourceOffset) bool {
 		return before.partition == now.partition && before.topicID == now.topicID && before.offset <= now.offset
 	})

@@ -38,12 +38,12 @@ type fakeCluster struct {
 	producerErrs map[string]error
 	hangs        bool // List waits until its context ends
 
-	err              error            // fails all requests
-	groupErrs        map[string]error // fails the requests of a group, which is then not listed
-	commitErr        error            // fails the commits of the synced groups
-	markerErr        error            // fails the commits of the markers
-	retention        time.Duration
-	commits, markers int // the numbers of committed offsets and markers
+	err                  error            // fails all requests
+	groupErrs            map[string]error // fails the requests of a group, which is then not listed
+	commitErr            error            // fails the commits of the synced groups
+	syncRecordErr        error            // fails the commits of the sync records
+	retention            time.Duration
+	commits, syncRecords int // the numbers of committed offsets and sync records
 }
 
 func newFakeCluster(id string, partitions int) *fakeCluster {
@@ -116,7 +116,7 @@ func (c *fakeCluster) Commit(_ context.Context, commits map[string]groups.Offset
 		for p, committed := range all {
 			err, count := c.commitErr, &c.commits
 			if strings.HasPrefix(name, lineage.SyncPrefix) {
-				err, count = c.markerErr, &c.markers
+				err, count = c.syncRecordErr, &c.syncRecords
 			}
 			if err != nil {
 				failures[name][p] = err

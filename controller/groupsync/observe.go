@@ -45,8 +45,8 @@ func (r *round) observe(result *Status) {
 	for _, pattern := range t.unmatched {
 		conditions = append(conditions, status.GroupPatternUnmatched.Of(status.ScopeGroup, pattern.Text, pattern.String()))
 	}
-	if r.markersDenied != nil {
-		conditions = append(conditions, status.GroupSyncFailed.OfRoute("the next leader cannot recognize the synced offsets: "+r.markersDenied.Error()))
+	if r.syncRecordsDenied != nil {
+		conditions = append(conditions, status.GroupSyncFailed.OfRoute("the next leader cannot recognize the synced offsets: "+r.syncRecordsDenied.Error()))
 	}
 	if t.purgeErr != nil {
 		conditions = append(conditions, status.CopiesNotPurged.OfRoute(t.purgeErr.Error()))

@@ -30,14 +30,14 @@ type plan struct {
 
 	stale bool // the source offsets are the last known ones
 
-	rows    []Partition
-	commits groups.Offsets
-	markers markers // the markers of the commits
+	rows        []Partition
+	commits     groups.Offsets
+	syncRecords syncRecords // the sync records of the commits
 }
 
 // plan decides about all offsets of a group.
 func (r *round) plan(name string) *plan {
-	p := &plan{round: r, name: name, memory: r.term.groups[name], commits: groups.Offsets{}, markers: markers{}}
+	p := &plan{round: r, name: name, memory: r.term.groups[name], commits: groups.Offsets{}, syncRecords: syncRecords{}}
 	var err error
 	if p.onTarget, err = r.target.group(name); err != nil {
 		p.obstacle = failure(TargetUnavailable, err)
@@ -101,7 +101,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	s := situation{current: route.NoOffset, refresh: p.term.refresh, force: p.req.forces(p.name, sources[0].Topic)}
 	if current, exists := p.onTarget[target]; exists {
 		s.current = current.Offset
-		s.written = p.target.markers[p.name][target]
+		s.written = p.target.syncRecords[p.name][target]
 		if s.written != nil {
 			p.memory.written[target] = s.written
 		}
@@ -175,7 +175,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 
 // addCommit adds the commit of a decision, if the offset or its metadata must change. It reports whether the application
 // loses its metadata.
-func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *decision, written *marker) (dropped bool) {
+func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *decision, written *syncRecord) (dropped bool) {
 	committed := groups.Committed{Offset: d.result.offset}
 	m := d.result
 	committed.Metadata, dropped = p.metadataFor(target, sources, committed.Offset)
@@ -188,7 +188,7 @@ func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *d
 	}
 	if d.commit || written != nil && (m.id != written.id || m.streams != written.streams || m.dropped != written.dropped) {
 		p.commits[target] = committed
-		p.markers[target] = &m
+		p.syncRecords[target] = &m
 	}
 	return dropped
 }
@@ -240,7 +240,7 @@ func (p *plan) translate(sources []route.Partition, s *situation) ([]offsets.Tra
 // finish applies the result of the commits to the rows, and stores the rows in the group's memory.
 func (p *plan) finish(failures groups.Failures) {
 	m := p.memory
-	for target, written := range p.markers {
+	for target, written := range p.syncRecords {
 		if failures[target] == nil {
 			m.written[target] = written
 		}

@@ -60,7 +60,7 @@ func (r *round) purgeLimit(source route.Partition) route.Offset {
 		return 0
 	}
 	// The last copy stays. A takeover and a cutover read it to prove that the target has not lost records. If a
-	// marker that fills an offset gap follows the last copy, only that marker stays.
+	// marker that fills a hole follows the last copy, only that marker stays.
 	limit := min(c.Translate(log.Start).Offset, c.TargetOffset-1)
 	if first, n := s.gaps.onTarget.within(s.targetLog.Start, limit); n != 0 { // the operator may still export the gap
 		return first
@@ -73,8 +73,8 @@ func (r *round) purgeLimit(source route.Partition) route.Offset {
 func (r *round) readOnTarget(names []string, target route.Partition, plans map[string]*plan) (read route.Offset) {
 	for _, name := range names {
 		offset := r.target.offsets[name].Offsets[target].Offset
-		if p := plans[name]; p != nil && p.markers[target] != nil { // the round may have rewound the group
-			offset = min(offset, p.markers[target].offset)
+		if p := plans[name]; p != nil && p.syncRecords[target] != nil { // the round may have rewound the group
+			offset = min(offset, p.syncRecords[target].offset)
 		}
 		read = max(read, offset)
 	}

@@ -24,7 +24,7 @@ type memory struct {
 	application
 
 	commits  map[route.Partition]commit // the last known source offsets; nil if they have never been read
-	written  markers                    // the latest markers that were seen, even if they no longer apply
+	written  syncRecords                // the latest sync records that were seen, even if they no longer apply
 	results  results
 	current  time.Time   // when the group was last handled without a failure, or first seen
 	assigned []string    // the topics of its members, when the group last had members on the source
@@ -47,12 +47,12 @@ type commit struct {
 
 // side is what one round has read from one cluster.
 type side struct {
-	listing   groups.Listing
-	err       error // the cluster is unreachable
-	offsets   map[string]groups.Fetched
-	markers   map[string]markers // by group: the markers of the offsets that group sync has committed
-	topics    map[string]groups.Topic
-	topicsErr error
+	listing     groups.Listing
+	err         error // the cluster is unreachable
+	offsets     map[string]groups.Fetched
+	syncRecords map[string]syncRecords // by group: the sync records of the offsets that group sync has committed
+	topics      map[string]groups.Topic
+	topicsErr   error
 }
 
 func (s *side) list(ctx context.Context, c Cluster) {
@@ -94,20 +94,20 @@ type round struct {
 	req   Request
 	start time.Time
 
-	assigned        map[string][]string // by group: the topics of its members on the source
-	names           []string            // the groups of this round, sorted
-	source, target  side
-	topics          map[string]Topic // the mirrored topics on which the groups have offsets
-	checkpoints     map[route.Partition]offsets.Checkpoint
-	loadErr         error
-	dependencies    side // the topics on which new commits depend, described before the checkpoints are read
-	applicationsErr error
-	markersDenied   error
-	originals       []string // see consumedCopies
-	cutovers        Cutovers
-	cutoversErr     error
-	partitions      map[route.Partition]*sourcePartition // filled on demand
-	inexact         map[refinement]bool
+	assigned          map[string][]string // by group: the topics of its members on the source
+	names             []string            // the groups of this round, sorted
+	source, target    side
+	topics            map[string]Topic // the mirrored topics on which the groups have offsets
+	checkpoints       map[route.Partition]offsets.Checkpoint
+	loadErr           error
+	dependencies      side // the topics on which new commits depend, described before the checkpoints are read
+	applicationsErr   error
+	syncRecordsDenied error
+	originals         []string // see consumedCopies
+	cutovers          Cutovers
+	cutoversErr       error
+	partitions        map[route.Partition]*sourcePartition // filled on demand
+	inexact           map[refinement]bool
 }
 
 // run reads both clusters, and commits the offsets that have to change.
@@ -165,13 +165,13 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	r.term.refiner.request(r.inexact, r.source.err == nil)
 }
 
-// fetchSource reads the groups on the source. Only the target of another route has markers, and it also has lineage records.
+// fetchSource reads the groups on the source. Only the target of another route has sync records, and it also has lineage records.
 func (r *round) fetchSource(ctx context.Context) {
 	r.readAssignments(ctx)
 	r.source.fetch(ctx, r.deps.Source, r.names)
 	for name := range r.source.listing.Groups {
 		if strings.HasPrefix(name, lineage.GroupPrefix) {
-			r.source.fetchMarkers(ctx, r.deps.Source, func(string) markers { return nil })
+			r.source.fetchSyncRecords(ctx, r.deps.Source, func(string) syncRecords { return nil })
 			return
 		}
 	}
@@ -179,7 +179,7 @@ func (r *round) fetchSource(ctx context.Context) {
 
 func (r *round) fetchTarget(ctx context.Context, names []string) {
 	r.target.fetch(ctx, r.deps.Target, names)
-	r.target.fetchMarkers(ctx, r.deps.Target, func(group string) markers {
+	r.target.fetchSyncRecords(ctx, r.deps.Target, func(group string) syncRecords {
 		if m := r.term.groups[group]; m != nil {
 			return m.written
 		}
@@ -245,7 +245,7 @@ func (r *round) candidates() []string {
 func (r *round) track(name string) bool {
 	m := r.term.groups[name]
 	if m == nil {
-		m = &memory{current: r.start, written: markers{}, results: results{advanced: r.start}, reported: reported{}}
+		m = &memory{current: r.start, written: syncRecords{}, results: results{advanced: r.start}, reported: reported{}}
 		m.named = r.cfg.Groups.Outputs(name)
 		m.unknown = "its topics have not been read from the source"
 	}
@@ -275,14 +275,14 @@ func (r *round) track(name string) bool {
 	return tracked
 }
 
-// restore recovers the source offsets that the memory of a group lacks from the markers on the target. Unless all is set,
+// restore recovers the source offsets that the memory of a group lacks from the sync records on the target. Unless all is set,
 // it recovers only those of promoted topics.
 func (r *round) restore(name string, m *memory, all bool) {
 	if !all && len(r.cutovers.Promoted) == 0 {
 		return
 	}
 	onTarget, _ := r.target.group(name)
-	for target, written := range r.target.markers[name] {
+	for target, written := range r.target.syncRecords[name] {
 		if r.source.err == nil && written.cluster != digest(r.source.listing.ClusterID) {
 			continue
 		}
@@ -460,7 +460,7 @@ func (r *round) remember(name string) {
 		c := r.partition(p).template
 		c.offset = committed.Offset
 		c.metadata = committed.Metadata
-		if written := r.source.markers[name][p]; written != nil {
+		if written := r.source.syncRecords[name][p]; written != nil {
 			c.origin = written.origin
 			c.synced = true
 		}

@@ -28,7 +28,7 @@ func TestUnchangedOffsetIsCommittedOnlyBeforeItExpires(t *testing.T) {
 		time.Sleep(59 * time.Second)
 		r.restart()
 		r.expect(50, Exact)
-		require.Equal(t, [2]int{1, 1}, [2]int{r.target.commits, r.target.markers})
+		require.Equal(t, [2]int{1, 1}, [2]int{r.target.commits, r.target.syncRecords})
 		time.Sleep(time.Second)
 		r.source.err = errDown
 		r.expect(50, SourceUnavailable)
@@ -67,24 +67,24 @@ func TestResetOnTargetIsKeptUntilGroupMovesOnSource(t *testing.T) {
 	r.expect(51, Exact)
 	r.source.commit("billing", orders(0), 152)
 	r.expect(52, Exact)
-	r.target.commit("billing", orders(0), 51) // the marker still names this offset as the previous one
+	r.target.commit("billing", orders(0), 51) // the sync record still names this offset as the previous one
 	r.expect(51, TargetOffsetWins)
 }
 
-func TestOffsetsAreSyncedWithoutTheACLForMarkers(t *testing.T) {
+func TestOffsetsAreSyncedWithoutTheACLForSyncRecords(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.target.markerErr = kerr.GroupAuthorizationFailed
+	r.target.syncRecordErr = kerr.GroupAuthorizationFailed
 	r.expect(50, Exact)
 	r.source.commit("billing", orders(0), 120)
 	for range 2 {
 		r.expect(20, Exact)
 		require.Equal(t, []status.Code{status.GroupSyncFailed}, r.codes())
 	}
-	r.target.markerErr = nil
+	r.target.syncRecordErr = nil
 	r.expect(20, Exact)
 	require.Empty(t, r.codes())
-	require.Equal(t, 1, r.target.markers)
+	require.Equal(t, 1, r.target.syncRecords)
 }
 
 func TestConsumerMayReturnToTheOffsetBeforeARewind(t *testing.T) {
@@ -98,7 +98,7 @@ func TestConsumerMayReturnToTheOffsetBeforeARewind(t *testing.T) {
 	r.expect(50, TargetOffsetWins)
 }
 
-func TestOffsetStaysSyncedIfOnlyItsMarkerIsCommitted(t *testing.T) {
+func TestOffsetStaysSyncedIfOnlyItsSyncRecordIsCommitted(t *testing.T) {
 	t.Parallel()
 	for _, next := range []route.Offset{120, 170} {
 		r := newRig(t)
@@ -141,7 +141,7 @@ func TestClampedGroupIsCorrectedAfterRestartWithoutSource(t *testing.T) {
 	r := newRig(t)
 	r.source.commit("billing", orders(0), 250)
 	r.expect(100, Earlier)
-	r.source.commit("billing", orders(0), 270) // the target offset stays the same, but the marker must change
+	r.source.commit("billing", orders(0), 270) // the target offset stays the same, but the sync record must change
 	r.expect(100, Earlier)
 	r.source.err, r.topic.Partitions = errDown, 0
 	r.restart()
@@ -169,18 +169,18 @@ func TestObstaclesLeaveTargetOffsetUnchanged(t *testing.T) {
 		change func(*rig)
 		want   Problem
 	}{
-		"offset beyond the source": {func(r *rig) { r.source.commit("billing", orders(0), 1001) }, BeyondSourceEnd},
-		"source recreated":         {func(r *rig) { recreate(r.source) }, LogChanged},
-		"source truncated":         {func(r *rig) { r.source.topics["orders"].Logs[0].End = 180 }, LogChanged},
-		"target recreated":         {func(r *rig) { recreate(r.target) }, LogChanged},
-		"target truncated":         {func(r *rig) { r.target.topics["orders"].Logs[0].End = 99 }, LogChanged},
-		"target without leader":    {func(r *rig) { r.target.topics["orders"].Logs[0].Err = kerr.LeaderNotAvailable }, TargetUnavailable},
-		"target down":              {func(r *rig) { r.target.err = errDown }, TargetUnavailable},
-		"no Read on the target":    {func(r *rig) { r.target.commitErr = kerr.GroupAuthorizationFailed }, Unauthorized},
-		"marker not committed":     {func(r *rig) { r.target.markerErr = errDown }, TargetUnavailable},
-		"halted":                   {func(r *rig) { r.topic.Suspended = map[int32]string{0: "halted"} }, NotMirroring},
-		"not started":              {func(r *rig) { clear(r.checkpoints) }, NotMirroring},
-		"padding":                  {func(r *rig) { r.checkpoints[orders(0)] = offsets.Checkpoint{SourceOffset: -1, TargetOffset: -1} }, NotMirroring},
+		"offset beyond the source":  {func(r *rig) { r.source.commit("billing", orders(0), 1001) }, BeyondSourceEnd},
+		"source recreated":          {func(r *rig) { recreate(r.source) }, LogChanged},
+		"source truncated":          {func(r *rig) { r.source.topics["orders"].Logs[0].End = 180 }, LogChanged},
+		"target recreated":          {func(r *rig) { recreate(r.target) }, LogChanged},
+		"target truncated":          {func(r *rig) { r.target.topics["orders"].Logs[0].End = 99 }, LogChanged},
+		"target without leader":     {func(r *rig) { r.target.topics["orders"].Logs[0].Err = kerr.LeaderNotAvailable }, TargetUnavailable},
+		"target down":               {func(r *rig) { r.target.err = errDown }, TargetUnavailable},
+		"no Read on the target":     {func(r *rig) { r.target.commitErr = kerr.GroupAuthorizationFailed }, Unauthorized},
+		"sync record not committed": {func(r *rig) { r.target.syncRecordErr = errDown }, TargetUnavailable},
+		"halted":                    {func(r *rig) { r.topic.Suspended = map[int32]string{0: "halted"} }, NotMirroring},
+		"not started":               {func(r *rig) { clear(r.checkpoints) }, NotMirroring},
+		"padding":                   {func(r *rig) { r.checkpoints[orders(0)] = offsets.Checkpoint{SourceOffset: -1, TargetOffset: -1} }, NotMirroring},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -365,17 +365,17 @@ func TestRunSyncsAtEveryIntervalWhileLeader(t *testing.T) {
 }
 
 // The text of version 1 is stored on target clusters, so it must stay readable.
-func TestMarkerFormat(t *testing.T) {
+func TestSyncRecordFormat(t *testing.T) {
 	t.Parallel()
-	m := &marker{
+	m := &syncRecord{
 		offset: 50, id: "50/m", previous: "40", exact: true, at: time.Unix(1700000000, 0), cluster: "c", origin: "o",
 		sources: []sourceOffset{{orders(2), 150, "id"}},
 	}
 	const text = "1,50/m,40,true,false,false,false,1700000000,c,o,orders,id,2,150"
 	require.Equal(t, text, m.String())
-	require.Equal(t, m, parseMarker(groups.Committed{Offset: 50, Metadata: text}))
+	require.Equal(t, m, parseSyncRecord(groups.Committed{Offset: 50, Metadata: text}))
 	for _, other := range []string{"", "1,50", "2,50,,true,false,false,false,1,c,o", "1,50,,true,false,false,false,1,c,o,orders,id,-1,150"} {
-		require.Nil(t, parseMarker(groups.Committed{Offset: 50, Metadata: other}), other)
+		require.Nil(t, parseSyncRecord(groups.Committed{Offset: 50, Metadata: other}), other)
 	}
 	m.sources = make([]sourceOffset, 1000)
 	require.Less(t, len(m.String()), 4096)

@@ -18,7 +18,7 @@ const (
 )
 
 // holdForFormerSources keeps the group's offset while it has not read the records that another source partition left
-// in the target partition, before the target topic got more partitions. That source partition stays in the marker, so
+// in the target partition, before the target topic got more partitions. That source partition stays in the sync record, so
 // the next round knows it too.
 func (p *plan) holdForFormerSources(t offsets.Translation, s *situation) offsets.Translation {
 	if s.written == nil || !sameRoute(s.written, &s.want) {

@@ -162,8 +162,8 @@ func TestCopyOfTheOtherSiteIsAnExpectedProblem(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	copied := route.Partition{Topic: "b.orders"}
-	marker, _ := lineage.Format([]lineage.Hop{{Route: "back", Cluster: "b", Topic: "orders"}}, lineage.MaxBytes)
-	r.source.offsets[lineage.Group("back")] = groups.Offsets{copied: {Metadata: marker}}
+	record, _ := lineage.Format([]lineage.Hop{{Route: "back", Cluster: "b", Topic: "orders"}}, lineage.MaxBytes)
+	r.source.offsets[lineage.Group("back")] = groups.Offsets{copied: {Metadata: record}}
 	r.source.commit("billing", copied, 7)
 	r.expect(50, CopyOfTarget)
 	require.Zero(t, r.count(events.GroupSyncFailed))

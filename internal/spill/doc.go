@@ -11,8 +11,8 @@
 //     stops spilling only when the lane has received all spilled batches. A file is deleted only after a checkpoint
 //     past its last offset is committed.
 //   - A lane that rewinds to its checkpoint, or a restarted process, reads the spilled batches from disk.
-//   - Batches that are corrupt on disk are fetched again. If the source has deleted them, the lane sees a gap with the
-//     exact offsets and handles it like any other gap in the source log.
+//   - Batches that are corrupt on disk are fetched again. If the source has deleted them, the lane sees a deleted range with the
+//     exact offsets and handles it like any other deleted range.
 //   - A full disk causes backpressure: nothing is fetched until there is free space.
 //
 // By default, the spill queue writes every batch to disk immediately. With MemoryFirst, the queue keeps batches in

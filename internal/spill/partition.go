@@ -50,12 +50,12 @@ type Partition struct {
 	held    bool       // pauses fetching to disk; applies only while there is no lane
 	lastErr spillError
 	// spilling is true while fetched batches are written to disk and the lane receives its batches from disk.
-	spilling       bool
-	hole           route.Offset // end of the offset range that must be refetched because it is missing on disk; 0 if none
-	holeGeneration uint32       // the lane's generation when hole was set; a rewind changes the generation, so hole is ignored
-	logOffsets     route.LogOffsets
-	disk           Spilled // size and end offset of the spill files, updated by each call of step
-	closed         bool
+	spilling          bool
+	missingTo         route.Offset // end of the offset range that must be refetched because it is missing on disk; 0 if none
+	missingGeneration uint32       // the lane's generation when missingTo was set; a rewind changes the generation, so missingTo is ignored
+	logOffsets        route.LogOffsets
+	disk              Spilled // size and end offset of the spill files, updated by each call of step
+	closed            bool
 }
 
 // Spilled describes the files of a partition.
@@ -97,15 +97,15 @@ type put struct {
 	batches []batch.Batch
 	first   route.Offset
 	next    route.Position
-	gap     bool // the source has deleted these offsets
+	deleted bool // the source has deleted these offsets
 }
 
 // Each fetch is tagged with a generation number. Its lowest bits say whether the batches go to the lane or to disk.
 const (
-	forLane = 0 // the batches go directly to the lane, because the partition is not spilling
-	forDisk = 1
-	forHole = 2 // the batches go directly to the lane, because their offsets are missing on disk
-	kinds   = 2 // number of bits that hold one of the values above
+	forLane    = 0 // the batches go directly to the lane, because the partition is not spilling
+	forDisk    = 1
+	forMissing = 2 // the batches go directly to the lane, because their offsets are missing on disk
+	kinds      = 2 // number of bits that hold one of the values above
 )
 
 // maxUnwritten limits the bytes of one partition that are fetched but not yet written to disk.
@@ -219,7 +219,7 @@ func (p *Partition) spill(at route.Position) error {
 	p.dropLocked() // discard batches that are waiting to be written; they may not start at the new position
 	p.spilling = true
 	p.next = at
-	p.hole = 0
+	p.missingTo = 0
 	p.generation++
 	p.mu.Unlock()
 	p.wake()
@@ -240,8 +240,8 @@ func (p *Partition) lastEpoch() int32 {
 	return epoch
 }
 
-// gapBytes is the size of a queue item that marks a range of offsets as deleted by the source.
-const gapBytes = 1
+// deletedRangeBytes is the size of a queue item that marks a range of offsets as deleted by the source.
+const deletedRangeBytes = 1
 
 // emptyBytes is the size of a queue item that marks a range of offsets as having no records to forward. Such an item
 // contains only the leader epoch of its last offset. An item with a batch is always larger.
@@ -249,7 +249,7 @@ const emptyBytes = 4
 
 func epochOf(data []byte) int32 {
 	switch len(data) {
-	case gapBytes:
+	case deletedRangeBytes:
 		return -1
 	case emptyBytes:
 		return int32(binary.BigEndian.Uint32(data))
@@ -287,11 +287,11 @@ func (p *Partition) Want() (at route.Position, generation uint32, maxBytes int32
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.withheld = false
-	if p.lane != nil && (!p.spilling || p.hole > 0) {
+	if p.lane != nil && (!p.spilling || p.missingTo > 0) {
 		at, generation, maxBytes := p.lane.Want()
 		switch {
-		case p.spilling && at.Offset < p.hole && generation == p.holeGeneration && maxBytes > 0:
-			return at, generation<<kinds | forHole, maxBytes
+		case p.spilling && at.Offset < p.missingTo && generation == p.missingGeneration && maxBytes > 0:
+			return at, generation<<kinds | forMissing, maxBytes
 		case p.spilling:
 		case at.Offset >= p.next.Offset:
 			return at, generation<<kinds | forLane, maxBytes
@@ -357,17 +357,17 @@ func (p *Partition) Append(generation uint32, s *slab.Slab, batches []batch.Batc
 	case p.lane == nil:
 	case kind == forLane && !p.spilling:
 		p.lane.Append(generation, s, batches, next, x)
-	case kind == forHole && p.inHoleLocked(generation):
-		batches, next = before(p.hole, batches, next)
+	case kind == forMissing && p.inMissingRangeLocked(generation):
+		batches, next = before(p.missingTo, batches, next)
 		p.lane.Append(generation, s, batches, next, x)
 		p.manager.enqueue(p)
 	}
 }
 
-// inHoleLocked reports whether a fetch was sent to fill the current gap in the spill files. The generation number
+// inMissingRangeLocked reports whether a fetch was sent to fill the current missing range of the spill files. The generation number
 // identifies the fetch.
-func (p *Partition) inHoleLocked(generation uint32) bool {
-	return p.hole > 0 && generation == p.holeGeneration&(1<<(32-kinds)-1)
+func (p *Partition) inMissingRangeLocked(generation uint32) bool {
+	return p.missingTo > 0 && generation == p.missingGeneration&(1<<(32-kinds)-1)
 }
 
 // before removes the batches that start at or after the given end offset, and adjusts the next fetch position
@@ -431,18 +431,18 @@ func (p *Partition) Extent(x route.LogOffsets) {
 
 // Fail implements fetcher.Lane. It handles a failed fetch. While the lane is still reading earlier batches from disk,
 // the fetch is retried. The lane receives the error only when it reaches the offset that failed. If the source has
-// deleted the requested offsets, the gap is recorded on disk, and fetching continues after the gap.
+// deleted the requested offsets, the deleted range is recorded on disk, and fetching continues after it.
 func (p *Partition) Fail(generation uint32, f *route.PartitionError) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	kind := generation & (1<<kinds - 1)
 	generation = generation >> kinds
-	gap := f.Code == mirror.CodeOutOfRange && f.LogOffsets.Start > p.next.Offset
-	changed := f.Class == route.SourceChanged && !gap
+	deleted := f.Code == mirror.CodeOutOfRange && f.LogOffsets.Start > p.next.Offset
+	changed := f.Class == route.SourceChanged && !deleted
 	switch {
-	case kind == forDisk && gap:
+	case kind == forDisk && deleted:
 		end := route.Position{Offset: f.LogOffsets.Start, LeaderEpoch: -1}
-		p.waiting = append(p.waiting, put{first: p.next.Offset, next: end, gap: true})
+		p.waiting = append(p.waiting, put{first: p.next.Offset, next: end, deleted: true})
 		p.next = end
 		p.withheld = true
 		p.generation++
@@ -460,11 +460,11 @@ func (p *Partition) Fail(generation uint32, f *route.PartitionError) {
 	case p.lane == nil:
 	case kind == forLane && changed && p.unsentLocked():
 		p.postponeLocked(f)
-	case kind == forHole && !p.inHoleLocked(generation): // an outdated fetch; the requested offsets are on disk
+	case kind == forMissing && !p.inMissingRangeLocked(generation): // an outdated fetch; the requested offsets are on disk
 		p.wake()
-	case kind == forHole && f.LogOffsets.Start > p.hole:
+	case kind == forMissing && f.LogOffsets.Start > p.missingTo:
 		g := *f
-		g.LogOffsets.Start = p.hole // report only the gap in the spill files as deleted; later offsets are still on disk
+		g.LogOffsets.Start = p.missingTo // report only the missing range of the spill files as deleted; later offsets are still on disk
 		p.lane.Fail(generation, &g)
 	default:
 		p.failLaneLocked(generation, f, kind == forLane && changed)

@@ -218,7 +218,7 @@ func TestCorruptBatchesAreFetchedAgain(t *testing.T) {
 	require.Empty(t, r.lane.errs)
 }
 
-func TestCorruptRangeDeletedByTheSourceIsAnExactGap(t *testing.T) {
+func TestCorruptRangeDeletedByTheSourceIsReportedExactly(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
@@ -235,39 +235,39 @@ func TestCorruptRangeDeletedByTheSourceIsAnExactGap(t *testing.T) {
 	}
 }
 
-// The source deletes records before they are spilled. The lane sees a gap when it reaches them, and then continues from
+// The source deletes records before they are spilled. The lane sees a deleted range when it reaches them, and then continues from
 // disk.
 func TestSourceDeletesRecordsBeforeTheyAreSpilled(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
 	r.spill(50)
-	gap := r.end
+	deletedFrom := r.end
 	r.grow(10)
 	r.start = r.end
 	r.spill(50)
 	r.drain()
 	require.Len(t, r.lane.errs, 1)
-	require.Equal(t, gap+10*perBatch, r.lane.errs[0].LogOffsets.Start)
+	require.Equal(t, deletedFrom+10*perBatch, r.lane.errs[0].LogOffsets.Start)
 	for at := route.Offset(0); at < r.end; at += perBatch {
-		require.Equal(t, at < gap || at >= gap+10*perBatch, r.lane.got[at], "%d", at)
+		require.Equal(t, at < deletedFrom || at >= deletedFrom+10*perBatch, r.lane.got[at], "%d", at)
 	}
 }
 
 // Regression test: a lane must not skip records that are on disk. In this scenario, the lane is fetching a range from
 // the source, because that range is missing on disk. It then rewinds to earlier offsets, which exist only on disk. It
 // used to receive OFFSET_OUT_OF_RANGE for these offsets and skip them.
-func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
+func TestLaneRewoundBeforeAMissingRangeReadsFromDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
 	r.join()
 	r.spill(50)
-	gap := r.end
+	deletedFrom := r.end
 	r.grow(10)
 	r.start = r.end
 	r.spill(50)
 	r.lane.targetUp()
-	testkit.AwaitTrue(t, func() bool { return r.part.holeEnd() == gap+10*perBatch }, "the lane did not reach the gap")
+	testkit.AwaitTrue(t, func() bool { return r.part.missingEnd() == deletedFrom+10*perBatch }, "the lane did not reach the deleted range")
 	_, stale, _ := r.part.Want()
 	r.part.stepMu.Lock() // simulates that all I/O goroutines are busy
 	r.lane.targetDown()  // nothing was acknowledged
@@ -279,15 +279,15 @@ func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
 	r.drain()
 	require.Len(t, r.lane.errs, 1)
 	for at := route.Offset(0); at < r.end; at += perBatch {
-		require.Equal(t, at < gap || at >= gap+10*perBatch, r.lane.got[at], "%d", at)
+		require.Equal(t, at < deletedFrom || at >= deletedFrom+10*perBatch, r.lane.got[at], "%d", at)
 	}
 }
 
-// holeEnd returns the end of the offset range that is missing on disk and must be fetched from the source.
-func (p *Partition) holeEnd() route.Offset {
+// missingEnd returns the end of the offset range that is missing on disk and must be fetched from the source.
+func (p *Partition) missingEnd() route.Offset {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.hole
+	return p.missingTo
 }
 
 // With a memory capacity of 0, all batches go through the disk.
@@ -350,7 +350,7 @@ func TestCorruptTailIsRefetchedForARewoundLane(t *testing.T) {
 	text[len(text)-batchBytes] ^= 1
 	require.NoError(t, os.WriteFile(slices.Max(files), text, 0o600))
 	r.lane.targetUp()
-	testkit.AwaitTrue(t, func() bool { return r.part.holeEnd() == r.end }, "the lane did not reach the corrupt range")
+	testkit.AwaitTrue(t, func() bool { return r.part.missingEnd() == r.end }, "the lane did not reach the corrupt range")
 	r.lane.targetDown()
 	r.drain()
 	r.requireComplete(0)

@@ -102,7 +102,7 @@ func (l *fakeLane) Fail(generation uint32, f *route.PartitionError) {
 		return
 	}
 	l.errs = append(l.errs, f)
-	l.at = route.Position{Offset: f.LogOffsets.Start, LeaderEpoch: -1} // like a real lane that skips a gap
+	l.at = route.Position{Offset: f.LogOffsets.Start, LeaderEpoch: -1} // like a real lane that skips a deleted range
 	l.acked, l.stored = l.at, l.at.Offset
 	l.generation++
 }

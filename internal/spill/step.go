@@ -254,8 +254,8 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 		at = b.NextOffset()
 		size = size + len(b)
 	}
-	if fetched.gap {
-		t.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: make([]byte, gapBytes)})
+	if fetched.deleted {
+		t.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: make([]byte, deletedRangeBytes)})
 	} else if fetched.next.Offset > at {
 		t.Add(queue.Item{
 			First: at,
@@ -283,12 +283,12 @@ func (p *Partition) serve(ctx context.Context, lane Lane) error {
 			return err
 		}
 		p.mu.Lock()
-		if at.Offset >= p.hole {
-			p.hole = 0
+		if at.Offset >= p.missingTo {
+			p.missingTo = 0
 		}
-		hole := p.hole > 0
+		missing := p.missingTo > 0
 		p.mu.Unlock()
-		if hole || capacity == 0 {
+		if missing || capacity == 0 {
 			return nil
 		}
 		admitted := p.manager.admit(ctx, int64(min(capacity, maxFeedBytes)))
@@ -307,7 +307,7 @@ func (p *Partition) serve(ctx context.Context, lane Lane) error {
 func (p *Partition) retake(generation uint32) error {
 	p.closeTake()
 	p.mu.Lock()
-	p.hole = 0
+	p.missingTo = 0
 	p.mu.Unlock()
 	take, err := p.queue.Take()
 	if err != nil {
@@ -348,7 +348,7 @@ func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 		var corruption *queue.Corruption
 		switch {
 		case errors.Is(err, queue.ErrEmpty) && g.next.Offset == 0:
-			p.markHole(p.queue.Stats().Next, at) // corrupt items at the end are reported only on the first read, so check for missing offsets
+			p.markMissing(p.queue.Stats().Next, at) // corrupt items at the end are reported only on the first read, so check for missing offsets
 			p.caughtUp(lane)
 			return false, nil
 		case errors.Is(err, queue.ErrEmpty):
@@ -356,7 +356,7 @@ func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 			return true, nil
 		case errors.As(err, &corruption):
 			g.deliver()
-			p.markHole(corruption.Next, max(at, g.next.Offset))
+			p.markMissing(corruption.Next, max(at, g.next.Offset))
 			return true, nil
 		case err != nil:
 			return false, err
@@ -365,9 +365,9 @@ func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 		switch {
 		case item.Next <= at: // the lane has already fetched this item from the source
 			p.take.Drop()
-		case len(item.Data) == gapBytes:
+		case len(item.Data) == deletedRangeBytes:
 			g.deliver()
-			p.markHole(item.Next, max(at, g.next.Offset))
+			p.markMissing(item.Next, max(at, g.next.Offset))
 			return true, nil
 		case len(item.Data) == emptyBytes:
 			g.next = route.Position{Offset: item.Next, LeaderEpoch: epochOf(item.Data)}
@@ -435,15 +435,15 @@ func (p *Partition) sourceOffsets() route.LogOffsets {
 	return p.logOffsets
 }
 
-// markHole makes the lane fetch the offset range [at, next) from the source instead of the disk. The records in that
+// markMissing makes the lane fetch the offset range [at, next) from the source instead of the disk. The records in that
 // range are corrupt on disk, or the source deleted them before they were spilled.
-func (p *Partition) markHole(next, at route.Offset) {
+func (p *Partition) markMissing(next, at route.Offset) {
 	if next <= at {
 		return
 	}
 	p.mu.Lock()
-	p.hole = next
-	p.holeGeneration = p.served
+	p.missingTo = next
+	p.missingGeneration = p.served
 	p.mu.Unlock()
 	p.wake()
 }

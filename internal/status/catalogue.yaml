@@ -1247,7 +1247,7 @@
     Raise the quota of the mirror if the lag is too high.
 - code: offsets_aligning
   severity: info
-  summary: records wait until an offset gap is filled on the target
+  summary: records wait until a hole in the offsets is filled on the target
   remedy: >-
     None. If the lag matters more than identical offsets, turn off `route.preserve_offsets`.
 - code: rate_limited

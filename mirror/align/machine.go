@@ -33,7 +33,7 @@ const (
 //
 //	      ┌────────── the broker appended a batch ───────────┐
 //	      │                                                  ▼
-//	  following ── a gap ──► waiting ── the log is idle ──► starting ── markers stored ──► filling
+//	  following ── a hole ─► waiting ── the log is idle ──► starting ── markers stored ──► filling
 //	      ▲                                                  ▲
 //	a sign of another owner,                                 └── RetryAfter ── off ◄── a refusal, or too many offsets
 //	or an unknown outcome
@@ -43,7 +43,7 @@ const (
 	following state = iota // markers of another owner, or of a closed connection, may be in flight
 	waiting                // the lane waits for such markers
 	starting               // markers are sent alone: if the broker rejected them, a pipelined batch would take their offsets
-	filling                // the next batch is pipelined after the markers, so that a gap costs one round trip
+	filling                // the next batch is pipelined after the markers, so that a hole costs one round trip
 	off                    // records are copied without markers
 )
 
@@ -102,7 +102,7 @@ func New(cfg Config, c *offsets.Checkpoint) *Machine {
 // Off reports whether the lane copies without markers at the moment.
 func (m *Machine) Off() bool { return m.state == off }
 
-// Refusal returns why gaps are not being filled, or "".
+// Refusal returns why holes are not being filled, or "".
 func (m *Machine) Refusal() string { return m.refusal }
 
 // Missing returns the number of offsets that the lane has yet to fill before a source offset.
@@ -126,7 +126,7 @@ func (m *Machine) Delay(want route.Offset) string {
 	return ""
 }
 
-// Next returns the step for the source offset of the next batch, or for the end of a gap that no batch follows yet. busy is
+// Next returns the step for the source offset of the next batch, or for the end of a hole that no batch follows yet. busy is
 // true if a request of the lane is in flight.
 func (m *Machine) Next(now time.Time, want route.Offset, busy bool) Step {
 	switch missing := want - m.end; {
@@ -222,7 +222,7 @@ func (m *Machine) Failed(now time.Time, err *route.PartitionError) {
 	}
 	m.failures++
 	if err.Class == route.Rejected || m.failures >= maxFailures {
-		m.turnOff(now, "the target does not accept the abort markers that fill offset gaps: "+err.Error())
+		m.turnOff(now, "the target does not accept the abort markers that fill holes in the offsets: "+err.Error())
 	}
 	m.OtherOwnerDetected()
 }

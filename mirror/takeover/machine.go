@@ -39,7 +39,7 @@ type Config struct {
 	Target route.Partition // for error messages
 	// CreateTime is true if the target keeps the timestamps of the records, and false for LogAppendTime.
 	CreateTime bool
-	// Markers is true if the lane fills offset gaps with markers.
+	// Markers is true if the lane fills holes with markers.
 	Markers bool
 	// IDExpiration is the target's producer.id.expiration.ms; 0 = unknown.
 	IDExpiration time.Duration

@@ -32,19 +32,19 @@ func (l *testEnv) checkOffsets(ctx context.Context, r jobRun) error {
 	return err
 }
 
-// gaps measures how many gaps per second one partition passes.
+// gaps measures how many holes per second one partition passes.
 func (l *testEnv) gaps(ctx context.Context) (*report, error) {
-	if err := l.build(ctx, "test/bench/gapprobe"); err != nil {
+	if err := l.build(ctx, "test/bench/holeprobe"); err != nil {
 		return nil, err
 	}
-	records := l.records(400_000, 10_000) / 10 * 10 // the broker's compiler needs about 100,000 gaps of warm-up
+	records := l.records(400_000, 10_000) / 10 * 10 // the broker's compiler needs about 100,000 holes of warm-up
 	command := func(bootstrap []string, topic string) []string {
-		return []string{l.program("gapprobe"), "-broker", bootstrap[0], "-topic", topic, "-records", strconv.FormatInt(records, 10)}
+		return []string{l.program("holeprobe"), "-broker", bootstrap[0], "-topic", topic, "-records", strconv.FormatInt(records, 10)}
 	}
 	probe := candidate{name: "probe", identical: true, start: func(r jobRun) (*kafkad.Process, error) {
 		return launch("probe", r.dir, append(command(r.to, r.targetTopic()), "-linger", "1h")...)
 	}}
-	rep := newReport(fmt.Sprintf("One partition, %s small records, one replica. A marker follows every batch of ten records, so the gaps per second are a tenth of the records/s.",
+	rep := newReport(fmt.Sprintf("One partition, %s small records, one replica. A marker follows every batch of ten records, so the holes per second are a tenth of the records/s.",
 		thousands(float64(records))))
 	s, err := l.runCase(ctx, benchCase{
 		name: "1 partition", job: l.job("gaps", 1, "none", records), pairs: l.opts.pairs, target: l.target,
@@ -101,10 +101,10 @@ func (l *testEnv) transactionsWAN(ctx context.Context) (*report, error) {
 	return rep, err
 }
 
-// gapless measures what --preserve-offsets costs on a topic without gaps.
+// gapless measures what --preserve-offsets costs on a topic without holes.
 func (l *testEnv) gapless(ctx context.Context) (*report, error) {
 	records := l.records(1_500_000, 100_000)
-	rep := newReport(fmt.Sprintf("%s records of %d bytes without gaps, one replica.", thousands(float64(records)), valueSize))
+	rep := newReport(fmt.Sprintf("%s records of %d bytes without holes, one replica.", thousands(float64(records)), valueSize))
 	c := benchCase{
 		name: "8, lz4, 16 KB", job: l.job("gapless", 8, "lz4", records), batch: 16 << 10, pairs: l.opts.pairs, target: l.target,
 		candidates: []candidate{l.preserving(), l.causeway("causeway", "")}, compare: [][2]string{{"preserve", "causeway"}},

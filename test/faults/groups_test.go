@@ -300,8 +300,8 @@ func groupSyncACLs(t *testing.T, g *securedCluster) {
 	// Source and target are one cluster here, so the group is exact for only one round. The next round finds the offset of the
 	// copy, which is not mirrored.
 	g.AwaitCommittedOffset(t, group, "copy."+topic, 5)
-	markerACL := cluster.GroupACL("Read", lineage.SyncPrefix+group).String()
-	require.Contains(t, check(), markerACL)
+	syncRecordACL := cluster.GroupACL("Read", lineage.SyncPrefix+group).String()
+	require.Contains(t, check(), syncRecordACL)
 	g.allow(t, kadm.NewACLs().Groups(lineage.SyncPrefix+group).Allow(principal(writer)).Operations(kadm.OpRead))
-	testkit.AwaitTrue(t, func() bool { return !strings.Contains(check(), markerACL) })
+	testkit.AwaitTrue(t, func() bool { return !strings.Contains(check(), syncRecordACL) })
 }

@@ -158,7 +158,7 @@ func generate(seed uint64) scenario {
 	g.applyProcessCount()
 	g.focus = g.pick([]string{"t1", "t1", "t2"})
 	g.add("produce", g.focus)
-	if g.has("same-offsets") { // offset gaps are frequent
+	if g.has("same-offsets") { // holes are frequent
 		g.enabled = append(g.enabled, actionNamed("transact"), actionNamed("transact"))
 		g.maybe(70, "transact", g.focus)
 		if g.has("compacted") {

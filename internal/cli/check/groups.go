@@ -59,7 +59,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	}))
 	committed := slices.Clone(selected)
 	for _, name := range selected {
-		committed = append(committed, groupsync.MarkerGroup(name))
+		committed = append(committed, groupsync.SyncRecordGroup(name))
 	}
 
 	p.addDeniedGroups(target, "Read", target.unreadableGroups(ctx, committed))

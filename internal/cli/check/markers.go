@@ -209,7 +209,7 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 func (p *checker) checkFillers(target *clusterInfo, pair *topicPair, backlog gapSample, missing float64) bool {
 	const metadataOfKafka31 = 12
 	const slow = ", so the first copy of the compacted topic uses markers, which are slower than fillers"
-	nearlyDense := backlog.missing < padding.MinMissingOffsets && backlog.gaps < padding.MinGaps
+	nearlyDense := backlog.missing < padding.MinMissingOffsets && backlog.gaps < padding.MinHoles
 	if !topicconfig.Compacts(pair.source.configs) || nearlyDense {
 		return false
 	}

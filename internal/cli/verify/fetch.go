@@ -47,7 +47,7 @@ var (
 // partitionReader reads one partition in order.
 //
 // The reader sends its own Fetch requests and uses kgo only to decode the responses. The kgo consumer does not expose
-// three things that a comparison needs: the fetch position after batches without visible records, the offset gaps that
+// three things that a comparison needs: the fetch position after batches without visible records, the holes that
 // compaction leaves, and the timestamp of a compressed message in message format 1.
 type partitionReader struct {
 	side      *side
@@ -255,7 +255,7 @@ func (r *partitionReader) decode(fetched *kmsg.FetchResponseTopicPartition) erro
 	return nil
 }
 
-// inspect reads the headers of the batches that end before the given end offset. It detects offset gaps left by the log
+// inspect reads the headers of the batches that end before the given end offset. It detects holes left by the log
 // cleaner, and sets the timestamps of format 0 and 1 records to the values that a Java consumer reports.
 func (r *partitionReader) inspect(data []byte, end int64) {
 	records := r.buffer

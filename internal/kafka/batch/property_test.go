@@ -41,7 +41,7 @@ func drawRecord(t *rapid.T, offset route.Offset, headers bool) Record {
 	return r
 }
 
-// drawModern generates a random v2 data batch or control batch, with or without offset gaps from compaction.
+// drawModern generates a random v2 data batch or control batch, with or without holes from compaction.
 func drawModern(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 	tb.Helper()
 	d := refBatch{codec: rapid.SampledFrom(codecs()).Draw(t, "codec")}
@@ -49,7 +49,7 @@ func drawModern(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 	d.header.Attributes = int16(rapid.SampledFrom([]int{0, 0, appendTimeBit, transactionalBit, deleteHorizonBit, controlBit | transactionalBit}).Draw(t, "bits"))
 	d.header.ProducerID = rapid.Int64Range(-1, 100).Draw(t, "producer")
 	for range rapid.IntRange(1, 8).Draw(t, "count") {
-		next += route.Offset(rapid.SampledFrom([]int{0, 0, 0, 0, 3}).Draw(t, "gap"))
+		next += route.Offset(rapid.SampledFrom([]int{0, 0, 0, 0, 3}).Draw(t, "hole"))
 		d.records = append(d.records, drawRecord(t, next, true))
 		d.header.MaxTimestamp = max(d.header.MaxTimestamp, d.records[len(d.records)-1].Timestamp)
 		next++

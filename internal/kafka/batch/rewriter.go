@@ -34,8 +34,8 @@ type Options struct {
 	MaxBytes int
 	// MaxOutput ends the rewrite early once the output batches use this many bytes (see Piece.Size). 0 means no limit.
 	MaxOutput int
-	// SplitAtGaps ends an output batch wherever the source offsets of two records are not consecutive.
-	SplitAtGaps bool
+	// SplitAtHoles ends an output batch wherever the source offsets of two records are not consecutive.
+	SplitAtHoles bool
 	// AppendTime copies the timestamp of a LogAppendTime batch into its records, so that consumers of the target see
 	// the same timestamps as consumers of the source.
 	AppendTime bool
@@ -180,7 +180,7 @@ func (w *workspace) read(batch Batch, options *Options, flush func(next route.Of
 
 		full := options.MaxBytes > 0 &&
 			w.buffered()+size > min(reader.limits.buffer, maxSplit*min(options.MaxBytes, reader.limits.buffer))
-		if n := len(w.marks); n > 0 && (full || options.SplitAtGaps && offset != w.marks[n-1].offset+1) {
+		if n := len(w.marks); n > 0 && (full || options.SplitAtHoles && offset != w.marks[n-1].offset+1) {
 			if err = flush(offset); err != nil {
 				return err
 			}

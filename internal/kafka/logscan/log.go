@@ -114,12 +114,12 @@ func (l Log) walk(
 	defer l.set.release(l.broker, conn)
 
 	reader := &scanner{
-		log:     l,
-		conn:    conn,
-		pool:    slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes),
-		to:      to,
-		visit:   visit,
-		hasGaps: from < l.Start,
+		log:      l,
+		conn:     conn,
+		pool:     slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes),
+		to:       to,
+		visit:    visit,
+		hasHoles: from < l.Start,
 	}
 
 	size := int32(fetchBytes)
@@ -137,19 +137,19 @@ func (l Log) walk(
 		}
 		at = next
 	}
-	return !reader.hasGaps, nil
+	return !reader.hasHoles, nil
 }
 
 // scanner holds the state of one scan of an offset range.
 type scanner struct {
-	log     Log
-	conn    *wire.Conn
-	pool    *slab.Pool
-	aborted wire.Aborted
-	to      route.Offset
-	visit   func(batch.Batch) (bool, error)
-	stopped bool
-	hasGaps bool // records have been removed from the scanned range
+	log      Log
+	conn     *wire.Conn
+	pool     *slab.Pool
+	aborted  wire.Aborted
+	to       route.Offset
+	visit    func(batch.Batch) (bool, error)
+	stopped  bool
+	hasHoles bool // records have been removed from the scanned range
 }
 
 // fetch sends one Fetch request for the given offset, visits the returned batches, and returns the next offset to
@@ -192,7 +192,7 @@ func (r *scanner) scan(records []byte, at route.Offset) (route.Offset, error) {
 		if current.NextOffset() <= at {
 			continue
 		}
-		r.hasGaps = r.hasGaps || current.BaseOffset() > at || !current.Control() && !current.Dense()
+		r.hasHoles = r.hasHoles || current.BaseOffset() > at || !current.Control() && !current.Dense()
 		switch {
 		case current.BaseOffset() >= r.to:
 		case !keep && r.log.Skipped != nil:

@@ -160,14 +160,14 @@ func TestMatchDigestsNeedsCompleteLog(t *testing.T) {
 	for range 3 { // the same records three times
 		b.write(cl, 0, 10)
 	}
-	const maxGap = 1 << 20
+	const maxUnmatched = 1 << 20
 	left := []uint64{digestOf(1), digestOf(3)}
 	from := route.Position{}
-	after, found, err := b.open().MatchDigests(t.Context(), from, left, maxGap)
+	after, found, err := b.open().MatchDigests(t.Context(), from, left, maxUnmatched)
 	require.NoError(t, err)
 	require.True(t, found)
 	require.Equal(t, route.Offset(4), after.Offset)
-	_, found, err = b.open().MatchDigests(t.Context(), from, append(left, digestOf(50)), maxGap)
+	_, found, err = b.open().MatchDigests(t.Context(), from, append(left, digestOf(50)), maxUnmatched)
 	require.NoError(t, err)
 	require.False(t, found)
 	_, found, err = b.open().MatchDigests(t.Context(), from, []uint64{digestOf(50)}, 1)
@@ -179,14 +179,14 @@ func TestMatchDigestsNeedsCompleteLog(t *testing.T) {
 	_, err = kadm.NewClient(cl).DeleteRecords(t.Context(), upTo)
 	require.NoError(t, err)
 	require.Equal(t, route.Offset(2), b.open().Start)
-	_, found, err = b.open().MatchDigests(t.Context(), from, left, maxGap)
+	_, found, err = b.open().MatchDigests(t.Context(), from, left, maxUnmatched)
 	require.NoError(t, err)
 	require.False(t, found, "a deleted record was matched with its later duplicate")
 }
 
-// Offset gaps that compaction leaves between batches must be detected. A Fetch response that merely ends early must not
-// count as a gap.
-func TestLogGapsAreDetected(t *testing.T) {
+// Holes that compaction leaves between batches must be detected. A Fetch response that merely ends early must not
+// count as a hole.
+func TestLogHolesAreDetected(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
 	cl := b.writer()
@@ -205,8 +205,8 @@ func TestLogGapsAreDetected(t *testing.T) {
 	_, third, err := batch.Next(rest)
 	require.NoError(t, err)
 	for name, row := range map[string]struct {
-		records []byte
-		hasGaps bool
+		records  []byte
+		hasHoles bool
 	}{
 		"all":                         {a.RecordBatches, false},
 		"the second batch is removed": {slices.Concat(first, third), true},
@@ -216,7 +216,7 @@ func TestLogGapsAreDetected(t *testing.T) {
 		r := &scanner{to: 30, visit: func(batch.Batch) (bool, error) { return true, nil }}
 		_, err := r.scan(row.records, 0)
 		require.NoError(t, err)
-		require.Equal(t, row.hasGaps, r.hasGaps, name)
+		require.Equal(t, row.hasHoles, r.hasHoles, name)
 	}
 }
 

@@ -117,26 +117,26 @@ func (l Log) DigestsAfter(
 
 // MatchDigests searches the log for records with the given digests, in the given order. It starts at a position and
 // skips records that do not match. It returns the position after the last match. The boolean result is false if more
-// than maxGap bytes are read without a match.
+// than maxUnmatched bytes are read without a match.
 //
 // MatchDigests is used to find out which source records a filter kept. A filter depends only on a record's key, value
 // and headers, so it treats equal records in the same way. If a record was deleted from the log, a later equal record
 // could be matched by mistake. MatchDigests therefore returns false if records have been removed from the scanned
 // range.
 func (l Log) MatchDigests(
-	ctx context.Context, from route.Position, digests []uint64, maxGap int64,
+	ctx context.Context, from route.Position, digests []uint64, maxUnmatched int64,
 ) (after route.Position, found bool, err error) {
 	after = from
 	if len(digests) == 0 {
 		return after, true, nil
 	}
-	left := maxGap
+	left := maxUnmatched
 	whole, err := l.walk(ctx, from.Offset, l.End, func(b batch.Batch) (bool, error) {
 		left -= int64(b.Len())
 		err := batch.Each(b, func(r *batch.Record) error {
 			if r.Offset >= from.Offset && len(digests) > 0 && r.Digest() == digests[0] {
 				digests = digests[1:]
-				left = maxGap
+				left = maxUnmatched
 				after = route.Position{Offset: r.Offset + 1, LeaderEpoch: b.LeaderEpoch()}
 			}
 			return nil

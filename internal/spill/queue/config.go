@@ -9,7 +9,7 @@ import (
 // Config holds the settings of a Store.
 type Config struct {
 	Dir          string        // must not be shared with another process
-	MaxBytes     int64         // maximum size of all files, including those that were set aside; at least 1
+	MaxBytes     int64         // maximum size of all files, including those in the set-aside directory; at least 1
 	SegmentBytes int64         // size at which a new segment file is started
 	SyncInterval time.Duration // time between two syncs of the written files
 	Limits       Limits        // limits of each queue

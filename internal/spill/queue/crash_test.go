@@ -42,7 +42,7 @@ func store(dir string, at route.Offset) error {
 
 // Spilled items must survive a crash. A child process adds and removes queue items as fast as it can. The test
 // repeatedly kills it and restarts it in the same directory. Every item that the child reported as spilled must be on
-// disk and intact. The items must follow the committed checkpoint without a gap.
+// disk and intact. The items must follow the committed checkpoint without a missing range.
 func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
 	testkit.NotShort(t)
 	t.Parallel()

@@ -267,8 +267,8 @@ func TestUnusableFilesAreSetAside(t *testing.T) {
 		{"from the middle of an item", files, origin, firstOf(t, 2) + 1, 12, ""},
 		{"from its end", files, origin, next, 0, ""},
 		{"committed long ago", files, origin, next + 100, 0, ""},
-		{"a gap before it", tail, origin, second - 1, -1, fmt.Sprint("offset ", second)},
-		{"no gap", tail, origin, second, -2, ""},
+		{"a missing range before it", tail, origin, second - 1, -1, fmt.Sprint("offset ", second)},
+		{"no missing range", tail, origin, second, -2, ""},
 		{"another source", files, "cluster-1/AgAAAAAAAAAAAAAAAAAAAA", 0, -1, "different source"},
 		{"another version", newer, origin, 0, -1, "version 2"},
 	} {

@@ -13,7 +13,7 @@ import (
 )
 
 // FuzzSegment opens a directory in which the second of three files has arbitrary contents. Every offset must be
-// returned or reported as corrupt, without a gap.
+// returned or reported as corrupt, without a missing range.
 func FuzzSegment(f *testing.F) {
 	first, _ := appendFrame(encodeHeader(origin, 0), source{}.items(0, 2))
 	from := source{}.items(0, 2)[1].Next

@@ -45,7 +45,7 @@ func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics 
 		m.putItems, m.takenItems, m.lost, rollbacks,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name:        "causeway_spill_bytes",
-			Help:        "Total size of the spill files, including those that were set aside.",
+			Help:        "Total size of the spill files, including the corrupt or unusable files that the worker has moved to the directory set-aside.",
 			ConstLabels: labels,
 		}, func() float64 { return float64(s.Bytes()) }),
 		items("memory", func(s Stats) int { return s.Memory }), items("disk", func(s Stats) int { return s.Overflow }),

@@ -192,7 +192,7 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 	}
 	if _, next := q.log.extent(); next != first {
 		// Some items were removed from the queue without ever being written to disk. Appending to the existing segment
-		// files would therefore leave a gap in the offsets, which would look like corruption. Instead, commit a
+		// files would therefore leave a missing range, which would look like corruption. Instead, commit a
 		// checkpoint, delete the old files, and start a new file.
 		if err := q.commitCheckpoint(ctx, committed); err != nil {
 			return err

@@ -267,7 +267,7 @@ func TestOverflowWaitsForTheCheckpoint(t *testing.T) {
 	begins := next
 	r.take()
 	next = r.fill(next, 5)
-	require.Equal(t, []route.Offset{0, begins}, r.checkpoints, "a new log starts after the hole")
+	require.Equal(t, []route.Offset{0, begins}, r.checkpoints, "a new log starts after the missing range")
 	first, _ := r.queue.log.extent()
 	require.Equal(t, begins, first)
 	_, at = r.take()

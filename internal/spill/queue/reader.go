@@ -163,21 +163,21 @@ func (r *reader) load() error {
 // advance moves from the end of a segment to the following segment, and reports any offsets that are missing between
 // them.
 func (r *reader) advance(following segment) error {
-	var hole *Corruption
+	var missing *Corruption
 	if r.next < following.base {
-		hole = r.corruption(following.base, 0, errFrameHeader)
+		missing = r.corruption(following.base, 0, errFrameHeader)
 	}
 	err := r.enter(following)
 	var gone *Corruption
 	switch {
-	case hole == nil && err == nil:
+	case missing == nil && err == nil:
 		return r.load()
-	case hole != nil && errors.As(err, &gone):
-		hole.Next = gone.Next
-		hole.items = gone.items
-		return hole
-	case hole != nil && err == nil:
-		return hole
+	case missing != nil && errors.As(err, &gone):
+		missing.Next = gone.Next
+		missing.items = gone.items
+		return missing
+	case missing != nil && err == nil:
+		return missing
 	default:
 		return err
 	}

@@ -33,7 +33,7 @@ type Deps struct {
 	Notify func(Notice)
 
 	// CommitCheckpoint commits a partition's checkpoint at or after an offset. The queue calls it before creating the
-	// first segment file at that offset. This ensures that there is no gap between the committed checkpoint and the
+	// first segment file at that offset. This ensures that there is no missing range between the committed checkpoint and the
 	// files. If it returns an error, Put.Commit fails.
 	CommitCheckpoint func(ctx context.Context, p route.Partition, at route.Offset) error
 
@@ -372,7 +372,7 @@ func (s *Store) all() []*Queue {
 	return open
 }
 
-// Bytes returns the total size of all files, including those that were set aside.
+// Bytes returns the total size of all files, including those in the set-aside directory.
 func (s *Store) Bytes() int64 { return s.disk.space.Used() }
 
 // Close closes all queues and unlocks the directory.

@@ -1,4 +1,4 @@
-// Command gapprobe is the baseline for filling offset gaps. It alternates a batch of ten records and one abort marker in
+// Command holeprobe is the baseline for filling holes. It alternates a batch of ten records and one abort marker in
 // partition 0 of a topic. It reads nothing, and pipelines all requests on one connection. A mirror cannot do that, because
 // a marker would overtake a rejected batch. The cluster must have one broker.
 package main
@@ -34,13 +34,13 @@ func main() {
 	linger := flag.Duration("linger", 0, "how long to keep running afterwards, so that the process can be measured")
 	flag.Parse()
 	if err := run(context.Background(), *broker, *topic, int32(*records/batchRecords)); err != nil {
-		fmt.Fprintln(os.Stderr, "gapprobe:", err)
+		fmt.Fprintln(os.Stderr, "holeprobe:", err)
 		os.Exit(1)
 	}
 	<-time.After(*linger)
 }
 
-func run(ctx context.Context, broker, topic string, gaps int32) error {
+func run(ctx context.Context, broker, topic string, holes int32) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(broker))
 	if err != nil {
 		return err
@@ -63,10 +63,10 @@ func run(ctx context.Context, broker, topic string, gaps int32) error {
 	inFlight := make(chan kmsg.Request, maxInFlight)
 	go func() {
 		defer close(inFlight)
-		for i := range gaps {
+		for i := range holes {
 			for _, req := range []kmsg.Request{produce(topic, id, i), marker} {
 				inFlight <- req
-				_, _ = conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("gapprobe")).AppendRequest(nil, req, 0)) // receive fails too
+				_, _ = conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("holeprobe")).AppendRequest(nil, req, 0)) // receive fails too
 			}
 		}
 	}()

@@ -17,16 +17,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// MarkerGroup returns the name of the group that holds the markers of a synced group. The name does not depend on the
+// SyncRecordGroup returns the name of the group that holds the sync records of a synced group. The name does not depend on the
 // route, so that other routes, also of other deployments, recognize a synced offset.
-func MarkerGroup(group string) string { return lineage.SyncPrefix + group }
+func SyncRecordGroup(group string) string { return lineage.SyncPrefix + group }
 
-// marker is the state that group sync stores for each offset that it commits. It is the metadata string of an offset in
-// the MarkerGroup, because applications parse the metadata of their own offsets. docs/development/formats.md describes the encoding.
-type marker struct {
+// syncRecord is the state that group sync stores for each offset that it commits. It is the metadata string of an offset in
+// the SyncRecordGroup, because applications parse the metadata of their own offsets. docs/development/formats.md describes the encoding.
+type syncRecord struct {
 	offset route.Offset // the committed target offset
 	id     string       // the identity of that commit
-	// previous is the identity of the commit that this one replaces, if group sync wrote that too. The marker is committed
+	// previous is the identity of the commit that this one replaces, if group sync wrote that too. The sync record is committed
 	// first, so the group still has the previous commit if the round fails in between.
 	previous string
 	exact    bool      // the offset was the exact translation, and the target had all records that the group had not read
@@ -42,8 +42,8 @@ type marker struct {
 	outdated bool
 }
 
-// markers holds the markers of one group, by target partition.
-type markers map[route.Partition]*marker
+// syncRecords holds the sync records of one group, by target partition.
+type syncRecords map[route.Partition]*syncRecord
 
 // sourceOffset is a committed source offset from which a target offset was translated.
 type sourceOffset struct {
@@ -53,9 +53,9 @@ type sourceOffset struct {
 }
 
 const (
-	markerVersion = "1"
-	markerFields  = 10 // the number of fields before the sources
-	sourceFields  = 4
+	syncRecordVersion = "1"
+	syncRecordFields  = 10 // the number of fields before the sources
+	sourceFields      = 4
 )
 
 // identity identifies a commit by its offset and its metadata.
@@ -67,9 +67,9 @@ func identity(c groups.Committed) string {
 	return id
 }
 
-// String encodes the marker. If the sources do not fit, it omits all of them.
-func (m *marker) String() string {
-	fields := append(make([]string, 0, markerFields+sourceFields), markerVersion, m.id, m.previous, strconv.FormatBool(m.exact),
+// String encodes the sync record. If the sources do not fit, it omits all of them.
+func (m *syncRecord) String() string {
+	fields := append(make([]string, 0, syncRecordFields+sourceFields), syncRecordVersion, m.id, m.previous, strconv.FormatBool(m.exact),
 		strconv.FormatBool(m.reversed), strconv.FormatBool(m.streams), strconv.FormatBool(m.dropped),
 		strconv.FormatInt(m.at.Unix(), 10), m.cluster, m.origin)
 	for _, s := range m.sources {
@@ -78,13 +78,13 @@ func (m *marker) String() string {
 	if text := strings.Join(fields, ","); len(text) <= lineage.MaxBytes {
 		return text
 	}
-	return strings.Join(fields[:markerFields], ",")
+	return strings.Join(fields[:syncRecordFields], ",")
 }
 
-// parseMarker decodes an offset of a MarkerGroup. It returns nil if the offset is not a marker.
-func parseMarker(c groups.Committed) *marker {
+// parseSyncRecord decodes an offset of a SyncRecordGroup. It returns nil if the offset is not a sync record.
+func parseSyncRecord(c groups.Committed) *syncRecord {
 	fields := strings.Split(c.Metadata, ",")
-	if len(fields) < markerFields || (len(fields)-markerFields)%sourceFields != 0 || fields[0] != markerVersion {
+	if len(fields) < syncRecordFields || (len(fields)-syncRecordFields)%sourceFields != 0 || fields[0] != syncRecordVersion {
 		return nil
 	}
 	valid := true
@@ -93,7 +93,7 @@ func parseMarker(c groups.Committed) *marker {
 		valid = valid && err == nil && n >= lowest
 		return n
 	}
-	m := &marker{
+	m := &syncRecord{
 		offset:   c.Offset,
 		id:       fields[1],
 		previous: fields[2],
@@ -105,7 +105,7 @@ func parseMarker(c groups.Committed) *marker {
 		cluster:  fields[8],
 		origin:   fields[9],
 	}
-	for f := range slices.Chunk(fields[markerFields:], sourceFields) {
+	for f := range slices.Chunk(fields[syncRecordFields:], sourceFields) {
 		p := route.Partition{Topic: f[0], Partition: int32(number(f[2], 32, 0))}
 		m.sources = append(m.sources, sourceOffset{
 			partition: p,
@@ -119,9 +119,9 @@ func parseMarker(c groups.Committed) *marker {
 	return m
 }
 
-// of returns the marker as it applies to the group's commit, or nil if group sync did not write that commit. seen is the
-// latest marker that this leader knows to have applied, or nil.
-func (m *marker) of(c groups.Committed, seen *marker) *marker {
+// of returns the sync record as it applies to the group's commit, or nil if group sync did not write that commit. seen is the
+// latest sync record that this leader knows to have applied, or nil.
+func (m *syncRecord) of(c groups.Committed, seen *syncRecord) *syncRecord {
 	switch id := identity(c); {
 	case m == nil || id == m.id:
 		return m
@@ -137,64 +137,64 @@ func (m *marker) of(c groups.Committed, seen *marker) *marker {
 	return &incomplete
 }
 
-// fetchMarkers sets s.markers. Call it after fetch: a marker is committed before its offset, so it must be read after the
-// offset. It does not read the markers of a group whose offsets all match the markers that seen returns.
-func (s *side) fetchMarkers(ctx context.Context, c Cluster, seen func(group string) markers) {
-	s.markers = make(map[string]markers, len(s.offsets))
+// fetchSyncRecords sets s.syncRecords. Call it after fetch: a sync record is committed before its offset, so it must be read after the
+// offset. It does not read the sync records of a group whose offsets all match the sync records that seen returns.
+func (s *side) fetchSyncRecords(ctx context.Context, c Cluster, seen func(group string) syncRecords) {
+	s.syncRecords = make(map[string]syncRecords, len(s.offsets))
 	var names []string
 	for name, fetched := range s.offsets {
 		known := seen(name)
-		s.markers[name] = make(markers, len(fetched.Offsets))
+		s.syncRecords[name] = make(syncRecords, len(fetched.Offsets))
 		for p, committed := range fetched.Offsets {
 			if known[p] == nil || known[p].id != identity(committed) {
-				names = append(names, MarkerGroup(name))
+				names = append(names, SyncRecordGroup(name))
 				break
 			}
-			s.markers[name][p] = known[p]
+			s.syncRecords[name][p] = known[p]
 		}
 	}
 	if len(names) == 0 {
 		return
 	}
-	for markerGroup, stored := range c.Fetch(ctx, names) {
-		name := strings.TrimPrefix(markerGroup, lineage.SyncPrefix)
+	for syncRecordGroup, stored := range c.Fetch(ctx, names) {
+		name := strings.TrimPrefix(syncRecordGroup, lineage.SyncPrefix)
 		own := s.offsets[name]
 		for p, committed := range own.Offsets {
-			s.markers[name][p] = parseMarker(stored.Offsets[p]).of(committed, seen(name)[p])
-			if s.markers[name][p] == nil {
-				delete(s.markers[name], p)
+			s.syncRecords[name][p] = parseSyncRecord(stored.Offsets[p]).of(committed, seen(name)[p])
+			if s.syncRecords[name][p] == nil {
+				delete(s.syncRecords[name], p)
 			}
 		}
-		// The workers report that they cannot read the source's markers, and tolerateDenial reports the target.
+		// The workers report that they cannot read the mirror's groups on the source, and tolerateDenial reports the target.
 		if errclass.Of(stored.Err) != errclass.Authorization {
 			s.offsets[name] = groups.Fetched{Offsets: own.Offsets, Err: cmp.Or(own.Err, stored.Err)}
 		}
 	}
 }
 
-// commit commits the markers and then the offsets of all plans, and returns the failures by group. An offset whose marker
+// commit commits the sync records and then the offsets of all plans, and returns the failures by group. An offset whose sync record
 // has failed is not committed, because it would look like a consumer's.
 func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]groups.Failures {
-	unmarked := r.commitMarkers(ctx, plans, func(*plan, route.Partition, *marker) bool { return true })
+	unrecorded := r.commitSyncRecords(ctx, plans, func(*plan, route.Partition, *syncRecord) bool { return true })
 	commits := map[string]groups.Offsets{}
 	for name, p := range plans {
-		r.tolerateDenial(p, unmarked[MarkerGroup(name)])
-		marked := maps.Clone(p.commits)
-		maps.DeleteFunc(marked, func(target route.Partition, _ groups.Committed) bool {
-			return unmarked[MarkerGroup(name)][target] != nil
+		r.tolerateDenial(p, unrecorded[SyncRecordGroup(name)])
+		recorded := maps.Clone(p.commits)
+		maps.DeleteFunc(recorded, func(target route.Partition, _ groups.Committed) bool {
+			return unrecorded[SyncRecordGroup(name)][target] != nil
 		})
-		if len(marked) > 0 {
-			commits[name] = marked
+		if len(recorded) > 0 {
+			commits[name] = recorded
 		}
 	}
 	failures := r.deps.Target.Commit(ctx, commits)
-	for markerGroup, failed := range unmarked {
-		name := strings.TrimPrefix(markerGroup, lineage.SyncPrefix)
+	for syncRecordGroup, failed := range unrecorded {
+		name := strings.TrimPrefix(syncRecordGroup, lineage.SyncPrefix)
 		maps.Copy(failed, failures[name])
 		failures[name] = failed
 	}
-	// After a rewind, a consumer on the target is likely to reach the previous offset, so the marker must no longer name it.
-	r.commitMarkers(ctx, plans, func(p *plan, target route.Partition, m *marker) bool {
+	// After a rewind, a consumer on the target is likely to reach the previous offset, so the sync record must no longer name it.
+	r.commitSyncRecords(ctx, plans, func(p *plan, target route.Partition, m *syncRecord) bool {
 		rewound := failures[p.name][target] == nil && m.previous != "" && m.offset < p.onTarget[target].Offset
 		m.previous = ""
 		return rewound
@@ -202,30 +202,30 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 	return failures
 }
 
-// tolerateDenial removes the failures that a missing ACL has caused, because an offset without a marker is better than none.
-// The leader still remembers such a marker, and retries it in every round.
-func (r *round) tolerateDenial(p *plan, unmarked groups.Failures) {
-	for target, err := range unmarked {
+// tolerateDenial removes the failures that a missing ACL has caused, because an offset without a sync record is better than none.
+// The leader still remembers such a sync record, and retries it in every round.
+func (r *round) tolerateDenial(p *plan, unrecorded groups.Failures) {
+	for target, err := range unrecorded {
 		if errclass.Of(err) == errclass.Authorization {
-			r.markersDenied = err
-			p.markers[target].at = time.Time{}
-			delete(unmarked, target)
+			r.syncRecordsDenied = err
+			p.syncRecords[target].at = time.Time{}
+			delete(unrecorded, target)
 		}
 	}
 }
 
-// commitMarkers commits the markers for which wanted returns true, and returns the failures by MarkerGroup.
-func (r *round) commitMarkers(ctx context.Context, plans map[string]*plan, wanted func(*plan, route.Partition, *marker) bool) map[string]groups.Failures {
+// commitSyncRecords commits the sync records for which wanted returns true, and returns the failures by SyncRecordGroup.
+func (r *round) commitSyncRecords(ctx context.Context, plans map[string]*plan, wanted func(*plan, route.Partition, *syncRecord) bool) map[string]groups.Failures {
 	commits := map[string]groups.Offsets{}
 	for name, p := range plans {
-		stored := make(groups.Offsets, len(p.markers))
-		for target, m := range p.markers {
+		stored := make(groups.Offsets, len(p.syncRecords))
+		for target, m := range p.syncRecords {
 			if wanted(p, target, m) {
 				stored[target] = groups.Committed{Offset: m.offset, Metadata: m.String()}
 			}
 		}
 		if len(stored) > 0 {
-			commits[MarkerGroup(name)] = stored
+			commits[SyncRecordGroup(name)] = stored
 		}
 	}
 	return r.deps.Target.Commit(ctx, commits)

@@ -50,7 +50,7 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 				gone.LogOffsets = route.LogOffsets{Start: row.start, LastStable: 30, End: 30}
 				if early {
 					r.lane.Fail(0, gone)
-					require.Zero(t, r.commit().SourceOffset+1, "the lane skipped the gap before querying the target")
+					require.Zero(t, r.commit().SourceOffset+1, "the lane skipped the deleted range before querying the target")
 					r.respond(h)
 				} else {
 					r.respond(h)
@@ -66,7 +66,7 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 				base := route.Offset(5000)
 				if row.newEpoch {
 					base = 0
-					r.restartAfterGap(0, row.start)
+					r.restartAfterDeletedRange(0, row.start)
 				} else {
 					require.Equal(t, row.start, r.commit().SourceOffset)
 				}
@@ -92,7 +92,7 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 // Scenario: a former target leader has not learned of the election, and reports records that no other replica has. The
 // worker must keep its buffered copies of those records. The source has deleted them, so they could not be fetched
 // again.
-func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
+func TestDeletedRangeIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence = 50
@@ -114,18 +114,18 @@ func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	r.take(50, 100, 101, 102, 103)
 	r.ok(100)
 	require.Equal(t, route.Offset(104), r.commit().SourceOffset)
-	r.restartAfterGap(104, 120)
+	r.restartAfterDeletedRange(104, 120)
 }
 
 // Scenario: the target has extra records between the last batch of the old producer epoch and the first batch of the
 // new epoch. They may come from a second worker that still uses the old epoch, so some records may be stored twice.
-func TestWritesDuringAGapEpochBumpAreReported(t *testing.T) {
+func TestWritesDuringADeletedRangeEpochBumpAreReported(t *testing.T) {
 	t.Parallel()
 	for base, reported := range map[route.Offset]int{2: 0, 5: 1} {
 		r := newRig(t, firstAt(0), Plan{})
 		r.confirmFirst()
 		r.lane.Fail(0, truncatedTo(20))
-		r.restartAfterGap(2, 20)
+		r.restartAfterDeletedRange(2, 20)
 		for n := range 2 {
 			r.feed(route.Offset(21+n), batchSpec{base: route.Offset(20 + n), numbers: []int{20 + n}})
 			r.take(int32(n), 20+n)
@@ -162,7 +162,7 @@ func TestLateWritesOfTheOldEpochAreReported(t *testing.T) {
 
 // The lane finds the same range of deleted records each time it fetches again from its checkpoint, but must report the
 // range only once.
-func TestGapIsReportedOnce(t *testing.T) {
+func TestDeletedRangeIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), Plan{})
 	for _, row := range []struct {
@@ -180,7 +180,7 @@ func TestGapIsReportedOnce(t *testing.T) {
 // Regression test: a second loss of source records must be reported too. In this test, the source first deletes some
 // unfetched records. The worker then frees its unsent batches during a target outage. When it fetches those batches
 // again, the source has deleted them as well.
-func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
+func TestDeletedRangeThatStartsEarlierIsReportedAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), Plan{})
 	r.respond(fresh)
