@@ -41,7 +41,9 @@ func (m *alignmentMonitor) check(context.Context) {
 		case verdict == status.AlignmentIdentical:
 			p.reportedShift = 0
 		case verdict == status.AlignmentDifferent && end != p.reportedShift:
-			p.reportedShift, reasons[p], diverged[p.source.Topic] = end, reason, append(diverged[p.source.Topic], p)
+			p.reportedShift = end
+			reasons[p] = reason
+			diverged[p.source.Topic] = append(diverged[p.source.Topic], p)
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(diverged)) {

@@ -105,12 +105,14 @@ func (r *checkpointReloader) reload(ctx context.Context, due map[route.Partition
 	r.table.mu.Lock()
 	defer r.table.mu.Unlock()
 	for source, was := range due {
-		switch now, found := stored[source]; {
+		now, found := stored[source]
+		newEpoch := now.ProducerID != was.at.ProducerID || now.ProducerEpoch > was.at.ProducerEpoch
+		switch {
 		case was.part.state != running: // the partition is stopping, and a restart loads the checkpoint again
 		case lost[source.Topic]:
 			r.drainer.drainLocked(ctx, was.part)
 		case !found && err != nil && !corrupt: // the checkpoint may still exist
-		case !found || now.Foreign || now.Sealed || now.ProducerID != was.at.ProducerID || now.ProducerEpoch > was.at.ProducerEpoch:
+		case !found || now.Foreign || now.Sealed || newEpoch:
 			r.drainer.drainLocked(ctx, was.part)
 		}
 	}

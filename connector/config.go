@@ -155,7 +155,8 @@ func (c Config) mirror() mirror.Config {
 	m.FailingAfter = c.Timers.FailingAfter
 	m.ReadUncommitted = !c.readCommitted()
 	m.LaneBytes = min(m.LaneBytes, c.bufferBytes()/4)
-	if l := c.Spill.Limits; c.spills() { // the spill's memory limits apply to the lane's buffer
+	if c.spills() { // the spill's memory limits apply to the lane's buffer
+		l := c.Spill.Limits
 		m.LaneBatches = l.MemoryCapacity
 		if l.ByteCapacity > 0 {
 			free := l.ByteCapacity * int64(100-l.ByteCapacityBufferPercentage) / 100
@@ -168,7 +169,9 @@ func (c Config) mirror() mirror.Config {
 
 func (c Config) fetcher(rack string) fetcher.Config {
 	f := fetcher.DefaultConfig()
-	f.Fetchers, f.ReadCommitted, f.Rack = c.Fetchers, c.readCommitted(), rack
+	f.Fetchers = c.Fetchers
+	f.ReadCommitted = c.readCommitted()
+	f.Rack = rack
 	f.RetryMax = c.Timers.RetryBackoffMax
 	f.GoneAfter = c.Timers.MissingTopicAfter
 	f.RecreatedAfter = c.Timers.RecreatedTopicAfter

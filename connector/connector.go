@@ -136,16 +136,20 @@ func (c *Connector) Run(ctx context.Context) error {
 	if c.spiller.manager != nil {
 		g.Go(func() error { return c.spiller.manager.Run(work) })
 	}
+
 	background, endBackground := context.WithCancel(ctx)
 	context.AfterFunc(work, endBackground) // stop the background checks if the fetcher, mirror or producer fails
 	monitors := c.startMonitors(background)
 	err := c.starter.run(background)
+
+	// Every step of the shutdown runs after an error too, so that as many checkpoints as possible are committed.
 	endBackground()
 	monitors.Wait()
 	err = errors.Join(err, c.drainer.drainAll(work))
 	c.drainer.background.Wait() // each drain has its own deadline
 	c.recovery.Wait()
 	c.padder.Wait()
+
 	stop()
 	err = errors.Join(g.Wait(), err)
 	if c.spiller.manager != nil {

@@ -140,13 +140,16 @@ func (d *drainer) drainAll(work context.Context) error {
 	d.table.mu.Lock()
 	for _, p := range d.table.parts {
 		if p.state == running {
-			p.state, parts = draining, append(parts, p)
+			p.state = draining
+			parts = append(parts, p)
 		}
 	}
 	d.table.mu.Unlock()
 	for _, p := range parts { // close all lanes first, so that they drain at the same time
 		d.mirror.Close(p.lane)
 	}
+
+	// An error of one partition must not keep the others from being released and committed.
 	var err error
 	for _, p := range parts {
 		err = errors.Join(err, d.release(drain, commit, p))

@@ -50,9 +50,12 @@ func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, p *partiti
 	if filter := b.loops.Filter(p.source.Topic); filter != nil { // a nil pointer would be a non-nil interface
 		plan.LoopFilter = filter
 	}
-	r := p.resume.Restart
-	if r.Cause == mirror.RecordSkipped && at.SourceOffset == r.At+1 || r.Cause == mirror.RecordsDeleted && at.SourceOffset == r.To {
-		plan.Skipped = r // the lane's status mentions the records that were just skipped
+
+	restart := p.resume.Restart
+	afterSkippedRecord := restart.Cause == mirror.RecordSkipped && at.SourceOffset == restart.At+1
+	afterDeletedRange := restart.Cause == mirror.RecordsDeleted && at.SourceOffset == restart.To
+	if afterSkippedRecord || afterDeletedRange {
+		plan.Skipped = restart // the lane's status mentions the records that were just skipped
 	}
 	if b.cfg.On.TargetLost != mirror.Halt {
 		plan.RecheckAfter = b.cfg.TargetRecheckAfter

@@ -74,19 +74,22 @@ func (a *startAttempt) run(ctx context.Context) error {
 		return err
 	}
 	a.starter.conflicts.CompareNew(ctx, a.pairs())
+
 	errs := make([]error, len(a.topics))
 	var group errgroup.Group
 	group.SetLimit(concurrentTopics(len(a.topics)))
 	for i, name := range a.names() {
 		group.Go(func() error {
 			t := a.topics[name]
-			if errs[i] = a.starter.startTopic(ctx, t); errs[i] != nil {
+			errs[i] = a.starter.startTopic(ctx, t)
+			if errs[i] != nil {
 				a.starter.reporter.markFailed(t.parts, errs[i])
 			}
 			return nil
 		})
 	}
-	return errors.Join(group.Wait(), errors.Join(errs...))
+	_ = group.Wait() // the goroutines return their errors in errs
+	return errors.Join(errs...)
 }
 
 // supportedMetadata returns metadata, or an error if the cluster is too old. It also names a topic with which the
@@ -140,6 +143,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	if err != nil {
 		return err
 	}
+
 	oneCluster := wire.SameCluster(source, target)
 	for name, t := range a.topics {
 		if oneCluster && t.Mapping.Target == name {
@@ -159,6 +163,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	if err = a.checkTargetNames(ctx, target); err != nil || len(a.topics) == 0 {
 		return err
 	}
+
 	failed, changed := a.starter.topics.Provision(ctx, a.pairs(), target)
 	for name, err := range failed {
 		a.exclude(name, err)
@@ -172,6 +177,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	if len(a.topics) == 0 {
 		return nil
 	}
+
 	failed, err = a.starter.topics.Describe(ctx, a.pairs(), target)
 	for name, err := range failed {
 		a.exclude(name, err)

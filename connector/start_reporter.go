@@ -57,7 +57,8 @@ func (r *startReporter) markFailed(parts []*partition, err error) {
 	r.table.mu.Lock()
 	for _, p := range parts {
 		if next == halted && !p.haltReported {
-			p.haltReported, newlyHalted = true, append(newlyHalted, p)
+			p.haltReported = true
+			newlyHalted = append(newlyHalted, p)
 		}
 		if next == halted {
 			p.halt = new(code.OfPartition(p.source, err.Error()))

@@ -133,7 +133,8 @@ func (m *targetMonitor) checkTargetLoss(ctx context.Context, target *wire.Metada
 	for name := range target.Topics {
 		for _, p := range byTarget[name] {
 			if p.state == running && !m.table.suspended {
-				checked[p.source], positions = p, append(positions, p.position())
+				checked[p.source] = p
+				positions = append(positions, p.position())
 			}
 		}
 	}

@@ -64,7 +64,8 @@ func (t *Translator) Translate(ctx context.Context, source route.Partition, at r
 	p := t.table.parts[source]
 	reason := ""
 	if p != nil {
-		out.Target, reason = p.target, t.status.inactiveReasonLocked(p)
+		out.Target = p.target
+		reason = t.status.inactiveReasonLocked(p)
 	}
 	t.table.mu.Unlock()
 	switch {

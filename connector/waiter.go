@@ -47,7 +47,7 @@ func (w *Waiter) WaitCaughtUp(ctx context.Context, topic string, lag int64) (rem
 	for name, b := range backlogs {
 		w.waits.Wait(ctx, 0, func() bool { return b.count(lag) <= lag }, name)
 		remaining := b.count(math.MaxInt64)
-		remainingLag = remainingLag + remaining
+		remainingLag += remaining
 		ok = ok && remaining <= lag
 	}
 	if !ok {
@@ -82,7 +82,8 @@ func (w *Waiter) listBacklogs(ctx context.Context, names []string) (map[string]*
 		w.table.mu.Lock()
 		for _, p := range source.Partitions {
 			if key := (route.Partition{Topic: topic, Partition: p.Partition}); w.table.parts[key] != nil {
-				leaders[key], acked[key] = p.Leader, w.table.ackedOffsetLocked(key, source.ID)
+				leaders[key] = p.Leader
+				acked[key] = w.table.ackedOffsetLocked(key, source.ID)
 			}
 		}
 		w.table.mu.Unlock()

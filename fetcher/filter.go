@@ -22,13 +22,13 @@ func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (
 		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
 			return end, nil // the next fetch returns the rest
 		}
-		if err == nil {
-			err = b.Check()
-		}
-		if err == nil {
-			err = b.CheckCRC()
-		}
 		if err != nil {
+			return end, err
+		}
+		if err := b.Check(); err != nil {
+			return end, err
+		}
+		if err := b.CheckCRC(); err != nil {
 			return end, err
 		}
 		rest = left

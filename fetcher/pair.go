@@ -20,7 +20,8 @@ type pair struct {
 
 func newPair(f *Fetchers, broker int32) *pair {
 	p := &pair{f: f, broker: broker}
-	p.hot, p.cold = newLoop(p, true), newLoop(p, false)
+	p.hot = newLoop(p, true)
+	p.cold = newLoop(p, false)
 	return p
 }
 

@@ -119,10 +119,10 @@ func batchAt(records []byte, offset route.Offset) (batch.Batch, error) {
 		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
 			return nil, nil
 		}
-		if err == nil {
-			err = b.Check()
-		}
 		if err != nil {
+			return nil, err
+		}
+		if err := b.Check(); err != nil {
 			return nil, err
 		}
 		if b.NextOffset() > offset {

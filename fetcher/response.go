@@ -96,7 +96,8 @@ func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl
 	}
 	s.m.recordSuccess()
 	changed := x != s.extent
-	s.extent, s.limit = x, l.limit(x)
+	s.extent = x
+	s.limit = l.limit(x)
 	if len(rp.RecordBatches) == 0 {
 		l.progress.add(false, s.sent.at.Offset < s.limit)
 		if changed {

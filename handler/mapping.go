@@ -118,7 +118,8 @@ func (m *mapping) reverse() {
 		m.table[m.renamed(source)] = ""
 	}
 	for source, target := range forward {
-		if m.table[target] = source; m.origin[target] != "" { // the records of several topics cannot be separated again
+		m.table[target] = source
+		if m.origin[target] != "" { // the records of several topics cannot be separated again
 			m.table[target] = ""
 		}
 		m.origin[target] = origin[source]

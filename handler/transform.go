@@ -70,7 +70,8 @@ func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 		return r
 	}
 	if cfg.Header != nil {
-		f.headerName, f.header = cfg.Header.Name, pattern("header", cfg.Header.Matches)
+		f.headerName = cfg.Header.Name
+		f.header = pattern("header", cfg.Header.Matches)
 		if cfg.Header.Name == "" {
 			errs = append(errs, &ConfigError{Key: configKey + ".header.name", Reason: "is empty"})
 		}
@@ -99,9 +100,13 @@ func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 // drops reports whether a record does not match the filter. The zero filter drops no record.
 func (f *filter) drops(r *batch.Record) bool {
 	tombstone := r.Value == nil
-	return tombstone && f.dropTombstones ||
-		f.key != nil && (r.Key == nil || !f.key.Match(r.Key)) ||
-		f.header != nil && !tombstone && !slices.ContainsFunc(r.Headers, f.matches)
+	if tombstone && f.dropTombstones {
+		return true
+	}
+	if f.key != nil && (r.Key == nil || !f.key.Match(r.Key)) {
+		return true
+	}
+	return f.header != nil && !tombstone && !slices.ContainsFunc(r.Headers, f.matches)
 }
 
 func (f *filter) matches(h batch.Header) bool {

@@ -83,7 +83,9 @@ func (l *Lane) skipDeletedRangeLocked() {
 	default: // earlier records are not acknowledged yet, or the target's last sequence is unknown
 		return
 	}
-	bump.Cause, bump.At, bump.Reason = RecordsDeleted, c.SourceOffset, l.report.skipNote(c.SourceOffset, bump.To)
+	bump.Cause = RecordsDeleted
+	bump.At = c.SourceOffset
+	bump.Reason = l.report.skipNote(c.SourceOffset, bump.To)
 	if l.report.purged {
 		bump.LostOffsets = 0
 	}

@@ -130,7 +130,8 @@ func (t *mapTracker) placeBetweenMarkers(target, end route.Offset) {
 		for source := r.First; source < r.Next(); {
 			target = t.markers.Skip(target)
 			n := r.Next() - source
-			if t.markers.Skip(target); len(t.markers) > 0 { // a surplus marker can lie inside the run
+			t.markers.Skip(target)
+			if len(t.markers) > 0 { // a surplus marker can lie inside the run
 				n = min(n, t.markers[0].From-target)
 			}
 			t.placed.AddFilled(source, target, int64(n))

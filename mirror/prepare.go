@@ -204,7 +204,8 @@ func (h *preparer) step(es []entry) error {
 		h.raw(e)
 		return nil
 	}
-	o.AppendTime, o.Codec = h.plan.KeepAppendTime, h.plan.Codecs.substitute(es)
+	o.AppendTime = h.plan.KeepAppendTime
+	o.Codec = h.plan.Codecs.substitute(es)
 	return h.rewrite(es, o)
 }
 

@@ -50,7 +50,10 @@ func (p *progress) moved() {
 // advance sets the checkpoint to the end of an entry. targetEnd is the target offset after the entry, or NoOffset.
 func (p *progress) advance(e *entry, targetEnd route.Offset) {
 	c := &p.checkpoint
-	c.SourceOffset, c.Sequence, c.LeaderEpoch, c.TargetOffset = e.next, e.end(), e.epoch, targetEnd
+	c.SourceOffset = e.next
+	c.Sequence = e.end()
+	c.LeaderEpoch = e.epoch
+	c.TargetOffset = targetEnd
 }
 
 // passHole extends the offset map over offsets without records, up to the checkpoint's source offset. The checkpoint's

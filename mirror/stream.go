@@ -144,6 +144,7 @@ func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
 	default:
 		timeoutErr = errors.New("drain: timed out waiting for the responses to batches in flight")
 	}
+	// The acknowledged offsets are committed after a timeout too.
 	return errors.Join(timeoutErr, l.stream.commitLane(late, l))
 }
 

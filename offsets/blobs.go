@@ -59,12 +59,16 @@ func (t Blobs) Load(ctx context.Context, b Blob, into any) error {
 	for _, key := range b.Keys() {
 		packed.Write(rows[key])
 	}
-	r, err := gzip.NewReader(&packed)
-	if err == nil {
-		err = json.NewDecoder(r).Decode(into)
-	}
-	if err != nil {
+
+	corrupt := func(err error) error {
 		return fmt.Errorf("read %s of table %s: %w: %w", b.Name, t.Name, ErrCorrupt, err)
+	}
+	r, err := gzip.NewReader(&packed)
+	if err != nil {
+		return corrupt(err)
+	}
+	if err := json.NewDecoder(r).Decode(into); err != nil {
+		return corrupt(err)
 	}
 	return nil
 }

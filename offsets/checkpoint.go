@@ -2,7 +2,6 @@ package offsets
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -183,7 +182,10 @@ func decodeStrict[T any](text []byte, into *T) error {
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	return cmp.Or(d.Decode(into), missing(reflect.TypeFor[T](), present))
+	if err := d.Decode(into); err != nil {
+		return err
+	}
+	return missing(reflect.TypeFor[T](), present)
 }
 
 // CheckVersion splits a JSON object into its fields, and returns a *VersionError unless "v" is FormatVersion.
@@ -195,10 +197,13 @@ func CheckVersion(text []byte) (fields map[string]*json.RawMessage, err error) {
 		return nil, errors.New("the version field \"v\" is missing")
 	}
 	var version int
-	if err = json.Unmarshal(*fields["v"], &version); err == nil && version != FormatVersion {
-		err = &VersionError{Got: version, Known: FormatVersion}
+	if err := json.Unmarshal(*fields["v"], &version); err != nil {
+		return fields, err
 	}
-	return fields, err
+	if version != FormatVersion {
+		return fields, &VersionError{Got: version, Known: FormatVersion}
+	}
+	return fields, nil
 }
 
 // decodeCanonical decodes a text that is exactly what this version writes, and reports false for any other text. Such a

@@ -383,7 +383,10 @@ func (c Checkpoint) NextForeign(from route.Offset) route.Offset {
 // hold the copies of an earlier mirror. Otherwise they are one inexact range, because that mirror's records were copied again.
 func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 	_, encoded := c.CurrentMap().split()
-	at, start, passed, begun := int64(0), int64(from), int64(0), false // passed counts the source offsets before the first record
+	at := int64(0)
+	start := int64(from)
+	passed := int64(0) // the source offsets before the first record
+	begun := false
 	add := func(from, to int64, inexact bool) {
 		from = max(from, start)
 		if from < to {

@@ -96,7 +96,8 @@ func (b *MapBuilder) addSeries(r series) {
 	default:
 		b.closeSegment()
 		b.last.count += more.count - 1
-		b.open, b.end = r.segment, b.end.after(more.total())
+		b.open = r.segment
+		b.end = b.end.after(more.total())
 	}
 }
 
@@ -116,7 +117,9 @@ func (b *MapBuilder) Add(source, target route.Offset, records int64) {
 // never makes inexact, and an offset inside a hole is translated to itself.
 func (b *MapBuilder) AddFilled(source, target route.Offset, records int64) {
 	if first := route.Offset(max(b.end.source, b.end.target)); source == target && first < source {
-		source, target, records = first, first, records+int64(source-first)
+		records += int64(source - first)
+		source = first
+		target = first
 	}
 	b.Add(source, target, records)
 }

@@ -141,7 +141,8 @@ func (d *decoder) series() series {
 	r := series{count: 1}
 	first := d.varint()
 	if first&(1<<tagBits-1) == tagRepeat {
-		r.count, first = first>>tagBits, d.varint()
+		r.count = first >> tagBits
+		first = d.varint()
 	}
 	r.records = first >> tagBits
 	r.exact = true

@@ -148,14 +148,16 @@ func (t Table[V]) read(ctx context.Context, n uint32) (text []byte, rows map[str
 	if text == nil {
 		return nil, s.Rows, nil
 	}
-	if _, err = CheckVersion(text); err == nil {
-		err = json.Unmarshal(text, &s)
+
+	corrupt := func(err error) error { return fmt.Errorf("document %s: %w: %w", t.document(n), ErrCorrupt, err) }
+	if _, err := CheckVersion(text); err != nil {
+		return nil, nil, corrupt(err)
 	}
-	if err == nil && s.Rows == nil {
-		err = errors.New("the field rows is null")
+	if err := json.Unmarshal(text, &s); err != nil {
+		return nil, nil, corrupt(err)
 	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("document %s: %w: %w", t.document(n), ErrCorrupt, err)
+	if s.Rows == nil {
+		return nil, nil, corrupt(errors.New("the field rows is null"))
 	}
 	return text, s.Rows, nil
 }

@@ -1,7 +1,6 @@
 package producer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -134,7 +133,10 @@ func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 	if len(logs) > 0 {
 		starts, err := p.client.ListOffsets(queryCtx, leaders, wire.AtStart, false)
 		p.readLogs(ctx, shared, logs, func(target route.Partition) (route.Offset, error) {
-			return starts[target].Offset, cmp.Or(err, starts[target].Err)
+			if err != nil {
+				return route.NoOffset, err
+			}
+			return starts[target].Offset, starts[target].Err
 		})
 	}
 }

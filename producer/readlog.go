@@ -99,10 +99,11 @@ func (p *Producer) readLogs(ctx context.Context, from *link, logs []logQuery, st
 			case <-ctx.Done():
 			}
 			first, err := start(r.slot.target)
-			if err == nil {
-				err = p.readLog(ctx, &r, first)
-			}
 			if err != nil {
+				r.complete(r.result, classifyScanError(err))
+				return
+			}
+			if err := p.readLog(ctx, &r, first); err != nil {
 				r.complete(r.result, classifyScanError(err))
 				return
 			}

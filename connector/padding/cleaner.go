@@ -26,11 +26,15 @@ func (c *copier) finish(ctx context.Context, log logscan.Log) (result Result, do
 		return result, false, fmt.Errorf("target: %w", err)
 	}
 	if broker >= 0 {
-		if err = c.clean(ctx, log); err == nil && c.attempts > 0 {
-			err = fmt.Errorf("%w of %s on target broker %d; check log.cleaner.enable and log-cleaner.log on that broker. To start again, "+
-				"delete the target topic and reset its partitions to earliest", ErrNotCleaned, c.Target, broker)
+		if err := c.clean(ctx, log); err != nil {
+			return result, false, err
 		}
-		return result, false, cmp.Or(err, errWait)
+		if c.attempts > 0 {
+			return result, false, fmt.Errorf("%w of %s on target broker %d; check log.cleaner.enable and "+
+				"log-cleaner.log on that broker. To start again, delete the target topic and reset its partitions to earliest",
+				ErrNotCleaned, c.Target, broker)
+		}
+		return result, false, errWait
 	}
 	resume, err := c.nextRecord(ctx, s.end)
 	result = Result{End: s.end, Copied: resume - c.To, Inexact: s.foreign, LeaderEpoch: c.resumeEpoch(ctx, resume)}
@@ -110,9 +114,16 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 	c.postponed.Store(postponed)
 	if errors.Is(err, errWait) {
 		return err
-	} else if postponed || err != nil {
+	}
+	if postponed || err != nil {
 		c.attemptStart = time.Now() // this wait is not a failure of the log cleaner
-		return cmp.Or(c.suspend(ctx), err, errWait)
+		if suspendErr := c.suspend(ctx); suspendErr != nil {
+			return suspendErr
+		}
+		if err != nil {
+			return err
+		}
+		return errWait
 	}
 	// Another partition restores the config when it is done, so every round checks it. The marker waits for one more round,
 	// because the replicas apply a config at slightly different times.
@@ -131,10 +142,12 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 			return err
 		}
 	}
-	if err = c.writer.confirmEnd(ctx, log.Leader(), log.End); err == nil {
-		marker := wire.Marker{Partition: c.Target, ProducerID: offsets.MarkerID(c.ProducerID)}
-		err = c.deps.Target.WriteMarkers(ctx, log.Leader(), []wire.Marker{marker})[c.Target]
+	if err := c.writer.confirmEnd(ctx, log.Leader(), log.End); err != nil {
+		c.rolled = false
+		return err
 	}
+	marker := wire.Marker{Partition: c.Target, ProducerID: offsets.MarkerID(c.ProducerID)}
+	err = c.deps.Target.WriteMarkers(ctx, log.Leader(), []wire.Marker{marker})[c.Target]
 	c.rolled = err == nil
 	return err
 }

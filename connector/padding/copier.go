@@ -285,7 +285,10 @@ func (r *copyRound) flush(ctx context.Context) error {
 			return errRoundEnded
 		case err != nil:
 			r.ending, err = w.handleError(err, s.end, b.Records())
-			return cmp.Or(err, errRoundEnded)
+			if err != nil {
+				return err
+			}
+			return errRoundEnded
 		case base != s.end: // the next scan finds out what else was written
 			return errRoundEnded
 		}

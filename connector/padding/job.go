@@ -54,7 +54,8 @@ type job struct {
 
 func newJob(p *Padder, t Task, stop context.CancelFunc) *job {
 	j := &job{Task: t, cfg: p.cfg, deps: p.deps, padder: p, stop: stop, reached: t.From}
-	j.writer, j.copier = newWriter(j), copier{job: j}
+	j.writer = newWriter(j)
+	j.copier = copier{job: j}
 	return j
 }
 
@@ -120,13 +121,17 @@ func (j *job) round(ctx context.Context) (result Result, done bool, err error) {
 		return j.copier.round(ctx)
 	}
 	log, err := j.scan(ctx)
-	if err == nil && !j.ended(log) {
-		if err = j.extend(ctx, log); err == nil {
-			log, err = j.scan(ctx)
-		}
-	}
 	if err != nil {
 		return result, false, err
+	}
+	if !j.ended(log) {
+		if err := j.extend(ctx, log); err != nil {
+			return result, false, err
+		}
+		log, err = j.scan(ctx)
+		if err != nil {
+			return result, false, err
+		}
 	}
 	// The last batch is kept until the end. A broker rebuilds its producer state from the log, and before Kafka 2.4 it
 	// forgets a producer ID as soon as its last batch is deleted (KIP-360).
@@ -166,7 +171,8 @@ func (j *job) scan(ctx context.Context) (log targetLog, err error) {
 	log.fillersEnd = log.End
 	err = log.Each(ctx, log.Start, log.End, func(b batch.Batch) (bool, error) {
 		if !isFiller(b, j.ProducerID) {
-			if log.fillersEnd = max(log.Start, log.afterLastBatch); b.Magic() >= 2 { // a legacy batch may hide its first offset
+			log.fillersEnd = max(log.Start, log.afterLastBatch)
+			if b.Magic() >= 2 { // a legacy batch may hide its first offset
 				log.fillersEnd = max(log.Start, b.BaseOffset())
 			}
 			return false, nil

@@ -83,7 +83,8 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 		if err != nil {
 			return w.handleError(err, end, fillers.Records())
 		}
-		if w.wrote = true; base != end { // the next scan finds out what else was written
+		w.wrote = true
+		if base != end { // the next scan finds out what else was written
 			break
 		}
 		end = end + route.Offset(fillers.Records())
@@ -126,14 +127,15 @@ func (w *writer) chooseTimestamp(ctx context.Context) error {
 	}
 	timestamp := time.Now().UnixMilli()
 	source, err := logscan.Open(ctx, w.job.deps.Source, w.job.Source, false)
-	if err == nil {
-		err = source.Each(ctx, w.job.To, source.End, func(b batch.Batch) (bool, error) {
-			if b.MaxTimestamp() > 0 {
-				timestamp = min(timestamp, b.MaxTimestamp())
-			}
-			return false, nil
-		})
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
 	}
+	err = source.Each(ctx, w.job.To, source.End, func(b batch.Batch) (bool, error) {
+		if b.MaxTimestamp() > 0 {
+			timestamp = min(timestamp, b.MaxTimestamp())
+		}
+		return false, nil
+	})
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +40,9 @@ func (d *decision) seek(offset route.Offset) {
 
 // rebase updates d.next with the current IDs of the source and target topics, and with the current mapping fingerprint.
 func (d *decision) rebase() {
-	d.next.SourceTopicID, d.next.TargetTopicID, d.next.Fingerprint = d.pair.Source.ID, d.pair.Target.ID, d.fingerprint(d.source)
+	d.next.SourceTopicID = d.pair.Source.ID
+	d.next.TargetTopicID = d.pair.Target.ID
+	d.next.Fingerprint = d.fingerprint(d.source)
 }
 
 func (d *decision) history() *history {
@@ -165,7 +166,10 @@ func (d *decision) sourceOffset(ctx context.Context, at int64) (route.Offset, er
 		return 0, fmt.Errorf("source: %w", err)
 	}
 	found, err := offsetsAt(ctx, d.deps.Source.ListOffsets, map[route.Partition]int32{d.source: broker}, at, d.cfg.ReadCommitted)
-	return found[d.source].Offset, cmp.Or(err, wrap("source", found[d.source].Err))
+	if err != nil {
+		return 0, err
+	}
+	return found[d.source].Offset, wrap("source", found[d.source].Err)
 }
 
 // moveToTargetEnd sets the target offset of d.next to the target partition's log end offset.
@@ -175,8 +179,11 @@ func (d *decision) moveToTargetEnd(ctx context.Context) error {
 		return fmt.Errorf("target: %w", err)
 	}
 	ends, err := d.deps.Target.ListOffsets(ctx, map[route.Partition]int32{d.target: broker}, wire.AtEnd, false)
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
 	d.next.TargetOffset = ends[d.target].Offset
-	return wrap("target", cmp.Or(err, ends[d.target].Err))
+	return wrap("target", ends[d.target].Err)
 }
 
 // openSource opens a source partition's log with the route's isolation level and record filter.
@@ -205,7 +212,10 @@ func (d *decision) producerState(ctx context.Context, id int64) (wire.ActiveProd
 			return producer, nil
 		}
 	}
-	return none, wrap("target", cmp.Or(err, all[d.target].Err))
+	if err != nil {
+		return none, fmt.Errorf("target: %w", err)
+	}
+	return none, wrap("target", all[d.target].Err)
 }
 
 // cannotDescribe reports whether DescribeProducers (KIP-664) is unavailable: before Kafka 2.8, or without the Read ACL.

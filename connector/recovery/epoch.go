@@ -69,7 +69,8 @@ func (d *decision) overrideEpoch(ctx context.Context) error {
 // not reveal the newest epoch. A new ID does not fence the previous owner, but guessing an epoch could lose records.
 func (d *decision) chooseEpoch(ctx context.Context) (err error) {
 	if d.cfg.AtLeastOnce {
-		d.next.ProducerID, d.next.ProducerEpoch = noProducerID, offsets.NextEpochWithoutID(d.at.ProducerEpoch)
+		d.next.ProducerID = noProducerID
+		d.next.ProducerEpoch = offsets.NextEpochWithoutID(d.at.ProducerEpoch)
 		return nil
 	}
 	known := d.next.ProducerID >= 0

@@ -191,10 +191,13 @@ func (d *decision) resetOffset(ctx context.Context, to route.OffsetSpec) (route.
 		return 0, err
 	}
 	end, err := d.sourceOffset(ctx, wire.AtEnd)
-	if err == nil && (offset < start || offset > end) {
-		err = &RangeError{To: offset, Start: start, End: end}
+	if err != nil {
+		return offset, err
 	}
-	return offset, err
+	if offset < start || offset > end {
+		return offset, &RangeError{To: offset, Start: start, End: end}
+	}
+	return offset, nil
 }
 
 // storeReset reports which records the reset skips or repeats, and then stores d.next.

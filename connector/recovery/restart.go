@@ -112,6 +112,10 @@ func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump
 	if h.deadLetter == key {
 		return nil
 	}
+
+	failed := func(err error) error {
+		return fmt.Errorf("write the record at offset %d to dead-letter topic %s: %w", restart.At, topic, err)
+	}
 	letter, err := deadletter.Make(restart.Record, deadletter.Origin{
 		Cluster: d.cfg.SourceCluster,
 		Source:  d.source,
@@ -119,11 +123,11 @@ func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump
 		Target:  d.target,
 		Reason:  reason,
 	})
-	if err == nil {
-		err = d.deps.Topics.WriteDeadLetter(ctx, d.pair, topic, d.source, letter)
-	}
 	if err != nil {
-		return fmt.Errorf("write the record at offset %d to dead-letter topic %s: %w", restart.At, topic, err)
+		return failed(err)
+	}
+	if err := d.deps.Topics.WriteDeadLetter(ctx, d.pair, topic, d.source, letter); err != nil {
+		return failed(err)
 	}
 	h.deadLetter = key
 	return nil

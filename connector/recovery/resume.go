@@ -39,7 +39,8 @@ func (d *decision) resume(ctx context.Context) error {
 	var err error
 	switch restart := d.part.Restart; {
 	case d.at.TargetTopicID.Differs(d.pair.Target.ID):
-		moved, err = false, d.targetRecreated(ctx) // targetRecreated sets the target offset itself
+		moved = false // targetRecreated sets the target offset itself
+		err = d.targetRecreated(ctx)
 	case d.at.SourceTopicID.Differs(d.pair.Source.ID):
 		err = d.sourceRecreated(ctx)
 	case moved:
@@ -58,11 +59,14 @@ func (d *decision) resume(ctx context.Context) error {
 	default: // no restart is pending, or another owner has already handled the restart in a newer producer epoch
 		return d.fencePreviousOwner(ctx)
 	}
-	if err == nil && moved {
-		err = d.moveToTargetEnd(ctx)
-	}
 	if err != nil {
 		return err
+	}
+
+	if moved {
+		if err := d.moveToTargetEnd(ctx); err != nil {
+			return err
+		}
 	}
 	return d.bumpEpoch(ctx)
 }

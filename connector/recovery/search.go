@@ -98,8 +98,10 @@ func (a *attempt) startSearch(ctx context.Context, p *Partition, kind searchKind
 			return
 		}
 		started := time.Now()
-		var searcher *targetSearcher
-		if searcher, s.err = a.newSearcher(ctx, p.Source); s.err == nil {
+		searcher, err := a.newSearcher(ctx, p.Source)
+		if err != nil {
+			s.err = err
+		} else {
 			s.result, s.err = run(ctx, searcher)
 		}
 		validFor := a.cfg.SearchRetry // after an error that a retry may fix
@@ -210,9 +212,11 @@ func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSe
 	if s.source, err = a.openSource(ctx, p); err != nil {
 		return nil, err
 	}
-	if s.committed, err = logscan.Open(ctx, a.deps.Target, s.to, true); err == nil {
-		s.target, err = logscan.Open(ctx, a.deps.Target, s.to, false)
+	s.committed, err = logscan.Open(ctx, a.deps.Target, s.to, true)
+	if err != nil {
+		return s, wrap("target", err)
 	}
+	s.target, err = logscan.Open(ctx, a.deps.Target, s.to, false)
 	return s, wrap("target", err)
 }
 
@@ -259,8 +263,11 @@ func (s *targetSearcher) last(ctx context.Context) (result searchResult, err err
 	if len(s.ours) > 0 {
 		result.tail, err = s.target.Tail(ctx, func(id int64) bool { return s.ours[id] }, s.producerLimit)
 		result.ours = result.tail.Found
+		if err != nil {
+			return result, wrap("target", err)
+		}
 	}
-	if err == nil && !result.ours && !s.twoWay {
+	if !result.ours && !s.twoWay {
 		result.tail, err = s.committed.Tail(ctx, func(id int64) bool { return !s.others[id] }, producerSearchBytes)
 	}
 	return result, wrap("target", err)

@@ -106,10 +106,14 @@ func (c LossChecker) leader(topic wire.TopicMetadata, p AckedPosition) (int32, e
 		return 0, fmt.Errorf("target topic %s %w", p.Target.Topic, ErrTargetRecreated)
 	}
 	broker, err := topics.Leader(topic, p.Target)
-	if status.IsHalt(err) && (topic.Err == nil || errclass.Of(topic.Err) == errclass.NotFound) {
-		return 0, fmt.Errorf("target topic %s: %w: %w", p.Target.Topic, cmp.Or(topic.Err, err), ErrTargetLost)
+	missing := status.IsHalt(err) && (topic.Err == nil || errclass.Of(topic.Err) == errclass.NotFound)
+	if topic.Err != nil { // the topic's error explains why the partition has no leader
+		err = topic.Err
 	}
-	if err = cmp.Or(topic.Err, err); err != nil {
+	if missing {
+		return 0, fmt.Errorf("target topic %s: %w: %w", p.Target.Topic, err, ErrTargetLost)
+	}
+	if err != nil {
 		return 0, fmt.Errorf("target topic %s: %w", p.Target.Topic, err)
 	}
 	return broker, nil

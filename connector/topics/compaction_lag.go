@@ -20,10 +20,15 @@ func lagConfigs() temporaryConfigs {
 // nothing.
 func (m *Manager) CheckCompactionLag(ctx context.Context, target string) error {
 	now, err := m.observe(ctx, lagConfigs(), target)
-	if err == nil {
-		change := map[string]map[string]string{target: lowered(now.effective, 0)}
-		err = m.deps.TargetAdmin.AlterTopicConfigs(ctx, change, true)[target]
+	if err != nil {
+		return haltIfRejected(err)
 	}
+	change := map[string]map[string]string{target: lowered(now.effective, 0)}
+	err = m.deps.TargetAdmin.AlterTopicConfigs(ctx, change, true)[target]
+	return haltIfRejected(err)
+}
+
+func haltIfRejected(err error) error {
 	if rejected(err) {
 		return status.TargetTopicUnusable.Halt(err)
 	}

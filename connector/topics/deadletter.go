@@ -20,10 +20,16 @@ import (
 func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {
 	err := m.writeDeadLetter(ctx, pair, topic, source, b)
 	if errors.Is(err, wire.ErrTooLarge) { // raise the limit, because the dead-letter topic must accept oversized records
-		if err = m.raiseDeadLetterLimit(ctx, topic, len(b)); err == nil {
-			err = m.writeDeadLetter(ctx, pair, topic, source, b)
+		if err := m.raiseDeadLetterLimit(ctx, topic, len(b)); err != nil {
+			return deadLetterError(err)
 		}
+		err = m.writeDeadLetter(ctx, pair, topic, source, b)
 	}
+	return deadLetterError(err)
+}
+
+// deadLetterError turns an error that a retry cannot fix into a *status.HaltError.
+func deadLetterError(err error) error {
 	if errors.Is(err, wire.ErrRejected) || errors.Is(err, wire.ErrTooLarge) || errclass.Of(err) == errclass.Authorization {
 		return status.TargetTopicUnusable.Halt(err)
 	}

@@ -135,7 +135,10 @@ func (m *Manager) describeChunk(ctx context.Context, joiners []*joiner) error {
 		j.need = m.need(j.sources, j.target, j.pairs[0].Target.ID)
 		j.need.Created = records[j.name].Owns(j.need.Topic, j.set)
 	}
-	return cmp.Or(err, ctx.Err())
+	if err != nil {
+		return err
+	}
+	return ctx.Err()
 }
 
 // publishNeeds reads the needs of the other routes, and publishes those of this route.

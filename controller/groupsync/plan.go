@@ -149,7 +149,8 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 			OtherRoute:       reasonOtherRoute,
 		}[d.problem])
 	default:
-		offset, dropped = d.result.offset, p.addCommit(target, sources, &d, s.written)
+		offset = d.result.offset
+		dropped = p.addCommit(target, sources, &d, s.written)
 	}
 	// The group may have committed later offsets on the source. It cannot repeat anything at the end of the target's log.
 	if p.stale && position.Precision == offsets.Exact && position.Offset < log.End {
@@ -166,7 +167,9 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	for i := range p.rows[rows:] {
 		row := &p.rows[rows+i]
 		row.dropsMetadata = dropped
-		row.TargetOffset, row.before, row.Effect = offset, row.Plus(before), row.Plus(after)
+		row.TargetOffset = offset
+		row.before = row.Plus(before)
+		row.Effect = row.Plus(after)
 		if row.State == "" || p.obstacle.State != "" {
 			row.Result = result
 		}
@@ -250,7 +253,8 @@ func (p *plan) finish(failures groups.Failures) {
 		row := &p.rows[i]
 		target := route.Partition{Topic: row.TargetTopic, Partition: row.TargetPartition}
 		if err := failures[target]; err != nil {
-			row.Result, row.TargetOffset = failure(TargetUnavailable, fmt.Errorf("commit the offset: %w", err)), route.NoOffset
+			row.Result = failure(TargetUnavailable, fmt.Errorf("commit the offset: %w", err))
+			row.TargetOffset = route.NoOffset
 			row.Effect = row.before
 			if before, exists := p.onTarget[target]; exists {
 				row.TargetOffset = before.Offset

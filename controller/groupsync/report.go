@@ -78,7 +78,8 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	}
 	problems := map[Problem]Result{}
 	if _, err := r.source.group(name); err != nil {
-		g.Result, g.Stale = failure(SourceUnavailable, err), true
+		g.Result = failure(SourceUnavailable, err)
+		g.Stale = true
 		problems[g.Problem] = g.Result
 	}
 	g.summarize()

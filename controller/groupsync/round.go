@@ -56,9 +56,11 @@ type side struct {
 }
 
 func (s *side) list(ctx context.Context, c Cluster) {
-	if s.err = context.Cause(ctx); s.err == nil {
-		s.listing, s.err = c.List(ctx)
+	s.err = context.Cause(ctx)
+	if s.err != nil {
+		return
 	}
+	s.listing, s.err = c.List(ctx)
 }
 
 func (s *side) fetch(ctx context.Context, c Cluster, names []string) {

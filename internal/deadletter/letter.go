@@ -113,8 +113,11 @@ func parseLetter(r *batch.Record) (l letter, ok bool) {
 		valid = valid && err == nil
 		return n
 	}
-	l.source, l.reason, l.timestamp = string(headers[headerTopic]), string(headers[headerReason]), number(headerTimestamp, 64)
-	l.partition, l.offset = int32(number(headerPartition, 32)), route.Offset(number(headerOffset, 64))
+	l.source = string(headers[headerTopic])
+	l.reason = string(headers[headerReason])
+	l.timestamp = number(headerTimestamp, 64)
+	l.partition = int32(number(headerPartition, 32))
+	l.offset = route.Offset(number(headerOffset, 64))
 	l.target = route.Partition{Topic: string(headers[headerTarget]), Partition: int32(number(headerNumber, 32))}
 	return l, valid && l.target.Partition >= 0 && l.source != "" && l.target.Topic != ""
 }

@@ -159,12 +159,13 @@ func (q *Queue) loadProgress(ctx context.Context, topic string, id route.TopicID
 		return fresh, nil
 	}
 	was := progress{}
-	err = json.Unmarshal([]byte(text), &was)
-	if err == nil && was.Version != progressVersion {
-		err = fmt.Errorf("unsupported version %d, expected %d", was.Version, progressVersion) //nolint:err113 // only displayed
-	}
-	if err != nil {
+	if err := json.Unmarshal([]byte(text), &was); err != nil {
 		return fresh, fmt.Errorf("group %s, topic %s: metadata %q: %w", q.group, topic, text, err)
+	}
+	if was.Version != progressVersion {
+		//nolint:err113 // only displayed
+		return fresh, fmt.Errorf("group %s, topic %s: metadata %q: unsupported version %d, expected %d",
+			q.group, topic, text, was.Version, progressVersion)
 	}
 	if was.ID != id || was.Next == nil {
 		return fresh, nil
@@ -223,14 +224,19 @@ func (w *pass) processPartition(ctx context.Context, s partitionRange) error {
 	}
 	err := s.log.Each(ctx, s.from, s.to, func(b batch.Batch) (more bool, err error) {
 		unsavedBytes += b.Len()
-		if at, err = w.processBatch(ctx, s.partition, b, at); err == nil && unsavedBytes >= fetchBytes {
-			err = save()
+		at, err = w.processBatch(ctx, s.partition, b, at)
+		if err != nil {
+			return true, err
 		}
-		return true, err
+		if unsavedBytes >= fetchBytes {
+			return true, save()
+		}
+		return true, nil
 	})
 	if err == nil {
 		at = max(at, s.to) // the log may end with a transaction marker
 	}
+	// The progress is saved after an error too, so that the next pass does not repeat the finished records.
 	return errors.Join(err, save())
 }
 
@@ -327,12 +333,16 @@ func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Pi
 	case !isRejected(err):
 		return fmt.Errorf("replay the record at offset %d: %w", rec.First, err)
 	}
-	again, err := rewriteSingle(rec.Batch, func(*batch.Record) {})
-	if err == nil {
-		err = w.write(ctx, p, again)
-	}
-	if err != nil {
+
+	failed := func(err error) error {
 		return fmt.Errorf("the record at offset %d was rejected again and could not be written back to the dead-letter topic: %w", rec.First, err)
+	}
+	again, err := rewriteSingle(rec.Batch, func(*batch.Record) {})
+	if err != nil {
+		return failed(err)
+	}
+	if err := w.write(ctx, p, again); err != nil {
+		return failed(err)
 	}
 	w.result.Rejected++
 	return nil

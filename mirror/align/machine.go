@@ -141,7 +141,8 @@ func (m *Machine) Next(now time.Time, want route.Offset, busy bool) Step {
 	case m.state == off:
 		m.state = starting
 	case m.state == following: // the jitter keeps two waiting owners from starting together
-		m.state, m.until = waiting, now.Add(m.cfg.LateWriteWindow+m.cfg.Jitter(m.cfg.LateWriteWindow/5+1))
+		m.state = waiting
+		m.until = now.Add(m.cfg.LateWriteWindow + m.cfg.Jitter(m.cfg.LateWriteWindow/5+1))
 	case m.logEnd > m.end, m.unconfirmed > 0, m.state == waiting:
 	case m.state == starting && now.Sub(m.seen) > maxEndAge && !m.rechecked:
 		m.rechecked = true

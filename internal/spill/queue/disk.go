@@ -49,6 +49,7 @@ func (d *disk) moveAside(path string) error {
 	if err := os.Rename(path, to); err != nil {
 		return err
 	}
+	// The rename has changed both directories, so each is synced even if the other fails.
 	return errors.Join(d.syncPath(filepath.Dir(path)), d.syncPath(d.aside))
 }
 
@@ -69,6 +70,7 @@ func (d *disk) copyAside(path string) error {
 	}
 	n, err := io.Copy(to, from)
 	d.space.Force(n)
+	// Every step runs after an error too: the file must be closed, and a partial copy is better than none.
 	return errors.Join(err, d.sync(to), to.Close(), d.syncPath(d.aside))
 }
 
@@ -100,6 +102,7 @@ func (d *disk) syncPath(path string) error {
 	if err != nil {
 		return err
 	}
+	// The file is closed even if the sync fails.
 	return errors.Join(d.sync(f), f.Close())
 }
 

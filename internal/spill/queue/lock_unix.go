@@ -27,5 +27,6 @@ func lockDir(dir string) (*os.File, error) {
 // unlockDir releases the lock explicitly. Closing is not enough, because a child process that is just starting has a
 // copy of the file descriptor.
 func unlockDir(f *os.File) error {
+	// The file is closed even if the unlock fails.
 	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.Close())
 }

@@ -213,6 +213,7 @@ func (l *log) startSegment(b []byte, items []Item) error {
 		return wrapFull(err)
 	}
 	if err := l.write(file, append(head, b...), 0); err != nil {
+		// The incomplete file is removed even if it cannot be closed.
 		return errors.Join(err, file.Close(), os.Remove(path))
 	}
 	l.mu.Lock()

@@ -169,6 +169,7 @@ func (q *Queue) Close() error {
 	q.slots = 0
 	q.order = order{disk: q.order.cached + q.order.disk}
 	q.mu.Unlock()
+	// The log is closed even if the sync fails.
 	err := errors.Join(q.log.sync(), q.log.close())
 	q.store.remove(q)
 	return err

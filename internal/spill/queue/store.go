@@ -291,6 +291,7 @@ func (q *Queue) Discard() error {
 	defer q.store.measure(q.partition)
 	err := q.Close()
 	_, next := q.log.extent()
+	// Every step runs after an error too, to free as much disk space as possible.
 	return errors.Join(err, q.log.trim(next), removeEmpty(q.store.dir(q.partition)))
 }
 
