@@ -27,23 +27,23 @@ func (m *alignmentMonitor) check(context.Context) {
 	reasons := map[*partition]string{}
 	var reports []events.Event
 	m.table.mu.Lock()
-	for _, p := range m.table.parts {
-		if p.state != running {
+	for _, part := range m.table.parts {
+		if part.state != running {
 			continue
 		}
 		// While the checkpoint's offsets differ, the last range keeps growing. It is reported again when it has ended.
-		a := p.lane.Alignment()
+		a := part.lane.Alignment()
 		end := route.NoOffset
 		if n := len(a.Shifted); n > 0 && a.Source == a.Target {
 			end = a.Shifted[n-1].To
 		}
-		switch verdict, reason := judgeOffsets(a, p.resume.NotPadded); {
+		switch verdict, reason := judgeOffsets(a, part.resume.NotPadded); {
 		case verdict == status.AlignmentIdentical:
-			p.reportedShift = 0
-		case verdict == status.AlignmentDifferent && end != p.reportedShift:
-			p.reportedShift = end
-			reasons[p] = reason
-			diverged[p.source.Topic] = append(diverged[p.source.Topic], p)
+			part.reportedShift = 0
+		case verdict == status.AlignmentDifferent && end != part.reportedShift:
+			part.reportedShift = end
+			reasons[part] = reason
+			diverged[part.source.Topic] = append(diverged[part.source.Topic], part)
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(diverged)) {

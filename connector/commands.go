@@ -54,27 +54,27 @@ func (c *Commands) Has(source route.Partition) bool {
 func (c *Commands) Reset(ctx context.Context, source route.Partition, r Reset) error {
 	request := &recovery.ResetRequest{Reset: r, Result: make(chan error, 1)}
 	c.table.mu.Lock()
-	p := c.table.parts[source]
+	part := c.table.parts[source]
 	switch {
-	case p == nil || p.unassigned:
+	case part == nil || part.unassigned:
 		c.table.mu.Unlock()
 		return fmt.Errorf("reset %s: %w", source, ErrNotAssigned)
-	case !p.resume.Reset.CompareAndSwap(nil, request):
+	case !part.resume.Reset.CompareAndSwap(nil, request):
 		c.table.mu.Unlock()
 		return fmt.Errorf("reset %s: %w", source, ErrBusy)
 	}
-	c.drainer.drainLocked(ctx, p)
+	c.drainer.drainLocked(ctx, part)
 	c.table.mu.Unlock()
 	c.table.requestStart()
 	select {
 	case err := <-request.Result:
 		return err
-	case <-p.removed:
+	case <-part.removed:
 		return fmt.Errorf("reset %s: %w", source, ErrNotAssigned)
 	case <-ctx.Done():
 		c.table.mu.Lock()
 		defer c.table.mu.Unlock()
-		if current := c.table.parts[source]; current != nil { // a restart may have replaced p with a new value
+		if current := c.table.parts[source]; current != nil { // a restart may have replaced part with a new value
 			current.resume.Reset.CompareAndSwap(request, nil)
 		}
 		return fmt.Errorf("reset %s: %w", source, ctx.Err())
@@ -101,12 +101,12 @@ func (c *Commands) CommitCheckpoints(ctx context.Context) { c.mirror.CommitCheck
 
 // Configure replaces the pauses and limits of a topic. They also apply to partitions that are assigned later. It does
 // not block. The topic route.AllTopics pauses the whole route.
-func (c *Commands) Configure(topic string, t route.TopicSettings) {
-	t = t.Clone()
+func (c *Commands) Configure(topic string, settings route.TopicSettings) {
+	settings = settings.Clone()
 	c.table.mu.Lock()
 	was := c.table.settings[topic]
-	c.table.settings[topic] = t
-	if t.IsZero() {
+	c.table.settings[topic] = settings
+	if settings.IsZero() {
 		delete(c.table.settings, topic)
 	}
 	for source, p := range c.table.parts {
@@ -121,11 +121,11 @@ func (c *Commands) Configure(topic string, t route.TopicSettings) {
 	c.table.mu.Unlock()
 	c.limitTopic(topic)
 	for number := range was.Partitions {
-		if _, still := t.Partitions[number]; !still {
+		if _, still := settings.Partitions[number]; !still {
 			c.mirror.SetPartitionLimits(route.Partition{Topic: topic, Partition: number}, mirror.Limits{})
 		}
 	}
-	for number, s := range t.Partitions {
+	for number, s := range settings.Partitions {
 		c.mirror.SetPartitionLimits(route.Partition{Topic: topic, Partition: number}, mirror.Limits(s.Limits))
 	}
 }

@@ -143,28 +143,28 @@ func (c Config) bufferBytes() int64  { return BufferBytes(c.MemoryBytes, 1) }
 func (c Config) spills() bool        { return c.Spill.MaxBytes > 0 && c.Spill.Limits.OverflowCapacity > 0 }
 
 func (c Config) mirror() mirror.Config {
-	m := mirror.DefaultConfig()
-	m.Streams = c.Streams
-	m.CommitInterval = c.CommitInterval
+	cfg := mirror.DefaultConfig()
+	cfg.Streams = c.Streams
+	cfg.CommitInterval = c.CommitInterval
 	if c.AtLeastOnce { // a crash repeats the records since the last commit
-		m.CommitInterval = min(m.CommitInterval, atLeastOnceCommitInterval)
+		cfg.CommitInterval = min(cfg.CommitInterval, atLeastOnceCommitInterval)
 	}
-	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
-	m.DataLossGracePeriod = c.DataLossGracePeriod
-	m.RetryInterval = c.Timers.HaltRetryInterval
-	m.FailingAfter = c.Timers.FailingAfter
-	m.ReadUncommitted = !c.readCommitted()
-	m.LaneBytes = min(m.LaneBytes, c.bufferBytes()/4)
+	cfg.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
+	cfg.DataLossGracePeriod = c.DataLossGracePeriod
+	cfg.RetryInterval = c.Timers.HaltRetryInterval
+	cfg.FailingAfter = c.Timers.FailingAfter
+	cfg.ReadUncommitted = !c.readCommitted()
+	cfg.LaneBytes = min(cfg.LaneBytes, c.bufferBytes()/4)
 	if c.spills() { // the spill's memory limits apply to the lane's buffer
 		l := c.Spill.Limits
-		m.LaneBatches = l.MemoryCapacity
+		cfg.LaneBatches = l.MemoryCapacity
 		if l.ByteCapacity > 0 {
 			free := l.ByteCapacity * int64(100-l.ByteCapacityBufferPercentage) / 100
-			m.LaneBytes = max(min(m.LaneBytes, free), minLaneBytes)
-			m.LaneBatches = min(m.LaneBatches, max(1, int(free/l.AvgItemSize))) // each batch counts as at least AvgItemSize bytes
+			cfg.LaneBytes = max(min(cfg.LaneBytes, free), minLaneBytes)
+			cfg.LaneBatches = min(cfg.LaneBatches, max(1, int(free/l.AvgItemSize))) // each batch counts as at least AvgItemSize bytes
 		}
 	}
-	return m
+	return cfg
 }
 
 func (c Config) fetcher(rack string) fetcher.Config {

@@ -129,12 +129,12 @@ func (c *Connector) Run(ctx context.Context) error {
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	defer c.waits.Close()
-	g, work := errgroup.WithContext(work)
-	g.Go(func() error { return c.mirror.Run(work) })
-	g.Go(func() error { return c.producer.Run(work) })
-	g.Go(func() error { return c.fetchers.Run(work) })
+	dataPath, work := errgroup.WithContext(work)
+	dataPath.Go(func() error { return c.mirror.Run(work) })
+	dataPath.Go(func() error { return c.producer.Run(work) })
+	dataPath.Go(func() error { return c.fetchers.Run(work) })
 	if c.spiller.manager != nil {
-		g.Go(func() error { return c.spiller.manager.Run(work) })
+		dataPath.Go(func() error { return c.spiller.manager.Run(work) })
 	}
 
 	background, endBackground := context.WithCancel(ctx)
@@ -151,7 +151,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	c.padder.Wait()
 
 	stop()
-	err = errors.Join(g.Wait(), err)
+	err = errors.Join(dataPath.Wait(), err)
 	if c.spiller.manager != nil {
 		err = errors.Join(err, c.spiller.manager.Close())
 	}

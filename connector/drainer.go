@@ -47,22 +47,22 @@ func (d *drainer) removeLocked(ctx context.Context, p *partition) {
 
 // drainLocked drains a running partition in the background, and then removes or restarts it. It does nothing in any
 // other state. It is safe during shutdown, because drainAll leaves no partition running.
-func (d *drainer) drainLocked(ctx context.Context, p *partition) {
-	if p.state != running {
+func (d *drainer) drainLocked(ctx context.Context, part *partition) {
+	if part.state != running {
 		return
 	}
-	p.state = draining
+	part.state = draining
 	d.background.Go(func() {
 		drain, commit, cancel := d.deadlines(context.WithoutCancel(ctx))
 		defer cancel()
-		_ = d.release(drain, commit, p) // a store failure is reported by the next checkpoint commit
+		_ = d.release(drain, commit, part) // a store failure is reported by the next checkpoint commit
 		d.table.mu.Lock()
 		defer d.table.mu.Unlock()
-		if p.unassigned {
-			delete(d.table.parts, p.source)
-			close(p.removed)
+		if part.unassigned {
+			delete(d.table.parts, part.source)
+			close(part.removed)
 		} else {
-			d.table.parts[p.source] = p.successor()
+			d.table.parts[part.source] = part.successor()
 		}
 		d.table.requestStart()
 	})

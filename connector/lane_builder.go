@@ -31,11 +31,11 @@ type laneBuilder struct {
 }
 
 // plan returns the settings with which a partition's lane copies records to the target topic.
-func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, p *partition, at offsets.Checkpoint) mirror.Plan {
+func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, part *partition, at offsets.Checkpoint) mirror.Plan {
 	plan := mirror.Plan{
-		Source:         p.source,
-		Target:         pair.TargetOf(p.source),
-		Shared:         pair.SharesTarget(p.source),
+		Source:         part.source,
+		Target:         pair.TargetOf(part.source),
+		Shared:         pair.SharesTarget(part.source),
 		Records:        pair.Mapping.Records,
 		IDExpiration:   pair.IDExpiration,
 		Codecs:         b.cfg.TargetCodecs,
@@ -47,11 +47,11 @@ func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, p *partiti
 	if pair.NoZstd {
 		plan.Codecs = plan.Codecs.WithoutZstd()
 	}
-	if filter := b.loops.Filter(p.source.Topic); filter != nil { // a nil pointer would be a non-nil interface
+	if filter := b.loops.Filter(part.source.Topic); filter != nil { // a nil pointer would be a non-nil interface
 		plan.LoopFilter = filter
 	}
 
-	restart := p.resume.Restart
+	restart := part.resume.Restart
 	afterSkippedRecord := restart.Cause == mirror.RecordSkipped && at.SourceOffset == restart.At+1
 	afterDeletedRange := restart.Cause == mirror.RecordsDeleted && at.SourceOffset == restart.To
 	if afterSkippedRecord || afterDeletedRange {
@@ -68,16 +68,16 @@ func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, p *partiti
 }
 
 // startLane creates a partition's lane at a checkpoint, and connects it to the fetcher and the producer.
-func (b *laneBuilder) startLane(ctx context.Context, pair *topics.Pair, p *partition, at offsets.Checkpoint) {
+func (b *laneBuilder) startLane(ctx context.Context, pair *topics.Pair, part *partition, at offsets.Checkpoint) {
 	target := b.topics.Track(pair)
-	plan := b.plan(pair, target, p, at)
-	identity := b.table.logIdentity(p, at)
+	plan := b.plan(pair, target, part, at)
+	identity := b.table.logIdentity(part, at)
 	if identity != nil {
 		plan.SourceMarks = identity.Marks
 	}
 	slot := b.producer.Slot(plan.Target)
-	partSpill := b.table.spillOf(p)
-	wake := func() { b.fetchers.Wake(p.source) }
+	partSpill := b.table.spillOf(part)
+	wake := func() { b.fetchers.Wake(part.source) }
 	if partSpill != nil {
 		partSpill.Open(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch})
 		wake = partSpill.Wake
@@ -85,28 +85,28 @@ func (b *laneBuilder) startLane(ctx context.Context, pair *topics.Pair, p *parti
 	lane := b.mirror.Add(plan, at, mirror.Wakers{Source: wake, Sink: slot.Wake})
 	b.table.mu.Lock()
 	// While the partition was being started, Offline may have removed it, or SetAgreement may have been called.
-	if b.table.parts[p.source] != p || len(b.table.mismatchLocked(pair.Mapping)) > 0 {
+	if b.table.parts[part.source] != part || len(b.table.mismatchLocked(pair.Mapping)) > 0 {
 		b.table.mu.Unlock()
 		slot.Detach()
 		drain, commit, cancel := b.drainer.deadlines(ctx)
 		defer cancel()
 		_ = b.mirror.Drain(drain, commit, lane) // confirms the stop; after an error, a cutover writes a needless marker
-		b.spiller.closeQueue(p)
+		b.spiller.closeQueue(part)
 		b.mirror.Remove(lane)
 		return
 	}
-	recovered := p.haltReported
-	p.mapping = pair.Mapping
-	p.state = running
-	p.lane = lane
-	p.slot = slot
-	p.planned = target
-	p.resume.Restart = mirror.EpochBump{}
+	recovered := part.haltReported
+	part.mapping = pair.Mapping
+	part.state = running
+	part.lane = lane
+	part.slot = slot
+	part.planned = target
+	part.resume.Restart = mirror.EpochBump{}
 	if b.table.suspended {
 		lane.Suspend()
 	}
-	lane.Pause(b.table.pausedLocked(p.source))
-	b.table.updateSpillHoldLocked(p)
+	lane.Pause(b.table.pausedLocked(part.source))
+	b.table.updateSpillHoldLocked(part)
 	// Attach the lane to the producer and the fetcher while holding the lock. Otherwise the partition could be stopped
 	// concurrently just before the lane is attached, and the lane would never be detached.
 	slot.Attach(lane)
@@ -116,13 +116,13 @@ func (b *laneBuilder) startLane(ctx context.Context, pair *topics.Pair, p *parti
 		partSpill.Attach(lane)
 		startFetching(b.fetchers, at, identity, partSpill)
 	}
-	if p.resume.Reset.Load() != nil { // the reset arrived while the partition was being started
-		b.drainer.drainLocked(ctx, p)
+	if part.resume.Reset.Load() != nil { // the reset arrived while the partition was being started
+		b.drainer.drainLocked(ctx, part)
 	}
 	b.table.mu.Unlock()
-	b.waits.Signal(p.source.Topic) // the checkpoint may already satisfy a WaitCaughtUp
+	b.waits.Signal(part.source.Topic) // the checkpoint may already satisfy a WaitCaughtUp
 	if recovered {
-		b.events.Emit(events.Of(p.source, events.PartitionRecovered, events.Info, "the partition is running again"))
+		b.events.Emit(events.Of(part.source, events.PartitionRecovered, events.Info, "the partition is running again"))
 	}
 }
 

@@ -44,23 +44,23 @@ func (s *spiller) open(cfg spill.Config, deps spill.Deps) error {
 
 // openQueue opens the spill queue of a partition that starts at a checkpoint. If a queue is already open for
 // the same source log, it is reused.
-func (s *spiller) openQueue(p *partition, clusterID string, at offsets.Checkpoint) error {
+func (s *spiller) openQueue(part *partition, clusterID string, at offsets.Checkpoint) error {
 	origin := clusterID + "/" + at.SourceTopicID.String()
 	if !s.readCommitted {
 		origin += "/uncommitted" // spill files do not record which transactions were aborted
 	}
-	if partSpill := s.table.spillOf(p); partSpill != nil && partSpill.Origin() == origin {
+	if partSpill := s.table.spillOf(part); partSpill != nil && partSpill.Origin() == origin {
 		return nil
 	}
-	s.closeQueue(p)
-	partSpill, err := s.manager.NewPartition(p.source, origin, s.mirror.RateLimiter(p.source), func() { s.fetchers.Wake(p.source) })
+	s.closeQueue(part)
+	partSpill, err := s.manager.NewPartition(part.source, origin, s.mirror.RateLimiter(part.source), func() { s.fetchers.Wake(part.source) })
 	if err != nil {
 		return fmt.Errorf("spill: %w", err)
 	}
 	s.table.mu.Lock()
-	assigned := s.table.parts[p.source] == p
+	assigned := s.table.parts[part.source] == part
 	if assigned {
-		p.spill = partSpill
+		part.spill = partSpill
 	}
 	s.table.mu.Unlock()
 	if !assigned { // Offline has removed the partition in the meantime
@@ -136,23 +136,23 @@ func (s *spiller) spillWithoutLanes(ctx context.Context, parts []*partition, sou
 	}
 }
 
-func (s *spiller) spillWithoutLane(p *partition, clusterID string, at offsets.Checkpoint) error {
-	if err := s.openQueue(p, clusterID, at); err != nil {
+func (s *spiller) spillWithoutLane(part *partition, clusterID string, at offsets.Checkpoint) error {
+	if err := s.openQueue(part, clusterID, at); err != nil {
 		return err
 	}
-	partSpill := s.table.spillOf(p)
+	partSpill := s.table.spillOf(part)
 	if partSpill == nil {
 		return nil // Offline has removed the partition in the meantime
 	}
 	if err := partSpill.StartSpilling(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch}); err != nil {
-		s.closeQueue(p)
+		s.closeQueue(part)
 		return fmt.Errorf("start spilling at offset %d: %w", at.SourceOffset, err)
 	}
-	identity := s.table.logIdentity(p, at)
+	identity := s.table.logIdentity(part, at)
 	s.table.mu.Lock()
 	defer s.table.mu.Unlock()
-	if s.table.parts[p.source] == p {
-		s.table.updateSpillHoldLocked(p)
+	if s.table.parts[part.source] == part {
+		s.table.updateSpillHoldLocked(part)
 		startFetching(s.fetchers, at, identity, partSpill)
 	}
 	return nil

@@ -80,7 +80,7 @@ func (s *starter) run(ctx context.Context) error {
 }
 
 func (s *starter) newAttempt() *startAttempt {
-	a := &startAttempt{starter: s, topics: map[string]*topicStart{}}
+	attempt := &startAttempt{starter: s, topics: map[string]*topicStart{}}
 	s.table.mu.Lock()
 	mismatches := map[string][]string{}
 	for _, p := range s.table.parts {
@@ -96,31 +96,31 @@ func (s *starter) newAttempt() *startAttempt {
 		// The check precedes all other steps, so that no target topic or first checkpoint is created with other settings.
 		p.mismatch = mismatches[topic]
 		if len(p.mismatch) == 0 {
-			a.parts = append(a.parts, p)
+			attempt.parts = append(attempt.parts, p)
 		}
 	}
 	s.table.mu.Unlock()
-	slices.SortFunc(a.parts, compareSources)
-	for _, p := range a.parts {
-		if a.topics[p.source.Topic] == nil {
-			a.topics[p.source.Topic] = &topicStart{}
+	slices.SortFunc(attempt.parts, compareSources)
+	for _, p := range attempt.parts {
+		if attempt.topics[p.source.Topic] == nil {
+			attempt.topics[p.source.Topic] = &topicStart{}
 		}
-		a.topics[p.source.Topic].parts = append(a.topics[p.source.Topic].parts, p)
+		attempt.topics[p.source.Topic].parts = append(attempt.topics[p.source.Topic].parts, p)
 	}
-	return a
+	return attempt
 }
 
-// startTopic starts the partitions of one topic from their checkpoints. A partition that fails is removed from t.parts
-// and does not delay the others. The returned error applies to the partitions that remain in t.parts.
-func (s *starter) startTopic(ctx context.Context, t *topicStart) error {
-	s.table.setTargets(t, t.TargetOf)
+// startTopic starts the partitions of one topic from their checkpoints. A partition that fails is removed from topic.parts
+// and does not delay the others. The returned error applies to the partitions that remain in topic.parts.
+func (s *starter) startTopic(ctx context.Context, topic *topicStart) error {
+	s.table.setTargets(topic, topic.TargetOf)
 	bySource := map[route.Partition]*partition{}
-	inputs := make([]*recovery.Partition, len(t.parts))
-	for i, p := range t.parts {
+	inputs := make([]*recovery.Partition, len(topic.parts))
+	for i, p := range topic.parts {
 		bySource[p.source] = p
 		inputs[i] = &p.resume
 	}
-	result, err := s.recovery.Resolve(ctx, &t.Pair, inputs)
+	result, err := s.recovery.Resolve(ctx, &topic.Pair, inputs)
 	for _, failure := range result.Failures {
 		var parts []*partition
 		for _, source := range failure.Partitions {
@@ -136,7 +136,7 @@ func (s *starter) startTopic(ctx context.Context, t *topicStart) error {
 			s.reporter.markFailed(parts, failure.Err)
 		}
 	}
-	t.parts = slices.SortedFunc(maps.Values(bySource), compareSources)
+	topic.parts = slices.SortedFunc(maps.Values(bySource), compareSources)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (s *starter) startTopic(ctx context.Context, t *topicStart) error {
 	if err := s.claims.markInUse(ctx, result.Checkpoints); err != nil {
 		return err
 	}
-	if err := s.confirmOwner(ctx, t); err != nil {
+	if err := s.confirmOwner(ctx, topic); err != nil {
 		return err
 	}
 	for _, at := range result.Checkpoints {
@@ -157,17 +157,17 @@ func (s *starter) startTopic(ctx context.Context, t *topicStart) error {
 			return status.ConfigurationInvalid.Haltf("the setting \"loops: drop\" needs a producer ID: %s is written without a producer ID, so other routes cannot recognize its records", at.Partition)
 		}
 	}
-	if err := s.loopCheck.Announce(ctx, t.Mapping.Source, result.ProducerIDs, result.NewProducerID); err != nil {
+	if err := s.loopCheck.Announce(ctx, topic.Mapping.Source, result.ProducerIDs, result.NewProducerID); err != nil {
 		return err
 	}
-	if codec := t.Configs["compression.type"]; codec != "" && codec != "producer" && len(t.parts) > 0 {
-		s.log.Warn("target topic sets compression.type; the broker recompresses batches that use another codec", "topic", t.Mapping.Target, "compression_type", codec)
+	if codec := topic.Configs["compression.type"]; codec != "" && codec != "producer" && len(topic.parts) > 0 {
+		s.log.Warn("target topic sets compression.type; the broker recompresses batches that use another codec", "topic", topic.Mapping.Target, "compression_type", codec)
 	}
-	if err := s.openSpills(ctx, t, result.Checkpoints); err != nil {
+	if err := s.openSpills(ctx, topic, result.Checkpoints); err != nil {
 		return err
 	}
-	for _, p := range t.parts {
-		s.lanes.startLane(ctx, &t.Pair, p, result.Checkpoints[p.source])
+	for _, p := range topic.parts {
+		s.lanes.startLane(ctx, &topic.Pair, p, result.Checkpoints[p.source])
 	}
 	return nil
 }

@@ -58,25 +58,25 @@ func (r *Status) Partitions() []status.Partition {
 	stateThrottled, _ := status.Find(offsets.Conditions(r.store), status.Throttled)
 	throttled = cmp.Or(throttled, stateThrottled.Message)
 	for i := range all {
-		s := &all[i]
+		report := &all[i]
 		// An at-least-once lane waits for its commits, which a quota delays. The worker reports a store that fails.
-		if stateThrottled.Code != "" && status.Has(s.Conditions, status.StateUnavailable) {
-			s.Conditions = slices.DeleteFunc(s.Conditions, func(one status.Condition) bool { return one.Code == status.StateUnavailable })
-			s.Copying = true
+		if stateThrottled.Code != "" && status.Has(report.Conditions, status.StateUnavailable) {
+			report.Conditions = slices.DeleteFunc(report.Conditions, func(one status.Condition) bool { return one.Code == status.StateUnavailable })
+			report.Copying = true
 		}
-		r.addSpill(s, parts[i])
+		r.addSpill(report, parts[i])
 		// The outage of the whole source is one condition, not one for each partition.
-		if (s.Copying || status.Has(s.Conditions, status.PartitionNotStarted)) && !sourceDown {
-			r.addFetchError(s)
+		if (report.Copying || status.Has(report.Conditions, status.PartitionNotStarted)) && !sourceDown {
+			r.addFetchError(report)
 		}
 		if r.cfg.readCommitted() {
-			r.transactions.apply(s)
+			r.transactions.apply(report)
 		}
-		if risk := r.conflicts.Risk(s.Topic); risk != "" {
-			s.Add(status.ConfigConflict, risk)
+		if risk := r.conflicts.Risk(report.Topic); risk != "" {
+			report.Add(status.ConfigConflict, risk)
 		}
-		if throttled != "" && s.LagRecords != 0 && (s.Copying || status.Has(s.Conditions, status.PartitionNotStarted)) {
-			s.Add(status.Throttled, throttled)
+		if throttled != "" && report.LagRecords != 0 && (report.Copying || status.Has(report.Conditions, status.PartitionNotStarted)) {
+			report.Add(status.Throttled, throttled)
 		}
 	}
 	return all
@@ -119,75 +119,75 @@ func (r *Status) inactiveReasonLocked(p *partition) string {
 }
 
 // statusLocked returns the status of a partition's lane, or the reason why the partition has no lane.
-func (r *Status) statusLocked(p *partition) (s status.Partition) {
-	paused := r.table.pausedLocked(p.source)
-	if p.lane != nil {
-		s = p.lane.Status()
-		r.addOffsetsLocked(&s, p)
-		if check := &p.targetCheck; check.code != "" && check.targetEnd == s.TargetEnd {
-			s.Add(check.code, check.message)
+func (r *Status) statusLocked(part *partition) (report status.Partition) {
+	paused := r.table.pausedLocked(part.source)
+	if part.lane != nil {
+		report = part.lane.Status()
+		r.addOffsetsLocked(&report, part)
+		if check := &part.targetCheck; check.code != "" && check.targetEnd == report.TargetEnd {
+			report.Add(check.code, check.message)
 		}
 	} else {
-		s = status.UnknownPartition(p.source)
-		s.TargetTopic = p.target.Topic
-		s.TargetPartition = p.target.Partition
-		s.SourceTopicID = p.sourceID
-		s.LastError = p.reason
+		report = status.UnknownPartition(part.source)
+		report.TargetTopic = part.target.Topic
+		report.TargetPartition = part.target.Partition
+		report.SourceTopicID = part.sourceID
+		report.LastError = part.reason
 		switch {
-		case len(p.mismatch) > 0:
-			s.LastError = ""
-			s.Add(status.FingerprintMismatch, "process "+r.worker+" has another value of "+strings.Join(p.mismatch, ", "))
-		case p.state == stopped:
-			s.LastError = ""
-			s.Add(status.SourceTopicDeleted, p.reason)
-		case p.halt != nil:
-			s.Conditions = append(s.Conditions, *p.halt)
-		case p.state == awaitingPadding:
-			r.addPadding(&s, paused)
+		case len(part.mismatch) > 0:
+			report.LastError = ""
+			report.Add(status.FingerprintMismatch, "process "+r.worker+" has another value of "+strings.Join(part.mismatch, ", "))
+		case part.state == stopped:
+			report.LastError = ""
+			report.Add(status.SourceTopicDeleted, part.reason)
+		case part.halt != nil:
+			report.Conditions = append(report.Conditions, *part.halt)
+		case part.state == awaitingPadding:
+			r.addPadding(&report, paused)
 		case !paused:
-			s.Add(status.PartitionNotStarted, p.reason)
+			report.Add(status.PartitionNotStarted, part.reason)
 		}
 	}
 	if paused {
-		s.Add(status.PartitionPaused, "by an operator")
+		report.Add(status.PartitionPaused, "by an operator")
 	}
-	s.Worker = r.worker
-	s.Delivery = route.ExactlyOnce
+	report.Worker = r.worker
+	report.Delivery = route.ExactlyOnce
 	if r.cfg.AtLeastOnce {
-		s.Delivery = route.AtLeastOnce
+		report.Delivery = route.AtLeastOnce
 	}
-	return s
+	return report
 }
 
 // addPadding adds the progress of a partition that waits for its padding. LastError must hold the partition's reason.
-func (r *Status) addPadding(s *status.Partition, paused bool) {
-	message := s.LastError
-	s.LastError = ""
-	if p, ok := r.padder.Progress(s.Source(), time.Now()); ok {
-		s.Padding = &status.PaddingProgress{From: p.From, Reached: p.Reached, To: p.To, SecondsRemaining: -1}
-		message = fmt.Sprintf("padded the target partition to offset %s of %s", human.Count(p.Reached), human.Count(p.To))
+func (r *Status) addPadding(report *status.Partition, paused bool) {
+	message := report.LastError
+	report.LastError = ""
+	if progress, ok := r.padder.Progress(report.Source(), time.Now()); ok {
+		report.Padding = &status.PaddingProgress{From: progress.From, Reached: progress.Reached, To: progress.To, SecondsRemaining: -1}
+		message = fmt.Sprintf("padded the target partition to offset %s of %s", human.Count(progress.Reached), human.Count(progress.To))
 		switch {
-		case p.Surveying:
+		case progress.Surveying:
 			message = "estimating the holes in the offsets of the compacted source partition"
-		case p.Postponed:
+		case progress.Postponed:
 			message += "; the filler records are removed when the topic's other partitions have copied their old records, " +
 				"because a lower max.compaction.lag.ms would make those partitions roll too many segments"
-		case p.Cleaning:
+		case progress.Cleaning:
 			message += "; waiting for the target's log cleaner to remove the filler records"
-		case p.Remaining >= 0:
-			s.Padding.SecondsRemaining = p.Remaining.Seconds()
-			message += ", about " + p.Remaining.Round(time.Second).String() + " left"
+		case progress.Remaining >= 0:
+			report.Padding.SecondsRemaining = progress.Remaining.Seconds()
+			message += ", about " + progress.Remaining.Round(time.Second).String() + " left"
 		}
-		if p.Err != nil {
-			s.LastError = p.Err.Error()
-			message += "; retrying: " + s.LastError
-			if r.lasting(p.FailingSince) {
-				s.Add(status.TargetFailing, message)
+		if progress.Err != nil {
+			report.LastError = progress.Err.Error()
+			message += "; retrying: " + report.LastError
+			if r.lasting(progress.FailingSince) {
+				report.Add(status.TargetFailing, message)
 			}
 		}
 	}
 	if !paused {
-		s.Add(status.PartitionPadding, message)
+		report.Add(status.PartitionPadding, message)
 	}
 }
 
@@ -206,7 +206,7 @@ func (r *Status) addOffsetsLocked(s *status.Partition, p *partition) {
 
 // addSpill adds the state of a partition's spill files to its status. Files that are not open yet count too, because the
 // controller must not move a partition that has spilled data.
-func (r *Status) addSpill(s *status.Partition, p *partition) {
+func (r *Status) addSpill(report *status.Partition, p *partition) {
 	if !r.cfg.spills() {
 		return
 	}
@@ -215,40 +215,40 @@ func (r *Status) addSpill(s *status.Partition, p *partition) {
 	open := p.spill
 	r.table.mu.Unlock()
 	if disk != nil {
-		s.SpilledBytes = disk.ClosedBytes(p.source)
+		report.SpilledBytes = disk.ClosedBytes(p.source)
 	}
 	if open == nil {
 		return
 	}
 	spilled := open.Spilled()
-	s.SpilledBytes = max(s.SpilledBytes, spilled.Bytes)
-	s.Position = max(s.Position, spilled.Next)
+	report.SpilledBytes = max(report.SpilledBytes, spilled.Bytes)
+	report.Position = max(report.Position, spilled.Next)
 	if problem := open.LastError(); problem != "" {
-		s.LastError = "spill: " + problem
-		s.Add(status.SpillFailed, problem)
+		report.LastError = "spill: " + problem
+		report.Add(status.SpillFailed, problem)
 	}
 }
 
 // addFetchError adds the error that the fetcher is retrying for a partition. The lane does not see such errors, and its
 // log end offset is out of date.
-func (r *Status) addFetchError(s *status.Partition) {
-	failure := r.fetchers.RetryStatus(s.Source())
+func (r *Status) addFetchError(report *status.Partition) {
+	failure := r.fetchers.RetryStatus(report.Source())
 	if failure == nil {
 		return
 	}
 	if slices.Contains([]string{"INCONSISTENT_TOPIC_ID", "UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION"}, failure.Code) {
-		s.LagRecords, s.LagBytes = -1, -1 // the known end offset may belong to a deleted topic
+		report.LagRecords, report.LagBytes = -1, -1 // the known end offset may belong to a deleted topic
 	}
 	if !r.lasting(failure.Since) {
 		return
 	}
-	s.Copying = false
+	report.Copying = false
 	switch {
 	case failure.Err != nil:
-		s.Add(status.SourceFailing, failure.Err.Error())
+		report.Add(status.SourceFailing, failure.Err.Error())
 	case failure.Code == kerr.LeaderNotAvailable.Message:
-		s.Add(status.SourcePartitionOffline, "")
+		report.Add(status.SourcePartitionOffline, "")
 	default:
-		s.Add(status.SourceFailing, "source: fetch requests fail with "+failure.Code)
+		report.Add(status.SourceFailing, "source: fetch requests fail with "+failure.Code)
 	}
 }

@@ -111,24 +111,24 @@ func (t *Translator) findTargetOffset(ctx context.Context, from offsets.Checkpoi
 	if from.Foreign || from.SourceOffset < 0 {
 		return untranslatable("no records of the partition have been copied yet")
 	}
-	l := lookup{from: from, dropsLoops: t.dropLoops}
-	if l.source, err = t.openSource(ctx, from); err != nil {
+	search := lookup{from: from, dropsLoops: t.dropLoops}
+	if search.source, err = t.openSource(ctx, from); err != nil {
 		return err
 	}
-	if l.fit().Source == offsets.LogReplaced {
-		return recreatedError("source", from.Partition, l.source.TopicID, from.SourceTopicID)
+	if search.fit().Source == offsets.LogReplaced {
+		return recreatedError("source", from.Partition, search.source.TopicID, from.SourceTopicID)
 	}
-	l.target, err = logscan.Open(ctx, t.target.Data, out.Target, false)
+	search.target, err = logscan.Open(ctx, t.target.Data, out.Target, false)
 	if err != nil {
 		return openError("target", out.Target, err)
 	}
-	if l.fit().Target == offsets.LogReplaced {
-		return recreatedError("target", out.Target, l.target.TopicID, from.TargetTopicID)
+	if search.fit().Target == offsets.LogReplaced {
+		return recreatedError("target", out.Target, search.target.TopicID, from.TargetTopicID)
 	}
-	if l.confirmed, err = l.check(ctx); err != nil {
+	if search.confirmed, err = search.check(ctx); err != nil {
 		return err
 	}
-	return l.find(ctx, out)
+	return search.find(ctx, out)
 }
 
 // translateSourceTimeout is how long an offset translation waits for a source that does not respond.

@@ -69,18 +69,18 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 		})
 	}
 	ends, err := f.deps.Client.OffsetsForLeaderEpoch(ctx, leader, queries)
-	for _, d := range checks {
-		end, ok := ends[d.m.p]
+	for _, check := range checks {
+		end, ok := ends[check.m.p]
 		checkErr := err
 		if err == nil {
 			checkErr = end.Err
 		}
 		switch {
 		case cannotValidate(checkErr):
-			d.m.setValidated(d.validation)
+			check.m.setValidated(check.validation)
 		case checkErr != nil || !ok:
-			d.m.recordFailure(errName(checkErr))
-		case end.End >= 0 && end.End < d.at.Offset:
+			check.m.recordFailure(errName(checkErr))
+		case end.End >= 0 && end.End < check.at.Offset:
 			e := &DivergedError{end.LeaderEpoch, end.End}
 			failure := &route.PartitionError{
 				Class:      route.SourceChanged,
@@ -88,13 +88,13 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 				Err:        e,
 				LogOffsets: noLogOffsets,
 			}
-			if d.m.fail(nil, d.validation.generation, failure) != outdated {
+			if check.m.fail(nil, check.validation.generation, failure) != outdated {
 				continue
 			}
 		default: // no divergence, or the leader does not know the epoch and cannot check
-			d.m.setValidated(d.validation)
+			check.m.setValidated(check.validation)
 		}
-		f.router.post(routerMessage{kind: routeRetry, m: d.m})
+		f.router.post(routerMessage{kind: routeRetry, m: check.m})
 	}
 }
 

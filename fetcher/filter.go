@@ -18,40 +18,40 @@ func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (
 	l.aborted.Reset(rp.AbortedTransactions, l.f.cfg.ReadCommitted)
 	end = route.Position{Offset: from, LeaderEpoch: -1}
 	for rest := rp.RecordBatches; ; {
-		b, left, err := batch.Next(rest)
+		current, left, err := batch.Next(rest)
 		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
 			return end, nil // the next fetch returns the rest
 		}
 		if err != nil {
 			return end, err
 		}
-		if err := b.Check(); err != nil {
+		if err := current.Check(); err != nil {
 			return end, err
 		}
-		if err := b.CheckCRC(); err != nil {
+		if err := current.CheckCRC(); err != nil {
 			return end, err
 		}
 		rest = left
-		keep := l.aborted.Keeps(b)
-		if b.NextOffset() <= from {
+		keep := l.aborted.Keeps(current)
+		if current.NextOffset() <= from {
 			continue // a response may start before the fetch offset
 		}
 		// Holes between batches are normal, for example after compaction. Overlapping batches are corrupt.
-		if end.Offset > from && b.BaseOffset() < end.Offset {
+		if end.Offset > from && current.BaseOffset() < end.Offset {
 			return end, &batch.CorruptError{
-				Offset: b.BaseOffset(),
+				Offset: current.BaseOffset(),
 				Field:  "baseOffset",
-				Value:  int64(b.BaseOffset()),
+				Value:  int64(current.BaseOffset()),
 				Reason: "overlaps the previous batch",
 			}
 		}
-		end = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
-		l.marks.Last = markOf(b)
+		end = route.Position{Offset: current.NextOffset(), LeaderEpoch: current.LeaderEpoch()}
+		l.marks.Last = markOf(current)
 		if l.marks.First.IsZero() {
 			l.marks.First = l.marks.Last
 		}
-		if keep && b.Records() > 0 {
-			l.batches = append(l.batches, b)
+		if keep && current.Records() > 0 {
+			l.batches = append(l.batches, current)
 		}
 	}
 }

@@ -26,22 +26,22 @@ type health struct {
 }
 
 // fail records a failure. It returns true if this is the first failure since the last success.
-func (h *health) fail(l *loop, err error) bool {
+func (h *health) fail(fetchLoop *loop, err error) bool {
 	broker := int32(-1)
-	if l != nil {
-		broker = l.pair.broker
+	if fetchLoop != nil {
+		broker = fetchLoop.pair.broker
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.down == nil {
 		h.down = make(map[*loop]UnreachableError)
 	}
-	e, known := h.down[l]
+	e, known := h.down[fetchLoop]
 	if !known {
 		e = UnreachableError{Broker: broker, Since: time.Now()}
 	}
 	e.Err = err
-	h.down[l] = e
+	h.down[fetchLoop] = e
 	return !known
 }
 

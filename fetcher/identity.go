@@ -168,10 +168,10 @@ const (
 )
 
 // probed advances the state machine with the result of comparing a refetched batch.
-func (id *LogIdentity) probed(p probe, found evidence) probeResult {
+func (id *LogIdentity) probed(sent probe, found evidence) probeResult {
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	if id.state != p.state {
+	if id.state != sent.state {
 		return probeAgain // the state has changed since this fetch was sent, so its result is outdated
 	}
 	if id.state == probeLast {
@@ -191,10 +191,10 @@ func (id *LogIdentity) probed(p probe, found evidence) probeResult {
 	id.state = verified
 	id.justProbed = true
 	switch {
-	case id.last == otherBatch && id.marks.Last.Next <= p.position:
+	case id.last == otherBatch && id.marks.Last.Next <= sent.position:
 		id.state = diverged
 		return logTruncated
-	case id.last == aboveLogEnd && id.marks.Last.Next <= p.position:
+	case id.last == aboveLogEnd && id.marks.Last.Next <= sent.position:
 		return logTruncated
 	}
 	return logUnchanged

@@ -32,83 +32,83 @@ type lookupResult struct {
 
 // lookup finds the partition in the cached metadata.
 func (r *router) lookup(m *member) lookupResult {
-	t, ok := r.topics[m.p.Topic]
+	topic, ok := r.topics[m.p.Topic]
 	switch {
-	case !ok, errors.Is(t.Err, kerr.UnknownTopicOrPartition), errors.Is(t.Err, kerr.UnknownTopicID):
+	case !ok, errors.Is(topic.Err, kerr.UnknownTopicOrPartition), errors.Is(topic.Err, kerr.UnknownTopicID):
 		return lookupResult{kind: gone, err: kerr.UnknownTopicOrPartition}
-	case errors.Is(t.Err, kerr.TopicAuthorizationFailed):
-		return lookupResult{kind: forbidden, err: t.Err}
-	case t.Err != nil:
-		return lookupResult{kind: leaderless, err: t.Err}
-	case !m.routing.id.IsZero() && !t.ID.IsZero() && t.ID != m.routing.id:
+	case errors.Is(topic.Err, kerr.TopicAuthorizationFailed):
+		return lookupResult{kind: forbidden, err: topic.Err}
+	case topic.Err != nil:
+		return lookupResult{kind: leaderless, err: topic.Err}
+	case !m.routing.id.IsZero() && !topic.ID.IsZero() && topic.ID != m.routing.id:
 		return lookupResult{kind: gone, err: kerr.InconsistentTopicID}
 	}
-	i, ok := slices.BinarySearchFunc(t.Partitions, m.p.Partition, func(p wire.PartitionMetadata, n int32) int { return cmp.Compare(p.Partition, n) })
+	i, ok := slices.BinarySearchFunc(topic.Partitions, m.p.Partition, func(p wire.PartitionMetadata, n int32) int { return cmp.Compare(p.Partition, n) })
 	switch {
 	case !ok:
 		return lookupResult{kind: gone, err: kerr.UnknownTopicOrPartition}
-	case t.Partitions[i].Leader < 0:
+	case topic.Partitions[i].Leader < 0:
 		return lookupResult{kind: leaderless, err: kerr.LeaderNotAvailable}
 	}
-	return lookupResult{kind: found, at: t.Partitions[i], id: t.ID}
+	return lookupResult{kind: found, at: topic.Partitions[i], id: topic.ID}
 }
 
 // applyMetadata assigns one partition to a broker according to the cached metadata.
-func (r *router) applyMetadata(ctx context.Context, m *member, now time.Time) {
-	if m.isParked() { // fetching is suspended until Wake or a retry, so a metadata lookup is not needed
-		r.stopWaiting(m)
+func (r *router) applyMetadata(ctx context.Context, part *member, now time.Time) {
+	if part.isParked() { // fetching is suspended until Wake or a retry, so a metadata lookup is not needed
+		r.stopWaiting(part)
 		return
 	}
-	v := r.lookup(m)
-	owned := m.owner.Load() != nil
+	v := r.lookup(part)
+	owned := part.owner.Load() != nil
 	switch v.kind {
 	case found:
-		r.assign(ctx, m, v, now)
+		r.assign(ctx, part, v, now)
 	case leaderless:
 		if owned { // fetching still works, so the metadata is stale
-			r.stopWaiting(m)
+			r.stopWaiting(part)
 			return
 		}
-		r.retryLookup(m, v.err, now)
+		r.retryLookup(part, v.err, now)
 	case gone:
-		r.handleMissing(m, v.err, now)
+		r.handleMissing(part, v.err, now)
 	case forbidden:
-		if owned || m.failUnowned(&route.PartitionError{Class: route.Rejected, Code: errName(v.err), Err: v.err, LogOffsets: noLogOffsets}) {
-			r.stopWaiting(m)
+		if owned || part.failUnowned(&route.PartitionError{Class: route.Rejected, Code: errName(v.err), Err: v.err, LogOffsets: noLogOffsets}) {
+			r.stopWaiting(part)
 		}
 	}
 }
 
 // assign moves a partition to the fetcher for its leader or for its preferred read replica.
-func (r *router) assign(ctx context.Context, m *member, v lookupResult, now time.Time) {
-	m.routing.goneSince = time.Time{}
-	m.routing.goneTimes = 0
-	if !v.id.IsZero() {
-		m.routing.id = v.id
+func (r *router) assign(ctx context.Context, part *member, lookup lookupResult, now time.Time) {
+	part.routing.goneSince = time.Time{}
+	part.routing.goneTimes = 0
+	if !lookup.id.IsZero() {
+		part.routing.id = lookup.id
 	}
-	old := m.placement.Load()
-	changed := old == nil || old.leader != v.at.Leader || old.epoch != v.at.LeaderEpoch
-	if m.routing.waiting && m.routing.due.After(now) && !changed {
+	old := part.placement.Load()
+	changed := old == nil || old.leader != lookup.at.Leader || old.epoch != lookup.at.LeaderEpoch
+	if part.routing.waiting && part.routing.due.After(now) && !changed {
 		return // the same leader just returned an error, so wait for the backoff
 	}
-	broker := v.at.Leader
-	if m.routing.replica >= 0 {
-		if _, ok := r.brokers[m.routing.replica]; ok && now.Before(m.routing.replicaUntil) {
-			broker = m.routing.replica
+	broker := lookup.at.Leader
+	if part.routing.replica >= 0 {
+		if _, ok := r.brokers[part.routing.replica]; ok && now.Before(part.routing.replicaUntil) {
+			broker = part.routing.replica
 		} else {
-			m.routing.replica = -1
+			part.routing.replica = -1
 		}
 	}
-	p := r.pairAt(ctx, broker, Index(m.p, r.f.cfg.Fetchers))
-	if !m.move(&placement{pair: p, leader: v.at.Leader, epoch: v.at.LeaderEpoch, id: v.id}) {
+	p := r.pairAt(ctx, broker, Index(part.p, r.f.cfg.Fetchers))
+	if !part.move(&placement{pair: p, leader: lookup.at.Leader, epoch: lookup.at.LeaderEpoch, id: lookup.id}) {
 		return
 	}
-	r.stopWaiting(m)
-	if m.routing.pair != p {
-		if m.routing.pair != nil {
-			m.routing.pair.members--
+	r.stopWaiting(part)
+	if part.routing.pair != p {
+		if part.routing.pair != nil {
+			part.routing.pair.members--
 		}
-		m.routing.pair = p
+		part.routing.pair = p
 		p.members++
 	}
 }
@@ -134,34 +134,34 @@ func (r *router) retryLookup(m *member, err error, now time.Time) {
 // A broker that has just started reports every topic as unknown, so a topic must be missing for GoneAfter. A different
 // topic ID is stronger evidence: at worst it is an old ID from a lagging broker. A different topic ID must therefore
 // persist only for RecreatedAfter. The caller checks the topic ID again before it handles the error.
-func (r *router) handleMissing(m *member, err error, now time.Time) {
-	if owner := m.owner.Load(); owner != nil {
+func (r *router) handleMissing(part *member, err error, now time.Time) {
+	if owner := part.owner.Load(); owner != nil {
 		if _, down := r.f.health.of(owner); !down && !errors.Is(err, kerr.InconsistentTopicID) {
-			r.stopWaiting(m)
+			r.stopWaiting(part)
 			return // fetching still works, so the partition exists
 		}
 		// Stop fetching the partition. If the topic was recreated, a fetch by name would continue in the new topic. If
 		// the broker is unreachable, the absence of fetch errors does not show that the partition exists.
-		m.revoke()
+		part.revoke()
 	}
 	minDuration := r.f.cfg.GoneAfter
 	idChanged := errors.Is(err, kerr.InconsistentTopicID)
 	if idChanged {
 		minDuration = r.f.cfg.RecreatedAfter
 	}
-	if m.routing.goneSince.IsZero() || m.routing.idChanged != idChanged {
-		m.routing.goneSince = now
-		m.routing.goneTimes = 0
-		m.routing.idChanged = idChanged
-		m.failures.Store(0) // reset the backoff so that the next lookup is soon
+	if part.routing.goneSince.IsZero() || part.routing.idChanged != idChanged {
+		part.routing.goneSince = now
+		part.routing.goneTimes = 0
+		part.routing.idChanged = idChanged
+		part.failures.Store(0) // reset the backoff so that the next lookup is soon
 	}
-	m.routing.goneTimes++
-	if m.routing.goneTimes < 2 || now.Sub(m.routing.goneSince) < minDuration {
-		r.retryLookup(m, err, now)
+	part.routing.goneTimes++
+	if part.routing.goneTimes < 2 || now.Sub(part.routing.goneSince) < minDuration {
+		r.retryLookup(part, err, now)
 		return
 	}
-	if m.failUnowned(&route.PartitionError{Class: route.SourceChanged, Code: errName(err), Err: err, LogOffsets: noLogOffsets}) {
-		r.stopWaiting(m)
+	if part.failUnowned(&route.PartitionError{Class: route.SourceChanged, Code: errName(err), Err: err, LogOffsets: noLogOffsets}) {
+		r.stopWaiting(part)
 	}
 }
 

@@ -285,35 +285,35 @@ func (l *loop) queryLanes(now time.Time) {
 	l.dirty = l.dirty[:0]
 }
 
-func (l *loop) queryLane(s *slot) {
-	if s.m == nil {
+func (l *loop) queryLane(partSlot *slot) {
+	if partSlot.m == nil {
 		return
 	}
-	w, ok := s.m.want(l)
+	demand, ok := partSlot.m.want(l)
 	if !ok {
-		l.drop(s)
+		l.drop(partSlot)
 		return
 	}
-	l.setPaused(s, w.maxBytes <= 0)
-	if s.paused {
-		s.m.identity.paused()
-		if w.at.Offset >= s.limit {
-			s.m.identity.pausedAtLogEnd()
+	l.setPaused(partSlot, demand.maxBytes <= 0)
+	if partSlot.paused {
+		partSlot.m.identity.paused()
+		if demand.at.Offset >= partSlot.limit {
+			partSlot.m.identity.pausedAtLogEnd()
 		}
 		return
 	}
 	if !l.hot {
-		w.maxBytes = min(w.maxBytes, l.f.cfg.ColdBytes)
+		demand.maxBytes = min(demand.maxBytes, l.f.cfg.ColdBytes)
 	}
-	at := s.m.placement.Load()
-	l.planProbe(s, &w, at)
-	if l.deferForValidation(s.m, w, at) {
-		l.drop(s)
+	at := partSlot.m.placement.Load()
+	l.planProbe(partSlot, &demand, at)
+	if l.deferForValidation(partSlot.m, demand, at) {
+		l.drop(partSlot)
 		return
 	}
-	s.generation = w.generation
-	s.want = entry{at: w.at, maxBytes: w.maxBytes, epoch: at.epoch, id: at.id}
-	l.changed = append(l.changed, s)
+	partSlot.generation = demand.generation
+	partSlot.want = entry{at: demand.at, maxBytes: demand.maxBytes, epoch: at.epoch, id: at.id}
+	l.changed = append(l.changed, partSlot)
 }
 
 // cool starts moving a partition to the fetch loop for idle partitions if it has had no data for ColdAfter. A lagging

@@ -95,24 +95,24 @@ func (m *member) take(l *loop) bool {
 	return true
 }
 
-// steal is called after Wake. It moves an idle partition to l, the fetch loop for active partitions. If the partition
+// steal is called after Wake. It moves an idle partition to fetchLoop, the fetch loop for active partitions. If the partition
 // now belongs to a different fetcher, steal forwards the wake-up to that fetcher and returns false.
-func (m *member) steal(l *loop) bool {
+func (m *member) steal(fetchLoop *loop) bool {
 	m.call.Lock()
 	owner := m.owner.Load()
-	mine := owner == l.pair.cold && m.placement.Load().pair == l.pair
+	mine := owner == fetchLoop.pair.cold && m.placement.Load().pair == fetchLoop.pair
 	if mine {
-		m.owner.Store(l)
+		m.owner.Store(fetchLoop)
 		m.next = nil
 	}
 	m.call.Unlock()
 	switch {
 	case mine:
 		owner.left(m)
-	case owner != nil && owner.pair != l.pair:
+	case owner != nil && owner.pair != fetchLoop.pair:
 		owner.woke(m)
 	case owner == nil:
-		l.f.router.post(routerMessage{kind: routeWoken, m: m})
+		fetchLoop.f.router.post(routerMessage{kind: routeWoken, m: m})
 	}
 	return mine
 }

@@ -41,32 +41,32 @@ func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 	}
 	ends, err := f.listEnds(ctx, leaders)
 	purged, undecided := f.findPurges(ctx, ranges, &ends)
-	for _, r := range ranges {
-		x, known := ends.of(r.m.p)
+	for _, rejected := range ranges {
+		x, known := ends.of(rejected.m.p)
 		switch {
-		case undecided[r.m.p] != nil:
-			r.m.recordFailure(undecided[r.m.p].Message)
-		case err == nil && known && (r.at.Offset < x.Start || r.at.Offset > x.End):
+		case undecided[rejected.m.p] != nil:
+			rejected.m.recordFailure(undecided[rejected.m.p].Message)
+		case err == nil && known && (rejected.at.Offset < x.Start || rejected.at.Offset > x.End):
 			cause := kerr.OffsetOutOfRange
-			failure := r.resolve(x, &route.PartitionError{
+			failure := rejected.resolve(x, &route.PartitionError{
 				Class:      route.SourceChanged,
 				Code:       cause.Message,
 				Err:        cause,
 				LogOffsets: x,
-				Purged:     purged[r.m.p],
+				Purged:     purged[rejected.m.p],
 			})
-			if failure != nil && r.m.fail(nil, r.generation, failure) != outdated {
+			if failure != nil && rejected.m.fail(nil, rejected.generation, failure) != outdated {
 				continue
 			}
 		default:
-			r.m.recordFailure(kerr.OffsetOutOfRange.Message)
-			if err == nil && known && r.at.LeaderEpoch >= 0 && r.m.failures.Load() >= epochTries {
+			rejected.m.recordFailure(kerr.OffsetOutOfRange.Message)
+			if err == nil && known && rejected.at.LeaderEpoch >= 0 && rejected.m.failures.Load() >= epochTries {
 				f.deps.Log.Warn("source leader does not know the leader epoch of the last fetched batch; continuing without the divergence check",
-					"topic", r.m.p.Topic, "partition", r.m.p.Partition, "offset", int64(r.at.Offset), "epoch", r.at.LeaderEpoch)
-				r.m.omitEpoch(r.at)
+					"topic", rejected.m.p.Topic, "partition", rejected.m.p.Partition, "offset", int64(rejected.at.Offset), "epoch", rejected.at.LeaderEpoch)
+				rejected.m.omitEpoch(rejected.at)
 			}
 		}
-		f.router.post(routerMessage{kind: routeRetry, m: r.m})
+		f.router.post(routerMessage{kind: routeRetry, m: rejected.m})
 	}
 }
 

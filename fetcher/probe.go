@@ -26,11 +26,11 @@ func recreatedError() *route.PartitionError {
 	}
 }
 
-// planProbe decides whether the partition must be checked for a recreated topic. If so, it sets the fetch offset in w
+// planProbe decides whether the partition must be checked for a recreated topic. If so, it sets the fetch offset in demand
 // to the offset of a previously read batch.
-func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
-	s.probe = probe{}
-	id := s.m.identity
+func (l *loop) planProbe(partSlot *slot, demand *fetchDemand, at *placement) {
+	partSlot.probe = probe{}
+	id := partSlot.m.identity
 	if id == nil {
 		return
 	}
@@ -41,72 +41,72 @@ func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
 	default:
 		id.paused()
 	}
-	s.probe = id.nextProbe(w.at.Offset)
-	if s.probe.active {
-		w.at = route.Position{Offset: s.probe.offset, LeaderEpoch: -1}
+	partSlot.probe = id.nextProbe(demand.at.Offset)
+	if partSlot.probe.active {
+		demand.at = route.Position{Offset: partSlot.probe.offset, LeaderEpoch: -1}
 	}
 }
 
 // verify checks that a partition's response does not come from a recreated topic, and reports whether the response may
 // be passed to the lane.
-func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.LogOffsets, now time.Time) bool {
-	m := s.m
+func (l *loop) verify(partSlot *slot, rp *kmsg.FetchResponseTopicPartition, extent route.LogOffsets, now time.Time) bool {
+	m := partSlot.m
 	if m.identity == nil {
 		return true
 	}
 	if m.owner.Load() != l {
-		l.drop(s) // the partition has moved to another fetch loop, which fetches the same offset again
+		l.drop(partSlot) // the partition has moved to another fetch loop, which fetches the same offset again
 		return false
 	}
-	if s.probe.active {
-		return l.probed(s, rp, x, now)
+	if partSlot.probe.active {
+		return l.probed(partSlot, rp, extent, now)
 	}
-	ok, err := m.identity.admit(!l.hot && len(rp.RecordBatches) > 0 && s.sent.id.IsZero())
+	ok, err := m.identity.admit(!l.hot && len(rp.RecordBatches) > 0 && partSlot.sent.id.IsZero())
 	switch {
 	case err != nil:
-		l.report(s, &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: err, LogOffsets: x})
+		l.report(partSlot, &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: err, LogOffsets: extent})
 	case !ok:
 		l.lastData = now
-		l.warm(s, now)
+		l.warm(partSlot, now)
 	}
 	return ok
 }
 
 // probed handles the response to a check for a recreated topic. The check fetches a previously read batch again. probed
 // returns true if the batches after that batch can be processed as a normal Fetch response.
-func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.LogOffsets, now time.Time) bool {
-	m := s.m
-	offset := s.sent.at.Offset
-	s.limit = l.limit(x)
-	b, err := batchAt(rp.RecordBatches, offset)
+func (l *loop) probed(partSlot *slot, rp *kmsg.FetchResponseTopicPartition, extent route.LogOffsets, now time.Time) bool {
+	part := partSlot.m
+	offset := partSlot.sent.at.Offset
+	partSlot.limit = l.limit(extent)
+	current, err := batchAt(rp.RecordBatches, offset)
 	found := aboveHighWatermark
 	switch {
 	case err != nil:
-		l.handleCorruption(s, offset, codeCorrupt, err)
+		l.handleCorruption(partSlot, offset, codeCorrupt, err)
 		return false
-	case b != nil:
-		found = m.identity.inspect(s.probe, b)
+	case current != nil:
+		found = part.identity.inspect(partSlot.probe, current)
 		l.lastData = now
-	case x.End > offset:
+	case extent.End > offset:
 		// The broker returned no batch for this partition. Either other partitions have filled the response, or
 		// compaction has removed all remaining records. The loop keeps fetching this offset until the broker returns a
 		// batch.
-		if x.End >= s.probe.position {
-			m.extent(l, x)
+		if extent.End >= partSlot.probe.position {
+			part.extent(l, extent)
 		}
 		return false
 	}
-	l.warm(s, now)
-	result := m.identity.probed(s.probe, found)
+	l.warm(partSlot, now)
+	result := part.identity.probed(partSlot.probe, found)
 	switch {
 	case result == logRecreated:
-		l.report(s, recreatedError())
-	case result == logUnchanged && x.End >= s.probe.position:
-		m.recordSuccess()
-		s.extent = x
-		m.extent(l, x)
-		return found == sameBatch && b.NextOffset() == s.probe.position
-	case b == nil || result == logTruncated:
+		l.report(partSlot, recreatedError())
+	case result == logUnchanged && extent.End >= partSlot.probe.position:
+		part.recordSuccess()
+		partSlot.extent = extent
+		part.extent(l, extent)
+		return found == sameBatch && current.NextOffset() == partSlot.probe.position
+	case current == nil || result == logTruncated:
 		l.session.renew() // start a new fetch session, because the existing session omits unchanged partitions
 	}
 	return false

@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// handleResponse processes the response to the last request. s holds the record batches.
-func (l *loop) handleResponse(ctx context.Context, resp *kmsg.FetchResponse, s *slab.Slab) {
+// handleResponse processes the response to the last request. buffer holds the record batches.
+func (l *loop) handleResponse(ctx context.Context, resp *kmsg.FetchResponse, buffer *slab.Slab) {
 	if resp.ErrorCode != 0 {
 		l.handleTopLevelError(ctx, resp.ErrorCode)
 		return
@@ -33,10 +33,10 @@ func (l *loop) handleResponse(ctx context.Context, resp *kmsg.FetchResponse, s *
 			if sl == nil || sl.m == nil || !sl.listed || resp.Version > 12 && sl.sent.id != t.TopicID {
 				continue // the partition was removed, or the topic was recreated
 			}
-			l.handlePartition(sl, rp, s, now)
+			l.handlePartition(sl, rp, buffer, now)
 		}
 	}
-	l.resize(s, resp.ThrottleMillis > 0)
+	l.resize(buffer, resp.ThrottleMillis > 0)
 	if broughtData := l.lastData.Equal(now); broughtData && !l.hot {
 		l.warmWaiting(now)
 	}
@@ -70,56 +70,56 @@ func (l *loop) handleTopLevelError(ctx context.Context, code int16) {
 }
 
 // handlePartition processes one partition of a response.
-func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab.Slab, now time.Time) {
+func (l *loop) handlePartition(partSlot *slot, rp *kmsg.FetchResponseTopicPartition, sl *slab.Slab, now time.Time) {
 	switch {
 	case rp.ErrorCode != 0:
-		l.handlePartitionError(s, rp.ErrorCode)
+		l.handlePartitionError(partSlot, rp.ErrorCode)
 		return
 	case rp.PreferredReadReplica >= 0 && rp.PreferredReadReplica != l.pair.broker && l.f.cfg.Rack != "":
-		if s.m.release(l) {
-			l.f.router.post(routerMessage{kind: routeReplica, m: s.m, broker: rp.PreferredReadReplica})
+		if partSlot.m.release(l) {
+			l.f.router.post(routerMessage{kind: routeReplica, m: partSlot.m, broker: rp.PreferredReadReplica})
 		}
-		l.drop(s)
+		l.drop(partSlot)
 		return
 	}
-	x := route.LogOffsets{
+	extent := route.LogOffsets{
 		Start:      route.Offset(rp.LogStartOffset),
 		LastStable: route.Offset(rp.LastStableOffset),
 		End:        route.Offset(rp.HighWatermark),
 	}
 	if d := rp.DivergingEpoch; d.EndOffset >= 0 {
-		l.diverged(s, &DivergedError{d.Epoch, route.Offset(d.EndOffset)}, x)
+		l.diverged(partSlot, &DivergedError{d.Epoch, route.Offset(d.EndOffset)}, extent)
 		return
 	}
-	if !l.verify(s, rp, x, now) {
+	if !l.verify(partSlot, rp, extent, now) {
 		return
 	}
-	s.m.recordSuccess()
-	changed := x != s.extent
-	s.extent = x
-	s.limit = l.limit(x)
+	partSlot.m.recordSuccess()
+	changed := extent != partSlot.extent
+	partSlot.extent = extent
+	partSlot.limit = l.limit(extent)
 	if len(rp.RecordBatches) == 0 {
-		l.progress.add(false, s.sent.at.Offset < s.limit)
+		l.progress.add(false, partSlot.sent.at.Offset < partSlot.limit)
 		if changed {
-			s.m.extent(l, x)
+			partSlot.m.extent(l, extent)
 		}
 		return
 	}
-	from := max(s.sent.at.Offset, s.probe.position)
+	from := max(partSlot.sent.at.Offset, partSlot.probe.position)
 	end, err := l.filter(from, rp)
 	l.progress.batches += len(l.batches)
-	l.progress.add(end.Offset > from, end.Offset < s.limit)
+	l.progress.add(end.Offset > from, end.Offset < partSlot.limit)
 	if end.Offset > from {
-		if !s.m.append(l, delivery{s.generation, sl, l.batches, end, x, l.marks}) {
-			l.drop(s) // another fetch loop owns the partition now and fetches these records again
+		if !partSlot.m.append(l, delivery{partSlot.generation, sl, l.batches, end, extent, l.marks}) {
+			l.drop(partSlot) // another fetch loop owns the partition now and fetches these records again
 			return
 		}
 		l.lastData = now
-		l.warm(s, now)
+		l.warm(partSlot, now)
 	}
 	clear(l.batches)
 	if err != nil {
-		l.handleCorruption(s, end.Offset, codeCorrupt, err)
+		l.handleCorruption(partSlot, end.Offset, codeCorrupt, err)
 	}
 }
 
@@ -147,35 +147,35 @@ func (l *loop) warmWaiting(now time.Time) {
 }
 
 // handlePartitionError acts on a partition's error code.
-func (l *loop) handlePartitionError(s *slot, code int16) {
+func (l *loop) handlePartitionError(partSlot *slot, code int16) {
 	name := codeName(code)
 	l.f.metrics.errors.WithLabelValues(name).Inc()
-	err := l.f.deps.Client.Denied(cluster.TopicACL("Read", s.m.p.Topic), kerr.ErrorForCode(code))
+	err := l.f.deps.Client.Denied(cluster.TopicACL("Read", partSlot.m.p.Topic), kerr.ErrorForCode(code))
 	action, class := classify(code)
-	if action == actionCheckRange && s.m.placement.Load().leader != l.pair.broker {
+	if action == actionCheckRange && partSlot.m.placement.Load().leader != l.pair.broker {
 		action = actionReroute // a follower may lag, so only the leader's response counts (KIP-392)
 	}
 	switch action {
 	case actionRefetch:
-		l.handleCorruption(s, s.sent.at.Offset, name, err)
+		l.handleCorruption(partSlot, partSlot.sent.at.Offset, name, err)
 	case actionReport:
-		l.report(s, &route.PartitionError{Class: class, Code: name, Err: err, LogOffsets: noLogOffsets})
+		l.report(partSlot, &route.PartitionError{Class: class, Code: name, Err: err, LogOffsets: noLogOffsets})
 	case actionCheckRange:
-		if s.m.park(l) {
+		if partSlot.m.park(l) {
 			l.ranges = append(l.ranges, outOfRange{
-				m:          s.m,
+				m:          partSlot.m,
 				broker:     l.pair.broker,
-				at:         s.sent.at,
-				generation: s.generation,
-				probe:      s.probe,
+				at:         partSlot.sent.at,
+				generation: partSlot.generation,
+				probe:      partSlot.probe,
 			})
 		}
-		l.drop(s)
+		l.drop(partSlot)
 	default:
 		if action == actionRenewSession {
 			l.session.renew()
 		}
-		l.reroute(s, name)
+		l.reroute(partSlot, name)
 	}
 }
 

@@ -139,30 +139,30 @@ func (r *router) processMessages(ctx context.Context) {
 	r.messages = nil
 	r.mu.Unlock()
 	now := time.Now()
-	for _, a := range messages {
-		switch a.kind {
+	for _, message := range messages {
+		switch message.kind {
 		case routeAdded:
-			r.add(ctx, a.m, now)
+			r.add(ctx, message.m, now)
 		case routeRemoved:
-			r.drop(a.m)
+			r.drop(message.m)
 		case routeWoken:
-			if a.m.unpark() {
-				a.m.routing.reset() // Wake was called, so retry with a clean state
-				a.m.failures.Store(0)
-				r.wait(a.m, now)
+			if message.m.unpark() {
+				message.m.routing.reset() // Wake was called, so retry with a clean state
+				message.m.failures.Store(0)
+				r.wait(message.m, now)
 			}
 		case routeRetry:
-			if a.m.unpark() {
-				r.retry(a.m, now)
+			if message.m.unpark() {
+				r.retry(message.m, now)
 			}
 		case routeStale:
-			r.retry(a.m, now)
+			r.retry(message.m, now)
 		case routeReplica:
-			a.m.routing.replica = a.broker
-			a.m.routing.replicaUntil = now.Add(r.f.cfg.ReplicaFor)
-			r.applyMetadata(ctx, a.m, now)
+			message.m.routing.replica = message.broker
+			message.m.routing.replicaUntil = now.Add(r.f.cfg.ReplicaFor)
+			r.applyMetadata(ctx, message.m, now)
 		case routeBrokerLost:
-			r.brokerLost(ctx, a.broker, now)
+			r.brokerLost(ctx, message.broker, now)
 		}
 	}
 }

@@ -60,8 +60,8 @@ func (s *session) advance(id int32) {
 }
 
 // topic returns the request's entry for a topic, and adds it if necessary. The pointer is valid until the next call.
-func (s *session) topic(p route.Partition, id route.TopicID) *kmsg.FetchRequestTopic {
-	key := topicKey{p.Topic, id}
+func (s *session) topic(partition route.Partition, id route.TopicID) *kmsg.FetchRequestTopic {
+	key := topicKey{partition.Topic, id}
 	if i, ok := s.topics[key]; ok {
 		return &s.req.Topics[i]
 	}
@@ -73,11 +73,11 @@ func (s *session) topic(p route.Partition, id route.TopicID) *kmsg.FetchRequestT
 		s.req.Topics = append(s.req.Topics, kmsg.NewFetchRequestTopic())
 	}
 	t := &s.req.Topics[n]
-	t.Topic = p.Topic
+	t.Topic = partition.Topic
 	t.TopicID = id
 	t.Partitions = t.Partitions[:0]
 	if !id.IsZero() {
-		s.names[id] = p.Topic
+		s.names[id] = partition.Topic
 	}
 	return t
 }
@@ -85,11 +85,11 @@ func (s *session) topic(p route.Partition, id route.TopicID) *kmsg.FetchRequestT
 // request builds the next Fetch request. It lists the partitions that changed, or all partitions if the request opens a
 // fetch session.
 func (l *loop) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
-	s := &l.session
-	if s.req == nil {
-		s.req = kmsg.NewPtrFetchRequest()
+	session := &l.session
+	if session.req == nil {
+		session.req = kmsg.NewPtrFetchRequest()
 	}
-	req := s.req
+	req := session.req
 	req.ReplicaID = -1
 	req.MaxWaitMillis = int32(wait.Milliseconds())
 	req.MinBytes = 1
@@ -99,13 +99,13 @@ func (l *loop) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
 	if l.f.cfg.ReadCommitted {
 		req.IsolationLevel = 1
 	}
-	req.SessionID = s.id
-	req.SessionEpoch = s.epoch
-	if !s.supported {
+	req.SessionID = session.id
+	req.SessionEpoch = session.epoch
+	if !session.supported {
 		req.SessionID = 0
 		req.SessionEpoch = -1
 	}
-	clear(s.topics)
+	clear(session.topics)
 	req.Topics = req.Topics[:0]
 	req.ForgottenTopics = req.ForgottenTopics[:0]
 	if req.SessionEpoch <= 0 {

@@ -55,7 +55,7 @@ func New(cfg Config, source, target string) (*Handler, error) {
 	if err = errors.Join(cfg.Validate(), err); err != nil {
 		return nil, err
 	}
-	r := &rules{
+	compiled := &rules{
 		mapping: m,
 		modulo:  cfg.PartitionMismatch == Modulo,
 		topics:  map[string]processing{},
@@ -63,7 +63,7 @@ func New(cfg Config, source, target string) (*Handler, error) {
 	}
 	for topic, tc := range cfg.Overrides {
 		if tc.Limits != (Limits{}) {
-			r.limits[topic] = tc.Limits
+			compiled.limits[topic] = tc.Limits
 		}
 		records, err := compile("overrides."+topic, tc)
 		if err != nil {
@@ -76,10 +76,10 @@ func New(cfg Config, source, target string) (*Handler, error) {
 		if err != nil {
 			return nil, fmt.Errorf("fingerprint topic %s: %w", topic, err)
 		}
-		r.topics[topic] = processing{records: records, headers: tc.Transform.headers(), fingerprint: hash}
+		compiled.topics[topic] = processing{records: records, headers: tc.Transform.headers(), fingerprint: hash}
 	}
 	h := &Handler{}
-	h.rules.Store(r)
+	h.rules.Store(compiled)
 	return h, nil
 }
 

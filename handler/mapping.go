@@ -74,31 +74,31 @@ func newMapping(cfg Config, source, target string) (*mapping, error) {
 	if cfg.Reversed {
 		source, target = target, source
 	}
-	m := &mapping{
+	result := &mapping{
 		table:   map[string]string{},
 		origin:  map[string]string{},
 		sources: map[string][]string{},
 		rename:  strings.NewReplacer("{source}", source, "{target}", target).Replace(pattern),
 	}
-	m.prefix, _, _ = strings.Cut(m.rename, "{topic}")
+	result.prefix, _, _ = strings.Cut(result.rename, "{topic}")
 	var errs []error
-	if reason := invalidTargetReason(m.renamed("x")); reason != "" && validateRename(pattern) == nil { // the pattern is valid, so a cluster name is invalid
-		reason = fmt.Sprintf("expands to %q, which cannot produce a valid topic name: the result %s", m.rename, reason)
+	if reason := invalidTargetReason(result.renamed("x")); reason != "" && validateRename(pattern) == nil { // the pattern is valid, so a cluster name is invalid
+		reason = fmt.Sprintf("expands to %q, which cannot produce a valid topic name: the result %s", result.rename, reason)
 		errs = append(errs, &ConfigError{Key: "rename", Value: pattern, Reason: reason})
 	}
 	if cfg.MappingFile != "" {
 		table, err := readMapping(cfg.MappingFile)
 		errs = append(errs, err)
-		m.add("mapping_file "+cfg.MappingFile, table)
+		result.add("mapping_file "+cfg.MappingFile, table)
 	}
-	m.add("mapping", cfg.Mapping)
+	result.add("mapping", cfg.Mapping)
 	if cfg.Reversed {
-		m.reverse()
+		result.reverse()
 	}
-	for _, s := range slices.Sorted(maps.Keys(m.table)) {
-		m.sources[m.table[s]] = append(m.sources[m.table[s]], s)
+	for _, s := range slices.Sorted(maps.Keys(result.table)) {
+		result.sources[result.table[s]] = append(result.sources[result.table[s]], s)
 	}
-	return m, errors.Join(errs...)
+	return result, errors.Join(errs...)
 }
 
 func (m *mapping) add(origin string, table map[string]string) {

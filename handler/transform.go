@@ -52,7 +52,7 @@ type filter struct {
 }
 
 func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
-	f := &filter{dropTombstones: cfg.Tombstones == DropTombstones}
+	compiled := &filter{dropTombstones: cfg.Tombstones == DropTombstones}
 	var errs []error
 	pattern := func(key, text string) *regexp.Regexp {
 		if text == "" {
@@ -70,14 +70,14 @@ func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 		return r
 	}
 	if cfg.Header != nil {
-		f.headerName = cfg.Header.Name
-		f.header = pattern("header", cfg.Header.Matches)
+		compiled.headerName = cfg.Header.Name
+		compiled.header = pattern("header", cfg.Header.Matches)
 		if cfg.Header.Name == "" {
 			errs = append(errs, &ConfigError{Key: configKey + ".header.name", Reason: "is empty"})
 		}
 	}
 	if cfg.Key != nil {
-		f.key = pattern("key", cfg.Key.Matches)
+		compiled.key = pattern("key", cfg.Key.Matches)
 	}
 	switch cfg.Tombstones {
 	case "", KeepTombstones, DropTombstones:
@@ -94,7 +94,7 @@ func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 			Reason: "must set \"header\" or \"key\", or set \"tombstones\" to " + DropTombstones,
 		})
 	}
-	return f, errors.Join(errs...)
+	return compiled, errors.Join(errs...)
 }
 
 // drops reports whether a record does not match the filter. The zero filter drops no record.

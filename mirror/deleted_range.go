@@ -23,23 +23,23 @@ import (
 // has reported stays a loss, because the application's later commits do not show that it has read the range.
 func (l *Lane) truncatedLocked(x route.LogOffsets, purged bool) {
 	deleted := span{l.in.position, x.Start}
-	r := &l.report
+	report := &l.report
 	l.in.extent = x
-	r.purged = purged && r.deleted.to <= deleted.from
-	if l.plan.On.Truncated == Halt && !r.purged {
+	report.purged = purged && report.deleted.to <= deleted.from
+	if l.plan.On.Truncated == Halt && !report.purged {
 		f := &route.PartitionError{Class: route.SourceChanged, Code: CodeOutOfRange, LogOffsets: x, Err: fmt.Errorf( //nolint:err113 // only displayed
 			"the source deleted offsets %d to %d before they were copied, and route.on.truncated is %s; to skip them, run %s",
 			deleted.from, deleted.to-1, Halt, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "earliest"))}
-		if !r.has(condHalted) {
-			r.truncated(deleted)
+		if !report.has(condHalted) {
+			report.truncated(deleted)
 		}
 		l.haltFetchingLocked(status.SourceTruncated, f)
 		return
 	}
 	l.in.deletedTo = deleted.to
 	// A repeated fetch can find the same deleted range. Report the range again only if it has grown.
-	if !r.purged && (deleted.to > r.deleted.to || deleted.from < r.deleted.from) {
-		r.truncated(deleted)
+	if !report.purged && (deleted.to > report.deleted.to || deleted.from < report.deleted.from) {
+		report.truncated(deleted)
 	}
 	l.skipDeletedRangeLocked()
 }
@@ -51,41 +51,41 @@ func (l *Lane) truncatedLocked(x route.LogOffsets, purged bool) {
 // that those records are replicated. The usual verification, resending a batch with acks=all, is impossible because the
 // source no longer has the records.
 func (l *Lane) skipDeletedRangeLocked() {
-	o := &l.out
-	c := &l.pos.checkpoint
-	if l.in.deletedTo == 0 || l.pos.bumpRequested() || !l.in.allPrepared() || o.busy() {
+	out := &l.out
+	checkpoint := &l.pos.checkpoint
+	if l.in.deletedTo == 0 || l.pos.bumpRequested() || !l.in.allPrepared() || out.busy() {
 		return
 	}
-	stored := o.surplus()
+	stored := out.surplus()
 	lost := int64(l.in.deletedTo - l.in.position)
 	var bump EpochBump
 	switch {
-	case o.allStored() && !l.requireLogLocked():
+	case out.allStored() && !l.requireLogLocked():
 		return
-	case o.allStored() && stored > lost: // the previous owner copied the whole deleted range, and later records too
+	case out.allStored() && stored > lost: // the previous owner copied the whole deleted range, and later records too
 		l.countOverDeletedRangeLocked(lost)
 		return
-	case o.allStored(): // the target has every record that the lane has read
-		l.report.deletedRangeSkipped(c.SourceTopicID, span{l.in.position, l.in.deletedTo}, stored)
+	case out.allStored(): // the target has every record that the lane has read
+		l.report.deletedRangeSkipped(checkpoint.SourceTopicID, span{l.in.position, l.in.deletedTo}, stored)
 		bump = EpochBump{To: l.in.deletedTo, LostOffsets: lost - stored, End: l.out.takeover.LastBatchEnd()}
-		l.counts.stored(l.out.takeover.StoredFrom(c.Sequence))
-		c.SourceOffset = l.in.position
-		c.LeaderEpoch = l.in.epoch
-		c.Sequence = o.ready
+		l.counts.stored(l.out.takeover.StoredFrom(checkpoint.Sequence))
+		checkpoint.SourceOffset = l.in.position
+		checkpoint.LeaderEpoch = l.in.epoch
+		checkpoint.Sequence = out.ready
 		l.check.shifted = true
 		l.pos.moved()
 		l.resetLocked()
 		l.in.deletedTo = bump.To // fetch nothing until the partition is restarted
-	case l.out.takeover.Producing() && !o.incomplete && o.queue.len() == 0 && c.SourceOffset == l.in.position:
+	case l.out.takeover.Producing() && !out.incomplete && out.queue.len() == 0 && checkpoint.SourceOffset == l.in.position:
 		// The target has acknowledged every record before the deleted range, and has no record of that range.
-		l.report.deletedRangeSkipped(c.SourceTopicID, span{l.in.position, l.in.deletedTo}, 0)
+		l.report.deletedRangeSkipped(checkpoint.SourceTopicID, span{l.in.position, l.in.deletedTo}, 0)
 		bump = EpochBump{To: l.in.deletedTo, LostOffsets: lost}
 	default: // earlier records are not acknowledged yet, or the target's last sequence is unknown
 		return
 	}
 	bump.Cause = RecordsDeleted
-	bump.At = c.SourceOffset
-	bump.Reason = l.report.skipNote(c.SourceOffset, bump.To)
+	bump.At = checkpoint.SourceOffset
+	bump.Reason = l.report.skipNote(checkpoint.SourceOffset, bump.To)
 	if l.report.purged {
 		bump.LostOffsets = 0
 	}

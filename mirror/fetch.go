@@ -101,7 +101,7 @@ func (l *Lane) recheckCapacity() {
 // read, including filtered ranges such as aborted transactions. The batches point into the buffer s. The lane adds a
 // reference to s for each batch that it keeps, and the caller keeps its own reference. The call is ignored if the fetch
 // position was reset after Want returned generation.
-func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets) {
+func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, extent route.LogOffsets) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
@@ -110,7 +110,7 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 		return
 	}
 	if l.awaitLoopFilterLocked(now, batches) {
-		l.sourceRespondedLocked(now, x)
+		l.sourceRespondedLocked(now, extent)
 		return
 	}
 	before := len(in.entries)
@@ -119,7 +119,7 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 	if looped > 0 {
 		l.counts.returned.Add(float64(looped))
 	}
-	l.sourceRespondedLocked(now, x)
+	l.sourceRespondedLocked(now, extent)
 	if bytes > 0 && !in.requestedAt.IsZero() {
 		l.meter.fetched(now.Sub(in.requestedAt))
 		in.requestedAt = time.Time{}
@@ -187,7 +187,7 @@ func (l *Lane) sourceRespondedLocked(now time.Time, x route.LogOffsets) {
 
 // Fail reports a source error that the fetcher cannot resolve by retrying. The lane stops fetching, but still sends the
 // batches that it has. The call is ignored if the fetch position was reset after Want returned generation.
-func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
+func (l *Lane) Fail(generation uint32, failure *route.PartitionError) {
 	l.lock()
 	defer l.mu.Unlock()
 	if generation != l.in.generation || l.closingLocked() {
@@ -195,31 +195,31 @@ func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
 	}
 	// A broker returns OFFSET_OUT_OF_RANGE at both ends of its log. Below the log start offset, the source has deleted
 	// records that were not copied yet. Above the log end offset, it has lost records that were already fetched.
-	if f.Code == CodeOutOfRange && f.LogOffsets.Start > l.in.position && f.LogOffsets.Start >= 0 {
-		l.truncatedLocked(f.LogOffsets, f.Purged)
+	if failure.Code == CodeOutOfRange && failure.LogOffsets.Start > l.in.position && failure.LogOffsets.Start >= 0 {
+		l.truncatedLocked(failure.LogOffsets, failure.Purged)
 		return
 	}
-	code := haltCode(f)
-	if f.Code == codeDiverged || f.Code == CodeOutOfRange {
-		l.report.diverged(l.in.position, f)
+	code := haltCode(failure)
+	if failure.Code == codeDiverged || failure.Code == CodeOutOfRange {
+		l.report.diverged(l.in.position, failure)
 		code = status.SourceDiverged
-		f = l.applyDivergedPolicyLocked(f)
+		failure = l.applyDivergedPolicyLocked(failure)
 	}
-	if f.Code == route.CodeTopicRecreated {
-		l.pos.requestBump(EpochBump{Cause: RecreatedWithoutID, Reason: f.Error()})
+	if failure.Code == route.CodeTopicRecreated {
+		l.pos.requestBump(EpochBump{Cause: RecreatedWithoutID, Reason: failure.Error()})
 	}
-	if f.Class == route.SourceChanged && (f.Code == codeNoTopic || f.Code == codeOtherTopic || f.Code == route.CodeTopicRecreated) {
+	if failure.Class == route.SourceChanged && (failure.Code == codeNoTopic || failure.Code == codeOtherTopic || failure.Code == route.CodeTopicRecreated) {
 		l.in.forgetOffsets() // they belong to the deleted topic
 	}
-	if f.Class == route.SourceChanged && f.Code == codeNoTopic {
-		l.report.topicDeleted(l.plan.On.Deleted, f)
+	if failure.Class == route.SourceChanged && failure.Code == codeNoTopic {
+		l.report.topicDeleted(l.plan.On.Deleted, failure)
 		if l.plan.On.Deleted == Stop {
-			l.in.fail(f)
+			l.in.fail(failure)
 			return
 		}
 	}
 	l.report.end(condDeleted)
-	l.haltFetchingLocked(code, f)
+	l.haltFetchingLocked(code, failure)
 }
 
 // haltFetchingLocked stops fetching until the next retry, and reports the halt.
@@ -229,23 +229,23 @@ func (l *Lane) haltFetchingLocked(code status.Code, f *route.PartitionError) {
 	l.report.halted(l.pos.checkpoint.SourceOffset, f)
 }
 
-// applyDivergedPolicyLocked applies the route.on.diverged policy to the fetch error f, and returns the error to report.
-func (l *Lane) applyDivergedPolicyLocked(f *route.PartitionError) *route.PartitionError {
+// applyDivergedPolicyLocked applies the route.on.diverged policy to the fetch error failure, and returns the error to report.
+func (l *Lane) applyDivergedPolicyLocked(failure *route.PartitionError) *route.PartitionError {
 	switch l.plan.On.Diverged {
 	case Recopy:
-		l.pos.requestBump(EpochBump{Cause: CopyAgain, Reason: f.Error()})
+		l.pos.requestBump(EpochBump{Cause: CopyAgain, Reason: failure.Error()})
 	case Continue:
-		at, known := l.in.divergedAt(f.Err)
+		at, known := l.in.divergedAt(failure.Err)
 		if !known {
-			unknown := *f
+			unknown := *failure
 			unknown.Err = fmt.Errorf("%w; cannot continue because the offset where the logs diverge is unknown; choose an offset with %s",
-				f.Err, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "OFFSET"))
+				failure.Err, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "OFFSET"))
 			return &unknown
 		}
-		l.pos.requestBump(EpochBump{Cause: Diverged, At: at, Reason: f.Error()})
+		l.pos.requestBump(EpochBump{Cause: Diverged, At: at, Reason: failure.Error()})
 	case Halt, Skip, DeadLetter, Raise, Stop: // only Halt is valid for this kind of error
 	}
-	return f
+	return failure
 }
 
 // A lane normally learns the source's end offset from its fetch responses. If the lane does not fetch, its reported lag

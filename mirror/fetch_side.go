@@ -97,38 +97,38 @@ func newFetchSide(mem *laneMemory, at *offsets.Checkpoint, readUncommitted bool)
 // append queues the batches of a fetch response, and advances the position to next. It skips the batches that loops
 // identifies as copies; loops may be nil. It returns the number of bytes and records that it has queued, and the number
 // of records that it has skipped.
-func (in *fetchSide) append(now time.Time, s *slab.Slab, batches []batch.Batch, next route.Position, loops LoopFilter) (bytes, records, looped int64) {
+func (in *fetchSide) append(now time.Time, buffer *slab.Slab, batches []batch.Batch, next route.Position, loops LoopFilter) (bytes, records, looped int64) {
 	before := len(in.entries)
 	in.entries = slices.Grow(in.entries, len(batches))
-	for _, b := range batches {
-		if b.NextOffset() <= in.position {
+	for _, current := range batches {
+		if current.NextOffset() <= in.position {
 			continue // already queued; a fetch response can start before the position
 		}
-		if in.rejected.blocks(b.BaseOffset()) {
+		if in.rejected.blocks(current.BaseOffset()) {
 			break
 		}
-		in.epochs.add(b.LeaderEpoch(), b.BaseOffset())
-		if isLooped(loops, b) {
-			looped += int64(b.Records())
+		in.epochs.add(current.LeaderEpoch(), current.BaseOffset())
+		if isLooped(loops, current) {
+			looped += int64(current.Records())
 			continue
 		}
-		s.Retain(1)
-		end := in.rejected.clamp(b.NextOffset())
+		buffer.Retain(1)
+		end := in.rejected.clamp(current.NextOffset())
 		in.entries = append(in.entries, entry{
-			batch:   b,
-			slab:    s,
-			first:   b.BaseOffset(),
+			batch:   current,
+			slab:    buffer,
+			first:   current.BaseOffset(),
 			next:    end,
-			epoch:   b.LeaderEpoch(),
+			epoch:   current.LeaderEpoch(),
 			fetched: now,
 		})
 		in.position = end
-		in.epoch = b.LeaderEpoch()
-		bytes += int64(len(b))
-		records += int64(b.Records())
+		in.epoch = current.LeaderEpoch()
+		bytes += int64(len(current))
+		records += int64(current.Records())
 	}
 	if kept := len(in.entries) - before; kept > freeEntries {
-		s.Charge(int64(kept) * batch.PieceOverhead) // the entry of a tiny batch can be larger than the batch
+		buffer.Charge(int64(kept) * batch.PieceOverhead) // the entry of a tiny batch can be larger than the batch
 	}
 	if in.rejected.blocks(next.Offset) {
 		next = route.Position{Offset: in.rejected.first, LeaderEpoch: -1}

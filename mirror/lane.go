@@ -131,31 +131,31 @@ const (
 // newLane creates a lane that starts at the given checkpoint. The checkpoint, with its producer ID and epoch, must be
 // stored before the first batch is sent. Otherwise, after a crash, the next worker would not know the producer ID and
 // could not find the records that were already copied.
-func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
-	l := &Lane{
+func newLane(stream *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
+	lane := &Lane{
 		plan:    plan,
-		stream:  s,
+		stream:  stream,
 		wake:    wake,
 		active:  true,
-		pos:     newProgress(s, plan.Source, at),
-		mem:     laneMemory{rewritten: s.budget()},
-		report:  reporter{source: plan.Source, log: s.deps.Events, note: plan.Skipped.note(), interrupted: s.now()},
-		merging: merging{maxBytes: plan.Merge, backlogs: s.backlogs},
+		pos:     newProgress(stream, plan.Source, at),
+		mem:     laneMemory{rewritten: stream.budget()},
+		report:  reporter{source: plan.Source, log: stream.deps.Events, note: plan.Skipped.note(), interrupted: stream.now()},
+		merging: merging{maxBytes: plan.Merge, backlogs: stream.backlogs},
 	}
-	l.in = newFetchSide(&l.mem, &at, s.cfg.ReadUncommitted)
-	l.out = newSendSide(&l.mem, s, &plan, &at)
+	lane.in = newFetchSide(&lane.mem, &at, stream.cfg.ReadUncommitted)
+	lane.out = newSendSide(&lane.mem, stream, &plan, &at)
 	// Another source partition may have written to the target partition since the checkpoint.
-	l.check = offsetChecker{
-		plan:       &l.plan,
-		checkpoint: &l.pos.checkpoint,
-		markers:    &l.pos.offsets.markers,
-		report:     &l.report,
+	lane.check = offsetChecker{
+		plan:       &lane.plan,
+		checkpoint: &lane.pos.checkpoint,
+		markers:    &lane.pos.offsets.markers,
+		report:     &lane.report,
 		shifted:    true,
 	}
 	if plan.Align {
-		l.align = newAligner(s, &plan, &at)
+		lane.align = newAligner(stream, &plan, &at)
 	}
-	return l
+	return lane
 }
 
 // Source returns the partition that the lane reads from.

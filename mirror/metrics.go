@@ -38,10 +38,10 @@ type counts struct {
 }
 
 func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane) *metrics {
-	f := promauto.With(reg)
+	factory := promauto.With(reg)
 	labels := prometheus.Labels{"route": route}
 	counter := func(name, help string, names ...string) *prometheus.CounterVec {
-		return f.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels}, names)
+		return factory.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels}, names)
 	}
 	reg.MustRegister(&gauges{
 		lanes:      lanes,
@@ -56,12 +56,12 @@ func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane) *
 		batches:  counter("causeway_batches_total", "Batches acknowledged by the target, by path: raw (records unchanged) or rewrite (records re-encoded).", "topic", "path"),
 		skipped:  counter("causeway_skipped_records_total", "Source offsets that were not copied: source_truncated, oversized or refused.", "topic", "reason"),
 		returned: counter("causeway_returned_records_total", "Records dropped because they came from the target, counted at every fetch.", "topic"),
-		avoided: f.NewCounter(prometheus.CounterOpts{
+		avoided: factory.NewCounter(prometheus.CounterOpts{
 			Name:        "causeway_duplicates_avoided_total",
 			ConstLabels: labels,
 			Help:        "Records that were not stored again, because a takeover found them on the target.",
 		}),
-		latency: f.NewHistogram(prometheus.HistogramOpts{
+		latency: factory.NewHistogram(prometheus.HistogramOpts{
 			Name:        "causeway_replication_latency_seconds",
 			Help:        "Time from the fetch response to the target's acknowledgement of a batch.",
 			ConstLabels: labels,
@@ -81,9 +81,9 @@ func (m *metrics) register(topic string, add func(*counts)) {
 }
 
 func (m *metrics) countsLocked(topic string) *counts {
-	c := m.topics[topic]
-	if c == nil {
-		c = &counts{
+	topicCounts := m.topics[topic]
+	if topicCounts == nil {
+		topicCounts = &counts{
 			records:   m.records.WithLabelValues(topic),
 			bytes:     m.bytes.WithLabelValues(topic),
 			raw:       m.batches.WithLabelValues(topic, "raw"),
@@ -95,9 +95,9 @@ func (m *metrics) countsLocked(topic string) *counts {
 			lanes:     map[*Lane]bool{},
 			reasons:   map[string]bool{string(events.SourceTruncated): true},
 		}
-		m.topics[topic] = c
+		m.topics[topic] = topicCounts
 	}
-	return c
+	return topicCounts
 }
 
 // forget removes the series of a lane's topic if the topic has no other lane. It names each series, because

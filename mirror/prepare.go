@@ -53,44 +53,44 @@ func (l *Lane) scheduleLocked() {
 // handle prepares the lane's fetched batches and appends them to its send queue. It does the expensive work without the
 // lane's lock. The order is preserved because only one goroutine handles a lane, and it takes all fetched batches at
 // once.
-func (l *Lane) handle(h *preparer) {
+func (l *Lane) handle(prep *preparer) {
 	l.lock()
-	h.in = l.in.take(h.in)
+	prep.in = l.in.take(prep.in)
 	generation := l.in.generation
 	merge := l.mergeRuleLocked()
-	h.plan = &l.plan
-	h.stats = &l.rewrites
-	h.from = l.in.handled
-	h.rejected = l.in.rejected
-	h.maxBytes = smallerLimit(smallerLimit(l.plan.MaxBatchBytes, l.stream.cfg.MaxBatchBytes), l.out.splitBytes)
-	h.producer = l.pos.producer(l.out.ready)
+	prep.plan = &l.plan
+	prep.stats = &l.rewrites
+	prep.from = l.in.handled
+	prep.rejected = l.in.rejected
+	prep.maxBytes = smallerLimit(smallerLimit(l.plan.MaxBatchBytes, l.stream.cfg.MaxBatchBytes), l.out.splitBytes)
+	prep.producer = l.pos.producer(l.out.ready)
 	held := l.mem.held + int64(l.out.queue.len())*batch.PieceOverhead
 	l.mu.Unlock()
 
-	before := total(h.in)
-	h.queued = held - before
-	defer h.clearBatches()
-	rest, decodeErr := h.run(merge)
+	before := total(prep.in)
+	prep.queued = held - before
+	defer prep.clearBatches()
+	rest, decodeErr := prep.run(merge)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mem.held += total(h.out) + total(rest) - before
+	l.mem.held += total(prep.out) + total(rest) - before
 	if generation != l.in.generation {
 		// The fetch position moved back while the lock was not held, so these records will be fetched again. Queueing
 		// them too would give each record two sequences.
 		l.mem.releaseAll(rest)
-		l.mem.releaseAll(h.out)
+		l.mem.releaseAll(prep.out)
 		return
 	}
 	if l.out.slow() {
-		detach(h.out)
+		detach(prep.out)
 	}
-	for i := range h.out {
-		l.out.queue.push(h.out[i])
-		l.in.handled = h.out[i].next
-		l.in.handledEpoch = h.out[i].epoch
+	for i := range prep.out {
+		l.out.queue.push(prep.out[i])
+		l.in.handled = prep.out[i].next
+		l.in.handledEpoch = prep.out[i].epoch
 	}
-	l.out.ready = h.producer.Sequence
+	l.out.ready = prep.producer.Sequence
 	if len(rest) > 0 { // these batches wait for memory, before any batches that were fetched in the meantime
 		detach(rest)
 		l.in.entries = slices.Insert(l.in.entries, 0, rest...)
@@ -139,17 +139,17 @@ func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
 	h.out = h.out[:0]
 	h.keepHoles = merge.keepHoles
 	for i := 0; i < len(h.in); {
-		n := merge.group(h.in[i:], &h.rejected)
-		h.rewriter.MaxDecoded = merge.maxDecoded(n)
-		err := h.step(h.in[i : i+n])
+		count := merge.group(h.in[i:], &h.rejected)
+		h.rewriter.MaxDecoded = merge.maxDecoded(count)
+		err := h.step(h.in[i : i+count])
 		if errors.Is(err, errPostponed) {
 			for len(h.in[i].batch) == 0 { // skip the batches that a partly finished merge has already consumed
 				i++
 			}
 			return h.in[i:], nil
 		}
-		if err != nil && n > 1 { // prepare these batches one by one, which may need no decoding
-			merge.from = h.in[i+n-1].next
+		if err != nil && count > 1 { // prepare these batches one by one, which may need no decoding
+			merge.from = h.in[i+count-1].next
 			continue
 		}
 		if err != nil {
@@ -159,8 +159,8 @@ func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
 			}
 			return nil, decodeError(fmt.Errorf("cannot process the batch at source offset %d: %w", at, err))
 		}
-		h.from = h.in[i+n-1].next
-		i += n
+		h.from = h.in[i+count-1].next
+		i += count
 	}
 	return nil, nil
 }
@@ -171,42 +171,42 @@ func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
 // These checks are needed for correctness. For example, some brokers assign wrong offsets to a batch from which
 // compaction has removed records, so such a batch must not be forwarded unchanged.
 func (h *preparer) step(es []entry) error {
-	e := &es[0]
-	b := e.batch
-	o := batch.Options{
+	item := &es[0]
+	current := item.batch
+	options := batch.Options{
 		From:         h.from,
 		MaxBytes:     cmp.Or(h.maxBytes, math.MaxInt32),
 		Map:          h.plan.Records,
 		SplitAtHoles: h.keepHoles,
 	}
 	switch {
-	case len(b) == 0:
-		h.skip(e.first, e)
+	case len(current) == 0:
+		h.skip(item.first, item)
 		return nil
-	case h.rejected.affects(e):
-		h.rejected.configureRewrite(e, &o)
-	case len(es) > 1, b.Magic() < 2, b.BaseOffset() < h.from, !b.Dense():
-	case b.AppendTime() && h.plan.KeepAppendTime:
-	case !h.plan.Codecs.accepts(b.Codec()):
-	case h.maxBytes > 0 && len(b) > h.maxBytes:
+	case h.rejected.affects(item):
+		h.rejected.configureRewrite(item, &options)
+	case len(es) > 1, current.Magic() < 2, current.BaseOffset() < h.from, !current.Dense():
+	case current.AppendTime() && h.plan.KeepAppendTime:
+	case !h.plan.Codecs.accepts(current.Codec()):
+	case h.maxBytes > 0 && len(current) > h.maxBytes:
 	case h.plan.Records != nil && h.stats.skipScan():
 	case h.plan.Records != nil:
-		changed, _, err := h.rewriter.Scan(b, h.plan.Records)
+		changed, _, err := h.rewriter.Scan(current, h.plan.Records)
 		if err != nil {
 			return err
 		}
 		h.stats.record(changed)
 		if !changed {
-			h.raw(e)
+			h.raw(item)
 			return nil
 		}
 	default:
-		h.raw(e)
+		h.raw(item)
 		return nil
 	}
-	o.AppendTime = h.plan.KeepAppendTime
-	o.Codec = h.plan.Codecs.substitute(es)
-	return h.rewrite(es, o)
+	options.AppendTime = h.plan.KeepAppendTime
+	options.Codec = h.plan.Codecs.substitute(es)
+	return h.rewrite(es, options)
 }
 
 // rewriteStats tracks whether a partition's filter or transform changes nearly every batch. Normally a batch is first
@@ -286,30 +286,30 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	if len(pieces) > 0 {
 		done = min(done, pieces[len(pieces)-1].Next)
 	}
-	for i, p := range pieces {
-		for es[from].next <= p.Last() && from < len(es)-1 {
+	for i, piece := range pieces {
+		for es[from].next <= piece.Last() && from < len(es)-1 {
 			from++ // the last record of this output batch comes from a later source batch
 		}
-		e := entry{
-			batch:   p.Batch,
-			first:   p.First,
-			next:    p.Next,
+		item := entry{
+			batch:   piece.Batch,
+			first:   piece.First,
+			next:    piece.Next,
 			epoch:   es[from].epoch,
 			fetched: fetched,
-			charged: int64(p.Size()),
-			runs:    p.Runs,
+			charged: int64(piece.Size()),
+			runs:    piece.Runs,
 		}
-		e.next = min(e.next, es[from].next) // the leader epoch of the offsets between two source batches is unknown
-		if h.keepHoles {                    // the checkpoint must not pass a hole with the acknowledgement of the batch before it
-			e.next = p.Last() + 1
+		item.next = min(item.next, es[from].next) // the leader epoch of the offsets between two source batches is unknown
+		if h.keepHoles {                          // the checkpoint must not pass a hole with the acknowledgement of the batch before it
+			item.next = piece.Last() + 1
 		} else if i == len(pieces)-1 && done == last.next {
-			e.next = last.next
-			e.epoch = last.epoch
+			item.next = last.next
+			item.epoch = last.epoch
 		}
-		e.merged = len(es) > 1
-		h.output.rewritten.Force(e.charged)
-		h.queued += e.charged
-		h.ready(e)
+		item.merged = len(es) > 1
+		h.output.rewritten.Force(item.charged)
+		h.queued += item.charged
+		h.ready(item)
 	}
 	if next := h.out[len(h.out)-1].next; next < done && done == last.next {
 		h.skip(next, last)

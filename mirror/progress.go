@@ -150,9 +150,9 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	return c, true
 }
 
-// handleCommitResult processes the result of committing checkpoint c. overtaken is true if the checkpoint store
-// rejected c because it conflicts with the stored checkpoint.
-func (l *Lane) handleCommitResult(c offsets.Checkpoint, overtaken bool, err error) {
+// handleCommitResult processes the result of committing checkpoint checkpoint. overtaken is true if the checkpoint store
+// rejected checkpoint because it conflicts with the stored checkpoint.
+func (l *Lane) handleCommitResult(checkpoint offsets.Checkpoint, overtaken bool, err error) {
 	l.lock()
 	defer l.mu.Unlock()
 	if err != nil {
@@ -165,13 +165,13 @@ func (l *Lane) handleCommitResult(c offsets.Checkpoint, overtaken bool, err erro
 	if overtaken { // the stored checkpoint was written by another worker, or was deleted
 		l.pos.reload = true
 	} else {
-		l.pos.committed = max(l.pos.committed, c.SourceOffset)
+		l.pos.committed = max(l.pos.committed, checkpoint.SourceOffset)
 		l.pos.uncommittedSince = time.Time{}
 		if l.pos.dirty { // the checkpoint moved during the commit
 			l.pos.uncommittedSince = l.stream.now()
 		}
 	}
-	if l.in.awaitCommit > 0 && c.SourceOffset >= l.in.awaitCommit {
+	if l.in.awaitCommit > 0 && checkpoint.SourceOffset >= l.in.awaitCommit {
 		l.in.awaitCommit = 0
 		l.wake.Source()
 	}

@@ -92,62 +92,62 @@ const (
 
 // classifyFailureLocked processes the first error in a series of responses, which belongs to entry i. It prepares the
 // lane to send the records in other batches if that can help, and returns the error that the takeover must handle.
-func (l *Lane) classifyFailureLocked(i uint64, f *route.PartitionError) *route.PartitionError {
-	o := &l.out
-	e := o.queue.at(i)
-	policy, kind := l.plan.On.forRejection(f.Code)
-	if l.merging.unmerge(e, f, kind != "") {
-		return f
+func (l *Lane) classifyFailureLocked(i uint64, failure *route.PartitionError) *route.PartitionError {
+	out := &l.out
+	item := out.queue.at(i)
+	policy, kind := l.plan.On.forRejection(failure.Code)
+	if l.merging.unmerge(item, failure, kind != "") {
+		return failure
 	}
-	f = l.splitLocked(e, f)
-	if i < o.queue.head {
-		return f // splitLocked has discarded the queue
+	failure = l.splitLocked(item, failure)
+	if i < out.queue.head {
+		return failure // splitLocked has discarded the queue
 	}
 	if kind == "" {
-		return explainTargetLimits(f, o.idempotent())
+		return explainTargetLimits(failure, out.idempotent())
 	}
-	if f.Code == codeTooLarge || f.Code == codeBeyondSegment {
-		o.excess = 0
-		if l.plan.MaxBatchBytes > 0 && len(e.batch) > l.plan.MaxBatchBytes {
-			o.excess = len(e.batch)
+	if failure.Code == codeTooLarge || failure.Code == codeBeyondSegment {
+		out.excess = 0
+		if l.plan.MaxBatchBytes > 0 && len(item.batch) > l.plan.MaxBatchBytes {
+			out.excess = len(item.batch)
 		}
 	}
-	f = explainRejection(&l.plan, e, f)
+	failure = explainRejection(&l.plan, item, failure)
 	// If the batch was resent to confirm a takeover, the target already has its records and has rejected only the copy.
 	// For example, the topic's limit may have been lowered since. Those records must not be reported as skipped.
-	resent := o.state() == takeover.Confirming && o.takeover.StoredFrom(e.seq) > 0
+	resent := out.state() == takeover.Confirming && out.takeover.StoredFrom(item.seq) > 0
 	if (policy == Skip || policy == DeadLetter) && !resent {
-		l.in.rejected = rejectedRange{first: e.first, next: e.next, single: e.single, epoch: e.epoch, kind: kind, err: f}
-		if policy == DeadLetter && e.single {
-			l.in.rejected.record = bytes.Clone(e.batch)
+		l.in.rejected = rejectedRange{first: item.first, next: item.next, single: item.single, epoch: item.epoch, kind: kind, err: failure}
+		if policy == DeadLetter && item.single {
+			l.in.rejected.record = bytes.Clone(item.batch)
 		}
 	}
-	return f
+	return failure
 }
 
 // skipRejectedLocked requests an epoch bump after a rejected record, once all earlier records are acknowledged.
 func (l *Lane) skipRejectedLocked() {
-	a := &l.in.rejected
+	rejected := &l.in.rejected
 	o := &l.out
 	c := &l.pos.checkpoint
 	switch {
-	case a.err == nil || o.busy() || l.pos.bumpRequested():
-	case !a.single:
-		if a.endsBefore(c.SourceOffset) { // the batch was rejected as a whole, but the target has accepted each of its records separately
-			*a = rejectedRange{}
+	case rejected.err == nil || o.busy() || l.pos.bumpRequested():
+	case !rejected.single:
+		if rejected.endsBefore(c.SourceOffset) { // the batch was rejected as a whole, but the target has accepted each of its records separately
+			*rejected = rejectedRange{}
 		}
-	case l.in.handled < a.first:
+	case l.in.handled < rejected.first:
 	case l.out.state() == takeover.Reconciling && o.surplus() > 0: // the target has accepted the rejected record from another worker
-		*a = rejectedRange{}
+		*rejected = rejectedRange{}
 		l.resetLocked()
-	case c.SourceOffset == a.first && o.queue.len() == 0 && l.out.inSync(l.pos.checkpoint.Sequence):
+	case c.SourceOffset == rejected.first && o.queue.len() == 0 && l.out.inSync(l.pos.checkpoint.Sequence):
 		l.pos.requestBump(EpochBump{
 			Cause:       RecordSkipped,
-			At:          a.first,
-			LeaderEpoch: a.epoch,
-			Kind:        a.kind,
-			Record:      a.record,
-			Reason:      a.err.Error(),
+			At:          rejected.first,
+			LeaderEpoch: rejected.epoch,
+			Kind:        rejected.kind,
+			Record:      rejected.record,
+			Reason:      rejected.err.Error(),
 		})
 	}
 }
@@ -205,14 +205,14 @@ func (l *Lane) RejectedForSize() (limit, size int, rejected bool) {
 
 // explainRejection makes an error about the contents of a batch actionable. It adds the partitions, the source offset,
 // the size, the limit, and the setting to change.
-func explainRejection(plan *Plan, e *entry, f *route.PartitionError) *route.PartitionError {
+func explainRejection(plan *Plan, item *entry, failure *route.PartitionError) *route.PartitionError {
 	var cause, fix string
-	switch f.Code {
+	switch failure.Code {
 	case codeTooLarge, codeBeyondSegment:
-		cause, fix = explainSize(f.Code, len(e.batch), plan.MaxBatchBytes)
+		cause, fix = explainSize(failure.Code, len(item.batch), plan.MaxBatchBytes)
 	case codeInvalidTimestamp:
 		cause = "a timestamp is outside the range that the topic allows (the newest in the batch is " +
-			time.UnixMilli(e.batch.MaxTimestamp()).UTC().Format(time.RFC3339) + ")"
+			time.UnixMilli(item.batch.MaxTimestamp()).UTC().Format(time.RFC3339) + ")"
 		fix = "raise message.timestamp.before.max.ms or message.timestamp.after.max.ms " +
 			"(message.timestamp.difference.max.ms before Kafka 3.6) on the target topic"
 	default:
@@ -220,15 +220,15 @@ func explainRejection(plan *Plan, e *entry, f *route.PartitionError) *route.Part
 		fix = "check cleanup.policy of the target topic"
 	}
 	records := "the record"
-	if e.records > 1 {
-		records = fmt.Sprintf("the batch of %d records", e.records)
+	if item.records > 1 {
+		records = fmt.Sprintf("the batch of %d records", item.records)
 	}
 	text := fmt.Sprintf("target partition %s rejected %s at offset %d of source partition %s (%d bytes): %s",
-		plan.Target, records, e.first, plan.Source, len(e.batch), cause)
-	if policy, kind := plan.On.forRejection(f.Code); policy != Skip && policy != DeadLetter {
+		plan.Target, records, item.first, plan.Source, len(item.batch), cause)
+	if policy, kind := plan.On.forRejection(failure.Code); policy != Skip && policy != DeadLetter {
 		text += "; " + fix + ", or set route.on." + kind + " to skip or dead-letter"
 	}
-	explained := *f
+	explained := *failure
 	explained.Err = errors.New(text) //nolint:err113 // only displayed
 	return &explained
 }

@@ -54,12 +54,12 @@ func (l *Lane) nextLocked() (uint64, align.Step) {
 	if l.stoppedLocked() || !o.takeover.Producing() {
 		return 0, align.Hold
 	}
-	i, ok := o.next()
-	if l.align != nil && l.align.Missing(l.wantedLocked(i)) > align.MarkersPerRequest && !o.busy() {
+	index, ok := o.next()
+	if l.align != nil && l.align.Missing(l.wantedLocked(index)) > align.MarkersPerRequest && !o.busy() {
 		ok = false // the check can wait for the last markers of a long hole; each takeover would read all of them
 	}
 	if ok && !o.busy() {
-		if e := o.queue.at(i); !o.takeover.CheckBeforeSend(l.stream.now(), e.batch.MaxTimestamp(), e.fetched, o.incomplete) {
+		if e := o.queue.at(index); !o.takeover.CheckBeforeSend(l.stream.now(), e.batch.MaxTimestamp(), e.fetched, o.incomplete) {
 			l.rewindLocked()
 			l.activateLocked() // Next does not add the lane to the active set
 			return 0, align.Query
@@ -68,12 +68,12 @@ func (l *Lane) nextLocked() (uint64, align.Step) {
 	}
 	step := align.Send
 	if l.align != nil {
-		step = l.alignLocked(i)
+		step = l.alignLocked(index)
 	}
 	if step == align.Send && !ok {
 		return 0, align.Hold
 	}
-	return i, step
+	return index, step
 }
 
 // rewindLocked restarts sending at the checkpoint. If the queue is incomplete, the records are fetched again.
@@ -91,12 +91,12 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
-	o := &l.out
+	out := &l.out
 	m := &l.out.takeover
-	if o.inFlight.len() == 0 {
+	if out.inFlight.len() == 0 {
 		panic("BUG: response to a batch that was not sent")
 	}
-	i := o.inFlight.pop()
+	index := out.inFlight.pop()
 	if err != nil && err.Class == route.Ambiguous {
 		m.OutcomeUnknown(now)
 	}
@@ -106,16 +106,16 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 		// batches after a missing batch as out of order. A success does not prove that the failed batch was stored,
 		// because the broker may have forgotten the producer ID (KIP-360). The next query shows what the target has.
 	case err != nil:
-		l.failedLocked(l.classifyFailureLocked(i, err))
+		l.failedLocked(l.classifyFailureLocked(index, err))
 	case base >= 0 && base < l.pos.checkpoint.TargetOffset:
 		// The offsets of a log only grow, so the topic was recreated or has lost acknowledged records. The broker has
 		// returned no error, because it has lost the state of the producer ID too.
 		l.failedLocked(l.targetChangedLocked(base))
-	case l.align != nil && !l.acceptOffsetLocked(o.queue.at(i), base):
+	case l.align != nil && !l.acceptOffsetLocked(out.queue.at(index), base):
 		l.failedLocked(errUnexpectedOffset)
 	default:
-		foreign := l.check.foreignWriter(o.queue.at(i), base)
-		l.ackedLocked(i, base, now) // even with another producer, the batch is stored and must not be sent again
+		foreign := l.check.foreignWriter(out.queue.at(index), base)
+		l.ackedLocked(index, base, now) // even with another producer, the batch is stored and must not be sent again
 		if foreign != nil && l.plan.On.ForeignWriter == Halt {
 			l.failedLocked(foreign)
 		}
@@ -143,47 +143,47 @@ func (l *Lane) respondedLocked(now time.Time) {
 	}
 }
 
-// ackedLocked moves the checkpoint past entry i. The broker accepts sequences only in order, and responds to acks=all
-// when the batch is on all in-sync replicas. The response therefore also covers the entries before i, even if another
+// ackedLocked moves the checkpoint past entry index. The broker accepts sequences only in order, and responds to acks=all
+// when the batch is on all in-sync replicas. The response therefore also covers the entries before index, even if another
 // owner sent their records. That is how the first acknowledgement completes a takeover.
-func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
-	o := &l.out
-	c := &l.pos.checkpoint
-	q := &o.queue
-	e := q.at(i)
-	if o.idempotent() {
-		l.check.epochStart(e, base)
+func (l *Lane) ackedLocked(index uint64, base route.Offset, now time.Time) {
+	out := &l.out
+	checkpoint := &l.pos.checkpoint
+	queue := &out.queue
+	item := queue.at(index)
+	if out.idempotent() {
+		l.check.epochStart(item, base)
 	} else {
-		l.ackedWithoutIDLocked(e, base, now)
+		l.ackedWithoutIDLocked(item, base, now)
 	}
-	l.check.missingRecords(e, base)
-	confirmed := o.state() == takeover.Confirming
+	l.check.missingRecords(item, base)
+	confirmed := out.state() == takeover.Confirming
 	if confirmed {
-		l.counts.stored(o.takeover.StoredFrom(c.Sequence))
+		l.counts.stored(out.takeover.StoredFrom(checkpoint.Sequence))
 	}
-	o.takeover.Acknowledged(now, e.batch.MaxTimestamp())
+	out.takeover.Acknowledged(now, item.batch.MaxTimestamp())
 	end := route.NoOffset
 	if base >= 0 {
-		end = base + route.Offset(e.records)
+		end = base + route.Offset(item.records)
 	}
-	l.pos.advance(e, end)
-	c.Opened = true
-	c.AckedAt = now
-	for k := q.head; k < i; k++ {
-		l.pos.offsets.pass(q.at(k))
+	l.pos.advance(item, end)
+	checkpoint.Opened = true
+	checkpoint.AckedAt = now
+	for k := queue.head; k < index; k++ {
+		l.pos.offsets.pass(queue.at(k))
 	}
-	l.pos.offsets.acknowledged(e, base)
+	l.pos.offsets.acknowledged(item, base)
 	l.pos.thinMap(mapSlack, l.closingLocked())
-	for q.head <= i {
-		if e := q.at(q.head); e.records > 0 {
+	for queue.head <= index {
+		if e := queue.at(queue.head); e.records > 0 {
 			l.meter.acked(now, e)
 			l.counts.acked(now, e)
 		}
-		o.pop()
+		out.pop()
 	}
 	if confirmed {
-		o.sent = q.head
-		o.incomplete = false
+		out.sent = queue.head
+		out.incomplete = false
 		l.wake.Sink()
 	}
 	l.check.shifted = false
@@ -191,7 +191,7 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	l.noteProgressLocked()
 	l.reportRecoveryLocked()
 	l.skipUnsentLocked()
-	if q.len() == 0 {
+	if queue.len() == 0 {
 		l.merging.setBacklog(false)
 	}
 	l.pos.updateLag(now, l.in.reportedEnd())
@@ -213,25 +213,25 @@ func (l *Lane) skipUnsentLocked() {
 // removed those records from the source after they were copied. If the checkpoint moved past their offsets, newer
 // source records would be wrongly skipped as already copied.
 func (l *Lane) trimLocked() {
-	q := &l.out.queue
+	queue := &l.out.queue
 	if l.out.incomplete || !l.out.inSync(l.pos.checkpoint.Sequence) {
 		return
 	}
-	for q.len() > 0 && q.at(q.head).records == 0 {
-		if l.align != nil && l.align.Missing(q.at(q.head).next) > 0 {
+	for queue.len() > 0 && queue.at(queue.head).records == 0 {
+		if l.align != nil && l.align.Missing(queue.at(queue.head).next) > 0 {
 			break // the partition is caught up only when the hole is filled
 		}
-		l.pos.checkpoint.SourceOffset, l.pos.checkpoint.LeaderEpoch = q.at(q.head).next, q.at(q.head).epoch
-		l.pos.offsets.pass(q.at(q.head))
+		l.pos.checkpoint.SourceOffset, l.pos.checkpoint.LeaderEpoch = queue.at(queue.head).next, queue.at(queue.head).epoch
+		l.pos.offsets.pass(queue.at(queue.head))
 		l.pos.passHole()
 		l.pos.moved()
-		q.pop()
+		queue.pop()
 	}
 	if len(l.pos.offsets.markers) > 0 { // they may fill offsets that the checkpoint has passed, such as a skipped record
 		l.pos.passHole()
 	}
-	l.out.sent = max(l.out.sent, q.head)
-	l.out.confirm = max(l.out.confirm, q.head)
+	l.out.sent = max(l.out.sent, queue.head)
+	l.out.confirm = max(l.out.confirm, queue.head)
 }
 
 // failedLocked stops sending after a failed batch, until the target has been queried for its last sequence again.

@@ -53,26 +53,26 @@ type sendSide struct {
 	excess     int // size of the batch that was rejected as too large, if it exceeds the known limit; otherwise 0
 }
 
-func newSendSide(mem *laneMemory, s *Stream, plan *Plan, at *offsets.Checkpoint) sendSide {
-	o := sendSide{mem: mem, now: s.now, ready: at.Sequence, sentEnd: at.Sequence}
+func newSendSide(mem *laneMemory, stream *Stream, plan *Plan, at *offsets.Checkpoint) sendSide {
+	out := sendSide{mem: mem, now: stream.now, ready: at.Sequence, sentEnd: at.Sequence}
 	cfg := takeover.Config{
-		Route:               s.deps.Route,
+		Route:               stream.deps.Route,
 		Target:              plan.Target,
 		CreateTime:          plan.KeepAppendTime,
 		IDExpiration:        plan.IDExpiration,
 		RecheckAfter:        plan.RecheckAfter,
-		HoldFor:             s.cfg.HoldFor,
-		RetryInterval:       s.cfg.RetryInterval,
-		DataLossGracePeriod: s.cfg.DataLossGracePeriod,
-		LateWriteWindow:     s.cfg.LateWriteWindow,
-		Jitter:              s.deps.Jitter,
+		HoldFor:             stream.cfg.HoldFor,
+		RetryInterval:       stream.cfg.RetryInterval,
+		DataLossGracePeriod: stream.cfg.DataLossGracePeriod,
+		LateWriteWindow:     stream.cfg.LateWriteWindow,
+		Jitter:              stream.deps.Jitter,
 		Markers:             plan.Align,
 	}
 	if !at.Idempotent() {
-		o.lease, cfg.IDExpiration = &takeover.Lease{}, 0 // there is no producer ID that could expire
+		out.lease, cfg.IDExpiration = &takeover.Lease{}, 0 // there is no producer ID that could expire
 	}
-	o.takeover = takeover.New(cfg, s.now(), at)
-	return o
+	out.takeover = takeover.New(cfg, stream.now(), at)
+	return out
 }
 
 func (o *sendSide) state() takeover.State { return o.takeover.State() }
@@ -306,34 +306,34 @@ func (o *sendSide) rebuild(first, last uint64, from batch.Producer) *route.Parti
 	for _, b := range o.batches(first, last) {
 		in = append(in, b.Data)
 	}
-	e := o.queue.at(last)
+	item := o.queue.at(last)
 	seq := o.queue.at(first).seq
-	n := int32(offsets.Ahead(from.Sequence, e.end()))
+	records := int32(offsets.Ahead(from.Sequence, item.end()))
 	var w batch.Rewriter
 	pieces, err := w.Rewrite(in, batch.Options{Map: func(*batch.Record) (batch.Verdict, error) {
 		at := offsets.Ahead(from.Sequence, seq)
 		seq = offsets.Plus(seq, 1)
-		if at < 0 || at >= int64(n) {
+		if at < 0 || at >= int64(records) {
 			return batch.Drop, nil
 		}
 		return batch.Keep, nil
 	}})
-	if err == nil && (len(pieces) != 1 || pieces[0].Batch.Records() != n) {
-		err = fmt.Errorf("expected the rebuilt data to be exactly one batch of %d records", n)
+	if err == nil && (len(pieces) != 1 || pieces[0].Batch.Records() != records) {
+		err = fmt.Errorf("expected the rebuilt data to be exactly one batch of %d records", records)
 	}
 	if err != nil {
-		return decodeError(fmt.Errorf("cannot rebuild the batch at source offset %d: %w", e.first, err))
+		return decodeError(fmt.Errorf("cannot rebuild the batch at source offset %d: %w", item.first, err))
 	}
-	o.mem.release(e)
-	e.single = false // e.first is no longer the offset of the first record
-	e.batch = pieces[0].Batch
-	e.raw = false
-	e.charged = int64(len(pieces[0].Batch))
-	e.seq = from.Sequence
-	e.records = n
-	o.mem.held += e.charged
-	o.mem.rewritten.Force(e.charged)
-	e.batch.Patch(from)
+	o.mem.release(item)
+	item.single = false // item.first is no longer the offset of the first record
+	item.batch = pieces[0].Batch
+	item.raw = false
+	item.charged = int64(len(pieces[0].Batch))
+	item.seq = from.Sequence
+	item.records = records
+	o.mem.held += item.charged
+	o.mem.rewritten.Force(item.charged)
+	item.batch.Patch(from)
 	for i := first; i < last; i++ { // records that were moved into the rebuilt batch must not be counted twice
 		earlier := o.queue.at(i)
 		earlier.records = max(0, min(earlier.records, int32(offsets.Ahead(earlier.seq, from.Sequence))))

@@ -16,48 +16,48 @@ func (l *Lane) Status() status.Partition {
 	defer l.mu.Unlock()
 	c := &l.pos.checkpoint
 	x := l.in.reportedOffsets()
-	s := status.UnknownPartition(l.plan.Source)
-	s.TargetTopic = l.plan.Target.Topic
-	s.TargetPartition = l.plan.Target.Partition
-	s.SourceTopicID = c.SourceTopicID
-	s.SourceStart = x.Start
-	s.SourceLastStable = x.LastStable
-	s.SourceEnd = x.End
-	s.Position = l.in.position
-	s.Acked = c.SourceOffset
-	s.Committed = l.pos.committed
-	s.TargetEnd = c.TargetOffset
-	s.BytesPerSecond = l.meter.meanAt(now)
-	s.LastError = l.report.lastError
-	l.setLagLocked(&s, now)
+	report := status.UnknownPartition(l.plan.Source)
+	report.TargetTopic = l.plan.Target.Topic
+	report.TargetPartition = l.plan.Target.Partition
+	report.SourceTopicID = c.SourceTopicID
+	report.SourceStart = x.Start
+	report.SourceLastStable = x.LastStable
+	report.SourceEnd = x.End
+	report.Position = l.in.position
+	report.Acked = c.SourceOffset
+	report.Committed = l.pos.committed
+	report.TargetEnd = c.TargetOffset
+	report.BytesPerSecond = l.meter.meanAt(now)
+	report.LastError = l.report.lastError
+	l.setLagLocked(&report, now)
 	if l.meter.bytes > 0 {
-		s.RecordsPerSecond = s.BytesPerSecond / l.meter.bytesPerRecord()
+		report.RecordsPerSecond = report.BytesPerSecond / l.meter.bytesPerRecord()
 		if !l.meter.lastRaw {
-			s.Path = "rewrite"
+			report.Path = "rewrite"
 		}
 	}
 	l.noteProgressLocked()
-	l.addStopsLocked(&s)
-	if len(s.Conditions) == 0 && l.holds == 0 { // the reason for a hold is known only to the caller of Pause or Suspend
-		l.addProgressLocked(&s, now)
+	l.addStopsLocked(&report)
+	if len(report.Conditions) == 0 && l.holds == 0 { // the reason for a hold is known only to the caller of Pause or Suspend
+		l.addProgressLocked(&report, now)
 	}
-	if s.Copying && s.LagRecords > 0 {
+	if report.Copying && report.LagRecords > 0 {
 		if reason := l.limiters.throttleReason(now); reason != "" {
-			s.Add(status.RateLimited, reason)
+			report.Add(status.RateLimited, reason)
 		}
 	}
 	if o := &l.out; l.align != nil && o.inFlight.len() == 0 && !l.stoppedLocked() {
 		if delay := l.align.Delay(l.wantedLocked(o.nextWithRecords(o.sent))); delay != "" {
-			s.Add(status.OffsetsAligning, delay)
+			report.Add(status.OffsetsAligning, delay)
 		}
 	}
 	if l.report.note != "" {
-		s.Add(status.RecordsSkipped, l.report.note)
+		report.Add(status.RecordsSkipped, l.report.note)
 	}
 	if oldest := l.oldestQueuedLocked(); !oldest.IsZero() {
-		s.RecoveryPointSeconds = max(now.Sub(oldest), time.Millisecond).Seconds()
+		report.RecoveryPointSeconds = max(now.Sub(oldest), time.Millisecond).Seconds()
 	}
-	return s
+	return report
 }
 
 // setLagLocked sets the lag, if the source's end offset is known. Brokers do not report the lag in bytes, so it is
@@ -97,23 +97,23 @@ func (l *Lane) addStopsLocked(s *status.Partition) {
 //
 // Every failed batch is followed by a takeover, which after a leader change needs a second or two. A lane that has been
 // copying therefore still counts as copying for Config.FailingAfter.
-func (l *Lane) addProgressLocked(s *status.Partition, now time.Time) {
+func (l *Lane) addProgressLocked(report *status.Partition, now time.Time) {
 	r := &l.report
 	o := &l.out
 	brief := r.interrupted.IsZero() || now.Sub(r.interrupted) < l.stream.cfg.FailingAfter
 	switch {
 	case o.targetSuspect():
-		s.Add(status.TargetMayLackRecords, r.lastError)
+		report.Add(status.TargetMayLackRecords, r.lastError)
 	case l.in.lookupTimedOut(now):
-		s.Add(status.SourceFailing, "cannot read the lineage records on the source cluster; waiting, because the next records may have been copied by another route")
+		report.Add(status.SourceFailing, "cannot read the lineage records on the source cluster; waiting, because the next records may have been copied by another route")
 	case !o.idempotent() && o.takeover.Producing() && o.lease.Stalled(now):
-		s.Add(status.StateUnavailable, reasonLeaseStalled)
+		report.Add(status.StateUnavailable, reasonLeaseStalled)
 	case r.started && brief && o.state() != takeover.Halted:
-		s.Copying = true
+		report.Copying = true
 	case o.failing() && !brief:
-		s.Add(status.TargetFailing, r.lastError)
+		report.Add(status.TargetFailing, r.lastError)
 	default:
-		s.Add(status.PartitionNotStarted, l.takeoverReasonLocked(now))
+		report.Add(status.PartitionNotStarted, l.takeoverReasonLocked(now))
 	}
 }
 
@@ -233,7 +233,7 @@ func (l *Lane) Flow() Flow {
 	defer l.mu.Unlock()
 	c := &l.pos.checkpoint
 	limit := l.meter.limit(now, l.stream.cfg.LaneBytes)
-	f := Flow{
+	flow := Flow{
 		Acked:   route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch},
 		Stored:  l.pos.committed,
 		Held:    l.stoppedLocked(),
@@ -242,7 +242,7 @@ func (l *Lane) Flow() Flow {
 		Free:    int(max(0, 100-100*l.mem.held/limit)),
 	}
 	if l.out.allStored() {
-		f.Found = l.in.handled
+		flow.Found = l.in.handled
 	}
 	capacity := l.capacityLocked(now)
 	if capacity == 0 || l.mem.held > 0 {
@@ -252,15 +252,15 @@ func (l *Lane) Flow() Flow {
 	}
 	due, _ := l.limiters.allow(now, l.meter.bytesPerRecord())
 	switch {
-	case f.Held, !due, l.in.blocked(), l.out.state() == takeover.Halted:
+	case flow.Held, !due, l.in.blocked(), l.out.state() == takeover.Halted:
 		l.in.stalledSince = time.Time{} // fetching has stopped for a reason other than the target
 	case capacity > 0 && (l.out.takeover.Failures() == 0 || !l.in.idleSince.IsZero() && now.Sub(l.in.idleSince) > idleResetAfter):
 		l.in.stalledSince = time.Time{}
 	case capacity == 0 && l.in.stalledSince.IsZero():
 		l.in.stalledSince = now
 	}
-	f.Stalled = l.in.stalledSince
-	return f
+	flow.Stalled = l.in.stalledSince
+	return flow
 }
 
 // SourceOffsets returns only the source log offsets of the status.

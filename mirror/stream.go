@@ -61,19 +61,19 @@ func New(cfg Config, deps Deps) *Mirror {
 	if deps.Moved == nil {
 		deps.Moved = func(route.Partition) {}
 	}
-	m := &Mirror{limits: newLimits()}
+	mirror := &Mirror{limits: newLimits()}
 	backlogs := &atomic.Int32{}
 	largeMaps := &atomic.Int32{}
 	output := newOutputBudget(deps.Pool.Budget(), cfg.Streams)
-	m.metrics = newMetrics(deps.Registerer, deps.Route, m.Lanes)
+	mirror.metrics = newMetrics(deps.Registerer, deps.Route, mirror.Lanes)
 	for range cfg.Streams {
-		s := &Stream{
+		stream := &Stream{
 			cfg:       cfg,
 			deps:      deps,
 			now:       deps.Now,
 			wake:      make(chan struct{}, 1),
 			backlogs:  backlogs,
-			limits:    m.limits,
+			limits:    mirror.limits,
 			lanes:     map[route.Partition]*Lane{},
 			active:    map[*Lane]struct{}{},
 			commitNow: make(chan chan<- struct{}),
@@ -81,10 +81,10 @@ func New(cfg Config, deps Deps) *Mirror {
 			leaseDue:  make(chan struct{}, 1),
 			tickDue:   make(chan struct{}, 1),
 		}
-		s.preparer.output = output
-		m.streams = append(m.streams, s)
+		stream.preparer.output = output
+		mirror.streams = append(mirror.streams, stream)
 	}
-	return m
+	return mirror
 }
 
 // Run runs all streams until ctx is done or the checkpoint store returns an error other than offsets.ErrUnavailable
@@ -100,14 +100,14 @@ func (m *Mirror) Run(ctx context.Context) error {
 // Add starts a lane at a checkpoint, which must already be stored.
 func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	s := m.stream(plan.Source)
-	l := newLane(s, plan, at, wake)
+	lane := newLane(s, plan, at, wake)
 	m.metrics.register(plan.Source.Topic, func(c *counts) {
-		c.lanes[l] = true
+		c.lanes[lane] = true
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		l.counts = c
-		s.lanes[plan.Source] = l
-		s.active[l] = struct{}{}
+		lane.counts = c
+		s.lanes[plan.Source] = lane
+		s.active[lane] = struct{}{}
 		switch plan.Skipped.Cause {
 		case RecordSkipped:
 			c.reasons[plan.Skipped.Kind] = true
@@ -119,8 +119,8 @@ func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	})
 	// Look up the rate limits only after the lane is registered. Otherwise a concurrent change of the limits could be
 	// missed.
-	l.updateLimiters(m.limits)
-	return l
+	lane.updateLimiters(m.limits)
+	return lane
 }
 
 // Close stops a lane's fetches and sends. Use Drain to wait for the batches in flight.
@@ -129,14 +129,14 @@ func (*Mirror) Close(l *Lane) { l.close() }
 // Drain closes a lane, waits until no batch is in flight or ctx is done, and commits the checkpoint. If ctx is done,
 // the commit uses a fallback context, the argument late. A caller that drains many lanes should pass the same fallback
 // context for all of them. Drain returns an error if batches were still in flight or the commit failed.
-func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
-	drained := l.close()
+func (*Mirror) Drain(ctx, late context.Context, lane *Lane) error {
+	drained := lane.close()
 	select {
 	case <-drained:
 	case <-ctx.Done():
 	}
 	if ctx.Err() == nil {
-		return l.stream.commitLane(ctx, l)
+		return lane.stream.commitLane(ctx, lane)
 	}
 	var timeoutErr error
 	select {
@@ -145,7 +145,7 @@ func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
 		timeoutErr = errors.New("drain: timed out waiting for the responses to batches in flight")
 	}
 	// The acknowledged offsets are committed after a timeout too.
-	return errors.Join(timeoutErr, l.stream.commitLane(late, l))
+	return errors.Join(timeoutErr, lane.stream.commitLane(late, lane))
 }
 
 // Remove removes a lane and frees its memory. The fetcher and the producer must have stopped using it. If the lane could

@@ -57,36 +57,36 @@ func (l *Lane) HandleQueryResult(result offsets.QueryResult, err *route.Partitio
 
 // applyLocked carries out a decision of the takeover. It can call itself through reconcileLocked, because the state
 // Reconciling can end immediately.
-func (l *Lane) applyLocked(d takeover.Decision) {
-	o := &l.out
+func (l *Lane) applyLocked(decision takeover.Decision) {
+	out := &l.out
 	c := &l.pos.checkpoint
-	if d.Refetch || d.Action == takeover.Query && o.incomplete {
+	if decision.Refetch || decision.Action == takeover.Query && out.incomplete {
 		l.resetLocked()
 	}
-	if d.Reason != "" {
-		l.report.lastError = d.Reason
+	if decision.Reason != "" {
+		l.report.lastError = decision.Reason
 	}
-	l.pos.reload = l.pos.reload || d.ReloadCheckpoint
-	if d.DuplicatesPossible && l.report.begin(condDuplicates) {
+	l.pos.reload = l.pos.reload || decision.ReloadCheckpoint
+	if decision.DuplicatesPossible && l.report.begin(condDuplicates) {
 		l.report.duplicatesPossible(c.SourceOffset, c.SourceOffset,
 			"the producer ID has expired on the target, and the target has deleted the records after the checkpoint; batches that were in flight may be stored twice", "")
 	}
-	switch d.Action {
+	switch decision.Action {
 	case takeover.Wait:
 	case takeover.Query:
 		l.wake.Sink()
 	case takeover.Reconcile:
 		l.reconcileLocked()
 	case takeover.Confirm:
-		o.confirm = o.queue.head
-		o.sent = o.queue.head
+		out.confirm = out.queue.head
+		out.sent = out.queue.head
 		l.wake.Sink()
 	case takeover.NewEpoch:
 		l.requestEpochLocked()
 	case takeover.TargetLost:
-		l.targetLostLocked(d)
+		l.targetLostLocked(decision)
 	case takeover.Halt:
-		l.haltLocked(d.Err)
+		l.haltLocked(decision.Err)
 	}
 }
 
@@ -179,8 +179,8 @@ func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 // reconcileLocked searches the queue for the batch to send first after a restart or a failure. The acks=all response to
 // that batch verifies the target's last sequence. The search is repeated whenever the queue grows.
 func (l *Lane) reconcileLocked() {
-	m := &l.out.takeover
-	q := &l.out.queue
+	machine := &l.out.takeover
+	queue := &l.out.queue
 	last, next := l.out.findTargetEnd()
 	// The skipped records can be verified only when the queue has reached the target's last record.
 	if (next != noEntry || last != noEntry && l.out.surplus() == 0) && !l.verifyCountLocked(last, next) {
@@ -188,18 +188,18 @@ func (l *Lane) reconcileLocked() {
 	}
 	var stored *takeover.Batch
 	if last != noEntry {
-		b := q.at(last).sequenced()
+		b := queue.at(last).sequenced()
 		stored = &b
 	}
-	switch m.Reconcile(stored, next != noEntry) {
+	switch machine.Reconcile(stored, next != noEntry) {
 	case takeover.KeepReading:
 		if last != noEntry {
 			l.out.dropStored(last, &l.pos.offsets)
 			l.wakeFetcherLocked(l.stream.now())
 		}
 	case takeover.SendNext:
-		e := q.at(next)
-		if n := m.StoredFrom(e.seq); n > 0 { // the target has the first n records of the batch
+		e := queue.at(next)
+		if n := machine.StoredFrom(e.seq); n > 0 { // the target has the first n records of the batch
 			l.confirmRebuiltLocked(next, next, offsets.Plus(e.seq, int32(n)))
 		} else {
 			l.confirmLocked(next)
@@ -285,20 +285,20 @@ func (l *Lane) confirmRebuiltLocked(first, last uint64, from int32) {
 // records. That is correct only if the source still has the records that were copied. Compaction or an unclean leader
 // election may have removed some of them. The lane would then skip newer records that were never copied.
 func (l *Lane) verifyCountLocked(last, next uint64) bool {
-	m := &l.out.takeover
-	q := &l.out.queue
-	c := &l.pos.checkpoint
-	if last != noEntry && !q.at(last).sent.IsZero() {
+	machine := &l.out.takeover
+	queue := &l.out.queue
+	checkpoint := &l.pos.checkpoint
+	if last != noEntry && !queue.at(last).sent.IsZero() {
 		return true // this lane sent the batch
 	}
-	if next != noEntry && m.StoredFrom(q.at(next).seq) > 0 {
+	if next != noEntry && machine.StoredFrom(queue.at(next).seq) > 0 {
 		last = next
 	} else if last == noEntry {
 		return true // nothing is stored after the checkpoint
 	}
-	e := q.at(last)
-	dense := int64(e.next-c.SourceOffset) == offsets.Ahead(c.Sequence, e.end())
-	if dense && e.epoch == c.LeaderEpoch && c.Opened {
+	item := queue.at(last)
+	dense := int64(item.next-checkpoint.SourceOffset) == offsets.Ahead(checkpoint.Sequence, item.end())
+	if dense && item.epoch == checkpoint.LeaderEpoch && checkpoint.Opened {
 		// Compaction never reuses an offset, so it would have left a hole. A record that replaces a truncated record is
 		// written by a new leader, so it would have a higher leader epoch (KIP-101). No record was removed or replaced.
 		return true
@@ -311,20 +311,20 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 		return false
 	}
 	now := l.stream.now()
-	result, err := m.Compare(c.Sequence, l.out.batches(q.head, last))
+	result, err := machine.Compare(checkpoint.Sequence, l.out.batches(queue.head, last))
 	switch {
 	case err != nil:
-		l.haltLocked(decodeError(fmt.Errorf("cannot search the batch at source offset %d for the target's last record: %w", e.first, err)))
+		l.haltLocked(decodeError(fmt.Errorf("cannot search the batch at source offset %d for the target's last record: %w", item.first, err)))
 	case result == takeover.Match:
 		return true
 	case result == takeover.CompareAgain:
-		l.applyLocked(m.ScheduleLogRead(now))
+		l.applyLocked(machine.ScheduleLogRead(now))
 	case result == takeover.Unverifiable:
 		l.abandonCountLocked("the target has records after the checkpoint, and they cannot be matched with the source's records")
 	case dense: // the source was truncated and has grown again
-		l.sourceDivergedLocked(c.SourceOffset, fmt.Errorf( //nolint:err113 // only displayed
+		l.sourceDivergedLocked(checkpoint.SourceOffset, fmt.Errorf( //nolint:err113 // only displayed
 			"the source and target differ: the target has %d records that were copied from source offset %d onward, but the last copied record no longer matches the source record (leader epoch %d)",
-			m.StoredFrom(c.Sequence), c.SourceOffset, e.epoch))
+			machine.StoredFrom(checkpoint.Sequence), checkpoint.SourceOffset, item.epoch))
 	default: // compaction has probably removed some of the copied records, so the count has skipped too far
 		l.recountLocked(last)
 	}

@@ -41,20 +41,20 @@ type Listable interface {
 
 // ReadContents reads a whole store. It reads the checkpoints last, so they are not older than a cutover that the
 // documents describe.
-func ReadContents(ctx context.Context, s Listable) (*Contents, error) {
-	listed, err := s.Inventory(ctx)
+func ReadContents(ctx context.Context, store Listable) (*Contents, error) {
+	listed, err := store.Inventory(ctx)
 	if err != nil {
 		return nil, err
 	}
 	all := &Contents{Documents: Documents{}}
-	if all.Route, err = s.Route(ctx); err != nil {
+	if all.Route, err = store.Route(ctx); err != nil {
 		return nil, err
 	}
 	texts := make([][]byte, len(listed.Documents))
 	var reads errgroup.Group // concurrent reads of the state topic share one round trip
 	for i, name := range listed.Documents {
 		reads.Go(func() (err error) {
-			texts[i], err = s.Document(ctx, name)
+			texts[i], err = store.Document(ctx, name)
 			return err
 		})
 	}
@@ -64,7 +64,7 @@ func ReadContents(ctx context.Context, s Listable) (*Contents, error) {
 	for i, name := range listed.Documents {
 		all.Documents[name] = texts[i]
 	}
-	checkpoints, err := s.Load(ctx, listed.Partitions)
+	checkpoints, err := store.Load(ctx, listed.Partitions)
 	if err != nil {
 		return nil, err
 	}

@@ -191,23 +191,23 @@ func (c Checkpoint) Shifted(from route.Offset) (shifts []route.Shift) {
 	_, encoded := c.CurrentMap().split()
 	var at position
 	joins := false // no record with an identical offset follows the last range
-	pass := func(r series) {
+	pass := func(run series) {
 		first := at.source
-		padding := at == position{} && r.source == r.target
-		at = at.after(r.total())
-		if r.exact {
-			first += r.source - r.records
+		padding := at == position{} && run.source == run.target
+		at = at.after(run.total())
+		if run.exact {
+			first += run.source - run.records
 		}
 		end := route.Offset(at.source)
 		n := len(shifts)
 		switch {
-		case r.count == 0, end <= from, r.records == 0 && (r.exact || padding || r.source == 0 || r.target == 0):
-		case r.exact && at.source == at.target:
+		case run.count == 0, end <= from, run.records == 0 && (run.exact || padding || run.source == 0 || run.target == 0):
+		case run.exact && at.source == at.target:
 			joins = false
-		case joins && shifts[n-1].Inexact != r.exact:
+		case joins && shifts[n-1].Inexact != run.exact:
 			shifts[n-1].To = end
 		default:
-			shifts = append(shifts, route.Shift{Range: route.Range{From: route.Offset(first), To: end}, Inexact: !r.exact})
+			shifts = append(shifts, route.Shift{Range: route.Range{From: route.Offset(first), To: end}, Inexact: !run.exact})
 			joins = true
 		}
 	}
@@ -393,26 +393,26 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 			ranges = append(ranges, Gap{From: route.Offset(from), To: route.Offset(to), Inexact: inexact})
 		}
 	}
-	for r := range decodeSeries(encoded) {
-		hole := r.target - r.records
-		end := at + r.target*r.count
-		if !begun && r.records == 0 {
+	for run := range decodeSeries(encoded) {
+		hole := run.target - run.records
+		end := at + run.target*run.count
+		if !begun && run.records == 0 {
 			at = end
-			passed = passed + r.source*r.count
+			passed = passed + run.source*run.count
 			continue
 		} else if !begun {
-			if passed+r.source == r.records {
+			if passed+run.source == run.records {
 				add(0, at+hole, true)
 			}
 			start = max(start, at+hole)
 			begun = true
 		}
 		switch {
-		case r.exact && hole > 0 && r.count <= maxGaps:
-			for n := range r.count {
-				add(at+n*r.target, at+n*r.target+hole, false)
+		case run.exact && hole > 0 && run.count <= maxGaps:
+			for n := range run.count {
+				add(at+n*run.target, at+n*run.target+hole, false)
 			}
-		case r.exact && hole > 0, !r.exact && (r.target-r.source)*r.count > max(0, start-at): // each source offset may have a copy
+		case run.exact && hole > 0, !run.exact && (run.target-run.source)*run.count > max(0, start-at): // each source offset may have a copy
 			add(at, end, true)
 		}
 		at = end

@@ -83,23 +83,23 @@ const maxOffset = 1 << 60
 var errMalformedMap = errors.New("the offset map is malformed")
 
 // appendTo appends the encoding of the series. A series with count 0 has an empty encoding.
-func (r series) appendTo(b []byte) []byte {
+func (r series) appendTo(buf []byte) []byte {
 	if r.count == 0 {
-		return b
+		return buf
 	}
 	if r.count > 1 {
-		b = appendNumbers(b, r.count<<tagBits|tagRepeat)
+		buf = appendNumbers(buf, r.count<<tagBits|tagRepeat)
 	}
 	hole := r.source - r.records
 	switch {
 	case !r.exact:
-		return appendNumbers(b, 2*r.records<<tagBits|tagGeneral, hole, r.target-r.records)
+		return appendNumbers(buf, 2*r.records<<tagBits|tagGeneral, hole, r.target-r.records)
 	case r.target != r.records:
-		return appendNumbers(b, (2*r.records+1)<<tagBits|tagGeneral, hole, r.target-r.records)
+		return appendNumbers(buf, (2*r.records+1)<<tagBits|tagGeneral, hole, r.target-r.records)
 	case hole == 1:
-		return appendNumbers(b, r.records<<tagBits|tagMarker)
+		return appendNumbers(buf, r.records<<tagBits|tagMarker)
 	}
-	return appendNumbers(b, r.records<<tagBits|tagHole, hole)
+	return appendNumbers(buf, r.records<<tagBits|tagHole, hole)
 }
 
 func appendNumbers(b []byte, numbers ...int64) []byte {
@@ -138,30 +138,30 @@ func (d *decoder) offset() int64 {
 }
 
 func (d *decoder) series() series {
-	r := series{count: 1}
+	run := series{count: 1}
 	first := d.varint()
 	if first&(1<<tagBits-1) == tagRepeat {
-		r.count = first >> tagBits
+		run.count = first >> tagBits
 		first = d.varint()
 	}
-	r.records = first >> tagBits
-	r.exact = true
+	run.records = first >> tagBits
+	run.exact = true
 	switch first & (1<<tagBits - 1) {
 	case tagMarker:
-		r.source = 1
+		run.source = 1
 	case tagHole:
-		r.source = d.offset()
+		run.source = d.offset()
 	case tagGeneral:
-		r.records, r.exact = r.records/2, r.records%2 == 1
-		r.source = d.offset()
-		r.target = d.offset()
+		run.records, run.exact = run.records/2, run.records%2 == 1
+		run.source = d.offset()
+		run.target = d.offset()
 	default:
 		d.failed = true
 	}
-	r.source += r.records
-	r.target += r.records
-	d.failed = d.failed || r.count == 0 || r.source+r.target == 0
-	return r
+	run.source += run.records
+	run.target += run.records
+	d.failed = d.failed || run.count == 0 || run.source+run.target == 0
+	return run
 }
 
 // decodeSeries returns the series in an encoding that is known to be valid.

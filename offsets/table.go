@@ -113,8 +113,8 @@ func (t Table[V]) Update(ctx context.Context, keys []string, change func(key str
 	return group.Wait()
 }
 
-func (t Table[V]) updateShard(ctx context.Context, n uint32, keys []string, change func(string, V, bool) (V, bool)) error {
-	old, rows, err := t.read(ctx, n)
+func (t Table[V]) updateShard(ctx context.Context, shardNumber uint32, keys []string, change func(string, V, bool) (V, bool)) error {
+	old, rows, err := t.read(ctx, shardNumber)
 	if err != nil {
 		return err
 	}
@@ -129,13 +129,13 @@ func (t Table[V]) updateShard(ctx context.Context, n uint32, keys []string, chan
 	next, err := json.Marshal(shard[V]{V: FormatVersion, Rows: rows})
 	switch {
 	case err != nil:
-		return fmt.Errorf("encode document %s: %w", t.document(n), err)
+		return fmt.Errorf("encode document %s: %w", t.document(shardNumber), err)
 	case len(next) > MaxDocumentBytes:
-		return fmt.Errorf("document %s would have %d bytes, but the limit is %d: %w", t.document(n), len(next), MaxDocumentBytes, ErrTableFull)
+		return fmt.Errorf("document %s would have %d bytes, but the limit is %d: %w", t.document(shardNumber), len(next), MaxDocumentBytes, ErrTableFull)
 	case bytes.Equal(old, next), old == nil && len(rows) == 0:
 		return nil
 	}
-	return t.Store.SwapDocument(ctx, t.document(n), old, next)
+	return t.Store.SwapDocument(ctx, t.document(shardNumber), old, next)
 }
 
 func (t Table[V]) document(n uint32) string { return fmt.Sprintf("%s-%02d", t.Name, n) }
@@ -144,20 +144,20 @@ func (t Table[V]) read(ctx context.Context, n uint32) (text []byte, rows map[str
 	if text, err = t.Store.Document(ctx, t.document(n)); err != nil {
 		return nil, nil, err
 	}
-	s := shard[V]{Rows: map[string]V{}}
+	stored := shard[V]{Rows: map[string]V{}}
 	if text == nil {
-		return nil, s.Rows, nil
+		return nil, stored.Rows, nil
 	}
 
 	corrupt := func(err error) error { return fmt.Errorf("document %s: %w: %w", t.document(n), ErrCorrupt, err) }
 	if _, err := CheckVersion(text); err != nil {
 		return nil, nil, corrupt(err)
 	}
-	if err := json.Unmarshal(text, &s); err != nil {
+	if err := json.Unmarshal(text, &stored); err != nil {
 		return nil, nil, corrupt(err)
 	}
-	if s.Rows == nil {
+	if stored.Rows == nil {
 		return nil, nil, corrupt(errors.New("the field rows is null"))
 	}
-	return text, s.Rows, nil
+	return text, stored.Rows, nil
 }

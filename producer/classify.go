@@ -15,35 +15,35 @@ func classify(err error) *route.PartitionError {
 	if err == nil || errors.Is(err, kerr.DuplicateSequenceNumber) {
 		return nil // for a duplicate batch, old brokers return this error and newer brokers return success
 	}
-	f := &route.PartitionError{
+	failure := &route.PartitionError{
 		Err:        err,
 		LogOffsets: route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset},
 	}
 	var k *kerr.Error
 	if !errors.As(err, &k) {
-		return classifyLinkError(f, err)
+		return classifyLinkError(failure, err)
 	}
-	f.Code = k.Message
+	failure.Code = k.Message
 	switch k.Code {
 	case kerr.NotLeaderForPartition.Code, kerr.LeaderNotAvailable.Code, kerr.FencedLeaderEpoch.Code, kerr.UnknownLeaderEpoch.Code,
 		kerr.ReplicaNotAvailable.Code,
 		kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code: // a starting broker returns these for existing topics
-		f.Class = route.Moved
+		failure.Class = route.Moved
 	case kerr.OutOfOrderSequenceNumber.Code, kerr.InvalidProducerEpoch.Code, kerr.UnknownProducerID.Code, kerr.ProducerFenced.Code,
 		kerr.InvalidProducerIDMapping.Code:
-		f.Class = route.Order
+		failure.Class = route.Order
 	case kerr.NotEnoughReplicas.Code, kerr.ThrottlingQuotaExceeded.Code:
-		f.Class = route.Busy
+		failure.Class = route.Busy
 	case kerr.MessageTooLarge.Code, kerr.RecordListTooLarge.Code, kerr.InvalidTimestamp.Code, kerr.InvalidRecord.Code,
 		kerr.TopicAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.PolicyViolation.Code, kerr.InvalidTopicException.Code,
 		kerr.UnsupportedForMessageFormat.Code, kerr.UnsupportedCompressionType.Code, kerr.InvalidRequiredAcks.Code:
-		f.Class = route.Rejected // an immediate retry of the same batch cannot succeed
+		failure.Class = route.Rejected // an immediate retry of the same batch cannot succeed
 	case kerr.CorruptMessage.Code:
-		f.Class = route.Corrupt // corrupted in transit; the lane refetches from the source
+		failure.Class = route.Corrupt // corrupted in transit; the lane refetches from the source
 	default: // REQUEST_TIMED_OUT, NOT_ENOUGH_REPLICAS_AFTER_APPEND, UNKNOWN_SERVER_ERROR, KAFKA_STORAGE_ERROR and others
-		f.Class = route.Ambiguous
+		failure.Class = route.Ambiguous
 	}
-	return f
+	return failure
 }
 
 // classifyLinkError classifies an error that has no Kafka error code.

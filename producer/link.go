@@ -265,58 +265,58 @@ func (l *link) hasCapacityLocked(now time.Time) bool {
 // build fills a request with at most one batch from each queued lane, up to the size limit. The markers that must
 // precede those batches are left in l.markers.
 func (l *link) build(conn *wire.Conn) *request {
-	r := l.p.request(l)
+	req := l.p.request(l)
 	header := l.p.client.ProduceOverhead()
 	brokerLimit := l.limit.bytes()
 	l.mu.Lock()
 	limit := min(brokerLimit, l.p.cfg.MaxRequestBytes, cmp.Or(l.window.quotaBytes, brokerLimit))
-	r.alone = len(l.requests) == 0
+	req.alone = len(l.requests) == 0
 	l.mu.Unlock()
-	r.overhead = header
+	req.overhead = header
 	number := l.p.builds.Add(1)
 	var again *Slot
-	for markers := 0; r.size < limit && markers < maxMarkers; {
-		s := l.pop()
-		if s == nil {
+	for markers := 0; req.size < limit && markers < maxMarkers; {
+		slot := l.pop()
+		if slot == nil {
 			break
 		}
-		if l.redirect(s) {
+		if l.redirect(slot) {
 			continue
 		}
-		if s.build == number { // a request can hold only one batch per partition
-			l.later = append(l.later, s)
+		if slot.build == number { // a request can hold only one batch per partition
+			l.later = append(l.later, slot)
 			continue
 		}
-		s.queued.Store(false)
-		n := s.lane.Next()
-		if n < 0 {
-			s.toControl()
+		slot.queued.Store(false)
+		size := slot.lane.Next()
+		if size < 0 {
+			slot.toControl()
 		}
-		if n <= 0 {
+		if size <= 0 {
 			continue
 		}
-		n += wire.BatchOverhead(s.target.Topic)
-		if header+n > brokerLimit {
-			l.rejectTooLarge(conn, s)
+		size += wire.BatchOverhead(slot.target.Topic)
+		if header+size > brokerLimit {
+			l.rejectTooLarge(conn, slot)
 			continue
 		}
 		// Two source partitions can map to the same target partition. Their batches must not share a request: the
 		// broker would store only one batch, and both could be treated as acknowledged. Such a mapping can appear at
 		// any time, so check every request.
-		if r.size > 0 && r.size+r.overhead+n > limit || s.slotCount.Load() > 1 && r.has(s.target) {
-			again = s
+		if req.size > 0 && req.size+req.overhead+size > limit || slot.slotCount.Load() > 1 && req.has(slot.target) {
+			again = slot
 			break
 		}
-		if b := s.lane.Take(); b != nil {
-			s.build = number
-			r.add(s, b)
+		if b := slot.lane.Take(); b != nil {
+			slot.build = number
+			req.add(slot, b)
 		} else {
-			markers += l.takeMarkers(s)
-			s.Wake() // a batch may follow the markers, or the lane may need a producer state query
+			markers += l.takeMarkers(slot)
+			slot.Wake() // a batch may follow the markers, or the lane may need a producer state query
 		}
 	}
-	l.seal(r, again)
-	return r
+	l.seal(req, again)
+	return req
 }
 
 // maxMarkers is the number of markers from which a request takes no more partitions.
@@ -355,13 +355,13 @@ func (l *link) track(r *request) {
 // seal records the request as in flight and puts its partitions back into the send queue. If a partition's batch did
 // not fit into the request, the caller passes that partition as the argument "again". That partition goes to the front
 // of the queue.
-func (l *link) seal(r *request, again *Slot) {
+func (l *link) seal(req *request, again *Slot) {
 	if l.markers != nil {
 		l.track(l.markers)
 	}
-	if len(r.items) > 0 {
-		r.seal(l.p.cfg)
-		l.track(r)
+	if len(req.items) > 0 {
+		req.seal(l.p.cfg)
+		l.track(req)
 	}
 	l.mu.Lock()
 	if again != nil && !again.queued.Swap(true) {
@@ -371,8 +371,8 @@ func (l *link) seal(r *request, again *Slot) {
 	l.mu.Unlock()
 	clear(l.later)
 	l.later = l.later[:0]
-	for i := range r.items {
-		r.items[i].slot.Wake()
+	for i := range req.items {
+		req.items[i].slot.Wake()
 	}
 }
 
@@ -403,18 +403,18 @@ func (l *link) redirect(s *Slot) bool {
 //
 // complete also clears Slot.fast, which keeps each partition on its dedicated connection until its result is delivered.
 // Otherwise the partition could move to the shared connection too early and receive responses out of order.
-func (l *link) complete(r *request, now time.Time, trip time.Duration, resp *kmsg.ProduceResponse) {
+func (l *link) complete(req *request, now time.Time, trip time.Duration, resp *kmsg.ProduceResponse) {
 	l.mu.Lock()
 	for i, q := range l.requests {
-		if q == r {
+		if q == req {
 			l.requests = append(l.requests[:i], l.requests[i+1:]...)
 			break
 		}
 	}
-	l.bytes = l.bytes - int64(r.size)
+	l.bytes = l.bytes - int64(req.size)
 	l.delivering = l.forMarkers
-	for i := range r.items {
-		s := r.items[i].slot
+	for i := range req.items {
+		s := req.items[i].slot
 		if s.dedicated.Load() {
 			s.fast.Store(false)
 		}
@@ -424,11 +424,11 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, resp *kms
 		}
 	}
 	if resp != nil {
-		l.window.observe(now, int64(r.size), trip, r.alone)
-		l.window.observeThrottle(r.size, time.Duration(resp.ThrottleMillis)*time.Millisecond)
-		l.sizes.completed = max(l.sizes.completed, r.size+r.overhead)
+		l.window.observe(now, int64(req.size), trip, req.alone)
+		l.window.observeThrottle(req.size, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+		l.sizes.completed = max(l.sizes.completed, req.size+req.overhead)
 	} else {
-		l.sizes.lost = max(l.sizes.lost, r.size+r.overhead)
+		l.sizes.lost = max(l.sizes.lost, req.size+req.overhead)
 	}
 	l.unlockAndWake()
 }

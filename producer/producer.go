@@ -71,7 +71,7 @@ const maxDedicated = 16
 
 // New returns a Producer that is idle until Run is called.
 func New(cfg Config, deps Deps) *Producer {
-	p := &Producer{
+	producer := &Producer{
 		cfg:         cfg,
 		client:      deps.Client,
 		log:         deps.Log,
@@ -84,9 +84,9 @@ func New(cfg Config, deps Deps) *Producer {
 		failedDials: map[int32]dialFailures{},
 	}
 	if deps.Registerer != nil {
-		deps.Registerer.MustRegister(newInFlight(p, deps.Route))
+		deps.Registerer.MustRegister(newInFlight(producer, deps.Route))
 	}
-	return p
+	return producer
 }
 
 // Slot registers a mirrored partition (a lane) with the producer. Several lanes may write to the same target partition.
@@ -350,25 +350,25 @@ func (p *Producer) control(ctx context.Context) {
 func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later []*Slot, next time.Time) {
 	var now []query
 	later = waiting[:0]
-	for _, s := range waiting {
-		if s.detached.Load() {
+	for _, slot := range waiting {
+		if slot.detached.Load() {
 			continue
 		}
-		q, due := s.lane.NextQuery()
+		q, due := slot.lane.NextQuery()
 		switch {
 		case q.Kind != 0:
-			now = append(now, query{slot: s, Query: q})
+			now = append(now, query{slot: slot, Query: q})
 		case !due.IsZero():
-			later = append(later, s)
+			later = append(later, slot)
 			if next.IsZero() || due.Before(next) {
 				next = due
 			}
 		default:
-			s.queued.Store(false)
-			if s.lane.Next() != 0 {
+			slot.queued.Store(false)
+			if slot.lane.Next() != 0 {
 				// Call Wake again for this partition. Earlier calls were ignored, because the partition was still
 				// marked as queued.
-				s.Wake()
+				slot.Wake()
 			}
 		}
 	}

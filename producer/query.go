@@ -30,7 +30,7 @@ func (p *Producer) runQueries(ctx context.Context, queries []query) {
 		topics[q.slot.target.Topic] = true
 	}
 	queryCtx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
-	m, err := p.client.Metadata(queryCtx, slices.Collect(maps.Keys(topics))...)
+	metadata, err := p.client.Metadata(queryCtx, slices.Collect(maps.Keys(topics))...)
 	cancel()
 	p.recordMetadataResult(err)
 	if err != nil {
@@ -44,12 +44,12 @@ func (p *Producer) runQueries(ctx context.Context, queries []query) {
 	}
 	byLeader := map[int32][]query{}
 	for _, q := range queries {
-		at, err := leaderOf(m, q.slot.target)
+		at, err := leaderOf(metadata, q.slot.target)
 		if err != nil {
 			q.complete(offsets.QueryResult{}, classify(err))
 			continue
 		}
-		q.topic = m.Topics[q.slot.target.Topic].ID
+		q.topic = metadata.Topics[q.slot.target.Topic].ID
 		q.leader = at.Leader
 		q.epoch = at.LeaderEpoch
 		byLeader[q.leader] = append(byLeader[q.leader], q)
@@ -151,22 +151,22 @@ func (p *Producer) bind(s *Slot, shared *link) {
 }
 
 func newResult(q query, known wire.Producers, end wire.ListedOffset, endErr error) (offsets.QueryResult, *route.PartitionError) {
-	h := offsets.QueryResult{Start: route.NoOffset, End: end.Offset, Timestamp: -1, First: -1, TopicID: q.topic}
+	result := offsets.QueryResult{Start: route.NoOffset, End: end.Offset, Timestamp: -1, First: -1, TopicID: q.topic}
 	for _, err := range []error{known.Err, endErr, end.Err} {
 		// The producer state needs the Read ACL, but producing does not. Without the end offset, a QueryEnd has no result.
 		if err != nil && (q.Kind == offsets.QueryEnd || !errors.Is(err, kerr.TopicAuthorizationFailed)) {
-			return h, classify(err)
+			return result, classify(err)
 		}
 	}
 	for _, a := range known.Active {
 		if a.ID == q.ProducerID && a.LastSequence >= 0 {
-			h.Known = true
-			h.Epoch = a.Epoch
-			h.Last = a.LastSequence
-			h.Timestamp = a.LastTimestamp
+			result.Known = true
+			result.Epoch = a.Epoch
+			result.Last = a.LastSequence
+			result.Timestamp = a.LastTimestamp
 		} else if a.ID == offsets.MarkerID(q.ProducerID) {
-			h.CoordinatorEpoch = a.CoordinatorEpoch
+			result.CoordinatorEpoch = a.CoordinatorEpoch
 		}
 	}
-	return h, nil
+	return result, nil
 }

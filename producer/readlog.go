@@ -62,52 +62,52 @@ func (q query) scanKey() scanKey { return scanKey{q.Query, q.topic, q.leader, q.
 
 // fill adds the findings of the log scan to a query result. The producer state that the broker reported takes
 // precedence, because the scan does not see records above the high watermark.
-func (f *scanState) fill(h *offsets.QueryResult) {
-	h.Read = true
-	h.FromLogOnly = !h.Known
-	h.Replaced = f.replaced
-	h.OtherRecords = f.others
+func (f *scanState) fill(result *offsets.QueryResult) {
+	result.Read = true
+	result.FromLogOnly = !result.Known
+	result.Replaced = f.replaced
+	result.OtherRecords = f.others
 	for _, r := range f.markers { // the last fetch can pass the listed high watermark
-		h.Markers = h.Markers.With(route.Range{From: r.From, To: min(r.To, h.End)})
+		result.Markers = result.Markers.With(route.Range{From: r.From, To: min(r.To, result.End)})
 	}
 	if !f.known {
 		return
 	}
-	if h.FromLogOnly {
-		h.Known = true
-		h.Epoch = f.epoch
-		h.Last = f.last
-		h.Timestamp = f.timestamp
+	if result.FromLogOnly {
+		result.Known = true
+		result.Epoch = f.epoch
+		result.Last = f.last
+		result.Timestamp = f.timestamp
 	}
-	if h.Epoch == f.epoch && h.Last == f.last {
-		h.First = f.first
-		h.LastRecord = f.mark
-		h.After = f.after
-		h.Stored = f.stored
-		h.TimestampsVary = f.timestampsVary
+	if result.Epoch == f.epoch && result.Last == f.last {
+		result.First = f.first
+		result.LastRecord = f.mark
+		result.After = f.after
+		result.Stored = f.stored
+		result.TimestampsVary = f.timestampsVary
 	}
 }
 
 // readLogs scans logs on one broker concurrently, each for a limited time, and completes their queries.
 func (p *Producer) readLogs(ctx context.Context, from *link, logs []logQuery, start func(route.Partition) (route.Offset, error)) {
 	var wg sync.WaitGroup
-	for _, r := range logs {
+	for _, query := range logs {
 		wg.Go(func() {
 			select {
 			case from.reads <- struct{}{}:
 				defer func() { <-from.reads }()
 			case <-ctx.Done():
 			}
-			first, err := start(r.slot.target)
+			first, err := start(query.slot.target)
 			if err != nil {
-				r.complete(r.result, classifyScanError(err))
+				query.complete(query.result, classifyScanError(err))
 				return
 			}
-			if err := p.readLog(ctx, &r, first); err != nil {
-				r.complete(r.result, classifyScanError(err))
+			if err := p.readLog(ctx, &query, first); err != nil {
+				query.complete(query.result, classifyScanError(err))
 				return
 			}
-			r.complete(r.result, nil)
+			query.complete(query.result, nil)
 		})
 	}
 	wg.Wait()
@@ -165,32 +165,32 @@ func (p *Producer) readLog(ctx context.Context, q *logQuery, start route.Offset)
 }
 
 // continueScan reads until the high watermark or the time limit.
-func (p *Producer) continueScan(ctx context.Context, q *logQuery, f *scanState) error {
+func (p *Producer) continueScan(ctx context.Context, query *logQuery, scan *scanState) error {
 	ends := time.Now().Add(p.scanLimit)
-	conn, err := p.dial(ctx, q.leader)
+	conn, err := p.dial(ctx, query.leader)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	r := &logReader{
 		conn:   conn,
-		target: q.slot.target,
+		target: query.slot.target,
 		pool:   slab.NewPool(slab.NewBudget(readLogBytes), readLogBytes),
-		state:  f,
+		state:  scan,
 	}
-	for f.at < q.result.End {
+	for scan.at < query.result.End {
 		fetching, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
-		next, err := r.read(fetching, f.at)
+		next, err := r.read(fetching, scan.at)
 		cancel()
 		if err != nil {
 			return err
 		}
-		if next == f.at {
-			return &incompleteScanError{at: f.at, end: q.result.End, short: true}
+		if next == scan.at {
+			return &incompleteScanError{at: scan.at, end: query.result.End, short: true}
 		}
-		f.at = next
-		if f.at < q.result.End && (q.slot.detached.Load() || time.Now().After(ends)) {
-			return &incompleteScanError{at: f.at, end: q.result.End}
+		scan.at = next
+		if scan.at < query.result.End && (query.slot.detached.Load() || time.Now().After(ends)) {
+			return &incompleteScanError{at: scan.at, end: query.result.End}
 		}
 	}
 	return nil
@@ -215,7 +215,7 @@ func (r *logReader) read(ctx context.Context, at route.Offset) (route.Offset, er
 
 func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) {
 	for {
-		b, rest, err := batch.Next(records)
+		current, rest, err := batch.Next(records)
 		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
 			return at, nil
 		}
@@ -223,18 +223,18 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 			return at, err
 		}
 		records = rest
-		at = b.NextOffset()
+		at = current.NextOffset()
 		f := r.state
 		of := &r.state.key
 		switch {
 		// A marker counts only in a higher epoch. It is the fence of a cutover, which outlasts the broker's producer state.
-		case b.Magic() >= 2 && b.ProducerID() == of.ProducerID && (b.ProducerEpoch() > of.ProducerEpoch || b.ProducerEpoch() == of.ProducerEpoch && !b.Control()):
-			r.note(b)
-		case b.Control() && (of.Markers || b.ProducerID() == offsets.MarkerID(of.ProducerID)): // a checkpoint can follow a marker
+		case current.Magic() >= 2 && current.ProducerID() == of.ProducerID && (current.ProducerEpoch() > of.ProducerEpoch || current.ProducerEpoch() == of.ProducerEpoch && !current.Control()):
+			r.note(current)
+		case current.Control() && (of.Markers || current.ProducerID() == offsets.MarkerID(of.ProducerID)): // a checkpoint can follow a marker
 			if len(f.markers) < maxMarkerRanges {
-				f.markers = f.markers.With(route.Range{From: b.BaseOffset(), To: at})
+				f.markers = f.markers.With(route.Range{From: current.BaseOffset(), To: at})
 			}
-		case b.BaseOffset() <= of.From && of.From < at:
+		case current.BaseOffset() <= of.From && of.From < at:
 			f.replaced = true
 		default:
 			f.others = true
@@ -246,26 +246,26 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 // of the batch's last record in scanState.mark. Both stay zero if compaction has removed that record or the batch
 // cannot be decoded.
 func (r *logReader) note(ours batch.Batch) {
-	f := r.state
-	if !f.known || f.epoch != ours.ProducerEpoch() {
-		f.stored = offsets.Run{From: f.key.Sequence}
-		f.timestampsVary = false
-		f.timestamp = ours.MaxTimestamp()
+	scan := r.state
+	if !scan.known || scan.epoch != ours.ProducerEpoch() {
+		scan.stored = offsets.Run{From: scan.key.Sequence}
+		scan.timestampsVary = false
+		scan.timestamp = ours.MaxTimestamp()
 	}
-	f.timestampsVary = f.timestampsVary || f.timestamp != ours.MaxTimestamp()
-	f.known = true
-	f.epoch = ours.ProducerEpoch()
-	f.timestamp = ours.MaxTimestamp()
-	f.mark = offsets.RecordMark{}
-	f.first = ours.BaseSequence()
-	f.last = offsets.Plus(ours.BaseSequence(), ours.LastOffsetDelta())
-	f.after = ours.NextOffset()
+	scan.timestampsVary = scan.timestampsVary || scan.timestamp != ours.MaxTimestamp()
+	scan.known = true
+	scan.epoch = ours.ProducerEpoch()
+	scan.timestamp = ours.MaxTimestamp()
+	scan.mark = offsets.RecordMark{}
+	scan.first = ours.BaseSequence()
+	scan.last = offsets.Plus(ours.BaseSequence(), ours.LastOffsetDelta())
+	scan.after = ours.NextOffset()
 	_ = batch.Each(ours, func(rec *batch.Record) error {
 		digest := rec.Digest()
-		f.stored.Add(offsets.Plus(f.first, int32(rec.Offset-ours.BaseOffset())), digest)
-		f.timestampsVary = f.timestampsVary || rec.Timestamp != f.timestamp
+		scan.stored.Add(offsets.Plus(scan.first, int32(rec.Offset-ours.BaseOffset())), digest)
+		scan.timestampsVary = scan.timestampsVary || rec.Timestamp != scan.timestamp
 		if rec.Offset == ours.NextOffset()-1 {
-			f.mark = offsets.RecordMark{Digest: digest, Timestamp: rec.Timestamp}
+			scan.mark = offsets.RecordMark{Digest: digest, Timestamp: rec.Timestamp}
 		}
 		return nil
 	})

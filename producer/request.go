@@ -71,11 +71,11 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 	trip := now.Sub(r.sent)
 	r.link.complete(r, now, trip, resp)
 	var f *route.PartitionError
-	a := response{resp: resp}
+	result := response{resp: resp}
 	if err != nil {
 		f = classify(err)
 	} else {
-		a.count()
+		result.count()
 	}
 	for i := range r.items {
 		it := &r.items[i]
@@ -83,12 +83,12 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 		partitionErr := f
 		switch {
 		case partitionErr != nil:
-		case a.entries < len(r.items) && r.batchCount(it.slot.target) > 1:
+		case result.entries < len(r.items) && r.batchCount(it.slot.target) > 1:
 			// The request has two batches for this partition, so the result in the response could belong to either
 			// batch.
 			partitionErr = missingEntry()
 		default:
-			base, partitionErr = a.take(r.link.p.client, it)
+			base, partitionErr = result.take(r.link.p.client, it)
 		}
 		r.deliver(it, base, partitionErr, err == nil && trip < r.link.p.cfg.Late)
 	}
@@ -179,7 +179,7 @@ const taken = -1
 
 // take returns the base offset and the error of a batch, and marks its entry as used.
 func (a *response) take(client *wire.Client, it *item) (route.Offset, *route.PartitionError) {
-	p := it.slot.target
+	target := it.slot.target
 	for k := range a.entries {
 		at := (a.next + k) % a.entries
 		t, i := 0, at
@@ -187,7 +187,7 @@ func (a *response) take(client *wire.Client, it *item) (route.Offset, *route.Par
 			i -= len(a.resp.Topics[t].Partitions)
 			t++
 		}
-		if e := &a.resp.Topics[t].Partitions[i]; e.Partition == p.Partition && a.resp.Topics[t].Topic == p.Topic {
+		if e := &a.resp.Topics[t].Partitions[i]; e.Partition == target.Partition && a.resp.Topics[t].Topic == target.Topic {
 			a.next = at + 1
 			e.Partition = taken
 			if e.ErrorCode == 0 {
@@ -197,7 +197,7 @@ func (a *response) take(client *wire.Client, it *item) (route.Offset, *route.Par
 				}
 				return route.Offset(e.BaseOffset), nil
 			}
-			return route.Offset(e.BaseOffset), classify(client.ProduceError(p.Topic, e.ErrorCode))
+			return route.Offset(e.BaseOffset), classify(client.ProduceError(target.Topic, e.ErrorCode))
 		}
 	}
 	return route.NoOffset, missingEntry()

@@ -194,32 +194,32 @@ func (e *RequestTooLargeError) MaxBatchBytes() int { return e.Limit - e.Overhead
 // rejectTooLarge fails a partition's next batch if that batch still exceeds the broker's request size limit. Results
 // must be delivered in order. If earlier batches are in flight, rejectTooLarge therefore only sets a flag. The
 // partition is queued again when those batches have completed.
-func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
-	s.waitsForResponses.Store(true)
-	if s.inFlight.Load() > 0 {
+func (l *link) rejectTooLarge(conn *wire.Conn, slot *Slot) {
+	slot.waitsForResponses.Store(true)
+	if slot.inFlight.Load() > 0 {
 		return
 	}
-	s.waitsForResponses.Store(false)
-	b := s.lane.Take()
-	if b == nil {
-		s.Wake()
+	slot.waitsForResponses.Store(false)
+	current := slot.lane.Take()
+	if current == nil {
+		slot.Wake()
 		return
 	}
 	err := &RequestTooLargeError{
 		Cluster:    l.p.client.Label(),
 		Broker:     l.broker,
 		Addr:       conn.Addr(),
-		BatchBytes: len(b),
+		BatchBytes: len(current),
 		Limit:      l.limit.bytes(),
-		Overhead:   l.p.client.ProduceOverhead() + wire.BatchOverhead(s.target.Topic),
+		Overhead:   l.p.client.ProduceOverhead() + wire.BatchOverhead(slot.target.Topic),
 		Probed:     l.limit.bytes() != l.limit.configured,
 	}
 	f := classify(err)
 	// The lane's next batch has changed since its size was checked, and now fits. Make the error retriable, so that the
 	// partition does not halt.
-	if len(b) <= err.MaxBatchBytes() {
+	if len(current) <= err.MaxBatchBytes() {
 		f.Class = route.Moved
 	}
 	l.p.metrics.errors.WithLabelValues(f.Code).Inc()
-	s.lane.HandleResponse(route.NoOffset, f)
+	slot.lane.HandleResponse(route.NoOffset, f)
 }

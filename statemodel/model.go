@@ -76,29 +76,29 @@ var ErrInvalidTransition = errors.New("invalid state transition")
 // Transition moves a partition to the given state and waits until it is there. A failure puts the partition in ERROR
 // and returns either ErrInvalidTransition or the error from starting or stopping the partition. If ctx is canceled,
 // Transition returns the context's error and leaves the state unchanged.
-func (m *Model) Transition(ctx context.Context, p route.Partition, from, to State) error {
-	e, err := m.acquire(ctx, p)
+func (m *Model) Transition(ctx context.Context, partition route.Partition, from, to State) error {
+	entry, err := m.acquire(ctx, partition)
 	if err != nil {
 		return err
 	}
-	defer m.release(p, e)
+	defer m.release(partition, entry)
 	switch {
 	case !isValidTransition(from, to):
-		err = fmt.Errorf("%s: %w from %s to %s", p, ErrInvalidTransition, from, to)
-	case to == Online && m.state(e) == Online:
+		err = fmt.Errorf("%s: %w from %s to %s", partition, ErrInvalidTransition, from, to)
+	case to == Online && m.state(entry) == Online:
 		return nil
 	case to == Online:
-		err = m.deps.Partitions.Online(ctx, p)
+		err = m.deps.Partitions.Online(ctx, partition)
 	default: // stop the partition even if it is in ERROR, because it may still be running
-		err = m.deps.Partitions.Offline(ctx, p)
+		err = m.deps.Partitions.Offline(ctx, partition)
 	}
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("%s to %s: %w", p, to, ctx.Err()) // the state is unchanged
+		return fmt.Errorf("%s to %s: %w", partition, to, ctx.Err()) // the state is unchanged
 	}
-	m.recordResult(e, to, err)
+	m.recordResult(entry, to, err)
 	if err != nil {
-		m.deps.Log.Error("state transition failed; partition is now in ERROR", "partition", p.String(), "from", string(from), "to", string(to), "error", err)
-		return fmt.Errorf("%s from %s to %s: %w", p, from, to, err)
+		m.deps.Log.Error("state transition failed; partition is now in ERROR", "partition", partition.String(), "from", string(from), "to", string(to), "error", err)
+		return fmt.Errorf("%s from %s to %s: %w", partition, from, to, err)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ var ErrNotCleaned = errors.New("the log cleaner has not removed the filler recor
 
 // finish returns the result when no in-sync replica has fillers any more.
 func (c *copier) finish(ctx context.Context, log logscan.Log) (result Result, done bool, err error) {
-	s := &c.seen
+	seen := &c.seen
 	c.cleaning.Store(true)
 	broker, err := c.uncleanedReplica(ctx, log)
 	if err != nil {
@@ -36,11 +36,11 @@ func (c *copier) finish(ctx context.Context, log logscan.Log) (result Result, do
 		}
 		return result, false, errWait
 	}
-	resume, err := c.nextRecord(ctx, s.end)
-	result = Result{End: s.end, Copied: resume - c.To, Inexact: s.foreign, LeaderEpoch: c.resumeEpoch(ctx, resume)}
-	if s.foreign {
+	resume, err := c.nextRecord(ctx, seen.end)
+	result = Result{End: seen.end, Copied: resume - c.To, Inexact: seen.foreign, LeaderEpoch: c.resumeEpoch(ctx, resume)}
+	if seen.foreign {
 		result.Reason = "another producer wrote to the target partition during the padding"
-	} else if resume != s.end || resume < c.CopyTo {
+	} else if resume != seen.end || resume < c.CopyTo {
 		result.Reason = cmp.Or(c.Cancel, c.ending.Reason, "the padding ended early")
 	}
 	return result, err == nil, err

@@ -85,38 +85,38 @@ func (c *copier) round(ctx context.Context) (result Result, done bool, err error
 // scan reads the batch headers that this job has not seen yet. Compaction keeps the offset range and the first sequence
 // number of a batch.
 func (c *copier) scan(ctx context.Context, log logscan.Log) error {
-	s := &c.seen
-	if s.end <= c.From && !s.closed || s.end > log.End { // the first round, or the target has lost records
-		*s = copyState{end: c.From, copied: c.From}
+	seen := &c.seen
+	if seen.end <= c.From && !seen.closed || seen.end > log.End { // the first round, or the target has lost records
+		*seen = copyState{end: c.From, copied: c.From}
 	}
 	log.Skipped = func(marker batch.Batch) {
 		if marker.ProducerID() == offsets.MarkerID(c.ProducerID) {
-			s.closed = true
-			s.marked = true
+			seen.closed = true
+			seen.marked = true
 		}
 	}
 	end := log.End
-	err := log.Each(ctx, s.end, log.End, func(b batch.Batch) (bool, error) {
+	err := log.Each(ctx, seen.end, log.End, func(b batch.Batch) (bool, error) {
 		switch id := b.ProducerID(); {
 		case id == c.Lane.ID && b.ProducerEpoch() >= c.Lane.Epoch: // another owner has finished, or the checkpoint is from a backup
-			s.resumed = true
+			seen.resumed = true
 			end = b.BaseOffset()
 		case id != c.ProducerID:
-			s.foreign = true
+			seen.foreign = true
 		case b.ProducerEpoch() > 0:
-			s.closed = true
-			s.newest = max(s.newest, b.MaxTimestamp())
+			seen.closed = true
+			seen.newest = max(seen.newest, b.MaxTimestamp())
 		default:
 			shift := (b.BaseOffset() - c.From - route.Offset(b.BaseSequence())) & math.MaxInt32
-			s.copied = max(s.copied, b.NextOffset()-shift)
-			s.newest = max(s.newest, b.MaxTimestamp())
-			s.foreign = s.foreign || shift != 0
+			seen.copied = max(seen.copied, b.NextOffset()-shift)
+			seen.newest = max(seen.newest, b.MaxTimestamp())
+			seen.foreign = seen.foreign || shift != 0
 		}
-		return !s.resumed, nil
+		return !seen.resumed, nil
 	})
 	if err == nil {
-		s.end = end
-		c.setReached(s.copied)
+		seen.end = end
+		c.setReached(seen.copied)
 	}
 	return err
 }
@@ -192,15 +192,15 @@ type copyRound struct {
 }
 
 // addBatch adds the mirrored records of a source batch, and the fillers before them.
-func (r *copyRound) addBatch(ctx context.Context, b batch.Batch) error {
-	err := r.reader.Reset(b)
+func (r *copyRound) addBatch(ctx context.Context, current batch.Batch) error {
+	err := r.reader.Reset(current)
 	for err == nil {
 		var record *batch.Record
 		if record, err = r.reader.Next(); err != nil || record.Offset < r.next || record.Offset >= r.CopyTo {
 			continue
 		}
-		if b.AppendTime() {
-			record.Timestamp = b.MaxTimestamp()
+		if current.AppendTime() {
+			record.Timestamp = current.MaxTimestamp()
 		}
 		if r.Records != nil {
 			var verdict batch.Verdict
@@ -223,7 +223,7 @@ func (r *copyRound) addBatch(ctx context.Context, b batch.Batch) error {
 	if err == io.EOF { //nolint:errorlint // a corrupt batch can wrap io.EOF
 		return nil
 	}
-	r.ending.Reason = fmt.Sprintf("the padding ended at the batch at source offset %d: %v", b.BaseOffset(), err)
+	r.ending.Reason = fmt.Sprintf("the padding ended at the batch at source offset %d: %v", current.BaseOffset(), err)
 	return errRoundEnded // the lane applies the route's policy to the batch
 }
 
@@ -258,11 +258,11 @@ func (r *copyRound) add(ctx context.Context, record *batch.Record) error {
 
 // flush sends the pending records by the same rules as writer.append.
 func (r *copyRound) flush(ctx context.Context) error {
-	w := &r.writer
-	s := &r.seen
+	writer := &r.writer
+	seen := &r.seen
 	topic := topics.Snapshot{Configs: r.Configs}
 	limiter := r.deps.Limiter(r.Source)
-	pieces, err := r.pending.Flush(w.format.codec, topic.BatchLimit())
+	pieces, err := r.pending.Flush(writer.format.codec, topic.BatchLimit())
 	if err != nil {
 		return err
 	}
@@ -271,35 +271,35 @@ func (r *copyRound) flush(ctx context.Context) error {
 			return errRoundEnded
 		}
 		if time.Since(r.known) > r.cfg.MaxOffsetAge {
-			if err := w.confirmEnd(ctx, r.leader, s.end); err != nil {
+			if err := writer.confirmEnd(ctx, r.leader, seen.end); err != nil {
 				return err
 			}
 		}
-		b := piece.Batch
-		b.Patch(w.producerAt(s.end))
+		current := piece.Batch
+		current.Patch(writer.producerAt(seen.end))
 		r.known = wallClock()
-		base, err := w.produce(ctx, r.conn, b)
+		base, err := writer.produce(ctx, r.conn, current)
 		switch {
 		case errors.Is(err, kerr.InvalidTimestamp): // unlike a filler, a record cannot get another timestamp
 			r.ending.Reason = "the target rejected a batch during the padding: " + err.Error()
 			return errRoundEnded
 		case err != nil:
-			r.ending, err = w.handleError(err, s.end, b.Records())
+			r.ending, err = writer.handleError(err, seen.end, current.Records())
 			if err != nil {
 				return err
 			}
 			return errRoundEnded
-		case base != s.end: // the next scan finds out what else was written
+		case base != seen.end: // the next scan finds out what else was written
 			return errRoundEnded
 		}
-		s.end += route.Offset(b.Records())
-		s.copied = s.end
-		s.newest = max(s.newest, b.MaxTimestamp())
-		r.setReached(s.end)
-		limiter.Charge(r.records, int64(b.Len()))
+		seen.end += route.Offset(current.Records())
+		seen.copied = seen.end
+		seen.newest = max(seen.newest, current.MaxTimestamp())
+		r.setReached(seen.end)
+		limiter.Charge(r.records, int64(current.Len()))
 		r.records = 0
 		r.batches = r.batches + 1
-		r.bytes = r.bytes + b.Len()
+		r.bytes = r.bytes + current.Len()
 	}
 	if r.batches >= r.cfg.RoundBatches || r.bytes >= r.cfg.RoundBytes || !limiter.Due() {
 		return errRoundEnded

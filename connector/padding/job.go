@@ -296,7 +296,7 @@ func (j *job) setReached(offset route.Offset) {
 func (j *job) progress(now time.Time) Progress {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	p := Progress{
+	current := Progress{
 		From:         j.From,
 		Reached:      j.reached,
 		To:           max(j.To, j.CopyTo),
@@ -304,14 +304,14 @@ func (j *job) progress(now time.Time) Progress {
 		Err:          j.err,
 		FailingSince: j.failingSince,
 	}
-	p.Surveying = j.CopyTo < 0
-	p.Cleaning = j.cleaning.Load()
-	p.Postponed = j.postponed.Load()
-	if done := j.reached - j.first; !j.firstTime.IsZero() && done > 0 && !p.Cleaning {
+	current.Surveying = j.CopyTo < 0
+	current.Cleaning = j.cleaning.Load()
+	current.Postponed = j.postponed.Load()
+	if done := j.reached - j.first; !j.firstTime.IsZero() && done > 0 && !current.Cleaning {
 		const longest = float64(1 << 62)
-		p.Remaining = time.Duration(min(longest, max(0, float64(now.Sub(j.firstTime)))*float64(p.To-j.reached)/float64(done)))
+		current.Remaining = time.Duration(min(longest, max(0, float64(now.Sub(j.firstTime)))*float64(current.To-j.reached)/float64(done)))
 	}
-	return p
+	return current
 }
 
 func (j *job) outcome() (Result, bool) {

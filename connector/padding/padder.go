@@ -157,29 +157,29 @@ func New(cfg Config, deps Deps) *Padder {
 
 // Pad returns the result of a task, or false if there is none yet. It does not block. The first call starts the task in
 // the background, where it retries errors until ctx ends. A different task for the same partition replaces it.
-func (p *Padder) Pad(ctx context.Context, t Task) (Result, bool) {
+func (p *Padder) Pad(ctx context.Context, task Task) (Result, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if j := p.jobs[t.Source]; j != nil {
-		if j.Padding == t.Padding && j.Cancel == t.Cancel && j.Removed == t.Removed && j.Fingerprint == t.Fingerprint {
+	if j := p.jobs[task.Source]; j != nil {
+		if j.Padding == task.Padding && j.Cancel == task.Cancel && j.Removed == task.Removed && j.Fingerprint == task.Fingerprint {
 			return j.outcome()
 		}
 		j.stop()
 	}
 	ctx, stop := context.WithCancel(ctx)
-	j := newJob(p, t, stop)
-	p.jobs[t.Source] = j
+	j := newJob(p, task, stop)
+	p.jobs[task.Source] = j
 	p.running.Go(func() { j.run(ctx) })
 	p.running.Go(func() {
 		select {
-		case <-t.Removed:
+		case <-task.Removed:
 			stop()
 		case <-ctx.Done():
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.jobs[t.Source] == j {
-			delete(p.jobs, t.Source)
+		if p.jobs[task.Source] == j {
+			delete(p.jobs, task.Source)
 		}
 		if len(p.jobs) == 0 {
 			p.recordTimes.Clear()

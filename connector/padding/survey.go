@@ -98,17 +98,17 @@ type estimate struct {
 
 // sample reads evenly spaced parts of a range, so that a large partition without holes is not read twice. It stops at a
 // record that is younger than min.compaction.lag.ms, because the log cleaner would skip the segment with that record.
-func (c *copier) sample(ctx context.Context, source logscan.Source, from, to route.Offset) (e estimate, err error) {
+func (c *copier) sample(ctx context.Context, source logscan.Source, from, to route.Offset) (found estimate, err error) {
 	cleanable := c.cleanableBefore()
 	young := false
 	for at := max(from, source.Start); at < to && !young; {
 		next := at
 		records := 0
 		holes := 0
-		before := e.copyTo
+		before := found.copyTo
 		reach := func(offset route.Offset) {
 			if offset-next >= minReserve {
-				e.copyTo = max(next, offset-maxReserve)
+				found.copyTo = max(next, offset-maxReserve)
 			}
 			holes += int(min(1, offset-next))
 			next = offset
@@ -120,21 +120,21 @@ func (c *copier) sample(ctx context.Context, source logscan.Source, from, to rou
 			young = r.Timestamp > cleanable || r.Timestamp < 0
 			return records < sampleRecords && !young
 		}); err != nil {
-			return e, fmt.Errorf("source: %w", err)
+			return found, fmt.Errorf("source: %w", err)
 		}
 		if records < sampleRecords && !young {
 			reach(to)
 		}
 		end := min(to, max(next, at+(to-from)/samples))
 		scale := float64(end-at) / float64(next-at)
-		e.missing = e.missing + scale*float64(int(next-at)-records)
-		e.holes = e.holes + scale*float64(holes)
+		found.missing = found.missing + scale*float64(int(next-at)-records)
+		found.holes = found.holes + scale*float64(holes)
 		at = end
-		if e.copyTo != before {
-			e.unreadFrom, e.unreadTo = next-1, end // the next sample sees whether the last record was young
+		if found.copyTo != before {
+			found.unreadFrom, found.unreadTo = next-1, end // the next sample sees whether the last record was young
 		}
 	}
-	return e, nil
+	return found, nil
 }
 
 // cleanableBefore returns the latest record timestamp that the target's log cleaner does not skip.

@@ -50,14 +50,14 @@ func newWriter(j *job) writer {
 
 // append appends the fillers of one round. The result has a Reason if the padding cannot continue.
 func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
-	j, end := w.job, log.End
-	if end < j.From {
-		return Result{Reason: fmt.Sprintf("target partition %s was truncated to offset %d", j.Target, end)}, nil
+	job, end := w.job, log.End
+	if end < job.From {
+		return Result{Reason: fmt.Sprintf("target partition %s was truncated to offset %d", job.Target, end)}, nil
 	}
 	if err := w.chooseTimestamp(ctx); err != nil {
 		return Result{}, err
 	}
-	conn, err := j.deps.Target.Dial(ctx, log.Leader())
+	conn, err := job.deps.Target.Dial(ctx, log.Leader())
 	if err != nil {
 		return Result{}, fmt.Errorf("target: %w", err)
 	}
@@ -70,11 +70,11 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 	if err := w.confirmEnd(ctx, log.Leader(), end); err != nil {
 		return Result{}, err
 	}
-	for batches, bytes := 0, 0; end < j.To && batches < j.cfg.RoundBatches && bytes < j.cfg.RoundBytes; batches++ {
+	for batches, bytes := 0, 0; end < job.To && batches < job.cfg.RoundBatches && bytes < job.cfg.RoundBytes; batches++ {
 		if fillers, err = w.next(fillers, end); err != nil {
 			return Result{}, err
 		}
-		if j.deps.Held(j.Source) || time.Since(known) > j.cfg.MaxOffsetAge {
+		if job.deps.Held(job.Source) || time.Since(known) > job.cfg.MaxOffsetAge {
 			break
 		}
 		fillers.Patch(w.producerAt(end))
@@ -89,7 +89,7 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 		}
 		end = end + route.Offset(fillers.Records())
 		bytes = bytes + fillers.Len()
-		j.setReached(end)
+		job.setReached(end)
 	}
 	return Result{}, nil
 }

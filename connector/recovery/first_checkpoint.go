@@ -48,29 +48,29 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	}
 	var firsts []offsets.BeginRequest
 	var written []route.Partition // the partitions whose target already has records
-	for _, p := range parts {
-		if a.missing[p.Source] != nil {
+	for _, part := range parts {
+		if a.missing[part.Source] != nil {
 			continue
 		}
 		first := offsets.Checkpoint{
-			Partition:     p.Source,
-			SourceOffset:  p.start,
-			TargetOffset:  p.targetEnd,
+			Partition:     part.Source,
+			SourceOffset:  part.start,
+			TargetOffset:  part.targetEnd,
 			LeaderEpoch:   -1,
 			SourceTopicID: a.pair.Source.ID,
 			TargetTopicID: a.pair.Target.ID,
-			Fingerprint:   a.fingerprint(p.Source),
+			Fingerprint:   a.fingerprint(part.Source),
 			Writer:        a.cfg.Worker, Clean: true, // nothing has been sent yet
 		}
-		if first.ProducerID, err = a.firstProducerID(ctx, p.Source, p.targetEnd); err != nil {
+		if first.ProducerID, err = a.firstProducerID(ctx, part.Source, part.targetEnd); err != nil {
 			return err
 		}
 		if first, err = a.withPadding(ctx, first); err != nil {
 			return err
 		}
-		firsts = append(firsts, offsets.BeginRequest{Old: a.fullCopies[p.Source], Next: first})
-		if p.targetEnd > 0 && !a.pair.SharesTarget(p.Source) {
-			written = append(written, p.Source)
+		firsts = append(firsts, offsets.BeginRequest{Old: a.fullCopies[part.Source], Next: first})
+		if part.targetEnd > 0 && !a.pair.SharesTarget(part.Source) {
+			written = append(written, part.Source)
 		}
 	}
 	if err := a.deps.Store.BeginAll(ctx, firsts); err != nil {

@@ -94,26 +94,26 @@ func (d *decision) resumeWithPadding(ctx context.Context) error {
 }
 
 // awaitPadding returns the result of the stored padding, or ErrPadding. If cancel is not empty, the padding ends early.
-func (d *decision) awaitPadding(ctx context.Context, c offsets.Checkpoint, cancel string) (padding.Result, error) {
+func (d *decision) awaitPadding(ctx context.Context, checkpoint offsets.Checkpoint, cancel string) (padding.Result, error) {
 	result, done := d.deps.Padder.Pad(ctx, padding.Task{
-		Padding:       c.Padding,
+		Padding:       checkpoint.Padding,
 		Source:        d.source,
 		Target:        d.target,
-		TargetID:      c.TargetTopicID,
+		TargetID:      checkpoint.TargetTopicID,
 		Cancel:        cancel,
 		Configs:       d.pair.Configs,
 		NoZstd:        d.pair.NoZstd,
 		Removed:       d.part.Removed,
-		SourceID:      c.SourceTopicID,
+		SourceID:      checkpoint.SourceTopicID,
 		ReadCommitted: d.cfg.ReadCommitted,
 		Records:       d.pair.Mapping.Records,
 		Fingerprint:   d.pair.Mapping.Fingerprint,
-		Lane:          batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch},
+		Lane:          batch.Producer{ID: checkpoint.ProducerID, Epoch: checkpoint.ProducerEpoch},
 	})
 	if !done {
 		return result, ErrPadding
 	}
-	return result, d.reportExpiredTombstones(ctx, c.Padding)
+	return result, d.reportExpiredTombstones(ctx, checkpoint.Padding)
 }
 
 // reportExpiredTombstones emits an event if a copy has taken longer than the source keeps tombstones. The source may then
@@ -188,30 +188,30 @@ func (d *decision) finishPadding(ctx context.Context) error {
 }
 
 // afterPadding returns the checkpoint that follows from the result of a checkpoint's padding.
-func afterPadding(c offsets.Checkpoint, result padding.Result) offsets.Checkpoint {
-	from := c.Padding.From
+func afterPadding(checkpoint offsets.Checkpoint, result padding.Result) offsets.Checkpoint {
+	from := checkpoint.Padding.From
 	switch {
 	case result.CopyTo > 0:
-		c.Padding.CopyTo = result.CopyTo
-		c.Padding.LeaderEpoch = result.LeaderEpoch
-		c.Padding.BeganMs = time.Now().UnixMilli()
-		return c
-	case !c.Padding.Copies() || result.End <= from:
-		return c.EndPadding(result.End)
+		checkpoint.Padding.CopyTo = result.CopyTo
+		checkpoint.Padding.LeaderEpoch = result.LeaderEpoch
+		checkpoint.Padding.BeganMs = time.Now().UnixMilli()
+		return checkpoint
+	case !checkpoint.Padding.Copies() || result.End <= from:
+		return checkpoint.EndPadding(result.End)
 	}
-	c = c.EndPadding(from)
-	built := c.MapBuilder()
-	c.SourceOffset = from + result.Copied
-	c.TargetOffset = result.End
-	c.LeaderEpoch = result.LeaderEpoch
-	c.AckedAt = time.Now() // the partition has held copied records now; see mayPad
+	checkpoint = checkpoint.EndPadding(from)
+	built := checkpoint.MapBuilder()
+	checkpoint.SourceOffset = from + result.Copied
+	checkpoint.TargetOffset = result.End
+	checkpoint.LeaderEpoch = result.LeaderEpoch
+	checkpoint.AckedAt = time.Now() // the partition has held copied records now; see mayPad
 	if result.Inexact {
-		built.Cover(c.SourceOffset, c.TargetOffset, int64(result.Copied))
+		built.Cover(checkpoint.SourceOffset, checkpoint.TargetOffset, int64(result.Copied))
 	} else {
 		built.Add(from, from, int64(result.Copied))
-		built.Add(c.SourceOffset, c.TargetOffset, 0)
+		built.Add(checkpoint.SourceOffset, checkpoint.TargetOffset, 0)
 	}
-	return c.WithMap(&built)
+	return checkpoint.WithMap(&built)
 }
 
 // followLogStart moves a checkpoint to the source's log start offset, if retention has passed the checkpoint during the

@@ -108,8 +108,8 @@ func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump
 	if selection.InternalTarget(topic) {
 		return status.ConfigurationInvalid.Haltf("dead_letter.topic: %s %s; choose another name", topic, selection.ReasonInternalTarget)
 	}
-	h := d.history()
-	if h.deadLetter == key {
+	history := d.history()
+	if history.deadLetter == key {
 		return nil
 	}
 
@@ -129,7 +129,7 @@ func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump
 	if err := d.deps.Topics.WriteDeadLetter(ctx, d.pair, topic, d.source, letter); err != nil {
 		return failed(err)
 	}
-	h.deadLetter = key
+	history.deadLetter = key
 	return nil
 }
 

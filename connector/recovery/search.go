@@ -69,46 +69,46 @@ type searchFunc func(context.Context, *targetSearcher) (searchResult, error)
 
 // startSearch starts a log search for a partition. It does nothing if a search of the same kind is running, or has
 // finished with a result that is still valid.
-func (a *attempt) startSearch(ctx context.Context, p *Partition, kind searchKind, run searchFunc) {
-	old := p.searches[kind]
+func (a *attempt) startSearch(ctx context.Context, part *Partition, kind searchKind, run searchFunc) {
+	old := part.searches[kind]
 	if old != nil && (!old.finished() || time.Now().Before(old.expires)) {
 		return
 	}
-	s := &search{done: make(chan struct{})}
+	pending := &search{done: make(chan struct{})}
 	if old != nil && old.halts() {
-		s.previous, old.previous = old, nil
+		pending.previous, old.previous = old, nil
 	}
-	p.searches[kind] = s
+	part.searches[kind] = pending
 	ctx, cancel := context.WithCancel(ctx)
 	a.searching.Go(func() {
 		defer cancel()
 		select {
-		case <-p.Removed:
-		case <-s.done:
+		case <-part.Removed:
+		case <-pending.done:
 		}
 	})
 	a.searching.Go(func() {
 		defer a.deps.Wake()
-		defer close(s.done)
+		defer close(pending.done)
 		select {
 		case a.searchSlots <- struct{}{}:
 			defer func() { <-a.searchSlots }()
 		case <-ctx.Done():
-			s.err = ctx.Err()
+			pending.err = ctx.Err()
 			return
 		}
 		started := time.Now()
-		searcher, err := a.newSearcher(ctx, p.Source)
+		searcher, err := a.newSearcher(ctx, part.Source)
 		if err != nil {
-			s.err = err
+			pending.err = err
 		} else {
-			s.result, s.err = run(ctx, searcher)
+			pending.result, pending.err = run(ctx, searcher)
 		}
 		validFor := a.cfg.SearchRetry // after an error that a retry may fix
-		if s.err == nil || s.halts() {
+		if pending.err == nil || pending.halts() {
 			validFor = max(a.cfg.SearchValidity, searchBackoff*time.Since(started))
 		}
-		s.expires = time.Now().Add(validFor)
+		pending.expires = time.Now().Add(validFor)
 	})
 }
 
@@ -119,28 +119,28 @@ func (s *search) halts() bool {
 }
 
 // awaitSearch returns the result of a search, or errSearching if there is none yet.
-func (a *attempt) awaitSearch(ctx context.Context, s *search) (searchResult, error) {
-	if !s.finished() && s.previous != nil {
-		return s.previous.result, s.previous.err
+func (a *attempt) awaitSearch(ctx context.Context, pending *search) (searchResult, error) {
+	if !pending.finished() && pending.previous != nil {
+		return pending.previous.result, pending.previous.err
 	}
 	if a.searchDeadline.IsZero() {
 		a.searchDeadline = time.Now().Add(searchWait)
 	}
-	if !s.finished() && !s.waited {
-		s.waited = true
+	if !pending.finished() && !pending.waited {
+		pending.waited = true
 		select {
-		case <-s.done:
+		case <-pending.done:
 		case <-time.After(time.Until(a.searchDeadline)):
 		case <-ctx.Done():
 		}
 	}
-	if !s.finished() {
+	if !pending.finished() {
 		return searchResult{}, errSearching
 	}
-	if s.err != nil && !s.halts() {
-		return searchResult{}, fmt.Errorf("compare the target partition with the source: %w", s.err)
+	if pending.err != nil && !pending.halts() {
+		return searchResult{}, fmt.Errorf("compare the target partition with the source: %w", pending.err)
 	}
-	return s.result, s.err
+	return pending.result, pending.err
 }
 
 // These constants limit how many bytes a log search reads. A search for previously copied records runs whenever a new
@@ -187,37 +187,37 @@ type searchResult struct {
 
 // newSearcher opens both logs and collects the route's producer IDs. It runs concurrently with Resolve, so it uses only
 // the fields of the attempt that do not change.
-func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSearcher, error) {
+func (a *attempt) newSearcher(ctx context.Context, source route.Partition) (*targetSearcher, error) {
 	producers, err := a.producers()
 	if err != nil {
 		return nil, err
 	}
-	s := &targetSearcher{
+	searcher := &targetSearcher{
 		route:         a.cfg.Route,
-		from:          p,
-		to:            a.pair.TargetOf(p),
+		from:          source,
+		to:            a.pair.TargetOf(source),
 		ours:          map[int64]bool{},
 		producerLimit: producerSearchBytes,
 		twoWay:        a.cfg.DropLoops,
 	}
-	if a.pair.SharesTarget(p) {
-		s.others = producers.stored
+	if a.pair.SharesTarget(source) {
+		searcher.others = producers.stored
 	} else {
-		maps.Copy(s.ours, producers.stored)
+		maps.Copy(searcher.ours, producers.stored)
 	}
 	for _, id := range producers.lost { // checkpoints were certainly lost, so search the whole target log
-		s.ours[id] = true
-		s.producerLimit = logscan.Unlimited
+		searcher.ours[id] = true
+		searcher.producerLimit = logscan.Unlimited
 	}
-	if s.source, err = a.openSource(ctx, p); err != nil {
+	if searcher.source, err = a.openSource(ctx, source); err != nil {
 		return nil, err
 	}
-	s.committed, err = logscan.Open(ctx, a.deps.Target, s.to, true)
+	searcher.committed, err = logscan.Open(ctx, a.deps.Target, searcher.to, true)
 	if err != nil {
-		return s, wrap("target", err)
+		return searcher, wrap("target", err)
 	}
-	s.target, err = logscan.Open(ctx, a.deps.Target, s.to, false)
-	return s, wrap("target", err)
+	searcher.target, err = logscan.Open(ctx, a.deps.Target, searcher.to, false)
+	return searcher, wrap("target", err)
 }
 
 // knownProducers are the producer IDs with which a route writes one topic.

@@ -186,26 +186,26 @@ func (c LossChecker) firstUnexpired(ctx context.Context, topic string) (map[rout
 // confirmNotCopied reads the source log, starting at the given offset. It returns an error if it finds a record that
 // was copied to the target. Transaction markers, aborted records and filtered records are not copied. After a first
 // start or a reset, no record counts as copied until the target has acknowledged a batch.
-func (c LossChecker) confirmNotCopied(ctx context.Context, p AckedPosition, from route.Offset) error {
-	if !p.Copied {
-		stored, err := c.Store.Load(ctx, []route.Partition{p.Source})
+func (c LossChecker) confirmNotCopied(ctx context.Context, position AckedPosition, from route.Offset) error {
+	if !position.Copied {
+		stored, err := c.Store.Load(ctx, []route.Partition{position.Source})
 		if err != nil {
-			return fmt.Errorf("load the checkpoint of %s: %w", p.Source, err)
+			return fmt.Errorf("load the checkpoint of %s: %w", position.Source, err)
 		}
-		if !stored[p.Source].Opened {
+		if !stored[position.Source].Opened {
 			return nil
 		}
 	}
-	topic, err := c.Handler.Topic(p.Source.Topic)
+	topic, err := c.Handler.Topic(position.Source.Topic)
 	if err != nil {
 		return err
 	}
-	log, err := logscan.Open(ctx, c.Source, p.Source, c.ReadCommitted)
+	log, err := logscan.Open(ctx, c.Source, position.Source, c.ReadCommitted)
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
 	source := logscan.Source{Log: log, Records: topic.Records}
-	first, _, err := source.First(ctx, from, p.SourceEnd)
+	first, _, err := source.First(ctx, from, position.SourceEnd)
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
@@ -213,5 +213,5 @@ func (c LossChecker) confirmNotCopied(ctx context.Context, p AckedPosition, from
 		return nil
 	}
 	return fmt.Errorf("target partition %s %w, but the source retains %s from offset %d (check the target's retention, then run %s)",
-		p.Target, ErrTargetEmptied, p.Source, first, route.ResetCommand(c.Route, p.Source, "earliest"))
+		position.Target, ErrTargetEmptied, position.Source, first, route.ResetCommand(c.Route, position.Source, "earliest"))
 }

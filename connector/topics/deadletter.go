@@ -53,7 +53,7 @@ func (m *Manager) raiseDeadLetterLimit(ctx context.Context, topic string, batchB
 	return m.deps.TargetAdmin.SetTopicConfig(ctx, topic, maxMessageBytes, limitFor(batchBytes))
 }
 
-func (m *Manager) writeDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {
+func (m *Manager) writeDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, letter batch.Batch) error {
 	meta, err := m.deps.Target.Metadata(ctx, topic)
 	if err != nil {
 		return err
@@ -77,5 +77,5 @@ func (m *Manager) writeDeadLetter(ctx context.Context, pair *Pair, topic string,
 	if err != nil {
 		return err
 	}
-	return m.deps.Target.Write(ctx, broker, to, b)
+	return m.deps.Target.Write(ctx, broker, to, letter)
 }

@@ -81,22 +81,22 @@ func (m *Manager) changeTemporarily(
 //
 // unknown is true if the topic has temporary values, but this route has not stored its own.
 func (m *Manager) restoreOwnValues(
-	ctx context.Context, g temporaryConfigs, target string, changed bool,
+	ctx context.Context, configSet temporaryConfigs, target string, changed bool,
 ) (unknown bool, err error) {
-	now, err := m.observe(ctx, g, target)
+	now, err := m.observe(ctx, configSet, target)
 	if err != nil {
 		return false, err
 	}
-	temporary := g.inEffect(now.effective)
+	temporary := configSet.inEffect(now.effective)
 	if !temporary && !changed {
 		return false, nil
 	}
 
-	rows, err := m.ownValues().Get(ctx, []string{g.rowKey(target)})
+	rows, err := m.ownValues().Get(ctx, []string{configSet.rowKey(target)})
 	if err != nil {
 		return false, fmt.Errorf("read the stored configs of target topic %s: %w", target, err)
 	}
-	own, stored := rows[g.rowKey(target)]
+	own, stored := rows[configSet.rowKey(target)]
 	if !stored || own.TopicID.Differs(now.TopicID) {
 		return temporary, nil
 	}
@@ -105,7 +105,7 @@ func (m *Manager) restoreOwnValues(
 	}
 
 	values := map[string]string{}
-	for _, key := range g.keys {
+	for _, key := range configSet.keys {
 		values[key] = admin.Inherit
 	}
 	maps.Copy(values, own.Set)

@@ -184,13 +184,13 @@ func (r *round) producersOf(name string, owners map[string]string) map[int64]boo
 
 // setOutputs sets the topics that an application writes. A topic stays an output after its producer IDs have expired.
 func (r *round) setOutputs(name string, topics []string, selected map[string]string, found func(topic string) bool) {
-	m := r.term.groups[name]
-	known := slices.Concat(m.outputs, m.unmirrored)
-	m.outputs = nil
-	m.unmirrored = nil
-	m.unknown = "it writes no topic that is known, apart from its internal topics"
+	remembered := r.term.groups[name]
+	known := slices.Concat(remembered.outputs, remembered.unmirrored)
+	remembered.outputs = nil
+	remembered.unmirrored = nil
+	remembered.unknown = "it writes no topic that is known, apart from its internal topics"
 	unmatched := ""
-	for _, pattern := range m.named {
+	for _, pattern := range remembered.named {
 		named := selection.Matching(pattern, topics)
 		known = append(known, named...)
 		if len(named) == 0 {
@@ -203,15 +203,15 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]str
 			continue
 		// A failover of only the output may have left results on the source.
 		case mirrored || r.cutovers.Promoted[topic] && !r.cutovers.Settled[topic]:
-			m.outputs = append(m.outputs, topic)
+			remembered.outputs = append(remembered.outputs, topic)
 		default:
-			m.unmirrored = append(m.unmirrored, topic)
+			remembered.unmirrored = append(remembered.unmirrored, topic)
 		}
-		if len(m.named) > 0 || !slices.Contains(groups.StreamsGroups(topic), name) {
-			m.unknown = ""
+		if len(remembered.named) > 0 || !slices.Contains(groups.StreamsGroups(topic), name) {
+			remembered.unknown = ""
 		}
 	}
-	m.unknown = cmp.Or(unmatched, m.unknown)
+	remembered.unknown = cmp.Or(unmatched, remembered.unknown)
 }
 
 // checkInternalTopics sets the fields renamed and suspected of an application. Call it after setOutputs.

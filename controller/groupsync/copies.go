@@ -88,20 +88,20 @@ func (r *round) consumedCopies(ctx context.Context) (originals []string, furthes
 
 // publishMaps stores the checkpoints of r.originals in the mapsGroup of the target. The other route reports a failure.
 func (r *round) publishMaps(ctx context.Context) {
-	t := r.term
+	term := r.term
 	changed := groups.Offsets{}
-	if r.start.Sub(t.publishedAt) >= t.refresh {
-		t.published = groups.Offsets{}
-		t.publishedAt = r.start
+	if r.start.Sub(term.publishedAt) >= term.refresh {
+		term.published = groups.Offsets{}
+		term.publishedAt = r.start
 	}
 	for _, name := range r.originals {
 		for n := range r.topics[name].Partitions {
-			s := r.partition(route.Partition{Topic: name, Partition: n})
-			if s.obstacle.State != "" || s.target.Partition != n || s.checkpoint.Foreign || s.checkpoint.TargetOffset < 0 {
+			partition := r.partition(route.Partition{Topic: name, Partition: n})
+			if partition.obstacle.State != "" || partition.target.Partition != n || partition.checkpoint.Foreign || partition.checkpoint.TargetOffset < 0 {
 				continue
 			}
-			c := &s.checkpoint
-			thinned := s.checkpoint.MapBuilder()
+			c := &partition.checkpoint
+			thinned := partition.checkpoint.MapBuilder()
 			thinned.Thin(maxPublishedMap)
 			short := offsets.NotStarted(route.Partition{Topic: name, Partition: n})
 			short.SourceOffset = c.SourceOffset
@@ -110,13 +110,13 @@ func (r *round) publishMaps(ctx context.Context) {
 			short.TargetTopicID = c.TargetTopicID
 			short.Writer = r.deps.Route.Key()
 			text, _ := json.Marshal(short.WithMap(&thinned)) //nolint:errchkjson // a checkpoint can always be encoded
-			if next := (groups.Committed{Offset: c.TargetOffset, Metadata: string(text)}); t.published[s.target] != next {
-				changed[s.target] = next
+			if next := (groups.Committed{Offset: c.TargetOffset, Metadata: string(text)}); term.published[partition.target] != next {
+				changed[partition.target] = next
 			}
 		}
 	}
 	if len(changed) > 0 && len(r.deps.Target.Commit(ctx, map[string]groups.Offsets{mapsGroup: changed})[mapsGroup]) == 0 {
-		maps.Copy(t.published, changed)
+		maps.Copy(term.published, changed)
 	}
 }
 
@@ -131,23 +131,23 @@ func (r *round) addCopies(ctx context.Context, names map[string]bool) {
 		return
 	}
 	for p, published := range r.deps.Source.Fetch(ctx, []string{mapsGroup})[mapsGroup].Offsets {
-		var c offsets.Checkpoint
-		if !names[p.Topic] || json.Unmarshal([]byte(published.Metadata), &c) != nil || c.Writer == route.Opposite(r.deps.Route.Key()) ||
-			c.Partition.Topic != r.term.loops[p.Topic].Hops[0].Topic {
+		var checkpoint offsets.Checkpoint
+		if !names[p.Topic] || json.Unmarshal([]byte(published.Metadata), &checkpoint) != nil || checkpoint.Writer == route.Opposite(r.deps.Route.Key()) ||
+			checkpoint.Partition.Topic != r.term.loops[p.Topic].Hops[0].Topic {
 			continue
 		}
 		r.topics[p.Topic] = Topic{
-			Target:     c.Partition.Topic,
+			Target:     checkpoint.Partition.Topic,
 			Partitions: max(r.topics[p.Topic].Partitions, p.Partition+1),
 			reversed:   true,
 		}
-		reversed := c.ReversedMap(c.SourceOffset, c.TargetOffset)
+		reversed := checkpoint.ReversedMap(checkpoint.SourceOffset, checkpoint.TargetOffset)
 		r.checkpoints[p] = offsets.Checkpoint{
 			Partition:     p,
-			SourceOffset:  c.TargetOffset,
-			TargetOffset:  c.SourceOffset,
-			SourceTopicID: c.TargetTopicID,
-			TargetTopicID: c.SourceTopicID,
+			SourceOffset:  checkpoint.TargetOffset,
+			TargetOffset:  checkpoint.SourceOffset,
+			SourceTopicID: checkpoint.TargetTopicID,
+			TargetTopicID: checkpoint.SourceTopicID,
 		}.WithMap(&reversed)
 	}
 }

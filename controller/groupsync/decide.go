@@ -33,26 +33,26 @@ type decision struct {
 }
 
 // decide applies the rules of group sync.
-func decide(s *situation) decision {
-	keeps := s.keepsCurrent()
-	s.want.exact = s.want.exact && !s.incomplete
+func decide(facts *situation) decision {
+	keeps := facts.keepsCurrent()
+	facts.want.exact = facts.want.exact && !facts.incomplete
 	switch {
-	case s.force || s.current < 0:
-		return decision{result: s.want, commit: true}
-	case s.written == nil:
-		return decideAfterConsumer(s)
-	case !sameRoute(s.written, &s.want):
+	case facts.force || facts.current < 0:
+		return decision{result: facts.want, commit: true}
+	case facts.written == nil:
+		return decideAfterConsumer(facts)
+	case !sameRoute(facts.written, &facts.want):
 		// Each route knows only its own records, so the routes would overwrite each other in every round.
 		return decision{problem: OtherRoute}
 	}
-	result := s.want
-	unchanged := slices.Equal(s.written.sources, s.want.sources) || len(s.written.sources) == 0
+	result := facts.want
+	unchanged := slices.Equal(facts.written.sources, facts.want.sources) || len(facts.written.sources) == 0
 	if keeps {
-		result.offset = s.current
-		result.exact = unchanged && s.written.exact && !s.incomplete
+		result.offset = facts.current
+		result.exact = unchanged && facts.written.exact && !facts.incomplete
 	}
-	unchanged = unchanged && result.offset == s.current && result.exact == s.written.exact
-	return decision{result: result, commit: !unchanged || s.want.at.Sub(s.written.at) >= s.refresh}
+	unchanged = unchanged && result.offset == facts.current && result.exact == facts.written.exact
+	return decision{result: result, commit: !unchanged || facts.want.at.Sub(facts.written.at) >= facts.refresh}
 }
 
 // keepsCurrent reports whether the offset that group sync wrote earlier is still safe, and at least as good as the

@@ -66,24 +66,24 @@ type knownGaps struct {
 }
 
 // findGaps is the only place that reads the list of known gaps.
-func (r *round) findGaps(p route.Partition, s *sourcePartition) (found knownGaps) {
-	for _, g := range r.cutovers.Gaps[p.Topic] {
-		offsetsOf := offsetRange{g.From, g.To}
-		accepted := !g.Accepted.IsZero()
-		if g.To < 0 {
+func (r *round) findGaps(source route.Partition, partition *sourcePartition) (found knownGaps) {
+	for _, gap := range r.cutovers.Gaps[source.Topic] {
+		offsetsOf := offsetRange{gap.From, gap.To}
+		accepted := !gap.Accepted.IsZero()
+		if gap.To < 0 {
 			offsetsOf.to = unknownEnd
 		}
 		switch {
-		case g.OnTarget && g.Partition == s.target.Partition && !g.TopicID.Differs(r.target.topics[s.target.Topic].ID):
+		case gap.OnTarget && gap.Partition == partition.target.Partition && !gap.TopicID.Differs(r.target.topics[partition.target.Topic].ID):
 			if !accepted {
 				found.onTarget = found.onTarget.with(offsetsOf)
 			}
-			if !g.Inexact && g.To >= 0 {
+			if !gap.Inexact && gap.To >= 0 {
 				found.notCopies = found.notCopies.with(offsetsOf)
 			}
-		case g.OnTarget || g.Partition != p.Partition || g.TopicID.Differs(s.checkpoint.SourceTopicID):
-		case g.Kind == offsets.GapTruncated:
-			found.sourceStart = max(found.sourceStart, g.To)
+		case gap.OnTarget || gap.Partition != source.Partition || gap.TopicID.Differs(partition.checkpoint.SourceTopicID):
+		case gap.Kind == offsets.GapTruncated:
+			found.sourceStart = max(found.sourceStart, gap.To)
 		case accepted:
 			found.accepted = found.accepted.with(offsetsOf)
 		default:

@@ -18,7 +18,7 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer, route string, status func() *Status) *metrics {
 	with := promauto.With(reg)
 	labels := prometheus.Labels{"route": route}
-	m := &metrics{
+	created := &metrics{
 		commits: with.NewCounter(prometheus.CounterOpts{
 			Name:        "causeway_group_sync_commits_total",
 			Help:        "Offsets that group sync has committed on the target.",
@@ -37,10 +37,10 @@ func newMetrics(reg prometheus.Registerer, route string, status func() *Status) 
 		}),
 	}
 	for _, problem := range failures() {
-		m.failures.WithLabelValues(string(problem))
+		created.failures.WithLabelValues(string(problem))
 	}
 	reg.MustRegister(gauges(labels, status))
-	return m
+	return created
 }
 
 // gauges computes the gauges when they are scraped, so that the sync age grows even while a round is blocked. latest

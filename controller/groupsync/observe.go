@@ -24,7 +24,7 @@ func (s *Syncer) Observation() status.Observation {
 
 // observe sets the observation of a round's result. A transient failure keeps the previous observation at first.
 func (r *round) observe(result *Status) {
-	t := r.term
+	term := r.term
 	now := time.Now()
 	validUntil := now.Add(r.cfg.Interval + r.cfg.Grace)
 	if r.cutovers.Ended {
@@ -42,26 +42,26 @@ func (r *round) observe(result *Status) {
 		failing = failing || g.State == Failed && g.Problem.transient()
 		result.unsettled = result.unsettled || g.Problem == NotMirroring
 	}
-	for _, pattern := range t.unmatched {
+	for _, pattern := range term.unmatched {
 		conditions = append(conditions, status.GroupPatternUnmatched.Of(status.ScopeGroup, pattern.Text, pattern.String()))
 	}
 	if r.syncRecordsDenied != nil {
 		conditions = append(conditions, status.GroupSyncFailed.OfRoute("the next leader cannot recognize the synced offsets: "+r.syncRecordsDenied.Error()))
 	}
-	if t.purgeErr != nil {
-		conditions = append(conditions, status.CopiesNotPurged.OfRoute(t.purgeErr.Error()))
+	if term.purgeErr != nil {
+		conditions = append(conditions, status.CopiesNotPurged.OfRoute(term.purgeErr.Error()))
 	}
 	if failing {
-		t.failingSince = cmp.Or(t.failingSince, r.start)
+		term.failingSince = cmp.Or(term.failingSince, r.start)
 		result.unsettled = true
 	} else {
-		t.failingSince = time.Time{}
+		term.failingSince = time.Time{}
 	}
-	if failing && now.Sub(t.failingSince) < tolerance {
+	if failing && now.Sub(term.failingSince) < tolerance {
 		result.observation = r.Observation()
 		return
 	}
-	t.tracker.Stamp(now, conditions, nil)
+	term.tracker.Stamp(now, conditions, nil)
 	result.observation = status.Observed(validUntil, conditions...)
 }
 

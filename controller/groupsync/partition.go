@@ -33,73 +33,73 @@ type sourcePartition struct {
 }
 
 // partition returns what the round knows about a source partition.
-func (r *round) partition(p route.Partition) *sourcePartition {
-	if known := r.partitions[p]; known != nil {
+func (r *round) partition(source route.Partition) *sourcePartition {
+	if known := r.partitions[source]; known != nil {
 		return known
 	}
 	clusterID := r.source.listing.ClusterID
-	checkpoint := r.checkpoints[p]
+	checkpoint := r.checkpoints[source]
 	// If the source has stopped responding since the offsets were read, they belong to the topic that is mirrored.
-	id := cmp.Or(r.source.topics[p.Topic].ID, checkpoint.SourceTopicID)
-	s := &sourcePartition{
-		template: commit{cluster: digest(clusterID), topicID: topicDigest(id), origin: originOf(clusterID, p.Topic, id)},
-		target:   route.Partition{Topic: r.topics[p.Topic].Target, Partition: -1},
+	id := cmp.Or(r.source.topics[source.Topic].ID, checkpoint.SourceTopicID)
+	part := &sourcePartition{
+		template: commit{cluster: digest(clusterID), topicID: topicDigest(id), origin: originOf(clusterID, source.Topic, id)},
+		target:   route.Partition{Topic: r.topics[source.Topic].Target, Partition: -1},
 
 		checkpoint:   checkpoint,
 		topicID:      topicDigest(checkpoint.SourceTopicID),
 		translations: map[route.Offset]offsets.Translation{},
 		unmapped:     slices.Collect(checkpoint.Unmapped()),
-		failedBack:   r.cutovers.FailedBack[p.Topic],
+		failedBack:   r.cutovers.FailedBack[source.Topic],
 	}
-	s.obstacle = r.findTarget(p, s)
-	if s.obstacle.State == "" {
-		s.obstacle = r.checkLogs(p, s)
+	part.obstacle = r.findTarget(source, part)
+	if part.obstacle.State == "" {
+		part.obstacle = r.checkLogs(source, part)
 	}
-	s.gaps = r.findGaps(p, s)
-	s.notMirrored = s.findNotMirrored()
-	if log, known := r.source.log(p); known {
-		r.term.sourceStarts[p] = log.Start
+	part.gaps = r.findGaps(source, part)
+	part.notMirrored = part.findNotMirrored()
+	if log, known := r.source.log(source); known {
+		r.term.sourceStarts[source] = log.Start
 	}
-	r.partitions[p] = s
-	return s
+	r.partitions[source] = part
+	return part
 }
 
 // findTarget sets the target partition, or returns why it is unknown.
-func (r *round) findTarget(p route.Partition, s *sourcePartition) Result {
-	topic, mirrored := r.topics[p.Topic]
+func (r *round) findTarget(source route.Partition, partition *sourcePartition) Result {
+	topic, mirrored := r.topics[source.Topic]
 	onTarget := r.target.topics[topic.Target]
 	switch err := cmp.Or(r.target.topicsErr, onTarget.Err); {
-	case !mirrored && r.isCopy(p.Topic), topic.reversed && len(onTarget.Logs) > int(topic.Partitions):
+	case !mirrored && r.isCopy(source.Topic), topic.reversed && len(onTarget.Logs) > int(topic.Partitions):
 		return resultOf(CopyOfTarget, fmt.Sprintf("topic %s is a copy of a topic of the target; its offsets are translated back only if the route "+
-			"that writes it syncs the group too, and copies each partition of one topic to it, under another name", p.Topic))
+			"that writes it syncs the group too, and copies each partition of one topic to it, under another name", source.Topic))
 	case !mirrored:
-		return resultOf(TopicNotMirrored, fmt.Sprintf("topic %s is not mirrored", p.Topic))
+		return resultOf(TopicNotMirrored, fmt.Sprintf("topic %s is not mirrored", source.Topic))
 	case topic.Target == "":
-		return resultOf(NotMirroring, fmt.Sprintf("no worker has reported the target topic of topic %s yet", p.Topic))
+		return resultOf(NotMirroring, fmt.Sprintf("no worker has reported the target topic of topic %s yet", source.Topic))
 	case errclass.Of(err) == errclass.NotFound:
 		return resultOf(NotMirroring, fmt.Sprintf("target topic %s does not exist", topic.Target))
 	case err != nil:
 		return failure(TargetUnavailable, fmt.Errorf("describe target topic %s: %w", topic.Target, err))
 	}
 	// The checkpoint names the partition that its offset map describes, even if the target topic has grown since.
-	n := p.Partition % int32(len(onTarget.Logs))
-	if c, stored := r.checkpoints[p]; stored && !c.Foreign && c.SourceOffset >= 0 {
+	n := source.Partition % int32(len(onTarget.Logs))
+	if c, stored := r.checkpoints[source]; stored && !c.Foreign && c.SourceOffset >= 0 {
 		n = c.TargetPartition()
 	}
 	if int(n) >= len(onTarget.Logs) {
 		return resultOf(NotMirroring, fmt.Sprintf("target topic %s has no partition %d", topic.Target, n))
 	}
-	s.target.Partition = n
-	s.targetLog = onTarget.Logs[n]
-	s.targetOrigin = originOf(r.target.listing.ClusterID, topic.Target, onTarget.ID)
+	partition.target.Partition = n
+	partition.targetLog = onTarget.Logs[n]
+	partition.targetOrigin = originOf(r.target.listing.ClusterID, topic.Target, onTarget.ID)
 	return Result{}
 }
 
 // checkLogs returns why the checkpoint cannot be used. The worker of an idle or paused partition may not have noticed
 // yet that a topic was recreated or truncated.
-func (r *round) checkLogs(p route.Partition, s *sourcePartition) Result {
-	c, stored := r.checkpoints[p]
-	switch suspended := r.topics[p.Topic].Suspended[p.Partition]; {
+func (r *round) checkLogs(partition route.Partition, part *sourcePartition) Result {
+	checkpoint, stored := r.checkpoints[partition]
+	switch suspended := r.topics[partition.Topic].Suspended[partition.Partition]; {
 	case suspended != "":
 		return resultOf(NotMirroring, suspended)
 	case r.cutoversErr != nil:
@@ -108,24 +108,24 @@ func (r *round) checkLogs(p route.Partition, s *sourcePartition) Result {
 		return resultOf(CheckpointsUnavailable, "read the checkpoint: "+r.loadErr.Error())
 	case !stored:
 		return resultOf(NotMirroring, "the partition has not started")
-	case s.targetLog.Err != nil:
-		return failure(TargetUnavailable, fmt.Errorf("list the offsets of target partition %s: %w", s.target, s.targetLog.Err))
+	case part.targetLog.Err != nil:
+		return failure(TargetUnavailable, fmt.Errorf("list the offsets of target partition %s: %w", part.target, part.targetLog.Err))
 	}
 
 	// The source's topic ID is left out. An offset that was committed before the source topic was deleted or recreated
 	// still belongs to the checkpoint, so translate compares the topic ID of each commit instead.
-	sourceLog, sourceKnown := r.source.log(p)
+	sourceLog, sourceKnown := r.source.log(partition)
 	source := offsets.LogState{End: sourceLog.End, EndKnown: sourceKnown}
-	target := offsets.LogState{TopicID: r.target.topics[s.target.Topic].ID, End: s.targetLog.End, EndKnown: true}
-	switch fit := c.Fit(source, target); {
+	target := offsets.LogState{TopicID: r.target.topics[part.target.Topic].ID, End: part.targetLog.End, EndKnown: true}
+	switch fit := checkpoint.Fit(source, target); {
 	case fit.Target == offsets.LogReplaced:
-		return resultOf(LogChanged, fmt.Sprintf("target topic %s was recreated after the last checkpoint", s.target.Topic))
+		return resultOf(LogChanged, fmt.Sprintf("target topic %s was recreated after the last checkpoint", part.target.Topic))
 	case fit.Target == offsets.LogTruncated:
 		return resultOf(LogChanged, fmt.Sprintf("target partition %s was truncated: its log ends at offset %d, and the checkpoint is at %d",
-			s.target, s.targetLog.End, c.TargetOffset))
+			part.target, part.targetLog.End, checkpoint.TargetOffset))
 	case fit.Source == offsets.LogTruncated:
 		return resultOf(LogChanged, fmt.Sprintf("source partition %s was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
-			p, sourceLog.End, c.SourceOffset))
+			partition, sourceLog.End, checkpoint.SourceOffset))
 	}
 	return Result{}
 }

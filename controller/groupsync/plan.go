@@ -98,33 +98,33 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 
 // planTarget decides about one target partition, and adds the rows of its source partitions.
 func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
-	s := situation{current: route.NoOffset, refresh: p.term.refresh, force: p.req.forces(p.name, sources[0].Topic)}
+	facts := situation{current: route.NoOffset, refresh: p.term.refresh, force: p.req.forces(p.name, sources[0].Topic)}
 	if current, exists := p.onTarget[target]; exists {
-		s.current = current.Offset
-		s.written = p.target.syncRecords[p.name][target]
-		if s.written != nil {
-			p.memory.written[target] = s.written
+		facts.current = current.Offset
+		facts.written = p.target.syncRecords[p.name][target]
+		if facts.written != nil {
+			p.memory.written[target] = facts.written
 		}
 	}
-	all, problem := p.translate(sources, &s)
+	all, problem := p.translate(sources, &facts)
 	if problem.State != "" {
-		p.addUntranslated(sources, s.current, problem)
+		p.addUntranslated(sources, facts.current, problem)
 		return
 	}
 	partition := p.partition(sources[0])
-	position := stopAtOppositeRecords(p.holdForFormerSources(lowest(all), &s), partition, &s)
-	t := p.stopAtResults(stopAtTargetGap(position, partition, &s), sources, &s)
+	position := stopAtOppositeRecords(p.holdForFormerSources(lowest(all), &facts), partition, &facts)
+	translation := p.stopAtResults(stopAtTargetGap(position, partition, &facts), sources, &facts)
 	log := partition.targetLog
-	s.want.offset = min(max(t.Offset, log.Start), log.End)
-	s.want.exact = t.Precision == offsets.Exact
-	s.logEnd = log.End
-	s.lastWritten = p.memory.written[target]
+	facts.want.offset = min(max(translation.Offset, log.Start), log.End)
+	facts.want.exact = translation.Precision == offsets.Exact
+	facts.logEnd = log.End
+	facts.lastWritten = p.memory.written[target]
 
-	wasExact := s.written != nil && s.written.exact && s.current >= log.Start && slices.Equal(s.written.sources, s.want.sources)
-	if s.keepsCurrent() && s.current >= position.Offset && (s.current > log.Start || wasExact) {
-		position.Offset = s.current
+	wasExact := facts.written != nil && facts.written.exact && facts.current >= log.Start && slices.Equal(facts.written.sources, facts.want.sources)
+	if facts.keepsCurrent() && facts.current >= position.Offset && (facts.current > log.Start || wasExact) {
+		position.Offset = facts.current
 		if wasExact {
-			position = offsets.Translation{Offset: s.current, Precision: offsets.Exact}
+			position = offsets.Translation{Offset: facts.current, Precision: offsets.Exact}
 		}
 		if len(all) == 1 {
 			all[0] = position
@@ -133,12 +133,12 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	rows := len(p.rows)
 	for i, source := range sources {
 		skips, missing := p.missingRecords(source, all[i], wasExact)
-		p.addRow(source, s.current, missing, Effect{Skips: skips})
-		s.incomplete = s.incomplete || skips != 0
+		p.addRow(source, facts.current, missing, Effect{Skips: skips})
+		facts.incomplete = facts.incomplete || skips != 0
 	}
 
-	d := decide(&s)
-	offset := s.current
+	d := decide(&facts)
+	offset := facts.current
 	result := p.obstacle
 	var dropped bool
 	switch {
@@ -150,19 +150,19 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		}[d.problem])
 	default:
 		offset = d.result.offset
-		dropped = p.addCommit(target, sources, &d, s.written)
+		dropped = p.addCommit(target, sources, &d, facts.written)
 	}
 	// The group may have committed later offsets on the source. It cannot repeat anything at the end of the target's log.
 	if p.stale && position.Precision == offsets.Exact && position.Offset < log.End {
 		position.Precision = offsets.Earlier
 		position.Reason = reasonStale
 	}
-	before := partition.effectAt(s.current, position)
+	before := partition.effectAt(facts.current, position)
 	after := partition.effectAt(offset, position)
 	if result.State == "" && after == (Effect{}) {
 		result.State = Exact
 	} else if result.State == "" {
-		result = Result{State: Earlier, Reason: cmp.Or(t.Reason, position.Reason), ahead: t.Precision == offsets.Clamped}
+		result = Result{State: Earlier, Reason: cmp.Or(translation.Reason, position.Reason), ahead: translation.Precision == offsets.Clamped}
 	}
 	for i := range p.rows[rows:] {
 		row := &p.rows[rows+i]
@@ -210,29 +210,29 @@ func (p *plan) addUntranslated(sources []route.Partition, offset route.Offset, p
 	}
 }
 
-// translate translates the offsets of the source partitions of one target partition, and describes them in s.want.
-func (p *plan) translate(sources []route.Partition, s *situation) ([]offsets.Translation, Result) {
-	s.want.at = p.start
+// translate translates the offsets of the source partitions of one target partition, and describes them in facts.want.
+func (p *plan) translate(sources []route.Partition, facts *situation) ([]offsets.Translation, Result) {
+	facts.want.at = p.start
 	all := make([]offsets.Translation, len(sources))
 	for i, source := range sources {
 		c := p.memory.commits[source]
 		if i == 0 || c.offset >= 0 {
-			s.want.cluster = c.cluster
-			s.want.origin = c.origin
+			facts.want.cluster = c.cluster
+			facts.want.origin = c.origin
 		}
-		s.want.sources = append(s.want.sources, sourceOffset{partition: source, offset: c.offset, topicID: c.topicID})
+		facts.want.sources = append(facts.want.sources, sourceOffset{partition: source, offset: c.offset, topicID: c.topicID})
 		var problem Result
 		all[i], problem = p.partition(source).translate(c)
 		if problem.State != "" {
 			return nil, problem
 		}
 	}
-	if alreadyExact := s.written != nil && s.written.exact && slices.Equal(s.written.sources, s.want.sources); alreadyExact ||
-		len(sources) > 1 || all[0].Precision != offsets.Earlier || s.want.sources[0].offset < 0 {
+	if alreadyExact := facts.written != nil && facts.written.exact && slices.Equal(facts.written.sources, facts.want.sources); alreadyExact ||
+		len(sources) > 1 || all[0].Precision != offsets.Earlier || facts.want.sources[0].offset < 0 {
 		return all, Result{}
 	}
 	c := &p.partition(sources[0]).checkpoint
-	key := refinement{s.want.sources[0], c.TargetTopicID, c.ProducerID, c.ProducerEpoch}
+	key := refinement{facts.want.sources[0], c.TargetTopicID, c.ProducerID, c.ProducerEpoch}
 	p.inexact[key] = true
 	if offset, found := p.term.refiner.result(key); found {
 		all[0] = offsets.Translation{Offset: offset, Precision: offsets.Exact}
@@ -242,10 +242,10 @@ func (p *plan) translate(sources []route.Partition, s *situation) ([]offsets.Tra
 
 // finish applies the result of the commits to the rows, and stores the rows in the group's memory.
 func (p *plan) finish(failures groups.Failures) {
-	m := p.memory
+	remembered := p.memory
 	for target, written := range p.syncRecords {
 		if failures[target] == nil {
-			m.written[target] = written
+			remembered.written[target] = written
 		}
 	}
 	slices.SortFunc(p.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
@@ -262,11 +262,11 @@ func (p *plan) finish(failures groups.Failures) {
 		}
 		if row.Problem == "" && !p.stale {
 			row.LastSync = p.start
-		} else if j, found := slices.BinarySearchFunc(m.rows, row.source(), compareSource); found {
-			row.LastSync = m.rows[j].LastSync
+		} else if j, found := slices.BinarySearchFunc(remembered.rows, row.source(), compareSource); found {
+			row.LastSync = remembered.rows[j].LastSync
 		}
 	}
-	m.rows = p.rows
+	remembered.rows = p.rows
 }
 
 func compareSource(row Partition, p route.Partition) int {

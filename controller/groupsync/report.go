@@ -14,45 +14,45 @@ import (
 
 // publish builds the status of the round, counts its failures and emits its events.
 func (r *round) publish() *Status {
-	t := r.term
+	term := r.term
 	status := &Status{Interval: r.cfg.Interval, Round: r.start, Groups: make([]Group, 0, len(r.names))}
 	if r.cutovers.Ended {
-		t.listed = r.start
-		t.unmatched = nil
+		term.listed = r.start
+		term.unmatched = nil
 	} else if r.source.err == nil && r.source.listing.Err == nil {
-		t.listed = r.start
+		term.listed = r.start
 		r.checkPatterns()
 	}
-	for _, problem := range t.unmatched {
+	for _, problem := range term.unmatched {
 		status.Unmatched = append(status.Unmatched, problem.String())
 	}
-	status.Current = t.listed
+	status.Current = term.listed
 	news := map[Problem][]Group{}
 	for _, name := range r.names {
-		m := t.groups[name]
-		g, problems := r.summarize(name)
-		if g.State == "" { // all offsets of the group belong to other routes
-			m.current = r.start
+		remembered := term.groups[name]
+		group, problems := r.summarize(name)
+		if group.State == "" { // all offsets of the group belong to other routes
+			remembered.current = r.start
 			continue
 		}
-		if g.State == Failed {
-			r.metrics.failures.WithLabelValues(string(g.Problem)).Inc()
+		if group.State == Failed {
+			r.metrics.failures.WithLabelValues(string(group.Problem)).Inc()
 		} else {
-			m.current = r.start
+			remembered.current = r.start
 		}
-		if m.current.Before(status.Current) {
-			status.Current = m.current
+		if remembered.current.Before(status.Current) {
+			status.Current = remembered.current
 		}
 		// After a switch of running clients, their former members stay on the old cluster for a moment.
 		if _, active := problems[ActiveOnTarget]; !active {
-			m.activeSince = time.Time{}
-		} else if m.activeSince = cmp.Or(m.activeSince, r.start); len(r.cutovers.FailedBack) > 0 && r.start.Sub(m.activeSince) < r.cfg.Grace {
+			remembered.activeSince = time.Time{}
+		} else if remembered.activeSince = cmp.Or(remembered.activeSince, r.start); len(r.cutovers.FailedBack) > 0 && r.start.Sub(remembered.activeSince) < r.cfg.Grace {
 			delete(problems, ActiveOnTarget)
 		}
-		for _, result := range m.reported.update(problems, r.start, r.cfg.Grace) {
+		for _, result := range remembered.reported.update(problems, r.start, r.cfg.Grace) {
 			news[result.Problem] = append(news[result.Problem], Group{Group: name, Result: result})
 		}
-		status.Groups = append(status.Groups, g)
+		status.Groups = append(status.Groups, group)
 	}
 	status.Error = r.reportListing(news)
 	for _, problem := range slices.Sorted(maps.Keys(news)) {
@@ -66,7 +66,7 @@ func (r *round) publish() *Status {
 func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	m := r.term.groups[name]
 	rows := m.rows
-	g := Group{
+	group := Group{
 		Group:          name,
 		Partitions:     rows,
 		Outputs:        m.outputs,
@@ -74,25 +74,25 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 		application:    m.application,
 	}
 	if m.stateful() {
-		g.Held = m.results.held
+		group.Held = m.results.held
 	}
 	problems := map[Problem]Result{}
 	if _, err := r.source.group(name); err != nil {
-		g.Result = failure(SourceUnavailable, err)
-		g.Stale = true
-		problems[g.Problem] = g.Result
+		group.Result = failure(SourceUnavailable, err)
+		group.Stale = true
+		problems[group.Problem] = group.Result
 	}
-	g.summarize()
+	group.summarize()
 	for i := range rows {
 		row := &rows[i]
 		if row.reversed && row.ahead {
-			g.Held = fmt.Sprintf("the route that writes %s has not published its latest offsets yet", row.source())
+			group.Held = fmt.Sprintf("the route that writes %s has not published its latest offsets yet", row.source())
 		}
 		if _, seen := problems[row.Problem]; !seen && row.Problem != "" {
 			problems[row.Problem] = resultOf(row.Problem, row.source().String()+": "+row.Reason)
 		}
 	}
-	return g, problems
+	return group, problems
 }
 
 // reportListing returns why the groups could not all be listed. It emits an event for that failure, unless the groups

@@ -195,12 +195,12 @@ func (r *round) firstMissing(commits snapshot, ends map[route.Partition]logEnd) 
 }
 
 // stopAtResults lowers a translation to that of the safe commits. Without them, the offset does not advance.
-func (p *plan) stopAtResults(t offsets.Translation, sources []route.Partition, s *situation) offsets.Translation {
+func (p *plan) stopAtResults(translation offsets.Translation, sources []route.Partition, s *situation) offsets.Translation {
 	res := &p.memory.results
 	if !p.memory.stateful() || res.held == "" {
-		return t
+		return translation
 	}
-	limit := t.Offset
+	limit := translation.Offset
 	for _, source := range sources {
 		if safe, found := res.safe[source]; !found || safe.offset != p.memory.commits[source].offset {
 			limit = min(limit, p.partition(source).checkpoint.Translate(max(0, safe.offset)).Offset)
@@ -209,18 +209,18 @@ func (p *plan) stopAtResults(t offsets.Translation, sources []route.Partition, s
 	if !s.force || res.safe == nil {
 		limit = max(limit, s.current)
 	}
-	if limit >= t.Offset {
-		return t
+	if limit >= translation.Offset {
+		return translation
 	}
-	t = offsets.Translation{
+	translation = offsets.Translation{
 		Offset:    limit,
 		Precision: offsets.Earlier,
 		Reason:    "the latest commit of the group is held back, because " + res.held,
 	}
 	if p.start.Sub(res.advanced) < p.cfg.Grace { // a short delay is normal under load, and Clamped suppresses group_repeats_records
-		t.Precision = offsets.Clamped
+		translation.Precision = offsets.Clamped
 	}
-	return t
+	return translation
 }
 
 // metadataFor returns the metadata string for a target offset, and reports whether the application loses its metadata.

@@ -245,41 +245,41 @@ func (r *round) candidates() []string {
 
 // track creates or deletes the memory of a group, and reports whether the group takes part in the round.
 func (r *round) track(name string) bool {
-	m := r.term.groups[name]
-	if m == nil {
-		m = &memory{current: r.start, written: syncRecords{}, results: results{advanced: r.start}, reported: reported{}}
-		m.named = r.cfg.Groups.Outputs(name)
-		m.unknown = "its topics have not been read from the source"
+	group := r.term.groups[name]
+	if group == nil {
+		group = &memory{current: r.start, written: syncRecords{}, results: results{advanced: r.start}, reported: reported{}}
+		group.named = r.cfg.Groups.Outputs(name)
+		group.unknown = "its topics have not been read from the source"
 	}
 	read, err := r.source.group(name)
 	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return lag.IsTag(c.Metadata) })
 	maps.DeleteFunc(read, func(p route.Partition, _ groups.Committed) bool { return r.ignores(name, p.Topic) })
 	listed, exists := r.source.listing.Groups[name]
 	if topics := r.assigned[name]; len(topics) > 0 || err == nil && !exists {
-		m.assigned = slices.Compact(slices.Sorted(slices.Values(topics)))
+		group.assigned = slices.Compact(slices.Sorted(slices.Values(topics)))
 	}
 	if err != nil || name == r.req.Force {
-		r.restore(name, m, err != nil && m.commits == nil)
+		r.restore(name, group, err != nil && group.commits == nil)
 	}
 	// The offsets in promoted topics stay in memory, because a repair may need them after the source is gone.
 	var promoted, remembered bool
-	for p := range m.commits {
+	for p := range group.commits {
 		promoted = promoted || r.cutovers.Promoted[p.Topic]
 		remembered = remembered || !r.ignores(name, p.Topic) && (err != nil || r.cutovers.Promoted[p.Topic])
 	}
 	denied := r.source.err == nil && errclass.Of(err) == errclass.Authorization
-	tracked := len(read) > 0 || remembered || len(m.assigned) > 0 && err == nil || err != nil && (exists || denied)
+	tracked := len(read) > 0 || remembered || len(group.assigned) > 0 && err == nil || err != nil && (exists || denied)
 	if !tracked && !promoted || exists && !listed.Consumes() {
 		delete(r.term.groups, name)
 		return false
 	}
-	r.term.groups[name] = m
+	r.term.groups[name] = group
 	return tracked
 }
 
 // restore recovers the source offsets that the memory of a group lacks from the sync records on the target. Unless all is set,
 // it recovers only those of promoted topics.
-func (r *round) restore(name string, m *memory, all bool) {
+func (r *round) restore(name string, remembered *memory, all bool) {
 	if !all && len(r.cutovers.Promoted) == 0 {
 		return
 	}
@@ -288,33 +288,33 @@ func (r *round) restore(name string, m *memory, all bool) {
 		if r.source.err == nil && written.cluster != digest(r.source.listing.ClusterID) {
 			continue
 		}
-		m.streams = m.streams || written.streams
+		remembered.streams = remembered.streams || written.streams
 		metadata := onTarget[target].Metadata
 		if written.dropped {
 			metadata = "unknown" // it is never copied, because it has no format that is known
 		}
-		for _, s := range written.sources {
-			if _, known := m.commits[s.partition]; known || !all && !r.cutovers.Promoted[s.partition.Topic] {
+		for _, source := range written.sources {
+			if _, known := remembered.commits[source.partition]; known || !all && !r.cutovers.Promoted[source.partition.Topic] {
 				continue
 			}
-			if m.commits == nil {
-				m.commits = map[route.Partition]commit{}
+			if remembered.commits == nil {
+				remembered.commits = map[route.Partition]commit{}
 			}
-			m.commits[s.partition] = commit{
-				offset:   s.offset,
+			remembered.commits[source.partition] = commit{
+				offset:   source.offset,
 				metadata: metadata,
 				cluster:  written.cluster,
-				topicID:  s.topicID,
+				topicID:  source.topicID,
 				origin:   written.origin,
 			}
-			m.rows = append(m.rows, Partition{
-				Topic:     s.partition.Topic,
-				Partition: s.partition.Partition,
+			remembered.rows = append(remembered.rows, Partition{
+				Topic:     source.partition.Topic,
+				Partition: source.partition.Partition,
 				LastSync:  written.at,
 			})
 		}
 	}
-	slices.SortFunc(m.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
+	slices.SortFunc(remembered.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
 }
 
 // readTopics sets r.topics and r.checkpoints.
@@ -451,9 +451,9 @@ func (r *round) remember(name string) {
 	if err != nil {
 		return
 	}
-	m := r.term.groups[name]
+	remembered := r.term.groups[name]
 	commits := make(map[route.Partition]commit, len(read))
-	for p, c := range m.commits {
+	for p, c := range remembered.commits {
 		if r.cutovers.Promoted[p.Topic] {
 			commits[p] = c
 		}
@@ -468,12 +468,12 @@ func (r *round) remember(name string) {
 		}
 		if log, known := r.source.log(p); known {
 			c.beyond = c.offset > log.End
-		} else if before, seen := m.commits[p]; seen && before.offset == c.offset {
+		} else if before, seen := remembered.commits[p]; seen && before.offset == c.offset {
 			c = before
 		}
 		commits[p] = c
 	}
-	m.commits = commits
+	remembered.commits = commits
 }
 
 // failure returns the result for an error of a cluster.

@@ -93,7 +93,7 @@ func parseSyncRecord(c groups.Committed) *syncRecord {
 		valid = valid && err == nil && n >= lowest
 		return n
 	}
-	m := &syncRecord{
+	record := &syncRecord{
 		offset:   c.Offset,
 		id:       fields[1],
 		previous: fields[2],
@@ -107,7 +107,7 @@ func parseSyncRecord(c groups.Committed) *syncRecord {
 	}
 	for f := range slices.Chunk(fields[syncRecordFields:], sourceFields) {
 		p := route.Partition{Topic: f[0], Partition: int32(number(f[2], 32, 0))}
-		m.sources = append(m.sources, sourceOffset{
+		record.sources = append(record.sources, sourceOffset{
 			partition: p,
 			topicID:   f[1],
 			offset:    route.Offset(number(f[3], 64, int64(route.NoOffset))),
@@ -116,7 +116,7 @@ func parseSyncRecord(c groups.Committed) *syncRecord {
 	if !valid {
 		return nil
 	}
-	return m
+	return record
 }
 
 // of returns the sync record as it applies to the group's commit, or nil if group sync did not write that commit. seen is the
@@ -139,7 +139,7 @@ func (m *syncRecord) of(c groups.Committed, seen *syncRecord) *syncRecord {
 
 // fetchSyncRecords sets s.syncRecords. Call it after fetch: a sync record is committed before its offset, so it must be read after the
 // offset. It does not read the sync records of a group whose offsets all match the sync records that seen returns.
-func (s *side) fetchSyncRecords(ctx context.Context, c Cluster, seen func(group string) syncRecords) {
+func (s *side) fetchSyncRecords(ctx context.Context, client Cluster, seen func(group string) syncRecords) {
 	s.syncRecords = make(map[string]syncRecords, len(s.offsets))
 	var names []string
 	for name, fetched := range s.offsets {
@@ -156,7 +156,7 @@ func (s *side) fetchSyncRecords(ctx context.Context, c Cluster, seen func(group 
 	if len(names) == 0 {
 		return
 	}
-	for syncRecordGroup, stored := range c.Fetch(ctx, names) {
+	for syncRecordGroup, stored := range client.Fetch(ctx, names) {
 		name := strings.TrimPrefix(syncRecordGroup, lineage.SyncPrefix)
 		own := s.offsets[name]
 		for p, committed := range own.Offsets {

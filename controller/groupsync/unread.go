@@ -20,12 +20,12 @@ const (
 // holdForFormerSources keeps the group's offset while it has not read the records that another source partition left
 // in the target partition, before the target topic got more partitions. That source partition stays in the sync record, so
 // the next round knows it too.
-func (p *plan) holdForFormerSources(t offsets.Translation, s *situation) offsets.Translation {
-	if s.written == nil || !sameRoute(s.written, &s.want) {
-		return t
+func (p *plan) holdForFormerSources(translation offsets.Translation, facts *situation) offsets.Translation {
+	if facts.written == nil || !sameRoute(facts.written, &facts.want) {
+		return translation
 	}
-	for _, former := range s.written.sources {
-		if slices.ContainsFunc(s.want.sources, func(now sourceOffset) bool { return now.partition == former.partition }) {
+	for _, former := range facts.written.sources {
+		if slices.ContainsFunc(facts.want.sources, func(now sourceOffset) bool { return now.partition == former.partition }) {
 			continue
 		}
 		partition := p.partition(former.partition)
@@ -36,15 +36,15 @@ func (p *plan) holdForFormerSources(t offsets.Translation, s *situation) offsets
 		if len(spans) == 0 || spans[0].Source > 0 || max(offset, log.Start) >= spans[0].SourceEnd || former.topicID != partition.topicID {
 			continue
 		}
-		t = offsets.Translation{Offset: min(t.Offset, s.current), Precision: offsets.Earlier, Reason: reasonMoved}
+		translation = offsets.Translation{Offset: min(translation.Offset, facts.current), Precision: offsets.Earlier, Reason: reasonMoved}
 		if offset < former.offset { // the group was rewound, and the map of these records no longer exists
-			t.Offset = 0
+			translation.Offset = 0
 			former.offset = offset
 		}
-		s.want.sources = append(s.want.sources, former)
+		facts.want.sources = append(facts.want.sources, former)
 	}
-	slices.SortFunc(s.want.sources, func(a, b sourceOffset) int { return a.partition.Compare(b.partition) })
-	return t
+	slices.SortFunc(facts.want.sources, func(a, b sourceOffset) int { return a.partition.Compare(b.partition) })
+	return translation
 }
 
 // stopAtOppositeRecords lowers a translation of a two-way route to the first record that may have been produced to the
@@ -99,10 +99,10 @@ func (p *plan) missingRecords(source route.Partition, t offsets.Translation, was
 }
 
 // deletedRecords is the part of missingRecords for the records that the target has deleted. next is the first source
-// offset that the group can still read, and t is the translation of offset.
-func (s *sourcePartition) deletedRecords(offset, next route.Offset, t offsets.Translation) (int64, Result) {
+// offset that the group can still read, and translation is the translation of offset.
+func (s *sourcePartition) deletedRecords(offset, next route.Offset, translation offsets.Translation) (int64, Result) {
 	start := s.targetLog.Start
-	if t.Offset >= start || next >= s.checkpoint.SourceOffset {
+	if translation.Offset >= start || next >= s.checkpoint.SourceOffset {
 		return 0, Result{}
 	}
 	for _, span := range s.unmapped {
@@ -111,20 +111,20 @@ func (s *sourcePartition) deletedRecords(offset, next route.Offset, t offsets.Tr
 		}
 	}
 	if next > offset {
-		t = s.checkpoint.Translate(next)
+		translation = s.checkpoint.Translate(next)
 	}
-	if t.Offset >= start {
+	if translation.Offset >= start {
 		return 0, Result{}
 	}
 	verb := "may have"
 	n := int64(Unknown)
-	_, others := s.gaps.notCopies.within(t.Offset, start)
-	if t.Precision == offsets.Exact {
+	_, others := s.gaps.notCopies.within(translation.Offset, start)
+	if translation.Precision == offsets.Exact {
 		verb = "has"
-		n = int64(start-t.Offset) - others
+		n = int64(start-translation.Offset) - others
 	}
 	return n, resultOf(RecordsDeleted, fmt.Sprintf("the target %s deleted records that the group has not read (target offsets %d to %d), "+
-		"and the source still has them; compare the retention of the topics", verb, t.Offset, start-1))
+		"and the source still has them; compare the retention of the topics", verb, translation.Offset, start-1))
 }
 
 // findNotMirrored returns the source offsets that the offset map shows to be missing on the target, without the known gaps.
@@ -142,16 +142,16 @@ func (s *sourcePartition) findNotMirrored() (missing ranges) {
 
 // addUncommitted adds the partitions without a commit to the offsets of a group, for each topic that the group reads.
 // Without an offset on the target, auto.offset.reset would apply there, and its default skips all records.
-func (r *round) addUncommitted(m *memory) {
+func (r *round) addUncommitted(remembered *memory) {
 	templates := map[string]commit{}
-	for p, c := range m.commits {
+	for p, c := range remembered.commits {
 		// If another route has synced all offsets of the topic, the missing ones have the same origin.
 		if known, seen := templates[p.Topic]; !seen || known.synced {
 			templates[p.Topic] = c
 		}
 	}
-	for _, topic := range m.assigned {
-		if _, seen := templates[topic]; !seen && m.commits != nil && r.partitionCount(topic) > 0 && r.source.err == nil {
+	for _, topic := range remembered.assigned {
+		if _, seen := templates[topic]; !seen && remembered.commits != nil && r.partitionCount(topic) > 0 && r.source.err == nil {
 			templates[topic] = r.partition(route.Partition{Topic: topic}).template
 		}
 	}
@@ -161,8 +161,8 @@ func (r *round) addUncommitted(m *memory) {
 		c.beyond = false
 		for n := range r.partitionCount(topic) {
 			p := route.Partition{Topic: topic, Partition: n}
-			if _, committed := m.commits[p]; !committed {
-				m.commits[p] = c
+			if _, committed := remembered.commits[p]; !committed {
+				remembered.commits[p] = c
 			}
 		}
 	}

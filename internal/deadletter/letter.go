@@ -96,16 +96,16 @@ type letter struct {
 }
 
 // parseLetter parses a record's headers. It returns false if the record is not a dead letter.
-func parseLetter(r *batch.Record) (l letter, ok bool) {
+func parseLetter(r *batch.Record) (parsed letter, ok bool) {
 	headers := map[string][]byte{}
-	l.ownHeaders = len(r.Headers)
-	for l.ownHeaders > 0 && isDeadLetterHeader(r.Headers[l.ownHeaders-1].Key) {
-		h := r.Headers[l.ownHeaders-1]
+	parsed.ownHeaders = len(r.Headers)
+	for parsed.ownHeaders > 0 && isDeadLetterHeader(r.Headers[parsed.ownHeaders-1].Key) {
+		h := r.Headers[parsed.ownHeaders-1]
 		if _, again := headers[h.Key]; again { // the original record was itself a dead letter
 			break
 		}
 		headers[h.Key] = h.Value
-		l.ownHeaders--
+		parsed.ownHeaders--
 	}
 	valid := true
 	number := func(key string, bits int) int64 {
@@ -113,13 +113,13 @@ func parseLetter(r *batch.Record) (l letter, ok bool) {
 		valid = valid && err == nil
 		return n
 	}
-	l.source = string(headers[headerTopic])
-	l.reason = string(headers[headerReason])
-	l.timestamp = number(headerTimestamp, 64)
-	l.partition = int32(number(headerPartition, 32))
-	l.offset = route.Offset(number(headerOffset, 64))
-	l.target = route.Partition{Topic: string(headers[headerTarget]), Partition: int32(number(headerNumber, 32))}
-	return l, valid && l.target.Partition >= 0 && l.source != "" && l.target.Topic != ""
+	parsed.source = string(headers[headerTopic])
+	parsed.reason = string(headers[headerReason])
+	parsed.timestamp = number(headerTimestamp, 64)
+	parsed.partition = int32(number(headerPartition, 32))
+	parsed.offset = route.Offset(number(headerOffset, 64))
+	parsed.target = route.Partition{Topic: string(headers[headerTarget]), Partition: int32(number(headerNumber, 32))}
+	return parsed, valid && parsed.target.Partition >= 0 && parsed.source != "" && parsed.target.Topic != ""
 }
 
 // Letter is a record that the target rejected. It has not been replayed yet. A field that holds an offset or a
@@ -150,41 +150,41 @@ const maxListText = 24 << 20
 // reads all of them and does not change the replay progress. It returns ErrNoTopic, a broker error, or an error if the
 // list is too large.
 func (q *Queue) List(ctx context.Context, source, topic string) (all []Letter, err error) {
-	w, err := q.newPass(ctx, source, topic)
+	pass, err := q.newPass(ctx, source, topic)
 	if err != nil {
 		return nil, err
 	}
-	w.readOnly = true
+	pass.readOnly = true
 	text := 0
-	w.handle = func(_ context.Context, p route.Partition, record batch.Piece) error {
-		return batch.Each(record.Batch, func(r *batch.Record) error {
-			l, ok := parseLetter(r)
-			if !ok || l.source != source {
+	pass.handle = func(_ context.Context, partition route.Partition, record batch.Piece) error {
+		return batch.Each(record.Batch, func(decoded *batch.Record) error {
+			parsed, ok := parseLetter(decoded)
+			if !ok || parsed.source != source {
 				return nil
 			}
 			if len(all) == maxLetters {
 				return fmt.Errorf("cannot list more than %d dead letters", maxLetters) //nolint:err113 // only displayed
 			}
-			text += len(l.reason) + len(l.target.Topic)
+			text += len(parsed.reason) + len(parsed.target.Topic)
 			if text > maxListText {
 				return fmt.Errorf("cannot list the dead letters: the total size of their rejection reasons exceeds %d bytes", maxListText) //nolint:err113 // only displayed
 			}
 			all = append(all, Letter{
-				DeadLetterTopic:     p.Topic,
-				DeadLetterPartition: p.Partition,
+				DeadLetterTopic:     partition.Topic,
+				DeadLetterPartition: partition.Partition,
 				DeadLetterOffset:    int64(record.First),
 				Topic:               source,
-				Partition:           l.partition,
-				Offset:              int64(l.offset),
-				TargetTopic:         l.target.Topic,
-				TargetPartition:     l.target.Partition,
-				Reason:              l.reason,
-				Time:                time.UnixMilli(r.Timestamp).UTC(),
-				Timestamp:           time.UnixMilli(l.timestamp).UTC(),
-				Bytes:               len(r.Key) + len(r.Value),
+				Partition:           parsed.partition,
+				Offset:              int64(parsed.offset),
+				TargetTopic:         parsed.target.Topic,
+				TargetPartition:     parsed.target.Partition,
+				Reason:              parsed.reason,
+				Time:                time.UnixMilli(decoded.Timestamp).UTC(),
+				Timestamp:           time.UnixMilli(parsed.timestamp).UTC(),
+				Bytes:               len(decoded.Key) + len(decoded.Value),
 			})
 			return nil
 		})
 	}
-	return all, w.run(ctx)
+	return all, pass.run(ctx)
 }

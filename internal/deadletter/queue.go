@@ -92,27 +92,27 @@ func (q *Queue) Replay(ctx context.Context, source, topic string) (Result, error
 		return Result{}, ErrBusy
 	}
 	defer func() { <-q.replaying }()
-	w, err := q.newPass(ctx, source, topic)
+	pass, err := q.newPass(ctx, source, topic)
 	if err != nil {
 		return Result{}, err
 	}
-	if !slices.ContainsFunc(w.ranges, func(s partitionRange) bool { return s.from < s.to }) {
+	if !slices.ContainsFunc(pass.ranges, func(s partitionRange) bool { return s.from < s.to }) {
 		return Result{}, nil // nothing to replay; avoid registering a producer ID, which would be stored permanently
 	}
-	if w.id, w.epoch, err = q.client.InitProducerID(ctx); err != nil {
+	if pass.id, pass.epoch, err = q.client.InitProducerID(ctx); err != nil {
 		return Result{}, fmt.Errorf("target: %w", err)
 	}
 	if q.announce != nil {
-		if err := q.announce(ctx, source, w.id); err != nil {
+		if err := q.announce(ctx, source, pass.id); err != nil {
 			return Result{}, err
 		}
 	}
-	if err := w.reserve(ctx, topic); err != nil {
+	if err := pass.reserve(ctx, topic); err != nil {
 		return Result{}, err
 	}
-	w.handle = w.replayRecord
-	err = w.run(ctx)
-	return w.result, err
+	pass.handle = pass.replayRecord
+	err = pass.run(ctx)
+	return pass.result, err
 }
 
 // newPass reads the stored progress and determines the offset range to read in each partition.
@@ -209,22 +209,22 @@ func (w *pass) run(ctx context.Context) error {
 
 // processPartition handles the records of one partition. It saves its progress after about fetchBytes and at the end,
 // even after an error.
-func (w *pass) processPartition(ctx context.Context, s partitionRange) error {
-	at := s.from
-	saved := s.from
+func (w *pass) processPartition(ctx context.Context, span partitionRange) error {
+	at := span.from
+	saved := span.from
 	unsavedBytes := 0
 	save := func() error {
 		if at == saved || w.readOnly {
 			return nil
 		}
-		w.stored.Next[w.source][s.partition.Partition] = at
+		w.stored.Next[w.source][span.partition.Partition] = at
 		saved = at
 		unsavedBytes = 0
-		return w.save(ctx, s.partition.Topic, 0)
+		return w.save(ctx, span.partition.Topic, 0)
 	}
-	err := s.log.Each(ctx, s.from, s.to, func(b batch.Batch) (more bool, err error) {
+	err := span.log.Each(ctx, span.from, span.to, func(b batch.Batch) (more bool, err error) {
 		unsavedBytes += b.Len()
-		at, err = w.processBatch(ctx, s.partition, b, at)
+		at, err = w.processBatch(ctx, span.partition, b, at)
 		if err != nil {
 			return true, err
 		}
@@ -234,7 +234,7 @@ func (w *pass) processPartition(ctx context.Context, s partitionRange) error {
 		return true, nil
 	})
 	if err == nil {
-		at = max(at, s.to) // the log may end with a transaction marker
+		at = max(at, span.to) // the log may end with a transaction marker
 	}
 	// The progress is saved after an error too, so that the next pass does not repeat the finished records.
 	return errors.Join(err, save())
@@ -277,9 +277,9 @@ func (w *pass) save(ctx context.Context, topic string, padding int) error {
 
 // processBatch handles the records of a batch, starting at an offset. It returns the offset after the last handled
 // record.
-func (w *pass) processBatch(ctx context.Context, p route.Partition, b batch.Batch, at route.Offset) (route.Offset, error) {
-	for at < b.NextOffset() {
-		records, err := split(b, at)
+func (w *pass) processBatch(ctx context.Context, p route.Partition, current batch.Batch, at route.Offset) (route.Offset, error) {
+	for at < current.NextOffset() {
+		records, err := split(current, at)
 		if err != nil {
 			return at, err
 		}
@@ -293,7 +293,7 @@ func (w *pass) processBatch(ctx context.Context, p route.Partition, b batch.Batc
 			at = record.Next
 		}
 	}
-	return b.NextOffset(), nil
+	return current.NextOffset(), nil
 }
 
 // split returns the next records of a batch, starting at an offset, each in its own batch. The caller writes them to
@@ -307,15 +307,15 @@ func split(b batch.Batch, from route.Offset) ([]batch.Piece, error) {
 
 // replayRecord writes one dead letter to its target partition. If the target rejects it again, it is appended to the
 // dead-letter topic.
-func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Piece) error {
-	var l letter
+func (w *pass) replayRecord(ctx context.Context, partition route.Partition, rec batch.Piece) error {
+	var parsed letter
 	var ok bool
 	record, err := rewriteSingle(rec.Batch, func(r *batch.Record) {
-		l, ok = parseLetter(r)
-		ok = ok && l.source == w.source
+		parsed, ok = parseLetter(r)
+		ok = ok && parsed.source == w.source
 		if ok {
-			r.Headers = r.Headers[:l.ownHeaders]
-			r.Timestamp = l.timestamp
+			r.Headers = r.Headers[:parsed.ownHeaders]
+			r.Timestamp = parsed.timestamp
 		}
 	})
 	if err != nil {
@@ -325,7 +325,7 @@ func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Pi
 		w.result.Foreign++
 		return nil
 	}
-	err = w.write(ctx, l.target, record)
+	err = w.write(ctx, parsed.target, record)
 	switch {
 	case err == nil:
 		w.result.Replayed++
@@ -341,7 +341,7 @@ func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Pi
 	if err != nil {
 		return failed(err)
 	}
-	if err := w.write(ctx, p, again); err != nil {
+	if err := w.write(ctx, partition, again); err != nil {
 		return failed(err)
 	}
 	w.result.Rejected++

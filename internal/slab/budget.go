@@ -86,31 +86,31 @@ func (b *Budget) ReserveUpTo(ctx context.Context, most, indivisible int64) (int6
 }
 
 func (b *Budget) reserve(ctx context.Context, r reservation) (int64, error) {
-	l := b.limit
-	l.mu.Lock()
+	limit := b.limit
+	limit.mu.Lock()
 	if len(b.waiters) == 0 && b.grantLocked(&r) {
-		l.mu.Unlock()
+		limit.mu.Unlock()
 		return r.granted, nil
 	}
-	w := new(r) // a copy, so that only a caller that waits allocates
-	w.ready = make(chan struct{})
-	b.waiters = append(b.waiters, w)
-	l.waiters++
-	l.mu.Unlock()
+	waiter := new(r) // a copy, so that only a caller that waits allocates
+	waiter.ready = make(chan struct{})
+	b.waiters = append(b.waiters, waiter)
+	limit.waiters++
+	limit.mu.Unlock()
 	select {
-	case <-w.ready:
-		return w.granted, nil
+	case <-waiter.ready:
+		return waiter.granted, nil
 	case <-ctx.Done():
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if i := slices.Index(b.waiters, w); i >= 0 {
+	limit.mu.Lock()
+	defer limit.mu.Unlock()
+	if i := slices.Index(b.waiters, waiter); i >= 0 {
 		b.waiters = slices.Delete(b.waiters, i, i+1)
-		l.waiters--
+		limit.waiters--
 	} else {
-		b.addLocked(-w.granted) // the reservation was granted just as ctx ended
+		b.addLocked(-waiter.granted) // the reservation was granted just as ctx ended
 	}
-	l.wakeLocked()
+	limit.wakeLocked()
 	return 0, ctx.Err()
 }
 

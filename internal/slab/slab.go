@@ -114,17 +114,17 @@ func (p *Pool) Poison() *Pool {
 // Budget returns the budget to which the pool's slabs are charged.
 func (p *Pool) Budget() *Budget { return p.budget }
 
-// Get returns a slab of n bytes with one reference. The argument reserved is the number of bytes that the caller has
-// already reserved from the memory budget for this slab. If n is smaller, the surplus is returned to the budget. If n
+// Get returns a slab of length bytes with one reference. The argument reserved is the number of bytes that the caller has
+// already reserved from the memory budget for this slab. If length is smaller, the surplus is returned to the budget. If length
 // is larger, the difference is charged with Force.
-func (p *Pool) Get(n int, reserved int64) *Slab {
-	switch diff := int64(n) - reserved; {
+func (p *Pool) Get(length int, reserved int64) *Slab {
+	switch diff := int64(length) - reserved; {
 	case diff > 0:
 		p.budget.Force(diff)
 	case diff < 0:
 		p.budget.Return(-diff)
 	}
-	c := class(n)
+	c := class(length)
 	p.mu.Lock()
 	var s *Slab
 	if l := len(p.idle[c]); l > 0 {
@@ -137,8 +137,8 @@ func (p *Pool) Get(n int, reserved int64) *Slab {
 	if s == nil {
 		s = &Slab{class: c, full: make([]byte, size(c))}
 	}
-	s.pool, s.n = p, n
-	s.reserved.Store(int64(n))
+	s.pool, s.n = p, length
+	s.reserved.Store(int64(length))
 	s.refs.Store(1)
 	return s
 }

@@ -57,10 +57,10 @@ const pollInterval = 250 * time.Millisecond
 
 // Open opens the spill directory. It fails if another process is using it. Call Run once, and Close after Run has
 // returned.
-func Open(cfg Config, d Deps) (*Manager, error) {
-	m := &Manager{
+func Open(cfg Config, deps Deps) (*Manager, error) {
+	manager := &Manager{
 		cfg:        cfg,
-		deps:       d,
+		deps:       deps,
 		wake:       make(chan struct{}, workers),
 		pollEvery:  pollInterval,
 		partitions: map[route.Partition]*Partition{},
@@ -73,15 +73,15 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 		disk.SegmentBytes = max(most, 1) // space is freed only by deleting whole segments
 	}
 	var err error
-	m.store, err = queue.Open(disk, queue.Deps{
-		Registerer:       d.Registerer,
-		Route:            d.Route,
-		Space:            d.Space,
-		Notify:           m.notify,
-		CommitCheckpoint: m.commitCheckpoint,
-		MemoryFull:       func() bool { return d.Pool.Budget().Used() > d.Pool.Budget().Max()/memoryShare },
+	manager.store, err = queue.Open(disk, queue.Deps{
+		Registerer:       deps.Registerer,
+		Route:            deps.Route,
+		Space:            deps.Space,
+		Notify:           manager.notify,
+		CommitCheckpoint: manager.commitCheckpoint,
+		MemoryFull:       func() bool { return deps.Pool.Budget().Used() > deps.Pool.Budget().Max()/memoryShare },
 		Alloc: func(n int) ([]byte, queue.Holder) {
-			held := d.Pool.Get(n, 0)
+			held := deps.Pool.Get(n, 0)
 			b := held.Bytes()
 			return b, held
 		},
@@ -89,7 +89,7 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open spill directory (worker.spill.dir): %w", err)
 	}
-	return m, nil
+	return manager, nil
 }
 
 // memoryShare limits the memory of the spill queues: they keep new batches in memory only while at most 1/memoryShare
@@ -255,20 +255,20 @@ func (m *Manager) admit(ctx context.Context, bytes int64) int64 {
 }
 
 // notify converts a notice from a queue into an event.
-func (m *Manager) notify(n queue.Notice) {
-	var e events.Event
-	switch n.Kind {
+func (m *Manager) notify(notice queue.Notice) {
+	var event events.Event
+	switch notice.Kind {
 	case queue.Started:
-		e = events.Of(n.Partition, events.SpillStarted, events.Warning, "the target is not accepting records; spilling fetched batches to disk")
+		event = events.Of(notice.Partition, events.SpillStarted, events.Warning, "the target is not accepting records; spilling fetched batches to disk")
 	case queue.Drained:
-		e = events.Of(n.Partition, events.SpillDrained, events.Info, "all spilled batches have been copied to the target")
+		event = events.Of(notice.Partition, events.SpillDrained, events.Info, "all spilled batches have been copied to the target")
 	case queue.SetAside:
-		e = events.Of(n.Partition, events.SpillSetAside, events.Error, "the spilled batches cannot be used and were moved to the set-aside directory; original path: "+n.Path)
+		event = events.Of(notice.Partition, events.SpillSetAside, events.Error, "the spilled batches cannot be used and were moved to the set-aside directory; original path: "+notice.Path)
 	case queue.Corrupt:
-		e = events.Of(n.Partition, events.SpillCorrupt, events.Error, "spilled batches are corrupt and will be fetched again; file: "+n.Path)
+		event = events.Of(notice.Partition, events.SpillCorrupt, events.Error, "spilled batches are corrupt and will be fetched again; file: "+notice.Path)
 	}
-	first := n.First
-	next := n.Next
+	first := notice.First
+	next := notice.Next
 	if first < 0 {
 		first = next
 	}
@@ -276,8 +276,8 @@ func (m *Manager) notify(n queue.Notice) {
 	if next > first {
 		last = next - 1
 	}
-	if n.Reason != "" {
-		e = e.Because(n.Reason)
+	if notice.Reason != "" {
+		event = event.Because(notice.Reason)
 	}
-	m.deps.Events.Emit(e.Range(first, last))
+	m.deps.Events.Emit(event.Range(first, last))
 }

@@ -340,26 +340,26 @@ func (p *Partition) spillAgainLocked() {
 
 // Append implements fetcher.Lane. It drops batches that were fetched before the partition rewound, or before it started
 // or stopped spilling.
-func (p *Partition) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets) {
+func (p *Partition) Append(generation uint32, buffer *slab.Slab, batches []batch.Batch, next route.Position, extent route.LogOffsets) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.logOffsets = x
+	p.logOffsets = extent
 	kind := generation & (1<<kinds - 1)
 	generation = generation >> kinds
 	switch {
 	case kind == forDisk:
 		if p.spilling && generation == p.generation&(1<<(32-kinds)-1) && !p.closed {
-			p.bufferLocked(s, batches, next)
+			p.bufferLocked(buffer, batches, next)
 		}
 		if p.lane != nil {
-			p.lane.Extent(x)
+			p.lane.Extent(extent)
 		}
 	case p.lane == nil:
 	case kind == forLane && !p.spilling:
-		p.lane.Append(generation, s, batches, next, x)
+		p.lane.Append(generation, buffer, batches, next, extent)
 	case kind == forMissing && p.inMissingRangeLocked(generation):
 		batches, next = before(p.missingTo, batches, next)
-		p.lane.Append(generation, s, batches, next, x)
+		p.lane.Append(generation, buffer, batches, next, extent)
 		p.manager.enqueue(p)
 	}
 }
@@ -392,7 +392,7 @@ func before(end route.Offset, batches []batch.Batch, next route.Position) ([]bat
 }
 
 // bufferLocked queues batches to be written to disk.
-func (p *Partition) bufferLocked(s *slab.Slab, batches []batch.Batch, next route.Position) {
+func (p *Partition) bufferLocked(buffer *slab.Slab, batches []batch.Batch, next route.Position) {
 	fetched := put{first: p.next.Offset, next: next}
 	var records int64
 	bytes := p.bytes
@@ -406,8 +406,8 @@ func (p *Partition) bufferLocked(s *slab.Slab, batches []batch.Batch, next route
 		p.next = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
 	}
 	if len(fetched.batches) > 0 {
-		fetched.slab = s
-		s.Retain(1)
+		fetched.slab = buffer
+		buffer.Retain(1)
 	}
 	p.limiter.Charge(records, p.bytes-bytes)
 	if next.Offset > p.next.Offset {
@@ -432,16 +432,16 @@ func (p *Partition) Extent(x route.LogOffsets) {
 // Fail implements fetcher.Lane. It handles a failed fetch. While the lane is still reading earlier batches from disk,
 // the fetch is retried. The lane receives the error only when it reaches the offset that failed. If the source has
 // deleted the requested offsets, the deleted range is recorded on disk, and fetching continues after it.
-func (p *Partition) Fail(generation uint32, f *route.PartitionError) {
+func (p *Partition) Fail(generation uint32, failure *route.PartitionError) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	kind := generation & (1<<kinds - 1)
 	generation = generation >> kinds
-	deleted := f.Code == mirror.CodeOutOfRange && f.LogOffsets.Start > p.next.Offset
-	changed := f.Class == route.SourceChanged && !deleted
+	deleted := failure.Code == mirror.CodeOutOfRange && failure.LogOffsets.Start > p.next.Offset
+	changed := failure.Class == route.SourceChanged && !deleted
 	switch {
 	case kind == forDisk && deleted:
-		end := route.Position{Offset: f.LogOffsets.Start, LeaderEpoch: -1}
+		end := route.Position{Offset: failure.LogOffsets.Start, LeaderEpoch: -1}
 		p.waiting = append(p.waiting, put{first: p.next.Offset, next: end, deleted: true})
 		p.next = end
 		p.withheld = true
@@ -452,22 +452,22 @@ func (p *Partition) Fail(generation uint32, f *route.PartitionError) {
 		// reported here.
 		if p.diskOnly() && p.lane != nil && !p.unsentLocked() {
 			if at, current, _ := p.lane.Want(); at.Offset == p.next.Offset {
-				p.failLaneLocked(current, f, changed)
+				p.failLaneLocked(current, failure, changed)
 				return // the lane schedules the retry
 			}
 		}
-		p.postponeLocked(f)
+		p.postponeLocked(failure)
 	case p.lane == nil:
 	case kind == forLane && changed && p.unsentLocked():
-		p.postponeLocked(f)
+		p.postponeLocked(failure)
 	case kind == forMissing && !p.inMissingRangeLocked(generation): // an outdated fetch; the requested offsets are on disk
 		p.wake()
-	case kind == forMissing && f.LogOffsets.Start > p.missingTo:
-		g := *f
+	case kind == forMissing && failure.LogOffsets.Start > p.missingTo:
+		g := *failure
 		g.LogOffsets.Start = p.missingTo // report only the missing range of the spill files as deleted; later offsets are still on disk
 		p.lane.Fail(generation, &g)
 	default:
-		p.failLaneLocked(generation, f, kind == forLane && changed)
+		p.failLaneLocked(generation, failure, kind == forLane && changed)
 	}
 }
 

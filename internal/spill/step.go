@@ -124,14 +124,14 @@ func (p *Partition) closeTake() {
 // direct does the disk work of a partition that is not spilling. It deletes spill files that are no longer needed, and
 // starts spilling if the target has made no progress for OverflowTimeout.
 func (p *Partition) direct(lane Lane) error {
-	f := lane.Flow()
+	flow := lane.Flow()
 	if p.take != nil {
-		if err := p.commitAcked(f.Acked.Offset); err != nil {
+		if err := p.commitAcked(flow.Acked.Offset); err != nil {
 			return err
 		}
 	}
 	q := p.queue
-	gone := q != nil && f.Stored >= q.Stats().Next
+	gone := q != nil && flow.Stored >= q.Stats().Next
 	if gone {
 		p.closeTake()
 		p.queue = nil
@@ -143,13 +143,13 @@ func (p *Partition) direct(lane Lane) error {
 		p.mu.Unlock()
 	}
 	limits := p.manager.cfg.Spill.Limits
-	if f.Stalled.IsZero() || time.Since(f.Stalled) < limits.OverflowTimeout {
+	if flow.Stalled.IsZero() || time.Since(flow.Stalled) < limits.OverflowTimeout {
 		return nil
 	}
-	if p.queue != nil && f.Acked.Offset >= p.queue.Stats().Next {
+	if p.queue != nil && flow.Acked.Offset >= p.queue.Stats().Next {
 		return nil // the old spill files must be deleted first, and that needs a checkpoint commit
 	}
-	return p.spill(f.Acked)
+	return p.spill(flow.Acked)
 }
 
 // maxPutBytes is the target size of one write transaction. A lane may receive this much more than it requested.
@@ -233,13 +233,13 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 	}
 	at := fetched.first
 	size := 0
-	t := p.queue.Put()
+	txn := p.queue.Put()
 	flush := func() error {
-		if err := t.Commit(ctx); err != nil {
-			t.Rollback()
+		if err := txn.Commit(ctx); err != nil {
+			txn.Rollback()
 			return err
 		}
-		t = p.queue.Put()
+		txn = p.queue.Put()
 		size = 0
 		return nil
 	}
@@ -250,14 +250,14 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 			}
 		}
 		fetched.slab.Retain(1)
-		t.Add(queue.Item{First: at, Next: b.NextOffset(), Data: b, Hold: fetched.slab})
+		txn.Add(queue.Item{First: at, Next: b.NextOffset(), Data: b, Hold: fetched.slab})
 		at = b.NextOffset()
 		size = size + len(b)
 	}
 	if fetched.deleted {
-		t.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: make([]byte, deletedRangeBytes)})
+		txn.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: make([]byte, deletedRangeBytes)})
 	} else if fetched.next.Offset > at {
-		t.Add(queue.Item{
+		txn.Add(queue.Item{
 			First: at,
 			Next:  fetched.next.Offset,
 			Data:  binary.BigEndian.AppendUint32(nil, uint32(fetched.next.LeaderEpoch)),
@@ -339,24 +339,24 @@ func (p *Partition) commitAcked(acked route.Offset) error {
 // could read its next frame.
 func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity int) (more bool, err error) {
 	var (
-		g    = drainedBatches{part: p, lane: lane, generation: generation}
-		size int
+		drained = drainedBatches{part: p, lane: lane, generation: generation}
+		size    int
 	)
 	defer p.take.Drop() // the lane has its own references to the batches
 	for size < capacity || p.take.HasBuffered() {
 		item, err := p.take.Next()
 		var corruption *queue.Corruption
 		switch {
-		case errors.Is(err, queue.ErrEmpty) && g.next.Offset == 0:
+		case errors.Is(err, queue.ErrEmpty) && drained.next.Offset == 0:
 			p.markMissing(p.queue.Stats().Next, at) // corrupt items at the end are reported only on the first read, so check for missing offsets
 			p.caughtUp(lane)
 			return false, nil
 		case errors.Is(err, queue.ErrEmpty):
-			g.deliver()
+			drained.deliver()
 			return true, nil
 		case errors.As(err, &corruption):
-			g.deliver()
-			p.markMissing(corruption.Next, max(at, g.next.Offset))
+			drained.deliver()
+			p.markMissing(corruption.Next, max(at, drained.next.Offset))
 			return true, nil
 		case err != nil:
 			return false, err
@@ -366,19 +366,19 @@ func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 		case item.Next <= at: // the lane has already fetched this item from the source
 			p.take.Drop()
 		case len(item.Data) == deletedRangeBytes:
-			g.deliver()
-			p.markMissing(item.Next, max(at, g.next.Offset))
+			drained.deliver()
+			p.markMissing(item.Next, max(at, drained.next.Offset))
 			return true, nil
 		case len(item.Data) == emptyBytes:
-			g.next = route.Position{Offset: item.Next, LeaderEpoch: epochOf(item.Data)}
-			g.deliver()
+			drained.next = route.Position{Offset: item.Next, LeaderEpoch: epochOf(item.Data)}
+			drained.deliver()
 			return true, nil
 		default:
-			g.add(item)
+			drained.add(item)
 			size += len(item.Data)
 		}
 	}
-	g.deliver()
+	drained.deliver()
 	return true, nil
 }
 

@@ -229,27 +229,27 @@ func (m *Machine) Failed(now time.Time, err *route.PartitionError) {
 }
 
 // Queried processes the query result with which a takeover continues.
-func (m *Machine) Queried(now time.Time, r *offsets.QueryResult) {
-	logEnd := max(r.LogEnd, r.End)
+func (m *Machine) Queried(now time.Time, result *offsets.QueryResult) {
+	logEnd := max(result.LogEnd, result.End)
 	if m.unconfirmed > 0 && logEnd >= m.expected { // the request failed after the append, so the target accepts markers
 		m.failures = 0
 	}
 	switch grown := logEnd > max(m.expected, m.end); { // even an unacknowledged batch may have been appended for another owner
-	case grown && m.state == waiting && r.OtherRecords: // the log may never become idle
+	case grown && m.state == waiting && result.OtherRecords: // the log may never become idle
 		m.turnOff(now, "another producer is writing to the target partition")
 	case grown:
 		m.OtherOwnerDetected()
 	case m.state == filling, m.state == waiting && !now.Before(m.until):
 		m.state = starting
 	}
-	m.end = r.End
+	m.end = result.End
 	m.logEnd = logEnd
 	m.expected = logEnd
 	m.unconfirmed = 0
 	m.follows = route.NoOffset
 	m.seen = now
 	// The clock orders the owners that have not written a marker yet, and those on a broker without DescribeProducers.
-	m.epoch = int32(min(max(int64(r.CoordinatorEpoch)+1, int64(m.epoch)+1, now.Unix()-epochOrigin), math.MaxInt32))
+	m.epoch = int32(min(max(int64(result.CoordinatorEpoch)+1, int64(m.epoch)+1, now.Unix()-epochOrigin), math.MaxInt32))
 }
 
 func (m *Machine) turnOff(now time.Time, reason string) {

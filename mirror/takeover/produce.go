@@ -59,7 +59,7 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 	}
 	// The failure may mean that the query result was wrong, so records that were freed because of that result must be
 	// fetched again. A lane that has been failing for long frees its batches for other partitions.
-	d := Decision{Refetch: v.Incomplete || m.Stuck(now)}
+	decision := Decision{Refetch: v.Incomplete || m.Stuck(now)}
 	m.errs.failures++
 	m.enter(now, Querying)
 	switch err.Class {
@@ -67,7 +67,7 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 		if !skipping {
 			return m.halt(now, err)
 		}
-		d.Refetch = true
+		decision.Refetch = true
 		m.backOff(now, 3, 20*time.Millisecond)
 	case route.Order:
 		// Another owner has produced since the query, or the query result was stale. A new query usually resolves that,
@@ -78,7 +78,7 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 	case route.Moved, route.Ambiguous, route.SourceChanged, route.Unreachable:
 		m.backOff(now, 1, 20*time.Millisecond)
 	}
-	return d
+	return decision
 }
 
 // ExpiryCheckAfter applies to partitions that copy records with old timestamps. After being idle for this long, such a

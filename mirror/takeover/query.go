@@ -28,36 +28,36 @@ const StaleViewTimeout = time.Minute
 func (m *Machine) WantsQuery() bool { return m.state == Querying && !m.queryInFlight }
 
 // NextQuery starts a query. If the backoff has not ended, it returns no query and the time at which to call again.
-func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Query, due time.Time) {
+func (m *Machine) NextQuery(now time.Time, checkpoint *offsets.Checkpoint) (query offsets.Query, due time.Time) {
 	if !m.WantsQuery() {
-		return q, due
+		return query, due
 	}
 	if now.Before(m.queryAt) {
-		return q, m.queryAt
+		return query, m.queryAt
 	}
-	if m.AwaitsLateWrites(now, c) {
-		return q, m.lateUntil
+	if m.AwaitsLateWrites(now, checkpoint) {
+		return query, m.lateUntil
 	}
 	m.queryInFlight = true
 	m.queryStarted = now
-	if !c.Idempotent() {
-		return offsets.Query{Kind: offsets.QueryEnd, ProducerID: c.ProducerID}, due
+	if !checkpoint.Idempotent() {
+		return offsets.Query{Kind: offsets.QueryEnd, ProducerID: checkpoint.ProducerID}, due
 	}
-	q = offsets.Query{
+	query = offsets.Query{
 		Kind:          offsets.QueryState,
-		ProducerID:    c.ProducerID,
-		ProducerEpoch: c.ProducerEpoch,
-		From:          c.TargetOffset,
-		Sequence:      c.Sequence,
+		ProducerID:    checkpoint.ProducerID,
+		ProducerEpoch: checkpoint.ProducerEpoch,
+		From:          checkpoint.TargetOffset,
+		Sequence:      checkpoint.Sequence,
 		Markers:       m.cfg.Markers,
 	}
-	if c.Opened && c.TargetOffset > 0 {
-		q.From-- // also read the last acknowledged record, to check that the target's log still has it
+	if checkpoint.Opened && checkpoint.TargetOffset > 0 {
+		query.From-- // also read the last acknowledged record, to check that the target's log still has it
 	}
 	if m.readLog {
-		q.Kind = offsets.QueryLog
+		query.Kind = offsets.QueryLog
 	}
-	return q, due
+	return query, due
 }
 
 // AwaitsLateWrites reports whether a lane without a producer ID must wait, because the target may still append a batch
@@ -120,48 +120,48 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 
 // querySucceeded compares the target's producer state with the checkpoint. The cases that can show data loss come first,
 // because the sequence alone can look right on a target that has lost records (see storedBeforeCheckpoint).
-func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult) Decision {
-	c := &v.Checkpoint
+func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.QueryResult) Decision {
+	checkpoint := &view.Checkpoint
 	fromLog := m.readLog
 	m.readLog = false
 	m.contact = m.queryStarted
-	m.errs.rejected.verify(r)
-	if r.Known {
-		m.timestamp = r.Timestamp
+	m.errs.rejected.verify(result)
+	if result.Known {
+		m.timestamp = result.Timestamp
 	}
-	sameEpoch := r.Known && r.Epoch == c.ProducerEpoch
-	if v.Incomplete && !sameEpoch {
+	sameEpoch := result.Known && result.Epoch == checkpoint.ProducerEpoch
+	if view.Incomplete && !sameEpoch {
 		// The lane freed some records because an earlier query found them on the target. The target no longer reports
 		// those records, so they must be fetched again.
-		v.discard()
+		view.discard()
 	}
 	switch {
-	case r.TopicID != c.TargetTopicID && !r.TopicID.IsZero() && !c.TargetTopicID.IsZero():
+	case result.TopicID != checkpoint.TargetTopicID && !result.TopicID.IsZero() && !checkpoint.TargetTopicID.IsZero():
 		return m.suspectLoss(now, CodeTopicID, fmt.Sprintf(
-			"the target topic was recreated: its ID is %s, but the checkpoint has %s", r.TopicID, c.TargetTopicID))
-	case !c.Idempotent(): // the end offset can show data loss, but not which records after the checkpoint are stored
-		m.expected = c.Sequence
-		if r.End < c.TargetOffset {
-			return m.endsTooEarly(now, c, r)
+			"the target topic was recreated: its ID is %s, but the checkpoint has %s", result.TopicID, checkpoint.TargetTopicID))
+	case !checkpoint.Idempotent(): // the end offset can show data loss, but not which records after the checkpoint are stored
+		m.expected = checkpoint.Sequence
+		if result.End < checkpoint.TargetOffset {
+			return m.endsTooEarly(now, checkpoint, result)
 		}
 		return m.BeginConfirm(now)
-	case sameEpoch && storedBeforeCheckpoint(c, r):
+	case sameEpoch && storedBeforeCheckpoint(checkpoint, result):
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target may have lost records: it stored a new batch below offset %d, although it had already acknowledged all records below that offset", c.TargetOffset))
-	case sameEpoch && m.cfg.Markers && !r.Read && !m.logDenied && mayHaveMarkers(c, r):
+			"the target may have lost records: it stored a new batch below offset %d, although it had already acknowledged all records below that offset", checkpoint.TargetOffset))
+	case sameEpoch && m.cfg.Markers && !result.Read && !m.logDenied && mayHaveMarkers(checkpoint, result):
 		m.readLog = true // the offset map needs the position of each marker
 		return Decision{}
 	case sameEpoch:
-		return m.sequenceFound(now, v, r)
-	case r.Known && r.Epoch > c.ProducerEpoch: // this may be temporary: an unreplicated epoch bump is lost if the leader fails
+		return m.sequenceFound(now, view, result)
+	case result.Known && result.Epoch > checkpoint.ProducerEpoch: // this may be temporary: an unreplicated epoch bump is lost if the leader fails
 		d := m.suspectLoss(now, CodeFenced, fmt.Sprintf("another owner began producer epoch %d, and the checkpoint has %d; "+
-			"if the checkpoint is from a backup, run %s", r.Epoch, c.ProducerEpoch, route.ResetCommand(m.cfg.Route, c.Partition, "target")))
+			"if the checkpoint is from a backup, run %s", result.Epoch, checkpoint.ProducerEpoch, route.ResetCommand(m.cfg.Route, checkpoint.Partition, "target")))
 		d.ReloadCheckpoint = true
 		return d
 	case fromLog:
-		return m.sequenceNotFound(now, c, r)
-	case !c.Opened && c.Sequence == 0 && r.End == c.TargetOffset: // nothing was ever stored in this epoch
-		m.expected = c.Sequence
+		return m.sequenceNotFound(now, checkpoint, result)
+	case !checkpoint.Opened && checkpoint.Sequence == 0 && result.End == checkpoint.TargetOffset: // nothing was ever stored in this epoch
+		m.expected = checkpoint.Sequence
 		return m.BeginConfirm(now)
 	}
 	// DescribeProducers (KIP-664) shows only the broker's producer state, which can expire while the log still has the
@@ -187,12 +187,12 @@ func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.QueryResult) bool 
 }
 
 // sequenceFound handles a result that has the last sequence of the checkpoint's producer epoch.
-func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) Decision {
-	c := &v.Checkpoint
-	next := offsets.Plus(r.Last, 1)
-	if offsets.Ahead(c.Sequence, next) < 0 {
+func (m *Machine) sequenceFound(now time.Time, view *View, result *offsets.QueryResult) Decision {
+	checkpoint := &view.Checkpoint
+	next := offsets.Plus(result.Last, 1)
+	if offsets.Ahead(checkpoint.Sequence, next) < 0 {
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target expects sequence number %d next, but it had already acknowledged all sequence numbers below %d", next, c.Sequence))
+			"the target expects sequence number %d next, but it had already acknowledged all sequence numbers below %d", next, checkpoint.Sequence))
 	}
 	m.errs.lossSince = time.Time{}
 	if next != m.expected { // the target has another last batch, so the attempts with the previous one no longer count
@@ -203,22 +203,22 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	// If only the log shows the producer ID, the broker has no state for it and cannot recognize a duplicate. Resending the
 	// last batch would then store it twice. The same is true if the ID may expire before the resent batch arrives.
 	m.last = lastBatch{
-		result:  *r,
-		trimmed: r.Start > max(c.TargetOffset, 0),
-		dropped: offsets.Run{From: r.Stored.From},
-		expired: r.FromLogOnly || r.After > 0 && m.MayExpire(now, r.Timestamp),
+		result:  *result,
+		trimmed: result.Start > max(checkpoint.TargetOffset, 0),
+		dropped: offsets.Run{From: result.Stored.From},
+		expired: result.FromLogOnly || result.After > 0 && m.MayExpire(now, result.Timestamp),
 	}
 	m.noResend = m.noResend || m.last.expired
 	if m.last.visible() {
 		m.errs.logReads = 0
 	}
-	if v.Incomplete && m.StoredFrom(v.Head) < 0 {
-		v.discard() // the target has lost records that were already freed from the queue, so fetch them again
+	if view.Incomplete && m.StoredFrom(view.Head) < 0 {
+		view.discard() // the target has lost records that were already freed from the queue, so fetch them again
 	}
-	if next == c.Sequence {
+	if next == checkpoint.Sequence {
 		return m.BeginConfirm(now)
 	}
-	return m.beginReconcile(now, c, r)
+	return m.beginReconcile(now, checkpoint, result)
 }
 
 // beginReconcile enters the state Reconciling, unless the target's log must be read first.
@@ -244,22 +244,22 @@ func (m *Machine) beginReconcile(now time.Time, c *offsets.Checkpoint, r *offset
 
 // sequenceNotFound handles a query that found no batch of the checkpoint's producer epoch. Neither the broker's
 // producer state nor the target's log after the checkpoint has such a batch.
-func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
+func (m *Machine) sequenceNotFound(now time.Time, checkpoint *offsets.Checkpoint, result *offsets.QueryResult) Decision {
 	switch {
-	case r.End < c.TargetOffset:
-		return m.endsTooEarly(now, c, r)
-	case c.Opened && r.Replaced:
+	case result.End < checkpoint.TargetOffset:
+		return m.endsTooEarly(now, checkpoint, result)
+	case checkpoint.Opened && result.Replaced:
 		// The log is long enough, but another producer's records have taken the place of the lost records.
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target's record at offset %d differs from the record that was acknowledged at that offset", c.TargetOffset-1))
-	case c.TargetOffset < 0 && m.knownToAllReplicas(now, c):
+			"the target's record at offset %d differs from the record that was acknowledged at that offset", checkpoint.TargetOffset-1))
+	case checkpoint.TargetOffset < 0 && m.knownToAllReplicas(now, checkpoint):
 		// The checkpoint has no target offset to check. But a recent batch was replicated, so every replica that a clean
 		// election can choose must know the producer ID.
 		return m.suspectLoss(now, CodeTargetLost, "the target no longer knows the producer ID")
 	}
-	m.expected = c.Sequence
+	m.expected = checkpoint.Sequence
 	d := m.BeginConfirm(now)
-	d.DuplicatesPossible = c.Opened && r.Start > c.TargetOffset && c.TargetOffset >= 0 // retention has deleted the target records that would show what was stored
+	d.DuplicatesPossible = checkpoint.Opened && result.Start > checkpoint.TargetOffset && checkpoint.TargetOffset >= 0 // retention has deleted the target records that would show what was stored
 	return d
 }
 

@@ -64,7 +64,7 @@ func (c Config) Validate() error {
 // Validate returns an error that lists every invalid limit.
 func (l Limits) Validate() error {
 	var errs []error
-	for _, n := range []struct {
+	for _, limit := range []struct {
 		key  string
 		got  int64
 		most int64
@@ -76,10 +76,10 @@ func (l Limits) Validate() error {
 		{"overflow_deactivation_threshold", int64(l.OverflowDeactivationThreshold), 100},
 	} {
 		switch {
-		case n.got < 0:
-			errs = append(errs, fmt.Errorf(`%s "%d": must not be negative`, n.key, n.got))
-		case n.most > 0 && n.got > n.most:
-			errs = append(errs, fmt.Errorf(`%s "%d": must be at most %d`, n.key, n.got, n.most))
+		case limit.got < 0:
+			errs = append(errs, fmt.Errorf(`%s "%d": must not be negative`, limit.key, limit.got))
+		case limit.most > 0 && limit.got > limit.most:
+			errs = append(errs, fmt.Errorf(`%s "%d": must be at most %d`, limit.key, limit.got, limit.most))
 		}
 	}
 	if l.AvgItemSize < 1 {

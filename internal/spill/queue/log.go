@@ -46,7 +46,7 @@ type openResult struct {
 // openLog opens the segments in a directory. It truncates an incomplete write that a crash left at the end. If the end
 // is corrupt, it copies the segment to the set-aside directory first.
 func openLog(dir, origin string, d *disk) (*log, openResult, error) {
-	l := &log{
+	diskLog := &log{
 		dir:         dir,
 		origin:      origin,
 		disk:        d,
@@ -62,40 +62,40 @@ func openLog(dir, origin string, d *disk) (*log, openResult, error) {
 	foreign := 0
 	for i, base := range bases {
 		last := i == len(bases)-1
-		s, reason := scanSegment(l.path(base), origin, base, last)
+		seg, reason := scanSegment(diskLog.path(base), origin, base, last)
 		switch {
 		case reason == nil:
 		case !isCorrupt(reason):
-			return nil, found, fmt.Errorf("read %s: %w", l.path(base), reason)
+			return nil, found, fmt.Errorf("read %s: %w", diskLog.path(base), reason)
 		case foreign == i && (errors.Is(reason, errOrigin) || errors.Is(reason, errVersion)): // after a valid segment, these errors mean corruption
 			foreign++
 			found.foreign = fmt.Errorf("%s: %w", segmentName(base), reason)
-			s.corrupt = true
+			seg.corrupt = true
 		case last:
-			if err := l.truncateTail(s, reason, &found); err != nil {
+			if err := diskLog.truncateTail(seg, reason, &found); err != nil {
 				return nil, found, err
 			}
 		default:
-			s.corrupt = true
+			seg.corrupt = true
 		}
-		l.segments = append(l.segments, s)
+		diskLog.segments = append(diskLog.segments, seg)
 	}
 	if foreign < len(bases) {
 		found.foreign = nil
 	}
-	if err := l.dropEmptyTail(&found); err != nil {
+	if err := diskLog.dropEmptyTail(&found); err != nil {
 		return nil, found, err
 	}
-	if n := len(l.segments); n > 0 {
-		l.written = l.segments[n-1].next
-		l.safe = l.written
+	if n := len(diskLog.segments); n > 0 {
+		diskLog.written = diskLog.segments[n-1].next
+		diskLog.safe = diskLog.written
 	}
-	for i := 1; i < len(l.segments); i++ {
-		if l.segments[i-1].next > l.segments[i].base {
-			found.foreign = fmt.Errorf("%s: %w", segmentName(l.segments[i].base), errIndex)
+	for i := 1; i < len(diskLog.segments); i++ {
+		if diskLog.segments[i-1].next > diskLog.segments[i].base {
+			found.foreign = fmt.Errorf("%s: %w", segmentName(diskLog.segments[i].base), errIndex)
 		}
 	}
-	return l, found, nil
+	return diskLog, found, nil
 }
 
 // isCorrupt reports whether err is caused by the file's contents rather than by an I/O error.
@@ -104,8 +104,8 @@ func isCorrupt(err error) bool {
 }
 
 // truncateTail truncates the last segment after its last readable frame.
-func (l *log) truncateTail(s segment, reason error, found *openResult) error {
-	path := l.path(s.base)
+func (l *log) truncateTail(seg segment, reason error, found *openResult) error {
+	path := l.path(seg.base)
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -113,8 +113,8 @@ func (l *log) truncateTail(s segment, reason error, found *openResult) error {
 	if !errors.Is(reason, errTruncated) {
 		found.corrupt = append(found.corrupt, Corruption{
 			Path:   path,
-			Bytes:  s.end,
-			First:  s.next,
+			Bytes:  seg.end,
+			First:  seg.next,
 			Next:   route.NoOffset,
 			Reason: reason.Error(),
 		})
@@ -122,10 +122,10 @@ func (l *log) truncateTail(s segment, reason error, found *openResult) error {
 			return err
 		}
 	}
-	if err := os.Truncate(path, s.end); err != nil {
+	if err := os.Truncate(path, seg.end); err != nil {
 		return err
 	}
-	l.disk.free(info.Size() - s.end)
+	l.disk.free(info.Size() - seg.end)
 	return l.disk.syncPath(path)
 }
 
@@ -159,11 +159,11 @@ func (l *log) path(base route.Offset) string { return filepath.Join(l.dir, segme
 func (l *log) append(items []Item, segmentBytes int64) error {
 	scratch, _ := l.disk.scratch.Get().(*[]byte) // the pool holds no other type
 	defer l.disk.scratch.Put(scratch)
-	b, err := appendFrame((*scratch)[:0], items)
+	buf, err := appendFrame((*scratch)[:0], items)
 	if err != nil {
 		return err
 	}
-	*scratch = b
+	*scratch = buf
 	first := items[0].First
 	next := items[len(items)-1].Next
 	l.mu.Lock()
@@ -173,7 +173,7 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 	if n := len(l.segments); n > 0 {
 		last = l.segments[n-1]
 	}
-	end := last.end + int64(len(b))
+	end := last.end + int64(len(buf))
 	fits := file != nil && !last.corrupt && l.written == first && end <= segmentBytes
 	l.appending = fits && broken == nil
 	l.mu.Unlock()
@@ -181,9 +181,9 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 		return broken
 	}
 	if !fits {
-		return l.startSegment(b, items)
+		return l.startSegment(buf, items)
 	}
-	err = l.write(file, b, last.end)
+	err = l.write(file, buf, last.end)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.appending = false
@@ -200,7 +200,7 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 }
 
 // startSegment writes a frame to a new segment.
-func (l *log) startSegment(b []byte, items []Item) error {
+func (l *log) startSegment(buf []byte, items []Item) error {
 	base := items[0].First
 	next := items[len(items)-1].Next
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
@@ -212,7 +212,7 @@ func (l *log) startSegment(b []byte, items []Item) error {
 	if err != nil {
 		return wrapFull(err)
 	}
-	if err := l.write(file, append(head, b...), 0); err != nil {
+	if err := l.write(file, append(head, buf...), 0); err != nil {
 		// The incomplete file is removed even if it cannot be closed.
 		return errors.Join(err, file.Close(), os.Remove(path))
 	}
@@ -226,7 +226,7 @@ func (l *log) startSegment(b []byte, items []Item) error {
 		base:  base,
 		next:  next,
 		items: int64(len(items)),
-		end:   int64(len(head) + len(b)),
+		end:   int64(len(head) + len(buf)),
 	})
 	l.dirtyLocked(file)
 	return nil

@@ -10,7 +10,7 @@ type metrics struct {
 	putRollbacks, takeRollbacks prometheus.Counter
 }
 
-func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics {
+func newMetrics(routeName string, reg prometheus.Registerer, store *Store) *metrics {
 	labels := prometheus.Labels{"route": routeName}
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels})
@@ -22,7 +22,7 @@ func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics 
 			ConstLabels: prometheus.Labels{"route": routeName, "place": location},
 		}, func() float64 {
 			n := 0
-			for _, q := range s.all() {
+			for _, q := range store.all() {
 				n += value(q.Stats())
 			}
 			return float64(n)
@@ -33,7 +33,7 @@ func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics 
 		Help:        "Spill queue transactions that were rolled back, by type.",
 		ConstLabels: labels,
 	}, []string{"transaction"})
-	m := &metrics{
+	created := &metrics{
 		reg:           reg,
 		putItems:      counter("causeway_spill_put_items_total", "Items added to the spill queues, in memory or on disk."),
 		takenItems:    counter("causeway_spill_taken_items_total", "Items removed from the spill queues after delivery."),
@@ -41,21 +41,21 @@ func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics 
 		putRollbacks:  rollbacks.WithLabelValues("put"),
 		takeRollbacks: rollbacks.WithLabelValues("take"),
 	}
-	m.collectors = []prometheus.Collector{
-		m.putItems, m.takenItems, m.lost, rollbacks,
+	created.collectors = []prometheus.Collector{
+		created.putItems, created.takenItems, created.lost, rollbacks,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name:        "causeway_spill_bytes",
 			Help:        "Total size of the spill files, including the corrupt or unusable files that the worker has moved to the directory set-aside.",
 			ConstLabels: labels,
-		}, func() float64 { return float64(s.Bytes()) }),
+		}, func() float64 { return float64(store.Bytes()) }),
 		items("memory", func(s Stats) int { return s.Memory }), items("disk", func(s Stats) int { return s.Overflow }),
 	}
 	if reg != nil {
-		for _, c := range m.collectors {
+		for _, c := range created.collectors {
 			reg.MustRegister(c)
 		}
 	}
-	return m
+	return created
 }
 
 // unregister removes the metrics from the registry.

@@ -27,26 +27,26 @@ type reader struct {
 	hold  Holder // the buffer that contains items
 }
 
-// seek positions the reader at the item that contains offset p. If that item is corrupt, seek or the next read reports
+// seek positions the reader at the item that contains offset offset. If that item is corrupt, seek or the next read reports
 // it.
-func (r *reader) seek(p route.Offset) error {
+func (r *reader) seek(offset route.Offset) error {
 	r.close()
-	s, ok := r.log.at(p)
+	s, ok := r.log.at(offset)
 	if !ok {
 		return io.EOF
 	}
 	if err := r.enter(s); err != nil {
 		return err
 	}
-	r.skip = p
-	for r.next < p && r.off < s.end {
+	r.skip = offset
+	for r.next < offset && r.off < s.end {
 		fr, err := readFrame(r.file, r.off, s.end, r.next)
 		switch {
 		case isCorrupt(err):
 			return nil // the next read reports the corruption
 		case err != nil:
 			return err
-		case fr.next > p:
+		case fr.next > offset:
 			return nil
 		}
 		r.pass(fr)
@@ -120,23 +120,23 @@ func (r *reader) load() error {
 	if !r.in {
 		return io.EOF
 	}
-	s, following := r.log.from(r.base)
+	seg, following := r.log.from(r.base)
 	switch {
-	case s != nil && r.off < s.end: // if s is nil, the segment was deleted because all of its items were already read
+	case seg != nil && r.off < seg.end: // if seg is nil, the segment was deleted because all of its items were already read
 	case following != nil:
 		return r.advance(*following)
 	default:
 		return io.EOF
 	}
 	if r.file == nil {
-		return r.skipRest(*s, os.ErrNotExist)
+		return r.skipRest(*seg, os.ErrNotExist)
 	}
-	fr, err := readFrame(r.file, r.off, s.end, r.next)
+	fr, err := readFrame(r.file, r.off, seg.end, r.next)
 	if err != nil {
 		if !isCorrupt(err) {
 			return err
 		}
-		return r.skipRest(*s, err) // the start of the next frame is unknown
+		return r.skipRest(*seg, err) // the start of the next frame is unknown
 	}
 	body, hold := r.alloc(int(fr.size))
 	items, err := readBody(r.file, r.off, fr, body)
@@ -145,9 +145,9 @@ func (r *reader) load() error {
 	}
 	switch {
 	case errors.Is(err, errTruncated):
-		return r.skipRest(*s, err)
+		return r.skipRest(*seg, err)
 	case isCorrupt(err):
-		r.log.markCorrupt(*s, r.off)
+		r.log.markCorrupt(*seg, r.off)
 		c := r.corruption(fr.next, int64(fr.items), err)
 		r.pass(fr)
 		return c

@@ -74,11 +74,11 @@ var (
 
 // readHeader validates the header of a file of the given size and returns the header's length. It returns errTruncated,
 // errHeader, errVersion, errOrigin or an I/O error.
-func readHeader(f io.ReaderAt, size int64, origin string, base route.Offset) (int64, error) {
+func readHeader(file io.ReaderAt, size int64, origin string, base route.Offset) (int64, error) {
 	want := encodeHeader(origin, base)
 	if size < int64(len(want)) {
 		started := make([]byte, size)
-		if _, err := f.ReadAt(started, 0); err != nil {
+		if _, err := file.ReadAt(started, 0); err != nil {
 			return 0, err
 		}
 		if bytes.HasPrefix(want, started) {
@@ -87,7 +87,7 @@ func readHeader(f io.ReaderAt, size int64, origin string, base route.Offset) (in
 		return 0, errHeader
 	}
 	fixed := make([]byte, headerFixed)
-	if _, err := f.ReadAt(fixed, 0); err != nil {
+	if _, err := file.ReadAt(fixed, 0); err != nil {
 		return 0, err
 	}
 	if string(fixed[:len(magic)]) != magic {
@@ -101,7 +101,7 @@ func readHeader(f io.ReaderAt, size int64, origin string, base route.Offset) (in
 		return 0, errHeader
 	}
 	head := make([]byte, length)
-	if _, err := f.ReadAt(head, 0); err != nil {
+	if _, err := file.ReadAt(head, 0); err != nil {
 		return 0, err
 	}
 	body := head[:length-4]
@@ -125,7 +125,7 @@ type frame struct {
 func (f frame) length() int64 { return frameFixed + f.size }
 
 // appendFrame encodes one or more contiguous items as a frame. It returns ErrTooLarge if they exceed maxFrame.
-func appendFrame(b []byte, items []Item) ([]byte, error) {
+func appendFrame(buf []byte, items []Item) ([]byte, error) {
 	size := int64(len(items)) * indexEntry
 	for _, i := range items {
 		size += int64(len(i.Data))
@@ -133,23 +133,23 @@ func appendFrame(b []byte, items []Item) ([]byte, error) {
 	if size > maxFrame {
 		return nil, fmt.Errorf("%w: %d bytes, and the limit is %d", ErrTooLarge, size, maxFrame)
 	}
-	start := len(b)
-	b = slices.Grow(b, int(frameFixed+size))[:start+frameFixed]
+	start := len(buf)
+	buf = slices.Grow(buf, int(frameFixed+size))[:start+frameFixed]
 	for _, i := range items {
-		b = binary.BigEndian.AppendUint64(b, uint64(i.Next))
-		b = binary.BigEndian.AppendUint32(b, uint32(len(i.Data)))
+		buf = binary.BigEndian.AppendUint64(buf, uint64(i.Next))
+		buf = binary.BigEndian.AppendUint32(buf, uint32(len(i.Data)))
 	}
 	for _, i := range items {
-		b = append(b, i.Data...)
+		buf = append(buf, i.Data...)
 	}
-	head := b[start:start:len(b)]
+	head := buf[start:start:len(buf)]
 	head = binary.BigEndian.AppendUint32(head, uint32(len(items)))
 	head = binary.BigEndian.AppendUint32(head, uint32(size))
 	head = binary.BigEndian.AppendUint64(head, uint64(items[0].First))
 	head = binary.BigEndian.AppendUint64(head, uint64(items[len(items)-1].Next))
-	head = binary.BigEndian.AppendUint32(head, sum(b[start+frameFixed:]))
+	head = binary.BigEndian.AppendUint32(head, sum(buf[start+frameFixed:]))
 	binary.BigEndian.AppendUint32(head, sum(head))
-	return b, nil
+	return buf, nil
 }
 
 // readFrame reads the frame header at the given byte position. The argument end is the size of the file. The argument
@@ -222,41 +222,41 @@ func parseBody(fr frame, body []byte) ([]Item, error) {
 // stopped, and is nil at the end of the file. If the argument "bodies" is true, scanSegment also validates the frame
 // bodies, and excludes corrupt frames at the end of the file.
 func scanSegment(path, origin string, base route.Offset, bodies bool) (segment, error) {
-	s := segment{base: base, next: base}
-	f, err := os.Open(path)
+	seg := segment{base: base, next: base}
+	file, err := os.Open(path)
 	if err != nil {
-		return s, err
+		return seg, err
 	}
-	defer f.Close()
-	info, err := f.Stat()
+	defer file.Close()
+	info, err := file.Stat()
 	if err != nil {
-		return s, err
+		return seg, err
 	}
-	if s.end, err = readHeader(f, info.Size(), origin, base); err != nil {
-		return s, err
+	if seg.end, err = readHeader(file, info.Size(), origin, base); err != nil {
+		return seg, err
 	}
-	valid := s
-	for s.end < info.Size() {
-		fr, err := readFrame(f, s.end, info.Size(), s.next)
+	valid := seg
+	for seg.end < info.Size() {
+		fr, err := readFrame(file, seg.end, info.Size(), seg.next)
 		if err != nil {
 			return valid, err
 		}
 		ok := true
 		if bodies {
-			_, err := readBody(f, s.end, fr, make([]byte, fr.size))
+			_, err := readBody(file, seg.end, fr, make([]byte, fr.size))
 			if err != nil && !isCorrupt(err) {
 				return valid, err
 			}
 			ok = err == nil
 		}
-		s.end = s.end + fr.length()
-		s.next = fr.next
-		s.items = s.items + int64(fr.items)
+		seg.end = seg.end + fr.length()
+		seg.next = fr.next
+		seg.items = seg.items + int64(fr.items)
 		if ok {
-			valid = s
+			valid = seg
 		}
 	}
-	if valid.end < s.end {
+	if valid.end < seg.end {
 		return valid, errBody
 	}
 	return valid, nil

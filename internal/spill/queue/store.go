@@ -59,7 +59,7 @@ type Store struct {
 }
 
 // Open opens the directory, and creates it if necessary. It fails if another process is using it.
-func Open(cfg Config, d Deps) (*Store, error) {
+func Open(cfg Config, deps Deps) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -74,33 +74,33 @@ func Open(cfg Config, d Deps) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, unlockDir(lock))
 	}
-	if d.Notify == nil {
-		d.Notify = func(Notice) {}
+	if deps.Notify == nil {
+		deps.Notify = func(Notice) {}
 	}
-	if d.Alloc == nil {
-		d.Alloc = func(n int) ([]byte, Holder) { return make([]byte, n), nil }
+	if deps.Alloc == nil {
+		deps.Alloc = func(n int) ([]byte, Holder) { return make([]byte, n), nil }
 	}
-	if d.Space == nil {
-		d.Space = slab.NewBudget(cfg.MaxBytes)
+	if deps.Space == nil {
+		deps.Space = slab.NewBudget(cfg.MaxBytes)
 	}
-	s := &Store{
+	store := &Store{
 		cfg:    cfg,
-		deps:   d,
-		disk:   newDisk(cfg.Dir, d.Space),
+		deps:   deps,
+		disk:   newDisk(cfg.Dir, deps.Space),
 		lock:   lock,
 		queues: map[route.Partition]*Queue{},
 		closed: map[route.Partition]int64{},
 	}
-	d.Space.Force(used)
-	held, err := s.Partitions()
+	deps.Space.Force(used)
+	held, err := store.Partitions()
 	if err != nil {
 		return nil, errors.Join(err, unlockDir(lock))
 	}
 	for _, p := range held {
-		s.measure(p)
+		store.measure(p)
 	}
-	s.metrics = newMetrics(d.Route, d.Registerer, s)
-	return s, nil
+	store.metrics = newMetrics(deps.Route, deps.Registerer, store)
+	return store, nil
 }
 
 // storeBytes returns the size of the files in the directory of a Store. It skips other subdirectories, because the
@@ -206,48 +206,48 @@ func (s *Store) dir(p route.Partition) string { return filepath.Join(s.cfg.Dir, 
 // The argument origin identifies the source log by cluster and topic ID. Existing files are moved to the set-aside
 // directory if they have a different origin, or if they start after the checkpoint. A notice reports the move. Queue
 // returns ErrBusy if the partition's queue is already open.
-func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Queue, error) {
+func (s *Store) Queue(partition route.Partition, origin string, from route.Offset) (*Queue, error) {
 	switch {
-	case p.Topic == "" || strings.ContainsAny(p.Topic, `/\`+"\x00") || p.Partition < 0:
-		return nil, fmt.Errorf("partition %q: not a valid directory name", p.String())
+	case partition.Topic == "" || strings.ContainsAny(partition.Topic, `/\`+"\x00") || partition.Partition < 0:
+		return nil, fmt.Errorf("partition %q: not a valid directory name", partition.String())
 	case len(origin) > math.MaxUint16:
 		return nil, fmt.Errorf("the identifier of the source cluster and topic has %d bytes, and the limit is %d", len(origin), math.MaxUint16)
 	case from < 0:
 		return nil, fmt.Errorf("offset %d: must not be negative", from)
 	}
-	q := &Queue{
+	queue := &Queue{
 		store:     s,
-		partition: p,
+		partition: partition,
 		limits:    s.cfg.Limits,
 		committed: from,
 		next:      from,
 		lost:      map[route.Offset]bool{},
 	}
 	s.mu.Lock()
-	if s.queues[p] != nil {
+	if s.queues[partition] != nil {
 		s.mu.Unlock()
-		return nil, fmt.Errorf("%s: %w", p, ErrBusy)
+		return nil, fmt.Errorf("%s: %w", partition, ErrBusy)
 	}
-	s.queues[p] = q
+	s.queues[partition] = queue
 	s.mu.Unlock()
-	if err := q.open(origin, from); err != nil {
-		s.remove(q)
-		return nil, fmt.Errorf("open the spill queue of %s: %w", p, err)
+	if err := queue.open(origin, from); err != nil {
+		s.remove(queue)
+		return nil, fmt.Errorf("open the spill queue of %s: %w", partition, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.closed, p)
-	return q, nil
+	delete(s.closed, partition)
+	return queue, nil
 }
 
 // open loads the existing files of the queue.
 func (q *Queue) open(origin string, from route.Offset) error {
 	dir := q.store.dir(q.partition)
-	l, found, err := openLog(dir, origin, q.store.disk)
+	diskLog, found, err := openLog(dir, origin, q.store.disk)
 	if err != nil {
 		return err
 	}
-	first, next := l.extent()
+	first, next := diskLog.extent()
 	reason := ""
 	switch {
 	case found.foreign != nil:
@@ -260,17 +260,17 @@ func (q *Queue) open(origin string, from route.Offset) error {
 			return err
 		}
 		q.notify(SetAside, first, next, dir, reason)
-		if l, _, err = openLog(dir, origin, q.store.disk); err != nil {
+		if diskLog, _, err = openLog(dir, origin, q.store.disk); err != nil {
 			return err
 		}
-		first, next = l.extent()
+		first, next = diskLog.extent()
 	} else {
 		for _, c := range found.corrupt {
 			q.notify(Corrupt, max(c.First, from), c.Next, c.Path, c.Reason)
 		}
 	}
 	if first != route.NoOffset && next > from {
-		r := reader{log: l, alloc: q.store.deps.Alloc}
+		r := reader{log: diskLog, alloc: q.store.deps.Alloc}
 		err := r.seek(from)
 		if c := (*Corruption)(nil); err != nil && !errors.As(err, &c) {
 			return err
@@ -281,7 +281,7 @@ func (q *Queue) open(origin string, from route.Offset) error {
 		q.started = true
 	}
 	q.mu.Lock() // from now on, Run may sync the log
-	q.log = l
+	q.log = diskLog
 	q.mu.Unlock()
 	return q.Trim(from)
 }
@@ -315,26 +315,26 @@ func (q *Queue) SetAside(reason string) error {
 
 // SetAside moves the files of a partition to the set-aside directory. It returns ErrBusy if the partition's queue is
 // open.
-func (s *Store) SetAside(p route.Partition, reason string) error {
+func (s *Store) SetAside(partition route.Partition, reason string) error {
 	s.mu.Lock()
-	open := s.queues[p] != nil
+	open := s.queues[partition] != nil
 	s.mu.Unlock()
 	if open {
-		return fmt.Errorf("%s: %w", p, ErrBusy)
+		return fmt.Errorf("%s: %w", partition, ErrBusy)
 	}
-	if held, err := s.Holds(p); err != nil || !held {
+	if held, err := s.Holds(partition); err != nil || !held {
 		return err
 	}
-	defer s.measure(p)
-	if err := s.disk.moveAside(s.dir(p)); err != nil {
+	defer s.measure(partition)
+	if err := s.disk.moveAside(s.dir(partition)); err != nil {
 		return err
 	}
 	s.deps.Notify(Notice{
 		Kind:      SetAside,
-		Partition: p,
+		Partition: partition,
 		First:     route.NoOffset,
 		Next:      route.NoOffset,
-		Path:      s.dir(p),
+		Path:      s.dir(partition),
 		Reason:    reason,
 	})
 	return nil

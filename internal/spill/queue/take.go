@@ -43,29 +43,29 @@ func (q *Queue) Take() (*Take, error) {
 func (t *Take) Next() (Item, error) {
 	t.moving.Lock()
 	defer t.moving.Unlock()
-	q := t.q
-	q.mu.Lock()
+	queue := t.q
+	queue.mu.Lock()
 	number := len(t.held)
 	switch {
-	case t.ended && q.closed:
-		q.mu.Unlock()
+	case t.ended && queue.closed:
+		queue.mu.Unlock()
 		return Item{}, ErrClosed
 	case t.ended:
-		q.mu.Unlock()
+		queue.mu.Unlock()
 		return Item{}, ErrEnded
-	case number >= q.order.all():
-		q.mu.Unlock()
+	case number >= queue.order.all():
+		queue.mu.Unlock()
 		return Item{}, ErrEmpty
 	}
-	if i, inMemory := q.order.locate(number); inMemory {
-		item := q.memory[i]
+	if i, inMemory := queue.order.locate(number); inMemory {
+		item := queue.memory[i]
 		item.retain()
 		t.takenLocked(item)
-		q.mu.Unlock()
+		queue.mu.Unlock()
 		return item, nil
 	}
 	at := t.at
-	q.mu.Unlock()
+	queue.mu.Unlock()
 	return t.nextOnDisk(at)
 }
 
@@ -144,35 +144,35 @@ func (t *Take) HasBuffered() bool {
 	return len(t.reader.items) > 0
 }
 
-// Commit removes the first n taken items from the queue and frees their memory. The transaction stays open. It returns
-// ErrEnded if the transaction has ended, and panics if fewer than n items are taken.
-func (t *Take) Commit(n int) error {
-	q := t.q
-	q.mu.Lock()
+// Commit removes the first count taken items from the queue and frees their memory. The transaction stays open. It returns
+// ErrEnded if the transaction has ended, and panics if fewer than count items are taken.
+func (t *Take) Commit(count int) error {
+	queue := t.q
+	queue.mu.Lock()
 	if t.ended {
-		q.mu.Unlock()
+		queue.mu.Unlock()
 		return ErrEnded
 	}
-	if n < 0 || n > len(t.held) {
-		q.mu.Unlock()
+	if count < 0 || count > len(t.held) {
+		queue.mu.Unlock()
 		panic("BUG: more items committed than were taken")
 	}
-	for _, item := range t.held[:n] {
-		if q.order.pop() {
-			q.dropLocked(0, 1)
+	for _, item := range t.held[:count] {
+		if queue.order.pop() {
+			queue.dropLocked(0, 1)
 		}
 		item.release()
-		q.committed = item.Next
+		queue.committed = item.Next
 	}
-	clear(t.held[:n])
-	t.held = t.held[n:]
-	q.maybeEndOverflowLocked()
-	committed := q.committed
-	drained := q.drainedLocked()
-	q.mu.Unlock()
-	q.store.metrics.takenItems.Add(float64(n))
+	clear(t.held[:count])
+	t.held = t.held[count:]
+	queue.maybeEndOverflowLocked()
+	committed := queue.committed
+	drained := queue.drainedLocked()
+	queue.mu.Unlock()
+	queue.store.metrics.takenItems.Add(float64(count))
 	if drained {
-		q.notify(Drained, route.NoOffset, committed, "", "")
+		queue.notify(Drained, route.NoOffset, committed, "", "")
 	}
 	return nil
 }
