@@ -46,6 +46,7 @@ func (m *alignmentMonitor) check(context.Context) {
 			diverged[part.source.Topic] = append(diverged[part.source.Topic], part)
 		}
 	}
+
 	for _, topic := range slices.Sorted(maps.Keys(diverged)) {
 		first := slices.MinFunc(diverged[topic], compareSources)
 		e := events.Of(first.source, events.OffsetsDiverged, events.Warning,
@@ -66,7 +67,8 @@ func (m *alignmentMonitor) check(context.Context) {
 func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string) {
 	switch {
 	case a.Target >= 0 && a.Target != a.Source && !a.Filling:
-		cause := cmp.Or(notPadded, "the target partition has a surplus marker, records from another producer or source partition, or records that were copied twice")
+		cause := cmp.Or(notPadded, "the target partition has a surplus marker, "+
+			"records from another producer or source partition, or records that were copied twice")
 		if a.Refusal != "" && a.Target < a.Source {
 			cause = strings.TrimPrefix(notPadded+"; "+a.Refusal, "; ")
 		}

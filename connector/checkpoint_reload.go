@@ -57,6 +57,7 @@ func (r *checkpointReloader) tick(ctx context.Context, now time.Time) {
 			r.due[p.source] = laneCheckpoint{p, at}
 		}
 	}
+
 	if len(r.remaining) == 0 && now.After(r.nextPass) {
 		r.remaining = slices.Collect(maps.Keys(r.table.parts))
 		r.nextPass = now.Add(r.interval)
@@ -68,6 +69,7 @@ func (r *checkpointReloader) tick(ctx context.Context, now time.Time) {
 			r.due[source] = laneCheckpoint{p, at}
 		}
 	}
+
 	r.remaining = r.remaining[n:]
 	r.table.mu.Unlock()
 	if len(r.due) == 0 {
@@ -98,6 +100,7 @@ func (r *checkpointReloader) reload(ctx context.Context, due map[route.Partition
 		}
 		return errors.Join(errs...)
 	}
+
 	var lost map[string]bool
 	if err == nil {
 		lost = r.lostTopics(ctx, due)

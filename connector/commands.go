@@ -63,6 +63,7 @@ func (c *Commands) Reset(ctx context.Context, source route.Partition, r Reset) e
 		c.table.mu.Unlock()
 		return fmt.Errorf("reset %s: %w", source, ErrBusy)
 	}
+
 	c.drainer.drainLocked(ctx, part)
 	c.table.mu.Unlock()
 	c.table.requestStart()
@@ -119,6 +120,7 @@ func (c *Commands) Configure(topic string, settings route.TopicSettings) {
 		c.table.updateSpillHoldLocked(p)
 	}
 	c.table.mu.Unlock()
+
 	c.limitTopic(topic)
 	for number := range was.Partitions {
 		if _, still := settings.Partitions[number]; !still {

@@ -161,7 +161,8 @@ func (c Config) mirror() mirror.Config {
 		if l.ByteCapacity > 0 {
 			free := l.ByteCapacity * int64(100-l.ByteCapacityBufferPercentage) / 100
 			cfg.LaneBytes = max(min(cfg.LaneBytes, free), minLaneBytes)
-			cfg.LaneBatches = min(cfg.LaneBatches, max(1, int(free/l.AvgItemSize))) // each batch counts as at least AvgItemSize bytes
+			// Each batch counts as at least AvgItemSize bytes.
+			cfg.LaneBatches = min(cfg.LaneBatches, max(1, int(free/l.AvgItemSize)))
 		}
 	}
 	return cfg

@@ -125,6 +125,7 @@ func (c *Connector) Run(ctx context.Context) error {
 			Message:  "delivery is at least once: records can be stored twice after a lost connection or a crash",
 		})
 	}
+
 	// Fetching and producing continue after ctx ends, because the partitions must still be drained.
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -181,7 +182,8 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 	var monitors sync.WaitGroup
 	every := func(interval time.Duration, check func(context.Context)) {
 		monitors.Go(func() {
-			// The checks of all routes tick at the same instants, so that an idle process wakes up only a few times a second.
+			// The checks of all routes tick at the same instants, so that an idle process wakes up only a few times a
+			// second.
 			grid := min(interval, reloadTick)
 			if backoff.Sleep(ctx, interval+grid-time.Duration(time.Now().UnixNano())%grid) {
 				backoff.Every(ctx, interval, func() { check(ctx) })

@@ -128,7 +128,8 @@ func (d *drainer) release(drain, commit context.Context, p *partition) error {
 	}
 	at := p.lane.Status().Acked
 	d.events.Emit(events.Of(p.source, events.DrainIncomplete, events.Warning,
-		"the partition stopped with batches in flight or before its checkpoint was committed").Range(at, at).Because(err.Error()))
+		"the partition stopped with batches in flight or before its checkpoint was committed").
+		Range(at, at).Because(err.Error()))
 	return storeFailureOf(err)
 }
 

@@ -83,6 +83,7 @@ func (b *laneBuilder) startLane(ctx context.Context, pair *topics.Pair, part *pa
 		wake = partSpill.Wake
 	}
 	lane := b.mirror.Add(plan, at, mirror.Wakers{Source: wake, Sink: slot.Wake})
+
 	b.table.mu.Lock()
 	// While the partition was being started, Offline may have removed it, or SetAgreement may have been called.
 	if b.table.parts[part.source] != part || len(b.table.mismatchLocked(pair.Mapping)) > 0 {
@@ -95,6 +96,7 @@ func (b *laneBuilder) startLane(ctx context.Context, pair *topics.Pair, part *pa
 		b.mirror.Remove(lane)
 		return
 	}
+
 	recovered := part.haltReported
 	part.mapping = pair.Mapping
 	part.state = running
@@ -120,6 +122,7 @@ func (b *laneBuilder) startLane(ctx context.Context, pair *topics.Pair, part *pa
 		b.drainer.drainLocked(ctx, part)
 	}
 	b.table.mu.Unlock()
+
 	b.waits.Signal(part.source.Topic) // the checkpoint may already satisfy a WaitCaughtUp
 	if recovered {
 		b.events.Emit(events.Of(part.source, events.PartitionRecovered, events.Info, "the partition is running again"))

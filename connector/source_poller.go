@@ -79,7 +79,9 @@ func (s *sourcePoller) lanesNotFetching() laneSet {
 // listEnds lists the source's last stable offsets if stable is true, and otherwise its log end offsets. It also
 // returns the metadata, which has the topic IDs. Partitions with an error are omitted; the status reports an
 // unreachable source.
-func (s *sourcePoller) listEnds(ctx context.Context, lanes laneSet, stable bool) (map[route.Partition]route.Offset, *wire.Metadata) {
+func (s *sourcePoller) listEnds(
+	ctx context.Context, lanes laneSet, stable bool,
+) (map[route.Partition]route.Offset, *wire.Metadata) {
 	if len(lanes) == 0 {
 		return nil, nil
 	}
@@ -101,6 +103,7 @@ func (s *sourcePoller) logOffsets(ctx context.Context) map[route.Partition]route
 		}
 	}
 	s.table.mu.Unlock()
+
 	extents := make(map[route.Partition]route.LogOffsets, len(lanes))
 	for p, lane := range lanes {
 		extents[p] = lane.SourceOffsets()

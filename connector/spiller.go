@@ -52,17 +52,21 @@ func (s *spiller) openQueue(part *partition, clusterID string, at offsets.Checkp
 	if partSpill := s.table.spillOf(part); partSpill != nil && partSpill.Origin() == origin {
 		return nil
 	}
+
 	s.closeQueue(part)
-	partSpill, err := s.manager.NewPartition(part.source, origin, s.mirror.RateLimiter(part.source), func() { s.fetchers.Wake(part.source) })
+	wake := func() { s.fetchers.Wake(part.source) }
+	partSpill, err := s.manager.NewPartition(part.source, origin, s.mirror.RateLimiter(part.source), wake)
 	if err != nil {
 		return fmt.Errorf("spill: %w", err)
 	}
+
 	s.table.mu.Lock()
 	assigned := s.table.parts[part.source] == part
 	if assigned {
 		part.spill = partSpill
 	}
 	s.table.mu.Unlock()
+
 	if !assigned { // Offline has removed the partition in the meantime
 		return partSpill.Close()
 	}
@@ -82,7 +86,8 @@ func (s *spiller) closeQueue(p *partition) {
 	}
 	s.fetchers.Remove(p.source)
 	if err := partSpill.Close(); err != nil {
-		s.log.Error("failed to close the spill queue on disk", "topic", p.source.Topic, "partition", p.source.Partition, "error", err)
+		s.log.Error("failed to close the spill queue on disk",
+			"topic", p.source.Topic, "partition", p.source.Partition, "error", err)
 	}
 }
 
@@ -116,6 +121,7 @@ func (s *spiller) spillWithoutLanes(ctx context.Context, parts []*partition, sou
 		return p.spill != nil || time.Since(p.since) < s.overflowTimeout || s.table.spillHeldLocked(p)
 	})
 	s.table.mu.Unlock()
+
 	if len(due) == 0 {
 		return
 	}
@@ -124,6 +130,7 @@ func (s *spiller) spillWithoutLanes(ctx context.Context, parts []*partition, sou
 	if err != nil || routeErr != nil || source.ClusterID != r.SourceCluster {
 		return // these errors are reported when the partitions start
 	}
+
 	for _, p := range due {
 		at, ok := stored[p.source]
 		topic, exists := source.Topics[p.source.Topic]
@@ -131,7 +138,8 @@ func (s *spiller) spillWithoutLanes(ctx context.Context, parts []*partition, sou
 			continue
 		}
 		if err := s.spillWithoutLane(p, r.SourceCluster, at); err != nil {
-			s.log.Error("failed to spill the partition to disk", "topic", p.source.Topic, "partition", p.source.Partition, "error", err)
+			s.log.Error("failed to spill the partition to disk",
+				"topic", p.source.Topic, "partition", p.source.Partition, "error", err)
 		}
 	}
 }

@@ -67,12 +67,14 @@ func (a *startAttempt) run(ctx context.Context) error {
 		a.starter.reporter.markFailed(a.parts, fmt.Errorf("source: %w", err))
 		return err
 	}
+
 	a.mapTopics(source)
 	if err := a.prepareTargets(ctx, source); err != nil {
 		a.starter.reporter.markFailed(a.parts, fmt.Errorf("target: %w", err))
 		a.starter.spiller.spillWithoutLanes(ctx, a.parts, source)
 		return err
 	}
+
 	a.starter.conflicts.CompareNew(ctx, a.pairs())
 
 	errs := make([]error, len(a.topics))
@@ -94,7 +96,9 @@ func (a *startAttempt) run(ctx context.Context) error {
 
 // supportedMetadata returns metadata, or an error if the cluster is too old. It also names a topic with which the
 // admin client of that cluster can connect.
-func supportedMetadata(ctx context.Context, of *clients.Set, names []string, check func(*wire.Metadata) error) (*wire.Metadata, error) {
+func supportedMetadata(
+	ctx context.Context, of *clients.Set, names []string, check func(*wire.Metadata) error,
+) (*wire.Metadata, error) {
 	meta, err := of.Data.Metadata(ctx, names...)
 	if err != nil {
 		return nil, err
@@ -133,12 +137,14 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	for _, t := range a.topics {
 		names = append(names, t.Mapping.Target)
 	}
+
 	slices.Sort(names)
 	names = slices.Compact(names)
 	target, err := supportedMetadata(ctx, a.starter.target, names, (*wire.Metadata).CheckTarget)
 	if err != nil {
 		return err
 	}
+
 	stored, err := a.starter.recovery.CheckClusters(ctx, source.ClusterID, target.ClusterID)
 	if err != nil {
 		return err
@@ -147,11 +153,13 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	oneCluster := wire.SameCluster(source, target)
 	for name, t := range a.topics {
 		if oneCluster && t.Mapping.Target == name {
-			a.exclude(name, status.SameCluster.Haltf("topic %s would be mirrored onto itself in cluster %s", name, source.ClusterID))
+			a.exclude(name, status.SameCluster.Haltf("topic %s would be mirrored onto itself in cluster %s",
+				name, source.ClusterID))
 		} else if err := target.Topics[t.Mapping.Target].Err; errclass.Of(err) == errclass.Authorization {
 			a.exclude(name, err) // the topic may exist, so it must not be treated as missing
 		}
 	}
+
 	ends := lineage.Identity{Source: source.ClusterID, Target: target.ClusterID, Producer: stored.ProducerID}
 	a.checkLoops(ctx, lineage.StepAdmit, ends)
 	if len(a.topics) == 0 {
@@ -192,8 +200,8 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	return nil
 }
 
-// joinTargets calls topics.Manager.Join for the topics that the route has not written yet, and removes those that must wait.
-// A topic with a readable checkpoint never waits, because Join needs the group coordinators and copying does not.
+// joinTargets calls topics.Manager.Join for the topics that the route has not written yet, and removes those that must
+// wait. A topic with a readable checkpoint never waits, because Join needs the group coordinators and copying does not.
 func (a *startAttempt) joinTargets(ctx context.Context) {
 	var parts []route.Partition
 	for _, t := range a.topics {
@@ -248,6 +256,7 @@ func (a *startAttempt) checkLoops(ctx context.Context, step lineage.Step, ends l
 			waiting[name] = sourcesOf(t.parts)
 		}
 	}
+
 	exempt := a.starter.loopCheck.Exempt(ctx, waiting)
 	for name, err := range a.starter.loops.Rejected() {
 		if a.topics[name] != nil {
@@ -255,6 +264,7 @@ func (a *startAttempt) checkLoops(ctx context.Context, step lineage.Step, ends l
 			delete(waiting, name)
 		}
 	}
+
 	a.starter.table.mu.Lock()
 	defer a.starter.table.mu.Unlock()
 	for name := range waiting {
@@ -290,7 +300,9 @@ func (a *startAttempt) claimTopics(ctx context.Context) error {
 		pair := ownership.Pair{Target: t.Mapping.Target, SourceID: t.Source.ID, TargetID: t.Target.ID}
 		claims[name] = ownership.Claim{Pair: pair, Partitions: int32(len(t.Source.Partitions))}
 	}
-	err := a.askOwners(ctx, func(ctx context.Context) (map[string]error, error) { return a.starter.owners.Claim(ctx, claims) })
+	err := a.askOwners(ctx, func(ctx context.Context) (map[string]error, error) {
+		return a.starter.owners.Claim(ctx, claims)
+	})
 	for name, t := range a.topics {
 		t.claim = claims[name]
 	}

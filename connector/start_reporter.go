@@ -54,6 +54,7 @@ func (r *startReporter) markFailed(parts []*partition, err error) {
 	}
 	var newlyHalted []*partition
 	changed := false
+
 	r.table.mu.Lock()
 	for _, p := range parts {
 		if next == halted && !p.haltReported {
@@ -69,11 +70,13 @@ func (r *startReporter) markFailed(parts []*partition, err error) {
 		r.table.updateSpillHoldLocked(p)
 	}
 	r.table.mu.Unlock()
+
 	_, loop := errors.AsType[*lineage.LoopError](err)
 	switch {
 	case len(newlyHalted) == 0:
 		if changed && !shutdown {
-			r.log.Warn("failed to start partitions; retrying", "partitions", len(parts), "first", parts[0].source.String(), "error", err)
+			r.log.Warn("failed to start partitions; retrying",
+				"partitions", len(parts), "first", parts[0].source.String(), "error", err)
 		}
 	case loop: // one event for the whole topic
 		r.events.Emit(events.Event{
@@ -122,7 +125,8 @@ func (r *startReporter) markSourceMissing(parts []*partition, cause error, now t
 			p.haltReported = true
 			r.table.mu.Unlock()
 			if was != stopped {
-				r.events.Emit(events.Of(p.source, events.TopicDeleted, events.Warning, mirror.ReasonDeleted).Because(err.Error()))
+				r.events.Emit(events.Of(p.source, events.TopicDeleted, events.Warning, mirror.ReasonDeleted).
+					Because(err.Error()))
 			}
 		}
 	}

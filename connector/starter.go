@@ -100,6 +100,7 @@ func (s *starter) newAttempt() *startAttempt {
 		}
 	}
 	s.table.mu.Unlock()
+
 	slices.SortFunc(attempt.parts, compareSources)
 	for _, p := range attempt.parts {
 		if attempt.topics[p.source.Topic] == nil {
@@ -120,6 +121,7 @@ func (s *starter) startTopic(ctx context.Context, topic *topicStart) error {
 		bySource[p.source] = p
 		inputs[i] = &p.resume
 	}
+
 	result, err := s.recovery.Resolve(ctx, &topic.Pair, inputs)
 	for _, failure := range result.Failures {
 		var parts []*partition
@@ -136,6 +138,7 @@ func (s *starter) startTopic(ctx context.Context, topic *topicStart) error {
 			s.reporter.markFailed(parts, failure.Err)
 		}
 	}
+
 	topic.parts = slices.SortedFunc(maps.Values(bySource), compareSources)
 	if err != nil {
 		return err
@@ -144,6 +147,7 @@ func (s *starter) startTopic(ctx context.Context, topic *topicStart) error {
 		at.Run = bySource[source].run
 		result.Checkpoints[source] = at
 	}
+
 	// Clear the Clean flag only after Resolve. Resolve reads the flag to find out whether the previous owner stopped
 	// cleanly, and emits events accordingly.
 	if err := s.claims.markInUse(ctx, result.Checkpoints); err != nil {
@@ -152,20 +156,26 @@ func (s *starter) startTopic(ctx context.Context, topic *topicStart) error {
 	if err := s.confirmOwner(ctx, topic); err != nil {
 		return err
 	}
+
 	for _, at := range result.Checkpoints {
 		if at.ProducerID < 0 && s.dropLoops {
-			return status.ConfigurationInvalid.Haltf("the setting \"loops: drop\" needs a producer ID: %s is written without a producer ID, so other routes cannot recognize its records", at.Partition)
+			return status.ConfigurationInvalid.Haltf(
+				"the setting \"loops: drop\" needs a producer ID: %s is written without a producer ID, "+
+					"so other routes cannot recognize its records", at.Partition)
 		}
 	}
+
 	if err := s.loopCheck.Announce(ctx, topic.Mapping.Source, result.ProducerIDs, result.NewProducerID); err != nil {
 		return err
 	}
 	if codec := topic.Configs["compression.type"]; codec != "" && codec != "producer" && len(topic.parts) > 0 {
-		s.log.Warn("target topic sets compression.type; the broker recompresses batches that use another codec", "topic", topic.Mapping.Target, "compression_type", codec)
+		s.log.Warn("target topic sets compression.type; the broker recompresses batches that use another codec",
+			"topic", topic.Mapping.Target, "compression_type", codec)
 	}
 	if err := s.openSpills(ctx, topic, result.Checkpoints); err != nil {
 		return err
 	}
+
 	for _, p := range topic.parts {
 		s.lanes.startLane(ctx, &topic.Pair, p, result.Checkpoints[p.source])
 	}

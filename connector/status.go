@@ -41,13 +41,15 @@ type Status struct {
 	loops          *lineage.Watch
 }
 
-// Partitions returns the facts and the conditions of the assigned partitions, sorted by topic and partition. It does no I/O.
+// Partitions returns the facts and the conditions of the assigned partitions, sorted by topic and partition. It does no
+// I/O.
 func (r *Status) Partitions() []status.Partition {
 	r.table.mu.Lock()
 	parts := slices.Collect(maps.Values(r.table.parts))
 	r.table.mu.Unlock()
 	slices.SortFunc(parts, compareSources) // sort the partitions first, because sorting the larger status values is slower
 	all := make([]status.Partition, len(parts))
+
 	r.table.mu.Lock()
 	for i, p := range parts {
 		all[i] = r.statusLocked(p)
@@ -61,7 +63,9 @@ func (r *Status) Partitions() []status.Partition {
 		report := &all[i]
 		// An at-least-once lane waits for its commits, which a quota delays. The worker reports a store that fails.
 		if stateThrottled.Code != "" && status.Has(report.Conditions, status.StateUnavailable) {
-			report.Conditions = slices.DeleteFunc(report.Conditions, func(one status.Condition) bool { return one.Code == status.StateUnavailable })
+			report.Conditions = slices.DeleteFunc(report.Conditions, func(one status.Condition) bool {
+				return one.Code == status.StateUnavailable
+			})
 			report.Copying = true
 		}
 		r.addSpill(report, parts[i])
@@ -75,7 +79,8 @@ func (r *Status) Partitions() []status.Partition {
 		if risk := r.conflicts.Risk(report.Topic); risk != "" {
 			report.Add(status.ConfigConflict, risk)
 		}
-		if throttled != "" && report.LagRecords != 0 && (report.Copying || status.Has(report.Conditions, status.PartitionNotStarted)) {
+		active := report.Copying || status.Has(report.Conditions, status.PartitionNotStarted)
+		if throttled != "" && report.LagRecords != 0 && active {
 			report.Add(status.Throttled, throttled)
 		}
 	}
@@ -136,7 +141,8 @@ func (r *Status) statusLocked(part *partition) (report status.Partition) {
 		switch {
 		case len(part.mismatch) > 0:
 			report.LastError = ""
-			report.Add(status.FingerprintMismatch, "process "+r.worker+" has another value of "+strings.Join(part.mismatch, ", "))
+			report.Add(status.FingerprintMismatch,
+				"process "+r.worker+" has another value of "+strings.Join(part.mismatch, ", "))
 		case part.state == stopped:
 			report.LastError = ""
 			report.Add(status.SourceTopicDeleted, part.reason)
@@ -164,8 +170,14 @@ func (r *Status) addPadding(report *status.Partition, paused bool) {
 	message := report.LastError
 	report.LastError = ""
 	if progress, ok := r.padder.Progress(report.Source(), time.Now()); ok {
-		report.Padding = &status.PaddingProgress{From: progress.From, Reached: progress.Reached, To: progress.To, SecondsRemaining: -1}
-		message = fmt.Sprintf("padded the target partition to offset %s of %s", human.Count(progress.Reached), human.Count(progress.To))
+		report.Padding = &status.PaddingProgress{
+			From:             progress.From,
+			Reached:          progress.Reached,
+			To:               progress.To,
+			SecondsRemaining: -1,
+		}
+		message = fmt.Sprintf("padded the target partition to offset %s of %s",
+			human.Count(progress.Reached), human.Count(progress.To))
 		switch {
 		case progress.Surveying:
 			message = "estimating the holes in the offsets of the compacted source partition"
@@ -237,7 +249,8 @@ func (r *Status) addFetchError(report *status.Partition) {
 		return
 	}
 	if slices.Contains([]string{"INCONSISTENT_TOPIC_ID", "UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION"}, failure.Code) {
-		report.LagRecords, report.LagBytes = -1, -1 // the known end offset may belong to a deleted topic
+		report.LagRecords = -1 // the known end offset may belong to a deleted topic
+		report.LagBytes = -1
 	}
 	if !r.lasting(failure.Since) {
 		return

@@ -97,7 +97,8 @@ func (t *partitionTable) activeLocked() (parts []*partition) {
 // or is reading a topic with a different topic ID.
 func (t *partitionTable) ackedOffsetLocked(source route.Partition, id route.TopicID) route.Offset {
 	if p := t.parts[source]; p != nil && p.lane != nil {
-		if s := p.lane.Status(); !s.SourceTopicID.Differs(id) { // otherwise the topic was recreated, and nothing is copied yet
+		// With another topic ID, the topic was recreated, and nothing is copied yet.
+		if s := p.lane.Status(); !s.SourceTopicID.Differs(id) {
 			return s.Acked
 		}
 	}
@@ -164,8 +165,8 @@ func (t *partitionTable) spillHeldLocked(p *partition) bool {
 	return t.suspended || p.state == halted || t.pausedLocked(p.source)
 }
 
-// updateSpillHoldLocked pauses or resumes a partition's fetching to disk, according to spillHeldLocked. Call it whenever the
-// result of spillHeldLocked may have changed.
+// updateSpillHoldLocked pauses or resumes a partition's fetching to disk, according to spillHeldLocked. Call it
+// whenever the result of spillHeldLocked may have changed.
 func (t *partitionTable) updateSpillHoldLocked(p *partition) {
 	if p.spill != nil {
 		p.spill.Hold(t.spillHeldLocked(p))

@@ -51,7 +51,9 @@ func (m *targetMonitor) checkTargets(ctx context.Context) {
 }
 
 // checkTargetChanges reports changed target topics, and restarts the partitions whose settings are now out of date.
-func (m *targetMonitor) checkTargetChanges(ctx context.Context, names []string, byTarget map[string][]*partition) (*wire.Metadata, error) {
+func (m *targetMonitor) checkTargetChanges(
+	ctx context.Context, names []string, byTarget map[string][]*partition,
+) (*wire.Metadata, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	target, err := m.target.Metadata(ctx, names...)
@@ -60,7 +62,8 @@ func (m *targetMonitor) checkTargetChanges(ctx context.Context, names []string, 
 	}
 	configs := m.topics.WatchedConfigs(ctx, names) // configs that cannot be read count as unchanged
 	for _, name := range names {
-		if now := topics.NewSnapshot(target.Topics[name], configs[name]); now.Partitions > 0 { // a missing topic is handled by checkTargetLoss
+		// A missing topic is handled by checkTargetLoss.
+		if now := topics.NewSnapshot(target.Topics[name], configs[name]); now.Partitions > 0 {
 			sources := topicsOf(slices.Values(sourcesOf(byTarget[name])))
 			m.restartOutdated(ctx, byTarget[name], sources, now)
 			m.topics.ReportChanges(ctx, name, sources, now)
@@ -139,6 +142,7 @@ func (m *targetMonitor) checkTargetLoss(ctx context.Context, target *wire.Metada
 		}
 	}
 	m.table.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for position, err := range m.loss.Compare(ctx, target, positions) {
@@ -168,6 +172,7 @@ func (m *targetMonitor) confirmNoLoss(ctx context.Context, sources []route.Parti
 		}
 	}
 	m.table.mu.Unlock()
+
 	positions = slices.DeleteFunc(positions, func(p recovery.AckedPosition) bool { return p.TargetEnd <= 0 })
 	if len(positions) == 0 {
 		return nil
@@ -175,6 +180,7 @@ func (m *targetMonitor) confirmNoLoss(ctx context.Context, sources []route.Parti
 	for i := range positions {
 		targets[positions[i].Target.Topic] = true
 	}
+
 	target, err := m.target.Metadata(ctx, slices.Collect(maps.Keys(targets))...)
 	if err != nil {
 		return fmt.Errorf("target: %w", err)
@@ -226,6 +232,7 @@ func (m *targetMonitor) checkSizeLimits(ctx context.Context) {
 		}
 	}
 	m.table.mu.Unlock()
+
 	if len(byTarget) == 0 {
 		return
 	}

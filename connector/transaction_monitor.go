@@ -76,6 +76,7 @@ func (m *transactionMonitor) update(extents map[route.Partition]route.LogOffsets
 		}
 		after[p] = t
 	}
+
 	m.mu.Lock()
 	m.open = after
 	m.mu.Unlock()

@@ -59,6 +59,7 @@ func (t *Translator) Translate(ctx context.Context, source route.Partition, at r
 	if err != nil {
 		return out, fmt.Errorf("load checkpoint: %w", err)
 	}
+
 	from, found := stored[source]
 	t.table.mu.Lock()
 	p := t.table.parts[source]
@@ -68,6 +69,7 @@ func (t *Translator) Translate(ctx context.Context, source route.Partition, at r
 		reason = t.status.inactiveReasonLocked(p)
 	}
 	t.table.mu.Unlock()
+
 	switch {
 	case reason != "":
 		out.Reason = reason
@@ -77,6 +79,7 @@ func (t *Translator) Translate(ctx context.Context, source route.Partition, at r
 	case !found:
 		from = offsets.Checkpoint{Partition: source, SourceOffset: route.NoOffset}
 	}
+
 	out.Target = route.Partition{Topic: t.handler.TargetName(source.Topic), Partition: from.TargetPartition()}
 	err = t.findTargetOffset(ctx, from, &out)
 	if rejected, ok := errors.AsType[*untranslatableError](err); ok {

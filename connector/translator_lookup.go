@@ -39,7 +39,8 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 		}
 	}
 	if mapped.Offset < l.target.Start && mapped.Reason == "" {
-		mapped.Reason = fmt.Sprintf("the target has deleted the record at offset %d; the result is its log start offset", mapped.Offset)
+		mapped.Reason = fmt.Sprintf("the target has deleted the record at offset %d; the result is its log start offset",
+			mapped.Offset)
 	}
 	out.TargetOffset = max(mapped.Offset, l.target.Start)
 	out.Exact = mapped.Reason == ""
@@ -154,7 +155,8 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	}
 	switch fit := l.fit(); {
 	case fit.Source == offsets.LogTruncated:
-		return false, untranslatable("the source was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
+		return false, untranslatable(
+			"the source was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
 			l.source.End, at.SourceOffset)
 	case fit.Target == offsets.LogTruncated:
 		return false, untranslatable("the target was truncated or recreated: its log ends at offset %d, "+
@@ -166,15 +168,18 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	case !at.Idempotent(): // no producer ID identifies the route's records, and the target may deny Read
 		return !at.TargetTopicID.IsZero(), nil
 	}
+
 	last, err := l.target.At(ctx, at.TargetOffset-1)
 	if err != nil {
 		return false, fmt.Errorf("target: %w", err)
 	}
 	switch {
-	case last.Cleaned, !at.Opened && last.ProducerID != at.ProducerID: // inconclusive: the record was compacted, or this route has not written any record yet
+	case last.Cleaned, !at.Opened && last.ProducerID != at.ProducerID:
+		// Inconclusive: the record was compacted, or this route has not written any record yet.
 		return !at.TargetTopicID.IsZero(), nil
 	case last.ProducerID != at.ProducerID:
-		return false, untranslatable("the target was truncated or recreated: the record at offset %d was not written by this route",
+		return false, untranslatable(
+			"the target was truncated or recreated: the record at offset %d was not written by this route",
 			at.TargetOffset-1)
 	}
 	return true, l.checkSource(ctx, last.Digest)
@@ -189,7 +194,8 @@ func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
 		return route.NoOffset, fmt.Errorf("target: %w", err)
 	}
 	if at < 0 {
-		return route.NoOffset, untranslatable("the checkpoint has no target offset, and the last copied record was not found on the target")
+		return route.NoOffset, untranslatable(
+			"the checkpoint has no target offset, and the last copied record was not found on the target")
 	}
 	return at + 1, nil
 }

@@ -43,6 +43,7 @@ func (w *Waiter) WaitCaughtUp(ctx context.Context, topic string, lag int64) (rem
 	if err != nil {
 		return 0, false, err
 	}
+
 	ok = true
 	for name, b := range backlogs {
 		w.waits.Wait(ctx, 0, func() bool { return b.count(lag) <= lag }, name)
@@ -50,6 +51,7 @@ func (w *Waiter) WaitCaughtUp(ctx context.Context, topic string, lag int64) (rem
 		remainingLag += remaining
 		ok = ok && remaining <= lag
 	}
+
 	if !ok {
 		return remainingLag, false, nil
 	}
@@ -92,12 +94,14 @@ func (w *Waiter) listBacklogs(ctx context.Context, names []string) (map[string]*
 		}
 		backlogs[topic] = &backlog{table: w.table, id: source.ID, ends: map[route.Partition]wire.ListedOffset{}}
 	}
+
 	// Wait for the log end offset, not the last stable offset, because an open transaction also blocks the committed
 	// records after it.
 	ends, err := w.source.ListOffsets(ctx, leaders, wire.AtEnd, false)
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
+
 	for p, end := range ends {
 		if end.Err != nil { // an unknown end offset must not count as reached
 			return nil, fmt.Errorf("source: list the log end offset of %s: %w", p, end.Err)

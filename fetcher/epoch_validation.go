@@ -68,6 +68,7 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 			LeaderEpoch:        d.at.LeaderEpoch,
 		})
 	}
+
 	ends, err := f.deps.Client.OffsetsForLeaderEpoch(ctx, leader, queries)
 	for _, check := range checks {
 		end, ok := ends[check.m.p]
@@ -101,7 +102,8 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 // cannotValidate reports whether err means that OffsetForLeaderEpoch will never succeed. Brokers before 2.0 do not
 // support the required version, and brokers before 2.3 require an ACL that only brokers normally have.
 func cannotValidate(err error) bool {
-	return errors.Is(err, wire.ErrUnsupported) || errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed)
+	return errors.Is(err, wire.ErrUnsupported) || errors.Is(err, kerr.ClusterAuthorizationFailed) ||
+		errors.Is(err, kerr.TopicAuthorizationFailed)
 }
 
 func (m *member) isValidated(p validation) bool {

@@ -188,6 +188,7 @@ func (id *LogIdentity) probed(sent probe, found evidence) probeResult {
 		id.state = probeLast // a retry finds the same difference again
 		return logRecreated
 	}
+
 	id.state = verified
 	id.justProbed = true
 	switch {

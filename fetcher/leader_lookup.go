@@ -43,7 +43,9 @@ func (r *router) lookup(m *member) lookupResult {
 	case !m.routing.id.IsZero() && !topic.ID.IsZero() && topic.ID != m.routing.id:
 		return lookupResult{kind: gone, err: kerr.InconsistentTopicID}
 	}
-	i, ok := slices.BinarySearchFunc(topic.Partitions, m.p.Partition, func(p wire.PartitionMetadata, n int32) int { return cmp.Compare(p.Partition, n) })
+	i, ok := slices.BinarySearchFunc(topic.Partitions, m.p.Partition, func(p wire.PartitionMetadata, n int32) int {
+		return cmp.Compare(p.Partition, n)
+	})
 	switch {
 	case !ok:
 		return lookupResult{kind: gone, err: kerr.UnknownTopicOrPartition}
@@ -91,6 +93,7 @@ func (r *router) assign(ctx context.Context, part *member, lookup lookupResult, 
 	if part.routing.waiting && part.routing.due.After(now) && !changed {
 		return // the same leader just returned an error, so wait for the backoff
 	}
+
 	broker := lookup.at.Leader
 	if part.routing.replica >= 0 {
 		if _, ok := r.brokers[part.routing.replica]; ok && now.Before(part.routing.replicaUntil) {
@@ -103,6 +106,7 @@ func (r *router) assign(ctx context.Context, part *member, lookup lookupResult, 
 	if !part.move(&placement{pair: p, leader: lookup.at.Leader, epoch: lookup.at.LeaderEpoch, id: lookup.id}) {
 		return
 	}
+
 	r.stopWaiting(part)
 	if part.routing.pair != p {
 		if part.routing.pair != nil {

@@ -30,8 +30,8 @@ func (p *progress) delay(elapsed, interval time.Duration) time.Duration {
 }
 
 const (
-	// partitionsPerLinger is the number of partitions of a broker for which the delay grows by Config.Linger. A broker reads
-	// every partition of a fetch session for each request, whether or not it has new records.
+	// partitionsPerLinger is the number of partitions of a broker for which the delay grows by Config.Linger. A broker
+	// reads every partition of a fetch session for each request, whether or not it has new records.
 	partitionsPerLinger = 500
 	// maxLinger limits that growth. It is below Config.ColdAfter, so that the delay does not make a partition look idle.
 	maxLinger = 500 * time.Millisecond

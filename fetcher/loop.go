@@ -294,6 +294,7 @@ func (l *loop) queryLane(partSlot *slot) {
 		l.drop(partSlot)
 		return
 	}
+
 	l.setPaused(partSlot, demand.maxBytes <= 0)
 	if partSlot.paused {
 		partSlot.m.identity.paused()
@@ -357,6 +358,7 @@ func (l *loop) fetch(ctx context.Context) {
 	if err != nil {
 		return // ctx has ended
 	}
+
 	req := l.request(int32(maxBytes), wait)
 	// A large response takes time on a slow network, so allow one RequestTimeout per MiB. The connection's own read
 	// deadline still detects a broker that sends nothing.

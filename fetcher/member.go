@@ -95,8 +95,8 @@ func (m *member) take(l *loop) bool {
 	return true
 }
 
-// steal is called after Wake. It moves an idle partition to fetchLoop, the fetch loop for active partitions. If the partition
-// now belongs to a different fetcher, steal forwards the wake-up to that fetcher and returns false.
+// steal is called after Wake. It moves an idle partition to fetchLoop, the fetch loop for active partitions. If the
+// partition now belongs to a different fetcher, steal forwards the wake-up to that fetcher and returns false.
 func (m *member) steal(fetchLoop *loop) bool {
 	m.call.Lock()
 	owner := m.owner.Load()

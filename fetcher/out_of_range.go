@@ -61,8 +61,10 @@ func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 		default:
 			rejected.m.recordFailure(kerr.OffsetOutOfRange.Message)
 			if err == nil && known && rejected.at.LeaderEpoch >= 0 && rejected.m.failures.Load() >= epochTries {
-				f.deps.Log.Warn("source leader does not know the leader epoch of the last fetched batch; continuing without the divergence check",
-					"topic", rejected.m.p.Topic, "partition", rejected.m.p.Partition, "offset", int64(rejected.at.Offset), "epoch", rejected.at.LeaderEpoch)
+				f.deps.Log.Warn("source leader does not know the leader epoch of the last fetched batch; "+
+					"continuing without the divergence check",
+					"topic", rejected.m.p.Topic, "partition", rejected.m.p.Partition, "offset", int64(rejected.at.Offset),
+					"epoch", rejected.at.LeaderEpoch)
 				rejected.m.omitEpoch(rejected.at)
 			}
 		}
@@ -76,7 +78,9 @@ const commitDelay = 2 * time.Second
 
 // findPurges returns the partitions whose application has purged the records at the fetch offset. It also returns the
 // partitions for which that is not known yet, with the error that their status shows.
-func (f *Fetchers) findPurges(ctx context.Context, ranges []outOfRange, ends *logEnds) (map[route.Partition]bool, map[route.Partition]*kerr.Error) {
+func (f *Fetchers) findPurges(
+	ctx context.Context, ranges []outOfRange, ends *logEnds,
+) (map[route.Partition]bool, map[route.Partition]*kerr.Error) {
 	starts := map[route.Partition]route.Offset{}
 	undecided := map[route.Partition]*kerr.Error{}
 	for _, r := range ranges {
@@ -87,12 +91,14 @@ func (f *Fetchers) findPurges(ctx context.Context, ranges []outOfRange, ends *lo
 			}
 		}
 	}
+
 	if len(starts) == 0 {
 		return nil, nil
 	}
 	purged, err := f.deps.Purged(ctx, starts)
 	if err != nil {
-		f.deps.Log.Warn("failed to read the committed offsets that show whether deleted source records were purged; retrying", "error", err)
+		f.deps.Log.Warn("failed to read the committed offsets that show whether deleted source records were purged; retrying",
+			"error", err)
 	}
 	for p := range starts {
 		if purged[p] {

@@ -67,8 +67,8 @@ func (b *mailbox) put(kind messageKind, m *member) {
 	notify(b.signal)
 }
 
-// urgent reports whether a queued message concerns a partition that no loop may be fetching. A partition that moves between
-// two loops is fetched all the time, and thousands of quiet partitions move constantly.
+// urgent reports whether a queued message concerns a partition that no loop may be fetching. A partition that moves
+// between two loops is fetched all the time, and thousands of quiet partitions move constantly.
 func (b *mailbox) urgent() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -15,7 +15,8 @@ import (
 // batch again. That fetch (a probe) is an ordinary partition entry with an earlier offset, so it needs no separate
 // request.
 
-var errRecreated = errors.New("the source topic was probably recreated: it no longer contains the fetched batches (the broker has no topic IDs)")
+var errRecreated = errors.New("the source topic was probably recreated: " +
+	"it no longer contains the fetched batches (the broker has no topic IDs)")
 
 func recreatedError() *route.PartitionError {
 	return &route.PartitionError{
@@ -96,6 +97,7 @@ func (l *loop) probed(partSlot *slot, rp *kmsg.FetchResponseTopicPartition, exte
 		}
 		return false
 	}
+
 	l.warm(partSlot, now)
 	result := part.identity.probed(partSlot.probe, found)
 	switch {

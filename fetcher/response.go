@@ -36,6 +36,7 @@ func (l *loop) handleResponse(ctx context.Context, resp *kmsg.FetchResponse, buf
 			l.handlePartition(sl, rp, buffer, now)
 		}
 	}
+
 	l.resize(buffer, resp.ThrottleMillis > 0)
 	if broughtData := l.lastData.Equal(now); broughtData && !l.hot {
 		l.warmWaiting(now)
@@ -64,7 +65,8 @@ func (l *loop) handleTopLevelError(ctx context.Context, code int16) {
 		// the topic.
 		l.f.router.post(routerMessage{kind: routeBrokerLost, broker: l.pair.broker})
 	default:
-		l.f.deps.Log.Debug("source broker rejected a Fetch request; retrying", "broker", l.pair.broker, "error", codeName(code))
+		l.f.deps.Log.Debug("source broker rejected a Fetch request; retrying",
+			"broker", l.pair.broker, "error", codeName(code))
 	}
 	_ = l.backoff.Wait(ctx) // fails only if ctx has ended
 }
@@ -82,6 +84,7 @@ func (l *loop) handlePartition(partSlot *slot, rp *kmsg.FetchResponseTopicPartit
 		l.drop(partSlot)
 		return
 	}
+
 	extent := route.LogOffsets{
 		Start:      route.Offset(rp.LogStartOffset),
 		LastStable: route.Offset(rp.LastStableOffset),
@@ -94,6 +97,7 @@ func (l *loop) handlePartition(partSlot *slot, rp *kmsg.FetchResponseTopicPartit
 	if !l.verify(partSlot, rp, extent, now) {
 		return
 	}
+
 	partSlot.m.recordSuccess()
 	changed := extent != partSlot.extent
 	partSlot.extent = extent
@@ -105,6 +109,7 @@ func (l *loop) handlePartition(partSlot *slot, rp *kmsg.FetchResponseTopicPartit
 		}
 		return
 	}
+
 	from := max(partSlot.sent.at.Offset, partSlot.probe.position)
 	end, err := l.filter(from, rp)
 	l.progress.batches += len(l.batches)
@@ -181,7 +186,8 @@ func (l *loop) handlePartitionError(partSlot *slot, code int16) {
 
 // reroute returns the partition to the router for a new metadata lookup.
 func (l *loop) reroute(s *slot, name string) {
-	l.f.deps.Log.Debug("fetch failed; refreshing partition metadata", "topic", s.p.Topic, "partition", s.p.Partition, "broker", l.pair.broker, "error", name)
+	l.f.deps.Log.Debug("fetch failed; refreshing partition metadata",
+		"topic", s.p.Topic, "partition", s.p.Partition, "broker", l.pair.broker, "error", name)
 	s.m.recordFailure(name)
 	if s.m.release(l) {
 		l.f.router.post(routerMessage{kind: routeStale, m: s.m})

@@ -296,6 +296,7 @@ func (r *router) refresh(ctx context.Context) bool {
 			topics = append(topics, t)
 		}
 	}
+
 	clear(r.pending)
 	if len(topics) == 0 {
 		return true
@@ -327,7 +328,9 @@ func (r *router) refresh(ctx context.Context) bool {
 	for _, t := range topics {
 		tm, ok := md.Topics[t]
 		if ok {
-			slices.SortFunc(tm.Partitions, func(a, b wire.PartitionMetadata) int { return cmp.Compare(a.Partition, b.Partition) })
+			slices.SortFunc(tm.Partitions, func(a, b wire.PartitionMetadata) int {
+				return cmp.Compare(a.Partition, b.Partition)
+			})
 			r.topics[t] = tm
 		} else {
 			delete(r.topics, t)

@@ -175,7 +175,8 @@ func (l *loop) forget(s *slot) {
 	t.TopicID = s.sent.id
 	t.Partitions = []int32{s.p.Partition}
 	req := l.session.req
-	if n := len(req.ForgottenTopics); n > 0 && req.ForgottenTopics[n-1].TopicID == t.TopicID && req.ForgottenTopics[n-1].Topic == t.Topic {
+	n := len(req.ForgottenTopics)
+	if n > 0 && req.ForgottenTopics[n-1].TopicID == t.TopicID && req.ForgottenTopics[n-1].Topic == t.Topic {
 		last := &req.ForgottenTopics[n-1]
 		last.Partitions = append(last.Partitions, s.p.Partition)
 	} else {

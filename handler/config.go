@@ -41,7 +41,8 @@ type Config struct {
 	// Overrides holds per-topic settings. Each key is the exact name of a source topic.
 	Overrides map[string]TopicConfig `yaml:"overrides" reload:"route worker controller"`
 
-	// Reversed is set for the reverse direction of a route. The names are then mapped from the route's target to its source.
+	// Reversed is set for the reverse direction of a route. The names are then mapped from the route's target to its
+	// source.
 	Reversed bool `yaml:"-"`
 }
 
@@ -141,6 +142,7 @@ func (c Config) Validate() error {
 			Reason: "must be " + Halt + " or " + Modulo,
 		})
 	}
+
 	errs = append(errs, validateMapping("mapping", c.Mapping))
 	for _, topic := range slices.Sorted(maps.Keys(c.Overrides)) {
 		if reason := invalidNameReason(topic); reason != "" {

@@ -82,7 +82,8 @@ func newMapping(cfg Config, source, target string) (*mapping, error) {
 	}
 	result.prefix, _, _ = strings.Cut(result.rename, "{topic}")
 	var errs []error
-	if reason := invalidTargetReason(result.renamed("x")); reason != "" && validateRename(pattern) == nil { // the pattern is valid, so a cluster name is invalid
+	if reason := invalidTargetReason(result.renamed("x")); reason != "" && validateRename(pattern) == nil {
+		// The pattern is valid, so a cluster name is invalid.
 		reason = fmt.Sprintf("expands to %q, which cannot produce a valid topic name: the result %s", result.rename, reason)
 		errs = append(errs, &ConfigError{Key: "rename", Value: pattern, Reason: reason})
 	}
@@ -235,7 +236,8 @@ type AlignmentError struct {
 
 // Error reports both partition counts and how to fix the mismatch.
 func (e *AlignmentError) Error() string {
-	return fmt.Sprintf("topic %s has %d partitions, target topic %s has %d: add partitions to %s until it has %d, or set partition_mismatch: %s",
+	return fmt.Sprintf("topic %s has %d partitions, target topic %s has %d: add partitions to %s until it has %d, "+
+		"or set partition_mismatch: %s",
 		e.Topic, e.SourcePartitions, e.Target, e.TargetPartitions, e.Target, e.SourcePartitions, Modulo)
 }
 

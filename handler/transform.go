@@ -88,6 +88,7 @@ func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 			Reason: "must be " + KeepTombstones + " or " + DropTombstones,
 		})
 	}
+
 	if cfg.Header == nil && cfg.Key == nil && cfg.Tombstones != DropTombstones {
 		errs = append(errs, &ConfigError{
 			Key:    configKey,

@@ -17,8 +17,9 @@ import (
 //     Otherwise the broker could append the old request after newer records.
 
 const (
-	reasonLeaseStalled = "waiting for the checkpoint store: with at-least-once delivery, a partition sends only while its checkpoints are committed"
-	reasonLateWrites   = "waiting until the target can no longer append the requests of the previous owner (at-least-once delivery)"
+	reasonLeaseStalled = "waiting for the checkpoint store: with at-least-once delivery, " +
+		"a partition sends only while its checkpoints are committed"
+	reasonLateWrites = "waiting until the target can no longer append the requests of the previous owner (at-least-once delivery)"
 )
 
 // onWire returns the producer fields of a batch header. Without a producer ID, the epoch and the sequence exist only in

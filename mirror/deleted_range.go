@@ -9,11 +9,11 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// A deleted range is a range of offsets that the source deleted before this worker fetched it. Its records are lost, and the
-// sequence numbers after it become ambiguous: a worker that fetched the records in time counts them, but a later worker
-// cannot. Within one producer epoch, the two workers would use the same sequence for different records. The lane
-// therefore stops at a deleted range, and waits until all earlier records are acknowledged. The connector then restarts the
-// partition after the deleted range, in a new producer epoch (ADR 13).
+// A deleted range is a range of offsets that the source deleted before this worker fetched it. Its records are lost,
+// and the sequence numbers after it become ambiguous: a worker that fetched the records in time counts them, but a
+// later worker cannot. Within one producer epoch, the two workers would use the same sequence for different records.
+// The lane therefore stops at a deleted range, and waits until all earlier records are acknowledged. The connector then
+// restarts the partition after the deleted range, in a new producer epoch (ADR 13).
 
 // truncatedLocked handles records that the source deleted before they were fetched. It stops fetching, reports the
 // deleted offsets, and applies the route.on.truncated policy. With every policy, the records that were fetched before
@@ -44,8 +44,8 @@ func (l *Lane) truncatedLocked(x route.LogOffsets, purged bool) {
 	l.skipDeletedRangeLocked()
 }
 
-// skipDeletedRangeLocked skips a range of records that the source has deleted. It does nothing until a query has shown which
-// records the target already has.
+// skipDeletedRangeLocked skips a range of records that the source has deleted. It does nothing until a query has shown
+// which records the target already has.
 //
 // The target may already have some of the deleted source records. The lane must then read the target's log to verify
 // that those records are replicated. The usual verification, resending a batch with acks=all, is impossible because the
@@ -56,6 +56,7 @@ func (l *Lane) skipDeletedRangeLocked() {
 	if l.in.deletedTo == 0 || l.pos.bumpRequested() || !l.in.allPrepared() || out.busy() {
 		return
 	}
+
 	stored := out.surplus()
 	lost := int64(l.in.deletedTo - l.in.position)
 	var bump EpochBump
@@ -83,6 +84,7 @@ func (l *Lane) skipDeletedRangeLocked() {
 	default: // earlier records are not acknowledged yet, or the target's last sequence is unknown
 		return
 	}
+
 	bump.Cause = RecordsDeleted
 	bump.At = checkpoint.SourceOffset
 	bump.Reason = l.report.skipNote(checkpoint.SourceOffset, bump.To)
@@ -100,10 +102,10 @@ func (r *reporter) skipNote(from, to route.Offset) string {
 	return fmt.Sprintf("offsets %d to %d were skipped: %s", from, to-1, events.SourceTruncated)
 }
 
-// countOverDeletedRangeLocked skips a range of deleted source records without bumping the producer epoch. It is used when the
-// deleted records, and some later records, have already been copied to the target. A new producer epoch would copy
-// those later records again. Instead, the producer sequence number is advanced by one for each deleted offset, so that
-// it matches the target.
+// countOverDeletedRangeLocked skips a range of deleted source records without bumping the producer epoch. It is used
+// when the deleted records, and some later records, have already been copied to the target. A new producer epoch would
+// copy those later records again. Instead, the producer sequence number is advanced by one for each deleted offset, so
+// that it matches the target.
 //
 // Some of the deleted source offsets may never have been copied, for example transaction markers and compacted or
 // filtered records. The lane then advances its sequence number too far, and sends some records that the target already

@@ -24,7 +24,8 @@ const (
 	CodeOutOfRange = "OFFSET_OUT_OF_RANGE"        // the fetch offset is outside the log
 	codeNoTopic    = "UNKNOWN_TOPIC_OR_PARTITION" // the topic or the partition does not exist
 	codeOtherTopic = "INCONSISTENT_TOPIC_ID"      // the topic has another ID, so it was recreated
-	codeDiverged   = "DIVERGING_EPOCH"            // the fetcher's code for a log that differs from the records already read (KIP-320)
+	// The fetcher's code for a log that differs from the records already read (KIP-320).
+	codeDiverged = "DIVERGING_EPOCH"
 )
 
 // Want returns the parameters of the partition's next fetch: the offset with its leader epoch, the generation number to
@@ -113,6 +114,7 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 		l.sourceRespondedLocked(now, extent)
 		return
 	}
+
 	before := len(in.entries)
 	bytes, records, looped := in.append(now, s, batches, next, l.plan.LoopFilter)
 	l.limiters.charge(records, bytes)
@@ -193,12 +195,14 @@ func (l *Lane) Fail(generation uint32, failure *route.PartitionError) {
 	if generation != l.in.generation || l.closingLocked() {
 		return
 	}
+
 	// A broker returns OFFSET_OUT_OF_RANGE at both ends of its log. Below the log start offset, the source has deleted
 	// records that were not copied yet. Above the log end offset, it has lost records that were already fetched.
 	if failure.Code == CodeOutOfRange && failure.LogOffsets.Start > l.in.position && failure.LogOffsets.Start >= 0 {
 		l.truncatedLocked(failure.LogOffsets, failure.Purged)
 		return
 	}
+
 	code := haltCode(failure)
 	if failure.Code == codeDiverged || failure.Code == CodeOutOfRange {
 		l.report.diverged(l.in.position, failure)
@@ -208,7 +212,8 @@ func (l *Lane) Fail(generation uint32, failure *route.PartitionError) {
 	if failure.Code == route.CodeTopicRecreated {
 		l.pos.requestBump(EpochBump{Cause: RecreatedWithoutID, Reason: failure.Error()})
 	}
-	if failure.Class == route.SourceChanged && (failure.Code == codeNoTopic || failure.Code == codeOtherTopic || failure.Code == route.CodeTopicRecreated) {
+	topicGone := failure.Code == codeNoTopic || failure.Code == codeOtherTopic || failure.Code == route.CodeTopicRecreated
+	if failure.Class == route.SourceChanged && topicGone {
 		l.in.forgetOffsets() // they belong to the deleted topic
 	}
 	if failure.Class == route.SourceChanged && failure.Code == codeNoTopic {
@@ -229,7 +234,8 @@ func (l *Lane) haltFetchingLocked(code status.Code, f *route.PartitionError) {
 	l.report.halted(l.pos.checkpoint.SourceOffset, f)
 }
 
-// applyDivergedPolicyLocked applies the route.on.diverged policy to the fetch error failure, and returns the error to report.
+// applyDivergedPolicyLocked applies the route.on.diverged policy to a fetch error, and returns the error to
+// report.
 func (l *Lane) applyDivergedPolicyLocked(failure *route.PartitionError) *route.PartitionError {
 	switch l.plan.On.Diverged {
 	case Recopy:
@@ -238,7 +244,8 @@ func (l *Lane) applyDivergedPolicyLocked(failure *route.PartitionError) *route.P
 		at, known := l.in.divergedAt(failure.Err)
 		if !known {
 			unknown := *failure
-			unknown.Err = fmt.Errorf("%w; cannot continue because the offset where the logs diverge is unknown; choose an offset with %s",
+			unknown.Err = fmt.Errorf(
+				"%w; cannot continue because the offset where the logs diverge is unknown; choose an offset with %s",
 				failure.Err, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "OFFSET"))
 			return &unknown
 		}
@@ -260,7 +267,8 @@ func (l *Lane) NeedsEndOffset() bool {
 	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.report.has(condDeleted) && (l.in.withheld || l.capacityLocked(now) == 0 || l.in.state == fetchRetrying || l.in.listedEndUnconfirmed())
+	return !l.report.has(condDeleted) &&
+		(l.in.withheld || l.capacityLocked(now) == 0 || l.in.state == fetchRetrying || l.in.listedEndUnconfirmed())
 }
 
 // SetListedEnd stores the source's end offset from a ListOffsets response: the last stable offset, or the high

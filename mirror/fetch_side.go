@@ -97,7 +97,9 @@ func newFetchSide(mem *laneMemory, at *offsets.Checkpoint, readUncommitted bool)
 // append queues the batches of a fetch response, and advances the position to next. It skips the batches that loops
 // identifies as copies; loops may be nil. It returns the number of bytes and records that it has queued, and the number
 // of records that it has skipped.
-func (in *fetchSide) append(now time.Time, buffer *slab.Slab, batches []batch.Batch, next route.Position, loops LoopFilter) (bytes, records, looped int64) {
+func (in *fetchSide) append(
+	now time.Time, buffer *slab.Slab, batches []batch.Batch, next route.Position, loops LoopFilter,
+) (bytes, records, looped int64) {
 	before := len(in.entries)
 	in.entries = slices.Grow(in.entries, len(batches))
 	for _, current := range batches {
@@ -127,12 +129,14 @@ func (in *fetchSide) append(now time.Time, buffer *slab.Slab, batches []batch.Ba
 		bytes += int64(len(current))
 		records += int64(current.Records())
 	}
+
 	if kept := len(in.entries) - before; kept > freeEntries {
 		buffer.Charge(int64(kept) * batch.PieceOverhead) // the entry of a tiny batch can be larger than the batch
 	}
 	if in.rejected.blocks(next.Offset) {
 		next = route.Position{Offset: in.rejected.first, LeaderEpoch: -1}
 	}
+
 	// The response can end with offsets that have nothing to copy, such as a transaction marker. They get an entry
 	// without a batch. Otherwise the checkpoint would stay before them, and the partition would always show a lag.
 	if next.Offset > in.position {
@@ -228,7 +232,8 @@ func (in *fetchSide) exhausted() bool {
 
 // idle reports whether the fetch side needs no periodic work.
 func (in *fetchSide) idle() bool {
-	return in.state == fetchHealthy && len(in.entries) == 0 && in.deletedTo == 0 && in.awaitCommit == 0 && in.rejected.err == nil
+	return in.state == fetchHealthy && len(in.entries) == 0 && in.deletedTo == 0 && in.awaitCommit == 0 &&
+		in.rejected.err == nil
 }
 
 // loopLookupTimeout is how long a producer ID lookup for replication loop detection may take before the partition is

@@ -34,7 +34,8 @@ type Plan struct {
 	SourceMarks func() route.LogMarks
 	// Shared is true if other source partitions may be copied to the same target partition.
 	Shared bool
-	// Align makes the lane fill offset gaps with abort markers, so that records keep their offsets. It needs a producer ID.
+	// Align makes the lane fill holes with abort markers, so that records keep their offsets. It needs a producer
+	// ID.
 	Align bool
 	// LoopFilter identifies the batches that the reverse route has written to the source. The lane skips those batches.
 	// LoopFilter is nil if there is no reverse route. If it is set, other producers are expected on the target.
@@ -244,6 +245,7 @@ func (l *Lane) setHold(h hold, on bool) {
 	if on == (l.holds&h != 0) {
 		return
 	}
+
 	l.holds ^= h
 	if on && h == holdPaused {
 		l.freeIfPausedLocked()
@@ -251,6 +253,7 @@ func (l *Lane) setHold(h hold, on bool) {
 	if l.holds != 0 {
 		return
 	}
+
 	switch l.out.state() {
 	case takeover.Replicating, takeover.Confirming, takeover.Reconciling:
 		if l.out.busy() { // a takeover cannot begin before the responses have arrived, which is what the state Failing is for
@@ -258,7 +261,8 @@ func (l *Lane) setHold(h hold, on bool) {
 		} else {
 			l.restartTakeoverLocked()
 		}
-	case takeover.Querying, takeover.Failing, takeover.Halted: // in these states the target is queried before the next batch anyway
+	case takeover.Querying, takeover.Failing, takeover.Halted:
+		// In these states the target is queried before the next batch anyway.
 	}
 	l.in.withheld = false
 	l.wake.Source()
@@ -266,7 +270,8 @@ func (l *Lane) setHold(h hold, on bool) {
 }
 
 // freeIfPausedLocked frees the batches of a paused lane once none is in flight, because a pause can last for days. The
-// lane fetches them again when it resumes. The batches before a deleted range stay, because the source has deleted their records.
+// lane fetches them again when it resumes. The batches before a deleted range stay, because the source has deleted
+// their records.
 func (l *Lane) freeIfPausedLocked() {
 	if l.holds&holdPaused != 0 && l.mem.held > 0 && !l.out.busy() && l.in.deletedTo == 0 {
 		l.merging.setBacklog(false)

@@ -53,7 +53,8 @@ type mergeRule struct {
 // accepted at any size, because it must be re-encoded anyway.
 func (r mergeRule) accepts(e *entry) bool {
 	b := e.batch
-	return len(b) > 0 && len(b) < r.maxBytes && e.first >= r.from && (len(b) < r.small || b.Magic() < 2 && b.Codec() == batch.None)
+	return len(b) > 0 && len(b) < r.maxBytes && e.first >= r.from &&
+		(len(b) < r.small || b.Magic() < 2 && b.Codec() == batch.None)
 }
 
 // group returns how many entries at the start of es are prepared together. The result is at least 1.

@@ -43,19 +43,32 @@ func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane) *
 	counter := func(name, help string, names ...string) *prometheus.CounterVec {
 		return factory.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels}, names)
 	}
+
 	reg.MustRegister(&gauges{
-		lanes:      lanes,
-		lag:        prometheus.NewDesc("causeway_lag_records", "Records up to the last stable offset that the target has not acknowledged.", []string{"topic", "partition"}, labels),
-		lagBytes:   prometheus.NewDesc("causeway_lag_bytes", "The lag in bytes, estimated from the mean record size. Absent until a record is copied.", []string{"topic", "partition"}, labels),
-		lagSeconds: prometheus.NewDesc("causeway_lag_seconds", "Time since this worker last saw the partition caught up with the source's end offset.", []string{"topic", "partition"}, labels),
-		commitAge:  prometheus.NewDesc("causeway_commit_age_seconds", "Age of the oldest acknowledged offset that is not yet in a stored checkpoint.", nil, labels),
+		lanes: lanes,
+		lag: prometheus.NewDesc("causeway_lag_records",
+			"Records up to the last stable offset that the target has not acknowledged.",
+			[]string{"topic", "partition"}, labels),
+		lagBytes: prometheus.NewDesc("causeway_lag_bytes",
+			"The lag in bytes, estimated from the mean record size. Absent until a record is copied.",
+			[]string{"topic", "partition"}, labels),
+		lagSeconds: prometheus.NewDesc("causeway_lag_seconds",
+			"Time since this worker last saw the partition caught up with the source's end offset.",
+			[]string{"topic", "partition"}, labels),
+		commitAge: prometheus.NewDesc("causeway_commit_age_seconds",
+			"Age of the oldest acknowledged offset that is not yet in a stored checkpoint.", nil, labels),
 	})
 	return &metrics{
-		records:  counter("causeway_records_total", "Records acknowledged by the target.", "topic"),
-		bytes:    counter("causeway_bytes_total", "Bytes of record batches acknowledged by the target, after compression.", "topic"),
-		batches:  counter("causeway_batches_total", "Batches acknowledged by the target, by path: raw (records unchanged) or rewrite (records re-encoded).", "topic", "path"),
-		skipped:  counter("causeway_skipped_records_total", "Source offsets that were not copied: source_truncated, oversized or refused.", "topic", "reason"),
-		returned: counter("causeway_returned_records_total", "Records dropped because they came from the target, counted at every fetch.", "topic"),
+		records: counter("causeway_records_total", "Records acknowledged by the target.", "topic"),
+		bytes: counter("causeway_bytes_total", "Bytes of record batches acknowledged by the target, after compression.",
+			"topic"),
+		batches: counter("causeway_batches_total",
+			"Batches acknowledged by the target, by path: raw (records unchanged) or rewrite (records re-encoded).",
+			"topic", "path"),
+		skipped: counter("causeway_skipped_records_total",
+			"Source offsets that were not copied: source_truncated, oversized or refused.", "topic", "reason"),
+		returned: counter("causeway_returned_records_total",
+			"Records dropped because they came from the target, counted at every fetch.", "topic"),
 		avoided: factory.NewCounter(prometheus.CounterOpts{
 			Name:        "causeway_duplicates_avoided_total",
 			ConstLabels: labels,

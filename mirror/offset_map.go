@@ -108,6 +108,7 @@ func (t *mapTracker) place(end route.Offset) {
 	default: // the target range also has records of another producer, or records that the source no longer has
 		t.placed.Cover(t.next, end, records)
 	}
+
 	if t.bumped && end > target {
 		t.bumped = false
 		t.firstCopy = target

@@ -90,6 +90,7 @@ func (l *Lane) handle(prep *preparer) {
 		l.in.handled = prep.out[i].next
 		l.in.handledEpoch = prep.out[i].epoch
 	}
+
 	l.out.ready = prep.producer.Sequence
 	if len(rest) > 0 { // these batches wait for memory, before any batches that were fetched in the meantime
 		detach(rest)
@@ -272,6 +273,7 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	for i := range es {
 		h.batches = append(h.batches, es[i].batch)
 	}
+
 	pieces, err := h.rewriter.Rewrite(h.batches, o)
 	if err != nil {
 		return err
@@ -300,7 +302,8 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 			runs:    piece.Runs,
 		}
 		item.next = min(item.next, es[from].next) // the leader epoch of the offsets between two source batches is unknown
-		if h.keepHoles {                          // the checkpoint must not pass a hole with the acknowledgement of the batch before it
+		if h.keepHoles {
+			// The checkpoint must not pass a hole with the acknowledgement of the batch before it.
 			item.next = piece.Last() + 1
 		} else if i == len(pieces)-1 && done == last.next {
 			item.next = last.next
@@ -311,6 +314,7 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 		h.queued += item.charged
 		h.ready(item)
 	}
+
 	if next := h.out[len(h.out)-1].next; next < done && done == last.next {
 		h.skip(next, last)
 	}

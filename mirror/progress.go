@@ -150,8 +150,8 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	return c, true
 }
 
-// handleCommitResult processes the result of committing checkpoint checkpoint. overtaken is true if the checkpoint store
-// rejected checkpoint because it conflicts with the stored checkpoint.
+// handleCommitResult processes the result of committing a checkpoint. overtaken is true if the checkpoint store
+// rejected it because it conflicts with the stored checkpoint.
 func (l *Lane) handleCommitResult(checkpoint offsets.Checkpoint, overtaken bool, err error) {
 	l.lock()
 	defer l.mu.Unlock()

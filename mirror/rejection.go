@@ -99,6 +99,7 @@ func (l *Lane) classifyFailureLocked(i uint64, failure *route.PartitionError) *r
 	if l.merging.unmerge(item, failure, kind != "") {
 		return failure
 	}
+
 	failure = l.splitLocked(item, failure)
 	if i < out.queue.head {
 		return failure // splitLocked has discarded the queue
@@ -117,7 +118,14 @@ func (l *Lane) classifyFailureLocked(i uint64, failure *route.PartitionError) *r
 	// For example, the topic's limit may have been lowered since. Those records must not be reported as skipped.
 	resent := out.state() == takeover.Confirming && out.takeover.StoredFrom(item.seq) > 0
 	if (policy == Skip || policy == DeadLetter) && !resent {
-		l.in.rejected = rejectedRange{first: item.first, next: item.next, single: item.single, epoch: item.epoch, kind: kind, err: failure}
+		l.in.rejected = rejectedRange{
+			first:  item.first,
+			next:   item.next,
+			single: item.single,
+			epoch:  item.epoch,
+			kind:   kind,
+			err:    failure,
+		}
 		if policy == DeadLetter && item.single {
 			l.in.rejected.record = bytes.Clone(item.batch)
 		}
@@ -174,7 +182,8 @@ func (l *Lane) splitLocked(e *entry, f *route.PartitionError) *route.PartitionEr
 	limit := tooLarge.MaxBatchBytes()
 	result := *f
 	if e.records == 1 || limit <= 0 || smallerLimit(l.out.splitBytes, limit) == l.out.splitBytes {
-		result.Err = fmt.Errorf("cannot send the batch at offset %d of source partition %s: %w", e.first, l.plan.Source, f.Err)
+		result.Err = fmt.Errorf("cannot send the batch at offset %d of source partition %s: %w",
+			e.first, l.plan.Source, f.Err)
 		return &result
 	}
 	result.Class = route.Busy
@@ -219,6 +228,7 @@ func explainRejection(plan *Plan, item *entry, failure *route.PartitionError) *r
 		cause = "a record failed the broker's validation, usually because it has no key and the topic is compacted"
 		fix = "check cleanup.policy of the target topic"
 	}
+
 	records := "the record"
 	if item.records > 1 {
 		records = fmt.Sprintf("the batch of %d records", item.records)

@@ -90,7 +90,8 @@ func (r *reporter) end(c condition) bool {
 func (r *reporter) halted(at route.Offset, f *route.PartitionError) {
 	r.lastError = f.Error()
 	if r.begin(condHalted) {
-		r.log.Emit(events.Of(r.source, events.PartitionHalted, events.Error, "partition halted").Range(at, at).Because(f.Error()))
+		r.log.Emit(events.Of(r.source, events.PartitionHalted, events.Error, "partition halted").
+			Range(at, at).Because(f.Error()))
 	}
 }
 
@@ -121,7 +122,8 @@ func (r *reporter) topicDeleted(policy Policy, f *route.PartitionError) {
 func (r *reporter) diverged(at route.Offset, f *route.PartitionError) {
 	if !r.has(condHalted) {
 		r.log.Emit(events.Of(r.source, events.SourceDiverged, events.Error,
-			"the source log has diverged: it no longer has records that were already read").Range(at, at).Because(f.Error()))
+			"the source log has diverged: it no longer has records that were already read").
+			Range(at, at).Because(f.Error()))
 	}
 }
 
@@ -132,9 +134,9 @@ func (r *reporter) truncated(deleted span) {
 		"the source deleted records before they were copied").Range(deleted.from, deleted.to-1))
 }
 
-// deletedRangeSkipped adds the known gap and emits the events for skipping a range of deleted source records. The argument stored
-// is the number of records that were already copied to the target, counted from the start of the range. Those records
-// take at least as many offsets, so the known gap starts after them.
+// deletedRangeSkipped adds the known gap and emits the events for skipping a range of deleted source records. The
+// argument stored is the number of records that were already copied to the target, counted from the start of the range.
+// Those records take at least as many offsets, so the known gap starts after them.
 //
 // Call deletedRangeSkipped only when the target has all records before the deleted range. Two workers can report different
 // ranges with the same end offset, and the latest event is then the valid one. For example, worker A may have fetched
@@ -149,12 +151,14 @@ func (r *reporter) deletedRangeSkipped(topic route.TopicID, deleted span, stored
 			To:      deleted.to,
 			Inexact: stored > 0,
 		})
-		r.log.Emit(events.Of(r.source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
+		r.log.Emit(events.Of(r.source, events.RangeSkipped, events.Error,
+			"skipped deleted records and resumed at the source's log start offset").
 			Range(deleted.from, deleted.to-1).Because(string(events.SourceTruncated)))
 	}
 	if stored > 0 {
 		r.duplicatesPossible(deleted.from, deleted.to-1,
-			"the source deleted records that were in flight; if the deleted range had holes in its offsets, the target may store some later records twice", "")
+			"the source deleted records that were in flight; if the deleted range had holes in its offsets, "+
+				"the target may store some later records twice", "")
 	}
 }
 
@@ -204,9 +208,11 @@ func (k *offsetChecker) foreignWriter(e *entry, base route.Offset) *route.Partit
 		return nil
 	}
 	f := &route.PartitionError{Class: route.Rejected, Code: codeForeign, Err: fmt.Errorf( //nolint:err113 // only displayed
-		"a batch was stored at target offset %d instead of %d, so another producer is writing to %s", base, expected, k.plan.Target)}
+		"a batch was stored at target offset %d instead of %d, so another producer is writing to %s",
+		base, expected, k.plan.Target)}
 	if r := k.report; r.begin(condForeign) {
-		r.log.Emit(events.Of(r.source, events.ForeignWriter, events.Warning, "another producer is writing to the target partition").
+		r.log.Emit(events.Of(r.source, events.ForeignWriter, events.Warning,
+			"another producer is writing to the target partition").
 			Range(c.SourceOffset, c.SourceOffset).Because(f.Error()))
 	}
 	return f
@@ -221,7 +227,8 @@ func (k *offsetChecker) missingRecords(e *entry, base route.Offset) {
 	c := k.checkpoint
 	if lack := k.expected(e, base) - base; lack > 0 && c.Opened && c.TargetOffset >= 0 && base >= 0 {
 		k.report.targetChanged(c.SourceOffset, e.next-1, messageMissingRecords, fmt.Sprintf(
-			"records were copied to the target starting at target offset %d, but %d of these records are now missing on the target", c.TargetOffset, lack))
+			"records were copied to the target starting at target offset %d, "+
+				"but %d of these records are now missing on the target", c.TargetOffset, lack))
 	}
 }
 
@@ -239,7 +246,8 @@ func (k *offsetChecker) epochStart(e *entry, base route.Offset) {
 	}
 	if base > k.expected(e, base) {
 		k.report.duplicatesPossible(c.SourceOffset, c.SourceOffset,
-			"unexpected records were found on the target before the first batch of a new producer epoch; if another worker copied them, some records are stored twice", "")
+			"unexpected records were found on the target before the first batch of a new producer epoch; "+
+				"if another worker copied them, some records are stored twice", "")
 	}
 }
 

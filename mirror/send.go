@@ -143,7 +143,7 @@ func (l *Lane) respondedLocked(now time.Time) {
 	}
 }
 
-// ackedLocked moves the checkpoint past entry index. The broker accepts sequences only in order, and responds to acks=all
+// ackedLocked moves the checkpoint past the entry at index. The broker accepts sequences only in order, and responds to acks=all
 // when the batch is on all in-sync replicas. The response therefore also covers the entries before index, even if another
 // owner sent their records. That is how the first acknowledgement completes a takeover.
 func (l *Lane) ackedLocked(index uint64, base route.Offset, now time.Time) {
@@ -172,6 +172,7 @@ func (l *Lane) ackedLocked(index uint64, base route.Offset, now time.Time) {
 	for k := queue.head; k < index; k++ {
 		l.pos.offsets.pass(queue.at(k))
 	}
+
 	l.pos.offsets.acknowledged(item, base)
 	l.pos.thinMap(mapSlack, l.closingLocked())
 	for queue.head <= index {
@@ -181,6 +182,7 @@ func (l *Lane) ackedLocked(index uint64, base route.Offset, now time.Time) {
 		}
 		out.pop()
 	}
+
 	if confirmed {
 		out.sent = queue.head
 		out.incomplete = false

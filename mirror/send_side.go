@@ -69,7 +69,8 @@ func newSendSide(mem *laneMemory, stream *Stream, plan *Plan, at *offsets.Checkp
 		Markers:             plan.Align,
 	}
 	if !at.Idempotent() {
-		out.lease, cfg.IDExpiration = &takeover.Lease{}, 0 // there is no producer ID that could expire
+		out.lease = &takeover.Lease{}
+		cfg.IDExpiration = 0 // there is no producer ID that could expire
 	}
 	out.takeover = takeover.New(cfg, stream.now(), at)
 	return out
@@ -324,6 +325,7 @@ func (o *sendSide) rebuild(first, last uint64, from batch.Producer) *route.Parti
 	if err != nil {
 		return decodeError(fmt.Errorf("cannot rebuild the batch at source offset %d: %w", item.first, err))
 	}
+
 	o.mem.release(item)
 	item.single = false // item.first is no longer the offset of the first record
 	item.batch = pieces[0].Batch

@@ -98,20 +98,22 @@ func (l *Lane) addStopsLocked(s *status.Partition) {
 // Every failed batch is followed by a takeover, which after a leader change needs a second or two. A lane that has been
 // copying therefore still counts as copying for Config.FailingAfter.
 func (l *Lane) addProgressLocked(report *status.Partition, now time.Time) {
-	r := &l.report
+	reported := &l.report
 	o := &l.out
-	brief := r.interrupted.IsZero() || now.Sub(r.interrupted) < l.stream.cfg.FailingAfter
+	brief := reported.interrupted.IsZero() || now.Sub(reported.interrupted) < l.stream.cfg.FailingAfter
 	switch {
 	case o.targetSuspect():
-		report.Add(status.TargetMayLackRecords, r.lastError)
+		report.Add(status.TargetMayLackRecords, reported.lastError)
 	case l.in.lookupTimedOut(now):
-		report.Add(status.SourceFailing, "cannot read the lineage records on the source cluster; waiting, because the next records may have been copied by another route")
+		report.Add(status.SourceFailing,
+			"cannot read the lineage records on the source cluster; waiting, "+
+				"because the next records may have been copied by another route")
 	case !o.idempotent() && o.takeover.Producing() && o.lease.Stalled(now):
 		report.Add(status.StateUnavailable, reasonLeaseStalled)
-	case r.started && brief && o.state() != takeover.Halted:
+	case reported.started && brief && o.state() != takeover.Halted:
 		report.Copying = true
 	case o.failing() && !brief:
-		report.Add(status.TargetFailing, r.lastError)
+		report.Add(status.TargetFailing, reported.lastError)
 	default:
 		report.Add(status.PartitionNotStarted, l.takeoverReasonLocked(now))
 	}
@@ -122,9 +124,11 @@ func (l *Lane) takeoverReasonLocked(now time.Time) string {
 	m := &l.out.takeover
 	switch missing := l.shortfallLocked(); {
 	case m.State() == takeover.Reconciling && !m.CanResend():
-		return "unconfirmed: the target's last batch cannot be resent to verify the sequence number; waiting for the next source record"
+		return "unconfirmed: the target's last batch cannot be resent to verify the sequence number; " +
+			"waiting for the next source record"
 	case missing > 0:
-		return "the target has " + strconv.FormatInt(missing, 10) + " records after the checkpoint that were not found on the source; retrying"
+		return "the target has " + strconv.FormatInt(missing, 10) +
+			" records after the checkpoint that were not found on the source; retrying"
 	case l.report.lastError == "" && m.AwaitsLateWrites(now, &l.pos.checkpoint):
 		return reasonLateWrites
 	}
@@ -171,7 +175,8 @@ func (l *Lane) uncommittedFor() time.Duration {
 func (l *Lane) caughtUpLocked() bool {
 	o := &l.out
 	end := l.in.end()
-	return l.out.state() == takeover.Confirming && o.confirm >= o.queue.tail && end >= 0 && (l.out.takeover.Failures() == 0 || end <= l.pos.checkpoint.SourceOffset)
+	return l.out.state() == takeover.Confirming && o.confirm >= o.queue.tail && end >= 0 &&
+		(l.out.takeover.Failures() == 0 || end <= l.pos.checkpoint.SourceOffset)
 }
 
 // oldestQueuedLocked returns the timestamp of the first queued record, which is the oldest fetched record that the

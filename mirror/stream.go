@@ -114,7 +114,8 @@ func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 			m.metrics.skipped.WithLabelValues(plan.Source.Topic, plan.Skipped.Kind).Inc()
 		case RecordsDeleted:
 			c.truncated.Add(float64(plan.Skipped.LostOffsets))
-		case Recreated, Uncounted, Diverged, CopyAgain, Lost, ProducerIDForgotten, RecreatedWithoutID: // no records were skipped
+		case Recreated, Uncounted, Diverged, CopyAgain, Lost, ProducerIDForgotten, RecreatedWithoutID:
+			// No records were skipped.
 		}
 	})
 	// Look up the rate limits only after the lane is registered. Otherwise a concurrent change of the limits could be
@@ -443,6 +444,7 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 			lanes = append(lanes, l)
 		}
 	}
+
 	if len(checkpoints) == 0 {
 		return nil
 	}
@@ -458,9 +460,12 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 	}
 	for i, l := range lanes {
 		c := checkpoints[i]
-		overtaken := conflict != nil && slices.ContainsFunc(conflict.Rejected, func(r offsets.Rejection) bool { return r.Checkpoint.Partition == c.Partition })
+		overtaken := conflict != nil && slices.ContainsFunc(conflict.Rejected, func(r offsets.Rejection) bool {
+			return r.Checkpoint.Partition == c.Partition
+		})
 		l.handleCommitResult(c, overtaken, err)
 	}
+
 	if conflict != nil {
 		s.deps.Log.Warn("checkpoints not committed because another owner has stored newer ones", "error", conflict)
 	}

@@ -69,7 +69,8 @@ func (l *Lane) applyLocked(decision takeover.Decision) {
 	l.pos.reload = l.pos.reload || decision.ReloadCheckpoint
 	if decision.DuplicatesPossible && l.report.begin(condDuplicates) {
 		l.report.duplicatesPossible(c.SourceOffset, c.SourceOffset,
-			"the producer ID has expired on the target, and the target has deleted the records after the checkpoint; batches that were in flight may be stored twice", "")
+			"the producer ID has expired on the target, and the target has deleted the records after the checkpoint; "+
+				"batches that were in flight may be stored twice", "")
 	}
 	switch decision.Action {
 	case takeover.Wait:
@@ -164,7 +165,8 @@ const codeTargetChanged = "TARGET_CHANGED"
 func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	c := &l.pos.checkpoint
 	err := fmt.Errorf( //nolint:err113 // only displayed
-		"the target may have lost records: it stored a new batch at offset %d, although it had already acknowledged all records before offset %d", base, c.TargetOffset)
+		"the target may have lost records: it stored a new batch at offset %d, "+
+			"although it had already acknowledged all records before offset %d", base, c.TargetOffset)
 	l.report.targetChanged(c.SourceOffset, c.SourceOffset, messageTargetLost, err.Error())
 	return l.applyTargetLostPolicyLocked(route.PartitionError{
 		Class: route.Rejected,
@@ -186,6 +188,7 @@ func (l *Lane) reconcileLocked() {
 	if (next != noEntry || last != noEntry && l.out.surplus() == 0) && !l.verifyCountLocked(last, next) {
 		return
 	}
+
 	var stored *takeover.Batch
 	if last != noEntry {
 		b := queue.at(last).sequenced()
@@ -296,6 +299,7 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	} else if last == noEntry {
 		return true // nothing is stored after the checkpoint
 	}
+
 	item := queue.at(last)
 	dense := int64(item.next-checkpoint.SourceOffset) == offsets.Ahead(checkpoint.Sequence, item.end())
 	if dense && item.epoch == checkpoint.LeaderEpoch && checkpoint.Opened {
@@ -303,6 +307,7 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 		// written by a new leader, so it would have a higher leader epoch (KIP-101). No record was removed or replaced.
 		return true
 	}
+
 	// Counting records is not reliable here, so compare the source records with the target's records. There are three
 	// possible reasons. The source has holes in its offsets, as in a compacted, transactional or filtered topic. Or the
 	// source's leader epoch has changed since the checkpoint. Or no batch of this producer epoch has been acknowledged,
@@ -310,11 +315,13 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	if !l.requireLogLocked() {
 		return false
 	}
+
 	now := l.stream.now()
 	result, err := machine.Compare(checkpoint.Sequence, l.out.batches(queue.head, last))
 	switch {
 	case err != nil:
-		l.haltLocked(decodeError(fmt.Errorf("cannot search the batch at source offset %d for the target's last record: %w", item.first, err)))
+		l.haltLocked(decodeError(fmt.Errorf("cannot search the batch at source offset %d for the target's last record: %w",
+			item.first, err)))
 	case result == takeover.Match:
 		return true
 	case result == takeover.CompareAgain:
@@ -323,7 +330,8 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 		l.abandonCountLocked("the target has records after the checkpoint, and they cannot be matched with the source's records")
 	case dense: // the source was truncated and has grown again
 		l.sourceDivergedLocked(checkpoint.SourceOffset, fmt.Errorf( //nolint:err113 // only displayed
-			"the source and target differ: the target has %d records that were copied from source offset %d onward, but the last copied record no longer matches the source record (leader epoch %d)",
+			"the source and target differ: the target has %d records that were copied from source offset %d onward, "+
+				"but the last copied record no longer matches the source record (leader epoch %d)",
 			machine.StoredFrom(checkpoint.Sequence), checkpoint.SourceOffset, item.epoch))
 	default: // compaction has probably removed some of the copied records, so the count has skipped too far
 		l.recountLocked(last)
@@ -415,7 +423,8 @@ func (l *Lane) HandleSourceEnd(end route.Offset) {
 	case missing == 0 || !l.out.takeover.SourceEndListed(now, end == l.in.position) || !l.requireLogLocked():
 	case int64(end-c.SourceOffset) == offsets.Ahead(c.Sequence, l.out.ready): // no offset is missing, so it was truncated
 		l.sourceDivergedLocked(end, fmt.Errorf( //nolint:err113 // only displayed
-			"the source log ends at offset %d, but the target has %d more records that were copied from later source offsets", end, missing))
+			"the source log ends at offset %d, "+
+				"but the target has %d more records that were copied from later source offsets", end, missing))
 	default:
 		l.recountLocked(l.out.queue.tail)
 	}

@@ -46,7 +46,9 @@ func (t Blobs) Save(ctx context.Context, name string, value any) (Blob, error) {
 	chunks := slices.Collect(slices.Chunk(packed.Bytes(), chunkBytes))
 	b := Blob{name, len(chunks)}
 	keys := b.Keys()
-	return b, Table[[]byte](t).Update(ctx, keys, func(key string, _ []byte, _ bool) ([]byte, bool) { return chunks[slices.Index(keys, key)], true })
+	return b, Table[[]byte](t).Update(ctx, keys, func(key string, _ []byte, _ bool) ([]byte, bool) {
+		return chunks[slices.Index(keys, key)], true
+	})
 }
 
 // Load reads a value. It returns ErrCorrupt if a chunk is missing.

@@ -123,7 +123,9 @@ func (c Checkpoint) Validate() error {
 		errs = append(errs, errors.New("checkpoint: topic is empty"))
 	}
 	if c.Foreign {
-		errs = append(errs, fmt.Errorf("checkpoint %s: cannot store a checkpoint that is marked as foreign (its offset was written by another program)", c.Partition))
+		errs = append(errs, fmt.Errorf(
+			"checkpoint %s: cannot store a checkpoint that is marked as foreign (its offset was written by another program)",
+			c.Partition))
 	}
 	atLeast("partition", int64(c.Partition.Partition), 0)
 	atLeast("source_offset", int64(c.SourceOffset), -1)
@@ -165,7 +167,8 @@ func (c Checkpoint) Equal(d Checkpoint) bool {
 	if !c.AckedAt.Equal(d.AckedAt) {
 		return false
 	}
-	c.AckedAt, d.AckedAt = time.Time{}, time.Time{}
+	c.AckedAt = time.Time{}
+	d.AckedAt = time.Time{}
 	return c == d
 }
 
@@ -283,7 +286,8 @@ func (c Checkpoint) validatePadding() error {
 	case !p.Active():
 		return nil
 	case p.From < 0 || p.To < p.From || (p.To == p.From) != (p.CopyTo != 0) || p.Copies() && p.CopyTo <= p.To || p.ProducerID < 0:
-		return fmt.Errorf("checkpoint %s: invalid padding from offset %d to offset %d with producer ID %d", c.Partition, p.From, p.To, p.ProducerID)
+		return fmt.Errorf("checkpoint %s: invalid padding from offset %d to offset %d with producer ID %d",
+			c.Partition, p.From, p.To, p.ProducerID)
 	case c.SourceOffset != route.NoOffset:
 		return fmt.Errorf("checkpoint %s: source_offset is %d, must be -1 during padding", c.Partition, c.SourceOffset)
 	}

@@ -50,6 +50,7 @@ func ReadContents(ctx context.Context, store Listable) (*Contents, error) {
 	if all.Route, err = store.Route(ctx); err != nil {
 		return nil, err
 	}
+
 	texts := make([][]byte, len(listed.Documents))
 	var reads errgroup.Group // concurrent reads of the state topic share one round trip
 	for i, name := range listed.Documents {
@@ -58,16 +59,20 @@ func ReadContents(ctx context.Context, store Listable) (*Contents, error) {
 			return err
 		})
 	}
+
 	if err = reads.Wait(); err != nil {
 		return nil, err
 	}
 	for i, name := range listed.Documents {
 		all.Documents[name] = texts[i]
 	}
+
 	checkpoints, err := store.Load(ctx, listed.Partitions)
 	if err != nil {
 		return nil, err
 	}
-	all.Checkpoints = slices.SortedFunc(maps.Values(checkpoints), func(a, b Checkpoint) int { return a.Partition.Compare(b.Partition) })
+	all.Checkpoints = slices.SortedFunc(maps.Values(checkpoints), func(a, b Checkpoint) int {
+		return a.Partition.Compare(b.Partition)
+	})
 	return all, nil
 }

@@ -24,7 +24,8 @@ const (
 	LogUnchanged LogChange = iota
 	// LogReplaced means that the partition was deleted, or that its topic was recreated with another topic ID (KIP-516).
 	LogReplaced
-	// LogTruncated means that the log ends before the checkpoint. Without topic IDs, a recreated topic has this result too.
+	// LogTruncated means that the log ends before the checkpoint. Without topic IDs, a recreated topic has this result
+	// too.
 	LogTruncated
 )
 

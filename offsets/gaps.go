@@ -49,7 +49,9 @@ func Gaps(s DocumentStore) Table[[]Gap] { return Table[[]Gap]{Store: s, Name: "g
 
 // AddGaps stores gaps, by source topic. It is idempotent.
 func AddGaps(ctx context.Context, s DocumentStore, found map[string][]Gap) error {
-	return ChangeGaps(ctx, s, slices.Collect(maps.Keys(found)), func(topic string, known []Gap) []Gap { return WithGaps(known, found[topic]...) })
+	return ChangeGaps(ctx, s, slices.Collect(maps.Keys(found)), func(topic string, known []Gap) []Gap {
+		return WithGaps(known, found[topic]...)
+	})
 }
 
 // ChangeGaps replaces the gaps of some source topics. It calls change again after a concurrent update.
@@ -70,7 +72,8 @@ const (
 	gapsPerPartition = 2
 )
 
-// WithGaps returns the gaps of a topic after an addition, sorted by partition and offset. It does not change its arguments.
+// WithGaps returns the gaps of a topic after an addition, sorted by partition and offset. It does not change its
+// arguments.
 //
 // Only the offsets that no known gap covers are added, so an accepted gap never accepts the range next to it. Adjacent
 // gaps become one if they are not accepted, and agree in Kind and Inexact. If the topic has too many gaps, the nearest
@@ -90,7 +93,9 @@ func WithGaps(known []Gap, added ...Gap) []Gap {
 		}
 	}
 	all := append(joinGaps(closed), open...)
-	slices.SortStableFunc(all, func(a, b Gap) int { return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From)) })
+	slices.SortStableFunc(all, func(a, b Gap) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From))
+	})
 	return all
 }
 
@@ -102,7 +107,8 @@ func (g Gap) without(others []Gap) (parts []Gap) {
 	for i, k := range others {
 		if k.sameLog(g) && k.From < g.To && g.From < k.To {
 			before, after := g, g
-			before.To, after.From = k.From, k.To
+			before.To = k.From
+			after.From = k.To
 			return append(before.without(others[i+1:]), after.without(others[i+1:])...)
 		}
 	}
@@ -122,12 +128,15 @@ func joinGaps(all []Gap) []Gap {
 			joined = append(joined, g)
 		}
 	}
+
 	for len(joined) > maxGaps+gapsPerPartition*len(partitions) {
 		best := -1
 		lowest := [3]int64{}
 		for i := range len(joined) - 1 {
-			if cost := joinCost(joined[i], joined[i+1]); compareLogs(joined[i], joined[i+1]) == 0 && (best < 0 || slices.Compare(cost[:], lowest[:]) < 0) {
-				best, lowest = i, cost
+			cost := joinCost(joined[i], joined[i+1])
+			if compareLogs(joined[i], joined[i+1]) == 0 && (best < 0 || slices.Compare(cost[:], lowest[:]) < 0) {
+				best = i
+				lowest = cost
 			}
 		}
 		if best < 0 {

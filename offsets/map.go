@@ -155,6 +155,7 @@ func (c Checkpoint) lookup(encoded string, offset route.Offset) Translation {
 	case encoded == "" && !c.positioned():
 		return Translation{route.NoOffset, Unknown, reasonNotStarted}
 	}
+
 	var at position
 	stale := false // the checkpoint has passed stored records without learning their target offsets
 	for r := range decodeSeries(encoded) {
@@ -170,6 +171,7 @@ func (c Checkpoint) lookup(encoded string, offset route.Offset) Translation {
 		}
 		return Translation{Offset: result, Precision: Exact}
 	}
+
 	switch {
 	case int64(offset) > at.source:
 		return Translation{route.Offset(at.target), Clamped, reasonAhead}
@@ -305,7 +307,8 @@ func (c Checkpoint) Continuing(previous Checkpoint) Checkpoint {
 	b := previous.MapBuilder()
 	if c.positioned() {
 		// Records after the previous checkpoint that were in flight may be copied again.
-		if surplus := c.TargetOffset - previous.TargetOffset; previous.positioned() && surplus > max(0, c.SourceOffset-previous.SourceOffset) {
+		surplus := c.TargetOffset - previous.TargetOffset
+		if previous.positioned() && surplus > max(0, c.SourceOffset-previous.SourceOffset) {
 			b.ExpectCopies(previous.TargetOffset, int64(surplus))
 		}
 		b.MoveTo(c.SourceOffset, c.TargetOffset)
@@ -380,7 +383,8 @@ func (c Checkpoint) NextForeign(from route.Offset) route.Offset {
 // hold something else. Only From, To and Inexact are set.
 //
 // The offsets before the first mirrored record are omitted if that record is not the source's first one, because they may
-// hold the copies of an earlier mirror. Otherwise they are one inexact range, because that mirror's records were copied again.
+// hold the copies of an earlier mirror. Otherwise they are one inexact range, because that mirror's records were copied
+// again.
 func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 	_, encoded := c.CurrentMap().split()
 	at := int64(0)
@@ -412,7 +416,8 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 			for n := range run.count {
 				add(at+n*run.target, at+n*run.target+hole, false)
 			}
-		case run.exact && hole > 0, !run.exact && (run.target-run.source)*run.count > max(0, start-at): // each source offset may have a copy
+		case run.exact && hole > 0, !run.exact && (run.target-run.source)*run.count > max(0, start-at):
+			// Each source offset may have a copy.
 			add(at, end, true)
 		}
 		at = end

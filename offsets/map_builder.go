@@ -152,6 +152,7 @@ func (b *MapBuilder) Cover(source, target route.Offset, records int64) {
 		b.again.floor = b.end.target
 		records = 0
 	}
+
 	s := segment{source: to.source - b.end.source, target: to.target - b.end.target}
 	if records <= min(s.source, s.target) { // otherwise the target has lost some of the records
 		s = approximate(s.source, s.target, records)
@@ -206,6 +207,7 @@ func (b *MapBuilder) Thin(limit int) {
 		}
 		recent--
 	}
+
 	old := all[:recent]
 	for fraction := 1.0 / 256; len(old) > 1; fraction *= 2 {
 		old = joinOld(old, b.end, fraction)
@@ -217,6 +219,7 @@ func (b *MapBuilder) Thin(limit int) {
 			break
 		}
 	}
+
 	thinned := MapBuilder{again: b.again, closed: buf[:0]}
 	for _, r := range slices.Concat(old, all[recent:]) {
 		thinned.addSeries(r)

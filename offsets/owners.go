@@ -95,6 +95,7 @@ func ownersAfter(old, next *Checkpoint) Owners {
 		return owners
 	}
 	return ownersOf(slices.DeleteFunc(owners.List(), func(o Owner) bool {
-		return next.Stopped && o.Run != "" && o.Run == next.Run || fences && o.sameProducer(saver) && o.ProducerEpoch < next.ProducerEpoch
+		return next.Stopped && o.Run != "" && o.Run == next.Run ||
+			fences && o.sameProducer(saver) && o.ProducerEpoch < next.ProducerEpoch
 	}))
 }

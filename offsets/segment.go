@@ -152,12 +152,14 @@ func (d *decoder) series() series {
 	case tagHole:
 		run.source = d.offset()
 	case tagGeneral:
-		run.records, run.exact = run.records/2, run.records%2 == 1
+		run.exact = run.records%2 == 1
+		run.records /= 2
 		run.source = d.offset()
 		run.target = d.offset()
 	default:
 		d.failed = true
 	}
+
 	run.source += run.records
 	run.target += run.records
 	d.failed = d.failed || run.count == 0 || run.source+run.target == 0

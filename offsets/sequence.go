@@ -89,8 +89,8 @@ type QueryResult struct {
 	OtherRecords     bool         // the scan found records of another producer or epoch after the query's From offset
 }
 
-// MaxMarkers is the largest number of missing offsets that a lane fills with markers. They take about five minutes and 780 MB
-// on each replica, and the partition's records wait in the meantime.
+// MaxMarkers is the largest number of missing offsets that a lane fills with markers. They take about five minutes and
+// 780 MB on each replica, and the partition's records wait in the meantime.
 const MaxMarkers = 10_000_000
 
 // Markers describes the abort markers that a lane appends to its target partition with one request.

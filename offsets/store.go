@@ -71,7 +71,8 @@ const MaxEvents = 1000
 var ErrConflict = errors.New("stored state was changed by another writer")
 
 // ErrSealed means that a cutover has sealed the partition's checkpoint.
-var ErrSealed = errors.New("the topic is promoted, so its checkpoint is sealed; `causeway cutovers undo` or `causeway failback` ends the promotion")
+var ErrSealed = errors.New("the topic is promoted, so its checkpoint is sealed; " +
+	"`causeway cutovers undo` or `causeway failback` ends the promotion")
 
 // ErrCorrupt means that the stored state cannot be read. Callers must never treat it as "nothing stored".
 var ErrCorrupt = errors.New("stored state is corrupt")
@@ -173,13 +174,16 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 	case old.Foreign:
 		return Checkpoint{}, fmt.Errorf("source offset %d was stored by another program", old.SourceOffset)
 	case old.ProducerID != next.ProducerID || old.ProducerEpoch != next.ProducerEpoch:
-		return Checkpoint{}, fmt.Errorf("stored checkpoint has producer ID %d and epoch %d (writer %q), but the new one has producer ID %d and epoch %d",
+		return Checkpoint{}, fmt.Errorf(
+			"stored checkpoint has producer ID %d and epoch %d (writer %q), but the new one has producer ID %d and epoch %d",
 			old.ProducerID, old.ProducerEpoch, old.Writer, next.ProducerID, next.ProducerEpoch)
 	case old.Padding != next.Padding:
 		return Checkpoint{}, errors.New("the padding of the stored checkpoint has begun, changed or ended")
 	case next.SourceOffset < old.SourceOffset:
-		return Checkpoint{}, fmt.Errorf("stored source offset %d (writer %q) is greater than the new offset %d", old.SourceOffset, old.Writer, next.SourceOffset)
+		return Checkpoint{}, fmt.Errorf("stored source offset %d (writer %q) is greater than the new offset %d",
+			old.SourceOffset, old.Writer, next.SourceOffset)
 	}
+
 	next.Opened = next.Opened || old.Opened
 	next.Owners = ownersAfter(old, &next)
 	next.Run = ""

@@ -81,6 +81,7 @@ func (t Table[V]) collect(ctx context.Context, shards map[uint32][]string) (map[
 			return err
 		})
 	}
+
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
@@ -99,7 +100,9 @@ func byShard(keys []string) map[uint32][]string {
 // Update calls change for each key and stores the results. If change returns false, the row is deleted. change is
 // called concurrently, and is called again after a conflict with another writer. Each row changes atomically, but after
 // an error only some of the rows may have changed.
-func (t Table[V]) Update(ctx context.Context, keys []string, change func(key string, old V, found bool) (next V, keep bool)) error {
+func (t Table[V]) Update(
+	ctx context.Context, keys []string, change func(key string, old V, found bool) (next V, keep bool),
+) error {
 	var group errgroup.Group
 	for n, keys := range byShard(keys) {
 		group.Go(func() error {
@@ -113,11 +116,14 @@ func (t Table[V]) Update(ctx context.Context, keys []string, change func(key str
 	return group.Wait()
 }
 
-func (t Table[V]) updateShard(ctx context.Context, shardNumber uint32, keys []string, change func(string, V, bool) (V, bool)) error {
+func (t Table[V]) updateShard(
+	ctx context.Context, shardNumber uint32, keys []string, change func(string, V, bool) (V, bool),
+) error {
 	old, rows, err := t.read(ctx, shardNumber)
 	if err != nil {
 		return err
 	}
+
 	for _, key := range keys {
 		value, found := rows[key]
 		if value, keep := change(key, value, found); keep {
@@ -126,12 +132,14 @@ func (t Table[V]) updateShard(ctx context.Context, shardNumber uint32, keys []st
 			delete(rows, key)
 		}
 	}
+
 	next, err := json.Marshal(shard[V]{V: FormatVersion, Rows: rows})
 	switch {
 	case err != nil:
 		return fmt.Errorf("encode document %s: %w", t.document(shardNumber), err)
 	case len(next) > MaxDocumentBytes:
-		return fmt.Errorf("document %s would have %d bytes, but the limit is %d: %w", t.document(shardNumber), len(next), MaxDocumentBytes, ErrTableFull)
+		return fmt.Errorf("document %s would have %d bytes, but the limit is %d: %w",
+			t.document(shardNumber), len(next), MaxDocumentBytes, ErrTableFull)
 	case bytes.Equal(old, next), old == nil && len(rows) == 0:
 		return nil
 	}

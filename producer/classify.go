@@ -23,6 +23,7 @@ func classify(err error) *route.PartitionError {
 	if !errors.As(err, &k) {
 		return classifyLinkError(failure, err)
 	}
+
 	failure.Code = k.Message
 	switch k.Code {
 	case kerr.NotLeaderForPartition.Code, kerr.LeaderNotAvailable.Code, kerr.FencedLeaderEpoch.Code, kerr.UnknownLeaderEpoch.Code,
@@ -35,7 +36,8 @@ func classify(err error) *route.PartitionError {
 	case kerr.NotEnoughReplicas.Code, kerr.ThrottlingQuotaExceeded.Code:
 		failure.Class = route.Busy
 	case kerr.MessageTooLarge.Code, kerr.RecordListTooLarge.Code, kerr.InvalidTimestamp.Code, kerr.InvalidRecord.Code,
-		kerr.TopicAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.PolicyViolation.Code, kerr.InvalidTopicException.Code,
+		kerr.TopicAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.PolicyViolation.Code,
+		kerr.InvalidTopicException.Code,
 		kerr.UnsupportedForMessageFormat.Code, kerr.UnsupportedCompressionType.Code, kerr.InvalidRequiredAcks.Code:
 		failure.Class = route.Rejected // an immediate retry of the same batch cannot succeed
 	case kerr.CorruptMessage.Code:

@@ -105,9 +105,9 @@ func (l *link) run(ctx context.Context) {
 	l.failQueued(context.Cause(ctx))
 }
 
-// repeatable reports whether the connection may be replaced although the broker may only be slow. A batch without a producer
-// ID would be stored twice. A connection without a completed request may already be a replacement. On a slow network, a
-// long wait is normal.
+// repeatable reports whether the connection may be replaced although the broker may only be slow. A batch without a
+// producer ID would be stored twice. A connection without a completed request may already be a replacement. On a slow
+// network, a long wait is normal.
 func (l *link) repeatable() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -241,8 +241,9 @@ func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Tim
 	}
 }
 
-// A connection for markers has at most maxSmallRequests in flight, if their mean size is below smallRequestBytes. The broker
-// processes them one by one, and every hole waits for all of them. With the limit, more lanes share each request.
+// A connection for markers has at most maxSmallRequests in flight, if their mean size is below smallRequestBytes. The
+// broker processes them one by one, and every hole waits for all of them. With the limit, more lanes share each
+// request.
 const (
 	maxSmallRequests  = 8
 	smallRequestBytes = 8 << 10
@@ -272,6 +273,7 @@ func (l *link) build(conn *wire.Conn) *request {
 	limit := min(brokerLimit, l.p.cfg.MaxRequestBytes, cmp.Or(l.window.quotaBytes, brokerLimit))
 	req.alone = len(l.requests) == 0
 	l.mu.Unlock()
+
 	req.overhead = header
 	number := l.p.builds.Add(1)
 	var again *Slot
@@ -411,6 +413,7 @@ func (l *link) complete(req *request, now time.Time, trip time.Duration, resp *k
 			break
 		}
 	}
+
 	l.bytes = l.bytes - int64(req.size)
 	l.delivering = l.forMarkers
 	for i := range req.items {
@@ -423,6 +426,7 @@ func (l *link) complete(req *request, now time.Time, trip time.Duration, resp *k
 			l.activeSlots--
 		}
 	}
+
 	if resp != nil {
 		l.window.observe(now, int64(req.size), trip, req.alone)
 		l.window.observeThrottle(req.size, time.Duration(resp.ThrottleMillis)*time.Millisecond)

@@ -32,8 +32,8 @@ func newMetrics(reg prometheus.Registerer, route string) *metrics {
 // newInFlight returns a collector that sums the in-flight requests over all connections to each broker at scrape time. It
 // omits brokers without a connection, because they may have left the cluster.
 func newInFlight(p *Producer, route string) prometheus.CollectorFunc {
-	desc := prometheus.NewDesc("causeway_in_flight_requests", "Produce requests in flight, by target broker.", []string{"broker"},
-		prometheus.Labels{"route": route})
+	desc := prometheus.NewDesc("causeway_in_flight_requests", "Produce requests in flight, by target broker.",
+		[]string{"broker"}, prometheus.Labels{"route": route})
 	return func(ch chan<- prometheus.Metric) {
 		for broker, n := range p.inFlightRequests() {
 			ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(n), strconv.Itoa(int(broker)))

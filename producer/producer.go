@@ -372,6 +372,7 @@ func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later 
 			}
 		}
 	}
+
 	clear(waiting[len(later):])
 	if len(now) > 0 {
 		p.links.Go(func() { p.runQueries(ctx, now) })
@@ -393,7 +394,8 @@ func (p *Producer) watch() {
 		p.metrics.dedicated.Add(float64(len(slots)))
 		// Log once for all partitions, because there may be hundreds.
 		p.log.Warn("slow Produce responses; moving partitions to dedicated connections",
-			"broker", l.broker, "waited", waited.Round(time.Millisecond), "partitions", len(slots), "first", slots[0].target.String(),
+			"broker", l.broker, "waited", waited.Round(time.Millisecond), "partitions", len(slots),
+			"first", slots[0].target.String(),
 			"hint", "no data is lost; if this repeats, check the target broker and its followers")
 	}
 }

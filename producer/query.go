@@ -42,6 +42,7 @@ func (p *Producer) runQueries(ctx context.Context, queries []query) {
 		}
 		return
 	}
+
 	byLeader := map[int32][]query{}
 	for _, q := range queries {
 		at, err := leaderOf(metadata, q.slot.target)
@@ -54,6 +55,7 @@ func (p *Producer) runQueries(ctx context.Context, queries []query) {
 		q.epoch = at.LeaderEpoch
 		byLeader[q.leader] = append(byLeader[q.leader], q)
 	}
+
 	var wg sync.WaitGroup
 	for leader, qs := range byLeader {
 		wg.Go(func() { p.queryLeader(ctx, leader, qs) })
@@ -107,6 +109,7 @@ func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 		leaders[q.slot.target] = leader
 		p.bind(q.slot, shared)
 	}
+
 	queryCtx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
 	defer cancel()
 	known, err := p.client.DescribeProducers(queryCtx, leader, parts)
@@ -118,7 +121,9 @@ func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 		}
 		return
 	}
-	logEnds, _ := p.client.ListOffsets(queryCtx, aligned, wire.AtLogEnd, false) // after an error, the high watermark must suffice
+
+	// After an error, the high watermark must suffice.
+	logEnds, _ := p.client.ListOffsets(queryCtx, aligned, wire.AtLogEnd, false)
 	ends, endsErr := p.client.ListOffsets(queryCtx, leaders, wire.AtEnd, false)
 	var logs []logQuery
 	for _, q := range qs {
@@ -130,6 +135,7 @@ func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 		}
 		q.complete(h, f)
 	}
+
 	if len(logs) > 0 {
 		starts, err := p.client.ListOffsets(queryCtx, leaders, wire.AtStart, false)
 		p.readLogs(ctx, shared, logs, func(target route.Partition) (route.Offset, error) {
@@ -150,21 +156,23 @@ func (p *Producer) bind(s *Slot, shared *link) {
 	s.link.Store(to)
 }
 
-func newResult(q query, known wire.Producers, end wire.ListedOffset, endErr error) (offsets.QueryResult, *route.PartitionError) {
-	result := offsets.QueryResult{Start: route.NoOffset, End: end.Offset, Timestamp: -1, First: -1, TopicID: q.topic}
+func newResult(
+	pending query, known wire.Producers, end wire.ListedOffset, endErr error,
+) (offsets.QueryResult, *route.PartitionError) {
+	result := offsets.QueryResult{Start: route.NoOffset, End: end.Offset, Timestamp: -1, First: -1, TopicID: pending.topic}
 	for _, err := range []error{known.Err, endErr, end.Err} {
 		// The producer state needs the Read ACL, but producing does not. Without the end offset, a QueryEnd has no result.
-		if err != nil && (q.Kind == offsets.QueryEnd || !errors.Is(err, kerr.TopicAuthorizationFailed)) {
+		if err != nil && (pending.Kind == offsets.QueryEnd || !errors.Is(err, kerr.TopicAuthorizationFailed)) {
 			return result, classify(err)
 		}
 	}
 	for _, a := range known.Active {
-		if a.ID == q.ProducerID && a.LastSequence >= 0 {
+		if a.ID == pending.ProducerID && a.LastSequence >= 0 {
 			result.Known = true
 			result.Epoch = a.Epoch
 			result.Last = a.LastSequence
 			result.Timestamp = a.LastTimestamp
-		} else if a.ID == offsets.MarkerID(q.ProducerID) {
+		} else if a.ID == offsets.MarkerID(pending.ProducerID) {
 			result.CoordinatorEpoch = a.CoordinatorEpoch
 		}
 	}

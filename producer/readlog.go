@@ -70,6 +70,7 @@ func (f *scanState) fill(result *offsets.QueryResult) {
 	for _, r := range f.markers { // the last fetch can pass the listed high watermark
 		result.Markers = result.Markers.With(route.Range{From: r.From, To: min(r.To, result.End)})
 	}
+
 	if !f.known {
 		return
 	}
@@ -89,7 +90,9 @@ func (f *scanState) fill(result *offsets.QueryResult) {
 }
 
 // readLogs scans logs on one broker concurrently, each for a limited time, and completes their queries.
-func (p *Producer) readLogs(ctx context.Context, from *link, logs []logQuery, start func(route.Partition) (route.Offset, error)) {
+func (p *Producer) readLogs(
+	ctx context.Context, from *link, logs []logQuery, start func(route.Partition) (route.Offset, error),
+) {
 	var wg sync.WaitGroup
 	for _, query := range logs {
 		wg.Go(func() {
@@ -224,20 +227,22 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 		}
 		records = rest
 		at = current.NextOffset()
-		f := r.state
+		state := r.state
 		of := &r.state.key
 		switch {
-		// A marker counts only in a higher epoch. It is the fence of a cutover, which outlasts the broker's producer state.
-		case current.Magic() >= 2 && current.ProducerID() == of.ProducerID && (current.ProducerEpoch() > of.ProducerEpoch || current.ProducerEpoch() == of.ProducerEpoch && !current.Control()):
+		// A marker counts only in a higher epoch. It is the fence of a cutover, which outlasts the broker's producer
+		// state.
+		case current.Magic() >= 2 && current.ProducerID() == of.ProducerID &&
+			(current.ProducerEpoch() > of.ProducerEpoch || current.ProducerEpoch() == of.ProducerEpoch && !current.Control()):
 			r.note(current)
 		case current.Control() && (of.Markers || current.ProducerID() == offsets.MarkerID(of.ProducerID)): // a checkpoint can follow a marker
-			if len(f.markers) < maxMarkerRanges {
-				f.markers = f.markers.With(route.Range{From: current.BaseOffset(), To: at})
+			if len(state.markers) < maxMarkerRanges {
+				state.markers = state.markers.With(route.Range{From: current.BaseOffset(), To: at})
 			}
 		case current.BaseOffset() <= of.From && of.From < at:
-			f.replaced = true
+			state.replaced = true
 		default:
-			f.others = true
+			state.others = true
 		}
 	}
 }

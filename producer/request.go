@@ -52,8 +52,11 @@ func (r *request) has(target route.Partition) bool {
 
 // seal prepares the request for sending. It groups the batches by topic.
 func (r *request) seal(cfg Config) {
-	if topic := r.items[0].slot.target.Topic; slices.ContainsFunc(r.items, func(i item) bool { return i.slot.target.Topic != topic }) {
-		slices.SortStableFunc(r.items, func(a, b item) int { return strings.Compare(a.slot.target.Topic, b.slot.target.Topic) })
+	topic := r.items[0].slot.target.Topic
+	if slices.ContainsFunc(r.items, func(i item) bool { return i.slot.target.Topic != topic }) {
+		slices.SortStableFunc(r.items, func(a, b item) int {
+			return strings.Compare(a.slot.target.Topic, b.slot.target.Topic)
+		})
 	}
 	r.wire.Timeout = cfg.RequestTimeout
 	r.wire.Batches = r.wire.Batches[:0]
@@ -131,6 +134,7 @@ func (r *request) sendMarkers(ctx context.Context, conn *wire.Conn) {
 			list = append(list, it.slot.target)
 		}
 	}
+
 	conn.WriteMarkers(ctx, all, list, func(failed map[route.Partition]error, ends map[route.Partition]wire.ListedOffset) {
 		now := time.Now()
 		trip := now.Sub(r.sent)
@@ -191,7 +195,8 @@ func (a *response) take(client *wire.Client, it *item) (route.Offset, *route.Par
 			a.next = at + 1
 			e.Partition = taken
 			if e.ErrorCode == 0 {
-				// With CreateTime, this field is -1 after an append. For a duplicate, it is the timestamp of the stored batch.
+				// With CreateTime, this field is -1 after an append. For a duplicate, it is the timestamp of the stored
+				// batch.
 				if e.LogAppendTime > 0 && e.LogAppendTime == it.batch.MaxTimestamp() {
 					it.slot.lane.HandleDuplicate()
 				}

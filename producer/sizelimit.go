@@ -86,6 +86,7 @@ func (s *sizeLimit) connected(ctx context.Context, conn *wire.Conn) {
 	if s.suspicious < probeAfter {
 		return
 	}
+
 	s.suspicious = 0
 	if limit := probe.findLimit(ctx, s.suspect); limit > 0 {
 		s.probed = limit
@@ -145,6 +146,7 @@ func (p *sizeProbe) findLimit(ctx context.Context, suspect int) int {
 			rejected = size
 		}
 	}
+
 	// Verify the size limit, because a network failure during the search would give a wrong result. Some networks drop
 	// a connection after a certain time or number of bytes. To rule that out, the broker must accept two requests on
 	// the same connection.
@@ -205,6 +207,7 @@ func (l *link) rejectTooLarge(conn *wire.Conn, slot *Slot) {
 		slot.Wake()
 		return
 	}
+
 	err := &RequestTooLargeError{
 		Cluster:    l.p.client.Label(),
 		Broker:     l.broker,

@@ -95,9 +95,11 @@ func (m *Model) Transition(ctx context.Context, partition route.Partition, from,
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%s to %s: %w", partition, to, ctx.Err()) // the state is unchanged
 	}
+
 	m.recordResult(entry, to, err)
 	if err != nil {
-		m.deps.Log.Error("state transition failed; partition is now in ERROR", "partition", partition.String(), "from", string(from), "to", string(to), "error", err)
+		m.deps.Log.Error("state transition failed; partition is now in ERROR",
+			"partition", partition.String(), "from", string(from), "to", string(to), "error", err)
 		return fmt.Errorf("%s from %s to %s: %w", partition, from, to, err)
 	}
 	return nil
@@ -142,6 +144,7 @@ func (m *Model) Reset(ctx context.Context, parts []route.Partition) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if n := undrained.Load(); n > 0 {
 		m.deps.Events.Emit(events.Event{

@@ -13,8 +13,8 @@ import (
 // maxRolls is how many additional segments a partition may roll between two samples of recordTimes.
 const maxRolls = 4
 
-// recordTimes holds two consecutive samples of the largest timestamps of a target topic's partitions. The topic's jobs share
-// the samples, because a broker reads a batch for each partition.
+// recordTimes holds two consecutive samples of the largest timestamps of a target topic's partitions. The topic's jobs
+// share the samples, because a broker reads a batch for each partition.
 type recordTimes struct {
 	mu            sync.Mutex // guards the fields below
 	before, after map[route.Partition]wire.ListedOffset

@@ -36,6 +36,7 @@ func (c *copier) finish(ctx context.Context, log logscan.Log) (result Result, do
 		}
 		return result, false, errWait
 	}
+
 	resume, err := c.nextRecord(ctx, seen.end)
 	result = Result{End: seen.end, Copied: resume - c.To, Inexact: seen.foreign, LeaderEpoch: c.resumeEpoch(ctx, resume)}
 	if seen.foreign {
@@ -52,8 +53,10 @@ func (c *copier) finish(ctx context.Context, log logscan.Log) (result Result, do
 func (c *copier) resumeEpoch(ctx context.Context, resume route.Offset) int32 {
 	if source, err := c.openSource(ctx); err == nil {
 		query := wire.EpochQuery{Partition: c.Source, CurrentLeaderEpoch: -1, LeaderEpoch: c.LeaderEpoch}
-		ends, _ := c.deps.Source.OffsetsForLeaderEpoch(ctx, source.Leader(), []wire.EpochQuery{query}) // after an error, the lane decides
-		if e, found := ends[c.Source]; found && e.Err == nil && e.End >= c.seen.copied && (e.End < resume || e.LeaderEpoch != c.LeaderEpoch) {
+		// After an error, the lane decides.
+		ends, _ := c.deps.Source.OffsetsForLeaderEpoch(ctx, source.Leader(), []wire.EpochQuery{query})
+		e, found := ends[c.Source]
+		if found && e.Err == nil && e.End >= c.seen.copied && (e.End < resume || e.LeaderEpoch != c.LeaderEpoch) {
 			return -1
 		}
 	}
@@ -108,6 +111,7 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 	case elapsed > c.cfg.CleanerTimeout:
 		return c.suspend(ctx)
 	}
+
 	age := time.Since(time.UnixMilli(c.seen.newest))
 	lag := cmp.Or(c.lag, max(time.Second, age/2))
 	postponed, err := c.backfilling(ctx, lag)
@@ -125,8 +129,9 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 		}
 		return errWait
 	}
-	// Another partition restores the config when it is done, so every round checks it. The marker waits for one more round,
-	// because the replicas apply a config at slightly different times.
+
+	// Another partition restores the config when it is done, so every round checks it. The marker waits for one more
+	// round, because the replicas apply a config at slightly different times.
 	applies, err := c.deps.Policies.LowerCompactionLag(ctx, c.Target.Topic, age)
 	settled := applies && c.lagApplied
 	c.lag = lag
@@ -135,7 +140,9 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 	if !settled || c.rolled {
 		return err
 	}
-	// If the hole has no offset left, another marker shifts the next records. It is appended only after maxDoublings attempts.
+
+	// If the hole has no offset left, another marker shifts the next records. It is appended only after maxDoublings
+	// attempts.
 	if c.seen.marked && c.attempts < maxDoublings {
 		if next, err := c.nextRecord(ctx, log.End+1); err != nil || next <= log.End {
 			c.rolled = err == nil
@@ -146,6 +153,7 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 		c.rolled = false
 		return err
 	}
+
 	marker := wire.Marker{Partition: c.Target, ProducerID: offsets.MarkerID(c.ProducerID)}
 	err = c.deps.Target.WriteMarkers(ctx, log.Leader(), []wire.Marker{marker})[c.Target]
 	c.rolled = err == nil

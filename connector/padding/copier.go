@@ -67,6 +67,7 @@ func (c *copier) round(ctx context.Context) (result Result, done bool, err error
 		result, err = c.survey(ctx, log)
 		return result, err == nil, err
 	}
+
 	if err := c.scan(ctx, log); err != nil {
 		return result, false, fmt.Errorf("target: %w", err)
 	}
@@ -76,6 +77,7 @@ func (c *copier) round(ctx context.Context) (result Result, done bool, err error
 	case s.copied >= c.CopyTo || s.copied != log.End || c.Cancel != "" || c.ending.Reason != "":
 		return result, false, c.close(ctx, log)
 	}
+
 	if err = c.copy(ctx, log); errors.Is(err, errRoundEnded) {
 		err = nil
 	}
@@ -98,7 +100,8 @@ func (c *copier) scan(ctx context.Context, log logscan.Log) error {
 	end := log.End
 	err := log.Each(ctx, seen.end, log.End, func(b batch.Batch) (bool, error) {
 		switch id := b.ProducerID(); {
-		case id == c.Lane.ID && b.ProducerEpoch() >= c.Lane.Epoch: // another owner has finished, or the checkpoint is from a backup
+		case id == c.Lane.ID && b.ProducerEpoch() >= c.Lane.Epoch:
+			// Another owner has finished, or the checkpoint is from a backup.
 			seen.resumed = true
 			end = b.BaseOffset()
 		case id != c.ProducerID:
@@ -154,6 +157,7 @@ func (c *copier) copy(ctx context.Context, log logscan.Log) error {
 		c.ending.Reason = "the source deleted records during the padding"
 		return nil
 	}
+
 	r := &copyRound{copier: c, leader: log.Leader(), next: log.End}
 	if r.conn, err = c.deps.Target.Dial(ctx, log.Leader()); err != nil {
 		return fmt.Errorf("target: %w", err)
@@ -220,6 +224,7 @@ func (r *copyRound) addBatch(ctx context.Context, current batch.Batch) error {
 			return err
 		}
 	}
+
 	if err == io.EOF { //nolint:errorlint // a corrupt batch can wrap io.EOF
 		return nil
 	}
@@ -266,6 +271,7 @@ func (r *copyRound) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, piece := range pieces {
 		if r.deps.Held(r.Source) {
 			return errRoundEnded
@@ -301,6 +307,7 @@ func (r *copyRound) flush(ctx context.Context) error {
 		r.batches = r.batches + 1
 		r.bytes = r.bytes + current.Len()
 	}
+
 	if r.batches >= r.cfg.RoundBatches || r.bytes >= r.cfg.RoundBytes || !limiter.Due() {
 		return errRoundEnded
 	}

@@ -95,6 +95,7 @@ func (j *job) run(ctx context.Context) {
 		}
 		_ = retry.Wait(ctx) // the loop condition handles a canceled ctx
 	}
+
 	// After a cutover or the removal of the topic, no next owner restores the config.
 	const restoreTimeout = 2 * time.Second
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
@@ -120,6 +121,7 @@ func (j *job) round(ctx context.Context) (result Result, done bool, err error) {
 	if j.CopyTo != 0 {
 		return j.copier.round(ctx)
 	}
+
 	log, err := j.scan(ctx)
 	if err != nil {
 		return result, false, err
@@ -133,6 +135,7 @@ func (j *job) round(ctx context.Context) (result Result, done bool, err error) {
 			return result, false, err
 		}
 	}
+
 	// The last batch is kept until the end. A broker rebuilds its producer state from the log, and before Kafka 2.4 it
 	// forgets a producer ID as soon as its last batch is deleted (KIP-360).
 	done = j.ended(log)
@@ -168,6 +171,7 @@ func (j *job) scan(ctx context.Context) (log targetLog, err error) {
 	if log.recreated {
 		return log, nil
 	}
+
 	log.fillersEnd = log.End
 	err = log.Each(ctx, log.Start, log.End, func(b batch.Batch) (bool, error) {
 		if !isFiller(b, j.ProducerID) {
@@ -251,7 +255,8 @@ func (j *job) deleteRecords(ctx context.Context, log targetLog, before route.Off
 			return errWait // the broker applies the change a little later
 		}
 	case errclass.Of(err) == errclass.Authorization:
-		return status.ACLMissing.Halt(j.deps.Target.Denied(cluster.TopicACL("Delete", j.Target.Topic), kerr.TopicAuthorizationFailed))
+		return status.ACLMissing.Halt(j.deps.Target.Denied(cluster.TopicACL("Delete", j.Target.Topic),
+			kerr.TopicAuthorizationFailed))
 	case errors.Is(err, wire.ErrUnsupported), permanent(err):
 		return status.TargetTopicUnusable.Haltf("the target does not allow DeleteRecords: %w", err)
 	case err == nil:
@@ -309,7 +314,8 @@ func (j *job) progress(now time.Time) Progress {
 	current.Postponed = j.postponed.Load()
 	if done := j.reached - j.first; !j.firstTime.IsZero() && done > 0 && !current.Cleaning {
 		const longest = float64(1 << 62)
-		current.Remaining = time.Duration(min(longest, max(0, float64(now.Sub(j.firstTime)))*float64(current.To-j.reached)/float64(done)))
+		current.Remaining = time.Duration(min(longest,
+			max(0, float64(now.Sub(j.firstTime)))*float64(current.To-j.reached)/float64(done)))
 	}
 	return current
 }

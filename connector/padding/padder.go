@@ -51,8 +51,8 @@ func DefaultConfig() Config {
 // CleanupPolicies temporarily changes the configs of a compacted target topic, so that fillers can be removed.
 // *topics.Manager implements it.
 type CleanupPolicies interface {
-	// AllowDeleteRecords changes the policy without changing which records the topic retains. It returns a *status.HaltError
-	// if a retry cannot help.
+	// AllowDeleteRecords changes the policy without changing which records the topic retains. It returns a
+	// *status.HaltError if a retry cannot help.
 	AllowDeleteRecords(ctx context.Context, target string) error
 	// RestoreCleanupPolicy undoes the change that any worker has made. changed is set if the caller has made one.
 	RestoreCleanupPolicy(ctx context.Context, target string, changed bool) error
@@ -126,9 +126,11 @@ type Result struct {
 // Progress describes a padding that has not ended.
 type Progress struct {
 	From, Reached, To route.Offset
-	// Surveying is set while the holes of the source are estimated, and Cleaning while the padding waits for the log cleaner.
+	// Surveying is set while the holes of the source are estimated, and Cleaning while the padding waits for the log
+	// cleaner.
 	Surveying, Cleaning bool
-	// Postponed is set while the log cleaner is not triggered, because other partitions of the topic are copying old records.
+	// Postponed is set while the log cleaner is not triggered, because other partitions of the topic are copying old
+	// records.
 	Postponed bool
 	// Remaining is the estimated time until the end, at the mean rate so far. It is negative if the rate is unknown.
 	Remaining time.Duration

@@ -39,6 +39,7 @@ func (c *copier) survey(ctx context.Context, target logscan.Log) (Result, error)
 	if err != nil {
 		return result, err
 	}
+
 	found, err := c.sample(ctx, source, c.To, source.End)
 	if err != nil || found.missing < MinMissingOffsets && found.holes < MinHoles {
 		return result, err
@@ -50,6 +51,7 @@ func (c *copier) survey(ctx context.Context, target logscan.Log) (Result, error)
 			return result, err
 		}
 	}
+
 	if err = c.checkTarget(ctx, target); status.IsHalt(err) || wire.MarkersRefused(err) {
 		result.Reason = "the holes of the compacted partition cannot be padded with filler records: " + err.Error()
 		return result, nil
@@ -57,6 +59,7 @@ func (c *copier) survey(ctx context.Context, target logscan.Log) (Result, error)
 	if err != nil || copyTo <= c.To {
 		return result, err
 	}
+
 	result.CopyTo = copyTo
 	result.LeaderEpoch = -1
 	source.Skipped = func(b batch.Batch) { result.LeaderEpoch = b.LeaderEpoch() }
@@ -80,7 +83,8 @@ func (c *copier) checkTarget(ctx context.Context, target logscan.Log) error {
 	}
 	// A broker that recompresses the last filler drops its delete horizon.
 	if name := c.Configs[topicconfig.CompressionType]; name != "producer" && c.writer.format.codec != codecFor(name, nil, false) {
-		return status.TargetTopicUnusable.Haltf("the route does not send batches in the target topic's compression.type %s", name)
+		return status.TargetTopicUnusable.Haltf("the route does not send batches in the target topic's compression.type %s",
+			name)
 	}
 	if err := c.deps.Target.CheckMarkers(ctx); err != nil {
 		return err
@@ -131,7 +135,8 @@ func (c *copier) sample(ctx context.Context, source logscan.Source, from, to rou
 		found.holes = found.holes + scale*float64(holes)
 		at = end
 		if found.copyTo != before {
-			found.unreadFrom, found.unreadTo = next-1, end // the next sample sees whether the last record was young
+			found.unreadFrom = next - 1 // the next sample sees whether the last record was young
+			found.unreadTo = end
 		}
 	}
 	return found, nil

@@ -50,13 +50,15 @@ func newWriter(j *job) writer {
 
 // append appends the fillers of one round. The result has a Reason if the padding cannot continue.
 func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
-	job, end := w.job, log.End
+	job := w.job
+	end := log.End
 	if end < job.From {
 		return Result{Reason: fmt.Sprintf("target partition %s was truncated to offset %d", job.Target, end)}, nil
 	}
 	if err := w.chooseTimestamp(ctx); err != nil {
 		return Result{}, err
 	}
+
 	conn, err := job.deps.Target.Dial(ctx, log.Leader())
 	if err != nil {
 		return Result{}, fmt.Errorf("target: %w", err)
@@ -66,6 +68,7 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+
 	known := wallClock()
 	if err := w.confirmEnd(ctx, log.Leader(), end); err != nil {
 		return Result{}, err
@@ -96,7 +99,8 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 
 // producerAt returns the producer fields of the batch that starts at an offset.
 func (w *writer) producerAt(offset route.Offset) batch.Producer {
-	return batch.Producer{ID: w.job.ProducerID, Sequence: int32((offset - w.job.From) & math.MaxInt32)} // KIP-98: sequences wrap
+	// KIP-98: sequences wrap.
+	return batch.Producer{ID: w.job.ProducerID, Sequence: int32((offset - w.job.From) & math.MaxInt32)}
 }
 
 // wallClock returns the time without its monotonic reading, which does not advance while a machine is suspended.

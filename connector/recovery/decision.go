@@ -71,7 +71,8 @@ func (d *decision) event(kind events.Type, severity events.Severity, message, re
 // inFlightEvent warns that the target may already have records that follow the checkpoint. The broker cannot
 // deduplicate those records in a new producer epoch.
 func (d *decision) inFlightEvent(reason string) events.Event {
-	return d.event(events.DuplicatesPossible, events.Warning, "records that were in flight after the checkpoint may be stored twice", reason)
+	return d.event(events.DuplicatesPossible, events.Warning,
+		"records that were in flight after the checkpoint may be stored twice", reason)
 }
 
 // recopyEvent warns that some records are copied a second time, because the new checkpoint (d.next) is earlier than the
@@ -142,7 +143,9 @@ type (
 // offsetsAt lists source offsets for a ListOffsets timestamp. A partition with no record at or after the timestamp gets
 // its end offset. The end offsets are listed first, because a record that is appended between the requests must not be
 // skipped.
-func offsetsAt(ctx context.Context, list lister, leaders map[route.Partition]int32, at int64, committed bool) (listed, error) {
+func offsetsAt(
+	ctx context.Context, list lister, leaders map[route.Partition]int32, at int64, committed bool,
+) (listed, error) {
 	var ends listed
 	if at >= 0 {
 		var err error
@@ -165,7 +168,8 @@ func (d *decision) sourceOffset(ctx context.Context, at int64) (route.Offset, er
 	if err != nil {
 		return 0, fmt.Errorf("source: %w", err)
 	}
-	found, err := offsetsAt(ctx, d.deps.Source.ListOffsets, map[route.Partition]int32{d.source: broker}, at, d.cfg.ReadCommitted)
+	found, err := offsetsAt(ctx, d.deps.Source.ListOffsets, map[route.Partition]int32{d.source: broker}, at,
+		d.cfg.ReadCommitted)
 	if err != nil {
 		return 0, err
 	}

@@ -49,9 +49,11 @@ func (d *decision) bumpEpoch(ctx context.Context) error {
 	if !stored[d.source].Equal(d.at) { // another worker has just started that epoch
 		return fmt.Errorf("start a new producer epoch for %s: %w", d.source, offsets.ErrConflict)
 	}
-	return status.CheckpointUnusable.Haltf("the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
-		"is probably from an old backup: restore the newest checkpoints, or run %s",
-		d.source, d.at.ProducerEpoch, d.at.ProducerID, d.next.ProducerEpoch-1, route.ResetCommand(d.cfg.Route, d.source, "target"))
+	return status.CheckpointUnusable.Haltf(
+		"the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
+			"is probably from an old backup: restore the newest checkpoints, or run %s",
+		d.source, d.at.ProducerEpoch, d.at.ProducerID, d.next.ProducerEpoch-1,
+		route.ResetCommand(d.cfg.Route, d.source, "target"))
 }
 
 // overrideEpoch is like bumpEpoch, but does not halt if the stored checkpoint is out of date. It is used when the new
@@ -133,8 +135,9 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if !d.sourceReplaced {
 		d.next = d.next.Continuing(d.at)
 	}
-	// The map is lost, and equal end offsets do not prove identical offsets: a later hole may have absorbed a surplus marker.
-	// Without a record in its first segment, the map would look like the result of a padding.
+
+	// The map is lost, and equal end offsets do not prove identical offsets: a later hole may have absorbed a surplus
+	// marker. Without a record in its first segment, the map would look like the result of a padding.
 	if d.hasHoles && d.cfg.PreserveOffsets && d.next.Map == (offsets.Map{}) {
 		var unknown offsets.MapBuilder
 		unknown.Cover(d.next.SourceOffset, d.next.TargetOffset, 1)
@@ -151,6 +154,7 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("start a new producer epoch for %s: %w", d.source, err)
 	}
+
 	// Without a producer ID, the lane waits for the previous owner's requests unless that owner has stopped cleanly.
 	d.next.Clean = d.cfg.AtLeastOnce && d.at.Clean && d.missing[d.source] == nil
 	for _, run := range d.onStored {

@@ -43,9 +43,11 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	if err != nil || len(parts) == 0 {
 		return err
 	}
-	if err := a.findLostCheckpoints(ctx, slices.DeleteFunc(slices.Clone(parts), func(p newPartition) bool { return a.fullCopies[p.Source] != nil })); err != nil {
+	others := slices.DeleteFunc(slices.Clone(parts), func(p newPartition) bool { return a.fullCopies[p.Source] != nil })
+	if err := a.findLostCheckpoints(ctx, others); err != nil {
 		return err
 	}
+
 	var firsts []offsets.BeginRequest
 	var written []route.Partition // the partitions whose target already has records
 	for _, part := range parts {
@@ -73,12 +75,14 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			written = append(written, part.Source)
 		}
 	}
+
 	if err := a.deps.Store.BeginAll(ctx, firsts); err != nil {
 		return fmt.Errorf("store the initial checkpoints of topic %s: %w", a.pair.Mapping.Source, err)
 	}
 	for _, b := range firsts {
 		a.stored[b.Next.Partition] = b.Next
 	}
+
 	// Warn about possible duplicates. This route may have copied records earlier that the search did not find, for
 	// example because retention has deleted them.
 	if len(written) > 0 {
@@ -86,8 +90,9 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			Type:     events.DuplicatesPossible,
 			Severity: events.Warning,
 			Topic:    a.pair.Mapping.Source,
-			Message:  "partitions are starting without a checkpoint on a non-empty target; none of the target's records was found to come from this route",
-			Reason:   fmt.Sprintf("%d partitions, such as %s", len(written), written[0]),
+			Message: "partitions are starting without a checkpoint on a non-empty target; " +
+				"none of the target's records was found to come from this route",
+			Reason: fmt.Sprintf("%d partitions, such as %s", len(written), written[0]),
 		})
 	}
 	return nil
@@ -113,6 +118,7 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 			return nil, fmt.Errorf("target: %w", err)
 		}
 	}
+
 	r, err := a.deps.Store.Route(ctx)
 	if err != nil {
 		return nil, offsets.WrapError("load route", err)
@@ -127,6 +133,7 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 	if err != nil {
 		return nil, err
 	}
+
 	ends, err := a.deps.Target.ListOffsets(ctx, targets, wire.AtEnd, false)
 	if err != nil {
 		return nil, fmt.Errorf("target: %w", err)
@@ -135,7 +142,8 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 		start := starts[p.Source]
 		end := ends[a.pair.TargetOf(p.Source)]
 		if err := errors.Join(start.Err, end.Err); err != nil {
-			return nil, fmt.Errorf("find the start offset of %s (the new partitions of a topic start together): %w", p.Source, err)
+			return nil, fmt.Errorf("find the start offset of %s (the new partitions of a topic start together): %w",
+				p.Source, err)
 		}
 		skips := p.Source.Partition < initial && start.Offset > 0
 		located = append(located, newPartition{Partition: p, start: start.Offset, targetEnd: end.Offset, skips: skips})
@@ -146,7 +154,9 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 // startOffsets lists the start offsets of new partitions. Config.StartAt applies only to the partitions that exist when
 // the route first runs. A partition that appears later starts at its log start offset, or its first records would be
 // lost.
-func (a *attempt) startOffsets(ctx context.Context, r offsets.Route, initial int32, leaders map[route.Partition]int32) (listed, error) {
+func (a *attempt) startOffsets(
+	ctx context.Context, r offsets.Route, initial int32, leaders map[route.Partition]int32,
+) (listed, error) {
 	if !r.Discovered { // the initial topic list is not stored, so look for a checkpoint of this topic instead
 		stored, err := a.deps.Store.Load(ctx, a.allSourcePartitions())
 		if err != nil && !errors.Is(err, offsets.ErrMissing) {
@@ -212,7 +222,8 @@ func (a *attempt) allocateProducerID(ctx context.Context) (int64, error) {
 func (r *Resolver) initProducerID(ctx context.Context) (int64, error) {
 	id, _, err := r.deps.Target.InitProducerID(ctx)
 	if errors.Is(err, wire.ErrUnsupported) || denied(err) || errclass.Of(err) == errclass.Invalid {
-		return id, status.ConfigurationInvalid.Haltf("target: exactly-once delivery needs an idempotent producer: %w; %s", err, route.AtLeastOnceHint)
+		return id, status.ConfigurationInvalid.Haltf("target: exactly-once delivery needs an idempotent producer: %w; %s",
+			err, route.AtLeastOnceHint)
 	}
 	return id, wrap("target: allocate a producer ID", err)
 }

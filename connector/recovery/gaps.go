@@ -56,6 +56,7 @@ func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
 	case d.next.TargetOffset < d.at.TargetOffset && d.at.TargetPartition() == d.target.Partition:
 		lost = d.lostGap(d.next.TargetOffset)
 	}
+
 	if lost.From < lost.To { // a reset to the log start offset copies everything that can be copied, so it leaves no gap
 		start, err := d.sourceOffset(ctx, wire.AtStart)
 		if err != nil {
@@ -80,7 +81,8 @@ func (d *decision) loosenGaps(ctx context.Context) error {
 	}
 	err := offsets.Gaps(d.deps.Store).Update(ctx, []string{d.source.Topic}, func(_ string, all []offsets.Gap, found bool) ([]offsets.Gap, bool) {
 		for i, g := range all {
-			if !g.OnTarget && g.Partition == d.source.Partition && !g.TopicID.Differs(d.next.SourceTopicID) && g.To > d.next.SourceOffset {
+			sameLog := !g.OnTarget && g.Partition == d.source.Partition && !g.TopicID.Differs(d.next.SourceTopicID)
+			if sameLog && g.To > d.next.SourceOffset {
 				all[i].Inexact = true
 			}
 		}

@@ -52,6 +52,7 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 			})
 		}
 	}
+
 	var unfinished error
 	for _, p := range searched {
 		result, err := a.awaitSearch(ctx, p.searches[searchEvidence])
@@ -65,6 +66,7 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 			lost(p, result.evidence)
 		}
 	}
+
 	// A partition may lose its checkpoint before any record was copied. The target partition then has no evidence of
 	// the loss. Treating the partition as new could still skip the source records that arrived after the loss.
 	for _, p := range parts {
@@ -76,7 +78,8 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 			return err
 		}
 		if producers.predatesStore {
-			lost(p, "the route's lineage record on the target shows that the topic was mirrored before, and starting at route.start would skip records")
+			lost(p, "the route's lineage record on the target shows that the topic was mirrored before, "+
+				"and starting at route.start would skip records")
 		}
 	}
 	return unfinished
@@ -85,9 +88,10 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 // resumeMissing halts a partition whose checkpoint is lost, unless the route may resume after the target's last record.
 func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 	if !d.cfg.StartAtTarget {
-		return status.CheckpointMissing.Haltf("%w. Restore the state directory, the state topic or the ZooKeeper nodes, or copy the state of another "+
-			"backend with `causeway state migrate`, or start with `--start target` to resume after "+
-			"the target's last record, or run %s",
+		return status.CheckpointMissing.Haltf(
+			"%w. Restore the state directory, the state topic or the ZooKeeper nodes, or copy the state of another "+
+				"backend with `causeway state migrate`, or start with `--start target` to resume after "+
+				"the target's last record, or run %s",
 			evidence, route.ResetCommand(d.cfg.Route, d.source, "target|earliest|latest|OFFSET"))
 	}
 	found, err := d.seekAfterTarget(ctx)
@@ -97,11 +101,15 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 	if err != nil {
 		return err
 	}
-	// The seal of a promoted topic is lost with its checkpoint. Resuming would append the stranded tail after newer records.
+
+	// The seal of a promoted topic is lost with its checkpoint. Resuming would append the stranded tail after newer
+	// records.
 	if found.followedBy != "" {
-		return status.CheckpointMissing.Haltf("%w, and `--start target` does not resume it, because target partition %s has %s after the "+
-			"last mirrored record. If the topic was promoted, restore the state, or add the topic to route.topics.exclude. "+
-			"To append the source's records anyway, run %s", evidence, d.target, found.followedBy, route.ResetCommand(d.cfg.Route, d.source, "target"))
+		return status.CheckpointMissing.Haltf(
+			"%w, and `--start target` does not resume it, because target partition %s has %s after the "+
+				"last mirrored record. If the topic was promoted, restore the state, or add the topic to route.topics.exclude. "+
+				"To append the source's records anyway, run %s",
+			evidence, d.target, found.followedBy, route.ResetCommand(d.cfg.Route, d.source, "target"))
 	}
 	severity := events.Info
 	reason := "the partition had no checkpoint and route.start is target"
@@ -123,6 +131,7 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 	if err != nil {
 		return result, err
 	}
+
 	// The target may change, so a search result is used only once. A result that halts the partition is kept, because each
 	// finished search causes another attempt.
 	if result.followedBy == "" || d.part.Reset.Load() != nil {
@@ -134,6 +143,7 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
 		return result, nil
 	}
+
 	// Reuse the producer ID of the lost checkpoint with a newer epoch. This fences any worker that still uses the lost
 	// checkpoint, including a checkpoint restored from a backup.
 	d.next.ProducerID = result.tail.ProducerID
@@ -153,7 +163,8 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 func (a *attempt) startResumeSearch(ctx context.Context, p *Partition, producerID int64) {
 	a.startSearch(ctx, p, searchResume, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
 		if producerID >= 0 {
-			if !s.twoWay { // after a round trip, the records that follow those of an earlier producer ID are on the source too
+			// After a round trip, the records that follow those of an earlier producer ID are on the source too.
+			if !s.twoWay {
 				clear(s.ours)
 			}
 			s.ours[producerID] = true

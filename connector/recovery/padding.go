@@ -31,7 +31,8 @@ type Padder interface {
 // that has held copied records is never padded, because it may have consumers that would see the fillers.
 func (a *attempt) mayPad(c offsets.Checkpoint) bool {
 	stored := a.stored[c.Partition] // after a failback or a lost checkpoint, only an offset map shows the records
-	unused := c.TargetOffset == 0 || c.TargetOffset > 0 && c.AckedAt.IsZero() && !stored.Opened && !stored.Map.HasRecords() && !c.Map.HasRecords()
+	unused := c.TargetOffset == 0 ||
+		c.TargetOffset > 0 && c.AckedAt.IsZero() && !stored.Opened && !stored.Map.HasRecords() && !c.Map.HasRecords()
 	return a.cfg.PreserveOffsets && unused && c.TargetOffset <= c.SourceOffset && !a.pair.SharesTarget(c.Partition)
 }
 
@@ -124,7 +125,8 @@ func (d *decision) reportExpiredTombstones(ctx context.Context, p offsets.Paddin
 		return nil
 	}
 	d.emitOnce(fmt.Sprint("tombstones since ", p.BeganMs), d.event(events.SourceTruncated, events.Error,
-		"the source may have removed tombstones before they were copied, so deleted keys may remain on the target; run `causeway verify`",
+		"the source may have removed tombstones before they were copied, so deleted keys may remain on the target; "+
+			"run `causeway verify`",
 		fmt.Sprintf("the padding took %s, which exceeds %s", took.Round(time.Second), topicconfig.DeleteRetentionMs)))
 	return d.flushEvents(ctx)
 }
@@ -158,6 +160,7 @@ func (d *decision) finishPadding(ctx context.Context) error {
 	case d.at.SourceTopicID.Differs(d.pair.Source.ID):
 		cancel = "the source topic was recreated during the padding"
 	}
+
 	result, err := d.awaitPadding(ctx, d.at, cancel)
 	if err != nil {
 		return err
@@ -166,7 +169,8 @@ func (d *decision) finishPadding(ctx context.Context) error {
 	leading := d.at.Padding.CopyTo == 0 && cancel == ""
 	next := afterPadding(d.at, result)
 	again := leading && (result.Again || result.Reason == "")
-	// Only a lane can distinguish a purge from a loss. The padding begins again after the lane has skipped the deleted records.
+	// Only a lane can distinguish a purge from a loss. The padding begins again after the lane has skipped the deleted
+	// records.
 	if leading && result.Reason == "" && d.cfg.On.Truncated != mirror.Halt && !groups.IsRepartition(d.source.Topic) {
 		if err = d.followLogStart(ctx, &next); err != nil {
 			return err
@@ -175,14 +179,17 @@ func (d *decision) finishPadding(ctx context.Context) error {
 	if err := d.storePadding(ctx, next, again); err != nil {
 		return err
 	}
+
 	d.part.NotPadded = result.Reason
 	if d.next.Padding.Active() {
 		return ErrPadding
 	}
 	if result.Reason == "" {
-		d.deps.Log.Info("padded the target partition", "topic", d.target.Topic, "partition", d.target.Partition, "offset", int64(result.End))
+		d.deps.Log.Info("padded the target partition",
+			"topic", d.target.Topic, "partition", d.target.Partition, "offset", int64(result.End))
 	} else {
-		d.deps.Log.Warn("the padding ended early", "topic", d.target.Topic, "partition", d.target.Partition, "reason", result.Reason)
+		d.deps.Log.Warn("the padding ended early",
+			"topic", d.target.Topic, "partition", d.target.Partition, "reason", result.Reason)
 	}
 	return nil
 }
@@ -199,6 +206,7 @@ func afterPadding(checkpoint offsets.Checkpoint, result padding.Result) offsets.
 	case !checkpoint.Padding.Copies() || result.End <= from:
 		return checkpoint.EndPadding(result.End)
 	}
+
 	checkpoint = checkpoint.EndPadding(from)
 	built := checkpoint.MapBuilder()
 	checkpoint.SourceOffset = from + result.Copied
@@ -228,8 +236,10 @@ func (d *decision) followLogStart(ctx context.Context, next *offsets.Checkpoint)
 		return err
 	}
 	d.emitOnce(fmt.Sprintf("padding from %d to %d", from, start),
-		d.event(events.SourceTruncated, events.Error, "the source deleted records before they were copied", "the target partition was being padded").Range(from, start-1),
-		d.event(events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset", string(events.SourceTruncated)).Range(from, start-1))
+		d.event(events.SourceTruncated, events.Error, "the source deleted records before they were copied",
+			"the target partition was being padded").Range(from, start-1),
+		d.event(events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset",
+			string(events.SourceTruncated)).Range(from, start-1))
 	next.SourceOffset = start
 	next.LeaderEpoch = -1
 	return d.storeGap(ctx, offsets.Gap{Kind: offsets.GapTruncated, From: from, To: start})
@@ -256,7 +266,8 @@ func (d *decision) storePadding(ctx context.Context, next offsets.Checkpoint, be
 // padding and returns ErrPadding.
 func (d *decision) start(ctx context.Context) error {
 	err := d.decide(ctx)
-	if begun := d.next.Padding.Active() && d.next.Padding != d.stored[d.source].Padding; begun && (err == nil || errors.Is(err, ErrPadding)) {
+	begun := d.next.Padding.Active() && d.next.Padding != d.stored[d.source].Padding
+	if begun && (err == nil || errors.Is(err, ErrPadding)) {
 		_, _ = d.awaitPadding(ctx, d.next, "") // the next attempt reads the result
 		return ErrPadding
 	}

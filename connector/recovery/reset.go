@@ -39,7 +39,8 @@ type RangeError struct {
 
 // Error names the offset and the range.
 func (e *RangeError) Error() string {
-	return fmt.Sprintf("field \"to\": offset %d must be from %d to %d, the offset range of the source partition", e.To, e.Start, e.End)
+	return fmt.Sprintf("field \"to\": offset %d must be from %d to %d, the offset range of the source partition",
+		e.To, e.Start, e.End)
 }
 
 // ResetRejected reports whether err means that the offset of a reset is invalid, or that the topic is promoted. Such a
@@ -71,6 +72,7 @@ func (d *decision) decide(ctx context.Context) error {
 		d.next = d.at
 		return d.resumeWithPadding(ctx)
 	}
+
 	from := route.ProducerEpoch{ProducerID: d.at.ProducerID, Epoch: d.at.ProducerEpoch}
 	if request.From != nil && *request.From != from && d.missing[d.source] == nil { // an earlier attempt has succeeded
 		return resumeInstead(nil)
@@ -140,9 +142,11 @@ func (d *decision) locateTarget(ctx context.Context) error {
 			Source: d.source,
 			Target: d.target,
 			Reason: fmt.Sprintf(
-				"the record at target offset %d was written after the target had lost records, so resuming after it would skip the lost records", found.tail.Offset),
+				"the record at target offset %d was written after the target had lost records, "+
+					"so resuming after it would skip the lost records", found.tail.Offset),
 		}
 	}
+
 	// Copy everything again, but never move forward. If the source has deleted records that follow the checkpoint, the
 	// spill files may still have them. Otherwise the lane reports them as lost.
 	first, err := d.sourceOffset(ctx, wire.AtStart)
@@ -227,6 +231,7 @@ func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
 	case !d.at.Clean || d.at.TargetOffset != d.next.TargetOffset:
 		reports = append(reports, d.inFlightEvent(reason))
 	}
+
 	d.emitOnce(fmt.Sprintf("reset in %s from %d to %d", d.epochKey(), was, now), reports...)
 	if err := d.flushEvents(ctx); err != nil {
 		return err
@@ -236,7 +241,8 @@ func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
 			return err
 		}
 	}
-	const discardReason = "the partition was reset, and the spilled batches may be from a deleted topic of the same name (the source has no topic IDs)"
+	const discardReason = "the partition was reset, " +
+		"and the spilled batches may be from a deleted topic of the same name (the source has no topic IDs)"
 	if err := d.discardSourceWithoutID(discardReason); err != nil {
 		return err
 	}

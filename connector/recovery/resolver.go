@@ -84,7 +84,8 @@ type Partition struct {
 type Result struct {
 	// Checkpoints has the checkpoints of the partitions that can start.
 	Checkpoints map[route.Partition]offsets.Checkpoint
-	// Failures has the partitions that cannot start, with their errors. A *status.HaltError means that an operator must act.
+	// Failures has the partitions that cannot start, with their errors. A *status.HaltError means that an operator must
+	// act.
 	Failures []Failure
 	// ProducerIDs are the producer IDs of the checkpoints, before and after Resolve.
 	ProducerIDs []int64
@@ -180,6 +181,7 @@ func (a *attempt) resolve(ctx context.Context) error {
 	if err := a.load(ctx); err != nil {
 		return err
 	}
+
 	a.excludeFailed(a.checkSeal)
 	if err := a.confirmTopicIDs(ctx); err != nil {
 		return err
@@ -196,6 +198,7 @@ func (a *attempt) resolve(ctx context.Context) error {
 			a.startResumeSearch(ctx, p, -1)
 		}
 	}
+
 	a.result.Checkpoints = map[route.Partition]offsets.Checkpoint{}
 	a.excludeFailed(func(p *Partition) error {
 		d := a.newDecision(p, a.stored[p.Source])
@@ -213,6 +216,7 @@ func (a *attempt) resolve(ctx context.Context) error {
 	if storeFailure != nil {
 		return storeFailure
 	}
+
 	for _, at := range a.stored {
 		if at.ProducerID >= 0 {
 			a.result.ProducerIDs = append(a.result.ProducerIDs, at.ProducerID)
@@ -263,7 +267,8 @@ func sourcesOf(parts []*Partition) []route.Partition {
 func (a *attempt) load(ctx context.Context) (err error) {
 	a.stored, err = a.deps.Store.Load(ctx, sourcesOf(a.parts))
 	if err != nil {
-		if _, failed := errors.AsType[*offsets.StorageError](err); failed || errors.Is(err, offsets.ErrUnavailable) || ctx.Err() != nil {
+		_, failed := errors.AsType[*offsets.StorageError](err)
+		if failed || errors.Is(err, offsets.ErrUnavailable) || ctx.Err() != nil {
 			return offsets.WrapError("load checkpoints", err)
 		}
 		a.stored = map[route.Partition]offsets.Checkpoint{}
@@ -301,6 +306,7 @@ func (a *attempt) confirmTopicIDs(ctx context.Context) error {
 		sourceDiffers = sourceDiffers || at.SourceTopicID.Differs(a.pair.Source.ID)
 		targetDiffers = targetDiffers || at.TargetTopicID.Differs(a.pair.Target.ID)
 	}
+
 	confirm := func(side string, client *wire.Client, topic string, id route.TopicID) error {
 		metadata, err := client.Metadata(ctx, topic)
 		if err != nil {

@@ -32,7 +32,8 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 		if restart.At < d.at.SourceOffset {
 			d.seek(restart.At)
 			d.emitWhenStored(d.event(events.SourceDiverged, events.Warning,
-				"the source log has diverged; copying resumed at the first offset that differs. Records that the source has lost remain on the target",
+				"the source log has diverged; copying resumed at the first offset that differs. "+
+					"Records that the source has lost remain on the target",
 				restart.Reason).Range(restart.At, d.at.SourceOffset-1))
 			return nil
 		}
@@ -88,13 +89,15 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 		return errKeepCheckpoint
 	case restart.Cause == mirror.RecordSkipped:
 		return d.skipRecord(ctx, restart)
-	case restart.Cause == mirror.RecordsDeleted: // the source deleted records before they were copied; the lane emitted the event
+	case restart.Cause == mirror.RecordsDeleted:
+		// The source deleted records before they were copied; the lane emitted the event.
 		d.seek(restart.To)
 		d.next.TargetOffset = cmp.Or(restart.End, d.at.TargetOffset)
 		return d.flushEvents(ctx)
 	}
 	d.onStored = append(d.onStored, func() {
-		d.deps.Log.Info("started a new producer epoch", "topic", d.source.Topic, "partition", d.source.Partition, "reason", restart.Reason)
+		d.deps.Log.Info("started a new producer epoch",
+			"topic", d.source.Topic, "partition", d.source.Partition, "reason", restart.Reason)
 	})
 	return nil
 }
@@ -106,7 +109,8 @@ func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump
 		return status.ConfigurationInvalid.Haltf("dead_letter.topic: %s is the target topic; choose another name", topic)
 	}
 	if selection.InternalTarget(topic) {
-		return status.ConfigurationInvalid.Haltf("dead_letter.topic: %s %s; choose another name", topic, selection.ReasonInternalTarget)
+		return status.ConfigurationInvalid.Haltf("dead_letter.topic: %s %s; choose another name",
+			topic, selection.ReasonInternalTarget)
 	}
 	history := d.history()
 	if history.deadLetter == key {

@@ -34,6 +34,7 @@ func (d *decision) resume(ctx context.Context) error {
 	if d.at.Foreign {
 		return d.adoptForeign(ctx)
 	}
+
 	d.next.Fingerprint = d.fingerprint(d.source)
 	moved := d.at.TargetPartition() != d.target.Partition
 	var err error
@@ -78,7 +79,8 @@ func (d *decision) resume(ctx context.Context) error {
 // stores no topic IDs, so they are compared only if Causeway has mirrored the partition before.
 func (d *decision) adoptForeign(ctx context.Context) (err error) {
 	if d.at.TargetTopicID.Differs(d.pair.Target.ID) {
-		return status.TargetLostRecords.Haltf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s; %s",
+		return status.TargetLostRecords.Haltf(
+			"target topic %s was recreated: its topic ID is %s, and the checkpoint has %s; %s",
 			d.target.Topic, d.pair.Target.ID, d.at.TargetTopicID, route.CopyAgainHint(d.cfg.Route, d.source.Topic))
 	}
 	if err := d.moveToTargetEnd(ctx); err != nil {
@@ -91,16 +93,19 @@ func (d *decision) adoptForeign(ctx context.Context) (err error) {
 		if d.next.ProducerID, err = d.firstProducerID(ctx, d.source, d.next.TargetOffset); err != nil {
 			return err
 		}
-		d.next.ProducerEpoch, severity = -1, events.Info // the new epoch is 0
+		d.next.ProducerEpoch = -1 // the new epoch is 0
+		severity = events.Info
 	}
-	d.emitWhenStored(d.event(events.CheckpointOverridden, severity, "resumed from an offset that another program has stored", ""))
+	d.emitWhenStored(d.event(events.CheckpointOverridden, severity,
+		"resumed from an offset that another program has stored", ""))
 	return d.overrideEpoch(ctx)
 }
 
 // staleTopicIDError returns the retriable error for a broker that still reports a recreated topic's old ID. Treating
 // the old ID as another recreation would copy the topic twice.
 func staleTopicIDError(side, topic string, id route.TopicID) error {
-	return fmt.Errorf("%s: a broker still reports topic %s with the ID %s, which it had before it was recreated", side, topic, id)
+	return fmt.Errorf("%s: a broker still reports topic %s with the ID %s, which it had before it was recreated",
+		side, topic, id)
 }
 
 // targetRecreated applies the target_lost policy to a target topic whose ID differs from the ID in the checkpoint.
@@ -112,9 +117,11 @@ func staleTopicIDError(side, topic string, id route.TopicID) error {
 func (d *decision) targetRecreated(ctx context.Context) error {
 	id := d.pair.Target.ID
 	if d.cfg.On.TargetLost == mirror.Halt {
-		return d.haltWithEvent("target topic ID "+id.String(), events.TargetChanged, "the target topic's ID differs from the ID in the checkpoint",
-			status.TargetLostRecords.Haltf("target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or the mapping was changed "+
-				"and %s was copied to another topic before; undo the mapping change, or, %s",
+		return d.haltWithEvent("target topic ID "+id.String(), events.TargetChanged,
+			"the target topic's ID differs from the ID in the checkpoint",
+			status.TargetLostRecords.Haltf(
+				"target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or the mapping was changed "+
+					"and %s was copied to another topic before; undo the mapping change, or, %s",
 				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic, route.CopyAgainHint(d.cfg.Route, d.source.Topic)))
 	}
 	if d.Replaced(id) {
@@ -123,9 +130,11 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	if err := d.moveToTargetEnd(ctx); err != nil {
 		return err
 	}
+
 	d.next.TargetTopicID = id
 	d.markReplaced(d.at.TargetTopicID)
-	reason := fmt.Sprintf("the target topic was recreated: its topic ID is %s, and the checkpoint has %s", id, d.at.TargetTopicID)
+	reason := fmt.Sprintf("the target topic was recreated: its topic ID is %s, and the checkpoint has %s",
+		id, d.at.TargetTopicID)
 	d.emitWhenStored(d.event(events.TargetChanged, events.Error,
 		"continued in the recreated target topic, which lacks the records that were copied before", reason))
 	d.warnIfUnclean(reason)
@@ -155,7 +164,8 @@ func (d *decision) sourceRecreated(ctx context.Context) error {
 func (d *decision) restartSource(ctx context.Context, key, reason string) error {
 	if d.cfg.On.Recreated == mirror.Halt {
 		return d.haltWithEvent(key, events.TopicRecreated, "the source topic was recreated",
-			status.SourceTopicRecreated.Haltf("source topic %s was recreated, and route.on.recreated is %s; run %s to continue: %s",
+			status.SourceTopicRecreated.Haltf(
+				"source topic %s was recreated, and route.on.recreated is %s; run %s to continue: %s",
 				d.source.Topic, mirror.Halt, route.ResetCommand(d.cfg.Route, d.source, "earliest"), reason))
 	}
 	first, err := d.sourceOffset(ctx, wire.AtStart)
@@ -222,11 +232,13 @@ func processing(fingerprint string) string {
 // longer show where to resume. The contents of the source and target records are compared instead.
 func (d *decision) filterChanged(ctx context.Context) error {
 	const reason = "the filter, transform, isolation or delivery setting was changed"
-	sameIsolation := strings.Contains(d.at.Fingerprint, uncommittedMark) == strings.Contains(d.next.Fingerprint, uncommittedMark)
+	sameIsolation := strings.Contains(d.at.Fingerprint, uncommittedMark) ==
+		strings.Contains(d.next.Fingerprint, uncommittedMark)
 	if d.at.TargetOffset < 0 || !sameIsolation || !d.at.Idempotent() { // only a producer ID identifies the records to compare
 		d.warnIfUnclean(reason)
 		return nil
 	}
+
 	state, err := d.producerState(ctx, d.at.ProducerID)
 	if err != nil && !cannotDescribe(err) {
 		return err
@@ -235,6 +247,7 @@ func (d *decision) filterChanged(ctx context.Context) error {
 	if state.Epoch >= 0 && state.Epoch == d.at.ProducerEpoch {
 		appended = offsets.Ahead(d.at.Sequence, state.LastSequence) + 1
 	}
+
 	// The Clean flag is not enough, because a checkpoint from a backup can have the flag set and be out of date.
 	if d.at.Clean && appended <= 0 {
 		return nil
@@ -262,6 +275,7 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 	if err != nil || target.End < d.at.TargetOffset {
 		return false, err
 	}
+
 	digests, complete, err := target.DigestsAfter(ctx, d.at, appended)
 	switch {
 	case err != nil:
@@ -269,10 +283,12 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 	// A fetch ends at the high watermark, but DescribeProducers also counts batches that are not replicated yet. Those
 	// batches would become visible after the new epoch has copied their records again, so the start is retried.
 	case complete && appended > int64(len(digests)):
-		return false, fmt.Errorf("target: the records of the previous producer epoch in %s are not all replicated yet", d.target)
+		return false, fmt.Errorf("target: the records of the previous producer epoch in %s are not all replicated yet",
+			d.target)
 	case !complete || appended > 0 && appended != int64(len(digests)):
 		return false, nil
 	}
+
 	source, err := d.openSource(ctx, d.source)
 	if err != nil {
 		return false, err
@@ -282,6 +298,7 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 	if err != nil || !found {
 		return false, wrap("source", err)
 	}
+
 	d.next.SourceOffset = after.Offset
 	d.next.LeaderEpoch = after.LeaderEpoch
 	d.next.TargetOffset = target.End

@@ -76,7 +76,8 @@ func (a *attempt) startSearch(ctx context.Context, part *Partition, kind searchK
 	}
 	pending := &search{done: make(chan struct{})}
 	if old != nil && old.halts() {
-		pending.previous, old.previous = old, nil
+		pending.previous = old
+		old.previous = nil
 	}
 	part.searches[kind] = pending
 	ctx, cancel := context.WithCancel(ctx)
@@ -209,6 +210,7 @@ func (a *attempt) newSearcher(ctx context.Context, source route.Partition) (*tar
 		searcher.ours[id] = true
 		searcher.producerLimit = logscan.Unlimited
 	}
+
 	if searcher.source, err = a.openSource(ctx, source); err != nil {
 		return nil, err
 	}
@@ -282,13 +284,16 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 		return result, err
 	}
 	if result.ours {
-		result.evidence = fmt.Sprintf("target partition %s has records that this route wrote, up to offset %d (producer ID %d)",
+		result.evidence = fmt.Sprintf(
+			"target partition %s has records that this route wrote, up to offset %d (producer ID %d)",
 			s.to, result.tail.Offset, result.tail.ProducerID)
 		return result, nil
 	}
+
 	err = s.target.Each(ctx, result.tail.Offset, result.tail.Offset+1, func(b batch.Batch) (bool, error) {
 		if logscan.HasFillerKey(b) {
-			result.evidence = fmt.Sprintf("target partition %s has the records and fillers of an unfinished padding; delete the target topic", s.to)
+			result.evidence = fmt.Sprintf(
+				"target partition %s has the records and fillers of an unfinished padding; delete the target topic", s.to)
 		}
 		return false, nil
 	})
@@ -298,6 +303,7 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 	if !byContent {
 		return result, nil
 	}
+
 	limit := int64(timestampSearchBytes)
 	if !result.tail.IdentifiedByTimestamp() {
 		limit = contentSearchBytes
@@ -307,7 +313,8 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 		return result, fmt.Errorf("source: %w", err)
 	}
 	if match.Confirmed {
-		result.evidence = fmt.Sprintf("target partition %s already has copied records: the record at target offset %d equals the record at source offset %d",
+		result.evidence = fmt.Sprintf(
+			"target partition %s already has copied records: the record at target offset %d equals the record at source offset %d",
 			s.to, result.tail.Offset, match.After-1)
 	}
 	return result, nil
@@ -328,6 +335,7 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 	noMatch := func(format string, args ...any) error {
 		return &NoMatchError{Route: s.route, Source: s.from, Target: s.to, Reason: fmt.Sprintf(format, args...)}
 	}
+
 	// If retention has emptied both logs of an idle partition, there is nothing to match and only one place to resume.
 	if s.target.End == 0 || s.target.Start == s.target.End && s.source.Start == s.source.End {
 		result.resume = s.source.Start
@@ -344,22 +352,29 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 		return result, wrap("target", err)
 	}
 	if !result.tail.Found {
-		return result, noMatch("the target partition (log end offset %d) has no record that could be a copy of a source record", s.target.End)
+		return result, noMatch("the target partition (log end offset %d) has no record that could be a copy of a source record",
+			s.target.End)
 	}
+
 	match, err := s.source.Locate(ctx, result.tail, logscan.Unlimited)
 	switch {
 	case err != nil:
 		return result, fmt.Errorf("source: %w", err)
 	case match.Count == 0:
-		return result, noMatch("no source record equals the record at target offset %d; either another producer wrote the target record, "+
-			"or the source has deleted the original and copying must resume at its log start offset %d", result.tail.Offset, s.source.Start)
+		return result, noMatch("no source record equals the record at target offset %d; "+
+			"either another producer wrote the target record, "+
+			"or the source has deleted the original and copying must resume at its log start offset %d",
+			result.tail.Offset, s.source.Start)
 	case match.Count > 1:
-		return result, noMatch("the match is ambiguous, because several source records equal the record at target offset %d; the first is at source offset %d",
+		return result, noMatch("the match is ambiguous, because several source records equal the record at target offset %d; "+
+			"the first is at source offset %d",
 			result.tail.Offset, match.After-1)
 	case !match.Confirmed:
-		return result, noMatch("the match is ambiguous: the records at source offset %d and target offset %d are equal, but the records before them differ",
+		return result, noMatch("the match is ambiguous: the records at source offset %d and target offset %d are equal, "+
+			"but the records before them differ",
 			match.After-1, result.tail.Offset)
 	}
+
 	result.resume = match.After
 	result.dense = result.ours && result.tail.Offset-s.target.Start == route.Offset(result.tail.Sequence)
 	result.followedBy, err = s.followers(ctx, result.tail.Offset+1)

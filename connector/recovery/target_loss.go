@@ -19,7 +19,8 @@ import (
 )
 
 var (
-	// ErrTargetLost means that the target appears to have lost records. The cause can also be a broker with stale metadata.
+	// ErrTargetLost means that the target appears to have lost records. The cause can also be a broker with stale
+	// metadata.
 	ErrTargetLost = errors.New("the target no longer has all records that it acknowledged")
 	// ErrTargetRecreated means that the target topic has a new topic ID. It wraps ErrTargetLost.
 	ErrTargetRecreated = fmt.Errorf("was recreated: %w", ErrTargetLost)
@@ -61,7 +62,9 @@ type LossChecker struct {
 //
 // The positions must be read before the call, so that a batch that is acknowledged in the meantime is not reported as
 // lost.
-func (c LossChecker) Compare(ctx context.Context, target *wire.Metadata, positions []AckedPosition) iter.Seq2[AckedPosition, error] {
+func (c LossChecker) Compare(
+	ctx context.Context, target *wire.Metadata, positions []AckedPosition,
+) iter.Seq2[AckedPosition, error] {
 	return func(yield func(AckedPosition, error) bool) {
 		leaders := map[route.Partition]int32{}
 		var listed []AckedPosition
@@ -81,7 +84,8 @@ func (c LossChecker) Compare(ctx context.Context, target *wire.Metadata, positio
 			case end.Err != nil:
 				err = fmt.Errorf("target: list the log end offset of %s: %w", p.Target, end.Err)
 			case end.Offset < p.TargetEnd:
-				err = fmt.Errorf("target partition %s ends at offset %d instead of %d: %w", p.Target, end.Offset, p.TargetEnd, ErrTargetLost)
+				err = fmt.Errorf("target partition %s ends at offset %d instead of %d: %w",
+					p.Target, end.Offset, p.TargetEnd, ErrTargetLost)
 			case p.shouldHaveRecords() && !c.DropLoops: // with DropLoops, a record on the source may never have been copied
 				intact = append(intact, p)
 				continue
@@ -121,12 +125,15 @@ func (c LossChecker) leader(topic wire.TopicMetadata, p AckedPosition) (int32, e
 
 // compareStarts is the part of Compare that finds the target partitions without any acknowledged record. A partition
 // that has lost only some records is not reported, because the two clusters never delete their segments at the same time.
-func (c LossChecker) compareStarts(ctx context.Context, positions []AckedPosition, all map[route.Partition]int32, yield func(AckedPosition, error) bool) {
+func (c LossChecker) compareStarts(
+	ctx context.Context, positions []AckedPosition, all map[route.Partition]int32, yield func(AckedPosition, error) bool,
+) {
 	leaders := map[route.Partition]int32{}
 	emptied := map[string][]AckedPosition{}
 	for _, p := range positions {
 		leaders[p.Target] = all[p.Target]
 	}
+
 	starts, _ := c.Target.ListOffsets(ctx, leaders, wire.AtStart, false) // each partition has its own error
 	for _, p := range positions {
 		var err error
@@ -140,6 +147,7 @@ func (c LossChecker) compareStarts(ctx context.Context, positions []AckedPositio
 			return
 		}
 	}
+
 	for topic, parts := range emptied {
 		firsts, failure := c.firstUnexpired(ctx, topic)
 		for _, p := range parts {
@@ -200,6 +208,7 @@ func (c LossChecker) confirmNotCopied(ctx context.Context, position AckedPositio
 	if err != nil {
 		return err
 	}
+
 	log, err := logscan.Open(ctx, c.Source, position.Source, c.ReadCommitted)
 	if err != nil {
 		return fmt.Errorf("source: %w", err)

@@ -111,9 +111,11 @@ func (m *Manager) updateCache(target string, now Snapshot) (changes map[string]s
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	cached := m.cache[target]
-	if cached == nil || cached.last.ID.Differs(now.ID) { // a recreated topic is reported separately, as an error of its partitions
+	if cached == nil || cached.last.ID.Differs(now.ID) {
+		// A recreated topic is reported separately, as an error of its partitions.
 		return nil, now.Partitions
 	}
+
 	was := cached.last
 	now.Partitions = max(now.Partitions, was.Partitions) // topics do not shrink, but a broker may have stale metadata
 	if now.Configs == nil {
@@ -142,7 +144,9 @@ func (m *Manager) grewWithSource(ctx context.Context, sources []string, partitio
 		return false
 	}
 	meta, err := m.deps.Source.Metadata(ctx, sources...)
-	return err == nil && slices.ContainsFunc(sources, func(s string) bool { return len(meta.Topics[s].Partitions) >= int(partitions) })
+	return err == nil && slices.ContainsFunc(sources, func(s string) bool {
+		return len(meta.Topics[s].Partitions) >= int(partitions)
+	})
 }
 
 // limitFor returns the max.message.bytes that a batch needs. It rounds up to whole MiB, so that the limit is not raised
@@ -166,9 +170,12 @@ func (m *Manager) RaiseLimit(ctx context.Context, target string, now Snapshot, s
 	}
 	m.mu.Unlock()
 	if err := m.deps.TargetAdmin.SetTopicConfig(ctx, target, maxMessageBytes, raised); err != nil {
-		m.deps.Log.Warn("failed to raise the target topic's size limit", "topic", target, "max_message_bytes", raised, "error", err)
+		m.deps.Log.Warn("failed to raise the target topic's size limit",
+			"topic", target, "max_message_bytes", raised, "error", err)
 		return
 	}
-	m.deps.Events.Emit(events.Of(source, events.TargetChanged, events.Warning, "the target topic's max.message.bytes was raised").
-		Because(fmt.Sprintf("topic %s: the limit is now %s (previously %d), so that a batch of %d bytes fits", target, raised, limit, batchBytes)))
+	m.deps.Events.Emit(events.Of(source, events.TargetChanged, events.Warning,
+		"the target topic's max.message.bytes was raised").
+		Because(fmt.Sprintf("topic %s: the limit is now %s (previously %d), so that a batch of %d bytes fits",
+			target, raised, limit, batchBytes)))
 }

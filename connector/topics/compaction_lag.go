@@ -16,8 +16,8 @@ func lagConfigs() temporaryConfigs {
 	return temporaryConfigs{name: "compaction-lag", keys: []string{maxLag}, inEffect: topicconfig.HasTemporaryLag}
 }
 
-// CheckCompactionLag returns a *status.HaltError if the max.compaction.lag.ms of a target topic cannot be lowered. It changes
-// nothing.
+// CheckCompactionLag returns a *status.HaltError if the max.compaction.lag.ms of a target topic cannot be lowered. It
+// changes nothing.
 func (m *Manager) CheckCompactionLag(ctx context.Context, target string) error {
 	now, err := m.observe(ctx, lagConfigs(), target)
 	if err != nil {

@@ -69,7 +69,9 @@ func (s configState) due() bool {
 
 // unsynced returns the conflicts that config sync does not handle. Only those are reported by the worker.
 func (s configState) unsynced() []topicconfig.Conflict {
-	return slices.DeleteFunc(slices.Clone(s.conflicts), func(c topicconfig.Conflict) bool { return slices.Contains(s.syncing, c.Key) })
+	return slices.DeleteFunc(slices.Clone(s.conflicts), func(c topicconfig.Conflict) bool {
+		return slices.Contains(s.syncing, c.Key)
+	})
 }
 
 // risk returns why the target topic might delete records earlier than the source, or "".
@@ -105,6 +107,7 @@ func (w *ConflictMonitor) record(target string, next configState) (state configS
 	default:
 		next.reported = last.reported
 	}
+
 	w.byTarget[target] = next
 	for _, source := range next.sources {
 		w.risks[source] = next.risk(target)
@@ -217,6 +220,7 @@ func (w *ConflictMonitor) compare(ctx, readCtx context.Context, targets []string
 			}
 		}
 	}
+
 	if len(denials) > 1 { // one missing ACL usually affects all topics, so one event covers them
 		e := denials[0]
 		e.Topic = ""
@@ -235,6 +239,7 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 	for _, target := range targets {
 		groups[target] = local[target]
 	}
+
 	sources := m.describeSources(ctx, groups)
 	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, targets)
 	meta, err := m.deps.Target.Metadata(ctx, targets...)
@@ -243,7 +248,8 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 	for _, target := range targets {
 		state := configState{readAt: readAt, err: cmp.Or(err, sources[target].err, errs[target])}
 		switch {
-		case err == nil && len(meta.Topics[target].Partitions) == 0: // the topic is missing; its partitions report the details
+		case err == nil && len(meta.Topics[target].Partitions) == 0:
+			// The topic is missing; its partitions report the details.
 			state.err = fmt.Errorf("target topic %s: %w", target, ErrUnknown)
 		case state.err == nil:
 			have := topicconfig.Target{Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target]}
@@ -308,7 +314,8 @@ func (m *Manager) reportConflicts(ctx context.Context, reports []events.Event) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)
 	defer cancel()
-	if err := m.deps.Events.Flush(ctx); err != nil { // flush now, because an idle topic has no checkpoint commit that would store the events
+	// Flush now, because an idle topic has no checkpoint commit that would store the events.
+	if err := m.deps.Events.Flush(ctx); err != nil {
 		m.deps.Log.Warn("failed to store events; retrying with the next commit", "error", err)
 	}
 }

@@ -93,9 +93,12 @@ func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 			},
 		}
 	}
+
 	c.send(ctx, attempts)
 
-	invalid := slices.DeleteFunc(slices.Clone(attempts), func(a *attempt) bool { return errclass.Of(a.Err) != errclass.Invalid })
+	invalid := slices.DeleteFunc(slices.Clone(attempts), func(a *attempt) bool {
+		return errclass.Of(a.Err) != errclass.Invalid
+	})
 	retry := slices.DeleteFunc(c.removeRejectedConfigs(ctx, invalid), func(a *attempt) bool {
 		target := topicconfig.Target{Partitions: a.spec.Partitions, Configs: a.spec.Configs}
 		if !c.Policy.LosesData(a.sources, target, c.Defaults) {
@@ -126,7 +129,8 @@ type DataLossError struct {
 // Error names the rejected configs and the possible fixes.
 func (e *DataLossError) Error() string {
 	return fmt.Sprintf("topic %s could delete data earlier than the source, because the target rejects %s; "+
-		"allow the value on the target or create the topic manually; %s", e.Topic, Describe(e.Rejected), topicconfig.IntendedHint)
+		"allow the value on the target or create the topic manually; %s",
+		e.Topic, Describe(e.Rejected), topicconfig.IntendedHint)
 }
 
 // Unwrap returns the broker's error.
@@ -170,6 +174,7 @@ func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt)
 		a.spec.Configs = map[string]string{}
 		keys = slices.AppendSeq(keys, maps.Keys(desired[a]))
 	}
+
 	slices.Sort(keys)
 	// A topic that is invalid without any config, for example because of its name, keeps its first error.
 	failed := c.Admin.TryTopics(ctx, specsOf(attempts)...)
@@ -181,7 +186,9 @@ func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt)
 			}
 		}
 		failed = c.Admin.TryTopics(ctx, specsOf(attempts)...)
-		attempts = slices.DeleteFunc(attempts, func(a *attempt) bool { return !c.recordValidation(a, key, failed[a.spec.Name]) })
+		attempts = slices.DeleteFunc(attempts, func(a *attempt) bool {
+			return !c.recordValidation(a, key, failed[a.spec.Name])
+		})
 	}
 	return attempts
 }

@@ -17,7 +17,9 @@ import (
 
 // WriteDeadLetter writes a batch to a dead-letter topic, in the partition that corresponds to source. It creates the
 // topic and raises its size limit if necessary. The error is a *status.HaltError if the target rejects the batch.
-func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {
+func (m *Manager) WriteDeadLetter(
+	ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch,
+) error {
 	err := m.writeDeadLetter(ctx, pair, topic, source, b)
 	if errors.Is(err, wire.ErrTooLarge) { // raise the limit, because the dead-letter topic must accept oversized records
 		if err := m.raiseDeadLetterLimit(ctx, topic, len(b)); err != nil {
@@ -36,8 +38,8 @@ func deadLetterError(err error) error {
 	return err
 }
 
-// raiseDeadLetterLimit never lowers max.message.bytes. A broker also rejects a batch as too large because of segment.bytes,
-// and another worker may have raised the limit further in the meantime.
+// raiseDeadLetterLimit never lowers max.message.bytes. A broker also rejects a batch as too large because of
+// segment.bytes, and another worker may have raised the limit further in the meantime.
 func (m *Manager) raiseDeadLetterLimit(ctx context.Context, topic string, batchBytes int) error {
 	configs, errs := m.deps.TargetAdmin.DescribeTopicConfigs(ctx, []string{maxMessageBytes}, topic)
 	if errs[topic] != nil {
@@ -53,7 +55,9 @@ func (m *Manager) raiseDeadLetterLimit(ctx context.Context, topic string, batchB
 	return m.deps.TargetAdmin.SetTopicConfig(ctx, topic, maxMessageBytes, limitFor(batchBytes))
 }
 
-func (m *Manager) writeDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, letter batch.Batch) error {
+func (m *Manager) writeDeadLetter(
+	ctx context.Context, pair *Pair, topic string, source route.Partition, letter batch.Batch,
+) error {
 	meta, err := m.deps.Target.Metadata(ctx, topic)
 	if err != nil {
 		return err
@@ -72,6 +76,7 @@ func (m *Manager) writeDeadLetter(ctx context.Context, pair *Pair, topic string,
 	if len(t.Partitions) == 0 {
 		return cmp.Or(t.Err, ErrUnknown)
 	}
+
 	to := route.Partition{Topic: topic, Partition: source.Partition % int32(len(t.Partitions))}
 	broker, err := Leader(t, to)
 	if err != nil {

@@ -33,8 +33,8 @@ func cleanupConfigs() temporaryConfigs {
 	return temporaryConfigs{name: "cleanup", keys: slices.Collect(maps.Keys(values)), inEffect: inEffect}
 }
 
-// AllowDeleteRecords makes a target topic with cleanup.policy=compact accept DeleteRecords. It returns a *status.HaltError if
-// a retry cannot help.
+// AllowDeleteRecords makes a target topic with cleanup.policy=compact accept DeleteRecords. It returns a
+// *status.HaltError if a retry cannot help.
 func (m *Manager) AllowDeleteRecords(ctx context.Context, target string) error {
 	group := cleanupConfigs()
 	now, err := m.observe(ctx, group, target)
@@ -47,7 +47,8 @@ func (m *Manager) AllowDeleteRecords(ctx context.Context, target string) error {
 			"target topic %s rejects DeleteRecords (POLICY_VIOLATION), although its cleanup.policy is %s", target, policy)
 	}
 	if rejected(err) {
-		return status.TargetTopicUnusable.Haltf("compacted target topic %s rejects DeleteRecords, and its cleanup.policy cannot be changed: %w", target, err)
+		return status.TargetTopicUnusable.Haltf(
+			"compacted target topic %s rejects DeleteRecords, and its cleanup.policy cannot be changed: %w", target, err)
 	}
 	return err
 }

@@ -63,12 +63,14 @@ func (m *Manager) Join(ctx context.Context, pairs []*Pair) (waiting map[string]e
 		unpublished = m.publishNeeds(ctx, joiners)
 	}
 	if unpublished != nil && !errors.Is(unpublished, context.Canceled) {
-		m.deps.Log.Debug("failed to publish the topic configs that the route needs; the controller retries", "error", unpublished)
+		m.deps.Log.Debug("failed to publish the topic configs that the route needs; the controller retries",
+			"error", unpublished)
 	}
 	m.refreshShared(ctx, joiners)
 	for _, j := range joiners {
 		j.decide(m.cfg.Policy, unpublished)
 	}
+
 	m.raise(ctx, joiners)
 
 	waiting = map[string]error{}
@@ -124,6 +126,7 @@ func (m *Manager) describeChunk(ctx context.Context, joiners []*joiner) error {
 			groups[j.name] = append(groups[j.name], p.Mapping.Source)
 		}
 	}
+
 	names := slices.Collect(maps.Keys(groups))
 	settings, _ := m.deps.TargetAdmin.DescribeTopicSettings(ctx, nil, names...) // the ConflictMonitor reports an error
 	records, err := topicconfig.Records(m.deps.Store).Get(ctx, names)
@@ -216,6 +219,7 @@ func (m *Manager) raise(ctx context.Context, joiners []*joiner) {
 			changes[j.name] = j.changes
 		}
 	}
+
 	if len(changes) == 0 {
 		return
 	}

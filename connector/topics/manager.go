@@ -80,7 +80,9 @@ func (m *Manager) SetSelection(s *lineage.Selection) { m.selection.Store(s) }
 // Provision creates the missing target topics with one request. With Config.AddPartitions, it adds partitions to target
 // topics that have fewer than their source topic. It returns the errors by source topic, and whether the target's
 // metadata has changed.
-func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Metadata) (failed map[string]error, changed bool) {
+func (m *Manager) Provision(
+	ctx context.Context, pairs []*Pair, target *wire.Metadata,
+) (failed map[string]error, changed bool) {
 	failed = map[string]error{}
 	missing := Groups{}
 	for _, p := range pairs {
@@ -90,7 +92,8 @@ func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Met
 		case have >= want:
 			m.confirmGrowth(ctx, p.Mapping, have)
 		case have == 0 && !m.cfg.Create:
-			failed[p.Mapping.Source] = status.TargetTopicUnusable.Haltf("target topic %s: does not exist, and create-topics is false", name)
+			failed[p.Mapping.Source] = status.TargetTopicUnusable.Haltf(
+				"target topic %s: does not exist, and create-topics is false", name)
 		case have == 0:
 			missing[name] = append(missing[name], p.Mapping.Source)
 		case m.cfg.AddPartitions: // if that fails, the topic can still start if its partition mapping allows that
@@ -98,6 +101,7 @@ func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Met
 			changed = changed || p.growErr == nil
 		}
 	}
+
 	notCreated := m.createTargets(ctx, missing)
 	for name, err := range notCreated {
 		for _, source := range missing[name] {
@@ -135,6 +139,7 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 			specs = append(specs, topic)
 		}
 	}
+
 	if len(specs) == 0 {
 		return failed
 	}
@@ -146,6 +151,7 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 		}
 		return failed
 	}
+
 	record := func(ctx context.Context, specs []admin.TopicSpec) error { return m.recordCreation(ctx, specs, sets) }
 	maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: record}, specs, groups))
 	m.reportDeviations(ctx, deviations, groups, failed)
@@ -155,7 +161,8 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 // create creates topics, reports the configs that the target rejected, and returns the errors by topic. It fills in
 // the fields of the Creator that describe the target cluster.
 func (m *Manager) create(ctx context.Context, creator Creator, specs []Topic, groups Groups) map[string]error {
-	broker, _ := m.deps.TargetAdmin.BrokerConfig(ctx) // the ACL for this request is optional; the Creator also works without the broker defaults
+	// The ACL for this request is optional; the Creator also works without the broker defaults.
+	broker, _ := m.deps.TargetAdmin.BrokerConfig(ctx)
 	creator.Admin = m.deps.TargetAdmin
 	creator.ReplicationFactor = m.cfg.ReplicationFactor
 	creator.Defaults = topicconfig.BrokerDefaults(broker)
@@ -165,8 +172,9 @@ func (m *Manager) create(ctx context.Context, creator Creator, specs []Topic, gr
 		if result.Err != nil {
 			failed[name] = result.Err
 		} else if len(result.Rejected) > 0 && !creator.Policy.Enabled { // otherwise config sync retries and reports them
-			reports = append(reports, conflictEvent(groups[name][0], "the target topic was created without some of its configs",
-				fmt.Sprintf("target topic %s: the target rejected %s", name, Describe(result.Rejected))))
+			reports = append(reports,
+				conflictEvent(groups[name][0], "the target topic was created without some of its configs",
+					fmt.Sprintf("target topic %s: the target rejected %s", name, Describe(result.Rejected))))
 		}
 	}
 	m.reportConflicts(ctx, reports)
@@ -212,6 +220,7 @@ func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Meta
 			existing = append(existing, p.Mapping.Target)
 		}
 	}
+
 	slices.Sort(existing)
 	configs, configErr := m.deps.TargetAdmin.TopicConfigs(ctx, slices.Compact(existing)...)
 	if configErr != nil && !retriable(configErr) {
@@ -221,6 +230,7 @@ func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Meta
 	if err != nil {
 		return nil, err
 	}
+
 	noZstd := m.noZstd(ctx, target)
 	failed := map[string]error{}
 	for _, p := range pairs {
@@ -240,7 +250,8 @@ func (m *Manager) align(p *Pair) (err error) {
 	if len(p.Target.Partitions) == 0 {
 		return fmt.Errorf("target topic %s: %w", p.Mapping.Target, cmp.Or(p.Target.Err, ErrUnknown))
 	}
-	p.Alignment, err = m.deps.Handler.Align(p.Mapping.Source, int32(len(p.Source.Partitions)), int32(len(p.Target.Partitions)))
+	p.Alignment, err = m.deps.Handler.Align(p.Mapping.Source, int32(len(p.Source.Partitions)),
+		int32(len(p.Target.Partitions)))
 	switch {
 	case err == nil:
 		return nil
@@ -321,5 +332,6 @@ func Leader(topic wire.TopicMetadata, p route.Partition) (int32, error) {
 			return q.Leader, nil
 		}
 	}
-	return 0, status.PartitionHalted.Haltf("partition %s does not exist: the topic has %d partitions", p, len(topic.Partitions))
+	return 0, status.PartitionHalted.Haltf("partition %s does not exist: the topic has %d partitions",
+		p, len(topic.Partitions))
 }

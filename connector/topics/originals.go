@@ -60,10 +60,13 @@ func (o originals) apply(
 
 // restoreOriginals gives the topics that a reverse direction creates their former replication factor and configs. It
 // returns what it could not restore, by topic.
-func (m *Manager) restoreOriginals(ctx context.Context, specs []Topic, sets map[string]sourceSet) (map[string][]string, error) {
+func (m *Manager) restoreOriginals(
+	ctx context.Context, specs []Topic, sets map[string]sourceSet,
+) (map[string][]string, error) {
 	if !m.cfg.Policy.IsReverse() {
 		return nil, nil
 	}
+
 	meta, err := m.deps.Target.Metadata(ctx, specs[0].Name)
 	if err != nil {
 		return nil, fmt.Errorf("count the brokers of the target: %w", err)
@@ -80,7 +83,8 @@ func (m *Manager) restoreOriginals(ctx context.Context, specs []Topic, sets map[
 		replicas := min(set.replicas, len(meta.Brokers))
 		spec.ReplicationFactor = int16(replicas)
 		if replicas < set.replicas {
-			note("the replication factor is %d instead of %d, because the cluster has too few brokers", replicas, set.replicas)
+			note("the replication factor is %d instead of %d, because the cluster has too few brokers",
+				replicas, set.replicas)
 		}
 
 		spec.Configs = maps.Clone(set.restored)
@@ -96,7 +100,9 @@ func (m *Manager) restoreOriginals(ctx context.Context, specs []Topic, sets map[
 }
 
 // reportDeviations reports the result of restoreOriginals for the topics that were created.
-func (m *Manager) reportDeviations(ctx context.Context, deviations map[string][]string, groups Groups, failed map[string]error) {
+func (m *Manager) reportDeviations(
+	ctx context.Context, deviations map[string][]string, groups Groups, failed map[string]error,
+) {
 	var reports []events.Event
 	for _, name := range slices.Sorted(maps.Keys(deviations)) {
 		if failed[name] != nil {

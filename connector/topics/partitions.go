@@ -36,6 +36,7 @@ func (m *Manager) confirmGrowth(ctx context.Context, topic handler.Topic, count 
 		delete(m.unconfirmed, topic.Target)
 	}
 	m.mu.Unlock()
+
 	if !grown {
 		return
 	}

@@ -38,6 +38,7 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 		merged[target] = m.mergedSources(target, local)
 		names = append(names, merged[target]...)
 	}
+
 	sets := make(map[string]sourceSet, len(groups))
 	meta, err := m.deps.Source.Metadata(ctx, names...)
 	if err != nil {
@@ -46,6 +47,7 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 		}
 		return sets
 	}
+
 	var configs map[string]map[string]string
 	var errs map[string]error
 	if m.cfg.Policy.NeedsSource() {
@@ -76,7 +78,8 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 // assumeUnknownConfigs replaces the configs of source topics whose brokers have no DescribeConfigs, so that the target
 // topic can be created. The ConflictMonitor reports that the configs cannot be compared.
 func (m *Manager) assumeUnknownConfigs(target string, set sourceSet) sourceSet {
-	m.deps.Log.Warn("creating a target topic without the configs of its source topic", "target_topic", target, "hint", topicconfig.UnknownHint)
+	m.deps.Log.Warn("creating a target topic without the configs of its source topic",
+		"target_topic", target, "hint", topicconfig.UnknownHint)
 	for i := range set.topics {
 		set.topics[i].Configs = topicconfig.Unknown()
 	}
@@ -99,7 +102,9 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 }
 
 // describeConfigs returns the configs that a topicconfig.Policy needs, or an error, for every topic.
-func (m *Manager) describeConfigs(ctx context.Context, adminClient *admin.Client, names []string) (map[string]map[string]string, map[string]error) {
+func (m *Manager) describeConfigs(
+	ctx context.Context, adminClient *admin.Client, names []string,
+) (map[string]map[string]string, map[string]error) {
 	return adminClient.DescribeTopicConfigs(ctx, m.cfg.Policy.Keys(), names...)
 }
 
@@ -135,11 +140,12 @@ func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Tim
 // recordCreation stores that this route is about to create topics, so that the controller syncs their configs. Only an
 // unreachable store delays the creation, because the partitions could not start without the store anyway.
 func (m *Manager) recordCreation(ctx context.Context, specs []admin.TopicSpec, sources map[string]sourceSet) error {
-	// A topic with a filter or a transform gets a higher size limit than its source. A failover must restore the limit even if
-	// the source is lost before the first round of config sync.
+	// A topic with a filter or a transform gets a higher size limit than its source. A failover must restore the limit
+	// even if the source is lost before the first round of config sync.
 	withheld := map[string]map[string]string{}
 	for _, spec := range specs {
-		limit := m.cfg.Policy.Remaining(sources[spec.Name].topics, topicconfig.Target{Partitions: spec.Partitions})[maxMessageBytes]
+		limit := m.cfg.Policy.Remaining(sources[spec.Name].topics,
+			topicconfig.Target{Partitions: spec.Partitions})[maxMessageBytes]
 		if limit != "" && limit != spec.Configs[maxMessageBytes] {
 			withheld[spec.Name] = map[string]string{maxMessageBytes: limit}
 		}

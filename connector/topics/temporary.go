@@ -76,8 +76,8 @@ func (m *Manager) changeTemporarily(
 	return m.setConfigs(ctx, target, values)
 }
 
-// restoreOwnValues undoes the changeTemporarily of any worker. changed is set if the caller may have made a change, which a
-// broker may not show yet. Values that an operator has set in the meantime are kept.
+// restoreOwnValues undoes the changeTemporarily of any worker. changed is set if the caller may have made a change,
+// which a broker may not show yet. Values that an operator has set in the meantime are kept.
 //
 // unknown is true if the topic has temporary values, but this route has not stored its own.
 func (m *Manager) restoreOwnValues(
@@ -87,6 +87,7 @@ func (m *Manager) restoreOwnValues(
 	if err != nil {
 		return false, err
 	}
+
 	temporary := configSet.inEffect(now.effective)
 	if !temporary && !changed {
 		return false, nil

@@ -23,7 +23,8 @@ type application struct {
 	// The sorted source topics that it writes. The route mirrors the outputs, or will after its next discovery.
 	outputs, unmirrored []string
 	renamed             []string // the internal topics that have another name on the target, where the application would not use them
-	// suspected holds the mirrored topics that it does not read, if it has no internal topic from which its outputs can be found.
+	// suspected holds the mirrored topics that it does not read, if it has no internal topic from which its outputs can
+	// be found.
 	suspected []string
 	unknown   string // why it probably writes other topics too; empty if nothing suggests that
 }
@@ -52,8 +53,8 @@ func isStreamsMetadata(metadata string) bool {
 	return data[0] == 2 && len(data) >= header+length && len(rest) == 0
 }
 
-// ownerOf returns the Kafka Streams application that has created an internal topic, or "". The groups "app" and "app-v2" may
-// both exist, so the longest name wins, unless only a shorter one is known to be a Streams application.
+// ownerOf returns the Kafka Streams application that has created an internal topic, or "". The groups "app" and
+// "app-v2" may both exist, so the longest name wins, unless only a shorter one is known to be a Streams application.
 func (r *round) ownerOf(ctx context.Context, topic string) string {
 	names := slices.DeleteFunc(groups.StreamsGroups(topic), func(name string) bool {
 		_, listed := r.source.listing.Groups[name]
@@ -83,14 +84,14 @@ func (r *round) isStreams(group string, read groups.Offsets) bool {
 	return r.source.listing.Groups[group].ProtocolType == "streams"
 }
 
-// surveyInterval is how often scheduled rounds read the producers of the topics that the route does not mirror. They matter
-// only for the verdict, and the source may deny these requests.
+// surveyInterval is how often scheduled rounds read the producers of the topics that the route does not mirror. They
+// matter only for the verdict, and the source may deny these requests.
 const surveyInterval = time.Minute
 
 // findApplications sets the application of each group. It returns an error if their outputs may be incomplete.
 //
-// Kafka does not store which topics an application writes. A Streams thread writes its internal topics and its outputs with
-// one producer, so a topic is an output if it shares a producer ID with an internal topic.
+// Kafka does not store which topics an application writes. A Streams thread writes its internal topics and its outputs
+// with one producer, so a topic is an output if it shares a producer ID with an internal topic.
 func (r *round) findApplications(ctx context.Context) error {
 	survey := !r.req.scheduled || r.start.Sub(r.term.surveyed) >= surveyInterval
 	due := false
@@ -100,6 +101,7 @@ func (r *round) findApplications(ctx context.Context) error {
 		m.streams = m.streams || r.isStreams(name, read)
 		due = due || m.commits == nil && len(read) > 0 || m.stateful() && (survey || !m.results.safe.has(read))
 	}
+
 	if !due || r.source.err != nil {
 		return r.source.err
 	}
@@ -107,6 +109,7 @@ func (r *round) findApplications(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	topics = slices.DeleteFunc(topics, selection.Internal) // a transactional producer also writes __consumer_offsets
 	owners := map[string]string{}
 	selected := r.deps.Mirror.Selected(topics)
@@ -116,6 +119,7 @@ func (r *round) findApplications(ctx context.Context) error {
 			r.term.groups[owner].streams = true
 		}
 	}
+
 	if len(owners) > 0 {
 		err = r.readProducers(ctx, topics, survey, func(topic string) bool {
 			_, mirrored := selected[topic]
@@ -126,11 +130,14 @@ func (r *round) findApplications(ctx context.Context) error {
 		if m := r.term.groups[name]; m.stateful() {
 			own := r.producersOf(name, owners)
 			r.setOutputs(name, topics, selected, func(topic string) bool {
-				return owners[topic] == name || slices.ContainsFunc(r.term.producers[topic], func(id int64) bool { return own[id] })
+				return owners[topic] == name || slices.ContainsFunc(r.term.producers[topic], func(id int64) bool {
+					return own[id]
+				})
 			})
 			r.checkInternalTopics(name, selected, owners)
 		}
 	}
+
 	if survey {
 		r.term.surveyed = r.start
 	}
@@ -197,6 +204,7 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]str
 			unmatched = fmt.Sprintf("the pattern %q in route.sync.groups.outputs matches no topic of the source", pattern)
 		}
 	}
+
 	for _, topic := range topics {
 		switch _, mirrored := selected[topic]; {
 		case !found(topic) && !slices.Contains(known, topic):
@@ -216,18 +224,22 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]str
 
 // checkInternalTopics sets the fields renamed and suspected of an application. Call it after setOutputs.
 func (r *round) checkInternalTopics(name string, selected, owners map[string]string) {
-	m := r.term.groups[name]
+	remembered := r.term.groups[name]
 	reads := map[string]bool{}
-	m.renamed = slices.DeleteFunc(slices.Clone(m.outputs), func(topic string) bool { return owners[topic] != name || cmp.Or(selected[topic], topic) == topic })
-	m.suspected = nil
-	if len(m.named)+len(m.outputs)+len(m.unmirrored) > 0 {
+	remembered.renamed = slices.DeleteFunc(slices.Clone(remembered.outputs), func(topic string) bool {
+		return owners[topic] != name || cmp.Or(selected[topic], topic) == topic
+	})
+	remembered.suspected = nil
+	if len(remembered.named)+len(remembered.outputs)+len(remembered.unmirrored) > 0 {
 		return
 	}
 	for p := range r.source.offsets[name].Offsets {
 		reads[p.Topic] = true
 	}
-	m.suspected = slices.DeleteFunc(slices.Sorted(maps.Keys(selected)), func(topic string) bool { return reads[topic] || owners[topic] != "" })
-	m.unknown = "it has no internal topic, so its commits wait for all mirrored topics that it does not read"
+	remembered.suspected = slices.DeleteFunc(slices.Sorted(maps.Keys(selected)), func(topic string) bool {
+		return reads[topic] || owners[topic] != ""
+	})
+	remembered.unknown = "it has no internal topic, so its commits wait for all mirrored topics that it does not read"
 }
 
 // conditions returns what a cutover means for the application.
@@ -241,7 +253,8 @@ func (a *application) conditions(group string) (all []status.Condition) {
 			all = append(all, code.Of(status.ScopeGroup, group, subject+text))
 		}
 	}
-	add(len(a.unmirrored) > 0, status.OutputsNotMirrored, " writes "+strings.Join(a.unmirrored, ", ")+", which this route does not mirror")
+	add(len(a.unmirrored) > 0, status.OutputsNotMirrored,
+		" writes "+strings.Join(a.unmirrored, ", ")+", which this route does not mirror")
 	add(len(a.renamed) > 0, status.InternalTopicsRenamed, " needs the same names for "+strings.Join(a.renamed, ", "))
 	add(a.unknown != "", status.OutputsUnknown, ": "+a.unknown)
 	add(true, status.StatefulApplication, " writes "+cmp.Or(strings.Join(a.outputs, ", "), "results"))

@@ -14,11 +14,12 @@ import (
 
 // If two sites mirror to each other under prefixed names, a group reads the local topic and the copy of the other site's
 // topic. Mirroring that copy would be a replication loop. This file lets a round treat the copy as a source topic whose
-// target is the original. The route that writes the copy may belong to another deployment, so it publishes its offset maps in
-// a group next to the copy.
+// target is the original. The route that writes the copy may belong to another deployment, so it publishes its offset
+// maps in a group next to the copy.
 
 const (
-	// mapsGroup has an offset for each partition of a copy. Its metadata is a checkpoint of the route that writes the copy.
+	// mapsGroup has an offset for each partition of a copy. Its metadata is a checkpoint of the route that writes the
+	// copy.
 	mapsGroup = lineage.SyncPrefix + "@maps"
 	// maxPublishedMap keeps such a checkpoint within lineage.MaxBytes, in which the map is in base64.
 	maxPublishedMap = 2400
@@ -35,6 +36,7 @@ func (r *round) readLineage(ctx context.Context) {
 			names = append(names, name)
 		}
 	}
+
 	found := map[string]lineage.Record{}
 	for _, fetched := range r.deps.Source.Fetch(ctx, names) {
 		if fetched.Err != nil {
@@ -76,7 +78,9 @@ func (r *round) consumedCopies(ctx context.Context) (originals []string, furthes
 			}
 		}
 	}
-	assigned, _ := r.deps.Target.Assigned(ctx, active) // a member may not have committed yet; the other route reports a missing map
+
+	// A member may not have committed yet; the other route reports a missing map.
+	assigned, _ := r.deps.Target.Assigned(ctx, active)
 	for _, topic := range slices.Concat(slices.Collect(maps.Values(assigned))...) {
 		copies[topic] = true
 	}
@@ -97,7 +101,8 @@ func (r *round) publishMaps(ctx context.Context) {
 	for _, name := range r.originals {
 		for n := range r.topics[name].Partitions {
 			partition := r.partition(route.Partition{Topic: name, Partition: n})
-			if partition.obstacle.State != "" || partition.target.Partition != n || partition.checkpoint.Foreign || partition.checkpoint.TargetOffset < 0 {
+			noTargetOffset := partition.checkpoint.Foreign || partition.checkpoint.TargetOffset < 0
+			if partition.obstacle.State != "" || partition.target.Partition != n || noTargetOffset {
 				continue
 			}
 			c := &partition.checkpoint
@@ -120,8 +125,9 @@ func (r *round) publishMaps(ctx context.Context) {
 	}
 }
 
-// addCopies adds those of the named topics that are copies to r.topics and r.checkpoints. It omits a copy that the opposite
-// direction of this route writes: that is a standby, and a consumer that is tried there must not move the group on the original.
+// addCopies adds those of the named topics that are copies to r.topics and r.checkpoints. It omits a copy that the
+// opposite direction of this route writes: that is a standby, and a consumer that is tried there must not move the
+// group on the original.
 func (r *round) addCopies(ctx context.Context, names map[string]bool) {
 	maps.DeleteFunc(names, func(name string, _ bool) bool {
 		_, mirrored := r.topics[name]
@@ -130,20 +136,27 @@ func (r *round) addCopies(ctx context.Context, names map[string]bool) {
 	if len(names) == 0 || r.source.err != nil {
 		return
 	}
-	for p, published := range r.deps.Source.Fetch(ctx, []string{mapsGroup})[mapsGroup].Offsets {
-		var checkpoint offsets.Checkpoint
-		if !names[p.Topic] || json.Unmarshal([]byte(published.Metadata), &checkpoint) != nil || checkpoint.Writer == route.Opposite(r.deps.Route.Key()) ||
-			checkpoint.Partition.Topic != r.term.loops[p.Topic].Hops[0].Topic {
+
+	for source, published := range r.deps.Source.Fetch(ctx, []string{mapsGroup})[mapsGroup].Offsets {
+		if !names[source.Topic] {
 			continue
 		}
-		r.topics[p.Topic] = Topic{
+		var checkpoint offsets.Checkpoint
+		if err := json.Unmarshal([]byte(published.Metadata), &checkpoint); err != nil {
+			continue
+		}
+		fromOpposite := checkpoint.Writer == route.Opposite(r.deps.Route.Key())
+		if fromOpposite || checkpoint.Partition.Topic != r.term.loops[source.Topic].Hops[0].Topic {
+			continue
+		}
+		r.topics[source.Topic] = Topic{
 			Target:     checkpoint.Partition.Topic,
-			Partitions: max(r.topics[p.Topic].Partitions, p.Partition+1),
+			Partitions: max(r.topics[source.Topic].Partitions, source.Partition+1),
 			reversed:   true,
 		}
 		reversed := checkpoint.ReversedMap(checkpoint.SourceOffset, checkpoint.TargetOffset)
-		r.checkpoints[p] = offsets.Checkpoint{
-			Partition:     p,
+		r.checkpoints[source] = offsets.Checkpoint{
+			Partition:     source,
 			SourceOffset:  checkpoint.TargetOffset,
 			TargetOffset:  checkpoint.SourceOffset,
 			SourceTopicID: checkpoint.TargetTopicID,

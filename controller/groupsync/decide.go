@@ -18,7 +18,8 @@ type situation struct {
 
 	current route.Offset // the group's offset on the target; route.NoOffset if it has none
 	written *syncRecord  // the sync record of current; nil if group sync did not commit it
-	// lastWritten is the latest sync record that this leader has seen on the partition, even if it has been replaced since.
+	// lastWritten is the latest sync record that this leader has seen on the partition, even if it has been replaced
+	// since.
 	lastWritten *syncRecord
 
 	refresh time.Duration // the age at which an unchanged offset is committed again

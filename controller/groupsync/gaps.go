@@ -110,6 +110,7 @@ func stopAtTargetGap(t offsets.Translation, partition *sourcePartition, s *situa
 
 // describeSourceGap returns the result for a group that has not read the gaps on the source from the offset first on.
 func describeSourceGap(source route.Partition, first route.Offset) Result {
-	return resultOf(RecordsNotMirrored, fmt.Sprintf("source partition %s has a known gap at offset %d that the group has not read; "+
-		"let the group read it on the source, or run `causeway gaps accept` if no group needs those records", source, first))
+	return resultOf(RecordsNotMirrored,
+		fmt.Sprintf("source partition %s has a known gap at offset %d that the group has not read; "+
+			"let the group read it on the source, or run `causeway gaps accept` if no group needs those records", source, first))
 }

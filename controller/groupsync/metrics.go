@@ -48,7 +48,8 @@ func newMetrics(reg prometheus.Registerer, route string, status func() *Status) 
 func gauges(labels prometheus.Labels, latest func() *Status) prometheus.CollectorFunc {
 	age := prometheus.NewDesc("causeway_group_sync_age_seconds",
 		"The longest time for which a selected consumer group has not been handled without a failure.", nil, labels)
-	byState := prometheus.NewDesc("causeway_group_sync_groups", "Selected consumer groups: exact, earlier, skipped or failed.", []string{"state"}, labels)
+	byState := prometheus.NewDesc("causeway_group_sync_groups",
+		"Selected consumer groups: exact, earlier, skipped or failed.", []string{"state"}, labels)
 	targetWins := prometheus.NewDesc("causeway_group_sync_target_offset_wins_groups",
 		"Groups that are not synced in a partition, because another client has committed on the target.", nil, labels)
 	unmatched := prometheus.NewDesc("causeway_group_sync_unmatched_patterns",

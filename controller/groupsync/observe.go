@@ -31,6 +31,7 @@ func (r *round) observe(result *Status) {
 		result.observation = status.Observed(validUntil)
 		return
 	}
+
 	var conditions []status.Condition
 	if result.Error != "" {
 		conditions = append(conditions, status.GroupSyncFailed.OfRoute(result.Error))
@@ -42,11 +43,14 @@ func (r *round) observe(result *Status) {
 		failing = failing || g.State == Failed && g.Problem.transient()
 		result.unsettled = result.unsettled || g.Problem == NotMirroring
 	}
+
 	for _, pattern := range term.unmatched {
 		conditions = append(conditions, status.GroupPatternUnmatched.Of(status.ScopeGroup, pattern.Text, pattern.String()))
 	}
 	if r.syncRecordsDenied != nil {
-		conditions = append(conditions, status.GroupSyncFailed.OfRoute("the next leader cannot recognize the synced offsets: "+r.syncRecordsDenied.Error()))
+		conditions = append(conditions,
+			status.GroupSyncFailed.OfRoute(
+				"the next leader cannot recognize the synced offsets: "+r.syncRecordsDenied.Error()))
 	}
 	if term.purgeErr != nil {
 		conditions = append(conditions, status.CopiesNotPurged.OfRoute(term.purgeErr.Error()))
@@ -70,7 +74,8 @@ func (g *Group) conditions(promoted map[string]bool) (conditions []status.Condit
 	if g.Stale {
 		conditions = append(conditions, status.GroupSyncFailed.Of(status.ScopeGroup, g.Group, g.Reason))
 		if len(g.Partitions) == 0 {
-			conditions = append(conditions, status.GroupNotSynced.Of(status.ScopeGroup, g.Group, "the offsets of the group have never been read"))
+			conditions = append(conditions,
+				status.GroupNotSynced.Of(status.ScopeGroup, g.Group, "the offsets of the group have never been read"))
 		}
 	}
 	if !slices.ContainsFunc(g.Partitions, func(row Partition) bool { return row.Problem != TopicNotMirrored }) {
@@ -79,7 +84,8 @@ func (g *Group) conditions(promoted map[string]bool) (conditions []status.Condit
 	for i := range g.Partitions {
 		row := &g.Partitions[i]
 		if code := g.codeOf(row); code != "" && !promoted[row.Topic] && !status.Has(conditions, code) {
-			message := fmt.Sprintf("group %s %s in %s: %s", g.Group, cmp.Or(row.Describe(), "is not synced"), row.source(), row.Reason)
+			message := fmt.Sprintf("group %s %s in %s: %s", g.Group, cmp.Or(row.Describe(), "is not synced"), row.source(),
+				row.Reason)
 			conditions = append(conditions, code.Of(status.ScopeGroup, g.Group, message))
 		}
 	}
@@ -103,7 +109,9 @@ func (g *Group) ApplicationConditions() []status.Condition {
 // target. identical reports whether a topic is known to have the same records at the same offsets there.
 func (g *Group) LosesLocalState(identical func(topic string) bool) bool {
 	a := &g.application
-	return a.streams && slices.ContainsFunc(slices.Concat(g.Topics, a.outputs, a.unmirrored), func(topic string) bool { return !identical(topic) })
+	return a.streams && slices.ContainsFunc(slices.Concat(g.Topics, a.outputs, a.unmirrored), func(topic string) bool {
+		return !identical(topic)
+	})
 }
 
 // codeOf returns what a partition means for a failover, or "" if it has no effect.
@@ -125,10 +133,12 @@ func (g *Group) codeOf(row *Partition) status.Code {
 		return status.GroupNotSynced
 	default:
 	}
+
 	switch {
 	case row.Skips != 0:
 		return status.GroupSkipsRecords
-	case row.Repeats != 0 && !row.ahead: // the recovery point covers the records that the target lacks, in the inputs and the outputs
+	case row.Repeats != 0 && !row.ahead:
+		// The recovery point covers the records that the target lacks, in the inputs and the outputs.
 		return status.GroupRepeatsRecords
 	}
 	return ""

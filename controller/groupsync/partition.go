@@ -70,8 +70,10 @@ func (r *round) findTarget(source route.Partition, partition *sourcePartition) R
 	onTarget := r.target.topics[topic.Target]
 	switch err := cmp.Or(r.target.topicsErr, onTarget.Err); {
 	case !mirrored && r.isCopy(source.Topic), topic.reversed && len(onTarget.Logs) > int(topic.Partitions):
-		return resultOf(CopyOfTarget, fmt.Sprintf("topic %s is a copy of a topic of the target; its offsets are translated back only if the route "+
-			"that writes it syncs the group too, and copies each partition of one topic to it, under another name", source.Topic))
+		return resultOf(CopyOfTarget,
+			fmt.Sprintf("topic %s is a copy of a topic of the target; its offsets are translated back only if the route "+
+				"that writes it syncs the group too, and copies each partition of one topic to it, under another name",
+				source.Topic))
 	case !mirrored:
 		return resultOf(TopicNotMirrored, fmt.Sprintf("topic %s is not mirrored", source.Topic))
 	case topic.Target == "":
@@ -81,6 +83,7 @@ func (r *round) findTarget(source route.Partition, partition *sourcePartition) R
 	case err != nil:
 		return failure(TargetUnavailable, fmt.Errorf("describe target topic %s: %w", topic.Target, err))
 	}
+
 	// The checkpoint names the partition that its offset map describes, even if the target topic has grown since.
 	n := source.Partition % int32(len(onTarget.Logs))
 	if c, stored := r.checkpoints[source]; stored && !c.Foreign && c.SourceOffset >= 0 {
@@ -89,6 +92,7 @@ func (r *round) findTarget(source route.Partition, partition *sourcePartition) R
 	if int(n) >= len(onTarget.Logs) {
 		return resultOf(NotMirroring, fmt.Sprintf("target topic %s has no partition %d", topic.Target, n))
 	}
+
 	partition.target.Partition = n
 	partition.targetLog = onTarget.Logs[n]
 	partition.targetOrigin = originOf(r.target.listing.ClusterID, topic.Target, onTarget.ID)
@@ -109,7 +113,8 @@ func (r *round) checkLogs(partition route.Partition, part *sourcePartition) Resu
 	case !stored:
 		return resultOf(NotMirroring, "the partition has not started")
 	case part.targetLog.Err != nil:
-		return failure(TargetUnavailable, fmt.Errorf("list the offsets of target partition %s: %w", part.target, part.targetLog.Err))
+		return failure(TargetUnavailable, fmt.Errorf("list the offsets of target partition %s: %w",
+			part.target, part.targetLog.Err))
 	}
 
 	// The source's topic ID is left out. An offset that was committed before the source topic was deleted or recreated
@@ -121,31 +126,36 @@ func (r *round) checkLogs(partition route.Partition, part *sourcePartition) Resu
 	case fit.Target == offsets.LogReplaced:
 		return resultOf(LogChanged, fmt.Sprintf("target topic %s was recreated after the last checkpoint", part.target.Topic))
 	case fit.Target == offsets.LogTruncated:
-		return resultOf(LogChanged, fmt.Sprintf("target partition %s was truncated: its log ends at offset %d, and the checkpoint is at %d",
+		return resultOf(LogChanged, fmt.Sprintf(
+			"target partition %s was truncated: its log ends at offset %d, and the checkpoint is at %d",
 			part.target, part.targetLog.End, checkpoint.TargetOffset))
 	case fit.Source == offsets.LogTruncated:
-		return resultOf(LogChanged, fmt.Sprintf("source partition %s was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
+		return resultOf(LogChanged, fmt.Sprintf(
+			"source partition %s was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
 			partition, sourceLog.End, checkpoint.SourceOffset))
 	}
 	return Result{}
 }
 
 // translate returns the target offset of a commit, or why it has none.
-func (s *sourcePartition) translate(c commit) (offsets.Translation, Result) {
+func (s *sourcePartition) translate(committed commit) (offsets.Translation, Result) {
 	switch {
 	case s.obstacle.State != "":
 		return offsets.Translation{}, s.obstacle
-	case c.synced && c.origin == s.targetOrigin && !s.failedBack:
-		return offsets.Translation{}, resultOf(CameFromTarget, "another route synced this offset from the target to the source")
-	case c.topicID != s.topicID && c.topicID != "" && s.topicID != "":
-		return offsets.Translation{}, resultOf(LogChanged, "the source topic was recreated: the offset and the checkpoint have different topic IDs")
-	case c.beyond:
-		return offsets.Translation{}, resultOf(BeyondSourceEnd, fmt.Sprintf("offset %d is beyond the log end offset of the source partition", c.offset))
+	case committed.synced && committed.origin == s.targetOrigin && !s.failedBack:
+		return offsets.Translation{}, resultOf(CameFromTarget,
+			"another route synced this offset from the target to the source")
+	case committed.topicID != s.topicID && committed.topicID != "" && s.topicID != "":
+		return offsets.Translation{}, resultOf(LogChanged,
+			"the source topic was recreated: the offset and the checkpoint have different topic IDs")
+	case committed.beyond:
+		return offsets.Translation{}, resultOf(BeyondSourceEnd,
+			fmt.Sprintf("offset %d is beyond the log end offset of the source partition", committed.offset))
 	}
-	t, cached := s.translations[c.offset]
+	t, cached := s.translations[committed.offset]
 	if !cached {
-		t = s.checkpoint.Translate(max(0, c.offset)) // a group without a commit has read nothing
-		s.translations[c.offset] = t
+		t = s.checkpoint.Translate(max(0, committed.offset)) // a group without a commit has read nothing
+		s.translations[committed.offset] = t
 	}
 	if t.Precision == offsets.Unknown {
 		return t, resultOf(NotMirroring, t.Reason)

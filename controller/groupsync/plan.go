@@ -111,6 +111,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		p.addUntranslated(sources, facts.current, problem)
 		return
 	}
+
 	partition := p.partition(sources[0])
 	position := stopAtOppositeRecords(p.holdForFormerSources(lowest(all), &facts), partition, &facts)
 	translation := p.stopAtResults(stopAtTargetGap(position, partition, &facts), sources, &facts)
@@ -120,7 +121,8 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	facts.logEnd = log.End
 	facts.lastWritten = p.memory.written[target]
 
-	wasExact := facts.written != nil && facts.written.exact && facts.current >= log.Start && slices.Equal(facts.written.sources, facts.want.sources)
+	wasExact := facts.written != nil && facts.written.exact && facts.current >= log.Start &&
+		slices.Equal(facts.written.sources, facts.want.sources)
 	if facts.keepsCurrent() && facts.current >= position.Offset && (facts.current > log.Start || wasExact) {
 		position.Offset = facts.current
 		if wasExact {
@@ -152,6 +154,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		offset = d.result.offset
 		dropped = p.addCommit(target, sources, &d, facts.written)
 	}
+
 	// The group may have committed later offsets on the source. It cannot repeat anything at the end of the target's log.
 	if p.stale && position.Precision == offsets.Exact && position.Offset < log.End {
 		position.Precision = offsets.Earlier
@@ -162,7 +165,11 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	if result.State == "" && after == (Effect{}) {
 		result.State = Exact
 	} else if result.State == "" {
-		result = Result{State: Earlier, Reason: cmp.Or(translation.Reason, position.Reason), ahead: translation.Precision == offsets.Clamped}
+		result = Result{
+			State:  Earlier,
+			Reason: cmp.Or(translation.Reason, position.Reason),
+			ahead:  translation.Precision == offsets.Clamped,
+		}
 	}
 	for i := range p.rows[rows:] {
 		row := &p.rows[rows+i]
@@ -227,8 +234,9 @@ func (p *plan) translate(sources []route.Partition, facts *situation) ([]offsets
 			return nil, problem
 		}
 	}
-	if alreadyExact := facts.written != nil && facts.written.exact && slices.Equal(facts.written.sources, facts.want.sources); alreadyExact ||
-		len(sources) > 1 || all[0].Precision != offsets.Earlier || facts.want.sources[0].offset < 0 {
+
+	alreadyExact := facts.written != nil && facts.written.exact && slices.Equal(facts.written.sources, facts.want.sources)
+	if alreadyExact || len(sources) > 1 || all[0].Precision != offsets.Earlier || facts.want.sources[0].offset < 0 {
 		return all, Result{}
 	}
 	c := &p.partition(sources[0]).checkpoint
@@ -248,6 +256,7 @@ func (p *plan) finish(failures groups.Failures) {
 			remembered.written[target] = written
 		}
 	}
+
 	slices.SortFunc(p.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
 	for i := range p.rows {
 		row := &p.rows[i]

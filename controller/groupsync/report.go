@@ -26,6 +26,7 @@ func (r *round) publish() *Status {
 	for _, problem := range term.unmatched {
 		status.Unmatched = append(status.Unmatched, problem.String())
 	}
+
 	status.Current = term.listed
 	news := map[Problem][]Group{}
 	for _, name := range r.names {
@@ -46,14 +47,18 @@ func (r *round) publish() *Status {
 		// After a switch of running clients, their former members stay on the old cluster for a moment.
 		if _, active := problems[ActiveOnTarget]; !active {
 			remembered.activeSince = time.Time{}
-		} else if remembered.activeSince = cmp.Or(remembered.activeSince, r.start); len(r.cutovers.FailedBack) > 0 && r.start.Sub(remembered.activeSince) < r.cfg.Grace {
-			delete(problems, ActiveOnTarget)
+		} else {
+			remembered.activeSince = cmp.Or(remembered.activeSince, r.start)
+			if len(r.cutovers.FailedBack) > 0 && r.start.Sub(remembered.activeSince) < r.cfg.Grace {
+				delete(problems, ActiveOnTarget)
+			}
 		}
 		for _, result := range remembered.reported.update(problems, r.start, r.cfg.Grace) {
 			news[result.Problem] = append(news[result.Problem], Group{Group: name, Result: result})
 		}
 		status.Groups = append(status.Groups, group)
 	}
+
 	status.Error = r.reportListing(news)
 	for _, problem := range slices.Sorted(maps.Keys(news)) {
 		r.emit(news[problem])

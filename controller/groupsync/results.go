@@ -125,6 +125,7 @@ func (r *round) updateResults(name string) {
 		res.advanced = r.start
 		return
 	}
+
 	ends, err := r.logEnds(name)
 	if res.waiting != nil {
 		res.held = r.firstMissing(res.waiting, res.ends)
@@ -186,7 +187,8 @@ func (r *round) firstMissing(commits snapshot, ends map[route.Partition]logEnd) 
 		case s.obstacle.State != "":
 			return fmt.Sprintf("%s is not mirrored now: %s", p, s.obstacle.Reason)
 		case s.checkpoint.SourceOffset < end.offset && r.cutovers.Promoted[p.Topic]:
-			return fmt.Sprintf("%s was promoted with records left on the source; fail over the group's other topics too, or fail it back", p)
+			return fmt.Sprintf("%s was promoted with records left on the source; "+
+				"fail over the group's other topics too, or fail it back", p)
 		case s.checkpoint.SourceOffset < end.offset || s.checkpoint.SourceTopicID.Differs(end.id) || r.passedUnread(commits, p):
 			return fmt.Sprintf("%s is not mirrored up to offset %d yet", p, end.offset)
 		}
@@ -206,12 +208,14 @@ func (p *plan) stopAtResults(translation offsets.Translation, sources []route.Pa
 			limit = min(limit, p.partition(source).checkpoint.Translate(max(0, safe.offset)).Offset)
 		}
 	}
+
 	if !s.force || res.safe == nil {
 		limit = max(limit, s.current)
 	}
 	if limit >= translation.Offset {
 		return translation
 	}
+
 	translation = offsets.Translation{
 		Offset:    limit,
 		Precision: offsets.Earlier,
@@ -224,13 +228,17 @@ func (p *plan) stopAtResults(translation offsets.Translation, sources []route.Pa
 }
 
 // metadataFor returns the metadata string for a target offset, and reports whether the application loses its metadata.
-func (p *plan) metadataFor(target route.Partition, sources []route.Partition, offset route.Offset) (metadata string, dropped bool) {
+func (p *plan) metadataFor(
+	target route.Partition, sources []route.Partition, offset route.Offset,
+) (metadata string, dropped bool) {
 	latest := p.memory.commits[sources[0]]
 	current := p.onTarget[target]
 	safe, found := p.memory.results.safe[sources[0]]
 	switch {
 	case len(sources) > 1:
-		return "", slices.ContainsFunc(sources, func(source route.Partition) bool { return p.memory.commits[source].metadata != "" })
+		return "", slices.ContainsFunc(sources, func(source route.Partition) bool {
+			return p.memory.commits[source].metadata != ""
+		})
 	case current == groups.Committed{Offset: offset, Metadata: latest.metadata} && (offset == latest.offset || isStreamsMetadata(latest.metadata)):
 		return latest.metadata, false
 	case isStreamsMetadata(latest.metadata) && !found && current.Offset == offset: // the commit is held back

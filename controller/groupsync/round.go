@@ -124,6 +124,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	if r.cutovers.Ended && r.req.Force == "" && len(r.req.Topics) == 0 {
 		return
 	}
+
 	both(func() { r.source.list(sourceCtx, source) }, func() { r.target.list(ctx, target) })
 	r.names = r.candidates()
 	both(func() { r.fetchSource(sourceCtx) }, func() {
@@ -142,8 +143,12 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 			targetTopics = append(targetTopics, topic.Target)
 		}
 	}
+
 	targetTopics = slices.Compact(slices.Sorted(slices.Values(targetTopics)))
-	both(func() { r.source.describe(sourceCtx, source, sourceTopics) }, func() { r.target.describe(ctx, target, targetTopics) })
+	both(
+		func() { r.source.describe(sourceCtx, source, sourceTopics) },
+		func() { r.target.describe(ctx, target, targetTopics) },
+	)
 	if ctx.Err() != nil {
 		return
 	}
@@ -157,6 +162,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 		r.updateResults(name)
 		plans[name] = r.plan(name)
 	}
+
 	failures := r.commit(ctx, plans)
 	for name, p := range plans {
 		r.metrics.commits.Add(float64(len(p.commits) - len(failures[name])))
@@ -167,7 +173,8 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	r.term.refiner.request(r.inexact, r.source.err == nil)
 }
 
-// fetchSource reads the groups on the source. Only the target of another route has sync records, and it also has lineage records.
+// fetchSource reads the groups on the source. Only the target of another route has sync records, and it also has
+// lineage records.
 func (r *round) fetchSource(ctx context.Context) {
 	r.readAssignments(ctx)
 	r.source.fetch(ctx, r.deps.Source, r.names)
@@ -261,12 +268,14 @@ func (r *round) track(name string) bool {
 	if err != nil || name == r.req.Force {
 		r.restore(name, group, err != nil && group.commits == nil)
 	}
+
 	// The offsets in promoted topics stay in memory, because a repair may need them after the source is gone.
 	var promoted, remembered bool
 	for p := range group.commits {
 		promoted = promoted || r.cutovers.Promoted[p.Topic]
 		remembered = remembered || !r.ignores(name, p.Topic) && (err != nil || r.cutovers.Promoted[p.Topic])
 	}
+
 	denied := r.source.err == nil && errclass.Of(err) == errclass.Authorization
 	tracked := len(read) > 0 || remembered || len(group.assigned) > 0 && err == nil || err != nil && (exists || denied)
 	if !tracked && !promoted || exists && !listed.Consumes() {
@@ -277,8 +286,8 @@ func (r *round) track(name string) bool {
 	return tracked
 }
 
-// restore recovers the source offsets that the memory of a group lacks from the sync records on the target. Unless all is set,
-// it recovers only those of promoted topics.
+// restore recovers the source offsets that the memory of a group lacks from the sync records on the target. Unless all
+// is set, it recovers only those of promoted topics.
 func (r *round) restore(name string, remembered *memory, all bool) {
 	if !all && len(r.cutovers.Promoted) == 0 {
 		return
@@ -324,6 +333,7 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 	for p := range furthest {
 		names[p.Topic] = true
 	}
+
 	var onTarget map[route.Partition]route.Offset
 	r.originals, onTarget = r.consumedCopies(ctx)
 	for _, name := range r.originals {
@@ -337,6 +347,7 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 			furthest[p] = max(furthest[p], 0)
 		}
 	}
+
 	parts := slices.DeleteFunc(slices.Collect(maps.Keys(furthest)), func(p route.Partition) bool {
 		_, mirrored := r.topics[p.Topic]
 		return !mirrored
@@ -377,6 +388,7 @@ func (r *round) furthestOffsets() map[route.Partition]route.Offset {
 			furthest[p] = max(furthest[p], end.offset)
 		}
 	}
+
 	for name, topic := range r.dependencies.topics {
 		for n, log := range topic.Logs {
 			p := route.Partition{Topic: name, Partition: int32(n)}
@@ -405,11 +417,14 @@ func (r *round) countPartitions(ctx context.Context) {
 // loadCheckpoints reads the checkpoints. Workers store them only every few seconds, so a consumer at the end of a
 // partition is usually ahead of the stored checkpoint although the target has its records. If a checkpoint lags, the
 // workers are asked to store their checkpoints first.
-func (r *round) loadCheckpoints(ctx context.Context, parts []route.Partition, lags func(route.Partition, *offsets.Checkpoint) bool) {
+func (r *round) loadCheckpoints(
+	ctx context.Context, parts []route.Partition, lags func(route.Partition, *offsets.Checkpoint) bool,
+) {
 	r.checkpoints = map[route.Partition]offsets.Checkpoint{}
 	if len(parts) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.LoadTimeout)
 	defer cancel()
 	stored, err := r.deps.Mirror.Load(ctx, parts)
@@ -422,6 +437,7 @@ func (r *round) loadCheckpoints(ctx context.Context, parts []route.Partition, la
 	if len(behind) == 0 {
 		return
 	}
+
 	committing, stop := context.WithTimeout(ctx, r.cfg.CheckpointTimeout)
 	defer stop()
 	r.deps.Mirror.CommitCheckpoints(committing)
@@ -458,6 +474,7 @@ func (r *round) remember(name string) {
 			commits[p] = c
 		}
 	}
+
 	for p, committed := range read {
 		c := r.partition(p).template
 		c.offset = committed.Offset

@@ -56,7 +56,8 @@ const (
 // failures returns the problems whose state is Failed.
 func failures() []Problem {
 	return []Problem{
-		SourceUnavailable, TargetUnavailable, CheckpointsUnavailable, Unauthorized, LogChanged, RecordsDeleted, RecordsNotMirrored, OtherRoute,
+		SourceUnavailable, TargetUnavailable, CheckpointsUnavailable, Unauthorized, LogChanged, RecordsDeleted,
+		RecordsNotMirrored, OtherRoute,
 	}
 }
 
@@ -196,7 +197,9 @@ type Status struct {
 
 // Group returns the status of one group.
 func (s *Status) Group(name string) (Group, bool) {
-	i, found := slices.BinarySearchFunc(s.Groups, name, func(g Group, name string) int { return strings.Compare(g.Group, name) })
+	i, found := slices.BinarySearchFunc(s.Groups, name, func(g Group, name string) int {
+		return strings.Compare(g.Group, name)
+	})
 	if !found {
 		return Group{}, false
 	}

@@ -17,17 +17,18 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// SyncRecordGroup returns the name of the group that holds the sync records of a synced group. The name does not depend on the
-// route, so that other routes, also of other deployments, recognize a synced offset.
+// SyncRecordGroup returns the name of the group that holds the sync records of a synced group. The name does not depend
+// on the route, so that other routes, also of other deployments, recognize a synced offset.
 func SyncRecordGroup(group string) string { return lineage.SyncPrefix + group }
 
-// syncRecord is the state that group sync stores for each offset that it commits. It is the metadata string of an offset in
-// the SyncRecordGroup, because applications parse the metadata of their own offsets. docs/development/formats.md describes the encoding.
+// syncRecord is the state that group sync stores for each offset that it commits. It is the metadata string of an
+// offset in the SyncRecordGroup, because applications parse the metadata of their own offsets.
+// docs/development/formats.md describes the encoding.
 type syncRecord struct {
 	offset route.Offset // the committed target offset
 	id     string       // the identity of that commit
-	// previous is the identity of the commit that this one replaces, if group sync wrote that too. The sync record is committed
-	// first, so the group still has the previous commit if the round fails in between.
+	// previous is the identity of the commit that this one replaces, if group sync wrote that too. The sync record is
+	// committed first, so the group still has the previous commit if the round fails in between.
 	previous string
 	exact    bool      // the offset was the exact translation, and the target had all records that the group had not read
 	reversed bool      // the source topic is a copy of the target topic; see copies.go
@@ -69,11 +70,12 @@ func identity(c groups.Committed) string {
 
 // String encodes the sync record. If the sources do not fit, it omits all of them.
 func (m *syncRecord) String() string {
-	fields := append(make([]string, 0, syncRecordFields+sourceFields), syncRecordVersion, m.id, m.previous, strconv.FormatBool(m.exact),
-		strconv.FormatBool(m.reversed), strconv.FormatBool(m.streams), strconv.FormatBool(m.dropped),
-		strconv.FormatInt(m.at.Unix(), 10), m.cluster, m.origin)
+	fields := append(make([]string, 0, syncRecordFields+sourceFields), syncRecordVersion, m.id, m.previous,
+		strconv.FormatBool(m.exact), strconv.FormatBool(m.reversed), strconv.FormatBool(m.streams),
+		strconv.FormatBool(m.dropped), strconv.FormatInt(m.at.Unix(), 10), m.cluster, m.origin)
 	for _, s := range m.sources {
-		fields = append(fields, s.partition.Topic, s.topicID, strconv.Itoa(int(s.partition.Partition)), strconv.FormatInt(int64(s.offset), 10))
+		fields = append(fields, s.partition.Topic, s.topicID, strconv.Itoa(int(s.partition.Partition)),
+			strconv.FormatInt(int64(s.offset), 10))
 	}
 	if text := strings.Join(fields, ","); len(text) <= lineage.MaxBytes {
 		return text
@@ -93,6 +95,7 @@ func parseSyncRecord(c groups.Committed) *syncRecord {
 		valid = valid && err == nil && n >= lowest
 		return n
 	}
+
 	record := &syncRecord{
 		offset:   c.Offset,
 		id:       fields[1],
@@ -113,19 +116,21 @@ func parseSyncRecord(c groups.Committed) *syncRecord {
 			offset:    route.Offset(number(f[3], 64, int64(route.NoOffset))),
 		})
 	}
+
 	if !valid {
 		return nil
 	}
 	return record
 }
 
-// of returns the sync record as it applies to the group's commit, or nil if group sync did not write that commit. seen is the
-// latest sync record that this leader knows to have applied, or nil.
+// of returns the sync record as it applies to the group's commit, or nil if group sync did not write that commit. seen
+// is the latest sync record that this leader knows to have applied, or nil.
 func (m *syncRecord) of(c groups.Committed, seen *syncRecord) *syncRecord {
 	switch id := identity(c); {
 	case m == nil || id == m.id:
 		return m
-	case id != m.previous || seen != nil && seen.id == m.id: // in the second case, an operator has restored the previous offset
+	case id != m.previous || seen != nil && seen.id == m.id:
+		// In the second case, an operator has restored the previous offset.
 		return nil
 	}
 	incomplete := *m // without a time, so that the commit is repeated
@@ -137,8 +142,9 @@ func (m *syncRecord) of(c groups.Committed, seen *syncRecord) *syncRecord {
 	return &incomplete
 }
 
-// fetchSyncRecords sets s.syncRecords. Call it after fetch: a sync record is committed before its offset, so it must be read after the
-// offset. It does not read the sync records of a group whose offsets all match the sync records that seen returns.
+// fetchSyncRecords sets s.syncRecords. Call it after fetch: a sync record is committed before its offset, so it must be
+// read after the offset. It does not read the sync records of a group whose offsets all match the sync records that
+// seen returns.
 func (s *side) fetchSyncRecords(ctx context.Context, client Cluster, seen func(group string) syncRecords) {
 	s.syncRecords = make(map[string]syncRecords, len(s.offsets))
 	var names []string
@@ -153,6 +159,7 @@ func (s *side) fetchSyncRecords(ctx context.Context, client Cluster, seen func(g
 			s.syncRecords[name][p] = known[p]
 		}
 	}
+
 	if len(names) == 0 {
 		return
 	}
@@ -165,15 +172,16 @@ func (s *side) fetchSyncRecords(ctx context.Context, client Cluster, seen func(g
 				delete(s.syncRecords[name], p)
 			}
 		}
-		// The workers report that they cannot read the mirror's groups on the source, and tolerateDenial reports the target.
+		// The workers report that they cannot read the mirror's groups on the source, and tolerateDenial reports the
+		// target.
 		if errclass.Of(stored.Err) != errclass.Authorization {
 			s.offsets[name] = groups.Fetched{Offsets: own.Offsets, Err: cmp.Or(own.Err, stored.Err)}
 		}
 	}
 }
 
-// commit commits the sync records and then the offsets of all plans, and returns the failures by group. An offset whose sync record
-// has failed is not committed, because it would look like a consumer's.
+// commit commits the sync records and then the offsets of all plans, and returns the failures by group. An offset whose
+// sync record has failed is not committed, because it would look like a consumer's.
 func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]groups.Failures {
 	unrecorded := r.commitSyncRecords(ctx, plans, func(*plan, route.Partition, *syncRecord) bool { return true })
 	commits := map[string]groups.Offsets{}
@@ -187,13 +195,16 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 			commits[name] = recorded
 		}
 	}
+
 	failures := r.deps.Target.Commit(ctx, commits)
 	for syncRecordGroup, failed := range unrecorded {
 		name := strings.TrimPrefix(syncRecordGroup, lineage.SyncPrefix)
 		maps.Copy(failed, failures[name])
 		failures[name] = failed
 	}
-	// After a rewind, a consumer on the target is likely to reach the previous offset, so the sync record must no longer name it.
+
+	// After a rewind, a consumer on the target is likely to reach the previous offset, so the sync record must no
+	// longer name it.
 	r.commitSyncRecords(ctx, plans, func(p *plan, target route.Partition, m *syncRecord) bool {
 		rewound := failures[p.name][target] == nil && m.previous != "" && m.offset < p.onTarget[target].Offset
 		m.previous = ""
@@ -202,8 +213,8 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 	return failures
 }
 
-// tolerateDenial removes the failures that a missing ACL has caused, because an offset without a sync record is better than none.
-// The leader still remembers such a sync record, and retries it in every round.
+// tolerateDenial removes the failures that a missing ACL has caused, because an offset without a sync record is better
+// than none. The leader still remembers such a sync record, and retries it in every round.
 func (r *round) tolerateDenial(p *plan, unrecorded groups.Failures) {
 	for target, err := range unrecorded {
 		if errclass.Of(err) == errclass.Authorization {
@@ -215,7 +226,9 @@ func (r *round) tolerateDenial(p *plan, unrecorded groups.Failures) {
 }
 
 // commitSyncRecords commits the sync records for which wanted returns true, and returns the failures by SyncRecordGroup.
-func (r *round) commitSyncRecords(ctx context.Context, plans map[string]*plan, wanted func(*plan, route.Partition, *syncRecord) bool) map[string]groups.Failures {
+func (r *round) commitSyncRecords(
+	ctx context.Context, plans map[string]*plan, wanted func(*plan, route.Partition, *syncRecord) bool,
+) map[string]groups.Failures {
 	commits := map[string]groups.Offsets{}
 	for name, p := range plans {
 		stored := make(groups.Offsets, len(p.syncRecords))

@@ -67,11 +67,11 @@ type Mirror interface {
 	// Topics returns the mirrored and the promoted topics among the named source topics. It does no I/O. Group sync does
 	// not change the offsets of a topic that is omitted.
 	Topics(names []string, promoted map[string]bool) map[string]Topic
-	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. The values are the
-	// names on the target, or empty if unknown. It does no I/O.
+	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. The values
+	// are the names on the target, or empty if unknown. It does no I/O.
 	Selected(names []string) map[string]string
-	// Originals returns the mirrored source topics that have one of the given target topics, unless both have the same name.
-	// It does no I/O.
+	// Originals returns the mirrored source topics that have one of the given target topics, unless both have the same
+	// name. It does no I/O.
 	Originals(targets map[string]bool) []string
 	// Started lists the partitions that have a checkpoint. It returns nil after an error.
 	Started(ctx context.Context) []route.Partition
@@ -104,8 +104,8 @@ type Cutovers struct {
 	Ended bool
 	// FailedBack holds the topics that the route mirrors because of a failback.
 	FailedBack map[string]bool
-	// Returned returns the offset of a target topic at which the copy of a source partition began after a failback, or 0. It
-	// may be nil.
+	// Returned returns the offset of a target topic at which the copy of a source partition began after a failback, or
+	// 0. It may be nil.
 	Returned func(source route.Partition, target route.TopicID) route.Offset
 	// Gaps holds the known gaps, including the accepted ones. A gap on the target must be listed before the route's
 	// checkpoint passes it.

@@ -36,7 +36,11 @@ func (p *plan) holdForFormerSources(translation offsets.Translation, facts *situ
 		if len(spans) == 0 || spans[0].Source > 0 || max(offset, log.Start) >= spans[0].SourceEnd || former.topicID != partition.topicID {
 			continue
 		}
-		translation = offsets.Translation{Offset: min(translation.Offset, facts.current), Precision: offsets.Earlier, Reason: reasonMoved}
+		translation = offsets.Translation{
+			Offset:    min(translation.Offset, facts.current),
+			Precision: offsets.Earlier,
+			Reason:    reasonMoved,
+		}
 		if offset < former.offset { // the group was rewound, and the map of these records no longer exists
 			translation.Offset = 0
 			former.offset = offset
@@ -99,7 +103,7 @@ func (p *plan) missingRecords(source route.Partition, t offsets.Translation, was
 }
 
 // deletedRecords is the part of missingRecords for the records that the target has deleted. next is the first source
-// offset that the group can still read, and translation is the translation of offset.
+// offset that the group can still read, and translation belongs to offset.
 func (s *sourcePartition) deletedRecords(offset, next route.Offset, translation offsets.Translation) (int64, Result) {
 	start := s.targetLog.Start
 	if translation.Offset >= start || next >= s.checkpoint.SourceOffset {
@@ -110,12 +114,14 @@ func (s *sourcePartition) deletedRecords(offset, next route.Offset, translation 
 			next = span.SourceEnd
 		}
 	}
+
 	if next > offset {
 		translation = s.checkpoint.Translate(next)
 	}
 	if translation.Offset >= start {
 		return 0, Result{}
 	}
+
 	verb := "may have"
 	n := int64(Unknown)
 	_, others := s.gaps.notCopies.within(translation.Offset, start)
@@ -123,11 +129,13 @@ func (s *sourcePartition) deletedRecords(offset, next route.Offset, translation 
 		verb = "has"
 		n = int64(start-translation.Offset) - others
 	}
-	return n, resultOf(RecordsDeleted, fmt.Sprintf("the target %s deleted records that the group has not read (target offsets %d to %d), "+
-		"and the source still has them; compare the retention of the topics", verb, translation.Offset, start-1))
+	return n, resultOf(RecordsDeleted,
+		fmt.Sprintf("the target %s deleted records that the group has not read (target offsets %d to %d), "+
+			"and the source still has them; compare the retention of the topics", verb, translation.Offset, start-1))
 }
 
-// findNotMirrored returns the source offsets that the offset map shows to be missing on the target, without the known gaps.
+// findNotMirrored returns the source offsets that the offset map shows to be missing on the target, without the known
+// gaps.
 func (s *sourcePartition) findNotMirrored() (missing ranges) {
 	for _, span := range s.unmapped {
 		if span.TargetEnd <= max(span.Target, s.targetLog.Start) {
@@ -150,6 +158,7 @@ func (r *round) addUncommitted(remembered *memory) {
 			templates[p.Topic] = c
 		}
 	}
+
 	for _, topic := range remembered.assigned {
 		if _, seen := templates[topic]; !seen && remembered.commits != nil && r.partitionCount(topic) > 0 && r.source.err == nil {
 			templates[topic] = r.partition(route.Partition{Topic: topic}).template
@@ -168,8 +177,8 @@ func (r *round) addUncommitted(remembered *memory) {
 	}
 }
 
-// partitionCount returns the number of partitions in which a group needs an offset if it reads a topic. A copy that cannot be
-// translated back counts as one partition, so that the group gets a row that says so.
+// partitionCount returns the number of partitions in which a group needs an offset if it reads a topic. A copy that
+// cannot be translated back counts as one partition, so that the group gets a row that says so.
 func (r *round) partitionCount(topic string) int32 {
 	if _, known := r.topics[topic]; !known && r.isCopy(topic) {
 		return 1

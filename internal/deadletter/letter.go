@@ -107,12 +107,14 @@ func parseLetter(r *batch.Record) (parsed letter, ok bool) {
 		headers[h.Key] = h.Value
 		parsed.ownHeaders--
 	}
+
 	valid := true
 	number := func(key string, bits int) int64 {
 		n, err := strconv.ParseInt(string(headers[key]), 10, bits)
 		valid = valid && err == nil
 		return n
 	}
+
 	parsed.source = string(headers[headerTopic])
 	parsed.reason = string(headers[headerReason])
 	parsed.timestamp = number(headerTimestamp, 64)

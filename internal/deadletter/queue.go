@@ -56,7 +56,9 @@ type Queue struct {
 
 // NewQueue returns a Queue. It does no I/O. The optional callback announce receives the producer ID of each replay
 // before any record is written. If announce returns an error, the replay is canceled.
-func NewQueue(routeName string, client *wire.Client, notes ProgressStore, announce func(ctx context.Context, source string, id int64) error) *Queue {
+func NewQueue(
+	routeName string, client *wire.Client, notes ProgressStore, announce func(ctx context.Context, source string, id int64) error,
+) *Queue {
 	return &Queue{
 		group:     GroupPrefix + routeName,
 		client:    client,
@@ -125,6 +127,7 @@ func (q *Queue) newPass(ctx context.Context, source, topic string) (*pass, error
 	if len(t.Partitions) == 0 {
 		return nil, fmt.Errorf("%w: %s: %w", ErrNoTopic, topic, cmp.Or(t.Err, errUnknown))
 	}
+
 	stored, err := q.loadProgress(ctx, topic, t.ID)
 	if err != nil {
 		return nil, err
@@ -222,6 +225,7 @@ func (w *pass) processPartition(ctx context.Context, span partitionRange) error 
 		unsavedBytes = 0
 		return w.save(ctx, span.partition.Topic, 0)
 	}
+
 	err := span.log.Each(ctx, span.from, span.to, func(b batch.Batch) (more bool, err error) {
 		unsavedBytes += b.Len()
 		at, err = w.processBatch(ctx, span.partition, b, at)
@@ -269,7 +273,8 @@ func (w *pass) save(ctx context.Context, topic string, padding int) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 	defer cancel()
-	if err := w.queue.store.SaveGroupMetadata(ctx, w.queue.group, map[string]string{topic: string(text) + strings.Repeat(" ", padding)}); err != nil {
+	metadata := map[string]string{topic: string(text) + strings.Repeat(" ", padding)}
+	if err := w.queue.store.SaveGroupMetadata(ctx, w.queue.group, metadata); err != nil {
 		return fmt.Errorf("save the dead-letter replay progress: %w", err)
 	}
 	return nil
@@ -277,7 +282,9 @@ func (w *pass) save(ctx context.Context, topic string, padding int) error {
 
 // processBatch handles the records of a batch, starting at an offset. It returns the offset after the last handled
 // record.
-func (w *pass) processBatch(ctx context.Context, p route.Partition, current batch.Batch, at route.Offset) (route.Offset, error) {
+func (w *pass) processBatch(
+	ctx context.Context, p route.Partition, current batch.Batch, at route.Offset,
+) (route.Offset, error) {
 	for at < current.NextOffset() {
 		records, err := split(current, at)
 		if err != nil {
@@ -325,6 +332,7 @@ func (w *pass) replayRecord(ctx context.Context, partition route.Partition, rec 
 		w.result.Foreign++
 		return nil
 	}
+
 	err = w.write(ctx, parsed.target, record)
 	switch {
 	case err == nil:
@@ -335,7 +343,8 @@ func (w *pass) replayRecord(ctx context.Context, partition route.Partition, rec 
 	}
 
 	failed := func(err error) error {
-		return fmt.Errorf("the record at offset %d was rejected again and could not be written back to the dead-letter topic: %w", rec.First, err)
+		return fmt.Errorf("the record at offset %d was rejected again and could not be written back to the dead-letter topic: %w",
+			rec.First, err)
 	}
 	again, err := rewriteSingle(rec.Batch, func(*batch.Record) {})
 	if err != nil {
@@ -378,7 +387,8 @@ func (w *pass) write(caller context.Context, to route.Partition, b batch.Batch) 
 			w.next[to]++
 			return nil
 		}
-		if errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrRejected) || pause.Failures() >= writeTries || pause.Wait(ctx) != nil {
+		permanent := errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrRejected)
+		if permanent || pause.Failures() >= writeTries || pause.Wait(ctx) != nil {
 			return err
 		}
 	}

@@ -92,6 +92,7 @@ func (b *Budget) reserve(ctx context.Context, r reservation) (int64, error) {
 		limit.mu.Unlock()
 		return r.granted, nil
 	}
+
 	waiter := new(r) // a copy, so that only a caller that waits allocates
 	waiter.ready = make(chan struct{})
 	b.waiters = append(b.waiters, waiter)
@@ -102,6 +103,7 @@ func (b *Budget) reserve(ctx context.Context, r reservation) (int64, error) {
 		return waiter.granted, nil
 	case <-ctx.Done():
 	}
+
 	limit.mu.Lock()
 	defer limit.mu.Unlock()
 	if i := slices.Index(b.waiters, waiter); i >= 0 {

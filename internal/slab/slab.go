@@ -115,8 +115,8 @@ func (p *Pool) Poison() *Pool {
 func (p *Pool) Budget() *Budget { return p.budget }
 
 // Get returns a slab of length bytes with one reference. The argument reserved is the number of bytes that the caller has
-// already reserved from the memory budget for this slab. If length is smaller, the surplus is returned to the budget. If length
-// is larger, the difference is charged with Force.
+// already reserved from the memory budget for this slab. If length is smaller, the surplus is returned to the budget.
+// If length is larger, the difference is charged with Force.
 func (p *Pool) Get(length int, reserved int64) *Slab {
 	switch diff := int64(length) - reserved; {
 	case diff > 0:
@@ -124,23 +124,26 @@ func (p *Pool) Get(length int, reserved int64) *Slab {
 	case diff < 0:
 		p.budget.Return(-diff)
 	}
+
 	c := class(length)
 	p.mu.Lock()
-	var s *Slab
+	var buffer *Slab
 	if l := len(p.idle[c]); l > 0 {
-		s = p.idle[c][l-1]
+		buffer = p.idle[c][l-1]
 		p.idle[c][l-1] = nil
 		p.idle[c] = p.idle[c][:l-1]
-		p.idleBytes -= int64(len(s.full))
+		p.idleBytes -= int64(len(buffer.full))
 	}
 	p.mu.Unlock()
-	if s == nil {
-		s = &Slab{class: c, full: make([]byte, size(c))}
+
+	if buffer == nil {
+		buffer = &Slab{class: c, full: make([]byte, size(c))}
 	}
-	s.pool, s.n = p, length
-	s.reserved.Store(int64(length))
-	s.refs.Store(1)
-	return s
+	buffer.pool = p
+	buffer.n = length
+	buffer.reserved.Store(int64(length))
+	buffer.refs.Store(1)
+	return buffer
 }
 
 func (p *Pool) put(s *Slab) {

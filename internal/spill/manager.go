@@ -231,7 +231,9 @@ func (m *Manager) setFull(full bool, why string) {
 			Type:     events.DiskFull,
 			Severity: events.Warning,
 			Reason:   why,
-			Message:  "no space left for spilling batches to disk, so fetching has stopped for partitions whose target is stalled; free disk space or raise the worker.spill limit that was reached",
+			Message: "no space left for spilling batches to disk, " +
+				"so fetching has stopped for partitions whose target is stalled; " +
+				"free disk space or raise the worker.spill limit that was reached",
 		})
 	}
 }
@@ -259,14 +261,19 @@ func (m *Manager) notify(notice queue.Notice) {
 	var event events.Event
 	switch notice.Kind {
 	case queue.Started:
-		event = events.Of(notice.Partition, events.SpillStarted, events.Warning, "the target is not accepting records; spilling fetched batches to disk")
+		event = events.Of(notice.Partition, events.SpillStarted, events.Warning,
+			"the target is not accepting records; spilling fetched batches to disk")
 	case queue.Drained:
-		event = events.Of(notice.Partition, events.SpillDrained, events.Info, "all spilled batches have been copied to the target")
+		event = events.Of(notice.Partition, events.SpillDrained, events.Info,
+			"all spilled batches have been copied to the target")
 	case queue.SetAside:
-		event = events.Of(notice.Partition, events.SpillSetAside, events.Error, "the spilled batches cannot be used and were moved to the set-aside directory; original path: "+notice.Path)
+		event = events.Of(notice.Partition, events.SpillSetAside, events.Error,
+			"the spilled batches cannot be used and were moved to the set-aside directory; original path: "+notice.Path)
 	case queue.Corrupt:
-		event = events.Of(notice.Partition, events.SpillCorrupt, events.Error, "spilled batches are corrupt and will be fetched again; file: "+notice.Path)
+		event = events.Of(notice.Partition, events.SpillCorrupt, events.Error,
+			"spilled batches are corrupt and will be fetched again; file: "+notice.Path)
 	}
+
 	first := notice.First
 	next := notice.Next
 	if first < 0 {

@@ -162,6 +162,7 @@ func (p *Partition) Open(at route.Position) {
 	if p.queue != nil {
 		return
 	}
+
 	held, err := p.manager.store.Holds(p.partition)
 	if err == nil && (held || p.diskOnly()) {
 		err = p.spill(at)
@@ -215,6 +216,7 @@ func (p *Partition) spill(at route.Position) error {
 	if next := p.queue.Stats().Next; next != at.Offset {
 		at = route.Position{Offset: next, LeaderEpoch: p.lastEpoch()}
 	}
+
 	p.mu.Lock()
 	p.dropLocked() // discard batches that are waiting to be written; they may not start at the new position
 	p.spilling = true
@@ -340,7 +342,9 @@ func (p *Partition) spillAgainLocked() {
 
 // Append implements fetcher.Lane. It drops batches that were fetched before the partition rewound, or before it started
 // or stopped spilling.
-func (p *Partition) Append(generation uint32, buffer *slab.Slab, batches []batch.Batch, next route.Position, extent route.LogOffsets) {
+func (p *Partition) Append(
+	generation uint32, buffer *slab.Slab, batches []batch.Batch, next route.Position, extent route.LogOffsets,
+) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.logOffsets = extent
@@ -364,8 +368,8 @@ func (p *Partition) Append(generation uint32, buffer *slab.Slab, batches []batch
 	}
 }
 
-// inMissingRangeLocked reports whether a fetch was sent to fill the current missing range of the spill files. The generation number
-// identifies the fetch.
+// inMissingRangeLocked reports whether a fetch was sent to fill the current missing range of the spill files. The
+// generation number identifies the fetch.
 func (p *Partition) inMissingRangeLocked(generation uint32) bool {
 	return p.missingTo > 0 && generation == p.missingGeneration&(1<<(32-kinds)-1)
 }
@@ -405,6 +409,7 @@ func (p *Partition) bufferLocked(buffer *slab.Slab, batches []batch.Batch, next 
 		p.bytes = p.bytes + int64(len(b))
 		p.next = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
 	}
+
 	if len(fetched.batches) > 0 {
 		fetched.slab = buffer
 		buffer.Retain(1)
@@ -464,7 +469,8 @@ func (p *Partition) Fail(generation uint32, failure *route.PartitionError) {
 		p.wake()
 	case kind == forMissing && failure.LogOffsets.Start > p.missingTo:
 		g := *failure
-		g.LogOffsets.Start = p.missingTo // report only the missing range of the spill files as deleted; later offsets are still on disk
+		// Report only the missing range of the spill files as deleted; later offsets are still on disk.
+		g.LogOffsets.Start = p.missingTo
 		p.lane.Fail(generation, &g)
 	default:
 		p.failLaneLocked(generation, failure, kind == forLane && changed)
@@ -488,8 +494,8 @@ func (p *Partition) unsentLocked() bool { return p.lane.Flow().Found < p.next.Of
 func (p *Partition) postponeLocked(f *route.PartitionError) {
 	p.retryAt = time.Now().Add(p.manager.cfg.Retry)
 	p.withheld = true
-	p.manager.deps.Log.Warn("failed to fetch the source records that follow the spilled records; retrying", "topic", p.partition.Topic,
-		"partition", p.partition.Partition, "offset", int64(p.next.Offset), "error", f)
+	p.manager.deps.Log.Warn("failed to fetch the source records that follow the spilled records; retrying",
+		"topic", p.partition.Topic, "partition", p.partition.Partition, "offset", int64(p.next.Offset), "error", f)
 }
 
 // Close closes the partition. The fetcher must have stopped using it. The spill files are deleted if a committed
@@ -504,6 +510,7 @@ func (p *Partition) Close() error {
 	p.closed = true
 	p.lane = nil
 	p.mu.Unlock()
+
 	var err error
 	p.drop()
 	p.closeTake()
@@ -511,12 +518,14 @@ func (p *Partition) Close() error {
 	case q != nil && lane != nil && lane.Flow().Stored >= q.Stats().Next:
 		p.queue = nil
 		err = q.Discard()
-	case q != nil && changedAt > 0 && changedAt == q.Stats().Next: // after a restart, the partition must read the new source log, not these spill files
+	case q != nil && changedAt > 0 && changedAt == q.Stats().Next:
+		// After a restart, the partition must read the new source log, not these spill files.
 		p.queue = nil
 		err = q.SetAside("the source log has changed, and the target already has the spilled records")
 	default:
 		err = p.closeQueue()
 	}
+
 	m := p.manager
 	m.mu.Lock()
 	if m.partitions[p.partition] == p {

@@ -23,6 +23,7 @@ func (p *Partition) step(ctx context.Context) {
 	spilling := p.spilling
 	closed := p.closed
 	p.mu.Unlock()
+
 	if closed {
 		return
 	}
@@ -35,6 +36,7 @@ func (p *Partition) step(ctx context.Context) {
 	case lane != nil:
 		err = p.direct(lane)
 	}
+
 	if err == nil && lane != nil && p.queue != nil {
 		err = p.queue.Trim(lane.Flow().Stored)
 	}
@@ -44,6 +46,7 @@ func (p *Partition) step(ctx context.Context) {
 	case ctx.Err() == nil:
 		p.failed(err)
 	}
+
 	disk := Spilled{}
 	if p.queue != nil {
 		now := p.queue.Stats()
@@ -164,6 +167,7 @@ func (p *Partition) write(ctx context.Context) error {
 	puts := p.waiting
 	p.waiting = nil
 	p.mu.Unlock()
+
 	var err error
 	for i := range puts {
 		if err == nil {
@@ -173,6 +177,7 @@ func (p *Partition) write(ctx context.Context) error {
 			puts[i].slab.Release()
 		}
 	}
+
 	p.mu.Lock()
 	for i := range puts {
 		for _, b := range puts[i].batches {
@@ -180,12 +185,14 @@ func (p *Partition) write(ctx context.Context) error {
 		}
 	}
 	p.mu.Unlock()
+
 	if err == nil {
 		if len(puts) > 0 {
 			p.manager.setFull(false, "")
 		}
 		return nil
 	}
+
 	p.refetch()
 	if errors.Is(err, queue.ErrFull) {
 		p.manager.setFull(true, err.Error())
@@ -226,7 +233,8 @@ func (p *Partition) reopen() error {
 // put writes one fetch response, in transactions of about maxPutBytes.
 func (p *Partition) put(ctx context.Context, fetched *put) error {
 	if p.manager.cfg.Spill.MemoryFirst && fetched.slab != nil {
-		own := slab.Copy(fetched.slab, fetched.batches) // without a copy, the queue would keep the whole fetch response in memory
+		// Without a copy, the queue would keep the whole fetch response in memory.
+		own := slab.Copy(fetched.slab, fetched.batches)
 		own.ChargeCapacity()
 		fetched.slab.Release()
 		fetched.slab = own
@@ -243,6 +251,7 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 		size = 0
 		return nil
 	}
+
 	for _, b := range fetched.batches {
 		if size > 0 && size+len(b) > maxPutBytes {
 			if err := flush(); err != nil {
@@ -254,6 +263,7 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 		at = b.NextOffset()
 		size = size + len(b)
 	}
+
 	if fetched.deleted {
 		txn.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: make([]byte, deletedRangeBytes)})
 	} else if fetched.next.Offset > at {
@@ -348,7 +358,8 @@ func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 		var corruption *queue.Corruption
 		switch {
 		case errors.Is(err, queue.ErrEmpty) && drained.next.Offset == 0:
-			p.markMissing(p.queue.Stats().Next, at) // corrupt items at the end are reported only on the first read, so check for missing offsets
+			// Corrupt items at the end are reported only on the first read, so check for missing offsets.
+			p.markMissing(p.queue.Stats().Next, at)
 			p.caughtUp(lane)
 			return false, nil
 		case errors.Is(err, queue.ErrEmpty):
@@ -455,7 +466,8 @@ func (p *Partition) caughtUp(lane Lane) {
 	f := lane.Flow()
 	at, generation, capacity := lane.Want()
 	enough := f.Free >= p.manager.cfg.Spill.Limits.OverflowDeactivationThreshold
-	if p.diskOnly() || len(p.waiting) > 0 || !f.Stalled.IsZero() || !enough || capacity == 0 || generation != p.served || at.Offset < p.next.Offset {
+	laneBusy := !f.Stalled.IsZero() || !enough || capacity == 0
+	if p.diskOnly() || len(p.waiting) > 0 || laneBusy || generation != p.served || at.Offset < p.next.Offset {
 		return
 	}
 	p.spilling = false

@@ -93,7 +93,8 @@ type Machine struct {
 func New(cfg Config, c *offsets.Checkpoint) *Machine {
 	m := &Machine{cfg: cfg, expected: c.TargetOffset}
 	sameEpoch := func(o offsets.Owner) bool { return o.ProducerID == c.ProducerID && o.ProducerEpoch == c.ProducerEpoch }
-	if c.Clean || !c.Opened && !slices.ContainsFunc(c.Owners.List(), sameEpoch) { // the previous owner has stopped, or there was none
+	if c.Clean || !c.Opened && !slices.ContainsFunc(c.Owners.List(), sameEpoch) {
+		// The previous owner has stopped, or there was none.
 		m.state = starting
 	}
 	return m
@@ -126,8 +127,8 @@ func (m *Machine) Delay(want route.Offset) string {
 	return ""
 }
 
-// Next returns the step for the source offset of the next batch, or for the end of a hole that no batch follows yet. busy is
-// true if a request of the lane is in flight.
+// Next returns the step for the source offset of the next batch, or for the end of a hole that no batch follows yet.
+// busy is true if a request of the lane is in flight.
 func (m *Machine) Next(now time.Time, want route.Offset, busy bool) Step {
 	switch missing := want - m.end; {
 	case missing <= 0, want == m.follows && (busy || m.unconfirmed > 0):
@@ -137,7 +138,8 @@ func (m *Machine) Next(now time.Time, want route.Offset, busy bool) Step {
 	case busy:
 		return Hold
 	case missing > m.cfg.MaxMarkers:
-		m.turnOff(now, fmt.Sprintf("%s offsets are missing, and markers fill at most %s", human.Count(missing), human.Count(m.cfg.MaxMarkers)))
+		m.turnOff(now, fmt.Sprintf("%s offsets are missing, and markers fill at most %s",
+			human.Count(missing), human.Count(m.cfg.MaxMarkers)))
 	case m.state == off:
 		m.state = starting
 	case m.state == following: // the jitter keeps two waiting owners from starting together

@@ -28,7 +28,8 @@ const (
 // record with the same key and value could then be mistaken for the target's last record, and all new records before it
 // would be skipped.
 func (m *Machine) Compare(from int32, queued []Batch) (Comparison, error) {
-	if m.last.result.LastRecord.Digest == 0 { // the target's last record was deleted by retention or compaction, or cannot be read
+	if m.last.result.LastRecord.Digest == 0 {
+		// The target's last record was deleted by retention or compaction, or cannot be read.
 		return Unverifiable, nil
 	}
 	same := false
@@ -41,12 +42,14 @@ func (m *Machine) Compare(from int32, queued []Batch) (Comparison, error) {
 	if m.timestampIdentifies() {
 		return Match, nil
 	}
+
 	counted := m.last.dropped
 	for _, b := range queued {
 		if err := m.addStored(&counted, b); err != nil {
 			return Unverifiable, err
 		}
 	}
+
 	switch {
 	case m.last.undecodable:
 		return Unverifiable, nil
@@ -105,7 +108,8 @@ func (m *Machine) addStored(run *offsets.Run, b Batch) error {
 }
 
 func (m *Machine) search(b Batch) {
-	_ = b.each(func(sequence int32, rec *batch.Record) { // the error is ignored here because Compare reports undecodable batches
+	// The error is ignored here because Compare reports undecodable batches.
+	_ = b.each(func(sequence int32, rec *batch.Record) {
 		if m.looksLikeLast(rec) {
 			m.last.matches++
 			m.last.matchEnd = offsets.Plus(sequence, 1)

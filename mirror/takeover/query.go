@@ -17,7 +17,8 @@ const (
 	CodeOutOfOrder      = "OUT_OF_ORDER_SEQUENCE_NUMBER"
 	CodeTargetLost      = "TARGET_LOST"        // the target lacks records that it acknowledged
 	CodeLastBatch       = "LAST_BATCH_MISSING" // DescribeProducers reports a last batch, but it was not found in the log
-	CodeLogLong         = "LOG_LONG"           // the target's log is too long to read in one query, so another query is needed
+	// CodeLogLong means that the target's log is too long to read in one query, so another query is needed.
+	CodeLogLong = "LOG_LONG"
 )
 
 // StaleViewTimeout is how long a broker may keep reporting an outdated end offset or sequence number. Such values can
@@ -38,6 +39,7 @@ func (m *Machine) NextQuery(now time.Time, checkpoint *offsets.Checkpoint) (quer
 	if m.AwaitsLateWrites(now, checkpoint) {
 		return query, m.lateUntil
 	}
+
 	m.queryInFlight = true
 	m.queryStarted = now
 	if !checkpoint.Idempotent() {
@@ -71,7 +73,9 @@ func (m *Machine) NeedsLog() bool { return m.readLog }
 
 // HandleResult processes the result of a query, or its error if err is not nil. It returns false, and ignores the
 // result, if the machine is no longer in Querying.
-func (m *Machine) HandleResult(now time.Time, v View, r offsets.QueryResult, err *route.PartitionError) (d Decision, ok bool) {
+func (m *Machine) HandleResult(
+	now time.Time, v View, r offsets.QueryResult, err *route.PartitionError,
+) (d Decision, ok bool) {
 	m.queryInFlight = false
 	switch {
 	case m.state != Querying:
@@ -94,6 +98,7 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 	if err.Code == CodeUnknownTopic {
 		return m.suspectLoss(now, CodeUnknownTopic, fmt.Sprintf("target partition %s does not exist", m.cfg.Target))
 	}
+
 	t := &m.errs
 	t.err = err
 	t.lossSince = time.Time{}
@@ -109,10 +114,12 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 			Class: err.Class,
 			Code:  err.Code,
 			Err: fmt.Errorf(
-				"to take over the partition, the worker must read the target's log, which requires the READ ACL on the topic: %w; %s", err, route.AtLeastOnceHint),
+				"to take over the partition, the worker must read the target's log, "+
+					"which requires the READ ACL on the topic: %w; %s", err, route.AtLeastOnceHint),
 		})
 	default:
-		m.readLog, m.logDenied = false, true // the log cannot be read, but DescribeProducers may be enough
+		m.readLog = false // the log cannot be read, but DescribeProducers may be enough
+		m.logDenied = true
 	}
 	m.backOff(now, 0, 20*time.Millisecond)
 	return Decision{Reason: err.Error()}
@@ -138,7 +145,8 @@ func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.Quer
 	switch {
 	case result.TopicID != checkpoint.TargetTopicID && !result.TopicID.IsZero() && !checkpoint.TargetTopicID.IsZero():
 		return m.suspectLoss(now, CodeTopicID, fmt.Sprintf(
-			"the target topic was recreated: its ID is %s, but the checkpoint has %s", result.TopicID, checkpoint.TargetTopicID))
+			"the target topic was recreated: its ID is %s, but the checkpoint has %s",
+			result.TopicID, checkpoint.TargetTopicID))
 	case !checkpoint.Idempotent(): // the end offset can show data loss, but not which records after the checkpoint are stored
 		m.expected = checkpoint.Sequence
 		if result.End < checkpoint.TargetOffset {
@@ -147,15 +155,18 @@ func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.Quer
 		return m.BeginConfirm(now)
 	case sameEpoch && storedBeforeCheckpoint(checkpoint, result):
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target may have lost records: it stored a new batch below offset %d, although it had already acknowledged all records below that offset", checkpoint.TargetOffset))
+			"the target may have lost records: it stored a new batch below offset %d, "+
+				"although it had already acknowledged all records below that offset", checkpoint.TargetOffset))
 	case sameEpoch && m.cfg.Markers && !result.Read && !m.logDenied && mayHaveMarkers(checkpoint, result):
 		m.readLog = true // the offset map needs the position of each marker
 		return Decision{}
 	case sameEpoch:
 		return m.sequenceFound(now, view, result)
-	case result.Known && result.Epoch > checkpoint.ProducerEpoch: // this may be temporary: an unreplicated epoch bump is lost if the leader fails
+	case result.Known && result.Epoch > checkpoint.ProducerEpoch:
+		// This may be temporary: an unreplicated epoch bump is lost if the leader fails.
 		d := m.suspectLoss(now, CodeFenced, fmt.Sprintf("another owner began producer epoch %d, and the checkpoint has %d; "+
-			"if the checkpoint is from a backup, run %s", result.Epoch, checkpoint.ProducerEpoch, route.ResetCommand(m.cfg.Route, checkpoint.Partition, "target")))
+			"if the checkpoint is from a backup, run %s",
+			result.Epoch, checkpoint.ProducerEpoch, route.ResetCommand(m.cfg.Route, checkpoint.Partition, "target")))
 		d.ReloadCheckpoint = true
 		return d
 	case fromLog:
@@ -164,6 +175,7 @@ func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.Quer
 		m.expected = checkpoint.Sequence
 		return m.BeginConfirm(now)
 	}
+
 	// DescribeProducers (KIP-664) shows only the broker's producer state, which can expire while the log still has the
 	// batches. If the lane concluded that nothing was stored after the checkpoint, it would send those batches again, and
 	// the broker would accept them (KIP-360). Only the log can show what was stored.
@@ -192,7 +204,8 @@ func (m *Machine) sequenceFound(now time.Time, view *View, result *offsets.Query
 	next := offsets.Plus(result.Last, 1)
 	if offsets.Ahead(checkpoint.Sequence, next) < 0 {
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target expects sequence number %d next, but it had already acknowledged all sequence numbers below %d", next, checkpoint.Sequence))
+			"the target expects sequence number %d next, but it had already acknowledged all sequence numbers below %d",
+			next, checkpoint.Sequence))
 	}
 	m.errs.lossSince = time.Time{}
 	if next != m.expected { // the target has another last batch, so the attempts with the previous one no longer count
@@ -200,8 +213,9 @@ func (m *Machine) sequenceFound(now time.Time, view *View, result *offsets.Query
 		m.noResend = false
 		m.errs.logReads = 0
 	}
-	// If only the log shows the producer ID, the broker has no state for it and cannot recognize a duplicate. Resending the
-	// last batch would then store it twice. The same is true if the ID may expire before the resent batch arrives.
+
+	// If only the log shows the producer ID, the broker has no state for it and cannot recognize a duplicate. Resending
+	// the last batch would then store it twice. The same is true if the ID may expire before the resent batch arrives.
 	m.last = lastBatch{
 		result:  *result,
 		trimmed: result.Start > max(checkpoint.TargetOffset, 0),
@@ -229,7 +243,8 @@ func (m *Machine) sequenceFound(now time.Time, view *View, result *offsets.Query
 // an error. The read also shows the first and last sequence of the target's last batch.
 func (m *Machine) beginReconcile(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
 	switch {
-	case r.FromLogOnly, !m.noResend && m.knownToAllReplicas(now, c): // the result already comes from the log, or no read of the log is needed
+	case r.FromLogOnly, !m.noResend && m.knownToAllReplicas(now, c):
+		// The result already comes from the log, or no read of the log is needed.
 	case !r.Read && !m.logDenied:
 		m.readLog = true
 		return Decision{}
@@ -251,7 +266,8 @@ func (m *Machine) sequenceNotFound(now time.Time, checkpoint *offsets.Checkpoint
 	case checkpoint.Opened && result.Replaced:
 		// The log is long enough, but another producer's records have taken the place of the lost records.
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target's record at offset %d differs from the record that was acknowledged at that offset", checkpoint.TargetOffset-1))
+			"the target's record at offset %d differs from the record that was acknowledged at that offset",
+			checkpoint.TargetOffset-1))
 	case checkpoint.TargetOffset < 0 && m.knownToAllReplicas(now, checkpoint):
 		// The checkpoint has no target offset to check. But a recent batch was replicated, so every replica that a clean
 		// election can choose must know the producer ID.
@@ -259,7 +275,9 @@ func (m *Machine) sequenceNotFound(now time.Time, checkpoint *offsets.Checkpoint
 	}
 	m.expected = checkpoint.Sequence
 	d := m.BeginConfirm(now)
-	d.DuplicatesPossible = checkpoint.Opened && result.Start > checkpoint.TargetOffset && checkpoint.TargetOffset >= 0 // retention has deleted the target records that would show what was stored
+	// Duplicates are possible if retention has deleted the target records that would show what was stored.
+	d.DuplicatesPossible = checkpoint.Opened && result.Start > checkpoint.TargetOffset &&
+		checkpoint.TargetOffset >= 0
 	return d
 }
 

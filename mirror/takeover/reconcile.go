@@ -142,7 +142,8 @@ func (m *Machine) awaitLastBatch(now time.Time, c *offsets.Checkpoint) Decision 
 		t.err = &route.PartitionError{Class: route.Order, Code: CodeLastBatch, Err: fmt.Errorf( //nolint:err113 // only displayed
 			"the target broker has records of producer ID %d, epoch %d, that are not in the log of %s after offset %d: "+
 				"check that the target partition is fully replicated; if it is, run %s",
-			c.ProducerID, c.ProducerEpoch, m.cfg.Target, c.TargetOffset, route.ResetCommand(m.cfg.Route, c.Partition, "target"))}
+			c.ProducerID, c.ProducerEpoch, m.cfg.Target, c.TargetOffset,
+			route.ResetCommand(m.cfg.Route, c.Partition, "target"))}
 		return m.halt(now, t.err)
 	}
 	t.failures++

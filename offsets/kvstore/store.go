@@ -94,6 +94,7 @@ func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Pa
 	if err != nil {
 		return nil, s.classify(err)
 	}
+
 	found := make(map[route.Partition]offsets.Checkpoint, len(entries))
 	var errs []error
 	for i, p := range parts {
@@ -113,7 +114,9 @@ func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Pa
 
 // write stores checkpoints, each after its own compare-and-set. The function decide receives the index of a checkpoint
 // and the stored checkpoint, or nil. It returns the checkpoint to store or the reason for a rejection.
-func (s *Store) write(ctx context.Context, all []offsets.Checkpoint, decide func(int, *offsets.Checkpoint) (offsets.Checkpoint, error)) error {
+func (s *Store) write(
+	ctx context.Context, all []offsets.Checkpoint, decide func(int, *offsets.Checkpoint) (offsets.Checkpoint, error),
+) error {
 	var errs []error
 	byKey := make(map[string][]int, len(all))
 	for i, c := range all {
@@ -121,6 +124,7 @@ func (s *Store) write(ctx context.Context, all []offsets.Checkpoint, decide func
 		key := s.checkpointKey(c.Partition)
 		byKey[key] = append(byKey[key], i)
 	}
+
 	if err := errors.Join(errs...); err != nil || len(all) == 0 {
 		return err
 	}
@@ -149,12 +153,14 @@ func (s *Store) write(ctx context.Context, all []offsets.Checkpoint, decide func
 	if err != nil {
 		return s.classify(err)
 	}
+
 	var rejected []offsets.Rejection
 	for i, reason := range reasons {
 		if reason != nil {
 			rejected = append(rejected, offsets.Rejection{Checkpoint: all[i], Reason: reason.Error()})
 		}
 	}
+
 	if len(rejected) > 0 {
 		return &offsets.ConflictError{Rejected: rejected}
 	}
@@ -312,7 +318,8 @@ func (s *Store) EventsAfter(ctx context.Context, cursor string) (events [][]byte
 		return nil, "", s.classify(err)
 	}
 	maps.DeleteFunc(entries, func(_ string, e kv.Entry) bool { return e.Revision <= after })
-	for _, key := range slices.SortedFunc(maps.Keys(entries), func(a, b string) int { return cmp.Compare(entries[a].Revision, entries[b].Revision) }) {
+	byRevision := func(a, b string) int { return cmp.Compare(entries[a].Revision, entries[b].Revision) }
+	for _, key := range slices.SortedFunc(maps.Keys(entries), byRevision) {
 		var stored storedEvent
 		if err := s.decode(key, entries[key].Value, &stored); err != nil {
 			return nil, "", err

@@ -82,6 +82,7 @@ func (l Limits) Validate() error {
 			errs = append(errs, fmt.Errorf(`%s "%d": must be at most %d`, limit.key, limit.got, limit.most))
 		}
 	}
+
 	if l.AvgItemSize < 1 {
 		errs = append(errs, fmt.Errorf(`avg_item_size "%d": must be at least 1`, l.AvgItemSize))
 	}
@@ -89,7 +90,8 @@ func (l Limits) Validate() error {
 		errs = append(errs, fmt.Errorf(`overflow_timeout "%s": must not be negative`, l.OverflowTimeout))
 	}
 	if l.MemoryCapacity == 0 && l.OverflowCapacity == 0 {
-		errs = append(errs, errors.New(`memory_capacity "0": must be at least 1 if overflow_capacity is 0, or the queue cannot hold anything`))
+		errs = append(errs, errors.New(
+			`memory_capacity "0": must be at least 1 if overflow_capacity is 0, or the queue cannot hold anything`))
 	}
 	return errors.Join(errs...)
 }

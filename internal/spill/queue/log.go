@@ -59,6 +59,7 @@ func openLog(dir, origin string, d *disk) (*log, openResult, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, found, err
 	}
+
 	foreign := 0
 	for i, base := range bases {
 		last := i == len(bases)-1
@@ -67,7 +68,8 @@ func openLog(dir, origin string, d *disk) (*log, openResult, error) {
 		case reason == nil:
 		case !isCorrupt(reason):
 			return nil, found, fmt.Errorf("read %s: %w", diskLog.path(base), reason)
-		case foreign == i && (errors.Is(reason, errOrigin) || errors.Is(reason, errVersion)): // after a valid segment, these errors mean corruption
+		case foreign == i && (errors.Is(reason, errOrigin) || errors.Is(reason, errVersion)):
+			// After a valid segment, these errors mean corruption.
 			foreign++
 			found.foreign = fmt.Errorf("%s: %w", segmentName(base), reason)
 			seg.corrupt = true
@@ -80,6 +82,7 @@ func openLog(dir, origin string, d *disk) (*log, openResult, error) {
 		}
 		diskLog.segments = append(diskLog.segments, seg)
 	}
+
 	if foreign < len(bases) {
 		found.foreign = nil
 	}
@@ -100,7 +103,8 @@ func openLog(dir, origin string, d *disk) (*log, openResult, error) {
 
 // isCorrupt reports whether err is caused by the file's contents rather than by an I/O error.
 func isCorrupt(err error) bool {
-	return slices.ContainsFunc([]error{errTruncated, errHeader, errOrigin, errVersion, errFrameHeader, errBody, errIndex}, func(e error) bool { return errors.Is(err, e) })
+	causes := []error{errTruncated, errHeader, errOrigin, errVersion, errFrameHeader, errBody, errIndex}
+	return slices.ContainsFunc(causes, func(e error) bool { return errors.Is(err, e) })
 }
 
 // truncateTail truncates the last segment after its last readable frame.
@@ -139,7 +143,8 @@ func (l *log) dropEmptyTail(found *openResult) error {
 	err := os.Remove(l.path(l.segments[n-1].base))
 	l.disk.free(l.segments[n-1].end)
 	l.segments = l.segments[:n-1]
-	if n > 1 && l.segments[n-2].corrupt { // report the corruption here, because readers do not detect it at the end of the log
+	if n > 1 && l.segments[n-2].corrupt {
+		// Report the corruption here, because readers do not detect it at the end of the log.
 		s := l.segments[n-2]
 		found.corrupt = append(found.corrupt, Corruption{
 			Path:   l.path(s.base),
@@ -166,6 +171,7 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 	*scratch = buf
 	first := items[0].First
 	next := items[len(items)-1].Next
+
 	l.mu.Lock()
 	broken := l.broken
 	file := l.file
@@ -177,12 +183,14 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 	fits := file != nil && !last.corrupt && l.written == first && end <= segmentBytes
 	l.appending = fits && broken == nil
 	l.mu.Unlock()
+
 	if broken != nil {
 		return broken
 	}
 	if !fits {
 		return l.startSegment(buf, items)
 	}
+
 	err = l.write(file, buf, last.end)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -190,6 +198,7 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 	if err != nil {
 		return err
 	}
+
 	s := &l.segments[len(l.segments)-1]
 	s.end = end
 	s.next = next
@@ -206,6 +215,7 @@ func (l *log) startSegment(buf []byte, items []Item) error {
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
 		return wrapFull(err)
 	}
+
 	head := encodeHeader(l.origin, base)
 	path := l.path(base)
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -216,6 +226,7 @@ func (l *log) startSegment(buf []byte, items []Item) error {
 		// The incomplete file is removed even if it cannot be closed.
 		return errors.Join(err, file.Close(), os.Remove(path))
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.retireFileLocked()
@@ -285,6 +296,7 @@ func (l *log) sync() error {
 	l.unsynced = nil
 	l.newNames = false
 	l.mu.Unlock()
+
 	var errs []error
 	for _, f := range files {
 		errs = append(errs, l.disk.sync(f))
@@ -292,6 +304,7 @@ func (l *log) sync() error {
 	if names {
 		errs = append(errs, l.disk.syncPath(l.dir), l.disk.syncPath(filepath.Dir(l.dir)))
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range files {
@@ -299,6 +312,7 @@ func (l *log) sync() error {
 			errs = append(errs, f.Close())
 		}
 	}
+
 	if err := errors.Join(errs...); err != nil {
 		l.broken = fmt.Errorf("sync %s: %w", l.dir, err)
 		return l.broken
@@ -314,6 +328,7 @@ func (l *log) trim(at route.Offset) error {
 	for n < len(l.segments) && l.segments[n].next <= at && (n == len(l.segments)-1 || l.segments[n+1].base <= at) {
 		n++
 	}
+
 	if l.appending {
 		n = min(n, len(l.segments)-1)
 	}
@@ -323,6 +338,7 @@ func (l *log) trim(at route.Offset) error {
 		l.retireFileLocked()
 	}
 	l.mu.Unlock()
+
 	var errs []error
 	for _, s := range gone {
 		var err error

@@ -58,12 +58,15 @@ func (q *Queue) commitPut(ctx context.Context, items []Item) error {
 	q.mu.Lock()
 	next := q.next
 	q.mu.Unlock()
+
 	for _, i := range items {
 		if i.First != next || i.Next <= i.First {
-			return fmt.Errorf("%w: got offsets %d to %d, but the first offset must be %d", ErrNotContiguous, i.First, i.Next-1, next)
+			return fmt.Errorf("%w: got offsets %d to %d, but the first offset must be %d",
+				ErrNotContiguous, i.First, i.Next-1, next)
 		}
 		next = i.Next
 	}
+
 	if len(items) == 0 {
 		return nil
 	}
@@ -72,6 +75,7 @@ func (q *Queue) commitPut(ctx context.Context, items []Item) error {
 			return err
 		}
 	}
+
 	q.mu.Lock()
 	q.next = next
 	q.mu.Unlock()
@@ -184,12 +188,14 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 	committed := q.committed
 	full := int64(q.order.cached+q.order.disk+len(items)) > q.limits.OverflowCapacity
 	q.mu.Unlock()
+
 	switch {
 	case closed:
 		return ErrClosed
 	case full:
 		return fmt.Errorf("%w: the overflow_capacity limit was reached", ErrFull)
 	}
+
 	if _, next := q.log.extent(); next != first {
 		// Some items were removed from the queue without ever being written to disk. Appending to the existing segment
 		// files would therefore leave a missing range, which would look like corruption. Instead, commit a
@@ -204,6 +210,7 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 	if err := q.log.append(items, q.store.cfg.SegmentBytes); err != nil {
 		return fmt.Errorf("spill %s: %w", q.partition, err)
 	}
+
 	q.mu.Lock()
 	started := !q.started
 	q.overflowing = true

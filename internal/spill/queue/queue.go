@@ -114,12 +114,14 @@ func (q *Queue) Last() (Item, error) {
 		item.retain()
 		return item, nil
 	}
+
 	end := q.next
 	q.mu.Unlock()
 	_, next := q.log.extent()
 	if next != end {
 		return Item{}, ErrEmpty
 	}
+
 	r := reader{log: q.log, alloc: q.store.deps.Alloc}
 	defer r.close()
 	err := r.seek(next - 1)
@@ -153,18 +155,21 @@ func (q *Queue) Close() error {
 		q.mu.Unlock()
 		return nil
 	}
+
 	q.closed = true
 	t := q.take
 	q.mu.Unlock()
 	if t != nil {
 		t.Rollback()
 	}
+
 	q.putting.Lock()
 	defer q.putting.Unlock()
 	q.mu.Lock()
 	for _, i := range q.memory {
 		i.release()
 	}
+
 	q.memory = nil
 	q.slots = 0
 	q.order = order{disk: q.order.cached + q.order.disk}

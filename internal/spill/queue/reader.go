@@ -27,8 +27,8 @@ type reader struct {
 	hold  Holder // the buffer that contains items
 }
 
-// seek positions the reader at the item that contains offset offset. If that item is corrupt, seek or the next read reports
-// it.
+// seek positions the reader at the item that contains the offset. If that item is corrupt, seek or the next read
+// reports it.
 func (r *reader) seek(offset route.Offset) error {
 	r.close()
 	s, ok := r.log.at(offset)
@@ -128,6 +128,7 @@ func (r *reader) load() error {
 	default:
 		return io.EOF
 	}
+
 	if r.file == nil {
 		return r.skipRest(*seg, os.ErrNotExist)
 	}
@@ -138,6 +139,7 @@ func (r *reader) load() error {
 		}
 		return r.skipRest(*seg, err) // the start of the next frame is unknown
 	}
+
 	body, hold := r.alloc(int(fr.size))
 	items, err := readBody(r.file, r.off, fr, body)
 	if err != nil {
@@ -154,6 +156,7 @@ func (r *reader) load() error {
 	case err != nil:
 		return fmt.Errorf("read %s: %w", r.file.Name(), err)
 	}
+
 	r.items = items
 	r.hold = hold
 	r.pass(fr)

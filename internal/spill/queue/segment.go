@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A segment consists of a header and frames, one frame per transaction. docs/development/formats.md shows both layouts. Numbers are
-// big-endian, and checksums are CRC-32C.
+// A segment consists of a header and frames, one frame per transaction. docs/development/formats.md shows both layouts.
+// Numbers are big-endian, and checksums are CRC-32C.
 const (
 	magic       = "CWSPILL\n"
 	version     = 1
@@ -86,6 +86,7 @@ func readHeader(file io.ReaderAt, size int64, origin string, base route.Offset) 
 		}
 		return 0, errHeader
 	}
+
 	fixed := make([]byte, headerFixed)
 	if _, err := file.ReadAt(fixed, 0); err != nil {
 		return 0, err
@@ -96,6 +97,7 @@ func readHeader(file io.ReaderAt, size int64, origin string, base route.Offset) 
 	if v := binary.BigEndian.Uint16(fixed[len(magic):]); v != version {
 		return 0, fmt.Errorf("%w: the file has version %d, and only version %d is supported", errVersion, v, version)
 	}
+
 	length := headerFixed + int64(binary.BigEndian.Uint16(fixed[10:])) + 4
 	if length > size {
 		return 0, errHeader
@@ -104,6 +106,7 @@ func readHeader(file io.ReaderAt, size int64, origin string, base route.Offset) 
 	if _, err := file.ReadAt(head, 0); err != nil {
 		return 0, err
 	}
+
 	body := head[:length-4]
 	switch {
 	case sum(body) != binary.BigEndian.Uint32(head[length-4:]), route.Offset(binary.BigEndian.Uint64(head[12:])) != base:
@@ -133,12 +136,14 @@ func appendFrame(buf []byte, items []Item) ([]byte, error) {
 	if size > maxFrame {
 		return nil, fmt.Errorf("%w: %d bytes, and the limit is %d", ErrTooLarge, size, maxFrame)
 	}
+
 	start := len(buf)
 	buf = slices.Grow(buf, int(frameFixed+size))[:start+frameFixed]
 	for _, i := range items {
 		buf = binary.BigEndian.AppendUint64(buf, uint64(i.Next))
 		buf = binary.BigEndian.AppendUint32(buf, uint32(len(i.Data)))
 	}
+
 	for _, i := range items {
 		buf = append(buf, i.Data...)
 	}
@@ -164,6 +169,7 @@ func readFrame(f io.ReaderAt, at, end int64, first route.Offset) (frame, error) 
 	} else if err != nil {
 		return frame{}, err
 	}
+
 	fr := frame{
 		items: int(binary.BigEndian.Uint32(head[0:])),
 		size:  int64(binary.BigEndian.Uint32(head[4:])),
@@ -235,6 +241,7 @@ func scanSegment(path, origin string, base route.Offset, bodies bool) (segment, 
 	if seg.end, err = readHeader(file, info.Size(), origin, base); err != nil {
 		return seg, err
 	}
+
 	valid := seg
 	for seg.end < info.Size() {
 		fr, err := readFrame(file, seg.end, info.Size(), seg.next)
@@ -256,6 +263,7 @@ func scanSegment(path, origin string, base route.Offset, bodies bool) (segment, 
 			valid = seg
 		}
 	}
+
 	if valid.end < seg.end {
 		return valid, errBody
 	}

@@ -33,14 +33,15 @@ type Deps struct {
 	Notify func(Notice)
 
 	// CommitCheckpoint commits a partition's checkpoint at or after an offset. The queue calls it before creating the
-	// first segment file at that offset. This ensures that there is no missing range between the committed checkpoint and the
-	// files. If it returns an error, Put.Commit fails.
+	// first segment file at that offset. This ensures that there is no missing range between the committed checkpoint
+	// and the files. If it returns an error, Put.Commit fails.
 	CommitCheckpoint func(ctx context.Context, p route.Partition, at route.Offset) error
 
 	// Alloc returns a buffer of n bytes for reading items, with one reference that belongs to the caller.
 	Alloc func(n int) ([]byte, Holder)
 
-	// MemoryFull reports whether the memory that all queues share is used up. Items then go to disk, whatever Limits allow.
+	// MemoryFull reports whether the memory that all queues share is used up. Items then go to disk, whatever Limits
+	// allow.
 	MemoryFull func() bool
 }
 
@@ -66,6 +67,7 @@ func Open(cfg Config, deps Deps) (*Store, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, err
 	}
+
 	lock, err := lockDir(cfg.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", cfg.Dir, err)
@@ -96,6 +98,7 @@ func Open(cfg Config, deps Deps) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, unlockDir(lock))
 	}
+
 	for _, p := range held {
 		store.measure(p)
 	}
@@ -211,10 +214,12 @@ func (s *Store) Queue(partition route.Partition, origin string, from route.Offse
 	case partition.Topic == "" || strings.ContainsAny(partition.Topic, `/\`+"\x00") || partition.Partition < 0:
 		return nil, fmt.Errorf("partition %q: not a valid directory name", partition.String())
 	case len(origin) > math.MaxUint16:
-		return nil, fmt.Errorf("the identifier of the source cluster and topic has %d bytes, and the limit is %d", len(origin), math.MaxUint16)
+		return nil, fmt.Errorf("the identifier of the source cluster and topic has %d bytes, and the limit is %d",
+			len(origin), math.MaxUint16)
 	case from < 0:
 		return nil, fmt.Errorf("offset %d: must not be negative", from)
 	}
+
 	queue := &Queue{
 		store:     s,
 		partition: partition,
@@ -223,6 +228,7 @@ func (s *Store) Queue(partition route.Partition, origin string, from route.Offse
 		next:      from,
 		lost:      map[route.Offset]bool{},
 	}
+
 	s.mu.Lock()
 	if s.queues[partition] != nil {
 		s.mu.Unlock()
@@ -230,6 +236,7 @@ func (s *Store) Queue(partition route.Partition, origin string, from route.Offse
 	}
 	s.queues[partition] = queue
 	s.mu.Unlock()
+
 	if err := queue.open(origin, from); err != nil {
 		s.remove(queue)
 		return nil, fmt.Errorf("open the spill queue of %s: %w", partition, err)
@@ -247,6 +254,7 @@ func (q *Queue) open(origin string, from route.Offset) error {
 	if err != nil {
 		return err
 	}
+
 	first, next := diskLog.extent()
 	reason := ""
 	switch {
@@ -255,6 +263,7 @@ func (q *Queue) open(origin string, from route.Offset) error {
 	case first > from:
 		reason = fmt.Sprintf("the spilled data starts at offset %d, after the committed offset %d", first, from)
 	}
+
 	if reason != "" {
 		if err := q.store.disk.moveAside(dir); err != nil {
 			return err

@@ -57,6 +57,7 @@ func (t *Take) Next() (Item, error) {
 		queue.mu.Unlock()
 		return Item{}, ErrEmpty
 	}
+
 	if i, inMemory := queue.order.locate(number); inMemory {
 		item := queue.memory[i]
 		item.retain()
@@ -96,6 +97,7 @@ func (t *Take) nextOnDisk(at route.Offset) (Item, error) {
 	if err != nil {
 		return Item{}, err
 	}
+
 	t.q.mu.Lock()
 	t.takenLocked(item)
 	t.q.mu.Unlock()
@@ -164,12 +166,14 @@ func (t *Take) Commit(count int) error {
 		item.release()
 		queue.committed = item.Next
 	}
+
 	clear(t.held[:count])
 	t.held = t.held[count:]
 	queue.maybeEndOverflowLocked()
 	committed := queue.committed
 	drained := queue.drainedLocked()
 	queue.mu.Unlock()
+
 	queue.store.metrics.takenItems.Add(float64(count))
 	if drained {
 		queue.notify(Drained, route.NoOffset, committed, "", "")
