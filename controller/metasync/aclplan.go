@@ -118,7 +118,7 @@ func (set principals) overlaps(principal string) bool {
 // planACLs returns the ACLs to create and to delete, and those that are skipped. It omits the Withheld ones, which only the
 // plan of a Release knows exactly.
 func planACLs(in *aclInput) []Change {
-	p := &aclPlanner{
+	planner := &aclPlanner{
 		aclInput: in,
 		present:  map[admin.Binding]bool{},
 		wanted:   map[admin.Binding]Change{},
@@ -127,44 +127,44 @@ func planACLs(in *aclInput) []Change {
 		planned:  map[string]bool{},
 		moved:    principals{},
 	}
-	p.index()
+	planner.index()
 	var changes []Change
-	reversed := !p.reverse && p.reversed()
+	reversed := !planner.reverse && planner.reversed()
 	if reversed {
-		changes = append(changes, p.reversedNotice())
+		changes = append(changes, planner.reversedNotice())
 	} else {
-		for _, b := range p.source {
+		for _, b := range planner.source {
 			if _, isPattern := b.Prefix(); isPattern && b.Resource == kmsg.ACLResourceTypeTopic {
-				p.prefixed[b] = p.staysPrefixed(b)
+				planner.prefixed[b] = planner.staysPrefixed(b)
 			}
 		}
-		p.planClientACLs()
+		planner.planClientACLs()
 	}
-	if !reversed || !p.dropLoops { // with `loops: drop`, the opposite route may mirror the same topics
-		for _, m := range p.topics {
-			p.planTopic(m)
+	if !reversed || !planner.dropLoops { // with `loops: drop`, the opposite route may mirror the same topics
+		for _, m := range planner.topics {
+			planner.planTopic(m)
 		}
 	}
-	if !reversed && !p.reverse && !p.releasing() && len(p.wanted)+len(p.moved) > 0 && p.sourceID != "" && p.sourceID != p.targetID {
-		p.want(directionTag(p.sourceID), Pending, "")
+	if !reversed && !planner.reverse && !planner.releasing() && len(planner.wanted)+len(planner.moved) > 0 && planner.sourceID != "" && planner.sourceID != planner.targetID {
+		planner.want(directionTag(planner.sourceID), Pending, "")
 	}
-	kept := p.planOwnedPrefixes()
+	kept := planner.planOwnedPrefixes()
 	if !reversed {
-		kept = append(kept, p.planWholePrefixes()...)
+		kept = append(kept, planner.planWholePrefixes()...)
 	}
 	prefixed := admin.NewBindingIndex(kept)
 	for _, b := range kept {
-		p.want(b, Pending, "")
+		planner.want(b, Pending, "")
 	}
 	// A copy beside an ACL of the target's owner would still grant the access after the owner has revoked that ACL.
-	foreign := p.foreign()
-	maps.DeleteFunc(p.wanted, func(b admin.Binding, _ Change) bool { return foreign.Covers(b) })
-	for b, c := range p.wanted {
-		if !p.present[b] && c.Status != Withheld && (b.Prefixed || !prefixed.Covers(b)) {
+	foreign := planner.foreign()
+	maps.DeleteFunc(planner.wanted, func(b admin.Binding, _ Change) bool { return foreign.Covers(b) })
+	for b, c := range planner.wanted {
+		if !planner.present[b] && c.Status != Withheld && (b.Prefixed || !prefixed.Covers(b)) {
 			changes = append(changes, c)
 		}
 	}
-	changes = append(changes, p.deletions()...)
+	changes = append(changes, planner.deletions()...)
 	sortChanges(changes)
 	return changes
 }
@@ -249,28 +249,28 @@ func (p *aclPlanner) want(b admin.Binding, status Status, reason string) {
 // wantUnlessUnsafe adds an ACL unless it would lock the mirror out. An ALLOW is also skipped if it is restricted by a
 // DENY that is skipped, because it would then grant more than on the source. denies are the source's DENY ACLs for
 // the same resource.
-func (p *aclPlanner) wantUnlessUnsafe(b admin.Binding, denies []admin.Binding, waiting string) {
+func (p *aclPlanner) wantUnlessUnsafe(acl admin.Binding, denies []admin.Binding, waiting string) {
 	missing := slices.IndexFunc(denies, func(d admin.Binding) bool {
-		return (p.locksOut(d) || p.unsupported(d) || p.locksOutMoved(d)) && restricts(d, b)
+		return (p.locksOut(d) || p.unsupported(d) || p.locksOutMoved(d)) && restricts(d, acl)
 	})
 	switch {
-	case p.locksOutMoved(b):
-		p.want(b, Skipped, "the principal uses a promoted topic on the target")
-	case p.unsupported(b):
-		p.want(b, Skipped, "a target before Kafka 2.0 does not support prefixed ACLs")
-	case p.locksOut(b):
-		p.want(b, Skipped, "the ACL would also apply to the mirror's own principal "+p.principal)
-	case b.Deny:
-		p.want(b, Pending, "")
-	case missing >= 0 && b.Principal == p.principal:
-		p.want(b, Skipped, "the source also has a DENY ACL for the mirror's own principal "+p.principal)
+	case p.locksOutMoved(acl):
+		p.want(acl, Skipped, "the principal uses a promoted topic on the target")
+	case p.unsupported(acl):
+		p.want(acl, Skipped, "a target before Kafka 2.0 does not support prefixed ACLs")
+	case p.locksOut(acl):
+		p.want(acl, Skipped, "the ACL would also apply to the mirror's own principal "+p.principal)
+	case acl.Deny:
+		p.want(acl, Pending, "")
+	case missing >= 0 && acl.Principal == p.principal:
+		p.want(acl, Skipped, "the source also has a DENY ACL for the mirror's own principal "+p.principal)
 	case missing >= 0:
-		p.want(b, Blocked, "the ACL would grant more than on the source, because this ACL cannot be copied: "+
+		p.want(acl, Blocked, "the ACL would grant more than on the source, because this ACL cannot be copied: "+
 			denies[missing].String()+"; create the ACLs of this resource manually")
 	case waiting != "":
-		p.want(b, Waiting, waiting)
+		p.want(acl, Waiting, waiting)
 	default:
-		p.want(b, Pending, "")
+		p.want(acl, Pending, "")
 	}
 }
 
@@ -324,15 +324,15 @@ func overlap(a, b admin.Binding) bool {
 }
 
 // planTopic translates the ACLs of a target topic's source topics.
-func (p *aclPlanner) planTopic(m *mirrored) {
-	bySource := make([][]admin.Binding, len(m.sources))
-	for i, t := range m.sources {
+func (p *aclPlanner) planTopic(topic *mirrored) {
+	bySource := make([][]admin.Binding, len(topic.sources))
+	for i, t := range topic.sources {
 		bySource[i] = p.bySource.On(kmsg.ACLResourceTypeTopic, t.Source)
 	}
 	all := slices.Concat(bySource...)
 	denies := slices.DeleteFunc(slices.Clone(all), func(b admin.Binding) bool { return !b.Deny })
 	for _, source := range all {
-		renamed, literal := p.rename(source, m.name)
+		renamed, literal := p.rename(source, topic.name)
 		for _, op := range operationsOf(source) {
 			renamed.Operation, literal.Operation = op, op
 			switch {
@@ -342,10 +342,10 @@ func (p *aclPlanner) planTopic(m *mirrored) {
 				p.want(literal, Skipped, "the target topic also holds records of a source topic on which the principal lacks this ACL")
 			case readOnly(op) && renamed.Prefixed:
 				p.wantUnlessUnsafe(renamed, nil, "") // staysPrefixed has checked the DENY ACLs and the waiting topics
-			case readOnly(op) && p.reverse && !m.promoted() && !p.present[literal]:
+			case readOnly(op) && p.reverse && !topic.promoted() && !p.present[literal]:
 				p.want(literal, Withheld, "") // the ACL may have been revoked on the target
-			case readOnly(op) || m.promoted():
-				p.wantUnlessUnsafe(literal, denies, m.waiting)
+			case readOnly(op) || topic.promoted():
+				p.wantUnlessUnsafe(literal, denies, topic.waiting)
 			default: // only the mirror may change the target topic while it is mirrored
 				p.want(literal, Withheld, "")
 			}
@@ -423,24 +423,24 @@ func (p *aclPlanner) withTargetPrefix(b admin.Binding) admin.Binding {
 
 // staysPrefixed reports whether a prefixed or wildcard ACL of the source can be one prefixed ACL on the target.
 // Otherwise it becomes one literal ACL for each mirrored topic that it matches.
-func (p *aclPlanner) staysPrefixed(b admin.Binding) bool {
-	renamed := p.withTargetPrefix(b)
+func (p *aclPlanner) staysPrefixed(acl admin.Binding) bool {
+	renamed := p.withTargetPrefix(acl)
 	if renamed.Name == "" {
 		return false
 	}
 	for name, sources := range p.origins {
-		if renamed.Matches(name) && (sources == nil || slices.ContainsFunc(sources, func(s string) bool { return !b.Matches(s) })) {
+		if renamed.Matches(name) && (sources == nil || slices.ContainsFunc(sources, func(s string) bool { return !acl.Matches(s) })) {
 			return false // the prefix also matches a topic with other data
 		}
 	}
 	changesFormer := slices.ContainsFunc(p.former, renamed.Matches)
-	if b.Deny {
+	if acl.Deny {
 		return !changesFormer || p.present[renamed]
 	}
 	// A prefixed ALLOW applies to a new target topic immediately, but a DENY for that topic would be copied later.
-	denies := p.overlappingDenies(b)
+	denies := p.overlappingDenies(acl)
 	waits := slices.ContainsFunc(p.topics, func(m *mirrored) bool { return m.waiting != "" && renamed.Matches(m.name) })
-	return !slices.ContainsFunc(operationsOf(b), func(op kmsg.ACLOperation) bool {
+	return !slices.ContainsFunc(operationsOf(acl), func(op kmsg.ACLOperation) bool {
 		renamed.Operation = op
 		restricted := slices.ContainsFunc(denies, func(d admin.Binding) bool { return restricts(d, renamed) })
 		return readOnly(op) && (restricted || (waits || changesFormer) && !p.present[renamed])

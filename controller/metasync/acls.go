@@ -91,7 +91,7 @@ var errNoACLs = errors.New("there are no ACLs to copy")
 // newACLRound reads the target's ACLs and the route's state. source is nil if the source is not read. The input of the
 // result has no ACLs of the source yet.
 func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceACLs) (*aclRound, error) {
-	r := &aclRound{Syncer: s, now: now, source: source, failed: map[string]bool{}}
+	current := &aclRound{Syncer: s, now: now, source: source, failed: map[string]bool{}}
 	owned, err := s.readOwned(ctx)
 	if err != nil {
 		return nil, err
@@ -102,16 +102,16 @@ func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceA
 		}
 		return nil, source.err
 	}
-	if r.history, err = s.readHistory(ctx, now, source); err != nil {
+	if current.history, err = s.readHistory(ctx, now, source); err != nil {
 		return nil, err
 	}
 	target, err := s.deps.Target.Admin.Bindings(ctx)
-	if source == nil && len(r.history.spans) == 0 && len(target.All) == 0 && (err == nil || needsOperator(err)) {
+	if source == nil && len(current.history.spans) == 0 && len(target.All) == 0 && (err == nil || needsOperator(err)) {
 		return nil, errNoACLs
 	} else if err != nil {
 		return nil, err
 	}
-	r.in = &aclInput{
+	current.in = &aclInput{
 		target:        target.All,
 		sourceID:      now.sourceID,
 		targetID:      now.target.ClusterID,
@@ -123,18 +123,18 @@ func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceA
 		reverse:       s.deps.Forward != nil,
 		principal:     s.deps.Target.Config.Identity().Principal,
 		dropLoops:     s.cfg.DropLoops,
-		sourceHasACLs: r.history.hasACLs(),
+		sourceHasACLs: current.history.hasACLs(),
 	}
-	for name := range r.history.releases {
-		r.in.released[name] = true
+	for name := range current.history.releases {
+		current.in.released[name] = true
 	}
-	for name := range r.in.origins { // applications may have created the topic after a cutover
-		r.in.released[name] = r.in.released[name] || s.deps.MirroredBack != nil && s.deps.MirroredBack(name)
+	for name := range current.in.origins { // applications may have created the topic after a cutover
+		current.in.released[name] = current.in.released[name] || s.deps.MirroredBack != nil && s.deps.MirroredBack(name)
 	}
 	if !target.LiteralOnly {
-		r.prefixes, err = s.targetPrefixes(ctx, slices.Collect(maps.Keys(r.history.spans)))
+		current.prefixes, err = s.targetPrefixes(ctx, slices.Collect(maps.Keys(current.history.spans)))
 	}
-	return r, err
+	return current, err
 }
 
 // planAllACLs reads the ACLs of both clusters and plans the changes.

@@ -30,54 +30,54 @@ type topicConfigs struct {
 }
 
 // planConfigs returns the config changes of one target topic, and the topic's next record.
-func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
-	created := t.record.Owns(t.targetID, t.overrides)
-	synced := created || t.adopted || cfg.Configs.ExistingTopics
-	if t.sourceConfigs == nil {
-		return t.planRemaining(cfg.Configs, synced, t.record.Withheld, t.target.Configs), t.record
+func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record) {
+	created := topic.record.Owns(topic.targetID, topic.overrides)
+	synced := created || topic.adopted || cfg.Configs.ExistingTopics
+	if topic.sourceConfigs == nil {
+		return topic.planRemaining(cfg.Configs, synced, topic.record.Withheld, topic.target.Configs), topic.record
 	}
 
-	desired := t.desired(cfg.Configs.SharedWith(t.others), created || t.adopted)
-	remaining := cfg.Configs.Remaining(t.sourceConfigs, t.target)
-	if t.promoted() && synced { // the mirror no longer needs its own values
+	desired := topic.desired(cfg.Configs.SharedWith(topic.others), created || topic.adopted)
+	remaining := cfg.Configs.Remaining(topic.sourceConfigs, topic.target)
+	if topic.promoted() && synced { // the mirror no longer needs its own values
 		maps.DeleteFunc(desired, func(key, _ string) bool { return remaining[key] != "" && cfg.Configs.Overrides[key] == "" })
 	}
-	risky := topicconfig.Risky(t.target.Configs, desired)
+	risky := topicconfig.Risky(topic.target.Configs, desired)
 
 	changes := make([]Change, 0, len(desired))
-	afterwards := maps.Clone(t.target.Configs)
+	afterwards := maps.Clone(topic.target.Configs)
 	for _, key := range slices.Sorted(maps.Keys(desired)) {
-		c := t.change(key, Pending, "")
-		c.Current = t.target.Configs[key]
-		c.Desired = desired[key]
+		change := topic.change(key, Pending, "")
+		change.Current = topic.target.Configs[key]
+		change.Desired = desired[key]
 		switch {
-		case !synced && cfg.Configs.Agrees(t.sourceConfigs, t.target, key), synced && t.keepsSizeLimit(cfg, &c):
+		case !synced && cfg.Configs.Agrees(topic.sourceConfigs, topic.target, key), synced && topic.keepsSizeLimit(cfg, &change):
 			continue
 		case !synced:
-			c.Status = Skipped
-			c.Reason = notCreated
-		case t.waiting != "":
-			c.Status = Waiting
-			c.Reason = t.waiting
+			change.Status = Skipped
+			change.Reason = notCreated
+		case topic.waiting != "":
+			change.Status = Waiting
+			change.Reason = topic.waiting
 		case slices.Contains(risky, key):
-			t.guardDeletion(cfg, &c)
-		case t.mayAlternate(key):
-			t.awaitWriters(&c, cfg.manualRemedy(&c))
+			topic.guardDeletion(cfg, &change)
+		case topic.mayAlternate(key):
+			topic.awaitWriters(&change, cfg.manualRemedy(&change))
 		}
-		changes = append(changes, c)
+		changes = append(changes, change)
 		if synced {
-			afterwards[key] = c.Desired
+			afterwards[key] = change.Desired
 		}
 	}
 
-	withheld := t.planRemaining(cfg.Configs, synced, remaining, afterwards)
+	withheld := topic.planRemaining(cfg.Configs, synced, remaining, afterwards)
 	changes = append(changes, withheld...)
-	next := t.withWriters(t.nextRecord(created, t.protectsOldRecords(cfg.Configs)))
-	if values := valuesOf(pointers(withheld)); !t.promoted() && !maps.Equal(values, next.Withheld) {
+	next := topic.withWriters(topic.nextRecord(created, topic.protectsOldRecords(cfg.Configs)))
+	if values := valuesOf(pointers(withheld)); !topic.promoted() && !maps.Equal(values, next.Withheld) {
 		next.Withheld = values
 	}
 	if !cfg.Configs.IsReverse() {
-		next.Original = t.original(cfg.Configs, changes)
+		next.Original = topic.original(cfg.Configs, changes)
 	}
 	return changes, next
 }
@@ -118,32 +118,32 @@ func (t *topicConfigs) planRemaining(policy topicconfig.Policy, synced bool, rem
 	lifted := t.lifted()
 	remaining = topicconfig.With(remaining, lifted)
 	for _, key := range slices.Sorted(maps.Keys(remaining)) {
-		c := t.change(key, Pending, "")
-		c.Current = current[key]
-		c.Desired = remaining[key]
-		replicas, _ := strconv.Atoi(c.Desired)
+		change := t.change(key, Pending, "")
+		change.Current = current[key]
+		change.Desired = remaining[key]
+		replicas, _ := strconv.Atoi(change.Desired)
 		switch override := policy.Overrides[key]; {
-		case topicconfig.SameValue(c.Current, c.Desired), !synced && key == topicconfig.MaxMessageBytes:
+		case topicconfig.SameValue(change.Current, change.Desired), !synced && key == topicconfig.MaxMessageBytes:
 			continue
 		case key == topicconfig.MaxMessageBytes && t.shared(): // the limit must suit all writers
 			continue
-		case override != "" && !topicconfig.SameValue(override, c.Desired):
-			c.Status = Skipped
-			c.Reason = overridden
+		case override != "" && !topicconfig.SameValue(override, change.Desired):
+			change.Status = Skipped
+			change.Reason = overridden
 		case !topicconfig.Portable(key): // this also limits what a forged record can change
-			c.lose("the right value depends on the target cluster")
-		case c.Current == "":
-			c.lose("the target does not have this config")
+			change.lose("the right value depends on the target cluster")
+		case change.Current == "":
+			change.lose("the target does not have this config")
 		case key == topicconfig.MinInsyncReplicas && replicas > t.replicas:
-			c.lose(fmt.Sprintf("the replication factor of the target topic is %d, so it would reject every record with acks=all", t.replicas))
+			change.lose(fmt.Sprintf("the replication factor of the target topic is %d, so it would reject every record with acks=all", t.replicas))
 		case !synced && lifted[key] == "":
-			c.lose(notCreated)
-		case t.contested(&c) != "":
-			c.lose(t.contested(&c))
+			change.lose(notCreated)
+		case t.contested(&change) != "":
+			change.lose(t.contested(&change))
 		case !t.promoted():
-			c.withhold()
+			change.withhold()
 		}
-		changes = append(changes, c)
+		changes = append(changes, change)
 	}
 	return changes
 }
@@ -157,14 +157,14 @@ func (t *topicConfigs) lifted() map[string]string {
 
 // planStandby returns the changes without which a topic that applications have used would reject mirrored records or replace
 // their timestamps, and the topic's next record. A topic that is not synced gets its limits back when it is promoted.
-func planStandby(cfg Config, t *topicConfigs) (changes []Change, next topicconfig.Record) {
-	created := t.record.Owns(t.targetID, t.overrides)
-	lifted := t.lifted()
+func planStandby(cfg Config, topic *topicConfigs) (changes []Change, next topicconfig.Record) {
+	created := topic.record.Owns(topic.targetID, topic.overrides)
+	lifted := topic.lifted()
 	// With LogAppendTime, the whole history of a rebuilt topic would get the time of the rebuild.
-	rebuilt := t.sources[0].Rebuilt
-	for key, value := range t.desired(cfg.Configs, created || rebuilt) {
-		c := t.change(key, Pending, "")
-		c.Current = t.target.Configs[key]
+	rebuilt := topic.sources[0].Rebuilt
+	for key, value := range topic.desired(cfg.Configs, created || rebuilt) {
+		c := topic.change(key, Pending, "")
+		c.Current = topic.target.Configs[key]
 		c.Desired = value
 		switch {
 		case !topicconfig.ForTimestamps(key):
@@ -172,14 +172,14 @@ func planStandby(cfg Config, t *topicConfigs) (changes []Change, next topicconfi
 		case key == topicconfig.TimestampType && rebuilt && !created && topicconfig.KeepsTimestamps(key, value):
 			lifted[key] = c.Current
 		case created || cfg.Configs.ExistingTopics:
-		case value != topicconfig.Unlimited, key == topicconfig.TimestampAfterMaxMs && t.overrides[key] == "":
+		case value != topicconfig.Unlimited, key == topicconfig.TimestampAfterMaxMs && topic.overrides[key] == "":
 			continue // a broker's default for future timestamps matters only if a producer's clock is wrong
 		default:
 			lifted[key] = c.Current
 		}
 		changes = append(changes, c)
 	}
-	next = t.record
+	next = topic.record
 	if !maps.Equal(next.Lifted, lifted) {
 		next.Lifted = lifted
 	}

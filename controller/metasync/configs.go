@@ -111,49 +111,49 @@ func (s *Syncer) planConfigRound(ctx context.Context) (*configRound, error) {
 
 // input returns the input for planning one topic. If a part of it is unknown, input lists the reason in the plan and
 // returns nil.
-func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
-	target := r.now.target.Topics[m.name]
-	t := &topicConfigs{
-		mirrored:  m,
-		record:    r.now.records[m.name],
+func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs {
+	target := r.now.target.Topics[mirror.name]
+	configs := &topicConfigs{
+		mirrored:  mirror,
+		record:    r.now.records[mirror.name],
 		sourceIDs: map[string]route.TopicID{},
-		target:    topicconfig.Target{Partitions: int32(len(target.Partitions)), Configs: to.settings[m.name].Effective},
+		target:    topicconfig.Target{Partitions: int32(len(target.Partitions)), Configs: to.settings[mirror.name].Effective},
 		targetID:  target.ID,
-		overrides: to.settings[m.name].Overrides,
+		overrides: to.settings[mirror.name].Overrides,
 	}
 	if len(target.Partitions) == 0 {
-		r.changes = append(r.changes, m.change("*", Waiting, "the target topic does not exist yet, or the principal may not describe it"))
+		r.changes = append(r.changes, mirror.change("*", Waiting, "the target topic does not exist yet, or the principal may not describe it"))
 		return nil
 	}
-	t.replicas = target.ReplicationFactor()
-	err := to.failed[m.name]
-	for _, topic := range m.sources {
+	configs.replicas = target.ReplicationFactor()
+	err := to.failed[mirror.name]
+	for _, topic := range mirror.sources {
 		if r.now.source == nil {
 			break
 		}
 		source := r.now.source.Topics[topic.Source]
 		if len(source.Partitions) == 0 {
-			r.records[m.name] = sourceMissing(t.record, topic.Source)
+			r.records[mirror.name] = sourceMissing(configs.record, topic.Source)
 			reason := "source topic " + topic.Source + " does not exist, or the principal may not describe it"
-			r.changes = append(r.changes, m.change("*", Skipped, reason))
+			r.changes = append(r.changes, mirror.change("*", Skipped, reason))
 			return nil
 		}
 		err = cmp.Or(err, from.failed[topic.Source])
-		t.sourceIDs[topic.Source] = source.ID
-		t.sourceReplicas = source.ReplicationFactor()
+		configs.sourceIDs[topic.Source] = source.ID
+		configs.sourceReplicas = source.ReplicationFactor()
 		found := topicconfig.Source{
 			Partitions: int32(len(source.Partitions)),
 			Rewritten:  topic.Rewritten,
 			Configs:    from.settings[topic.Source].Effective,
 			Set:        from.settings[topic.Source].Overrides,
 		}
-		t.sourceConfigs = append(t.sourceConfigs, r.cfg.Configs.WithoutStandbySettings(found, r.originals[topic.Source], t.target.Configs))
+		configs.sourceConfigs = append(configs.sourceConfigs, r.cfg.Configs.WithoutStandbySettings(found, r.originals[topic.Source], configs.target.Configs))
 	}
 	if err != nil {
-		r.unreadable(t, err)
+		r.unreadable(configs, err)
 		return nil
 	}
-	return t
+	return configs
 }
 
 // unreadable lists a topic whose configs cannot be read. It causes no event, because the topic's worker cannot compare

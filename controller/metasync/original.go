@@ -82,7 +82,7 @@ func (s *Syncer) copyOriginals(ctx context.Context, topics []Topic) error {
 }
 
 // forecastDifferences adds to a forecast which differences between the clusters are intended.
-func (s *Syncer) forecastDifferences(ctx context.Context, topics []Topic, f *Forecast) error {
+func (s *Syncer) forecastDifferences(ctx context.Context, topics []Topic, forecast *Forecast) error {
 	if s.deps.Store == nil || len(topics) == 0 {
 		return nil
 	}
@@ -95,13 +95,13 @@ func (s *Syncer) forecastDifferences(ctx context.Context, topics []Topic, f *For
 	if err != nil {
 		return fmt.Errorf("read which topics other routes write: %w", err)
 	}
-	f.Shared = map[string]bool{}
+	forecast.Shared = map[string]bool{}
 	for name, record := range records {
-		f.Shared[name] = len(record.Writers) > 0
+		forecast.Shared[name] = len(record.Writers) > 0
 	}
 
 	if s.deps.Forward != nil {
-		f.Originals, err = topicconfig.Originals(s.deps.Store).Get(ctx, sources)
+		forecast.Originals, err = topicconfig.Originals(s.deps.Store).Get(ctx, sources)
 	}
 	return err
 }

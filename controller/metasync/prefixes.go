@@ -36,27 +36,29 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 		if !isPattern || b.Deny || b.Resource != kmsg.ACLResourceTypeTopic || b.Principal == c.in.principal || b.Principal == mirror {
 			continue
 		}
-		p := prefixedACL{Binding: b, earlier: !c.originals[b]}
+		candidate := prefixedACL{Binding: b, earlier: !c.originals[b]}
 		if c.prefixes[prefix] != "" {
-			p.Name = c.prefixes[prefix]
-			p.Prefixed = true
+			candidate.Name = c.prefixes[prefix]
+			candidate.Prefixed = true
 		}
-		if p.earlier && !c.releasedEarlier(p.Binding, span) {
+		if candidate.earlier && !c.releasedEarlier(candidate.Binding, span) {
 			continue
 		}
-		foreign := slices.IndexFunc(topics, func(name string) bool { return p.Matches(name) && !target.Covers(literalOn(p.Binding, name)) })
+		foreign := slices.IndexFunc(topics, func(name string) bool {
+			return candidate.Matches(name) && !target.Covers(literalOn(candidate.Binding, name))
+		})
 		denied := slices.IndexFunc(denies, func(d admin.Binding) bool { return overlap(d, b) && restricts(d, b) })
 		switch {
 		case c.prefixes[prefix] == "":
-			p.obstacle = "the target has no equivalent prefix, or the mirror may not describe all topics with it"
-		case slices.ContainsFunc(others, func(t Topic) bool { return p.Matches(t.Target) }), c.deps.MayMirror != nil && mayMirror()(p.Name):
-			p.obstacle = "a route still mirrors topics with this prefix, or can discover such topics"
+			candidate.obstacle = "the target has no equivalent prefix, or the mirror may not describe all topics with it"
+		case slices.ContainsFunc(others, func(t Topic) bool { return candidate.Matches(t.Target) }), c.deps.MayMirror != nil && mayMirror()(candidate.Name):
+			candidate.obstacle = "a route still mirrors topics with this prefix, or can discover such topics"
 		case foreign >= 0:
-			p.obstacle = "the prefix also matches target topic " + topics[foreign] + ", on which the principal lacks this ACL"
+			candidate.obstacle = "the prefix also matches target topic " + topics[foreign] + ", on which the principal lacks this ACL"
 		case denied >= 0:
-			p.obstacle = "this ACL of the source restricts it: " + denies[denied].String()
+			candidate.obstacle = "this ACL of the source restricts it: " + denies[denied].String()
 		}
-		all = append(all, p)
+		all = append(all, candidate)
 	}
 	slices.SortFunc(all, func(a, b prefixedACL) int { return cmp.Compare(a.String(), b.String()) })
 	return all

@@ -114,7 +114,7 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 }
 
 // planReleasedConfigs plans the configs of a Release. The result is nil if config sync is disabled.
-func (s *Syncer) planReleasedConfigs(ctx context.Context, now snapshot, dryRun bool) (r *configRound, err error) {
+func (s *Syncer) planReleasedConfigs(ctx context.Context, now snapshot, dryRun bool) (planned *configRound, err error) {
 	if now.source == nil { // a failover reads only the topics that it may change
 		now.topics = slices.DeleteFunc(slices.Clone(now.topics), func(m *mirrored) bool {
 			record := now.records[m.name]
@@ -124,16 +124,16 @@ func (s *Syncer) planReleasedConfigs(ctx context.Context, now snapshot, dryRun b
 	if !s.enabled(Configs) {
 		return nil, nil
 	}
-	if r, err = s.planAllConfigs(ctx, &now, planConfigs); err != nil {
+	if planned, err = s.planAllConfigs(ctx, &now, planConfigs); err != nil {
 		return nil, err
 	}
-	if r.dependsOnWriters() {
-		r.share(ctx)
+	if planned.dependsOnWriters() {
+		planned.share(ctx)
 	}
 	if dryRun {
-		r.validate(ctx, Pending)
+		planned.validate(ctx, Pending)
 	}
-	return r, nil
+	return planned, nil
 }
 
 // Reclaim prepares target topics that applications have used for mirroring: it lifts their timestamp limits, and lets them keep
@@ -181,25 +181,25 @@ type Forecast struct {
 // AfterFailover returns the result of a dry run for all topics of the route. It does not need the source.
 func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, error) {
 	result, err := s.Release(ctx, Request{Topics: topics, WholeRoute: true, DryRun: true})
-	f := Forecast{ACLs: result.ignored, Configs: map[string]map[string]string{}}
-	f.Limits = slices.DeleteFunc(result.Warnings, func(c status.Condition) bool { return c.Code != status.PrefixNotReleased })
+	forecast := Forecast{ACLs: result.ignored, Configs: map[string]map[string]string{}}
+	forecast.Limits = slices.DeleteFunc(result.Warnings, func(c status.Condition) bool { return c.Code != status.PrefixNotReleased })
 	for _, c := range pointers(result.Changes) {
 		if c.Action == Create {
-			f.ACLs = append(f.ACLs, c.binding)
+			forecast.ACLs = append(forecast.ACLs, c.binding)
 		} else if c.Action == Set && c.Status == Pending {
-			f.Configs[c.Topic] = topicconfig.With(f.Configs[c.Topic], map[string]string{c.Name: c.Desired})
+			forecast.Configs[c.Topic] = topicconfig.With(forecast.Configs[c.Topic], map[string]string{c.Name: c.Desired})
 		}
 	}
 	for _, c := range pointers(result.Unapplied) {
 		if c.lost {
-			f.Limits = append(f.Limits, status.ConfigDiffers.Of(status.ScopeTopic, c.source, fmt.Sprintf("a failover cannot %s: %s", c, c.Reason)))
+			forecast.Limits = append(forecast.Limits, status.ConfigDiffers.Of(status.ScopeTopic, c.source, fmt.Sprintf("a failover cannot %s: %s", c, c.Reason)))
 		}
 	}
 	if err != nil {
-		return f, err
+		return forecast, err
 	}
-	err = s.forecastDifferences(ctx, topics, &f)
-	return f, err
+	err = s.forecastDifferences(ctx, topics, &forecast)
+	return forecast, err
 }
 
 func asPromoted(topics []Topic) []Topic {
@@ -253,10 +253,10 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 		delete(r.in.released, t.Target)
 	}
 	r.in.clients = principals{}
-	c := r.choose(func(target string) time.Time { return rows[target].At })
-	r.in.source = c.acls
-	r.in.clients = c.clients
-	prefixed := c.prefixedACLs(ctx, req, others)
+	chosen := r.choose(func(target string) time.Time { return rows[target].At })
+	r.in.source = chosen.acls
+	r.in.clients = chosen.clients
+	prefixed := chosen.prefixedACLs(ctx, req, others)
 	for _, p := range prefixed {
 		if p.obstacle == "" {
 			r.in.wholePrefixes = append(r.in.wholePrefixes, p.Binding)
@@ -266,11 +266,11 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 	r.changes = append(r.changes, narrowed(prefixed, admin.NewBindingIndex(r.targetAfter(Pending)))...)
 	for name, row := range rows {
 		if row.Own == nil && !r.in.reverse {
-			row.Own = c.own(name)
+			row.Own = chosen.own(name)
 			rows[name] = row
 		}
 	}
-	return &releaseRound{r, c, rows}
+	return &releaseRound{r, chosen, rows}
 }
 
 func (r *releaseRound) apply(ctx context.Context) error {
@@ -351,7 +351,7 @@ type choice struct {
 
 // choose returns the choice for the round's topics. at returns the time that counts for a target topic.
 func (r *aclRound) choose(at func(target string) time.Time) *choice {
-	c := &choice{
+	chosen := &choice{
 		aclRound:     r,
 		clients:      principals{},
 		foreign:      r.in.foreign(),
@@ -364,43 +364,43 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 	all := slices.Collect(maps.Keys(r.history.spans))
 	for _, b := range all {
 		if isDirectionTag(b) {
-			c.acls = append(c.acls, existing([]timed{{b, r.history.spans[b]}}, r.history.now)...)
+			chosen.acls = append(chosen.acls, existing([]timed{{b, r.history.spans[b]}}, r.history.now)...)
 		} else if isClientACL(b) {
-			c.byPrincipal[b.Principal] = append(c.byPrincipal[b.Principal], b)
+			chosen.byPrincipal[b.Principal] = append(chosen.byPrincipal[b.Principal], b)
 		}
 	}
-	c.foreignClientACLs = slices.DeleteFunc(slices.Clone(r.in.target), func(b admin.Binding) bool {
+	chosen.foreignClientACLs = slices.DeleteFunc(slices.Clone(r.in.target), func(b admin.Binding) bool {
 		return !isClientACL(b) || r.in.owned[b]
 	})
 	source := admin.NewBindingIndex(all)
 	target := admin.NewBindingIndex(r.in.target)
 	done := map[string]bool{}
-	for _, m := range r.now.topics {
+	for _, topic := range r.now.topics {
 		clients := principals{}
-		clients.add(target.On(kmsg.ACLResourceTypeTopic, m.name), r.in.principal)
-		for _, t := range m.sources {
+		clients.add(target.On(kmsg.ACLResourceTypeTopic, topic.name), r.in.principal)
+		for _, t := range topic.sources {
 			forward := r.history.forward[t.Source]
-			acls := c.resolve(source.On(kmsg.ACLResourceTypeTopic, t.Source), forward.Own, at(m.name), t.Source, m.name)
+			acls := chosen.resolve(source.On(kmsg.ACLResourceTypeTopic, t.Source), forward.Own, at(topic.name), t.Source, topic.name)
 			for _, b := range acls {
-				c.acls, c.topicACLs[m.name] = append(c.acls, literalOn(b, t.Source)), append(c.topicACLs[m.name], literalOn(b, m.name))
-				c.originals[b] = true
+				chosen.acls, chosen.topicACLs[topic.name] = append(chosen.acls, literalOn(b, t.Source)), append(chosen.topicACLs[topic.name], literalOn(b, topic.name))
+				chosen.originals[b] = true
 			}
 			clients.add(acls, r.in.principal)
 			// Many topics have the same clients, so their client ACLs are chosen once.
-			if key := fmt.Sprint(at(m.name), forward.At, clients); !done[key] {
+			if key := fmt.Sprint(at(topic.name), forward.At, clients); !done[key] {
 				done[key] = true
-				for _, b := range c.resolve(c.clientACLsOf(clients), forward.Own, at(m.name), "", "") {
-					c.clientACLs[b] = true
+				for _, b := range chosen.resolve(chosen.clientACLsOf(clients), forward.Own, at(topic.name), "", "") {
+					chosen.clientACLs[b] = true
 				}
 			}
 		}
-		maps.Copy(c.clients, clients)
-		c.topicClients[m.name] = clients
+		maps.Copy(chosen.clients, clients)
+		chosen.topicClients[topic.name] = clients
 	}
-	c.acls = slices.AppendSeq(c.acls, maps.Keys(c.clientACLs))
-	slices.SortFunc(c.warnings, func(a, b status.Condition) int { return cmp.Compare(a.String(), b.String()) })
-	c.warnings = slices.CompactFunc(c.warnings, func(a, b status.Condition) bool { return a.String() == b.String() })
-	return c
+	chosen.acls = slices.AppendSeq(chosen.acls, maps.Keys(chosen.clientACLs))
+	slices.SortFunc(chosen.warnings, func(a, b status.Condition) int { return cmp.Compare(a.String(), b.String()) })
+	chosen.warnings = slices.CompactFunc(chosen.warnings, func(a, b status.Condition) bool { return a.String() == b.String() })
+	return chosen
 }
 
 func (c *choice) clientACLsOf(clients principals) (acls []admin.Binding) {

@@ -142,10 +142,10 @@ type metrics struct {
 	changes, failures *prometheus.CounterVec
 }
 
-func newMetrics(s *Syncer) *metrics {
-	with := promauto.With(s.deps.Registerer)
-	labels := prometheus.Labels{"route": s.deps.Route.Key()}
-	m := &metrics{
+func newMetrics(syncer *Syncer) *metrics {
+	with := promauto.With(syncer.deps.Registerer)
+	labels := prometheus.Labels{"route": syncer.deps.Route.Key()}
+	created := &metrics{
 		changes: with.NewCounterVec(prometheus.CounterOpts{
 			Name:        "causeway_sync_changes_total",
 			Help:        "Topic configs and ACLs that were changed on the target.",
@@ -158,13 +158,13 @@ func newMetrics(s *Syncer) *metrics {
 		}, []string{"kind"}),
 	}
 	for _, kind := range []Kind{Configs, ACLs} { // create the counters at 0, so that increase() detects the first change
-		m.changes.WithLabelValues(string(kind))
-		m.failures.WithLabelValues(string(kind))
+		created.changes.WithLabelValues(string(kind))
+		created.failures.WithLabelValues(string(kind))
 	}
-	if s.deps.Registerer != nil {
-		s.deps.Registerer.MustRegister(s.gauges(labels))
+	if syncer.deps.Registerer != nil {
+		syncer.deps.Registerer.MustRegister(syncer.gauges(labels))
 	}
-	return m
+	return created
 }
 
 // gauges computes the gauges when they are scraped. Only the leader reports them.

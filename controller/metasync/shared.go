@@ -110,36 +110,36 @@ func (r *configRound) share(ctx context.Context) {
 }
 
 // shareTopic sets what the topic's planner needs to know about other routes, and the need that the round publishes.
-func (r *configRound) shareTopic(t *topicConfigs, published writers.Published) {
-	previous, wasPublished := published.Own(t.name, t.targetID)
+func (r *configRound) shareTopic(topic *topicConfigs, published writers.Published) {
+	previous, wasPublished := published.Own(topic.name, topic.targetID)
 	need := previous
-	if t.sourceConfigs != nil {
-		need = r.ownNeed(t)
+	if topic.sourceConfigs != nil {
+		need = r.ownNeed(topic)
 	}
-	need.Topic = t.targetID
+	need.Topic = topic.targetID
 
-	t.sharing = sharing{others: published.Others(t.name, need)}
+	topic.sharing = sharing{others: published.Others(topic.name, need)}
 	if r.deps.Store != nil { // otherwise the route's own need is one of them
-		t.sameOrigin = published.SameOrigin(t.name, need)
+		topic.sameOrigin = published.SameOrigin(topic.name, need)
 	}
-	known := t.knownWriters()
+	known := topic.knownWriters()
 	for _, group := range slices.Sorted(maps.Keys(known)) {
-		if !slices.ContainsFunc(t.others, func(n topicconfig.Need) bool { return n.Group == group }) {
-			t.departed = known[group]
+		if !slices.ContainsFunc(topic.others, func(n topicconfig.Need) bool { return n.Group == group }) {
+			topic.departed = known[group]
 		}
 	}
-	t.adopted = topicconfig.AnyCreated(t.others) || t.departed != "" && previous.Created
+	topic.adopted = topicconfig.AnyCreated(topic.others) || topic.departed != "" && previous.Created
 
-	need.Created = need.Created || t.adopted
-	need.Hold = need.Hold || t.departed != "" // a route that joins later cannot know about the departed one
-	if t.promoted() {
+	need.Created = need.Created || topic.adopted
+	need.Hold = need.Hold || topic.departed != "" // a route that joins later cannot know about the departed one
+	if topic.promoted() {
 		// The source no longer describes the records, and the route no longer writes old timestamps.
 		need.Hold = true
 		need.Configs = maps.Clone(need.Configs)
 		maps.DeleteFunc(need.Configs, func(key, _ string) bool { return topicconfig.ForTimestamps(key) })
 	}
-	if t.sourceConfigs != nil || wasPublished {
-		r.needs[t.name] = need
+	if topic.sourceConfigs != nil || wasPublished {
+		r.needs[topic.name] = need
 	}
 }
 
@@ -183,38 +183,38 @@ func (r *configRound) publish(ctx context.Context) error {
 
 // guardDeletion decides on a change that makes a target topic delete records earlier. The change stays pending only if the
 // desired value covers all records in the topic: those of this route, and those of every other route that has written it.
-func (t *topicConfigs) guardDeletion(cfg Config, c *Change) {
+func (t *topicConfigs) guardDeletion(cfg Config, change *Change) {
 	own := cfg.Configs.Need(t.sourceConfigs, t.target)
 	own.Hold = false // the planner also describes what a disabled sync would do
-	objector, objects := topicconfig.Objector(append([]topicconfig.Need{own}, t.others...), c.Name)
-	manually := cfg.manualRemedy(c)
+	objector, objects := topicconfig.Objector(append([]topicconfig.Need{own}, t.others...), change.Name)
+	manually := cfg.manualRemedy(change)
 	keepsMore := slices.IndexFunc(t.sameOrigin, func(n topicconfig.Need) bool {
-		return topicconfig.KeepsLess(t.target.Configs, c.Name, c.Desired, n.Configs[c.Name])
+		return topicconfig.KeepsLess(t.target.Configs, change.Name, change.Desired, n.Configs[change.Name])
 	})
 
 	switch replaced := t.replacedSource(); {
 	case replaced != "":
-		c.block(fmt.Sprintf("source topic %s was recreated or is no longer mirrored, and the change could delete its old "+
+		change.block(fmt.Sprintf("source topic %s was recreated or is no longer mirrored, and the change could delete its old "+
 			"records from the target; %s", replaced, manually))
 	case t.unknown != nil:
-		t.awaitWriters(c, manually)
+		t.awaitWriters(change, manually)
 	case t.departed != "":
-		c.skip(fmt.Sprintf("route %s has also written the topic and no longer publishes its configs, so the change could "+
+		change.skip(fmt.Sprintf("route %s has also written the topic and no longer publishes its configs, so the change could "+
 			"delete its records; %s", t.departed, manually))
-		c.warn = true
+		change.warn = true
 	case objects && objector.Group == "":
-		c.skip("route.sync.configs.exclude lists the config")
+		change.skip("route.sync.configs.exclude lists the config")
 	case objects:
-		c.skip(fmt.Sprintf("route %s also writes the topic, and relies on the current value; %s", objector.Route, manually))
+		change.skip(fmt.Sprintf("route %s also writes the topic, and relies on the current value; %s", objector.Route, manually))
 	case keepsMore >= 0:
-		c.skip(fmt.Sprintf("another deployment, or this one before it lost its state, copies the same source topic and needs %s; "+
-			"if that is obsolete, delete the consumer group %s on the target", t.sameOrigin[keepsMore].Configs[c.Name], t.sameOrigin[keepsMore].Group))
-		c.warn = true
+		change.skip(fmt.Sprintf("another deployment, or this one before it lost its state, copies the same source topic and needs %s; "+
+			"if that is obsolete, delete the consumer group %s on the target", t.sameOrigin[keepsMore].Configs[change.Name], t.sameOrigin[keepsMore].Group))
+		change.warn = true
 	}
 }
 
 // awaitWriters holds back a change because the needs of other routes could not be read.
-func (t *topicConfigs) awaitWriters(c *Change, manually string) {
+func (t *topicConfigs) awaitWriters(change *Change, manually string) {
 	// The text of a network error changes with every attempt, and each new reason is an event.
 	reason := "failed to read which other routes write the topic, because the target does not respond " +
 		"for the consumer groups " + writers.GroupPrefix + "*; the next round retries"
@@ -224,12 +224,12 @@ func (t *topicConfigs) awaitWriters(c *Change, manually string) {
 
 	switch {
 	case !t.shared():
-		c.block(reason + "; " + manually)
+		change.block(reason + "; " + manually)
 	case needsOperator(t.unknown): // the desired value ignores a known writer, so the operator must not set it
-		c.block(reason)
+		change.block(reason)
 	default: // publish returns the error, so the route reports a lasting failure
-		c.Status = Waiting
-		c.Reason = reason
+		change.Status = Waiting
+		change.Reason = reason
 	}
 }
 

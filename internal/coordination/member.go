@@ -53,22 +53,22 @@ func (m *member) joined(s *snapshot) bool {
 }
 
 // Run implements Member.
-func (m *member) Run(ctx context.Context, h Handler) error {
+func (m *member) Run(ctx context.Context, handler Handler) error {
 	m.node.Join()
 	m.running.Store(true)
 	defer m.running.Store(false)
 	session, cancel := context.WithCancel(ctx)
 	var work sync.WaitGroup
 	work.Go(func() {
-		for h.ServeCommands(session, m) != nil && backoff.Sleep(session, retryDelay) {
+		for handler.ServeCommands(session, m) != nil && backoff.Sleep(session, retryDelay) {
 			backoff.Wake(m.commandsChanged)
 		}
 	})
 	work.Go(func() { m.report(session) })
-	err := m.follow(session, h, &work)
+	err := m.follow(session, handler, &work)
 	cancel()
 	work.Wait()
-	m.leave(context.WithoutCancel(ctx), h)
+	m.leave(context.WithoutCancel(ctx), handler)
 	return err
 }
 
@@ -137,23 +137,23 @@ func (m *member) report(ctx context.Context) {
 func (m *member) publish(ctx context.Context) error {
 	id := m.node.cfg.ID
 	session := m.node.session
-	s := m.refresh()
+	current := m.refresh()
 	views, claims := m.partitions.views()
 	records := map[string][]byte{}
-	if s.sessions[id] != session {
+	if current.sessions[id] != session {
 		records[keyWorker+id] = encode(storedWorker{Session: session})
 	}
 	for topic, states := range views {
-		if stored := s.views[topic][id]; stored.Session != session || !maps.EqualFunc(stored.States, states, slices.Equal) {
+		if stored := current.views[topic][id]; stored.Session != session || !maps.EqualFunc(stored.States, states, slices.Equal) {
 			records[keyView+topic+"/"+id] = encode(storedView{Session: session, States: states})
 		}
 	}
-	for topic, stored := range s.views {
+	for topic, stored := range current.views {
 		if _, ok := stored[id]; ok && views[topic] == nil {
 			records[keyView+topic+"/"+id] = nil
 		}
 	}
-	for topic, resets := range s.resets {
+	for topic, resets := range current.resets {
 		if partitions, ok := resets[id]; ok {
 			m.partitions.reset(topic, partitions)
 			records[keyReset+topic+"/"+id] = nil
@@ -169,15 +169,15 @@ func (m *member) publish(ctx context.Context) error {
 // leave drains the worker's partitions and then notifies the other nodes. The last worker skips the handover, because the
 // process is stopping and the data path then drains all partitions with a single commit. Its partition states stay until
 // RouteClient.Close, so that no other route takes the topics over during that drain.
-func (m *member) leave(ctx context.Context, h Handler) {
-	s := m.refresh()
+func (m *member) leave(ctx context.Context, handler Handler) {
+	current := m.refresh()
 	id := m.node.cfg.ID
-	if !m.joined(s) {
+	if !m.joined(current) {
 		return
 	}
 	records := map[string][]byte{}
 	left := map[string][]byte{keyWorker + id: encode(storedWorker{})}
-	for _, key := range s.keysOfWorker(id) {
+	for _, key := range current.keysOfWorker(id) {
 		records[key] = nil
 	}
 	maps.Copy(records, left)
@@ -190,8 +190,8 @@ func (m *member) leave(ctx context.Context, h Handler) {
 		}
 		return err
 	}
-	if slices.ContainsFunc(slices.Collect(maps.Values(s.Workers)), func(w Worker) bool { return w.Live && w.ID != id }) {
-		h.Reset(ctx, m.partitions.all())
+	if slices.ContainsFunc(slices.Collect(maps.Values(current.Workers)), func(w Worker) bool { return w.Live && w.ID != id }) {
+		handler.Reset(ctx, m.partitions.all())
 		_ = put(records) // put has logged the error
 	} else if put(left) == nil {
 		m.drained.Store(new(func() { _ = put(records) }))

@@ -112,7 +112,7 @@ type status struct {
 func NewNode(ctx context.Context, cfg NodeConfig, state kv.Store, group Group, log hclog.Logger) *Node {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	cfg.Process = cmp.Or(cfg.Process, NewProcess())
-	n := &Node{
+	node := &Node{
 		cfg:     cfg,
 		state:   state,
 		group:   group,
@@ -123,12 +123,12 @@ func NewNode(ctx context.Context, cfg NodeConfig, state kv.Store, group Group, l
 		changed: make(chan struct{}),
 		altered: make(chan struct{}, 1),
 	}
-	n.Describe(nil)
-	n.start = sync.OnceFunc(func() {
-		n.running.Go(func() { n.follow(ctx) })
-		n.running.Go(func() { group.keep(ctx, n) })
+	node.Describe(nil)
+	node.start = sync.OnceFunc(func() {
+		node.running.Go(func() { node.follow(ctx) })
+		node.running.Go(func() { group.keep(ctx, node) })
 	})
-	return n
+	return node
 }
 
 // Join starts to take part in the group, and does not wait for the cluster. RouteClient.Campaign and the Run method of a

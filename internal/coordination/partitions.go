@@ -67,18 +67,18 @@ func (ps *partitions) plan(s *snapshot, mayStart bool) (plan []transition) {
 			}
 		}
 	}
-	for p, own := range ps.states {
-		if own.busy || s.Unreadable[p.Topic] {
+	for part, own := range ps.states {
+		if own.busy || s.Unreadable[part.Topic] {
 			continue
 		}
-		to := ps.next(s, p, own)
+		to := ps.next(s, part, own)
 		if to == Online && !mayStart {
 			to = ""
 		}
 		if start := to == Online; start != (own.claim != nil) {
 			own.claim = nil
 			if start {
-				own.claim = &claim{partition: p}
+				own.claim = &claim{partition: part}
 			}
 			backoff.Wake(ps.unreported)
 		}
@@ -86,7 +86,7 @@ func (ps *partitions) plan(s *snapshot, mayStart bool) (plan []transition) {
 			own.busy = true
 			own.reset = false
 			ps.running++
-			plan = append(plan, transition{p, own.state, to})
+			plan = append(plan, transition{part, own.state, to})
 		}
 	}
 	return plan

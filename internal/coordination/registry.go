@@ -54,21 +54,21 @@ func (n *Node) follow(ctx context.Context) {
 	}
 }
 
-func (r *registry) reconcile(ctx context.Context, s *status) error {
-	rebalanced := s.members != r.members
+func (r *registry) reconcile(ctx context.Context, current *status) error {
+	rebalanced := current.members != r.members
 	if rebalanced {
 		// Members write their record before they join. Without those records, this node could take itself for the oldest.
 		if _, err := r.state.Get(ctx); err != nil {
 			return err
 		}
-		r.members = s.members
+		r.members = current.members
 	}
 	for name, value := range r.watch.Take() {
 		if err := decodeInto(r.records, name, value); err != nil {
 			r.log.Error("the stored state has unreadable records", "store", r.state.String(), "key", keyNode+name, "error", err)
 		}
 	}
-	next := r.publish(s)
+	next := r.publish(current)
 	writes := map[string][]byte{}
 	if rebalanced {
 		if next.Leader == r.session {
@@ -77,7 +77,7 @@ func (r *registry) reconcile(ctx context.Context, s *status) error {
 		r.earlier = slices.Collect(maps.Keys(r.records))
 	}
 	own := encode(r.describe())
-	name := memberName(s.member)
+	name := memberName(current.member)
 	if name != "" && !bytes.Equal(own, encode(r.records[name])) {
 		writes[keyNode+name] = own
 	}
@@ -87,14 +87,14 @@ func (r *registry) reconcile(ctx context.Context, s *status) error {
 		}
 	}
 	r.update(func(latest *status) {
-		latest.recorded = s.member
+		latest.recorded = current.member
 		latest.rejected = nil
 	})
 	return nil
 }
 
 // publish computes the roster and returns it. The first roster that lists or omits the node decides about the process.
-func (r *registry) publish(s *status) *roster {
+func (r *registry) publish(current *status) *roster {
 	var joined []participant
 	for _, member := range *r.members {
 		if p, ok := r.records[memberName(member)]; ok { // Read on the group is not enough to take part
@@ -102,18 +102,18 @@ func (r *registry) publish(s *status) *roster {
 		}
 	}
 	next := newRoster(joined)
-	if !slices.Contains(*r.members, s.member) {
+	if !slices.Contains(*r.members, current.member) {
 		next.Leader = "" // the node was evicted, and does not know who has joined since then
 	}
-	if reflect.DeepEqual(next, s.roster) { //nolint:govet // each call of newRoster creates new errors, so their contents count
-		return s.roster
+	if reflect.DeepEqual(next, current.roster) { //nolint:govet // each call of newRoster creates new errors, so their contents count
+		return current.roster
 	}
 	if reason := next.Omitted[r.session]; (reason != nil || next.has(r.session)) && !r.decide(reason) {
-		return s.roster
+		return current.roster
 	}
 	self := r.describe()
 	for _, warning := range next.warnings(self) {
-		if !slices.Contains(s.roster.warnings(self), warning) {
+		if !slices.Contains(current.roster.warnings(self), warning) {
 			r.log.Warn("the processes of the deployment are configured inconsistently", "problem", warning)
 		}
 	}

@@ -56,22 +56,22 @@ func newRoster(joined []participant) *roster {
 	return r
 }
 
-func (r *roster) add(p participant) {
+func (r *roster) add(entry participant) {
 	// A process has two nodes in a group if two cluster names lead to one cluster. Each node describes its own routes.
-	if i := slices.IndexFunc(r.Nodes, func(other participant) bool { return other.Session == p.Session }); i >= 0 {
+	if i := slices.IndexFunc(r.Nodes, func(other participant) bool { return other.Session == entry.Session }); i >= 0 {
 		routes := map[string]route.Digests{} // the records keep their maps
 		maps.Copy(routes, r.Nodes[i].Routes)
-		maps.Copy(routes, p.Routes)
+		maps.Copy(routes, entry.Routes)
 		r.Nodes[i].Routes = routes
 		return
 	}
-	if err := r.refusal(p); err != nil {
-		r.Omitted[p.Session] = err
+	if err := r.refusal(entry); err != nil {
+		r.Omitted[entry.Session] = err
 		return
 	}
-	r.Nodes = append(r.Nodes, p)
-	if leader, found := r.find(r.Leader); p.Candidate && (!found || compareAge(p, leader) < 0) {
-		r.Leader = p.Session
+	r.Nodes = append(r.Nodes, entry)
+	if leader, found := r.find(r.Leader); entry.Candidate && (!found || compareAge(entry, leader) < 0) {
+		r.Leader = entry.Session
 	}
 }
 

@@ -21,37 +21,37 @@ func (r *RouteClient) Shared() ownership.Store { return shared{r.node.state, r.n
 
 // Inspect implements ownership.Store.
 func (s shared) Inspect(ctx context.Context, name string) (ownership.Activity, error) {
-	a := ownership.Activity{Assigned: map[string]bool{}, Running: map[string]bool{}}
+	activity := ownership.Activity{Assigned: map[string]bool{}, Running: map[string]bool{}}
 	entries, err := s.Get(ctx, keyCatalog)
 	if err != nil {
-		return a, err
+		return activity, err
 	}
 	catalog, err := decodeRoutes(entries[keyCatalog].Value)
 	if err != nil {
-		return a, err
+		return activity, err
 	}
 	other := s.node.Route(name)
 	defer other.Close()
 	now, err := other.sync(ctx)
 	if err != nil {
-		return a, err
+		return activity, err
 	}
-	a.Stored = catalog.Has(name)
-	a.Manual = map[string]int32{}
-	a.Excluded = now.Excluded
-	a.Settings = now.Settings
+	activity.Stored = catalog.Has(name)
+	activity.Manual = map[string]int32{}
+	activity.Excluded = now.Excluded
+	activity.Settings = now.Settings
 	for topic, assigned := range now.Topics {
-		a.Assigned[topic] = true
+		activity.Assigned[topic] = true
 		if assigned.Origin == OriginManual {
-			a.Manual[topic] = assigned.Partitions
+			activity.Manual[topic] = assigned.Partitions
 		}
 	}
 	for topic, views := range now.views { // State.Views omits a worker that has left the route and is still draining
 		for _, view := range views {
-			a.Running[topic] = a.Running[topic] || now.roster.has(view.Session)
+			activity.Running[topic] = activity.Running[topic] || now.roster.has(view.Session)
 		}
 	}
-	return a, nil
+	return activity, nil
 }
 
 // Checkpoints implements ownership.Store.

@@ -50,44 +50,44 @@ func emptySnapshot() *snapshot {
 
 // next returns the snapshot that results from changed records and a roster. The error lists the unreadable records;
 // the snapshot is valid even then.
-func (s *snapshot) next(changes map[string][]byte, r *roster) (*snapshot, error) {
-	n := *s
-	n.roster = r
-	n.Topics = maps.Clone(s.Topics)
-	n.Unreadable = maps.Clone(s.Unreadable)
-	n.Excluded = maps.Clone(s.Excluded)
-	n.Pins = maps.Clone(s.Pins)
-	n.Settings = maps.Clone(s.Settings)
-	n.Views = maps.Clone(s.Views)
-	n.sessions = maps.Clone(s.sessions)
-	n.draining = maps.Clone(s.draining)
-	n.commands = maps.Clone(s.commands)
-	n.views = maps.Clone(s.views)
-	n.resets = maps.Clone(s.resets)
-	n.holders = maps.Clone(s.holders)
+func (s *snapshot) next(changes map[string][]byte, members *roster) (*snapshot, error) {
+	updated := *s
+	updated.roster = members
+	updated.Topics = maps.Clone(s.Topics)
+	updated.Unreadable = maps.Clone(s.Unreadable)
+	updated.Excluded = maps.Clone(s.Excluded)
+	updated.Pins = maps.Clone(s.Pins)
+	updated.Settings = maps.Clone(s.Settings)
+	updated.Views = maps.Clone(s.Views)
+	updated.sessions = maps.Clone(s.sessions)
+	updated.draining = maps.Clone(s.draining)
+	updated.commands = maps.Clone(s.commands)
+	updated.views = maps.Clone(s.views)
+	updated.resets = maps.Clone(s.resets)
+	updated.holders = maps.Clone(s.holders)
 	var errs []error
 	stale := map[string]bool{} // the topics whose views must be computed again
 	shared := singles{}
 	for key, value := range changes {
-		if err := n.apply(key, value, stale, shared); err != nil {
+		if err := updated.apply(key, value, stale, shared); err != nil {
 			errs = append(errs, fmt.Errorf("record %s: %w", key, err))
 		}
 	}
-	n.Workers = make(map[string]Worker, len(n.sessions))
-	for id, session := range n.sessions {
-		n.Workers[id] = Worker{ID: id, Live: r.has(session), Draining: n.draining[id]}
+	updated.Workers = make(map[string]Worker, len(updated.sessions))
+	for id, session := range updated.sessions {
+		updated.Workers[id] = Worker{ID: id, Live: members.has(session), Draining: updated.draining[id]}
 	}
-	for _, id := range n.changedWorkers(s) {
-		for topic, views := range n.views {
+	for _, id := range updated.changedWorkers(s) {
+		for topic, views := range updated.views {
 			if _, ok := views[id]; ok {
 				stale[topic] = true
 			}
 		}
 	}
 	for topic := range stale {
-		n.computeViews(topic, shared)
+		updated.computeViews(topic, shared)
 	}
-	return &n, errors.Join(errs...)
+	return &updated, errors.Join(errs...)
 }
 
 // changedWorkers lists the workers that have joined, left or changed their session since an older snapshot.

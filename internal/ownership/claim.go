@@ -49,23 +49,23 @@ func (all rivals) add(topic string, r record, o owner) {
 // values of claims, which Confirm needs.
 func (t *Table) Claim(ctx context.Context, claims map[string]Claim) (map[string]error, error) {
 	contested := rivals{}
-	rejected, err := t.update(ctx, slices.Collect(maps.Keys(claims)), func(s Scope, topic string, r *record) error {
-		c := claims[topic]
+	rejected, err := t.update(ctx, slices.Collect(maps.Keys(claims)), func(scope Scope, topic string, owners *record) error {
+		claim := claims[topic]
 		for _, topics := range contested { // the result of an attempt that lost the compare-and-set
 			delete(topics, topic)
 		}
-		if c.failback && !s.Confirmed {
+		if claim.failback && !scope.Confirmed {
 			return errors.New("route " + t.Route + " has not read the IDs of its clusters yet")
 		}
-		if err := t.checkTarget(s, topic, *r, c.Target); err != nil {
+		if err := t.checkTarget(scope, topic, *owners, claim.Target); err != nil {
 			return err
 		}
-		if i := slices.Index(*r, r.rivalOf(t.Route, c.Pair)); i >= 0 {
-			o := &(*r)[i]
+		if i := slices.Index(*owners, owners.rivalOf(t.Route, claim.Pair)); i >= 0 {
+			o := &(*owners)[i]
 			o.Wanted = cmp.Or(o.Wanted, time.Now().UTC().Truncate(time.Second))
-			contested.add(topic, *r, *o)
+			contested.add(topic, *owners, *o)
 		} else {
-			claims[topic] = t.own(s, r, c)
+			claims[topic] = t.own(scope, owners, claim)
 		}
 		return nil
 	})
@@ -84,34 +84,34 @@ func (t *Table) Claim(ctx context.Context, claims map[string]Claim) (map[string]
 }
 
 // own records this route as the owner. It changes nothing if the route is the owner and no other route is waiting.
-func (t *Table) own(s Scope, r *record, c Claim) Claim {
-	rival := r.rivalOf(t.Route, c.Pair)
-	own := r.find(func(o owner) bool { return o.Route == t.Route && o.Target == c.Target })
+func (t *Table) own(s Scope, owners *record, claim Claim) Claim {
+	rival := owners.rivalOf(t.Route, claim.Pair)
+	own := owners.find(func(o owner) bool { return o.Route == t.Route && o.Target == claim.Target })
 	// A partition may still be starting when its topic is promoted, so the owner's own claim keeps the promotion.
 	next := owner{
-		Pair:     c.Pair,
+		Pair:     claim.Pair,
 		Route:    t.Route,
 		Record:   s.Record,
 		Version:  max(own.Version, rival.Version),
-		Promoted: own.Promoted && !c.failback,
+		Promoted: own.Promoted && !claim.failback,
 	}
 	if !cmp.Or(own.Wanted, rival.Wanted).IsZero() {
 		next.Version++
 	}
-	c.handovers = own.Handovers
+	claim.handovers = own.Handovers
 	if rival.Route != "" {
-		c.handovers = rival.Handovers + 1
+		claim.handovers = rival.Handovers + 1
 	}
-	next.Handovers = c.handovers
+	next.Handovers = claim.handovers
 	if next == own {
-		return c
+		return claim
 	}
-	*r = slices.DeleteFunc(*r, func(o owner) bool { return o == own || o == rival })
-	if i := slices.Index(*r, r.current(t.Route)); i >= 0 {
-		(*r)[i].Record = ""
+	*owners = slices.DeleteFunc(*owners, func(o owner) bool { return o == own || o == rival })
+	if i := slices.Index(*owners, owners.current(t.Route)); i >= 0 {
+		(*owners)[i].Record = ""
 	}
-	*r = append(*r, next)
-	return c
+	*owners = append(*owners, next)
+	return claim
 }
 
 // Confirm returns a retriable error if a topic has had another owner since Claim. A worker calls it after it has stored

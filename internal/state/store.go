@@ -23,8 +23,8 @@ func exportStore(ctx context.Context, from source, into *Snapshot) (err error) {
 	return nil
 }
 
-func subtractStore(s, existing *Snapshot) error {
-	routeState := s.Store.Route
+func subtractStore(snapshot, existing *Snapshot) error {
+	routeState := snapshot.Store.Route
 	if stored := existing.Store.Route; stored.Version > 0 {
 		routeState.Version = stored.Version // each store counts its own versions
 		if !reflect.DeepEqual(routeState, stored) {
@@ -34,41 +34,41 @@ func subtractStore(s, existing *Snapshot) error {
 	}
 
 	key := func(c offsets.Checkpoint) route.Partition { return c.Partition }
-	checkpoints, err := subtractList("checkpoint of", s.Store.Checkpoints, existing.Store.Checkpoints,
+	checkpoints, err := subtractList("checkpoint of", snapshot.Store.Checkpoints, existing.Store.Checkpoints,
 		key, offsets.Checkpoint.Equal)
 	if err != nil {
 		return err
 	}
-	documents, err := subtractMap("document", s.Store.Documents, existing.Store.Documents, bytes.Equal)
+	documents, err := subtractMap("document", snapshot.Store.Documents, existing.Store.Documents, bytes.Equal)
 	if err != nil {
 		return err
 	}
 
-	s.Store = &offsets.Contents{Route: routeState, Documents: documents, Checkpoints: checkpoints}
+	snapshot.Store = &offsets.Contents{Route: routeState, Documents: documents, Checkpoints: checkpoints}
 	return nil
 }
 
-func addStore(ctx context.Context, to Backend, s *Snapshot) error {
-	if s.Store == nil {
+func addStore(ctx context.Context, to Backend, snapshot *Snapshot) error {
+	if snapshot.Store == nil {
 		return nil
 	}
 	if to.Guard != nil {
-		return to.Guard.AddStore(ctx, s.Store)
+		return to.Guard.AddStore(ctx, snapshot.Store)
 	}
 
-	if routeState := s.Store.Route; routeState.Version > 0 {
+	if routeState := snapshot.Store.Route; routeState.Version > 0 {
 		routeState.Version = 0
 		if err := to.Store.SaveRoute(ctx, routeState); err != nil {
 			return err
 		}
 	}
-	for name, text := range s.Store.Documents {
+	for name, text := range snapshot.Store.Documents {
 		if err := to.Store.SwapDocument(ctx, name, nil, text); err != nil {
 			return err
 		}
 	}
-	requests := make([]offsets.BeginRequest, 0, len(s.Store.Checkpoints))
-	for _, checkpoint := range s.Store.Checkpoints {
+	requests := make([]offsets.BeginRequest, 0, len(snapshot.Store.Checkpoints))
+	for _, checkpoint := range snapshot.Store.Checkpoints {
 		requests = append(requests, offsets.BeginRequest{Next: checkpoint})
 	}
 	return to.Store.BeginAll(ctx, requests)

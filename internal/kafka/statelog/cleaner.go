@@ -40,8 +40,8 @@ func (c *cleanerCheck) noteReplaced(offset int64) {
 
 // checkCleaner fetches the replaced record if it is overdue, at most once in each Config.CleanerInterval.
 func (r *reader) checkCleaner(ctx context.Context, conn *wire.Conn, fetch wire.SingleFetch) error {
-	c := &r.cleaner
-	if c.replaced == 0 || time.Since(c.checked) < r.cfg.CleanerInterval {
+	check := &r.cleaner
+	if check.replaced == 0 || time.Since(check.checked) < r.cfg.CleanerInterval {
 		return nil
 	}
 	var live int64
@@ -51,14 +51,14 @@ func (r *reader) checkCleaner(ctx context.Context, conn *wire.Conn, fetch wire.S
 	}
 	settings := r.settings
 	r.mu.Unlock()
-	c.checked = time.Now()
-	c.live = max(c.live, live)
+	check.checked = time.Now()
+	check.live = max(check.live, live)
 	// The cleaner ignores the active segment, and waits until the other new segments reach min.cleanable.dirty.ratio. The
 	// second segment is a margin for tombstones.
-	if settings.segmentBytes == 0 || float64(c.appended) <= 2*settings.segmentBytes+float64(c.live)/(1-settings.dirtyRatio) {
+	if settings.segmentBytes == 0 || float64(check.appended) <= 2*settings.segmentBytes+float64(check.live)/(1-settings.dirtyRatio) {
 		return nil
 	}
-	fetch.At = route.Offset(c.replaced)
+	fetch.At = route.Offset(check.replaced)
 	fetch.Bytes = 1
 	p, buffer, err := conn.FetchOne(ctx, fetch)
 	if err != nil {
@@ -71,13 +71,13 @@ func (r *reader) checkCleaner(ctx context.Context, conn *wire.Conn, fetch wire.S
 		return nil // the response is no evidence
 	}
 	var behind error
-	c.overdue++
+	check.overdue++
 	if !found {
-		c.replaced = 0
-		c.overdue = 0
-	} else if c.overdue >= cleanerChecks {
+		check.replaced = 0
+		check.overdue = 0
+	} else if check.overdue >= cleanerChecks {
 		behind = fmt.Errorf("%s: the record at offset %d was replaced, but is still there after %s bytes of later records",
-			r, c.replaced, human.Count(c.appended))
+			r, check.replaced, human.Count(check.appended))
 	}
 	r.update(func() { r.uncompacted = behind })
 	return nil

@@ -49,7 +49,7 @@ func (l *Log) read(ctx context.Context) {
 		}
 	}
 	l.running.Go(func() { backoff.Every(ctx, l.cfg.InspectInterval, func() { l.inspect(ctx) }) })
-	r := &reader{
+	follower := &reader{
 		Log:     l,
 		pool:    slab.NewPool(slab.NewBudget(fetchBytes), 0),
 		retry:   backoff.New(20*time.Millisecond, time.Second),
@@ -57,16 +57,16 @@ func (l *Log) read(ctx context.Context) {
 		fetched: time.Now(),
 	}
 	for {
-		err := r.follow(ctx)
+		err := follower.follow(ctx)
 		if errors.Is(err, kv.ErrDamaged) {
 			l.update(func() { l.damage = cmp.Or(l.damage, err) })
 			return
 		}
 		// A short failure is normal while the partition gets a new leader.
-		if errors.Is(err, kerr.TopicAuthorizationFailed) || time.Since(r.fetched) > l.cfg.Timeout {
+		if errors.Is(err, kerr.TopicAuthorizationFailed) || time.Since(follower.fetched) > l.cfg.Timeout {
 			l.update(func() { l.problem = err })
 		}
-		if r.retry.Wait(ctx) != nil {
+		if follower.retry.Wait(ctx) != nil {
 			return
 		}
 	}
@@ -116,15 +116,15 @@ func (r *reader) follow(ctx context.Context) error {
 }
 
 // findLeader returns the leader of the partition, if it still has the records that the process has read (KIP-320).
-func (r *reader) findLeader(ctx context.Context, p route.Partition) (leader wire.PartitionMetadata, err error) {
-	metadata, err := r.wire.Metadata(ctx, p.Topic)
+func (r *reader) findLeader(ctx context.Context, partition route.Partition) (leader wire.PartitionMetadata, err error) {
+	metadata, err := r.wire.Metadata(ctx, partition.Topic)
 	if err != nil {
 		return leader, err
 	}
-	if _, err = metadata.Leader(p); err != nil {
+	if _, err = metadata.Leader(partition); err != nil {
 		return leader, err
 	}
-	topic := metadata.Topics[p.Topic]
+	topic := metadata.Topics[partition.Topic]
 	if !r.acceptID(topic.ID) {
 		return leader, r.lost(wasRecreated)
 	}
@@ -132,9 +132,9 @@ func (r *reader) findLeader(ctx context.Context, p route.Partition) (leader wire
 	if r.epoch < 0 {
 		return leader, nil
 	}
-	query := wire.EpochQuery{Partition: p, CurrentLeaderEpoch: leader.LeaderEpoch, LeaderEpoch: r.epoch}
+	query := wire.EpochQuery{Partition: partition, CurrentLeaderEpoch: leader.LeaderEpoch, LeaderEpoch: r.epoch}
 	ends, err := r.wire.OffsetsForLeaderEpoch(ctx, leader.Leader, []wire.EpochQuery{query})
-	end, found := ends[p]
+	end, found := ends[partition]
 	err = cmp.Or(err, end.Err)
 	switch {
 	case errors.Is(err, wire.ErrUnsupported), errors.Is(err, kerr.ClusterAuthorizationFailed): // before Kafka 2.3
@@ -147,7 +147,7 @@ func (r *reader) findLeader(ctx context.Context, p route.Partition) (leader wire
 
 // fetch applies the batches of one response.
 func (r *reader) fetch(ctx context.Context, conn *wire.Conn, fetch wire.SingleFetch) error {
-	p, buffer, err := conn.FetchOne(ctx, fetch)
+	fetched, buffer, err := conn.FetchOne(ctx, fetch)
 	switch outOfRange := errors.Is(err, kerr.OffsetOutOfRange); {
 	case outOfRange && fetch.At == 0:
 		return r.lost(lacksFirstRecords)
@@ -157,7 +157,7 @@ func (r *reader) fetch(ctx context.Context, conn *wire.Conn, fetch wire.SingleFe
 		return unlessThrottled(err)
 	}
 	defer buffer.Release()
-	if p.LogStartOffset > 0 {
+	if fetched.LogStartOffset > 0 {
 		return r.lost(lacksFirstRecords)
 	}
 	defer r.update(func() {
@@ -166,7 +166,7 @@ func (r *reader) fetch(ctx context.Context, conn *wire.Conn, fetch wire.SingleFe
 		}
 	})
 	var decoder batch.Reader // not kept, because a large foreign record leaves large buffers
-	for rest := p.RecordBatches; ; {
+	for rest := fetched.RecordBatches; ; {
 		var b batch.Batch
 		if b, rest, err = batch.Next(rest); errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
 			return nil
@@ -175,7 +175,7 @@ func (r *reader) fetch(ctx context.Context, conn *wire.Conn, fetch wire.SingleFe
 			err = b.CheckCRC()
 		}
 		if err == nil {
-			err = r.apply(&decoder, b, p.HighWatermark)
+			err = r.apply(&decoder, b, fetched.HighWatermark)
 		}
 		if err != nil {
 			return err
@@ -207,10 +207,10 @@ func eachRecord(decoder *batch.Reader, b batch.Batch, visit func(*batch.Record))
 	return err
 }
 
-func (r *reader) apply(decoder *batch.Reader, b batch.Batch, highWatermark int64) error {
+func (r *reader) apply(decoder *batch.Reader, fetched batch.Batch, highWatermark int64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	err := eachRecord(decoder, b, func(k *batch.Record) {
+	err := eachRecord(decoder, fetched, func(k *batch.Record) {
 		if offset := int64(k.Offset); offset >= r.position {
 			r.skipToLocked(offset)
 			r.position++
@@ -218,15 +218,15 @@ func (r *reader) apply(decoder *batch.Reader, b batch.Batch, highWatermark int64
 		}
 	})
 	if _, foreign := errors.AsType[*batch.TooLargeError](err); foreign {
-		remember(r.foreign, fmt.Sprint("batch ", b.BaseOffset()), fmt.Errorf("%s: the batch at offset %d is too large to be "+
-			"Causeway's, and is ignored; produce tombstones for its keys, and restart after the log cleaner has run", r, b.BaseOffset()))
+		remember(r.foreign, fmt.Sprint("batch ", fetched.BaseOffset()), fmt.Errorf("%s: the batch at offset %d is too large to be "+
+			"Causeway's, and is ignored; produce tombstones for its keys, and restart after the log cleaner has run", r, fetched.BaseOffset()))
 	} else if err != nil {
 		return err
 	}
-	r.skipToLocked(int64(b.NextOffset()))
-	r.epoch = b.LeaderEpoch()
+	r.skipToLocked(int64(fetched.NextOffset()))
+	r.epoch = fetched.LeaderEpoch()
 	r.complete = r.complete || r.position >= highWatermark
-	r.cleaner.appended += int64(b.Len())
+	r.cleaner.appended += int64(fetched.Len())
 	return nil
 }
 

@@ -102,7 +102,7 @@ type proposal struct {
 // caller must call Close.
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 	cfg.Cluster.ClientID = cluster.DefaultClientID + "-state" // a quota for the client ID of the data path does not apply
-	l := &Log{
+	stateLog := &Log{
 		cfg:        cfg,
 		log:        log,
 		table:      newTable(),
@@ -117,22 +117,22 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 	limits := wire.DefaultConfig()
 	limits.RedialLimit = time.Second
 	var err error
-	if l.wire, err = wire.New(cfg.Cluster, limits, log); err == nil { // it has no connection yet, so it needs no Close
-		l.client, err = clients.NewFranz(ctx, cfg.Cluster, "state",
+	if stateLog.wire, err = wire.New(cfg.Cluster, limits, log); err == nil { // it has no connection yet, so it needs no Close
+		stateLog.client, err = clients.NewFranz(ctx, cfg.Cluster, "state",
 			kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 			kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers
 			kgo.MaxBufferedRecords(math.MaxInt32),                 // Log.send applies the limit
-			kgo.RecordDeliveryTimeout(max(cfg.Timeout, time.Second)), kgo.MetadataMinAge(100*time.Millisecond), kgo.WithHooks(&l.throttle))
+			kgo.RecordDeliveryTimeout(max(cfg.Timeout, time.Second)), kgo.MetadataMinAge(100*time.Millisecond), kgo.WithHooks(&stateLog.throttle))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("state topic %s: %w", cfg.Topic, err)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l.admin = admin.New(cfg.Cluster, log)
-	l.stop = cancel
-	l.admin.SetBootstrapTopic(cfg.Topic)
-	l.running.Go(func() { l.read(ctx) })
-	return l, nil
+	stateLog.admin = admin.New(cfg.Cluster, log)
+	stateLog.stop = cancel
+	stateLog.admin.SetBootstrapTopic(cfg.Topic)
+	stateLog.running.Go(func() { stateLog.read(ctx) })
+	return stateLog, nil
 }
 
 const slotLength = 16 // base32 characters, or 80 random bits

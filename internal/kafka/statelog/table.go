@@ -55,22 +55,22 @@ var errForeign = errors.New("it was written by another program")
 // decode parses a Kafka record. A tombstone needs no header, so that an operator can remove a foreign record with any
 // Kafka client. The value is a view of k.
 func decode(k *batch.Record) (record, error) {
-	r := record{value: k.Value, offset: int64(k.Offset)}
-	r.key, r.slot, _ = strings.Cut(string(k.Key), slotSeparator)
+	entry := record{value: k.Value, offset: int64(k.Offset)}
+	entry.key, entry.slot, _ = strings.Cut(string(k.Key), slotSeparator)
 	switch {
 	case k.Value == nil:
-		return r, nil
+		return entry, nil
 	case !slices.ContainsFunc(k.Headers, func(h batch.Header) bool { return strings.HasPrefix(h.Key, formatPrefix) }):
-		return r, errForeign
+		return entry, errForeign
 	case len(k.Headers) != 1 || k.Headers[0].Key != formatHeader:
-		return r, errors.New("it may have been written by a newer release of Causeway")
+		return entry, errors.New("it may have been written by a newer release of Causeway")
 	}
 	var err error
-	r.version, err = strconv.ParseInt(string(k.Headers[0].Value), 10, 64)
-	if err != nil || r.version < 0 || (r.version == 0) != (r.slot == "") {
-		return r, fmt.Errorf("its version %.30q is invalid", k.Headers[0].Value)
+	entry.version, err = strconv.ParseInt(string(k.Headers[0].Value), 10, 64)
+	if err != nil || entry.version < 0 || (entry.version == 0) != (entry.slot == "") {
+		return entry, fmt.Errorf("its version %.30q is invalid", k.Headers[0].Value)
 	}
-	return r, nil
+	return entry, nil
 }
 
 // table holds the current value of every key. It does no I/O and is not safe for concurrent use.
@@ -89,29 +89,29 @@ func newTable() *table {
 }
 
 // apply processes the next record of the topic, and reports whether the record changed its key.
-func (t *table) apply(r record) (accepted bool) {
-	old := t.current[r.key]
+func (t *table) apply(entry record) (accepted bool) {
+	old := t.current[entry.key]
 	switch {
-	case r.slot == "" && r.value == nil:
+	case entry.slot == "" && entry.value == nil:
 		if old.slot == "" {
-			delete(t.current, r.key)
+			delete(t.current, entry.key)
 		}
 		return old.slot == ""
-	case r.slot == "":
-		t.current[r.key] = r
+	case entry.slot == "":
+		t.current[entry.key] = entry
 		return true
-	case r.value == nil:
-		t.setObsolete(r.key, r.slot, false)
+	case entry.value == nil:
+		t.setObsolete(entry.key, entry.slot, false)
 		return false
-	case r.version <= old.version:
-		t.setObsolete(r.key, r.slot, r.slot != old.slot)
+	case entry.version <= old.version:
+		t.setObsolete(entry.key, entry.slot, entry.slot != old.slot)
 		return false
 	}
-	if old.slot != "" && old.slot != r.slot {
-		t.setObsolete(r.key, old.slot, true)
+	if old.slot != "" && old.slot != entry.slot {
+		t.setObsolete(entry.key, old.slot, true)
 	}
-	t.setObsolete(r.key, r.slot, false) // after a gap, a rejected write can briefly seem to have replaced this slot
-	t.current[r.key] = r
+	t.setObsolete(entry.key, entry.slot, false) // after a gap, a rejected write can briefly seem to have replaced this slot
+	t.current[entry.key] = entry
 	return true
 }
 

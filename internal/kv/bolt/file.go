@@ -74,24 +74,24 @@ func openFile(dir string) (*file, map[string]kv.Entry, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	f := &file{path: filepath.Join(dir, FileName), lock: lock}
+	opened := &file{path: filepath.Join(dir, FileName), lock: lock}
 	if !Exists(dir) {
-		err = f.create()
+		err = opened.create()
 	}
 	var entries map[string]kv.Entry
 	if err == nil {
-		entries, err = f.load()
+		entries, err = opened.load()
 	}
 	if err == nil {
-		return f, entries, nil
+		return opened, entries, nil
 	}
-	_ = f.close() // nothing was written
+	_ = opened.close() // nothing was written
 	// All other errors are reports of invalid content, from bbolt or from this package.
 	if _, fromOS := errors.AsType[syscall.Errno](err); !fromOS && !errors.Is(err, ErrVersion) {
 		return nil, nil, fmt.Errorf("%w: %s: %w; restore the directory from a backup, or start with an empty directory and "+
-			"with route.start (--start) set to target", kv.ErrDamaged, f.path, err)
+			"with route.start (--start) set to target", kv.ErrDamaged, opened.path, err)
 	}
-	return nil, nil, fmt.Errorf("open %s: %w", f.path, err)
+	return nil, nil, fmt.Errorf("open %s: %w", opened.path, err)
 }
 
 // lockDirectory creates and locks a directory. bbolt locks only an existing file, so it would not keep two processes
@@ -176,12 +176,12 @@ func (f *file) load() (entries map[string]kv.Entry, err error) {
 	return entries, err
 }
 
-func (f *file) readAll(b *bbolt.Bucket) (map[string]kv.Entry, error) {
-	if b == nil {
+func (f *file) readAll(bucket *bbolt.Bucket) (map[string]kv.Entry, error) {
+	if bucket == nil {
 		return nil, errors.New("the file has no bucket " + bucketName)
 	}
 	var expected summary
-	last, err := decodeEntry([]byte(summaryKey), b.Get([]byte(summaryKey)))
+	last, err := decodeEntry([]byte(summaryKey), bucket.Get([]byte(summaryKey)))
 	if err == nil {
 		err = json.Unmarshal(last.Value, &expected)
 	}
@@ -192,9 +192,9 @@ func (f *file) readAll(b *bbolt.Bucket) (map[string]kv.Entry, error) {
 		return nil, fmt.Errorf("%w %d (this Causeway release supports %d)", ErrVersion, expected.Version, formatVersion)
 	}
 	entries := map[string]kv.Entry{}
-	err = b.ForEach(func(key, _ []byte) (err error) {
+	err = bucket.ForEach(func(key, _ []byte) (err error) {
 		// The value is looked up by its key, because a damaged branch page can hide a key from a later write.
-		entries[string(key)], err = decodeEntry(key, b.Get(key))
+		entries[string(key)], err = decodeEntry(key, bucket.Get(key))
 		return err
 	})
 	delete(entries, summaryKey)
@@ -210,13 +210,13 @@ func (f *file) readAll(b *bbolt.Bucket) (map[string]kv.Entry, error) {
 func (f *file) commit(changes map[string]kv.Entry) error {
 	return guard(func() error {
 		return f.db.Update(func(tx *bbolt.Tx) error {
-			b, err := tx.CreateBucketIfNotExists([]byte(bucketName))
+			bucket, err := tx.CreateBucketIfNotExists([]byte(bucketName))
 			if err != nil {
 				return err
 			}
 			// bbolt splits its pages only at the commit, so inserting many keys in random order would take O(n²) time.
 			for _, name := range slices.Sorted(maps.Keys(changes)) {
-				if err = f.put(b, []byte(name), changes[name]); err != nil {
+				if err = f.put(bucket, []byte(name), changes[name]); err != nil {
 					return err
 				}
 			}
@@ -225,7 +225,7 @@ func (f *file) commit(changes map[string]kv.Entry) error {
 				return err
 			}
 			key := []byte(summaryKey)
-			return b.Put(key, encodeEntry(key, kv.Entry{Value: text, Revision: f.revision}))
+			return bucket.Put(key, encodeEntry(key, kv.Entry{Value: text, Revision: f.revision}))
 		})
 	})
 }

@@ -172,25 +172,25 @@ func (s *Store) Update(ctx context.Context, keys []string, change kv.Change) err
 
 // submit returns when a write is durable. The writes that arrive during a transaction wait in the queue, and the first
 // of them to get the lock commits them all (group commit). A single write therefore does not wait for a timer.
-func (s *Store) submit(ctx context.Context, w *write) (conflicts []string, err error) {
-	if err = ctx.Err(); err != nil || len(w.values) == 0 {
+func (s *Store) submit(ctx context.Context, request *write) (conflicts []string, err error) {
+	if err = ctx.Err(); err != nil || len(request.values) == 0 {
 		return nil, err
 	}
-	for key, value := range w.values {
+	for key, value := range request.values {
 		if err = s.rejections.Check(key, value); err != nil {
 			return nil, err
 		}
 	}
 	s.mu.Lock()
-	s.queue = append(s.queue, w)
+	s.queue = append(s.queue, request)
 	s.mu.Unlock()
 
 	s.committing.Lock()
 	defer s.committing.Unlock()
-	if !w.done {
+	if !request.done {
 		s.commitQueue()
 	}
-	return w.conflicts, w.err
+	return request.conflicts, request.err
 }
 
 // commitQueue stores all waiting writes in one transaction. The caller must hold s.committing.

@@ -29,27 +29,27 @@ type Replacement struct {
 // CompareWithFile compares the routes of a new backup with the backup in a file. Nothing would be lost if the file does not
 // exist, or is not a backup.
 func CompareWithFile(path string, now []state.Snapshot) (Replacement, error) {
-	var r Replacement
+	var replacement Replacement
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
-		return r, nil
+		return replacement, nil
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return r, err
+		return replacement, err
 	}
 
 	for objects := json.NewDecoder(bytes.NewReader(text)); ; {
 		var earlier state.Snapshot
 		if objects.Decode(&earlier) != nil || earlier.Version == 0 {
-			return r, nil //nolint:nilerr // the rest of the file is not a backup
+			return replacement, nil //nolint:nilerr // the rest of the file is not a backup
 		}
-		r.suffix = "." + earlier.Time.Format("20060102T150405.000Z")
+		replacement.suffix = "." + earlier.Time.Format("20060102T150405.000Z")
 		i := slices.IndexFunc(now, func(s state.Snapshot) bool { return s.Name == earlier.Name })
 		if i < 0 {
-			r.Lacks = "route " + earlier.Name
+			replacement.Lacks = "route " + earlier.Name
 		} else {
-			r.compare(&earlier, &now[i])
+			replacement.compare(&earlier, &now[i])
 		}
 	}
 }
