@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
@@ -38,10 +37,11 @@ type Result struct {
 }
 
 // Run copies the state of all routes between the backends of two validated configurations. Its errors include ErrRunning, ErrNoState,
-// ErrSpilled, ErrDifferentState and *coordination.RouteMismatchError.
+// ErrSpilled, state.ErrDifferent and *coordination.RouteMismatchError.
 func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (Result, error) {
 	m := &migration{from: from, to: to, log: log, open: map[string]*deployment{}}
-	m.result.From, m.result.To = locations(from), locations(to)
+	m.result.From = locations(from)
+	m.result.To = locations(to)
 	if m.result.From == m.result.To {
 		return m.result, errors.New("--from and --to both store their checkpoints in " + m.result.From)
 	}
@@ -138,13 +138,13 @@ func (m *migration) pairRoutes() ([]pair, error) {
 	active := append(m.from.RouteSpecs(), slices.DeleteFunc(slices.Clone(m.stored.Routes), inFile)...)
 	var pairs []pair
 	for i, spec := range slices.Concat(active, slices.DeleteFunc(slices.Clone(m.stored.Removed), inFile)) {
-		p, err := pairRoute(m.from, m.to, spec)
+		paired, err := pairRoute(m.from, m.to, spec)
 		if err != nil && i >= len(active) { // for example, its cluster is no longer in the files
 			m.warn("the checkpoints of the removed route %s were not copied: %v", spec.Name, err)
 			continue
 		}
 		if err == nil {
-			err = requireNoSpill(p.from.SpillDir())
+			err = requireNoSpill(paired.from.SpillDir())
 		}
 		if err != nil {
 			return nil, config.PrefixEach(err, "route "+spec.Name+": ")
@@ -153,7 +153,7 @@ func (m *migration) pairRoutes() ([]pair, error) {
 			m.warn("route %s was not copied, because there is no %s", spec.Name, at)
 			continue
 		}
-		pairs = append(pairs, p)
+		pairs = append(pairs, paired)
 	}
 	return pairs, nil
 }
@@ -165,7 +165,8 @@ func pairRoute(from, to *config.File, spec route.Spec) (pair, error) {
 	// The state of a route that is not allowed moves too. No route runs here, and the new processes check it again.
 	from = new(*from)
 	to = new(*to)
-	from.Compat.Unrestricted, to.Compat.Unrestricted = true, true
+	from.Compat.Unrestricted = true
+	to.Compat.Unrestricted = true
 	old, fromErr := from.ForRoute(&spec)
 	next, toErr := to.ForRoute(new(forBackend(spec, to)))
 	return pair{old, next}, errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "))
@@ -217,9 +218,10 @@ func (m *migration) copyRoute(ctx context.Context, p pair) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", from.location, err)
 		}
-		m.result.Checkpoints += len(all.checkpoints)
-		m.result.Settings += len(all.settings)
-		m.result.Commands += len(all.commands)
+		m.result.Checkpoints += len(all.Store.Checkpoints)
+		m.result.Settings += len(all.Settings)
+		m.result.Commands += len(all.Commands)
+
 		to, err := m.connect(ctx, m.to, p.to.Target.Name)
 		if err != nil || to == from {
 			return err
@@ -241,73 +243,6 @@ func requireNoSpill(dir string) error {
 		return fmt.Errorf("directory %s has spill files of partition %s: %w", dir, spilled[0], ErrSpilled)
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("read the spill directory: %w", err)
-	}
-	return nil
-}
-
-func (d *deployment) asLeader(ctx context.Context, f *config.Route, do func(context.Context, *side, coordination.Cluster) error) error {
-	s, err := d.open(ctx, f)
-	if err != nil {
-		return err
-	}
-	err = s.lead(ctx, func(ctx context.Context, c coordination.Cluster) error { return do(ctx, s, c) })
-	return errors.Join(err, s.close())
-}
-
-// export reads the state of the old side. Unless mayBeUnused is set, both the checkpoints and the coordination state must
-// exist. Otherwise a typo in coordination.cluster would lose the settings, and would hide a running mirror.
-func (s *side) export(ctx context.Context, c coordination.Cluster, mayBeUnused bool) (*state, error) {
-	all, err := s.read(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	if !mayBeUnused && (len(all.checkpoints) == 0 || all.record == coordination.Route{} && len(all.topics) == 0) {
-		return nil, ErrNoState
-	}
-	if err = s.merge(&all.record, s.identity()); err != nil {
-		return nil, err
-	}
-	all.record.Group, all.record.ID = "", "" // these fields belong to the old backend
-	err = all.dropForeign()
-	return all, err
-}
-
-// add writes the part of the state that the new side does not have yet.
-func (s *side) add(ctx context.Context, c coordination.Cluster, all *state) error {
-	existing, err := s.read(ctx, c)
-	if err == nil {
-		err = all.without(existing)
-	}
-	if err != nil {
-		return err
-	}
-	err = s.coordinator.UpdateRoute(ctx, func(record *coordination.Route) error {
-		return errors.Join(s.merge(record, all.record), s.merge(record, s.identity()))
-	})
-	if err == nil {
-		err = s.owners(&all.record).Import(ctx, all.owners)
-	}
-	if err == nil {
-		err = all.writeCluster(ctx, c)
-	}
-	if err == nil {
-		err = all.writeStore(ctx, s.store)
-	}
-	return err
-}
-
-// identity returns the part of the route record that follows from the side's configuration.
-func (s *side) identity() coordination.Route {
-	return agreement.RouteCheck(s.file, nil).Route
-}
-
-func (*side) merge(record *coordination.Route, other coordination.Route) error {
-	if differences := record.Merge(other); differences != nil {
-		return &coordination.RouteMismatchError{
-			Location:    "the recorded one",
-			Differences: differences,
-			Hint:        "Both files must describe the route that was mirrored",
-		}
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
@@ -36,32 +37,35 @@ func directory(t *testing.T) *config.File {
 	return &f
 }
 
-func example(t *testing.T) *state {
+func example(t *testing.T) *routeState {
 	t.Helper()
 	all := exampleWithOwners(t)
-	all.owners = ownership.Exported{}
+	all.Ownership = ownership.Exported{}
 	return all
 }
 
 // exampleWithOwners is only for the default route, because an owner record names its route.
-func exampleWithOwners(t *testing.T) *state {
+func exampleWithOwners(t *testing.T) *routeState {
 	t.Helper()
 	p := route.Partition{Topic: "orders", Partition: 1}
 	to, err := route.ParseOffsetSpec("earliest")
 	require.NoError(t, err)
 	var owners ownership.Exported
 	require.NoError(t, json.Unmarshal([]byte(`{"owners/b/a/orders":[{"target":"orders","route":"default","promoted":true}]}`), &owners))
-	return &state{
-		owners:      owners,
-		record:      coordination.Route{SourceID: "a", TargetID: "b", ID: "1", Rename: "{topic}"},
-		route:       offsets.Route{SourceCluster: "a", TargetCluster: "b", ProducerID: 7, Version: 1},
-		checkpoints: map[route.Partition]offsets.Checkpoint{p: {Partition: p, SourceOffset: 5, TargetOffset: 4, Sequence: 4, ProducerID: 7}},
-		documents:   map[string][]byte{"groups-07": []byte(`{"v":1,"rows":{}}`)},
-		topics:      map[string]coordination.Topic{"orders": coordination.Topic{Name: "orders", Partitions: 2, Origin: coordination.OriginManual}.Clone()},
-		settings:    map[string]route.TopicSettings{"orders": route.TopicSettings{Settings: route.Settings{Paused: true}}.Clone()},
-		excluded:    map[string]bool{"removed": true},
-		commands:    map[route.Partition]route.Command{p: {To: &to, From: &route.ProducerEpoch{ProducerID: 7}}},
+	snapshot := &state.Snapshot{
+		Version:   state.Version,
+		Ownership: owners,
+		Store: &offsets.Contents{
+			Route:       offsets.Route{SourceCluster: "a", TargetCluster: "b", ProducerID: 7, Version: 1},
+			Checkpoints: []offsets.Checkpoint{{Partition: p, SourceOffset: 5, TargetOffset: 4, Sequence: 4, ProducerID: 7}},
+			Documents:   offsets.Documents{"groups-07": []byte(`{"v":1,"rows":{}}`)},
+		},
+		Topics:   []state.Topic{{Topic: "orders", Partitions: 2, Origin: coordination.OriginManual}},
+		Settings: map[string]route.TopicSettings{"orders": route.TopicSettings{Settings: route.Settings{Paused: true}}.Clone()},
+		Excluded: []string{"removed"},
+		Commands: map[route.Partition]route.Command{p: {To: &to, From: &route.ProducerEpoch{ProducerID: 7}}},
 	}
+	return &routeState{snapshot, coordination.Route{SourceID: "a", TargetID: "b", ID: "1", Rename: "{topic}"}}
 }
 
 func asLeader(ctx context.Context, f *config.Route, log hclog.Logger, do func(context.Context, *side, coordination.Cluster) error) error {
@@ -73,7 +77,7 @@ func asLeader(ctx context.Context, f *config.Route, log hclog.Logger, do func(co
 	return errors.Join(d.asLeader(ctx, f, do), d.close())
 }
 
-func fill(t *testing.T, f *config.Route, all *state) {
+func fill(t *testing.T, f *config.Route, all *routeState) {
 	t.Helper()
 	require.NoError(t, asLeader(t.Context(), f, hclog.NewNullLogger(), func(ctx context.Context, s *side, c coordination.Cluster) error {
 		return s.add(ctx, c, all)
@@ -93,14 +97,14 @@ func TestEverythingSurvivesARoundTripThroughKafkaAndAnInterruption(t *testing.T)
 	kafka.Route.Target.Bootstrap = c.ListenAddrs()
 	fill(t, first.SectionRoute(), exampleWithOwners(t))
 	interrupted := example(t)
-	interrupted.checkpoints, interrupted.documents = nil, nil
+	interrupted.Store.Checkpoints, interrupted.Store.Documents = nil, nil
 	fill(t, kafka.SectionRoute(), interrupted)
 
 	_, err = Run(t.Context(), first, &kafka, log)
 	require.NoError(t, err)
 	_, err = Run(t.Context(), &kafka, last, log)
 	require.NoError(t, err)
-	var got *state
+	var got *routeState
 	require.NoError(t, asLeader(t.Context(), last.SectionRoute(), log, func(ctx context.Context, s *side, c coordination.Cluster) (err error) {
 		got, err = s.read(ctx, c)
 		return err
@@ -145,10 +149,10 @@ func TestUnsafeMigrationsAreRefused(t *testing.T) {
 	fill(t, from.SectionRoute(), example(t))
 
 	used, other := directory(t), example(t)
-	other.excluded["another"] = true
+	other.Excluded = append(other.Excluded, "another")
 	fill(t, used.SectionRoute(), other)
 	_, err = Run(t.Context(), from, used, log)
-	require.ErrorIs(t, err, ErrDifferentState)
+	require.ErrorIs(t, err, state.ErrDifferent)
 
 	renamed := directory(t)
 	renamed.Route.Topics.Rename = "copy.{topic}"
@@ -183,7 +187,7 @@ func writeCatalog(t *testing.T, f *config.File, content any) {
 }
 
 // storeRoutes writes a catalog, and gives each of its routes the corresponding state.
-func storeRoutes(t *testing.T, f *config.File, key string, states map[*route.Spec]*state) {
+func storeRoutes(t *testing.T, f *config.File, key string, states map[*route.Spec]*routeState) {
 	t.Helper()
 	var specs []*route.Spec
 	for spec, all := range states {
@@ -195,7 +199,7 @@ func storeRoutes(t *testing.T, f *config.File, key string, states map[*route.Spe
 	writeCatalog(t, f, map[string]any{"v": 1, key: specs})
 }
 
-func stateOf(t *testing.T, f *config.File, spec *route.Spec) (got *state) {
+func stateOf(t *testing.T, f *config.File, spec *route.Spec) (got *routeState) {
 	t.Helper()
 	one, err := f.ForRoute(spec)
 	require.NoError(t, err)
@@ -212,8 +216,8 @@ func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 	to := directory(t)
 	paused := example(t)
 	spec := &route.Spec{Name: "default.reverse", Source: "target", Target: "source"}
-	paused.checkpoints = nil
-	storeRoutes(t, from, "routes", map[*route.Spec]*state{spec: paused})
+	paused.Store.Checkpoints = nil
+	storeRoutes(t, from, "routes", map[*route.Spec]*routeState{spec: paused})
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
 	require.ErrorIs(t, err, ErrNoState, "no route has checkpoints")
 
@@ -221,8 +225,8 @@ func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 	_, err = Run(t.Context(), from, to, hclog.NewNullLogger())
 	require.NoError(t, err)
 	got := stateOf(t, to, spec)
-	require.Equal(t, example(t).settings, got.settings)
-	require.Equal(t, example(t).topics, got.topics)
+	require.Equal(t, example(t).Settings, got.Settings)
+	require.Equal(t, example(t).Topics, got.Topics)
 }
 
 func TestRemovedRouteKeepsItsCheckpoints(t *testing.T) {
@@ -230,7 +234,7 @@ func TestRemovedRouteKeepsItsCheckpoints(t *testing.T) {
 	from, to := directory(t), directory(t)
 	spec := &route.Spec{Name: "default.reverse", Source: "target", Target: "source"}
 	fill(t, from.SectionRoute(), example(t))
-	storeRoutes(t, from, "removed", map[*route.Spec]*state{spec: example(t)})
+	storeRoutes(t, from, "removed", map[*route.Spec]*routeState{spec: example(t)})
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
 	require.NoError(t, err)
 	require.Equal(t, example(t), stateOf(t, to, spec))
@@ -315,16 +319,14 @@ func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
 	first := onDisk()
 	last := onDisk()
 	onTargets := file("")
-	added, states := route.Spec{Name: "ac", Source: "a", Target: "c"}, map[string]*state{}
+	added, states := route.Spec{Name: "ac", Source: "a", Target: "c"}, map[string]*routeState{}
 	specs := append(first.RouteSpecs(), added)
 	for _, spec := range specs {
 		states[spec.Name] = example(t)
-		states[spec.Name].excluded[spec.Name] = true
+		states[spec.Name].Excluded = []string{spec.Name, "removed"}
 		one, err := first.ForRoute(&spec)
 		require.NoError(t, err)
-		all := example(t) // fill consumes the state
-		all.excluded[spec.Name] = true
-		fill(t, one, all)
+		fill(t, one, states[spec.Name])
 	}
 	writeCatalog(t, first, map[string]any{"v": 1, "routes": []any{added}})
 	migrate := func(from, to *config.File) {
