@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Request is the argument of Release.
@@ -273,9 +274,28 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 	return &releaseRound{r, chosen, rows}
 }
 
+// apply stores the release, and then changes the ACLs.
+//
+// Applications start to write as soon as the broker has their ACLs, so the decision must be durable by then. Without
+// the history and release.At, a retry would plan from other source ACLs, and could delete an ACL that is in use.
+// Without release.Own, a failback would copy the standby's own ACLs to a cluster that has never granted that access.
+//
+// A full table is the exception. No retry can store the rows, and a failover must not end without writers. The ACLs
+// are then changed, and the error is still returned.
 func (r *releaseRound) apply(ctx context.Context) error {
+	historyErr := r.storeHistory(ctx)
+	if historyErr != nil && !errors.Is(historyErr, offsets.ErrTableFull) {
+		return historyErr
+	}
+
 	promoted := slices.DeleteFunc(slices.Clone(r.now.topics), func(m *mirrored) bool { return !m.promoted() })
-	return cmp.Or(r.storeHistory(ctx), r.storeReleases(ctx, promoted, r.rows), r.applyChanges(ctx))
+	releasesErr := r.storeReleases(ctx, promoted, r.rows)
+	if releasesErr != nil && !errors.Is(releasesErr, offsets.ErrTableFull) {
+		return releasesErr
+	}
+
+	applyErr := r.applyChanges(ctx)
+	return errors.Join(historyErr, releasesErr, applyErr)
 }
 
 // warnings adds to the warnings about recent revocations those about the principals that have access afterwards.

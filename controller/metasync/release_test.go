@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 func TestReleaseGrantsTheWithheldACLsEvenWithoutTheSource(t *testing.T) {
@@ -45,6 +47,57 @@ func TestReleaseGrantsTheWithheldACLsEvenWithoutTheSource(t *testing.T) {
 				require.NoError(t, f.sync(), "a later round must not delete the ACLs")
 			}
 			f.requireTargetACLs("allow alice read topic orders; allow bob write topic orders")
+		})
+	}
+}
+
+// failingTable is a store in which the writes of one table fail.
+type failingTable struct {
+	Store
+
+	table string
+	err   error
+}
+
+func (s failingTable) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+	if strings.HasPrefix(name, s.table) {
+		return s.err
+	}
+	return s.Store.SwapDocument(ctx, name, old, next)
+}
+
+// Regression test: a Release granted WRITE although it had failed to store its time and the target's own ACLs.
+func TestReleaseGrantsNothingBeforeItIsStored(t *testing.T) {
+	t.Parallel()
+	const reader, writer = "allow alice read topic orders", "allow bob write topic orders"
+	const both = reader + "; " + writer
+	for name, row := range map[string]struct {
+		table string
+		err   error
+		want  string
+	}{
+		"history":                {spanTable(nil).Name, offsets.ErrUnavailable, reader},
+		"release":                {releaseTable(nil).Name, offsets.ErrUnavailable, reader},
+		"a retry cannot succeed": {releaseTable(nil).Name, offsets.ErrTableFull, both},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, Config{ACLs: true}, nil, nil)
+			f.grant(f.deps.Source, reader)
+			require.NoError(t, f.sync())
+			f.grant(f.deps.Source, writer)
+			request := Request{Cutover: "1", Topics: f.deps.Topics(), WithSource: true}
+			f.deps.Topics = func() []Topic { return nil }
+
+			f.deps.Store = failingTable{f.store, row.table, row.err}
+			_, err := f.Release(t.Context(), request)
+			require.ErrorIs(t, err, row.err)
+			f.requireTargetACLs(row.want)
+
+			f.deps.Store = f.store
+			_, err = f.Release(t.Context(), request)
+			require.NoError(t, err)
+			f.requireTargetACLs(both)
 		})
 	}
 }
