@@ -1,0 +1,182 @@
+package metasync
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// choice selects from the history the source's ACLs that count for some topics: the ACLs of each topic as literal ACLs,
+// and the client ACLs of the topics' clients.
+type choice struct {
+	*aclRound
+
+	acls     []admin.Binding
+	clients  principals
+	warnings []status.Condition
+	ignored  []admin.Binding // the ACLs that are not copied back, with the names that they would have on the target
+
+	foreign           admin.BindingIndex         // the target's ACLs that the route has not created
+	byPrincipal       map[string][]admin.Binding // the source's client ACLs
+	foreignClientACLs []admin.Binding
+	clientACLs        map[admin.Binding]bool     // the chosen client ACLs
+	originals         map[admin.Binding]bool     // the chosen topic ACLs as the source has them, and its ignored DENY ACLs
+	topicACLs         map[string][]admin.Binding // the chosen topic ACLs by target topic, with its name
+	topicClients      map[string]principals      // by target topic
+}
+
+// choose returns the choice for the round's topics. at returns the time that counts for a target topic.
+func (r *aclRound) choose(at func(target string) time.Time) *choice {
+	chosen := &choice{
+		aclRound:     r,
+		clients:      principals{},
+		foreign:      r.in.foreign(),
+		byPrincipal:  map[string][]admin.Binding{},
+		originals:    map[admin.Binding]bool{},
+		clientACLs:   map[admin.Binding]bool{},
+		topicACLs:    map[string][]admin.Binding{},
+		topicClients: map[string]principals{},
+	}
+	all := slices.Collect(maps.Keys(r.history.spans))
+	for _, b := range all {
+		if isDirectionTag(b) {
+			chosen.acls = append(chosen.acls, existing([]timed{{b, r.history.spans[b]}}, r.history.now)...)
+		} else if isClientACL(b) {
+			chosen.byPrincipal[b.Principal] = append(chosen.byPrincipal[b.Principal], b)
+		}
+	}
+	chosen.foreignClientACLs = slices.DeleteFunc(slices.Clone(r.in.target), func(b admin.Binding) bool {
+		return !isClientACL(b) || r.in.owned[b]
+	})
+	source := admin.NewBindingIndex(all)
+	target := admin.NewBindingIndex(r.in.target)
+	done := map[string]bool{}
+	for _, topic := range r.now.topics {
+		clients := principals{}
+		clients.add(target.On(kmsg.ACLResourceTypeTopic, topic.name), r.in.principal)
+		for _, t := range topic.sources {
+			forward := r.history.forward[t.Source]
+			acls := chosen.resolve(source.On(kmsg.ACLResourceTypeTopic, t.Source), forward.Own, at(topic.name), t.Source, topic.name)
+			for _, b := range acls {
+				chosen.acls, chosen.topicACLs[topic.name] = append(chosen.acls, literalOn(b, t.Source)), append(chosen.topicACLs[topic.name], literalOn(b, topic.name))
+				chosen.originals[b] = true
+			}
+			clients.add(acls, r.in.principal)
+			// Many topics have the same clients, so their client ACLs are chosen once.
+			if key := fmt.Sprint(at(topic.name), forward.At, clients); !done[key] {
+				done[key] = true
+				for _, b := range chosen.resolve(chosen.clientACLsOf(clients), forward.Own, at(topic.name), "", "") {
+					chosen.clientACLs[b] = true
+				}
+			}
+		}
+		maps.Copy(chosen.clients, clients)
+		chosen.topicClients[topic.name] = clients
+	}
+	chosen.acls = slices.AppendSeq(chosen.acls, maps.Keys(chosen.clientACLs))
+	slices.SortFunc(chosen.warnings, func(a, b status.Condition) int { return cmp.Compare(a.String(), b.String()) })
+	chosen.warnings = slices.CompactFunc(chosen.warnings, func(a, b status.Condition) bool { return a.String() == b.String() })
+	return chosen
+}
+
+func (c *choice) clientACLsOf(clients principals) (acls []admin.Binding) {
+	for principal, own := range c.byPrincipal {
+		if clients.overlaps(principal) {
+			acls = append(acls, own...)
+		}
+	}
+	return acls
+}
+
+// resolve returns those of the source's ACLs that count at a given time. They are the ACLs of one topic, which has the
+// given names, or client ACLs if the names are empty.
+func (c *choice) resolve(all []admin.Binding, own ownACLs, at time.Time, source, target string) []admin.Binding {
+	onTarget := func(b admin.Binding) admin.Binding {
+		if target == "" {
+			return b
+		}
+		return literalOn(b, target)
+	}
+	var acls, ignored []timed
+	for _, b := range all {
+		a := timed{b, c.history.spans[b]}
+		standsFor, isOwn := own[ownedKey(b)]
+		if !isOwn {
+			acls = append(acls, a)
+			continue
+		}
+		ignored, c.ignored = append(ignored, a), append(c.ignored, onTarget(b))
+		c.originals[b] = c.originals[b] || b.Deny && a.at(at)
+		for _, key := range standsFor {
+			if original, err := parseKey(key); err == nil && b.Covers(original) { // a forged row must not grant more
+				acls = append(acls, timed{original, a.span})
+			}
+		}
+	}
+	switch {
+	case !c.in.releasing():
+	case source != "":
+		c.undoStop(acls, resource{kmsg.ACLResourceTypeTopic, source}, writes, at)
+		c.undoStop(acls, resource{kmsg.ACLResourceTypeTopic, source}, reads, at)
+	default:
+		changed := slices.DeleteFunc(slices.Clone(acls), func(a timed) bool { return len(recentChanges([]timed{a}, at)) == 0 })
+		affected := map[resource]bool{}
+		for _, a := range acls {
+			if slices.ContainsFunc(changed, func(b timed) bool { return b.Resource == a.Resource && b.Matches(a.Name) }) {
+				affected[resource{a.Resource, a.Name}] = true
+			}
+		}
+		for _, what := range slices.SortedFunc(maps.Keys(affected), func(a, b resource) int { return cmp.Compare(a.name, b.name) }) {
+			c.undoStop(acls, what, clientOperation(what.kind), at)
+		}
+	}
+	chosen := existing(acls, at)
+	// An ALLOW that the target lacks must not be created without the DENY ACLs that restrict it.
+	return append(chosen, slices.DeleteFunc(existing(ignored, at), func(d admin.Binding) bool {
+		return !d.Deny || !slices.ContainsFunc(chosen, func(b admin.Binding) bool {
+			return !b.Deny && overlap(onTarget(d), onTarget(b)) && restricts(d, b) && !c.foreign.Covers(onTarget(b))
+		})
+	})...)
+}
+
+func (c *choice) undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time) {
+	restored, revoked := undoStop(acls, what, op, at, c.deps.Source.Config.Identity().Principal)
+	if len(restored) > 0 {
+		c.warnings = append(c.warnings, status.AccessRestored.Of(scopeOf(what.kind), what.name, describeAccess(op, what, restored)))
+	}
+	if len(revoked) > 0 {
+		c.warnings = append(c.warnings, status.AccessRevoked.Of(scopeOf(what.kind), what.name, describeAccess(op, what, revoked)))
+	}
+}
+
+// own returns release.Own for a target topic.
+func (c *choice) own(target string) ownACLs {
+	own := ownACLs{}
+	add := func(b admin.Binding, chosen []admin.Binding) {
+		keys := []string{}
+		for _, original := range chosen {
+			for _, original.Operation = range operationsOf(original) {
+				if b.Covers(original) {
+					keys = append(keys, ownedKey(original))
+				}
+			}
+		}
+		own[ownedKey(b)] = slices.Compact(slices.Sorted(slices.Values(keys)))
+	}
+	for _, b := range c.foreign.On(kmsg.ACLResourceTypeTopic, target) {
+		add(b, c.topicACLs[target])
+	}
+	for _, b := range c.foreignClientACLs {
+		if c.topicClients[target].overlaps(b.Principal) {
+			add(b, slices.Collect(maps.Keys(c.clientACLs)))
+		}
+	}
+	return own
+}

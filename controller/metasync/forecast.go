@@ -1,0 +1,50 @@
+package metasync
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// Forecast is what a failover of the whole route would do.
+type Forecast struct {
+	// ACLs are those that the target need not have while the topics are mirrored: those that the failover would create, and
+	// those that are never copied back.
+	ACLs []admin.Binding
+	// Configs are the configs that the failover would set, by target topic.
+	Configs map[string]map[string]string
+	// Limits have the codes config_differs and prefix_not_released.
+	Limits []status.Condition
+	// Shared has the target topics that other routes write too. Their synced configs need not equal those of the source.
+	Shared map[string]bool
+	// Originals are the arguments for topicconfig.Policy.WithoutStandbySettings, by source topic.
+	Originals map[string]topicconfig.Original
+}
+
+// AfterFailover returns the result of a dry run for all topics of the route. It does not need the source.
+func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, error) {
+	result, err := s.Release(ctx, Request{Topics: topics, WholeRoute: true, DryRun: true})
+	forecast := Forecast{ACLs: result.ignored, Configs: map[string]map[string]string{}}
+	forecast.Limits = slices.DeleteFunc(result.Warnings, func(c status.Condition) bool { return c.Code != status.PrefixNotReleased })
+	for _, c := range pointers(result.Changes) {
+		if c.Action == Create {
+			forecast.ACLs = append(forecast.ACLs, c.binding)
+		} else if c.Action == Set && c.Status == Pending {
+			forecast.Configs[c.Topic] = topicconfig.With(forecast.Configs[c.Topic], map[string]string{c.Name: c.Desired})
+		}
+	}
+	for _, c := range pointers(result.Unapplied) {
+		if c.lost {
+			forecast.Limits = append(forecast.Limits, status.ConfigDiffers.Of(status.ScopeTopic, c.source, fmt.Sprintf("a failover cannot %s: %s", c, c.Reason)))
+		}
+	}
+	if err != nil {
+		return forecast, err
+	}
+	err = s.forecastDifferences(ctx, topics, &forecast)
+	return forecast, err
+}

@@ -1,0 +1,136 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// releaseRound is the ACL part of a Release.
+type releaseRound struct {
+	*aclRound
+
+	chosen *choice
+	rows   map[string]release // by target topic
+}
+
+// planRelease plans the ACLs of a Release, and the Withheld ACLs of the sync plan. others are the topics that stay mirrored.
+func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic) *releaseRound {
+	rows := map[string]release{}
+	cutover := req.Cutover
+	for _, m := range r.now.topics {
+		rows[m.name] = r.history.releases[m.name]
+		if cutover == "" || rows[m.name].Cutover != cutover {
+			rows[m.name] = release{Cutover: cutover, At: r.history.now}
+		}
+	}
+	for _, t := range others {
+		r.in.origins[t.Target] = []string{t.Source}
+		delete(r.in.released, t.Target)
+	}
+	r.in.clients = principals{}
+	chosen := r.choose(func(target string) time.Time { return rows[target].At })
+	r.in.source = chosen.acls
+	r.in.clients = chosen.clients
+	prefixed := chosen.prefixedACLs(ctx, req, others)
+	for _, p := range prefixed {
+		if p.obstacle == "" {
+			r.in.wholePrefixes = append(r.in.wholePrefixes, p.Binding)
+		}
+	}
+	r.changes = planACLs(r.in)
+	r.changes = append(r.changes, narrowed(prefixed, admin.NewBindingIndex(r.targetAfter(Pending)))...)
+	for name, row := range rows {
+		if row.Own == nil && !r.in.reverse {
+			row.Own = chosen.own(name)
+			rows[name] = row
+		}
+	}
+	return &releaseRound{r, chosen, rows}
+}
+
+// apply stores the release, and then changes the ACLs.
+//
+// Applications start to write as soon as the broker has their ACLs, so the decision must be durable by then. Without
+// the history and release.At, a retry would plan from other source ACLs, and could delete an ACL that is in use.
+// Without release.Own, a failback would copy the standby's own ACLs to a cluster that has never granted that access.
+//
+// A full table is the exception. No retry can store the rows, and a failover must not end without writers. The ACLs
+// are then changed, and the error is still returned.
+func (r *releaseRound) apply(ctx context.Context) error {
+	historyErr := r.storeHistory(ctx)
+	if historyErr != nil && !errors.Is(historyErr, offsets.ErrTableFull) {
+		return historyErr
+	}
+
+	promoted := slices.DeleteFunc(slices.Clone(r.now.topics), func(m *mirrored) bool { return !m.promoted() })
+	releasesErr := r.storeReleases(ctx, promoted, r.rows)
+	if releasesErr != nil && !errors.Is(releasesErr, offsets.ErrTableFull) {
+		return releasesErr
+	}
+
+	applyErr := r.applyChanges(ctx)
+	return errors.Join(historyErr, releasesErr, applyErr)
+}
+
+// warnings adds to the warnings about recent revocations those about the principals that have access afterwards.
+func (r *releaseRound) warnings(dryRun bool) []status.Condition {
+	done := applied
+	if dryRun {
+		done = Pending
+	}
+	after := admin.NewBindingIndex(r.targetAfter(done))
+	source := admin.NewBindingIndex(r.chosen.acls)
+	found := r.chosen.warnings
+	compare := func(kind kmsg.ACLResourceType, sourceName, targetName string, op kmsg.ACLOperation) {
+		before := allowed(source.On(kind, sourceName), op, "")
+		extra := allowed(slices.DeleteFunc(after.On(kind, targetName), isAdmin), op, r.in.principal).without(before)
+		extra = slices.DeleteFunc(extra, func(principal string) bool { return !r.chosen.clients.overlaps(principal) })
+		if len(extra) > 0 && !before[admin.AnyPrincipal] {
+			found = append(found, status.ExtraAccess.Of(scopeOf(kind), sourceName, describeAccess(op, resource{kind, targetName}, extra)))
+		}
+	}
+	for _, m := range r.now.topics {
+		topic := m.sources[0].Source
+		if len(allowed(after.On(kmsg.ACLResourceTypeTopic, m.name), writes, r.in.principal)) == 0 {
+			found = append(found, status.NoWriter.Of(status.ScopeTopic, topic, "no principal has WRITE on topic "+m.name))
+		}
+		compare(kmsg.ACLResourceTypeTopic, topic, m.name, writes)
+		compare(kmsg.ACLResourceTypeTopic, topic, m.name, reads)
+	}
+	groups := map[string]bool{}
+	for _, b := range r.chosen.foreignClientACLs {
+		if b.Resource == kmsg.ACLResourceTypeGroup {
+			groups[b.Name] = true
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		compare(kmsg.ACLResourceTypeGroup, name, name, reads)
+	}
+	return found
+}
+
+func describeAccess(op kmsg.ACLOperation, what resource, principals []string) string {
+	return fmt.Sprintf("%s on %s %s for %s", op, strings.ToLower(what.kind.String()), what.name, strings.Join(principals, ", "))
+}
+
+func scopeOf(kind kmsg.ACLResourceType) status.Scope {
+	switch kind {
+	case kmsg.ACLResourceTypeTopic:
+		return status.ScopeTopic
+	case kmsg.ACLResourceTypeGroup:
+		return status.ScopeGroup
+	default:
+		return status.ScopeResource
+	}
+}
