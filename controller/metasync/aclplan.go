@@ -145,9 +145,10 @@ func planACLs(in *aclInput) []Change {
 			planner.planTopic(m)
 		}
 	}
-	if !reversed && !planner.reverse && !planner.releasing() && len(planner.wanted)+len(planner.moved) > 0 && planner.sourceID != "" && planner.sourceID != planner.targetID {
+	if !reversed && planner.needsDirectionTag() {
 		planner.want(directionTag(planner.sourceID), Pending, "")
 	}
+
 	kept := planner.planOwnedPrefixes()
 	if !reversed {
 		kept = append(kept, planner.planWholePrefixes()...)
@@ -156,6 +157,7 @@ func planACLs(in *aclInput) []Change {
 	for _, b := range kept {
 		planner.want(b, Pending, "")
 	}
+
 	// A copy beside an ACL of the target's owner would still grant the access after the owner has revoked that ACL.
 	foreign := planner.foreign()
 	maps.DeleteFunc(planner.wanted, func(b admin.Binding, _ Change) bool { return foreign.Covers(b) })
@@ -213,7 +215,16 @@ func (p *aclPlanner) frozen(b admin.Binding) bool {
 // reversed reports whether the source has ACLs that were copied from the target. Copying them back would restore every
 // ACL that is revoked on the target. If two routes start at the same time, the one with the lower source ID continues.
 func (p *aclPlanner) reversed() bool {
-	return slices.Contains(p.source, directionTag(p.targetID)) && (!p.owned[directionTag(p.sourceID)] || p.sourceID > p.targetID)
+	hasPriority := p.owned[directionTag(p.sourceID)] && p.sourceID <= p.targetID
+	return slices.Contains(p.source, directionTag(p.targetID)) && !hasPriority
+}
+
+// needsDirectionTag reports whether the plan is that of a forward round that has copied ACLs from another cluster.
+func (p *aclPlanner) needsDirectionTag() bool {
+	forwardRound := !p.reverse && !p.releasing()
+	hasCopies := len(p.wanted)+len(p.moved) > 0
+	otherCluster := p.sourceID != "" && p.sourceID != p.targetID
+	return forwardRound && hasCopies && otherCluster
 }
 
 func (p *aclPlanner) reversedNotice() Change {
@@ -364,7 +375,8 @@ func (p *aclPlanner) planOwnedPrefixes() (kept []admin.Binding) {
 			continue
 		}
 		mayStay := p.releasing() && (b.Deny || readOnly(b.Operation) || slices.Contains(p.wholePrefixes, b))
-		if mayStay && !slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) && !p.stays(literalOn(b, m.name)) }) {
+		unwantedOn := func(m *mirrored) bool { return b.Matches(m.name) && !p.stays(literalOn(b, m.name)) }
+		if mayStay && !slices.ContainsFunc(p.topics, unwantedOn) {
 			kept = append(kept, b)
 		} else {
 			replaced = append(replaced, b)
@@ -429,7 +441,8 @@ func (p *aclPlanner) staysPrefixed(acl admin.Binding) bool {
 		return false
 	}
 	for name, sources := range p.origins {
-		if renamed.Matches(name) && (sources == nil || slices.ContainsFunc(sources, func(s string) bool { return !acl.Matches(s) })) {
+		unmatched := func(source string) bool { return !acl.Matches(source) }
+		if renamed.Matches(name) && (sources == nil || slices.ContainsFunc(sources, unmatched)) {
 			return false // the prefix also matches a topic with other data
 		}
 	}
@@ -475,8 +488,9 @@ func samePrincipal(a, b string) bool {
 // restricts reports whether a DENY takes away a part of what an ALLOW on the same resource grants. It ignores the hosts.
 // Most operations imply Describe.
 func restricts(deny, allow admin.Binding) bool {
-	return samePrincipal(deny.Principal, allow.Principal) && (allow.Operation == kmsg.ACLOperationAll ||
-		slices.Contains([]kmsg.ACLOperation{allow.Operation, kmsg.ACLOperationAll, kmsg.ACLOperationDescribe}, deny.Operation))
+	restricting := []kmsg.ACLOperation{allow.Operation, kmsg.ACLOperationAll, kmsg.ACLOperationDescribe}
+	sameOperation := allow.Operation == kmsg.ACLOperationAll || slices.Contains(restricting, deny.Operation)
+	return samePrincipal(deny.Principal, allow.Principal) && sameOperation
 }
 
 // operationsOf returns the operations that are planned for a topic ACL. ALLOW ALL is withheld, so its read-only part is

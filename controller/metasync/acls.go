@@ -52,7 +52,8 @@ func (s *Syncer) readOwned(ctx context.Context) (map[admin.Binding]bool, error) 
 			return nil, fmt.Errorf("read which ACLs the route created: %w", err)
 		}
 		// ACL sync creates no other ACL. Without this check, a forged row could get any ACL of the target deleted.
-		if b.Resource == kmsg.ACLResourceTypeTopic || isClientACL(b) && (b.Resource != kmsg.ACLResourceTypeCluster || b.Operation != kmsg.ACLOperationAll) {
+		allOnCluster := b.Resource == kmsg.ACLResourceTypeCluster && b.Operation == kmsg.ACLOperationAll
+		if b.Resource == kmsg.ACLResourceTypeTopic || isClientACL(b) && !allOnCluster {
 			owned[b] = true
 		}
 	}
@@ -81,7 +82,7 @@ type aclRound struct {
 	history  history
 	prefixes map[string]string // see aclInput.prefixes; it covers the whole history
 	changes  []Change
-	failed   map[string]bool // the principals for which a change has failed
+	failed   principals // the principals for which a change has failed
 }
 
 // errNoACLs means that the source has never had ACLs. The plan shows this error, but a round has nothing to do and
@@ -91,7 +92,7 @@ var errNoACLs = errors.New("there are no ACLs to copy")
 // newACLRound reads the target's ACLs and the route's state. source is nil if the source is not read. The input of the
 // result has no ACLs of the source yet.
 func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceACLs) (*aclRound, error) {
-	current := &aclRound{Syncer: s, now: now, source: source, failed: map[string]bool{}}
+	current := &aclRound{Syncer: s, now: now, source: source, failed: principals{}}
 	owned, err := s.readOwned(ctx)
 	if err != nil {
 		return nil, err
@@ -170,7 +171,10 @@ func (r *aclRound) withheld(ctx context.Context) (changes []Change) {
 	for _, m := range r.now.topics {
 		req.Topics = append(req.Topics, m.sources...)
 	}
-	now.topics, in.target, in.owned = make([]*mirrored, len(r.now.topics)), r.targetAfter(Pending), maps.Clone(in.owned)
+
+	in.target = r.targetAfter(Pending)
+	now.topics = make([]*mirrored, len(r.now.topics))
+	in.owned = maps.Clone(in.owned)
 	for i, m := range r.now.topics {
 		now.topics[i] = &mirrored{name: m.name, sources: asPromoted(m.sources)}
 	}
@@ -182,6 +186,7 @@ func (r *aclRound) withheld(ctx context.Context) (changes []Change) {
 	}
 	maps.DeleteFunc(in.owned, func(_ admin.Binding, owned bool) bool { return !owned })
 	in.topics = now.topics
+
 	for _, c := range pointers(next.planRelease(ctx, req, nil).changes) {
 		switch {
 		case listed[c.ID()], c.Status == Skipped && !c.lost:
@@ -273,16 +278,29 @@ func (s *Syncer) targetPrefixes(ctx context.Context, source []admin.Binding) (ma
 
 func (r *aclRound) plan() []Change { return r.changes }
 
-func (r *aclRound) apply(ctx context.Context) (err error) {
+// apply returns the first error, but runs all steps. A round plans from the source itself, and the next round repeats
+// the writes. A failed write must therefore not delay a revocation, or leave WRITE on a topic that is mirrored again.
+// A new ACL is still not created without its record (see create).
+func (r *aclRound) apply(ctx context.Context) error {
+	var recordsErr error
 	if !r.cfg.Configs.Enabled {
-		err = r.storeRecords(ctx, r.now, r.now.recordsWithSources())
+		recordsErr = r.storeRecords(ctx, r.now, r.now.recordsWithSources())
 	}
-	mirroredAgain := slices.DeleteFunc(slices.Clone(r.now.topics), func(m *mirrored) bool { return !r.in.released[m.name] })
-	return cmp.Or(err, r.storeHistory(ctx), r.storeReleases(ctx, mirroredAgain, nil), r.applyChanges(ctx))
+	historyErr := r.storeHistory(ctx)
+
+	notReleased := func(m *mirrored) bool { return !r.in.released[m.name] }
+	mirroredAgain := slices.DeleteFunc(slices.Clone(r.now.topics), notReleased)
+	releasesErr := r.storeReleases(ctx, mirroredAgain, nil)
+
+	applyErr := r.applyChanges(ctx)
+	return cmp.Or(recordsErr, historyErr, releasesErr, applyErr)
 }
 
 // applyChanges changes the ACLs in an order in which no principal has more access than it has before or afterwards, and in
-// which an ACL is replaced without a gap. After a failure, the later steps for that principal wait for the next round.
+// which an ACL is replaced without an interruption. After a failure, the later steps for that principal wait for the next round.
+//
+// CreateAcls and DeleteAcls are not atomic: each ACL has its own result, and takes effect on its own. If an ALLOW for
+// all principals came before the DENY for one of them, that principal would have access in between.
 func (r *aclRound) applyChanges(ctx context.Context) (err error) {
 	for _, step := range []struct {
 		action Action
@@ -290,15 +308,19 @@ func (r *aclRound) applyChanges(ctx context.Context) (err error) {
 	}{{Create, true}, {Create, false}, {Delete, false}, {Delete, true}} {
 		var changes []*Change
 		for i := range r.changes {
-			if c := &r.changes[i]; c.Status == Pending && c.Action == step.action && c.binding.Deny == step.deny && !r.mustWait(c) {
+			c := &r.changes[i]
+			if c.Status == Pending && c.Action == step.action && c.binding.Deny == step.deny && !r.mustWait(c) {
 				changes = append(changes, c)
 			}
 		}
+
+		send := r.delete
 		if step.action == Create {
-			err = cmp.Or(err, r.create(ctx, changes))
-		} else {
-			err = cmp.Or(err, r.delete(ctx, changes))
+			send = r.create
 		}
+		stepErr := send(ctx, changes)
+		err = cmp.Or(err, stepErr) // the later steps still run for the other principals
+
 		for _, c := range changes {
 			if c.Status != applied {
 				r.failed[c.binding.Principal] = true
@@ -309,7 +331,7 @@ func (r *aclRound) applyChanges(ctx context.Context) (err error) {
 }
 
 func (r *aclRound) mustWait(c *Change) bool {
-	return r.failed[c.binding.Principal] || r.failed[admin.AnyPrincipal] || c.binding.Principal == admin.AnyPrincipal && len(r.failed) > 0
+	return r.failed.overlaps(c.binding.Principal)
 }
 
 func bindingsOf(changes []*Change) []admin.Binding {
@@ -335,7 +357,11 @@ func (r *aclRound) create(ctx context.Context, changes []*Change) (err error) {
 			rejected = append(rejected, c.binding)
 		}
 	}
-	return cmp.Or(r.setOwned(ctx, rejected, false), err)
+
+	if storeErr := r.setOwned(ctx, rejected, false); storeErr != nil {
+		return storeErr
+	}
+	return err
 }
 
 // delete deletes ACLs and then removes their records.
@@ -348,5 +374,9 @@ func (r *aclRound) delete(ctx context.Context, changes []*Change) (err error) {
 			deleted = append(deleted, c.binding)
 		}
 	}
-	return cmp.Or(r.setOwned(ctx, deleted, false), err)
+
+	if storeErr := r.setOwned(ctx, deleted, false); storeErr != nil {
+		return storeErr
+	}
+	return err
 }

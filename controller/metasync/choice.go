@@ -33,6 +33,10 @@ type choice struct {
 }
 
 // choose returns the choice for the round's topics. at returns the time that counts for a target topic.
+//
+// Topic ACLs alone do not let an application run. A broker also requires READ on the consumer group, WRITE on the
+// transactional ID and, before Kafka 2.8 (KIP-679), IdempotentWrite on the cluster. Those ACLs name no topic, so they
+// are chosen by principal: a principal with an ALLOW on a topic is a client of that topic.
 func (r *aclRound) choose(at func(target string) time.Time) *choice {
 	chosen := &choice{
 		aclRound:     r,
@@ -44,6 +48,7 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 		topicACLs:    map[string][]admin.Binding{},
 		topicClients: map[string]principals{},
 	}
+
 	all := slices.Collect(maps.Keys(r.history.spans))
 	for _, b := range all {
 		if isDirectionTag(b) {
@@ -55,6 +60,7 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 	chosen.foreignClientACLs = slices.DeleteFunc(slices.Clone(r.in.target), func(b admin.Binding) bool {
 		return !isClientACL(b) || r.in.owned[b]
 	})
+
 	source := admin.NewBindingIndex(all)
 	target := admin.NewBindingIndex(r.in.target)
 	done := map[string]bool{}
@@ -65,7 +71,8 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 			forward := r.history.forward[t.Source]
 			acls := chosen.resolve(source.On(kmsg.ACLResourceTypeTopic, t.Source), forward.Own, at(topic.name), t.Source, topic.name)
 			for _, b := range acls {
-				chosen.acls, chosen.topicACLs[topic.name] = append(chosen.acls, literalOn(b, t.Source)), append(chosen.topicACLs[topic.name], literalOn(b, topic.name))
+				chosen.acls = append(chosen.acls, literalOn(b, t.Source))
+				chosen.topicACLs[topic.name] = append(chosen.topicACLs[topic.name], literalOn(b, topic.name))
 				chosen.originals[b] = true
 			}
 			clients.add(acls, r.in.principal)
@@ -80,6 +87,7 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 		maps.Copy(chosen.clients, clients)
 		chosen.topicClients[topic.name] = clients
 	}
+
 	chosen.acls = slices.AppendSeq(chosen.acls, maps.Keys(chosen.clientACLs))
 	slices.SortFunc(chosen.warnings, func(a, b status.Condition) int { return cmp.Compare(a.String(), b.String()) })
 	chosen.warnings = slices.CompactFunc(chosen.warnings, func(a, b status.Condition) bool { return a.String() == b.String() })
@@ -104,6 +112,9 @@ func (c *choice) resolve(all []admin.Binding, own ownACLs, at time.Time, source,
 		}
 		return literalOn(b, target)
 	}
+
+	// own is empty in a forward direction. In a reverse direction, it has the ACLs that this source had as a standby.
+	// Each is replaced with the ACLs of the first cluster that it has made unnecessary.
 	var acls, ignored []timed
 	for _, b := range all {
 		a := timed{b, c.history.spans[b]}
@@ -112,7 +123,8 @@ func (c *choice) resolve(all []admin.Binding, own ownACLs, at time.Time, source,
 			acls = append(acls, a)
 			continue
 		}
-		ignored, c.ignored = append(ignored, a), append(c.ignored, onTarget(b))
+		ignored = append(ignored, a)
+		c.ignored = append(c.ignored, onTarget(b))
 		c.originals[b] = c.originals[b] || b.Deny && a.at(at)
 		for _, key := range standsFor {
 			if original, err := parseKey(key); err == nil && b.Covers(original) { // a forged row must not grant more
@@ -120,30 +132,46 @@ func (c *choice) resolve(all []admin.Binding, own ownACLs, at time.Time, source,
 			}
 		}
 	}
+
 	switch {
-	case !c.in.releasing():
+	case !c.in.releasing(): // outside a cutover, every revocation takes effect
 	case source != "":
 		c.undoStop(acls, resource{kmsg.ACLResourceTypeTopic, source}, writes, at)
 		c.undoStop(acls, resource{kmsg.ACLResourceTypeTopic, source}, reads, at)
 	default:
-		changed := slices.DeleteFunc(slices.Clone(acls), func(a timed) bool { return len(recentChanges([]timed{a}, at)) == 0 })
-		affected := map[resource]bool{}
-		for _, a := range acls {
-			if slices.ContainsFunc(changed, func(b timed) bool { return b.Resource == a.Resource && b.Matches(a.Name) }) {
-				affected[resource{a.Resource, a.Name}] = true
-			}
-		}
-		for _, what := range slices.SortedFunc(maps.Keys(affected), func(a, b resource) int { return cmp.Compare(a.name, b.name) }) {
+		for _, what := range recentlyChanged(acls, at) {
 			c.undoStop(acls, what, clientOperation(what.kind), at)
 		}
 	}
+
+	// A broker lets a DENY override every ALLOW. An ALLOW that the target lacks must therefore come with the DENY ACLs
+	// that restrict it, even with ignored ones. Otherwise it would grant more than it does on the source.
 	chosen := existing(acls, at)
-	// An ALLOW that the target lacks must not be created without the DENY ACLs that restrict it.
-	return append(chosen, slices.DeleteFunc(existing(ignored, at), func(d admin.Binding) bool {
-		return !d.Deny || !slices.ContainsFunc(chosen, func(b admin.Binding) bool {
-			return !b.Deny && overlap(onTarget(d), onTarget(b)) && restricts(d, b) && !c.foreign.Covers(onTarget(b))
-		})
-	})...)
+	var denies []admin.Binding
+	for _, deny := range existing(ignored, at) {
+		needsDeny := func(allow admin.Binding) bool {
+			restricted := !allow.Deny && overlap(onTarget(deny), onTarget(allow)) && restricts(deny, allow)
+			return restricted && !c.foreign.Covers(onTarget(allow))
+		}
+		if deny.Deny && slices.ContainsFunc(chosen, needsDeny) {
+			denies = append(denies, deny)
+		}
+	}
+	return append(chosen, denies...)
+}
+
+// recentlyChanged returns the resources of the ACLs on which access has changed shortly before a time, sorted by name.
+func recentlyChanged(acls []timed, at time.Time) []resource {
+	unchanged := func(a timed) bool { return len(recentChanges([]timed{a}, at)) == 0 }
+	changed := slices.DeleteFunc(slices.Clone(acls), unchanged)
+
+	affected := map[resource]bool{}
+	for _, a := range acls {
+		if slices.ContainsFunc(changed, func(b timed) bool { return b.Resource == a.Resource && b.Matches(a.Name) }) {
+			affected[resource{a.Resource, a.Name}] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(affected), func(a, b resource) int { return cmp.Compare(a.name, b.name) })
 }
 
 func (c *choice) undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time) {
@@ -157,6 +185,11 @@ func (c *choice) undoStop(acls []timed, what resource, op kmsg.ACLOperation, at 
 }
 
 // own returns release.Own for a target topic.
+//
+// For example, the standby's owner allows User:app ALL on the topic, and the source allows only WRITE. The Release
+// creates no ACL, because ALL covers WRITE. A failback that copied ALL would let the application delete the topic on the
+// first cluster. A failback that ignored the ACL would not know that the application writes. The result therefore maps
+// ALL to WRITE.
 func (c *choice) own(target string) ownACLs {
 	own := ownACLs{}
 	add := func(b admin.Binding, chosen []admin.Binding) {

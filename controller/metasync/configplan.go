@@ -18,7 +18,9 @@ type topicConfigs struct {
 	*mirrored
 	sharing
 
-	sourceConfigs []topicconfig.Source // nil if the source is not read
+	// sourceConfigs has the configs of each source topic of this target topic. It is nil if the plan is made without
+	// the source cluster, as in a failover.
+	sourceConfigs []topicconfig.Source
 	sourceIDs     map[string]route.TopicID
 	target        topicconfig.Target
 	targetID      route.TopicID

@@ -7,6 +7,9 @@
 //
 // A client ACL is an ACL on a group or on a transactional ID, or one for IdempotentWrite.
 //
+// While a topic is mirrored, its write ACLs are withheld. A cutover calls Syncer.Release to grant them. The comment at
+// the top of release_acls.go explains that step.
+//
 // The package guarantees the following:
 //   - A failed read changes nothing. ACLs are not deleted either if the source lists no ACL at all.
 //   - Configs change only on topics that this route or another one created, unless topicconfig.Policy.ExistingTopics is

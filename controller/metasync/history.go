@@ -88,13 +88,17 @@ type history struct {
 func (s *Syncer) readHistory(ctx context.Context, now *snapshot, source *sourceACLs) (h history, err error) {
 	h = history{now: s.clock().UTC(), spans: map[admin.Binding]span{}, changed: map[string]admin.Binding{}}
 	if s.deps.Store != nil {
-		if err = h.load(ctx, s.deps.Store); err == nil && source == nil && s.deps.Forward != nil {
-			h.forward, err = forwardTable(s.deps.Store).Get(ctx, now.sourceNames())
-		}
-		if err != nil {
+		if err = h.load(ctx, s.deps.Store); err != nil {
 			return h, fmt.Errorf("read the stored ACLs of the source: %w", err)
 		}
+		if source == nil && s.deps.Forward != nil {
+			h.forward, err = forwardTable(s.deps.Store).Get(ctx, now.sourceNames())
+			if err != nil {
+				return h, fmt.Errorf("read the stored ACLs of the source: %w", err)
+			}
+		}
 	}
+
 	if source != nil {
 		h.forward = source.forward
 		h.observe(source.all)
@@ -131,14 +135,16 @@ func (h *history) observe(current []admin.Binding) {
 	for _, b := range current {
 		listed[b] = true
 		if s, known := h.spans[b]; !known || !s.Until.IsZero() {
-			h.spans[b], h.changed[ownedKey(b)] = added, b
+			h.spans[b] = added
+			h.changed[ownedKey(b)] = b
 		}
 	}
 	for b, s := range h.spans {
 		switch {
 		case listed[b]:
 		case s.Until.IsZero():
-			h.spans[b], h.changed[ownedKey(b)] = span{s.Since, h.now}, b
+			h.spans[b] = span{Since: s.Since, Until: h.now}
+			h.changed[ownedKey(b)] = b
 		case h.now.Sub(s.Until) > 2*recent: // a repeated Release looks back from an earlier time
 			h.changed[ownedKey(b)] = b
 			delete(h.spans, b)
@@ -161,14 +167,21 @@ func (r *aclRound) storeHistory(ctx context.Context) error {
 		s, keep := h.spans[h.changed[key]]
 		return s, keep
 	})
-	if err == nil && !h.complete {
-		err = table.Update(ctx, []string{complete}, func(string, span, bool) (span, bool) { return span{}, true })
-	}
-	if err == nil && r.in.reverse {
-		err = setRows(ctx, forwardTable(r.deps.Store), r.now.sourceNames(), h.forward)
-	}
 	if err != nil {
 		return fmt.Errorf("store the ACLs of the source: %w", err)
+	}
+
+	if !h.complete {
+		err = table.Update(ctx, []string{complete}, func(string, span, bool) (span, bool) { return span{}, true })
+		if err != nil {
+			return fmt.Errorf("store the ACLs of the source: %w", err)
+		}
+	}
+	if r.in.reverse {
+		err = setRows(ctx, forwardTable(r.deps.Store), r.now.sourceNames(), h.forward)
+		if err != nil {
+			return fmt.Errorf("store the ACLs of the source: %w", err)
+		}
 	}
 	return nil
 }
@@ -277,6 +290,13 @@ func recentChanges(acls []timed, at time.Time) (times []time.Time) {
 // operation any more, the operator has stopped the clients for the cutover. undoStop then goes back in time while that
 // only adds principals, and changes the spans, so that these principals have the ACLs of that moment at the time at. It
 // returns these principals as restored, and the others as revoked.
+//
+// For example, alice and bob write to a topic. The operator revokes WRITE for alice at 10:00 and for bob at 10:05, and
+// promotes the topic at 10:10. No writer is left, so both get the ACLs that they had just before 10:00. If bob could
+// still write, the revocation for alice would stand.
+//
+// The ACLs come from one real moment. A union of all recent ALLOW ACLs could separate an ALLOW from the DENY that has
+// restricted it, and would grant access that the source has never granted.
 func undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time, mirror string) (restored, revoked []string) {
 	other := func(a timed) bool {
 		return a.Resource != what.kind || !a.Matches(what.name) || !concerns(a.Binding, op)
@@ -286,6 +306,8 @@ func undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time, m
 	if len(changes) == 0 {
 		return nil, nil
 	}
+
+	// Find the moment before the stop. best has the principals that had access then, and have none now.
 	named := make([]string, len(on))
 	for i, a := range on {
 		named[i] = a.Principal
@@ -305,11 +327,14 @@ func undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time, m
 			from = t.Add(-1)
 		}
 	}
+
+	// Bring back the ACLs of that moment, and hide the DENY ACLs that were added later.
 	restored = best.without(nil)
 	for i := range acls {
 		a := &acls[i]
 		// A restored ALLOW for all principals needs all of its exceptions.
-		undone := slices.Contains(restored, a.Principal) || a.Principal == admin.AnyPrincipal || best[admin.AnyPrincipal] && a.Deny && a.at(from)
+		exception := best[admin.AnyPrincipal] && a.Deny && a.at(from)
+		undone := slices.Contains(restored, a.Principal) || a.Principal == admin.AnyPrincipal || exception
 		switch {
 		case len(restored) == 0, other(*a), !undone:
 		case a.at(from):

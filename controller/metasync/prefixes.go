@@ -14,6 +14,11 @@ import (
 
 // This file decides which prefixed topic ACLs a Release may create as prefixed ACLs. Such an ACL also applies to the topics
 // that applications create after the cutover. It must not grant access to any other topic, least of all to a mirrored one.
+//
+// For example, a Kafka Streams application has ALL on the prefix of its application ID, and creates internal topics
+// with that prefix. With only literal ACLs, it runs after the cutover, but gets TOPIC_AUTHORIZATION_FAILED for its next
+// new topic. With the prefixed ACL, it could write to a topic with that prefix that is still mirrored. The second
+// failure damages data, so any obstacle leads to literal ACLs and a warning.
 
 // prefixedACL is a prefixed or wildcard ALLOW ACL of the source, with the prefix that it has on the target.
 type prefixedACL struct {
@@ -33,7 +38,8 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(c.in.origins)), func(name string) bool { return c.topicClients[name] != nil })
 	for b, span := range c.history.spans {
 		prefix, isPattern := b.Prefix()
-		if !isPattern || b.Deny || b.Resource != kmsg.ACLResourceTypeTopic || b.Principal == c.in.principal || b.Principal == mirror {
+		ofMirror := b.Principal == c.in.principal || b.Principal == mirror
+		if !isPattern || b.Deny || b.Resource != kmsg.ACLResourceTypeTopic || ofMirror {
 			continue
 		}
 		candidate := prefixedACL{Binding: b, earlier: !c.originals[b]}
@@ -48,10 +54,12 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 			return candidate.Matches(name) && !target.Covers(literalOn(candidate.Binding, name))
 		})
 		denied := slices.IndexFunc(denies, func(d admin.Binding) bool { return overlap(d, b) && restricts(d, b) })
+		stillMirrored := slices.ContainsFunc(others, func(t Topic) bool { return candidate.Matches(t.Target) })
+
 		switch {
 		case c.prefixes[prefix] == "":
 			candidate.obstacle = "the target has no equivalent prefix, or the mirror may not describe all topics with it"
-		case slices.ContainsFunc(others, func(t Topic) bool { return candidate.Matches(t.Target) }), c.deps.MayMirror != nil && mayMirror()(candidate.Name):
+		case stillMirrored, c.deps.MayMirror != nil && mayMirror()(candidate.Name):
 			candidate.obstacle = "a route still mirrors topics with this prefix, or can discover such topics"
 		case foreign >= 0:
 			candidate.obstacle = "the prefix also matches target topic " + topics[foreign] + ", on which the principal lacks this ACL"
@@ -82,7 +90,11 @@ func (c *choice) releasedEarlier(b admin.Binding, source span) bool {
 func (c *choice) deniesThatCount() (denies []admin.Binding) {
 	names := c.now.sourceNames()
 	for b, span := range c.history.spans {
-		if b.Deny && b.Resource == kmsg.ACLResourceTypeTopic && (c.originals[b] || span.at(c.history.now) && !slices.ContainsFunc(names, b.Matches)) {
+		if !b.Deny || b.Resource != kmsg.ACLResourceTypeTopic {
+			continue
+		}
+		onOtherTopics := span.at(c.history.now) && !slices.ContainsFunc(names, b.Matches)
+		if c.originals[b] || onOtherTopics {
 			denies = append(denies, b)
 		}
 	}
@@ -94,7 +106,8 @@ func (c *choice) deniesThatCount() (denies []admin.Binding) {
 // the target's ACLs after the Release.
 func narrowed(all []prefixedACL, after admin.BindingIndex) (changes []Change) {
 	for _, p := range all {
-		if creates := p.Operation == kmsg.ACLOperationCreate || p.Operation == kmsg.ACLOperationAll; creates && !p.earlier && !after.Covers(p.Binding) {
+		creates := p.Operation == kmsg.ACLOperationCreate || p.Operation == kmsg.ACLOperationAll
+		if creates && !p.earlier && !after.Covers(p.Binding) {
 			c := Change{Kind: ACLs, Action: Create, Name: p.String(), binding: p.Binding}
 			c.lose("only existing topics get this ACL, because " + cmp.Or(p.obstacle, "it cannot be copied for every topic with the prefix"))
 			changes = append(changes, c)

@@ -11,6 +11,7 @@ import (
 // it is idempotent. It returns the changes that an operator has to make. A reverse direction also learns which configs of
 // its source topics are settings for that cluster.
 func (s *Syncer) Reclaim(ctx context.Context, topics []Topic) (unapplied []Change, err error) {
+	// The limits are lifted even if the copy fails, because the target would otherwise reject old mirrored records.
 	uncopied := s.copyOriginals(ctx, topics)
 	unapplied, err = s.liftTimestampLimits(ctx, topics)
 	return unapplied, errors.Join(uncopied, err)

@@ -65,6 +65,7 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 	if len(req.Topics) == 0 || !s.enabled(Configs) && !s.enabled(ACLs) {
 		return result, nil
 	}
+
 	topics, others := s.splitTopics(req.Topics)
 	now, err := s.read(ctx, func() []Topic { return topics }, req.WithSource)
 	if err != nil {
@@ -74,35 +75,48 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 	if s.enabled(ACLs) && req.WithSource {
 		source = s.readSource(ctx, now.sourceNames())
 	}
-	configs, err := s.planReleasedConfigs(ctx, *now, req.DryRun)
+	configs, configErr := s.planReleasedConfigs(ctx, *now, req.DryRun)
+
+	// The source has been read, so the lock is never held while an unreachable source delays a request. The counter
+	// makes a concurrent round plan again, because its old plan would withdraw the released ACLs.
 	if !req.DryRun {
 		s.applying.Lock()
 		defer s.applying.Unlock()
 		defer s.releases.Add(1)
 	}
-	finish := func(kind Kind, r round) {
-		if !req.DryRun {
-			err = errors.Join(err, r.apply(ctx))
-			s.reportChanges(kind, r.plan(), nil)
-		}
-		result.add(r.plan(), req.DryRun)
-	}
 	if configs != nil {
-		finish(Configs, configs)
+		configErr = s.applyReleased(ctx, Configs, configs, req.DryRun)
+		result.add(configs.plan(), req.DryRun)
 	}
 	if !s.enabled(ACLs) {
-		return result, err
+		return result, configErr
 	}
-	r, aclErr := s.newACLRound(ctx, now, source)
-	if aclErr == nil {
-		planned := r.planRelease(ctx, &req, others)
-		finish(ACLs, planned)
-		result.Warnings = append(result.Warnings, planned.warnings(req.DryRun)...)
-		result.ignored = planned.chosen.ignored
-	} else if !errors.Is(aclErr, errNoACLs) {
-		err = errors.Join(err, aclErr)
+
+	// The ACLs are released even after an error with the configs, because applications cannot start without them.
+	acls, aclErr := s.newACLRound(ctx, now, source)
+	if errors.Is(aclErr, errNoACLs) {
+		return result, configErr
 	}
-	return result, err
+	if aclErr != nil {
+		return result, errors.Join(configErr, aclErr)
+	}
+	planned := acls.planRelease(ctx, &req, others)
+	aclErr = s.applyReleased(ctx, ACLs, planned, req.DryRun)
+
+	result.add(planned.plan(), req.DryRun)
+	result.Warnings = append(result.Warnings, planned.warnings(req.DryRun)...)
+	result.ignored = planned.chosen.ignored
+	return result, errors.Join(configErr, aclErr)
+}
+
+// applyReleased applies one part of a Release and emits its events, except in a dry run.
+func (s *Syncer) applyReleased(ctx context.Context, kind Kind, planned round, dryRun bool) error {
+	if dryRun {
+		return nil
+	}
+	err := planned.apply(ctx)
+	s.reportChanges(kind, planned.plan(), nil)
+	return err
 }
 
 // planReleasedConfigs plans the configs of a Release. The result is nil if config sync is disabled.

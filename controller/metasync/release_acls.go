@@ -16,6 +16,24 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
+// This file releases the ACLs of promoted topics.
+//
+// While a topic is mirrored, ACL sync copies only its read access. A producer that reached the standby by mistake would
+// otherwise write between the mirrored records. At a cutover, the applications need the access that they had on the
+// source. Copying the source's current ACLs is not enough, for four reasons:
+//
+//  1. In a failover, the source is unreachable. Each round therefore stores the source's ACLs, and a Release plans
+//     from that history (history.go).
+//  2. Operators often stop the producers before a cutover by revoking WRITE on the source. A copy of that state would
+//     lock the producers out of the target too (undoStop).
+//  3. A broker applies a prefixed ACL (KIP-290) to every topic with the prefix, including future topics. WRITE on the
+//     prefix "orders" would also open orders-eu while that topic is still mirrored (prefixes.go).
+//  4. Kafka does not record who has created an ACL. After a failback, the standby's own ACLs would look like those of
+//     the applications, and would be copied to the old source (choice.own).
+//
+// A Release chooses the source ACLs that count (choice.go), plans with the same function as a round (planACLs), stores
+// its decision, and then changes the target.
+
 // releaseRound is the ACL part of a Release.
 type releaseRound struct {
 	*aclRound
@@ -26,6 +44,8 @@ type releaseRound struct {
 
 // planRelease plans the ACLs of a Release, and the Withheld ACLs of the sync plan. others are the topics that stay mirrored.
 func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic) *releaseRound {
+	// A cutover repeats this step after an error or a change of leader. Applications may already use the target by then,
+	// and the operator may have removed their ACLs from the source. The time of the first attempt therefore stays.
 	rows := map[string]release{}
 	cutover := req.Cutover
 	for _, m := range r.now.topics {
@@ -34,14 +54,17 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 			rows[m.name] = release{Cutover: cutover, At: r.history.now}
 		}
 	}
+
 	for _, t := range others {
 		r.in.origins[t.Target] = []string{t.Source}
 		delete(r.in.released, t.Target)
 	}
-	r.in.clients = principals{}
+
+	r.in.clients = principals{} // makes aclInput.releasing true for choose
 	chosen := r.choose(func(target string) time.Time { return rows[target].At })
 	r.in.source = chosen.acls
 	r.in.clients = chosen.clients
+
 	prefixed := chosen.prefixedACLs(ctx, req, others)
 	for _, p := range prefixed {
 		if p.obstacle == "" {
@@ -50,13 +73,15 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 	}
 	r.changes = planACLs(r.in)
 	r.changes = append(r.changes, narrowed(prefixed, admin.NewBindingIndex(r.targetAfter(Pending)))...)
+
+	// An ACL that is created on the target after the first attempt belongs to the applications, so a stored Own stays.
 	for name, row := range rows {
 		if row.Own == nil && !r.in.reverse {
 			row.Own = chosen.own(name)
 			rows[name] = row
 		}
 	}
-	return &releaseRound{r, chosen, rows}
+	return &releaseRound{aclRound: r, chosen: chosen, rows: rows}
 }
 
 // apply stores the release, and then changes the ACLs.
@@ -100,6 +125,7 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 			found = append(found, status.ExtraAccess.Of(scopeOf(kind), sourceName, describeAccess(op, resource{kind, targetName}, extra)))
 		}
 	}
+
 	for _, m := range r.now.topics {
 		topic := m.sources[0].Source
 		if len(allowed(after.On(kmsg.ACLResourceTypeTopic, m.name), writes, r.in.principal)) == 0 {
@@ -108,6 +134,7 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 		compare(kmsg.ACLResourceTypeTopic, topic, m.name, writes)
 		compare(kmsg.ACLResourceTypeTopic, topic, m.name, reads)
 	}
+
 	groups := map[string]bool{}
 	for _, b := range r.chosen.foreignClientACLs {
 		if b.Resource == kmsg.ACLResourceTypeGroup {

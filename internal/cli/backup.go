@@ -52,7 +52,10 @@ func parseBackup(text []byte) (all []routeBackup, err error) {
 		if err = objects.Decode(&one.text); errors.Is(err, io.EOF) && len(all) > 0 {
 			return all, nil
 		}
-		if err = cmp.Or(err, json.Unmarshal(one.text, &one)); err != nil {
+		if err != nil {
+			return nil, err
+		}
+		if err = json.Unmarshal(one.text, &one); err != nil {
 			return nil, err
 		}
 		all = append(all, one)

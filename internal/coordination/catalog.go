@@ -55,10 +55,10 @@ func UpdateRoutes(ctx context.Context, in Catalog, change func(*StoredRoutes) er
 	const maxBytes = offsets.MaxDocumentBytes / 2 // ZooKeeper stores the text as an escaped string
 	return in.Update(ctx, func(old []byte) ([]byte, error) {
 		stored, err := decodeRoutes(old)
-		if err == nil {
-			err = change(&stored)
-		}
 		if err != nil {
+			return nil, err
+		}
+		if err := change(&stored); err != nil {
 			return nil, err
 		}
 		text, err := json.Marshal(stored)

@@ -190,10 +190,10 @@ func (m *groupMember) rebalance(ctx context.Context) (int32, error) {
 		})
 	}
 	synced, err := request.RequestWith(ctx, m.client)
-	if err == nil {
-		err = kerr.ErrorForCode(synced.ErrorCode)
-	}
 	if err != nil {
+		return 0, err
+	}
+	if err := kerr.ErrorForCode(synced.ErrorCode); err != nil {
 		return 0, err
 	}
 	described, err := m.describeGroup(ctx)

@@ -1,7 +1,6 @@
 package coordination
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -119,20 +118,7 @@ func (c *RouteCheck) probe(ctx context.Context, timeout time.Duration) bool {
 // ends. The only error that it returns is *RouteMismatchError.
 func (c *RouteCheck) check(ctx context.Context) error {
 	for {
-		err := c.compare(ctx, false)
-		if err != nil && c.Owners != nil {
-			if promoted, readErr := c.Owners.OnlyPromoted(ctx); readErr != nil {
-				err = readErr
-			} else if promoted {
-				err = c.compare(ctx, true)
-			}
-		}
-		if err == nil {
-			err = c.checkMapping(ctx)
-		}
-		if err == nil && c.Binding != nil {
-			_, _, err = c.Binding.Refresh(ctx)
-		}
+		err := c.checkOnce(ctx)
 		if _, mismatch := errors.AsType[*RouteMismatchError](err); mismatch {
 			return err
 		}
@@ -145,7 +131,39 @@ func (c *RouteCheck) check(ctx context.Context) error {
 	}
 }
 
-// compare makes one attempt of check. With anyClusters, it accepts every address and every cluster ID.
+// checkOnce makes one attempt of check.
+func (c *RouteCheck) checkOnce(ctx context.Context) error {
+	if err := c.checkRecord(ctx); err != nil {
+		return err
+	}
+	if err := c.checkMapping(ctx); err != nil {
+		return err
+	}
+	if c.Binding == nil {
+		return nil
+	}
+	_, _, err := c.Binding.Refresh(ctx)
+	return err
+}
+
+// checkRecord checks the route record. A route that has only promoted topics copies nothing, so its clusters may differ.
+func (c *RouteCheck) checkRecord(ctx context.Context) error {
+	compareErr := c.compare(ctx, false)
+	if compareErr == nil || c.Owners == nil {
+		return compareErr
+	}
+
+	onlyPromoted, err := c.Owners.OnlyPromoted(ctx)
+	if err != nil {
+		return err
+	}
+	if !onlyPromoted {
+		return compareErr
+	}
+	return c.compare(ctx, true)
+}
+
+// compare merges the configuration into the route record. With anyClusters, it accepts every address and every cluster ID.
 func (c *RouteCheck) compare(ctx context.Context, anyClusters bool) error {
 	return c.Store.UpdateRoute(ctx, func(recorded *Route) error {
 		own := c.Route
@@ -157,7 +175,10 @@ func (c *RouteCheck) compare(ctx context.Context, anyClusters bool) error {
 		own.TargetID, targetErr = c.identify(end{
 			"route.target.bootstrap", c.TargetBootstrap, c.targetID, c.Target == nil, recorded.TargetID, &recorded.TargetBootstrap,
 		}, anyClusters)
-		return cmp.Or(c.mismatch(recorded.Merge(own)), errors.Join(sourceErr, targetErr))
+		if err := c.mismatch(recorded.Merge(own)); err != nil {
+			return err
+		}
+		return errors.Join(sourceErr, targetErr)
 	})
 }
 
@@ -181,13 +202,17 @@ func (c *RouteCheck) checkMapping(ctx context.Context) error {
 		return err
 	}
 	rejected, err := c.Owners.CheckTargets(ctx, targets)
+	if err != nil {
+		return err
+	}
+
 	var differences []Difference
 	for _, topic := range slices.Sorted(maps.Keys(rejected)) {
 		if e, remapped := errors.AsType[*ownership.RemappedError](rejected[topic]); remapped {
 			differences = append(differences, Difference{Key: MappingKey + topic, Recorded: e.Recorded, Own: e.Own})
 		}
 	}
-	return cmp.Or(err, c.mismatch(differences))
+	return c.mismatch(differences)
 }
 
 // Scope implements ownership.Table.Scope. It uses the recorded cluster IDs, so it works while a cluster is down.

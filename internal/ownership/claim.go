@@ -130,7 +130,10 @@ func (t *Table) Confirm(ctx context.Context, topic string, c Claim) error {
 		}
 		return nil
 	})
-	return cmp.Or(err, failed[topic])
+	if err != nil {
+		return err
+	}
+	return failed[topic]
 }
 
 // describe returns claims without partitions. It omits a topic unless the source topic and the target topic exist.
@@ -213,15 +216,23 @@ func (t *Table) Others(ctx context.Context, targetOf func(topic string) string) 
 	targets := map[string]string{}
 	claims := map[string]Claim{}
 	topics, err := t.topics(ctx, func(string) bool { return true })
+	if err != nil {
+		return nil, err
+	}
+
 	for _, topic := range topics {
 		claims[topic] = Claim{Pair: Pair{Target: targetOf(topic)}}
 	}
-	sameNames, lostErr := t.Lost(ctx, claims) // usually empty, and then the clusters get no request
+	sameNames, err := t.Lost(ctx, claims) // usually empty, and then the clusters get no request
+	if err != nil {
+		return nil, err
+	}
+
 	for topic := range sameNames {
 		targets[topic] = targetOf(topic)
 	}
-	claims, describeErr := t.describe(ctx, targets)
-	if err = cmp.Or(err, lostErr, describeErr); err != nil {
+	claims, err = t.describe(ctx, targets)
+	if err != nil {
 		return nil, err
 	}
 	contested, err := t.rivals(ctx, claims)

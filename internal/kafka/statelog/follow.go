@@ -171,13 +171,13 @@ func (r *reader) fetch(ctx context.Context, conn *wire.Conn, fetch wire.SingleFe
 		if b, rest, err = batch.Next(rest); errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
 			return nil
 		}
-		if err == nil {
-			err = b.CheckCRC()
-		}
-		if err == nil {
-			err = r.apply(&decoder, b, fetched.HighWatermark)
-		}
 		if err != nil {
+			return err
+		}
+		if err := b.CheckCRC(); err != nil {
+			return err
+		}
+		if err := r.apply(&decoder, b, fetched.HighWatermark); err != nil {
 			return err
 		}
 	}

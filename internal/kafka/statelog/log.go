@@ -117,13 +117,15 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 	limits := wire.DefaultConfig()
 	limits.RedialLimit = time.Second
 	var err error
-	if stateLog.wire, err = wire.New(cfg.Cluster, limits, log); err == nil { // it has no connection yet, so it needs no Close
-		stateLog.client, err = clients.NewFranz(ctx, cfg.Cluster, "state",
-			kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-			kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers
-			kgo.MaxBufferedRecords(math.MaxInt32),                 // Log.send applies the limit
-			kgo.RecordDeliveryTimeout(max(cfg.Timeout, time.Second)), kgo.MetadataMinAge(100*time.Millisecond), kgo.WithHooks(&stateLog.throttle))
+	stateLog.wire, err = wire.New(cfg.Cluster, limits, log) // it has no connection yet, so it needs no Close
+	if err != nil {
+		return nil, fmt.Errorf("state topic %s: %w", cfg.Topic, err)
 	}
+	stateLog.client, err = clients.NewFranz(ctx, cfg.Cluster, "state",
+		kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers
+		kgo.MaxBufferedRecords(math.MaxInt32),                 // Log.send applies the limit
+		kgo.RecordDeliveryTimeout(max(cfg.Timeout, time.Second)), kgo.MetadataMinAge(100*time.Millisecond), kgo.WithHooks(&stateLog.throttle))
 	if err != nil {
 		return nil, fmt.Errorf("state topic %s: %w", cfg.Topic, err)
 	}

@@ -115,7 +115,10 @@ func (l *Log) prepare(ctx context.Context) error {
 	case errors.Is(topic.Err, kerr.UnknownTopicOrPartition):
 		spec := l.cfg.Spec(len(metadata.Brokers))
 		l.log.Info("creating the state topic", "topic", spec.Name, "replication_factor", spec.ReplicationFactor)
-		return cmp.Or(l.admin.CreateTopic(ctx, spec), errCreated)
+		if err := l.admin.CreateTopic(ctx, spec); err != nil {
+			return err
+		}
+		return errCreated
 	case topic.Err != nil:
 		return l.explain("Describe", topic.Err)
 	}
@@ -152,10 +155,10 @@ var errCreated = errors.New("it is being created")
 // start offset above 0 always means that records were deleted.
 func (l *Log) pinLogStart(ctx context.Context, client *kadm.Client) error {
 	ends, err := client.ListEndOffsets(ctx, l.cfg.Topic)
-	if err == nil {
-		err = ends.Error()
-	}
 	if err != nil {
+		return l.explain("Describe", err)
+	}
+	if err := ends.Error(); err != nil {
 		return l.explain("Describe", err)
 	}
 	if end, _ := ends.Lookup(l.cfg.Topic, 0); end.Offset > 0 {
@@ -199,7 +202,8 @@ func (l *Log) inspect(ctx context.Context) {
 			l.update(func() { l.unusable = l.unavailable(err) })
 		} else if err == nil {
 			l.update(func() {
-				l.unusable, l.settings = nil, l.settingsOf(configs, len(topic.Partitions[0].Replicas), len(metadata.Brokers))
+				l.unusable = nil
+				l.settings = l.settingsOf(configs, len(topic.Partitions[0].Replicas), len(metadata.Brokers))
 			})
 		}
 	}

@@ -163,7 +163,8 @@ func (l *Log) send(ctx context.Context, records []record, alone bool) (outcome, 
 			defer l.mu.Unlock()
 			result.last = max(result.last, k.Offset)
 			if err != nil {
-				result.failed, result.cause = append(result.failed, r), cmp.Or(result.cause, l.explain("Write", err))
+				result.failed = append(result.failed, r)
+				result.cause = cmp.Or(result.cause, l.explain("Write", err))
 			}
 			left--
 			if left == 0 {

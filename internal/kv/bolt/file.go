@@ -75,13 +75,7 @@ func openFile(dir string) (*file, map[string]kv.Entry, error) {
 		return nil, nil, err
 	}
 	opened := &file{path: filepath.Join(dir, FileName), lock: lock}
-	if !Exists(dir) {
-		err = opened.create()
-	}
-	var entries map[string]kv.Entry
-	if err == nil {
-		entries, err = opened.load()
-	}
+	entries, err := opened.createAndLoad()
 	if err == nil {
 		return opened, entries, nil
 	}
@@ -92,6 +86,16 @@ func openFile(dir string) (*file, map[string]kv.Entry, error) {
 			"with route.start (--start) set to target", kv.ErrDamaged, opened.path, err)
 	}
 	return nil, nil, fmt.Errorf("open %s: %w", opened.path, err)
+}
+
+// createAndLoad reads the file, which it first creates if necessary.
+func (f *file) createAndLoad() (map[string]kv.Entry, error) {
+	if !Exists(filepath.Dir(f.path)) {
+		if err := f.create(); err != nil {
+			return nil, err
+		}
+	}
+	return f.load()
 }
 
 // lockDirectory creates and locks a directory. bbolt locks only an existing file, so it would not keep two processes
@@ -129,7 +133,9 @@ func (f *file) create() (err error) {
 	if temporary.db, err = bbolt.Open(temporary.path, 0o600, nil); err != nil {
 		return err
 	}
-	if err = errors.Join(temporary.commit(nil), temporary.db.Close()); err != nil {
+	commitErr := temporary.commit(nil)
+	closeErr := temporary.db.Close() // also after a failed commit
+	if err = errors.Join(commitErr, closeErr); err != nil {
 		return err
 	}
 	if err = os.Rename(temporary.path, f.path); err != nil {
@@ -182,10 +188,10 @@ func (f *file) readAll(bucket *bbolt.Bucket) (map[string]kv.Entry, error) {
 	}
 	var expected summary
 	last, err := decodeEntry([]byte(summaryKey), bucket.Get([]byte(summaryKey)))
-	if err == nil {
-		err = json.Unmarshal(last.Value, &expected)
-	}
 	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(last.Value, &expected); err != nil {
 		return nil, err
 	}
 	if expected.Version != formatVersion {

@@ -74,7 +74,8 @@ func (s *Store) Close() error {
 	if s.closed {
 		return nil
 	}
-	s.closed, s.failure = true, fmt.Errorf("%w: %s is closed", kv.ErrUnavailable, s)
+	s.closed = true
+	s.failure = fmt.Errorf("%w: %s is closed", kv.ErrUnavailable, s)
 	return s.file.close()
 }
 
