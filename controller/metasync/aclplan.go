@@ -13,8 +13,8 @@ import (
 const (
 	// internalGroups is the prefix of the consumer groups in which routes store their own state.
 	internalGroups = "__causeway."
-	// directionTagPrefix and a cluster ID form the group name of a direction tag. The direction tag shows other routes that this
-	// cluster has ACLs that were copied from that cluster. It grants and denies nothing that a client uses.
+	// directionTagPrefix and a cluster ID form the group name of a direction tag. The direction tag shows other routes
+	// that this cluster has ACLs that were copied from that cluster. It grants and denies nothing that a client uses.
 	directionTagPrefix = internalGroups + "acls-from."
 )
 
@@ -47,8 +47,8 @@ func clientOperation(kind kmsg.ACLResourceType) kmsg.ACLOperation {
 	}
 }
 
-// isClientACL reports whether an ACL belongs to a principal, and not to a topic: it is on a group or on a transactional ID,
-// or it decides on IdempotentWrite. ALLOW All on the cluster is an administrator's ACL, which is not synced.
+// isClientACL reports whether an ACL belongs to a principal, and not to a topic: it is on a group or on a transactional
+// ID, or it decides on IdempotentWrite. ALLOW All on the cluster is an administrator's ACL, which is not synced.
 func isClientACL(b admin.Binding) bool {
 	if b.Resource == kmsg.ACLResourceTypeCluster {
 		return b.Operation == kmsg.ACLOperationIdempotentWrite || b.Deny && b.Operation == kmsg.ACLOperationAll
@@ -115,8 +115,8 @@ func (set principals) overlaps(principal string) bool {
 	return set[principal] || set[admin.AnyPrincipal] || principal == admin.AnyPrincipal && len(set) > 0
 }
 
-// planACLs returns the ACLs to create and to delete, and those that are skipped. It omits the Withheld ones, which only the
-// plan of a Release knows exactly.
+// planACLs returns the ACLs to create and to delete, and those that are skipped. It omits the Withheld ones, which only
+// the plan of a Release knows exactly.
 func planACLs(in *aclInput) []Change {
 	planner := &aclPlanner{
 		aclInput: in,
@@ -175,7 +175,9 @@ func (in *aclInput) releasing() bool { return in.clients != nil }
 
 // foreign returns the target's ACLs that the route has not created.
 func (in *aclInput) foreign() admin.BindingIndex {
-	return admin.NewBindingIndex(slices.DeleteFunc(slices.Clone(in.target), func(b admin.Binding) bool { return in.owned[b] }))
+	return admin.NewBindingIndex(slices.DeleteFunc(slices.Clone(in.target), func(b admin.Binding) bool {
+		return in.owned[b]
+	}))
 }
 
 func (p *aclPlanner) index() {
@@ -299,8 +301,8 @@ func (p *aclPlanner) unsupported(b admin.Binding) bool {
 }
 
 // planClientACLs copies the client ACLs unchanged, because consumer groups and transactional IDs keep their names. Only
-// producers need the ACLs that are not on groups, so those are withheld like Write. The direction tags of other routes are copied
-// too, so that a ring of three clusters is also detected.
+// producers need the ACLs that are not on groups, so those are withheld like Write. The direction tags of other routes
+// are copied too, so that a ring of three clusters is also detected.
 func (p *aclPlanner) planClientACLs() {
 	for _, b := range p.source {
 		if !isClientACL(b) {
@@ -350,7 +352,8 @@ func (p *aclPlanner) planTopic(topic *mirrored) {
 			case source.Deny:
 				p.wantUnlessUnsafe(renamed, nil, "")
 			case !grantedByAll(bySource, literal):
-				p.want(literal, Skipped, "the target topic also holds records of a source topic on which the principal lacks this ACL")
+				p.want(literal, Skipped,
+					"the target topic also holds records of a source topic on which the principal lacks this ACL")
 			case readOnly(op) && renamed.Prefixed:
 				p.wantUnlessUnsafe(renamed, nil, "") // staysPrefixed has checked the DENY ACLs and the waiting topics
 			case readOnly(op) && p.reverse && !topic.promoted() && !p.present[literal]:
@@ -364,10 +367,10 @@ func (p *aclPlanner) planTopic(topic *mirrored) {
 	}
 }
 
-// planOwnedPrefixes decides on the route's prefixed topic ACLs that are not wanted as such. A Release plans only literal
-// ACLs, and keeps a prefixed ACL if it wants the same for each of its topics. An ACL that allows changes must also be one
-// of the wholePrefixes. planOwnedPrefixes returns the kept ACLs. Any other prefixed ACL is deleted, so the former topics get a
-// literal copy. Their clients would otherwise lose an ALLOW, or gain access because a DENY is gone.
+// planOwnedPrefixes decides on the route's prefixed topic ACLs that are not wanted as such. A Release plans only
+// literal ACLs, and keeps a prefixed ACL if it wants the same for each of its topics. An ACL that allows changes must
+// also be one of the wholePrefixes. planOwnedPrefixes returns the kept ACLs. Any other prefixed ACL is deleted, so the
+// former topics get a literal copy. Their clients would otherwise lose an ALLOW, or gain access because a DENY is gone.
 func (p *aclPlanner) planOwnedPrefixes() (kept []admin.Binding) {
 	var replaced []admin.Binding
 	for b := range p.owned {
@@ -392,10 +395,13 @@ func (p *aclPlanner) planOwnedPrefixes() (kept []admin.Binding) {
 	return kept
 }
 
-// planWholePrefixes returns those of the wholePrefixes that grant on each of the topics only what a literal ACL would grant now.
+// planWholePrefixes returns those of the wholePrefixes that grant on each of the topics only what a literal ACL would
+// grant now.
 func (p *aclPlanner) planWholePrefixes() []admin.Binding {
 	return slices.DeleteFunc(slices.Clone(p.wholePrefixes), func(b admin.Binding) bool {
-		return slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) && p.wanted[literalOn(b, m.name)].Status != Pending })
+		return slices.ContainsFunc(p.topics, func(m *mirrored) bool {
+			return b.Matches(m.name) && p.wanted[literalOn(b, m.name)].Status != Pending
+		})
 	})
 }
 

@@ -18,7 +18,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// ownedFormat is the key of an ACL in the table of the ACLs that the route has created. docs/development/formats.md describes it.
+// ownedFormat is the key of an ACL in the table of the ACLs that the route has created. docs/development/formats.md
+// describes it.
 const ownedFormat = "%d %t %q %q %q %d %t"
 
 func ownedKey(b admin.Binding) string {
@@ -26,7 +27,8 @@ func ownedKey(b admin.Binding) string {
 }
 
 func parseKey(key string) (b admin.Binding, err error) {
-	if _, err = fmt.Sscanf(key, ownedFormat, &b.Resource, &b.Prefixed, &b.Name, &b.Principal, &b.Host, &b.Operation, &b.Deny); err != nil {
+	_, err = fmt.Sscanf(key, ownedFormat, &b.Resource, &b.Prefixed, &b.Name, &b.Principal, &b.Host, &b.Operation, &b.Deny)
+	if err != nil {
 		return b, fmt.Errorf("row %s: %w: %w", key, offsets.ErrCorrupt, err)
 	}
 	return b, nil
@@ -66,7 +68,8 @@ func (s *Syncer) setOwned(ctx context.Context, bindings []admin.Binding, owned b
 	for i, b := range bindings {
 		keys[i] = ownedKey(b)
 	}
-	if err := s.ownedTable().Update(ctx, keys, func(string, struct{}, bool) (struct{}, bool) { return struct{}{}, owned }); err != nil {
+	err := s.ownedTable().Update(ctx, keys, func(string, struct{}, bool) (struct{}, bool) { return struct{}{}, owned })
+	if err != nil {
 		return fmt.Errorf("store which ACLs the route created: %w", err)
 	}
 	return nil
@@ -296,8 +299,9 @@ func (r *aclRound) apply(ctx context.Context) error {
 	return cmp.Or(recordsErr, historyErr, releasesErr, applyErr)
 }
 
-// applyChanges changes the ACLs in an order in which no principal has more access than it has before or afterwards, and in
-// which an ACL is replaced without an interruption. After a failure, the later steps for that principal wait for the next round.
+// applyChanges changes the ACLs in an order in which no principal has more access than it has before or afterwards, and
+// in which an ACL is replaced without an interruption. After a failure, the later steps for that principal wait for the
+// next round.
 //
 // CreateAcls and DeleteAcls are not atomic: each ACL has its own result, and takes effect on its own. If an ALLOW for
 // all principals came before the DENY for one of them, that principal would have access in between.

@@ -69,7 +69,8 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 		clients.add(target.On(kmsg.ACLResourceTypeTopic, topic.name), r.in.principal)
 		for _, t := range topic.sources {
 			forward := r.history.forward[t.Source]
-			acls := chosen.resolve(source.On(kmsg.ACLResourceTypeTopic, t.Source), forward.Own, at(topic.name), t.Source, topic.name)
+			acls := chosen.resolve(source.On(kmsg.ACLResourceTypeTopic, t.Source), forward.Own, at(topic.name),
+				t.Source, topic.name)
 			for _, b := range acls {
 				chosen.acls = append(chosen.acls, literalOn(b, t.Source))
 				chosen.topicACLs[topic.name] = append(chosen.topicACLs[topic.name], literalOn(b, topic.name))
@@ -90,7 +91,9 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 
 	chosen.acls = slices.AppendSeq(chosen.acls, maps.Keys(chosen.clientACLs))
 	slices.SortFunc(chosen.warnings, func(a, b status.Condition) int { return cmp.Compare(a.String(), b.String()) })
-	chosen.warnings = slices.CompactFunc(chosen.warnings, func(a, b status.Condition) bool { return a.String() == b.String() })
+	chosen.warnings = slices.CompactFunc(chosen.warnings, func(a, b status.Condition) bool {
+		return a.String() == b.String()
+	})
 	return chosen
 }
 
@@ -177,10 +180,12 @@ func recentlyChanged(acls []timed, at time.Time) []resource {
 func (c *choice) undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time) {
 	restored, revoked := undoStop(acls, what, op, at, c.deps.Source.Config.Identity().Principal)
 	if len(restored) > 0 {
-		c.warnings = append(c.warnings, status.AccessRestored.Of(scopeOf(what.kind), what.name, describeAccess(op, what, restored)))
+		c.warnings = append(c.warnings,
+			status.AccessRestored.Of(scopeOf(what.kind), what.name, describeAccess(op, what, restored)))
 	}
 	if len(revoked) > 0 {
-		c.warnings = append(c.warnings, status.AccessRevoked.Of(scopeOf(what.kind), what.name, describeAccess(op, what, revoked)))
+		c.warnings = append(c.warnings,
+			status.AccessRevoked.Of(scopeOf(what.kind), what.name, describeAccess(op, what, revoked)))
 	}
 }
 

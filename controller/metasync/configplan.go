@@ -42,7 +42,9 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 	desired := topic.desired(cfg.Configs.SharedWith(topic.others), created || topic.adopted)
 	remaining := cfg.Configs.Remaining(topic.sourceConfigs, topic.target)
 	if topic.promoted() && synced { // the mirror no longer needs its own values
-		maps.DeleteFunc(desired, func(key, _ string) bool { return remaining[key] != "" && cfg.Configs.Overrides[key] == "" })
+		maps.DeleteFunc(desired, func(key, _ string) bool {
+			return remaining[key] != "" && cfg.Configs.Overrides[key] == ""
+		})
 	}
 	risky := topicconfig.Risky(topic.target.Configs, desired)
 
@@ -53,7 +55,8 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 		change.Current = topic.target.Configs[key]
 		change.Desired = desired[key]
 		switch {
-		case !synced && cfg.Configs.Agrees(topic.sourceConfigs, topic.target, key), synced && topic.keepsSizeLimit(cfg, &change):
+		case !synced && cfg.Configs.Agrees(topic.sourceConfigs, topic.target, key),
+			synced && topic.keepsSizeLimit(cfg, &change):
 			continue
 		case !synced:
 			change.Status = Skipped
@@ -86,7 +89,8 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 
 // protectsOldRecords reports whether the configs of the source would delete records of an earlier source topic.
 func (t *topicConfigs) protectsOldRecords(policy topicconfig.Policy) bool {
-	return t.replacedSource() != "" && len(topicconfig.Destructive(t.target.Configs, policy.Changes(t.sourceConfigs, t.target))) > 0
+	return t.replacedSource() != "" &&
+		len(topicconfig.Destructive(t.target.Configs, policy.Changes(t.sourceConfigs, t.target))) > 0
 }
 
 const notCreated = "the mirror did not create the target topic; set route.sync.configs.existing_topics to change it"
@@ -114,9 +118,11 @@ func (t *topicConfigs) desired(policy topicconfig.Policy, created bool) map[stri
 
 const overridden = "route.sync.configs.overrides has another value"
 
-// planRemaining returns the changes that give a promoted topic the remaining configs of its source. The sync plan, a promote
-// and a failover all use it. current has the configs of the target topic.
-func (t *topicConfigs) planRemaining(policy topicconfig.Policy, synced bool, remaining, current map[string]string) (changes []Change) {
+// planRemaining returns the changes that give a promoted topic the remaining configs of its source. The sync plan, a
+// promote and a failover all use it. current has the configs of the target topic.
+func (t *topicConfigs) planRemaining(
+	policy topicconfig.Policy, synced bool, remaining, current map[string]string,
+) (changes []Change) {
 	lifted := t.lifted()
 	remaining = topicconfig.With(remaining, lifted)
 	for _, key := range slices.Sorted(maps.Keys(remaining)) {
@@ -137,7 +143,8 @@ func (t *topicConfigs) planRemaining(policy topicconfig.Policy, synced bool, rem
 		case change.Current == "":
 			change.lose("the target does not have this config")
 		case key == topicconfig.MinInsyncReplicas && replicas > t.replicas:
-			change.lose(fmt.Sprintf("the replication factor of the target topic is %d, so it would reject every record with acks=all", t.replicas))
+			change.lose(fmt.Sprintf("the replication factor of the target topic is %d, "+
+				"so it would reject every record with acks=all", t.replicas))
 		case !synced && lifted[key] == "":
 			change.lose(notCreated)
 		case t.contested(&change) != "":
@@ -157,8 +164,9 @@ func (t *topicConfigs) lifted() map[string]string {
 	return lifted
 }
 
-// planStandby returns the changes without which a topic that applications have used would reject mirrored records or replace
-// their timestamps, and the topic's next record. A topic that is not synced gets its limits back when it is promoted.
+// planStandby returns the changes without which a topic that applications have used would reject mirrored records or
+// replace their timestamps, and the topic's next record. A topic that is not synced gets its limits back when it is
+// promoted.
 func planStandby(cfg Config, topic *topicConfigs) (changes []Change, next topicconfig.Record) {
 	created := topic.record.Owns(topic.targetID, topic.overrides)
 	lifted := topic.lifted()

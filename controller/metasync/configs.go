@@ -64,8 +64,8 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot, plan configP
 		if s.cfg.Configs.NeedsSource() {
 			from.settings, from.failed = s.deps.Source.Admin.DescribeTopicSettings(ctx, nil, sources...)
 		}
-		// The topic IDs are read after the configs. Otherwise the configs of a topic that has just been recreated could be
-		// taken for those of the old topic.
+		// The topic IDs are read after the configs. Otherwise the configs of a topic that has just been recreated could
+		// be taken for those of the old topic.
 		var err error
 		if now.source, err = Metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
 			return nil, err
@@ -117,12 +117,16 @@ func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs 
 		mirrored:  mirror,
 		record:    r.now.records[mirror.name],
 		sourceIDs: map[string]route.TopicID{},
-		target:    topicconfig.Target{Partitions: int32(len(target.Partitions)), Configs: to.settings[mirror.name].Effective},
+		target: topicconfig.Target{
+			Partitions: int32(len(target.Partitions)),
+			Configs:    to.settings[mirror.name].Effective,
+		},
 		targetID:  target.ID,
 		overrides: to.settings[mirror.name].Overrides,
 	}
 	if len(target.Partitions) == 0 {
-		r.changes = append(r.changes, mirror.change("*", Waiting, "the target topic does not exist yet, or the principal may not describe it"))
+		r.changes = append(r.changes, mirror.change("*", Waiting,
+			"the target topic does not exist yet, or the principal may not describe it"))
 		return nil
 	}
 	configs.replicas = target.ReplicationFactor()
@@ -147,7 +151,8 @@ func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs 
 			Configs:    from.settings[topic.Source].Effective,
 			Set:        from.settings[topic.Source].Overrides,
 		}
-		configs.sourceConfigs = append(configs.sourceConfigs, r.cfg.Configs.WithoutStandbySettings(found, r.originals[topic.Source], configs.target.Configs))
+		configs.sourceConfigs = append(configs.sourceConfigs,
+			r.cfg.Configs.WithoutStandbySettings(found, r.originals[topic.Source], configs.target.Configs))
 	}
 	if err != nil {
 		r.unreadable(configs, err)

@@ -12,8 +12,8 @@ import (
 
 // Forecast is what a failover of the whole route would do.
 type Forecast struct {
-	// ACLs are those that the target need not have while the topics are mirrored: those that the failover would create, and
-	// those that are never copied back.
+	// ACLs are those that the target need not have while the topics are mirrored: those that the failover would create,
+	// and those that are never copied back.
 	ACLs []admin.Binding
 	// Configs are the configs that the failover would set, by target topic.
 	Configs map[string]map[string]string
@@ -29,7 +29,9 @@ type Forecast struct {
 func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, error) {
 	result, err := s.Release(ctx, Request{Topics: topics, WholeRoute: true, DryRun: true})
 	forecast := Forecast{ACLs: result.ignored, Configs: map[string]map[string]string{}}
-	forecast.Limits = slices.DeleteFunc(result.Warnings, func(c status.Condition) bool { return c.Code != status.PrefixNotReleased })
+	forecast.Limits = slices.DeleteFunc(result.Warnings, func(c status.Condition) bool {
+		return c.Code != status.PrefixNotReleased
+	})
 	for _, c := range pointers(result.Changes) {
 		if c.Action == Create {
 			forecast.ACLs = append(forecast.ACLs, c.binding)
@@ -39,7 +41,8 @@ func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, e
 	}
 	for _, c := range pointers(result.Unapplied) {
 		if c.lost {
-			forecast.Limits = append(forecast.Limits, status.ConfigDiffers.Of(status.ScopeTopic, c.source, fmt.Sprintf("a failover cannot %s: %s", c, c.Reason)))
+			forecast.Limits = append(forecast.Limits,
+				status.ConfigDiffers.Of(status.ScopeTopic, c.source, fmt.Sprintf("a failover cannot %s: %s", c, c.Reason)))
 		}
 	}
 	if err != nil {

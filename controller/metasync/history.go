@@ -228,7 +228,8 @@ func concerns(b admin.Binding, op kmsg.ACLOperation) bool {
 	return b.Operation == op || b.Operation == kmsg.ACLOperationAll || b.Deny && b.Operation == kmsg.ACLOperationDescribe
 }
 
-// isAdmin reports whether an ACL allows everything on all resources of its type. It says nothing about who uses a resource.
+// isAdmin reports whether an ACL allows everything on all resources of its type. It says nothing about who uses a
+// resource.
 func isAdmin(b admin.Binding) bool {
 	return !b.Deny && b.Name == "*" && !b.Prefixed && b.Operation == kmsg.ACLOperationAll
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 )
 
-// This file decides which prefixed topic ACLs a Release may create as prefixed ACLs. Such an ACL also applies to the topics
-// that applications create after the cutover. It must not grant access to any other topic, least of all to a mirrored one.
+// This file decides which prefixed topic ACLs a Release may create as prefixed ACLs. Such an ACL also applies to the
+// topics that applications create after the cutover. It must not grant access to any other topic, least of all to a
+// mirrored one.
 //
 // For example, a Kafka Streams application has ALL on the prefix of its application ID, and creates internal topics
 // with that prefix. With only literal ACLs, it runs after the cutover, but gets TOPIC_AUTHORIZATION_FAILED for its next
@@ -28,14 +29,16 @@ type prefixedACL struct {
 	earlier  bool   // only topics of earlier cutovers have the ACL
 }
 
-// prefixedACLs returns the prefixed ACLs of the topics, and those for which earlier cutovers have created literal ACLs. The
-// result is sorted.
+// prefixedACLs returns the prefixed ACLs of the topics, and those for which earlier cutovers have created literal ACLs.
+// The result is sorted.
 func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic) (all []prefixedACL) {
 	mayMirror := sync.OnceValue(func() func(string) bool { return c.deps.MayMirror(ctx, req) })
 	target := admin.NewBindingIndex(c.in.target)
 	denies := c.deniesThatCount()
 	mirror := c.deps.Source.Config.Identity().Principal
-	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(c.in.origins)), func(name string) bool { return c.topicClients[name] != nil })
+	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(c.in.origins)), func(name string) bool {
+		return c.topicClients[name] != nil
+	})
 	for b, span := range c.history.spans {
 		prefix, isPattern := b.Prefix()
 		ofMirror := b.Principal == c.in.principal || b.Principal == mirror
@@ -62,7 +65,8 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 		case stillMirrored, c.deps.MayMirror != nil && mayMirror()(candidate.Name):
 			candidate.obstacle = "a route still mirrors topics with this prefix, or can discover such topics"
 		case foreign >= 0:
-			candidate.obstacle = "the prefix also matches target topic " + topics[foreign] + ", on which the principal lacks this ACL"
+			candidate.obstacle = "the prefix also matches target topic " +
+				topics[foreign] + ", on which the principal lacks this ACL"
 		case denied >= 0:
 			candidate.obstacle = "this ACL of the source restricts it: " + denies[denied].String()
 		}
@@ -86,7 +90,8 @@ func (c *choice) releasedEarlier(b admin.Binding, source span) bool {
 	return false
 }
 
-// deniesThatCount returns the source's DENY ACLs on topics, sorted. It omits those that only stop the clients of the topics.
+// deniesThatCount returns the source's DENY ACLs on topics, sorted. It omits those that only stop the clients of the
+// topics.
 func (c *choice) deniesThatCount() (denies []admin.Binding) {
 	names := c.now.sourceNames()
 	for b, span := range c.history.spans {
@@ -102,14 +107,15 @@ func (c *choice) deniesThatCount() (denies []admin.Binding) {
 	return denies
 }
 
-// narrowed returns a change for each prefixed ACL that allows creating topics on the source, but not on the target. after has
-// the target's ACLs after the Release.
+// narrowed returns a change for each prefixed ACL that allows creating topics on the source, but not on the target.
+// after has the target's ACLs after the Release.
 func narrowed(all []prefixedACL, after admin.BindingIndex) (changes []Change) {
 	for _, p := range all {
 		creates := p.Operation == kmsg.ACLOperationCreate || p.Operation == kmsg.ACLOperationAll
 		if creates && !p.earlier && !after.Covers(p.Binding) {
 			c := Change{Kind: ACLs, Action: Create, Name: p.String(), binding: p.Binding}
-			c.lose("only existing topics get this ACL, because " + cmp.Or(p.obstacle, "it cannot be copied for every topic with the prefix"))
+			c.lose("only existing topics get this ACL, because " +
+				cmp.Or(p.obstacle, "it cannot be copied for every topic with the prefix"))
 			changes = append(changes, c)
 		}
 	}

@@ -129,7 +129,8 @@ func (s *Syncer) readCheckpoints(ctx context.Context, now *snapshot) error {
 	}
 	for _, id := range [][2]string{{stored.SourceCluster, now.sourceID}, {stored.TargetCluster, now.target.ClusterID}} {
 		if id[0] != "" && id[0] != id[1] {
-			return fmt.Errorf("the checkpoints are for the cluster with the ID %s, but its address now leads to the cluster %s", id[0], id[1])
+			return fmt.Errorf("the checkpoints are for the cluster with the ID %s, "+
+				"but its address now leads to the cluster %s", id[0], id[1])
 		}
 	}
 	var parts []route.Partition

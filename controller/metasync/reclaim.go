@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// Reclaim prepares target topics that applications have used for mirroring: it lifts their timestamp limits, and lets them keep
-// the timestamps of mirrored records. A round would do that only after the first records. Reclaim does not read the source, and
-// it is idempotent. It returns the changes that an operator has to make. A reverse direction also learns which configs of
-// its source topics are settings for that cluster.
+// Reclaim prepares target topics that applications have used for mirroring: it lifts their timestamp limits, and lets
+// them keep the timestamps of mirrored records. A round would do that only after the first records. Reclaim does not
+// read the source, and it is idempotent. It returns the changes that an operator has to make. A reverse direction also
+// learns which configs of its source topics are settings for that cluster.
 func (s *Syncer) Reclaim(ctx context.Context, topics []Topic) (unapplied []Change, err error) {
 	// The limits are lifted even if the copy fails, because the target would otherwise reject old mirrored records.
 	uncopied := s.copyOriginals(ctx, topics)

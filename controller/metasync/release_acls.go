@@ -42,7 +42,8 @@ type releaseRound struct {
 	rows   map[string]release // by target topic
 }
 
-// planRelease plans the ACLs of a Release, and the Withheld ACLs of the sync plan. others are the topics that stay mirrored.
+// planRelease plans the ACLs of a Release, and the Withheld ACLs of the sync plan. others are the topics that stay
+// mirrored.
 func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic) *releaseRound {
 	// A cutover repeats this step after an error or a change of leader. Applications may already use the target by then,
 	// and the operator may have removed their ACLs from the source. The time of the first attempt therefore stays.
@@ -122,7 +123,8 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 		extra := allowed(slices.DeleteFunc(after.On(kind, targetName), isAdmin), op, r.in.principal).without(before)
 		extra = slices.DeleteFunc(extra, func(principal string) bool { return !r.chosen.clients.overlaps(principal) })
 		if len(extra) > 0 && !before[admin.AnyPrincipal] {
-			found = append(found, status.ExtraAccess.Of(scopeOf(kind), sourceName, describeAccess(op, resource{kind, targetName}, extra)))
+			found = append(found,
+				status.ExtraAccess.Of(scopeOf(kind), sourceName, describeAccess(op, resource{kind, targetName}, extra)))
 		}
 	}
 
@@ -148,7 +150,8 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 }
 
 func describeAccess(op kmsg.ACLOperation, what resource, principals []string) string {
-	return fmt.Sprintf("%s on %s %s for %s", op, strings.ToLower(what.kind.String()), what.name, strings.Join(principals, ", "))
+	return fmt.Sprintf("%s on %s %s for %s", op, strings.ToLower(what.kind.String()), what.name,
+		strings.Join(principals, ", "))
 }
 
 func scopeOf(kind kmsg.ACLResourceType) status.Scope {

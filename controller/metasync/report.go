@@ -35,7 +35,9 @@ func eventTemplates(kind Kind) (synced, failed events.Event) {
 
 // reportChanges emits an event for each applied change and for each new problem. Changes with the same problem share
 // one event. It returns result.counts and result.warnings.
-func (s *Syncer) reportChanges(kind Kind, changes []Change, reported map[string]string) (map[Status]int, map[string]string) {
+func (s *Syncer) reportChanges(
+	kind Kind, changes []Change, reported map[string]string,
+) (map[Status]int, map[string]string) {
 	synced, failed := eventTemplates(kind)
 	counts := map[Status]int{}
 	warnings := map[string]string{}
@@ -82,10 +84,12 @@ func (s *Syncer) emit(all []events.Event) {
 			s.deps.Events.Emit(e)
 		case i == len(all)-1:
 			e.Topic = ""
-			s.deps.Events.Emit(e.Because(fmt.Sprintf("%d more events of this round are only in the log", len(all)-maxEvents)))
+			s.deps.Events.Emit(e.Because(fmt.Sprintf("%d more events of this round are only in the log",
+				len(all)-maxEvents)))
 			fallthrough
 		default:
-			s.deps.Log.Info("event: "+all[i].Message, "type", string(e.Type), "topic", all[i].Topic, "reason", all[i].Reason)
+			s.deps.Log.Info("event: "+all[i].Message, "type", string(e.Type), "topic", all[i].Topic,
+				"reason", all[i].Reason)
 		}
 	}
 }
@@ -173,13 +177,15 @@ func (s *Syncer) gauges(labels prometheus.Labels) prometheus.CollectorFunc {
 		"Time since the last successful round, or since the election of the leader.",
 		[]string{"kind"}, labels)
 	pending := prometheus.NewDesc("causeway_sync_pending_changes",
-		"Differences in topic configs or ACLs that remained after the last round, by status.", []string{"kind", "status"}, labels)
+		"Differences in topic configs or ACLs that remained after the last round, by status.",
+		[]string{"kind", "status"}, labels)
 	return func(to chan<- prometheus.Metric) {
 		for kind, r := range s.leaderResults() {
 			since := cmp.Or(r.lastSync, r.termStart)
 			to <- prometheus.MustNewConstMetric(age, prometheus.GaugeValue, time.Since(since).Seconds(), string(kind))
 			for _, state := range []Status{Pending, Waiting, Withheld, Skipped, Blocked} {
-				to <- prometheus.MustNewConstMetric(pending, prometheus.GaugeValue, float64(r.counts[state]), string(kind), string(state))
+				to <- prometheus.MustNewConstMetric(pending, prometheus.GaugeValue, float64(r.counts[state]),
+					string(kind), string(state))
 			}
 		}
 	}

@@ -26,7 +26,8 @@ const (
 // sharing is what a round knows about the other routes that write a target topic.
 type sharing struct {
 	others []topicconfig.Need
-	// sameOrigin is the result of writers.Published.SameOrigin. These needs raise no config, but can keep one from being lowered.
+	// sameOrigin is the result of writers.Published.SameOrigin. These needs raise no config, but can keep one from
+	// being lowered.
 	sameOrigin []topicconfig.Need
 	// departed is the name of a route that has written the topic, and whose need is no longer on the target.
 	departed string
@@ -181,8 +182,9 @@ func (r *configRound) publish(ctx context.Context) error {
 	return nil
 }
 
-// guardDeletion decides on a change that makes a target topic delete records earlier. The change stays pending only if the
-// desired value covers all records in the topic: those of this route, and those of every other route that has written it.
+// guardDeletion decides on a change that makes a target topic delete records earlier. The change stays pending only if
+// the desired value covers all records in the topic: those of this route, and those of every other route that has
+// written it.
 func (t *topicConfigs) guardDeletion(cfg Config, change *Change) {
 	own := cfg.Configs.Need(t.sourceConfigs, t.target)
 	own.Hold = false // the planner also describes what a disabled sync would do
@@ -194,21 +196,24 @@ func (t *topicConfigs) guardDeletion(cfg Config, change *Change) {
 
 	switch replaced := t.replacedSource(); {
 	case replaced != "":
-		change.block(fmt.Sprintf("source topic %s was recreated or is no longer mirrored, and the change could delete its old "+
-			"records from the target; %s", replaced, manually))
+		change.block(fmt.Sprintf("source topic %s was recreated or is no longer mirrored, "+
+			"and the change could delete its old records from the target; %s", replaced, manually))
 	case t.unknown != nil:
 		t.awaitWriters(change, manually)
 	case t.departed != "":
-		change.skip(fmt.Sprintf("route %s has also written the topic and no longer publishes its configs, so the change could "+
-			"delete its records; %s", t.departed, manually))
+		change.skip(fmt.Sprintf("route %s has also written the topic and no longer publishes its configs, "+
+			"so the change could delete its records; %s", t.departed, manually))
 		change.warn = true
 	case objects && objector.Group == "":
 		change.skip("route.sync.configs.exclude lists the config")
 	case objects:
-		change.skip(fmt.Sprintf("route %s also writes the topic, and relies on the current value; %s", objector.Route, manually))
+		change.skip(fmt.Sprintf("route %s also writes the topic, and relies on the current value; %s",
+			objector.Route, manually))
 	case keepsMore >= 0:
-		change.skip(fmt.Sprintf("another deployment, or this one before it lost its state, copies the same source topic and needs %s; "+
-			"if that is obsolete, delete the consumer group %s on the target", t.sameOrigin[keepsMore].Configs[change.Name], t.sameOrigin[keepsMore].Group))
+		change.skip(fmt.Sprintf("another deployment, or this one before it lost its state, "+
+			"copies the same source topic and needs %s; "+
+			"if that is obsolete, delete the consumer group %s on the target",
+			t.sameOrigin[keepsMore].Configs[change.Name], t.sameOrigin[keepsMore].Group))
 		change.warn = true
 	}
 }
@@ -240,7 +245,8 @@ func (cfg Config) manualRemedy(c *Change) string {
 		value = "[" + value + "]"
 	}
 	return fmt.Sprintf("if the change is intended, run "+
-		"`kafka-configs.sh --bootstrap-server %s --alter --topic %s --add-config '%s=%s'`", cfg.targetAddress, c.Topic, c.Name, value)
+		"`kafka-configs.sh --bootstrap-server %s --alter --topic %s --add-config '%s=%s'`",
+		cfg.targetAddress, c.Topic, c.Name, value)
 }
 
 // mayAlternate reports whether a change could revert that of a known writer whose need could not be read.
@@ -279,8 +285,8 @@ func (t *topicConfigs) withWriters(record topicconfig.Record) topicconfig.Record
 	return record
 }
 
-// observeConfigs is the round of a route whose config sync is disabled. It changes no topic. Other routes must still learn
-// what this route needs, and a failback needs Record.Original.
+// observeConfigs is the round of a route whose config sync is disabled. It changes no topic. Other routes must still
+// learn what this route needs, and a failback needs Record.Original.
 func (s *Syncer) observeConfigs(ctx context.Context) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()

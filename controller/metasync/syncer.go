@@ -65,8 +65,9 @@ type Deps struct {
 	Store          Store
 	// MirroredBack reports whether the opposite direction of the route mirrors a target topic. It may be nil.
 	MirroredBack func(target string) bool
-	// MayMirror returns a function that reports whether a route may write to a target topic with a prefix after a Release,
-	// now or after a discovery. It need not consider what Topics lists. If MayMirror is nil, there is no such topic.
+	// MayMirror returns a function that reports whether a route may write to a target topic with a prefix after a
+	// Release, now or after a discovery. It need not consider what Topics lists. If MayMirror is nil, there is no such
+	// topic.
 	MayMirror func(ctx context.Context, req *Request) func(prefix string) bool
 	// Forward is set only if this Syncer mirrors topics back to the cluster that they came from. It is the Store of the
 	// Syncer that has released them, and it is read only together with the source.

@@ -98,7 +98,8 @@ func newBackup() *cobra.Command {
 			found, err := readEach(c, &list, func(c *client.Client) ([]string, error) {
 				var text json.RawMessage
 				err := c.ExplainRole(ctx, c.Get(ctx, "/api/v1/backup", nil, &text))
-				// readEach omits a route after a 404. That is right only for a reverse direction that has just been removed.
+				// readEach omits a route after a 404. That is right only for a reverse direction that has just been
+				// removed.
 				if client.IsNotFound(err) && !route.IsReverse(c.Route) {
 					err = errors.New(err.Error())
 				}
@@ -117,8 +118,9 @@ func newBackup() *cobra.Command {
 	}.command())
 }
 
-// writeBackup writes a backup, and returns the result of the command. missing is the reason why the backup lacks routes, or
-// nil. An incomplete backup does not replace the file of --file, which may have the only backup of the missing parts.
+// writeBackup writes a backup, and returns the result of the command. missing is the reason why the backup lacks
+// routes, or nil. An incomplete backup does not replace the file of --file, which may have the only backup of the
+// missing parts.
 func writeBackup(file *outputFile, text []byte, missing error, stderr io.Writer) (string, error) {
 	all, err := parseBackup(text)
 	if err != nil {
@@ -191,7 +193,8 @@ func newRestore() (cmd *cobra.Command) {
 					return "", config.InvalidValue("--route", c.Route, "is not in the backup")
 				}
 			}
-			// A forward direction precedes its reverse direction, which may copy only the topics that the forward one has promoted.
+			// A forward direction precedes its reverse direction, which may copy only the topics that the forward one
+			// has promoted.
 			slices.SortStableFunc(all, func(a, b routeBackup) int { return cmp.Compare(a.Name, b.Name) })
 			err = restoreRoutes(ctx, c, all, cmd.ErrOrStderr())
 			return fmt.Sprintf("%s: restored %s", args[0], summarizeBackup(all)), err
@@ -200,7 +203,8 @@ func newRestore() (cmd *cobra.Command) {
 	return coversAllRoutes(cmd)
 }
 
-// restoreRoutes restores every route of a backup. A route whose cluster is down does not keep the others from being restored.
+// restoreRoutes restores every route of a backup. A route whose cluster is down does not keep the others from being
+// restored.
 //
 // A backup cannot see that a run-time route has not been added again yet. The restore of the first route therefore stays
 // unfinished until all routes are restored, so that a backup in the meantime fails.
@@ -249,7 +253,9 @@ func restoreRoute(ctx context.Context, c *client.Client, saved *routeBackup, std
 		}
 		err = nil
 	}
-	saved.Topics = slices.DeleteFunc(saved.Topics, func(t state.Topic) bool { return slices.Contains(result.Skipped, t.Topic) })
+	saved.Topics = slices.DeleteFunc(saved.Topics, func(t state.Topic) bool {
+		return slices.Contains(result.Skipped, t.Topic)
+	})
 	for _, warning := range result.Warnings {
 		fmt.Fprintf(stderr, "warning: route %s: %s\n", saved.Name, warning)
 	}

@@ -36,7 +36,9 @@ func newStateMigrate(stdout, stderr io.Writer) *cobra.Command {
 		RunE: action(func(ctx context.Context) error {
 			from, fromErr := loadFile(fromPath)
 			to, toErr := loadFile(toPath)
-			if err := errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "), config.Positive("--timeout", yamlconf.Duration(timeout))); err != nil {
+			err := errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "),
+				config.Positive("--timeout", yamlconf.Duration(timeout)))
+			if err != nil {
 				return err
 			}
 			ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -49,8 +51,10 @@ func newStateMigrate(stdout, stderr io.Writer) *cobra.Command {
 				fmt.Fprintln(stderr, "warning:", warning)
 			}
 			return out.print(stdout, result, func(*table) {
-				fmt.Fprintf(stdout, "copied %s, the settings of %s and %s from %s to %s\n", human.Plural(result.Checkpoints, "checkpoint"),
-					human.Plural(result.Settings, "topic"), human.Plural(result.Commands, "pending command"), result.From, result.To)
+				fmt.Fprintf(stdout, "copied %s, the settings of %s and %s from %s to %s\n",
+					human.Plural(result.Checkpoints, "checkpoint"),
+					human.Plural(result.Settings, "topic"), human.Plural(result.Commands, "pending command"),
+					result.From, result.To)
 			})
 		}),
 	}
@@ -77,7 +81,8 @@ func newZooKeeperSecure(stdout io.Writer) *cobra.Command {
 		}),
 	}
 	cmd.Flags().StringVar(&path, "config", "", "YAML `FILE` of the deployment's workers and controllers")
-	cmd.Flags().StringVar(&oldPasswordFile, "old-password-file", "", "`FILE` with the previous password, after a password change")
+	cmd.Flags().StringVar(&oldPasswordFile, "old-password-file", "",
+		"`FILE` with the previous password, after a password change")
 	out.flag(cmd)
 	return cmd
 }
@@ -101,6 +106,7 @@ func secureZooKeeper(ctx context.Context, stdout io.Writer, out output, path, ol
 	}
 	return zookeeper.Secure(ctx, &f, oldPassword, func(tree zkconn.Tree, report zkconn.Report) {
 		// A failed write must not leave the other trees open.
-		_ = out.message(stdout, fmt.Sprintf("%s: changed the ACL of %d of %s", tree.Path, report.Changed, human.Plural(report.Nodes, "node")))
+		_ = out.message(stdout, fmt.Sprintf("%s: changed the ACL of %d of %s",
+			tree.Path, report.Changed, human.Plural(report.Nodes, "node")))
 	})
 }

@@ -45,7 +45,9 @@ func (r *RouteClient) Differences() map[string][]string {
 		}
 		var keys []string
 		if theirs, has := p.Routes[r.name]; has {
-			keys = slices.DeleteFunc(own.Differences(theirs), func(key string) bool { return !p.Candidate && unusedByWorker(key, theirs) })
+			keys = slices.DeleteFunc(own.Differences(theirs), func(key string) bool {
+				return !p.Candidate && unusedByWorker(key, theirs)
+			})
 		}
 		if p.Candidate { // a route has no controller while a process without that route leads
 			keys = slices.Concat(keys, missingRoutes(routes, p.Routes), missingRoutes(p.Routes, routes))
@@ -117,7 +119,8 @@ func (n *Node) Selections(ctx context.Context) (map[string]StoredSelection, erro
 				return nil, err
 			}
 			var published route.TopicSettings
-			_ = json.Unmarshal(entries[prefix+key].Value, &published) // an unreadable record is no reason to refuse a process
+			// An unreadable record is no reason to refuse a process.
+			_ = json.Unmarshal(entries[prefix+key].Value, &published)
 			stored.Include = published.Digests[route.KeyInclude]
 		default:
 			continue

@@ -14,7 +14,8 @@ import (
 // Catalog stores one document: the routes that were added at run time, and whose state is in the same place. It is safe
 // for concurrent use.
 type Catalog interface {
-	// Read returns the document, or nil if none is stored. The result includes every update that completed before the call.
+	// Read returns the document, or nil if none is stored. The result includes every update that completed before the
+	// call.
 	Read(ctx context.Context) ([]byte, error)
 	// Update replaces the document with compare-and-set. It may call change more than once.
 	Update(ctx context.Context, change func(old []byte) ([]byte, error)) error
@@ -63,7 +64,8 @@ func UpdateRoutes(ctx context.Context, in Catalog, change func(*StoredRoutes) er
 		}
 		text, err := json.Marshal(stored)
 		if len(text) > maxBytes {
-			err = fmt.Errorf("%w: the stored routes would need %d bytes, but the limit is %d", route.ErrInvalid, len(text), maxBytes)
+			err = fmt.Errorf("%w: the stored routes would need %d bytes, but the limit is %d",
+				route.ErrInvalid, len(text), maxBytes)
 		}
 		return text, err
 	})

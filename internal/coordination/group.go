@@ -72,8 +72,8 @@ func (g *LocalGroup) set(member string, n *Node) {
 // The protocol type is not "consumer", so consumer tools and group sync do not treat the group as a consumer group.
 const protocolType, protocolName = "causeway", "roster-v1"
 
-// KafkaGroup is a Kafka group whose member metadata and assignments carry no information. The group coordinator stores them in one
-// record of limited size, and any client with Read on the group can forge them. A rebalance pauses nothing.
+// KafkaGroup is a Kafka group whose member metadata and assignments carry no information. The group coordinator stores
+// them in one record of limited size, and any client with Read on the group can forge them. A rebalance pauses nothing.
 type KafkaGroup struct {
 	Cluster cluster.Config // the cluster that holds the state topic
 	Name    string
@@ -95,7 +95,8 @@ func (KafkaGroup) String() string { return "the Kafka group coordinator" }
 func (g KafkaGroup) keep(ctx context.Context, n *Node) {
 	m := &groupMember{Node: n, group: g}
 	var err error
-	// The client's retries end before a request times out, because a timeout hides the cause, such as a missing coordinator.
+	// The client's retries end before a request times out, because a timeout hides the cause, such as a missing
+	// coordinator.
 	if m.client, err = clients.NewFranz(ctx, g.Cluster, "state", kgo.RetryTimeout(g.SessionTimeout/4)); err != nil {
 		m.reject(err)
 		return
@@ -166,7 +167,8 @@ func (m *groupMember) explain(err error) error {
 	case errors.Is(err, kerr.InconsistentGroupProtocol):
 		err = fmt.Errorf("another application uses this group; choose another coordination.name: %w", err)
 	}
-	return fmt.Errorf("cannot join group %s on %s: %w", m.group.Name, m.group.Cluster.Label(), cluster.ExplainGroupError(err))
+	return fmt.Errorf("cannot join group %s on %s: %w",
+		m.group.Name, m.group.Cluster.Label(), cluster.ExplainGroupError(err))
 }
 
 // rebalance sends JoinGroup and SyncGroup, publishes the member IDs, and returns the group's generation.
@@ -327,6 +329,7 @@ func (m *groupMember) leave(ctx context.Context) {
 	request.MemberID = m.memberID
 	request.Members = []kmsg.LeaveGroupRequestMember{{MemberID: m.memberID}}
 	if _, err := request.RequestWith(ctx, m.client); err != nil {
-		m.log.Warn("failed to leave the group; the other processes continue after the session timeout", "group", m.group.Name, "error", err)
+		m.log.Warn("failed to leave the group; the other processes continue after the session timeout",
+			"group", m.group.Name, "error", err)
 	}
 }

@@ -81,7 +81,9 @@ func (l *leaderCluster) Changed() <-chan struct{} {
 	return changed
 }
 
-func (l *leaderCluster) writeTopics(ctx context.Context, topics []Topic, change func(Topic, *storedTopic) (*storedTopic, error)) error {
+func (l *leaderCluster) writeTopics(
+	ctx context.Context, topics []Topic, change func(Topic, *storedTopic) (*storedTopic, error),
+) error {
 	byKey := make(map[string]Topic, len(topics))
 	for _, topic := range topics {
 		byKey[keyTopic+topic.Name] = topic

@@ -186,7 +186,8 @@ func (m *member) leave(ctx context.Context, handler Handler) {
 		defer cancel()
 		err := m.put(ctx, records)
 		if err != nil {
-			m.log.Warn("failed to record that the worker has left; its partitions move when it leaves the group", "error", err)
+			m.log.Warn("failed to record that the worker has left; its partitions move when it leaves the group",
+				"error", err)
 		}
 		return err
 	}

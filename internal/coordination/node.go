@@ -166,7 +166,8 @@ func (n *Node) Monitor(ctx context.Context) error {
 			return err
 		case err != nil && failing && err.Error() != logged:
 			logged = err.Error()
-			n.log.Error("coordination is failing; running partitions continue, but no partition starts or moves", "error", err)
+			n.log.Error("coordination is failing; running partitions continue, but no partition starts or moves",
+				"error", err)
 		case err == nil && logged != "":
 			logged = ""
 			n.log.Info("coordination has recovered")

@@ -40,7 +40,9 @@ func (n *Node) follow(ctx context.Context) {
 		s, changed := n.snapshot()
 		if err := r.reconcile(ctx, s); err != nil {
 			if errors.Is(err, kv.ErrRejected) { // the store reports its other errors itself
-				n.update(func(s *status) { s.rejected = fmt.Errorf("cannot store the description of the process: %w", err) })
+				n.update(func(s *status) {
+					s.rejected = fmt.Errorf("cannot store the description of the process: %w", err)
+				})
 			}
 			backoff.Sleep(ctx, retryDelay)
 			continue
@@ -65,7 +67,8 @@ func (r *registry) reconcile(ctx context.Context, current *status) error {
 	}
 	for name, value := range r.watch.Take() {
 		if err := decodeInto(r.records, name, value); err != nil {
-			r.log.Error("the stored state has unreadable records", "store", r.state.String(), "key", keyNode+name, "error", err)
+			r.log.Error("the stored state has unreadable records", "store", r.state.String(),
+				"key", keyNode+name, "error", err)
 		}
 	}
 	next := r.publish(current)

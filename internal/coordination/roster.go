@@ -89,7 +89,8 @@ func (r *roster) refusal(p participant) error {
 // warnings lists the problems in the configuration of an admitted node.
 func (r *roster) warnings(p participant) (all []string) {
 	if isLoopback(p.Address) && slices.ContainsFunc(r.Nodes, func(other participant) bool { return other.Host != p.Host }) {
-		all = append(all, "processes on other hosts cannot reach the API at "+p.Address+"; set server.listen (--listen) to an address that they can reach")
+		all = append(all, "processes on other hosts cannot reach the API at "+p.Address+"; "+
+			"set server.listen (--listen) to an address that they can reach")
 	}
 	return all
 }

@@ -14,7 +14,8 @@ type RouteStore interface {
 	// more than once. A missing record is treated as the zero Route. UpdateRoute may be called before Campaign or Run,
 	// and it waits until the backend is reachable.
 	UpdateRoute(ctx context.Context, change func(*Route) error) error
-	// RouteLocation describes the location of the record for an operator, such as "the record routes/default/route in directory state".
+	// RouteLocation describes the location of the record for an operator, such as "the record routes/default/route in
+	// directory state".
 	RouteLocation() string
 }
 
@@ -78,13 +79,15 @@ func (e *RouteMismatchError) Error() string {
 	const maxShown = 5 // limits the message, because a changed rename pattern causes a difference for every topic
 	var shown []string
 	for _, d := range e.Differences[:min(len(e.Differences), maxShown)] {
-		shown = append(shown, fmt.Sprintf("%s is %q in this process, but %q in the stored route record", d.Key, d.Own, d.Recorded))
+		shown = append(shown, fmt.Sprintf("%s is %q in this process, but %q in the stored route record",
+			d.Key, d.Own, d.Recorded))
 	}
 	if e.Hint != "" {
-		return fmt.Sprintf("the configuration is for another route than %s: %s. %s", e.Location, strings.Join(shown, "; "), e.Hint)
+		return fmt.Sprintf("the configuration is for another route than %s: %s. %s",
+			e.Location, strings.Join(shown, "; "), e.Hint)
 	}
-	return fmt.Sprintf("the configuration is for another route than the recorded one: %s. Correct the configuration, or give "+
-		"this route its own coordination.cluster. To change the recorded route "+
+	return fmt.Sprintf("the configuration is for another route than the recorded one: %s. Correct the configuration, "+
+		"or give this route its own coordination.cluster. To change the recorded route "+
 		"on purpose, stop all of its processes and delete %s. A different Kafka cluster also needs new checkpoints: see "+
 		"docs/guides/operations.md", strings.Join(shown, "; "), e.Location)
 }

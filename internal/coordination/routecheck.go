@@ -38,8 +38,9 @@ type Probe func(ctx context.Context) (string, error)
 //   - Admit, before a worker creates a target topic or writes to it. Both cluster IDs are known at that point, so this
 //     check guarantees that no records are copied for the wrong route.
 //
-// A cluster with another ID does not stop the process if it has replaced the route's cluster at the recorded address, or if
-// all topics of the route are promoted. The route then runs, and its Binding makes that cluster count as unreachable.
+// A cluster with another ID does not stop the process if it has replaced the route's cluster at the recorded address,
+// or if all topics of the route are promoted. The route then runs, and its Binding makes that cluster count as
+// unreachable.
 //
 // Each value of the record is stored by the first process that knows the value. A ZooKeeper tree that uReplicator
 // created has no record yet.
@@ -125,7 +126,8 @@ func (c *RouteCheck) check(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			return nil //nolint:nilerr // the process is stopping
 		}
-		c.Log.Warn("failed to compare the configuration with the stored route record; retrying", "record", c.Store.RouteLocation(), "error", err, "backoff", checkRetryInterval)
+		c.Log.Warn("failed to compare the configuration with the stored route record; retrying",
+			"record", c.Store.RouteLocation(), "error", err, "backoff", checkRetryInterval)
 		backoff.Sleep(ctx, checkRetryInterval)
 		c.probe(ctx, checkTimeout)
 	}
@@ -163,17 +165,28 @@ func (c *RouteCheck) checkRecord(ctx context.Context) error {
 	return c.compare(ctx, true)
 }
 
-// compare merges the configuration into the route record. With anyClusters, it accepts every address and every cluster ID.
+// compare merges the configuration into the route record. With anyClusters, it accepts every address and every cluster
+// ID.
 func (c *RouteCheck) compare(ctx context.Context, anyClusters bool) error {
 	return c.Store.UpdateRoute(ctx, func(recorded *Route) error {
 		own := c.Route
 		own.Token = rand.Text()
 		var sourceErr, targetErr error
 		own.SourceID, sourceErr = c.identify(end{
-			"route.source.bootstrap", c.SourceBootstrap, c.sourceID, c.Source == nil, recorded.SourceID, &recorded.SourceBootstrap,
+			key:               "route.source.bootstrap",
+			addresses:         c.SourceBootstrap,
+			id:                c.sourceID,
+			read:              c.Source == nil,
+			recordedID:        recorded.SourceID,
+			recordedAddresses: &recorded.SourceBootstrap,
 		}, anyClusters)
 		own.TargetID, targetErr = c.identify(end{
-			"route.target.bootstrap", c.TargetBootstrap, c.targetID, c.Target == nil, recorded.TargetID, &recorded.TargetBootstrap,
+			key:               "route.target.bootstrap",
+			addresses:         c.TargetBootstrap,
+			id:                c.targetID,
+			read:              c.Target == nil,
+			recordedID:        recorded.TargetID,
+			recordedAddresses: &recorded.TargetBootstrap,
 		}, anyClusters)
 		if err := c.mismatch(recorded.Merge(own)); err != nil {
 			return err
@@ -225,9 +238,9 @@ func (c *RouteCheck) Scope(ctx context.Context) (s ownership.Scope, err error) {
 	return s, err
 }
 
-// identify returns the cluster ID that must match the route record, or "" for a replaced cluster. If the ID of the route's
-// cluster was read, identify stores the configured addresses. Otherwise at least one configured address must already be in
-// the record.
+// identify returns the cluster ID that must match the route record, or "" for a replaced cluster. If the ID of the
+// route's cluster was read, identify stores the configured addresses. Otherwise at least one configured address must
+// already be in the record.
 //
 // Controllers need this check, because Admit runs only on workers. Without the check, a controller of another route
 // could become the leader. That controller would stop this route's topics and assign its own topics to the workers.
@@ -249,7 +262,9 @@ func (c *RouteCheck) identify(e end, anyCluster bool) (string, error) {
 }
 
 // Admit is a connector.AdmitFunc. It stores the cluster IDs, and rejects all topics if the record is for another route.
-func (c *RouteCheck) Admit(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
+func (c *RouteCheck) Admit(
+	ctx context.Context, sourceID, targetID string, targets map[string]string,
+) (map[string]error, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	own := c.Route

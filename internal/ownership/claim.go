@@ -153,7 +153,8 @@ func (t *Table) describe(ctx context.Context, targets map[string]string) (map[st
 }
 
 // ClaimReturned makes this route the owner of the topics of a failback, which ends their promotion. The route keeps the
-// checkpoints that the failback has stored. Claim would replace them with those of an earlier route in the same direction.
+// checkpoints that the failback has stored. Claim would replace them with those of an earlier route in the same
+// direction.
 func (t *Table) ClaimReturned(ctx context.Context, targets map[string]string) error {
 	claims, err := t.describe(ctx, targets)
 	if err != nil {
@@ -176,8 +177,10 @@ func (t *Table) holds(a Activity, topic string, r rival) bool {
 }
 
 func (t *Table) conflict(topic, target, owner string) error {
-	return status.RouteConflict.Haltf("route %s already copies topic %s to %s, so every record would be stored twice; run %s to hand the "+
-		"topic to route %s, or exclude it from route %[5]s", owner, topic, target, route.RemoveTopicCommand(owner, topic), t.Route)
+	return status.RouteConflict.Haltf("route %s already copies topic %s to %s, "+
+		"so every record would be stored twice; run %s to hand the "+
+		"topic to route %s, or exclude it from route %[5]s",
+		owner, topic, target, route.RemoveTopicCommand(owner, topic), t.Route)
 }
 
 // Conflict returns the reason why this route cannot own one of the topics, or "". targets maps source topics to target
@@ -302,8 +305,10 @@ func (h *handover) run(ctx context.Context) error {
 		case h.holds(a, topic, r), running && time.Since(r.Wanted) > handoverWait:
 			h.reject(topic, h.conflict(topic, h.claims[topic].Target, h.from))
 		case r.Promoted && !h.claims[topic].failback:
-			h.reject(topic, status.RouteConflict.Haltf("route %s has promoted topic %s, so applications write to target topic %s; only "+
-				"a route called %[1]s can run `causeway failback`, so undo a rename; otherwise add the topic to route.topics.exclude of "+
+			h.reject(topic, status.RouteConflict.Haltf("route %s has promoted topic %s, "+
+				"so applications write to target topic %s; only "+
+				"a route called %[1]s can run `causeway failback`, so undo a rename; "+
+				"otherwise add the topic to route.topics.exclude of "+
 				"route %[4]s, or delete the target topic to copy it again", h.from, topic, r.Target, h.Route))
 		case running:
 			h.reject(topic, fmt.Errorf("waiting for the workers of route %s to stop topic %s", h.from, topic))
@@ -326,7 +331,9 @@ func (h *handover) run(ctx context.Context) error {
 	if err = h.whileUnchanged(ctx, func(_ Scope, _ *record, c Claim) Claim { return c }); err != nil {
 		return err
 	}
-	copies = slices.DeleteFunc(copies, func(c offsets.BeginRequest) bool { return h.rejected[c.Next.Partition.Topic] != nil })
+	copies = slices.DeleteFunc(copies, func(c offsets.BeginRequest) bool {
+		return h.rejected[c.Next.Partition.Topic] != nil
+	})
 	// The known gaps explain the records that the checkpoints have passed without a copy, so they are stored first.
 	gaps, err := offsets.Gaps(previous).Get(ctx, slices.Collect(maps.Keys(h.topics)))
 	if err != nil {

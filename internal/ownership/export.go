@@ -40,7 +40,9 @@ func (t *Table) Import(ctx context.Context, all Exported) error {
 }
 
 func (t *Table) add(ctx context.Context, all Exported, match func(owner) bool) error {
-	keys := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(key string) bool { return !strings.HasPrefix(key, KeyPrefix) })
+	keys := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(key string) bool {
+		return !strings.HasPrefix(key, KeyPrefix)
+	})
 	if len(keys) == 0 {
 		return nil
 	}
@@ -71,8 +73,8 @@ func (t *Table) OnlyPromoted(ctx context.Context) (bool, error) {
 		!slices.ContainsFunc(all, func(o owner) bool { return !o.Promoted && o.Record != "" }), err
 }
 
-// CopyPromotions copies the entries of the promoted topics to the scope that this route gets after one of its clusters was
-// replaced. That includes the entries of other routes, which this route would no longer see. It is idempotent.
+// CopyPromotions copies the entries of the promoted topics to the scope that this route gets after one of its clusters
+// was replaced. That includes the entries of other routes, which this route would no longer see. It is idempotent.
 func (t *Table) CopyPromotions(ctx context.Context, to Scope) error {
 	from, err := t.readScope(ctx)
 	if err != nil || from.prefix() == to.prefix() {

@@ -136,7 +136,9 @@ func (t *Table) ResetScope() { t.scope.Store(&Scope{}) }
 
 // update changes the records of source topics with compare-and-set, and returns the errors of change by topic. An
 // unreadable record is an error of its topic only. The calls of change do not overlap.
-func (t *Table) update(ctx context.Context, topics []string, change func(s Scope, topic string, r *record) error) (map[string]error, error) {
+func (t *Table) update(
+	ctx context.Context, topics []string, change func(s Scope, topic string, r *record) error,
+) (map[string]error, error) {
 	failed := map[string]error{}
 	if len(topics) == 0 {
 		return failed, nil
@@ -201,8 +203,9 @@ type RemappedError struct{ Route, Topic, Recorded, Own string }
 
 // Error names both target topics and what to do.
 func (e *RemappedError) Error() string {
-	return fmt.Sprintf("route.topics.mapping.%s is %q in this process, but route %s copies the topic to %q; correct the configuration, "+
-		"or run %s and add the topic again", e.Topic, e.Own, e.Route, e.Recorded, route.RemoveTopicCommand(e.Route, e.Topic))
+	return fmt.Sprintf("route.topics.mapping.%s is %q in this process, but route %s copies the topic to %q; "+
+		"correct the configuration, or run %s and add the topic again", e.Topic, e.Own, e.Route, e.Recorded,
+		route.RemoveTopicCommand(e.Route, e.Topic))
 }
 
 // CheckTargets returns the topics that Claim would reject with a *RemappedError, or because their record is unreadable.

@@ -120,7 +120,9 @@ func (d *deployment) open(ctx context.Context, cfg *config.Route) (*side, error)
 	return opened, nil
 }
 
-func (d *deployment) asLeader(ctx context.Context, f *config.Route, do func(context.Context, *side, coordination.Cluster) error) error {
+func (d *deployment) asLeader(
+	ctx context.Context, f *config.Route, do func(context.Context, *side, coordination.Cluster) error,
+) error {
 	s, err := d.open(ctx, f)
 	if err != nil {
 		return err

@@ -15,7 +15,8 @@ import (
 func location(f *config.File, target string) string {
 	switch {
 	case f.Coordination.OnKafka():
-		return fmt.Sprintf("topic %s on %s", f.Coordination.StateName(), slices.Sorted(slices.Values(f.StateClusterOf(target).Bootstrap)))
+		return fmt.Sprintf("topic %s on %s", f.Coordination.StateName(),
+			slices.Sorted(slices.Values(f.StateClusterOf(target).Bootstrap)))
 	case f.Coordination.OnDisk():
 		dir, _ := filepath.Abs(f.Offsets.Dir) // empty after an error
 		return "directory " + cmp.Or(dir, f.Offsets.Dir)
@@ -49,5 +50,7 @@ func locations(f *config.File) string {
 
 // holdsState reports whether a configuration may have state at a location.
 func holdsState(f *config.File, at string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(f.NamedClusters())), func(target string) bool { return location(f, target) == at })
+	return slices.ContainsFunc(slices.Collect(maps.Keys(f.NamedClusters())), func(target string) bool {
+		return location(f, target) == at
+	})
 }

@@ -22,7 +22,8 @@ var ErrNoState = errors.New("no mirror has stored its state there; check the coo
 	"(if the mirror ran with --state, set offsets.dir to that directory)")
 
 // ErrSpilled means that the spill directory of the old side holds records, which the source may already have deleted.
-var ErrSpilled = errors.New("spilled records are not migrated; run the old mirror until it has caught up, then stop it and try again")
+var ErrSpilled = errors.New("spilled records are not migrated; run the old mirror until it has caught up, " +
+	"then stop it and try again")
 
 // Result describes a finished migration. The counts include the entries that an earlier attempt has copied.
 type Result struct {
@@ -36,8 +37,8 @@ type Result struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// Run copies the state of all routes between the backends of two validated configurations. Its errors include ErrRunning, ErrNoState,
-// ErrSpilled, state.ErrDifferent and *coordination.RouteMismatchError.
+// Run copies the state of all routes between the backends of two validated configurations. Its errors include
+// ErrRunning, ErrNoState, ErrSpilled, state.ErrDifferent and *coordination.RouteMismatchError.
 func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (Result, error) {
 	m := &migration{from: from, to: to, log: log, open: map[string]*deployment{}}
 	m.result.From = locations(from)
@@ -117,11 +118,13 @@ func (m *migration) readOld(ctx context.Context) error {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(withState))) {
 		named := func(spec route.Spec) bool { return spec.Name == name }
 		if !m.from.HasRoute(name) && !slices.ContainsFunc(slices.Concat(m.stored.Routes, m.stored.Removed), named) {
-			m.warn("the checkpoints and promotions of route %s were not copied, because --from does not have that route; %s", name, addRouteHint)
+			m.warn("the checkpoints and promotions of route %s were not copied, "+
+				"because --from does not have that route; %s", name, addRouteHint)
 		}
 	}
 	if m.from.Coordination.OnZooKeeper() && len(m.from.Clusters) > 0 {
-		m.warn("ZooKeeper does not list the routes that were removed from the file, so their checkpoints were not copied; %s", addRouteHint)
+		m.warn("ZooKeeper does not list the routes that were removed from the file, "+
+			"so their checkpoints were not copied; %s", addRouteHint)
 	}
 	return nil
 }
@@ -230,7 +233,8 @@ func (m *migration) copyRoute(ctx context.Context, p pair) error {
 			if err := next.add(ctx, c, all); err != nil {
 				return fmt.Errorf("%s: %w", to.location, err)
 			}
-			return errors.Join(old.requireNoWorkers(oldCluster), next.requireNoWorkers(c)) // a worker may have started meanwhile
+			// A worker may have started meanwhile.
+			return errors.Join(old.requireNoWorkers(oldCluster), next.requireNoWorkers(c))
 		})
 	})
 }
@@ -280,7 +284,9 @@ func (m *migration) copyCatalogs(ctx context.Context) error {
 }
 
 // copyCatalog stores those of all routes whose state is at a location. It fails if the catalog has routes that all lacks.
-func copyCatalog(ctx context.Context, all coordination.StoredRoutes, to coordination.Catalog, f *config.File, at string) error {
+func copyCatalog(
+	ctx context.Context, all coordination.StoredRoutes, to coordination.Catalog, f *config.File, at string,
+) error {
 	if len(all.Routes)+len(all.Removed) == 0 {
 		return nil
 	}

@@ -21,7 +21,8 @@ import (
 const leaderPollInterval = 50 * time.Millisecond
 
 // ErrRunning means that a process of the mirror is still running.
-var ErrRunning = errors.New("the mirror is running; stop all of its processes, and wait for the session timeout of any that were killed")
+var ErrRunning = errors.New("the mirror is running; stop all of its processes, " +
+	"and wait for the session timeout of any that were killed")
 
 // side is the coordination state and the checkpoint store of one route in one backend.
 type side struct {

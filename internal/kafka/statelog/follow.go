@@ -218,8 +218,10 @@ func (r *reader) apply(decoder *batch.Reader, fetched batch.Batch, highWatermark
 		}
 	})
 	if _, foreign := errors.AsType[*batch.TooLargeError](err); foreign {
-		remember(r.foreign, fmt.Sprint("batch ", fetched.BaseOffset()), fmt.Errorf("%s: the batch at offset %d is too large to be "+
-			"Causeway's, and is ignored; produce tombstones for its keys, and restart after the log cleaner has run", r, fetched.BaseOffset()))
+		remember(r.foreign, fmt.Sprint("batch ", fetched.BaseOffset()),
+			fmt.Errorf("%s: the batch at offset %d is too large to be "+
+				"Causeway's, and is ignored; produce tombstones for its keys, and restart after the log cleaner has run",
+				r, fetched.BaseOffset()))
 	} else if err != nil {
 		return err
 	}

@@ -40,7 +40,8 @@ type Config struct {
 	InspectInterval time.Duration
 	// CleanerInterval is how often the progress of the log cleaner is checked.
 	CleanerInterval time.Duration
-	// OnReplaced is called after each inspection that finds another cluster at the address. It may be nil, and must not block.
+	// OnReplaced is called after each inspection that finds another cluster at the address. It may be nil, and must not
+	// block.
 	OnReplaced func()
 }
 
@@ -113,7 +114,8 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 		foreign:    map[string]error{},
 		unreadable: map[string]error{},
 	}
-	// Only the wire client notices a replaced cluster, and it must do so before the producer finds a new state topic there.
+	// Only the wire client notices a replaced cluster, and it must do so before the producer finds a new state topic
+	// there.
 	limits := wire.DefaultConfig()
 	limits.RedialLimit = time.Second
 	var err error
@@ -125,7 +127,8 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 		kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers
 		kgo.MaxBufferedRecords(math.MaxInt32),                 // Log.send applies the limit
-		kgo.RecordDeliveryTimeout(max(cfg.Timeout, time.Second)), kgo.MetadataMinAge(100*time.Millisecond), kgo.WithHooks(&stateLog.throttle))
+		kgo.RecordDeliveryTimeout(max(cfg.Timeout, time.Second)), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.WithHooks(&stateLog.throttle))
 	if err != nil {
 		return nil, fmt.Errorf("state topic %s: %w", cfg.Topic, err)
 	}

@@ -48,5 +48,6 @@ func (l *Log) throttled() error {
 	if _, left := l.throttle.read(); left < -throttleShown {
 		return nil
 	}
-	return fmt.Errorf("a quota delays the requests for %s (check the quotas for client ID %s and its user)", l, l.cfg.Cluster.ClientID)
+	return fmt.Errorf("a quota delays the requests for %s (check the quotas for client ID %s and its user)",
+		l, l.cfg.Cluster.ClientID)
 }

@@ -66,16 +66,20 @@ func CheckTopic(ctx context.Context, adminClient *admin.Client, topic string, pa
 }
 
 // checkedConfigs is like CheckTopic, but also returns the configs that this package uses.
-func checkedConfigs(ctx context.Context, adminClient *admin.Client, topic string, partitions int) (map[string]string, error) {
+func checkedConfigs(
+	ctx context.Context, adminClient *admin.Client, topic string, partitions int,
+) (map[string]string, error) {
 	if partitions != 1 {
 		return nil, fmt.Errorf("%w: it has %d partitions, but must have exactly one; %s", errUnsafe, partitions, repair)
 	}
-	configs, failed := adminClient.DescribeTopicConfigs(ctx, []string{cleanupPolicy, uncleanElection, segmentBytes, dirtyRatio}, topic)
+	configs, failed := adminClient.DescribeTopicConfigs(ctx, []string{cleanupPolicy, uncleanElection, segmentBytes,
+		dirtyRatio}, topic)
 	if err := failed[topic]; err != nil {
 		return nil, err
 	}
 	if policy := configs[topic][cleanupPolicy]; policy != "compact" {
-		return nil, fmt.Errorf("%w: its cleanup.policy is %q, so the broker would delete state; set cleanup.policy=compact", errUnsafe, policy)
+		return nil, fmt.Errorf("%w: its cleanup.policy is %q, so the broker would delete state; "+
+			"set cleanup.policy=compact", errUnsafe, policy)
 	}
 	return configs[topic], nil
 }
@@ -96,7 +100,8 @@ func (l *Log) lost(fault string) error {
 // truncated returns the error for a topic that has lost its latest records. The rest is a consistent earlier state, and
 // old checkpoints create no duplicates. The process does not continue by itself, because that could undo a promotion.
 func (l *Log) truncated() error {
-	return fmt.Errorf("%w: %s has lost its latest records, for example in an unclean leader election; restart all processes, and "+
+	return fmt.Errorf("%w: %s has lost its latest records, for example in an unclean leader election; "+
+		"restart all processes, and "+
 		"repeat the commands that ran shortly before, such as pause; repeat a promote or a failover with "+
 		"`causeway failover --accept source_reachable --topics TOPIC` (see %s)", kv.ErrDamaged, l, repairGuide)
 }
@@ -141,7 +146,8 @@ func (l *Log) settingsOf(configs map[string]string, replicas, brokers int) (s se
 	s.segmentBytes, _ = strconv.ParseFloat(configs[segmentBytes], 64)
 	s.dirtyRatio, _ = strconv.ParseFloat(configs[dirtyRatio], 64)
 	if want := int(l.cfg.Spec(brokers).ReplicationFactor); replicas < want {
-		s.risk = fmt.Errorf("%s: its replication factor is %d; increase it to %d with kafka-reassign-partitions.sh", l, replicas, want)
+		s.risk = fmt.Errorf("%s: its replication factor is %d; increase it to %d with kafka-reassign-partitions.sh",
+			l, replicas, want)
 	} else if replicas > 1 && configs[uncleanElection] == "true" {
 		s.risk = fmt.Errorf("%s: %s is true; set it to false", l, uncleanElection)
 	}
@@ -175,7 +181,8 @@ func (l *Log) inspect(ctx context.Context) {
 	defer cancel()
 	metadata, err := l.wire.Metadata(ctx, l.cfg.Topic)
 	if _, replaced := errors.AsType[*wire.ClusterError](err); replaced {
-		l.update(func() { l.unusable = l.unavailable(err) }) // this also stops the writes, because franz-go checks no cluster ID
+		// This also stops the writes, because franz-go checks no cluster ID.
+		l.update(func() { l.unusable = l.unavailable(err) })
 		if l.cfg.OnReplaced != nil {
 			l.cfg.OnReplaced()
 		}

@@ -59,7 +59,8 @@ func (l *Log) pass(ctx context.Context, b *barrier) {
 	l.mu.Unlock()
 	b.err = l.roundTrip(ctx, []record{{key: "sync", value: []byte("{}")}})
 	if errors.Is(b.err, kv.ErrRejected) { // no caller can use a topic that rejects this record
-		problem := fmt.Errorf("the state topic rejects even the smallest record: %s", b.err.Error()) // not wrapped, because it is retriable
+		// Not wrapped, because it is retriable.
+		problem := fmt.Errorf("the state topic rejects even the smallest record: %s", b.err.Error())
 		l.update(func() { l.problem = problem })
 		b.err = l.unavailable(problem)
 	}
@@ -93,14 +94,16 @@ func (l *Log) roundTrip(ctx context.Context, records []record) error {
 // produce appends records with acks=all and returns the highest offset. If alone is true, no other write is in flight
 // at the same time.
 //
-// A broker rejects a whole batch, and franz-go then fails all buffered records, also those of other callers. None of them
-// was appended. Each caller therefore sends its records again, alone and in halves, until one record is rejected by itself.
+// A broker rejects a whole batch, and franz-go then fails all buffered records, also those of other callers. None of
+// them was appended. Each caller therefore sends its records again, alone and in halves, until one record is rejected
+// by itself.
 func (l *Log) produce(ctx context.Context, records []record, alone bool) (last int64, err error) {
 	sent, err := l.send(ctx, records, alone)
 	if err != nil || len(sent.failed) == 0 {
 		return sent.last, err
 	}
-	rejected := errors.Is(sent.cause, kerr.MessageTooLarge) || errors.Is(sent.cause, kerr.RecordListTooLarge) || errors.Is(sent.cause, kerr.InvalidRecord)
+	rejected := errors.Is(sent.cause, kerr.MessageTooLarge) || errors.Is(sent.cause, kerr.RecordListTooLarge) ||
+		errors.Is(sent.cause, kerr.InvalidRecord)
 	switch {
 	case rejected && alone && len(records) == 1:
 		return 0, l.rejections.Reject(records[0].key, fmt.Errorf("%s does not accept its value of %d bytes "+
@@ -264,7 +267,9 @@ func (l *Log) attempt(ctx context.Context, open map[string]bool, change kv.Chang
 }
 
 // propose prepares the writes of the keys that still have the version on which their new value is based.
-func (l *Log) propose(before map[string]record, values map[string][]byte) (proposed map[proposal]record, records []record, gaps int) {
+func (l *Log) propose(
+	before map[string]record, values map[string][]byte,
+) (proposed map[proposal]record, records []record, gaps int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(values, func(key string, _ []byte) bool {

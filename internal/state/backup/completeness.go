@@ -46,7 +46,8 @@ func (c *candidate) findMissingState(ctx context.Context) error {
 		return errors.New("a restore is running or was interrupted; wait for it, or repeat `causeway restore FILE`")
 	}
 	if len(c.current.Unreadable) > 0 {
-		return fmt.Errorf("cannot read the ideal state of topic %s", slices.Min(slices.Collect(maps.Keys(c.current.Unreadable))))
+		return fmt.Errorf("cannot read the ideal state of topic %s",
+			slices.Min(slices.Collect(maps.Keys(c.current.Unreadable))))
 	}
 
 	empty := len(c.current.Topics) == 0 && len(checkpointsOf(c.snapshot.Store)) == 0
@@ -99,8 +100,8 @@ func (c *candidate) findLostPromotion(ctx context.Context, copied map[string]boo
 	return nil
 }
 
-// findLostCheckpoint returns an error if one of the topics that the route has copied lacks a checkpoint. A topic keeps its
-// checkpoints after it is removed, deselected or promoted.
+// findLostCheckpoint returns an error if one of the topics that the route has copied lacks a checkpoint. A topic keeps
+// its checkpoints after it is removed, deselected or promoted.
 func (c *candidate) findLostCheckpoint(ctx context.Context, copied []string) error {
 	if c.deps.Checkpoints == nil {
 		return nil
@@ -122,7 +123,8 @@ func (c *candidate) findLostCheckpoint(ctx context.Context, copied []string) err
 			assigned = append(assigned, p)
 		} else if !c.current.Excluded[p.Topic] {
 			return fmt.Errorf("the route's lineage record on the target lists topic %s, but the state does not; %s; "+
-				"otherwise run `causeway topics add %[1]s`, or add the topic to route.topics.exclude", p.Topic, lostStateRemedy)
+				"otherwise run `causeway topics add %[1]s`, or add the topic to route.topics.exclude",
+				p.Topic, lostStateRemedy)
 		}
 	}
 

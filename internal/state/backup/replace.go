@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/state"
 )
 
-// This file decides whether a new backup may replace an earlier one. A route that has continued after the loss of its state
-// is complete again, but only the earlier file has the topics, routes and settings that nobody has added again.
+// This file decides whether a new backup may replace an earlier one. A route that has continued after the loss of its
+// state is complete again, but only the earlier file has the topics, routes and settings that nobody has added again.
 
 // Replacement describes what would be lost if a new backup replaced a file.
 type Replacement struct {
@@ -26,8 +26,8 @@ type Replacement struct {
 	suffix string
 }
 
-// CompareWithFile compares the routes of a new backup with the backup in a file. Nothing would be lost if the file does not
-// exist, or is not a backup.
+// CompareWithFile compares the routes of a new backup with the backup in a file. Nothing would be lost if the file does
+// not exist, or is not a backup.
 func CompareWithFile(path string, now []state.Snapshot) (Replacement, error) {
 	var replacement Replacement
 	info, err := os.Stat(path)
@@ -54,8 +54,8 @@ func CompareWithFile(path string, now []state.Snapshot) (Replacement, error) {
 	}
 }
 
-// compare adds the differences between two backups of a route. A store never loses a checkpoint or a document, and a route
-// keeps its producer ID, unless the state is lost.
+// compare adds the differences between two backups of a route. A store never loses a checkpoint or a document, and a
+// route keeps its producer ID, unless the state is lost.
 func (r *Replacement) compare(earlier, now *state.Snapshot) {
 	checkpoints := checkpointsOf(now.Store)
 	known := map[string]bool{}

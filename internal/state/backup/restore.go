@@ -165,8 +165,8 @@ func (r *restore) addTopic(ctx context.Context, saved state.Topic) error {
 	})
 }
 
-// mergeTopic returns the stored topic merged with its backup. A partition is marked as blacklisted in the entry of its owner, so
-// mergeTopic returns *route.InvalidError if a blacklisted partition has no owner.
+// mergeTopic returns the stored topic merged with its backup. A partition is marked as blacklisted in the entry of its
+// owner, so mergeTopic returns *route.InvalidError if a blacklisted partition has no owner.
 func (r *restore) mergeTopic(current *coordination.State, saved state.Topic) (coordination.Topic, error) {
 	topic := current.Topics[saved.Topic].Clone()
 	topic.Name = saved.Topic

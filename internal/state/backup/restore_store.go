@@ -169,7 +169,8 @@ func (s *Store) targetOf(c *offsets.Checkpoint) route.Partition {
 	return route.Partition{Topic: s.TargetName(c.Partition.Topic), Partition: c.TargetPartition()}
 }
 
-// canTakeOver reports whether a takeover can skip the records that were copied after a checkpoint, as it does after a crash.
+// canTakeOver reports whether a takeover can skip the records that were copied after a checkpoint, as it does after a
+// crash.
 //
 // The producer epoch of the checkpoint must account for every later offset of the target. Records of another producer ID
 // may be copies too, for example after a failback or with at-least-once delivery, and the takeover would copy them again.
