@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"sync/atomic"
 	"time"
 
@@ -46,7 +45,7 @@ func (c *TopicCommands) Topic(name string) (coordination.Topic, coordination.Ass
 // was removed earlier, Add clears its exclusion from discovery and its old pauses and rate limits. Errors:
 // *route.ExistsError and *route.InvalidError.
 func (c *TopicCommands) Add(ctx context.Context, name string, partitions int32) error {
-	if err := checkTopic(name, partitions); err != nil {
+	if err := coordination.ValidateTopic(name, partitions); err != nil {
 		return err
 	}
 	if selection.Internal(name) {
@@ -135,7 +134,7 @@ func (c *TopicCommands) AddFromSource(ctx context.Context, name string) (int32, 
 // InSource returns the partition count of a topic on the source. Errors: *route.AbsentError, *route.InvalidError
 // and route.ErrNoSource.
 func (c *TopicCommands) InSource(ctx context.Context, name string) (int32, error) {
-	if err := checkTopic(name, 0); err != nil {
+	if err := coordination.ValidateTopic(name, 0); err != nil {
 		return 0, err
 	}
 	if selection.Internal(name) {
@@ -161,7 +160,7 @@ func (c *TopicCommands) InSource(ctx context.Context, name string) (int32, error
 // Expand increases the partition count of a topic. Existing partitions keep their owners, and a lower count has no
 // effect. Errors: *route.NotFoundError and *route.InvalidError.
 func (c *TopicCommands) Expand(ctx context.Context, name string, partitions int32) error {
-	if err := checkTopic(name, partitions); err != nil {
+	if err := coordination.ValidateTopic(name, partitions); err != nil {
 		return err
 	}
 	return c.writer.change(ctx, func(state *coordination.State) error {
@@ -181,7 +180,8 @@ func (c *TopicCommands) Expand(ctx context.Context, name string, partitions int3
 // discovery is enabled, Delete also excludes the name from discovery, even if the topic is not mirrored. It returns
 // *route.NotFoundError if the topic is not mirrored.
 func (c *TopicCommands) Delete(ctx context.Context, name string) error {
-	discoverable := checkTopic(name, 0) == nil // another tool may have created an ideal state with an invalid topic name
+	// Another tool may have created an ideal state with an invalid topic name.
+	discoverable := coordination.ValidateTopic(name, 0) == nil
 	if discoverable && c.config.Load().usesPatterns() && !c.cluster.State().Excluded[name] {
 		if err := c.cluster.Exclude(ctx, true, name); err != nil {
 			return err
@@ -198,7 +198,7 @@ func (c *TopicCommands) Delete(ctx context.Context, name string) error {
 
 // Exclude excludes a topic from discovery, or removes the exclusion. It does not stop a topic that is already mirrored.
 func (c *TopicCommands) Exclude(ctx context.Context, name string, on bool) error {
-	if err := checkTopic(name, 0); err != nil {
+	if err := coordination.ValidateTopic(name, 0); err != nil {
 		return err
 	}
 	if !on {
@@ -207,19 +207,6 @@ func (c *TopicCommands) Exclude(ctx context.Context, name string, on bool) error
 		}
 	}
 	return c.cluster.Exclude(ctx, on, name)
-}
-
-// legalTopic matches the topic names that Kafka accepts.
-var legalTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
-
-func checkTopic(topic string, partitions int32) error {
-	if !legalTopic.MatchString(topic) || topic == "." || topic == ".." {
-		return &route.InvalidError{Key: "topic", Value: topic, Reason: "is not a valid topic name"}
-	}
-	if partitions < 0 || partitions > coordination.MaxPartitions {
-		return &route.InvalidError{Key: "partitions", Value: partitions, Reason: "must be between 0 and 100000"}
-	}
-	return nil
 }
 
 // isNotFound reports whether err is a *route.NotFoundError.

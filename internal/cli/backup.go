@@ -178,7 +178,7 @@ func newRestore() (cmd *cobra.Command) {
 	cmd = mutation{
 		use:   "restore FILE",
 		short: "Restore what the routes lack from a backup (never replaces or deletes)",
-		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+		do: func(ctx context.Context, server *client.Client, args []string) (string, error) {
 			text, err := os.ReadFile(args[0])
 			if err != nil {
 				return "", config.Unreadable("FILE", args[0], err)
@@ -187,16 +187,16 @@ func newRestore() (cmd *cobra.Command) {
 			if err != nil {
 				return "", config.InvalidValue("FILE", args[0], "is not a valid backup: "+err.Error())
 			}
-			if c.Route != "" && len(all) > 1 { // a backup of one route without checkpoints may be restored to another route
-				all = slices.DeleteFunc(all, func(one routeBackup) bool { return !one.isOf(c.Route) })
+			if server.Route != "" && len(all) > 1 { // a backup of one route without checkpoints may be restored to another route
+				all = slices.DeleteFunc(all, func(one routeBackup) bool { return !one.isOf(server.Route) })
 				if len(all) == 0 {
-					return "", config.InvalidValue("--route", c.Route, "is not in the backup")
+					return "", config.InvalidValue("--route", server.Route, "is not in the backup")
 				}
 			}
 			// A forward direction precedes its reverse direction, which may copy only the topics that the forward one
 			// has promoted.
 			slices.SortStableFunc(all, func(a, b routeBackup) int { return cmp.Compare(a.Name, b.Name) })
-			err = restoreRoutes(ctx, c, all, cmd.ErrOrStderr())
+			err = restoreRoutes(ctx, server, all, cmd.ErrOrStderr())
 			return fmt.Sprintf("%s: restored %s", args[0], summarizeBackup(all)), err
 		},
 	}.command()
@@ -208,7 +208,7 @@ func newRestore() (cmd *cobra.Command) {
 //
 // A backup cannot see that a run-time route has not been added again yet. The restore of the first route therefore stays
 // unfinished until all routes are restored, so that a backup in the meantime fails.
-func restoreRoutes(ctx context.Context, c *client.Client, all []routeBackup, stderr io.Writer) error {
+func restoreRoutes(ctx context.Context, server *client.Client, all []routeBackup, stderr io.Writer) error {
 	addsRoutes := slices.ContainsFunc(all[1:], func(b routeBackup) bool { return b.Definition != nil })
 	first := slices.IndexFunc(all, func(b routeBackup) bool { return b.Name != "" })
 	if addsRoutes && first >= 0 {
@@ -217,14 +217,14 @@ func restoreRoutes(ctx context.Context, c *client.Client, all []routeBackup, std
 
 	var errs []error
 	for i := range all {
-		errs = append(errs, restoreRoute(ctx, c, &all[i], stderr))
+		errs = append(errs, restoreRoute(ctx, server, &all[i], stderr))
 	}
 	if err := errors.Join(errs...); err != nil || !addsRoutes || first < 0 {
 		return err
 	}
 
 	nothing := routeBackup{Name: all[first].Name, text: fmt.Appendf(nil, `{"v":%d}`, state.Version)}
-	return restoreRoute(ctx, c, &nothing, stderr)
+	return restoreRoute(ctx, server, &nothing, stderr)
 }
 
 // leaderWait is how long a restore waits for the leader of a route that has just started.
@@ -232,22 +232,22 @@ const leaderWait = 20 * time.Second
 
 // restoreRoute restores one direction of a route. It first adds a missing run-time route or reverse direction, with the
 // checks of `causeway routes add`. It removes the topics that the leader has skipped from saved.Topics.
-func restoreRoute(ctx context.Context, c *client.Client, saved *routeBackup, stderr io.Writer) (err error) {
+func restoreRoute(ctx context.Context, server *client.Client, saved *routeBackup, stderr io.Writer) (err error) {
 	if saved.Incomplete != "" {
 		return errors.New("the backup is incomplete; restore the rest from another file with --route: " + saved.Incomplete)
 	}
-	own := saved.isOf(c.Route)
+	own := saved.isOf(server.Route)
 	if own { // the name alone may select the other direction
-		c = c.ForRoute(route.Direction(saved.Name))
+		server = server.ForRoute(route.Direction(saved.Name))
 	}
 	if spec := saved.Definition; own && spec != nil && spec.Name == saved.Name {
-		if err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &api.RouteInfo{}); client.IsNotFound(err) {
-			err = c.ForRoute("").Send(ctx, http.MethodPost, routesPath+"?restore=true", spec, nil)
+		if err = server.ForRoute("").Get(ctx, routePath(server.Route), nil, &api.RouteInfo{}); client.IsNotFound(err) {
+			err = server.ForRoute("").Send(ctx, http.MethodPost, routesPath+"?restore=true", spec, nil)
 		}
 	}
 	var result backup.Restored
 	for deadline := time.Now().Add(leaderWait); err == nil; {
-		err = c.Waiting(api.RestoreTimeout).Send(ctx, http.MethodPost, "/api/v1/restore", saved.text, &result)
+		err = server.Waiting(api.RestoreTimeout).Send(ctx, http.MethodPost, "/api/v1/restore", saved.text, &result)
 		if !hasStatus(err, http.StatusServiceUnavailable) || time.Now().After(deadline) || !backoff.Sleep(ctx, time.Second) {
 			break
 		}

@@ -89,14 +89,14 @@ func newZooKeeperSecure(stdout io.Writer) *cobra.Command {
 
 // secureZooKeeper implements `causeway zookeeper secure`.
 func secureZooKeeper(ctx context.Context, stdout io.Writer, out output, path, oldPasswordFile string) error {
-	f := config.Default()
-	if err := f.Load(path); err != nil {
+	file := config.Default()
+	if err := file.Load(path); err != nil {
 		return err
 	}
-	if !f.Coordination.OnZooKeeper() {
-		return config.InvalidValue("coordination.backend", f.Coordination.Backend, "stores nothing in ZooKeeper")
+	if !file.Coordination.OnZooKeeper() {
+		return config.InvalidValue("coordination.backend", file.Coordination.Backend, "stores nothing in ZooKeeper")
 	}
-	if err := errors.Join(f.ValidateCoordination(), f.ValidateOffsets()); err != nil {
+	if err := errors.Join(file.ValidateCoordination(), file.ValidateOffsets()); err != nil {
 		return err
 	}
 	oldPassword, err := yamlconf.SecretOr("", oldPasswordFile)
@@ -104,7 +104,7 @@ func secureZooKeeper(ctx context.Context, stdout io.Writer, out output, path, ol
 		name, cause := redact.SecretFile(oldPasswordFile, err)
 		return config.InvalidValue("--old-password-file", name, cause.Error())
 	}
-	return zookeeper.Secure(ctx, &f, oldPassword, func(tree zkconn.Tree, report zkconn.Report) {
+	return zookeeper.Secure(ctx, &file, oldPassword, func(tree zkconn.Tree, report zkconn.Report) {
 		// A failed write must not leave the other trees open.
 		_ = out.message(stdout, fmt.Sprintf("%s: changed the ACL of %d of %s",
 			tree.Path, report.Changed, human.Plural(report.Nodes, "node")))

@@ -214,9 +214,9 @@ func (m *migration) copyRoutes(ctx context.Context, pairs []pair) (skipped []pai
 }
 
 // copyRoute connects to the new store only when there is state to copy, because that creates the state topic.
-func (m *migration) copyRoute(ctx context.Context, p pair) error {
-	from := m.open[location(m.from, p.from.Target.Name)]
-	return from.asLeader(ctx, p.from, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
+func (m *migration) copyRoute(ctx context.Context, paired pair) error {
+	from := m.open[location(m.from, paired.from.Target.Name)]
+	return from.asLeader(ctx, paired.from, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
 		all, err := old.export(ctx, oldCluster, m.result.Routes > 0)
 		if err != nil {
 			return fmt.Errorf("%s: %w", from.location, err)
@@ -225,11 +225,11 @@ func (m *migration) copyRoute(ctx context.Context, p pair) error {
 		m.result.Settings += len(all.Settings)
 		m.result.Commands += len(all.Commands)
 
-		to, err := m.connect(ctx, m.to, p.to.Target.Name)
+		to, err := m.connect(ctx, m.to, paired.to.Target.Name)
 		if err != nil || to == from {
 			return err
 		}
-		return to.asLeader(ctx, p.to, func(ctx context.Context, next *side, c coordination.Cluster) error {
+		return to.asLeader(ctx, paired.to, func(ctx context.Context, next *side, c coordination.Cluster) error {
 			if err := next.add(ctx, c, all); err != nil {
 				return fmt.Errorf("%s: %w", to.location, err)
 			}
