@@ -129,12 +129,12 @@ func collectBundle(ctx context.Context, c *client.Client, cpuTime time.Duration)
 }
 
 // addRoutes adds the list of routes, and returns the names of the routes to collect.
-func (b *supportBundle) addRoutes(ctx context.Context, c *client.Client) (names []string) {
+func (b *supportBundle) addRoutes(ctx context.Context, apiClient *client.Client) (names []string) {
 	var list api.RouteList
 	// A failure is already recorded.
-	_ = json.Unmarshal(b.addJSON(ctx, c.ForRoute(""), "routes.json", "/api/v1/routes"), &list)
+	_ = json.Unmarshal(b.addJSON(ctx, apiClient.ForRoute(""), "routes.json", "/api/v1/routes"), &list)
 	for i := range list.Routes {
-		if r := &list.Routes[i]; c.Route == "" || c.Route == r.Name {
+		if r := &list.Routes[i]; apiClient.Route == "" || apiClient.Route == r.Name {
 			names = append(names, r.Label)
 			if r.Status.Route.Partial {
 				b.failures = append(b.failures, "route "+r.Label+": "+partialView)
@@ -142,9 +142,9 @@ func (b *supportBundle) addRoutes(ctx context.Context, c *client.Client) (names 
 		}
 	}
 	if len(names) == 0 {
-		return []string{c.Route}
+		return []string{apiClient.Route}
 	}
-	return append(names, unlistedDirections(&list, c.Route)...)
+	return append(names, unlistedDirections(&list, apiClient.Route)...)
 }
 
 func (b *supportBundle) addRoute(ctx context.Context, c *client.Client) {

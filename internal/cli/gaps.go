@@ -366,7 +366,7 @@ func eachLine(path string, do func(line []byte)) error {
 
 // copyGaps returns the number of written records, and the number of offsets that the clusters no longer have.
 func copyGaps(
-	ctx context.Context, c *client.Client, gaps []routed[cutover.Gap], to *json.Encoder,
+	ctx context.Context, apiClient *client.Client, gaps []routed[cutover.Gap], to *json.Encoder,
 ) (records, deleted int64, err error) {
 	write := func(page cutover.GapPage) error {
 		records += int64(len(page.Records))
@@ -381,7 +381,7 @@ func copyGaps(
 
 	for i := range gaps {
 		if g := &gaps[i].item; g.To >= 0 {
-			if err = c.ForRoute(gaps[i].route).GapRecords(ctx, *g, write); err != nil {
+			if err = apiClient.ForRoute(gaps[i].route).GapRecords(ctx, *g, write); err != nil {
 				return records, deleted, fmt.Errorf("partition %s on %s: %w", gapPartition(g), g.Cluster, err)
 			}
 		}

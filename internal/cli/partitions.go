@@ -65,22 +65,22 @@ func partitionsOf(ctx context.Context, c *client.Client, topic string) ([]status
 	return parts, err
 }
 
-func partitionRows(t *table, parts []routed[status.Partition]) {
-	t.optional = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "LOG-END", "RECORD-RATE", "SPILLED"}
-	t.row("ROUTE", "PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END",
+func partitionRows(out *table, parts []routed[status.Partition]) {
+	out.optional = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "LOG-END", "RECORD-RATE", "SPILLED"}
+	out.row("ROUTE", "PARTITION", "TARGET", "WORKER", out.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END",
 		"LAG", "RECOVERY-POINT",
 		"RECORD-RATE", "SPILLED", "PATH", "OFFSETS", "REASON")
 	for i := range parts {
 		p := &parts[i].item
 		target := route.Partition{Topic: p.TargetTopic, Partition: p.TargetPartition}
-		t.row(parts[i].route, p.Source().String(), target.String(), p.Worker, t.colorize(string(p.State)),
+		out.row(parts[i].route, p.Source().String(), target.String(), p.Worker, out.colorize(string(p.State)),
 			countText(p.Acked), countText(p.Committed),
 			countText(p.SourceEnd), countText(p.LagRecords), recoveryPointText(p.RecoveryPointSeconds),
 			rate(p.RecordsPerSecond),
 			human.Bytes(p.SpilledBytes), p.Path, p.Offsets, cmp.Or(p.Reason, p.LastError, p.OffsetsReason))
 	}
 	if !slices.ContainsFunc(parts, func(p routed[status.Partition]) bool { return p.item.Offsets != "" }) {
-		t.drop("OFFSETS") // no route preserves offsets
+		out.drop("OFFSETS") // no route preserves offsets
 	}
 }
 

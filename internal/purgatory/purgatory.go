@@ -219,22 +219,22 @@ func (p *Purgatory[K]) done(e *entry[K], o Outcome) {
 }
 
 // addLocked adds an operation to the watch lists of its keys and to the timer heap.
-func (p *Purgatory[K]) addLocked(e *entry[K], keys []K) {
-	e.waiting = true
-	if e.op.Limit > 0 {
-		e.due = time.Now().Add(e.op.Limit)
+func (p *Purgatory[K]) addLocked(waiting *entry[K], keys []K) {
+	waiting.waiting = true
+	if waiting.op.Limit > 0 {
+		waiting.due = time.Now().Add(waiting.op.Limit)
 	}
-	e.watches = make([]watch[K], len(keys))
+	waiting.watches = make([]watch[K], len(keys))
 	for i, key := range keys {
 		l := p.watchLists[key]
 		if l == nil {
 			l = &watchList[K]{key: key}
 			p.watchLists[key] = l
 		}
-		l.push(&e.watches[i], e)
+		l.push(&waiting.watches[i], waiting)
 	}
 
-	first := p.timers.push(e)
+	first := p.timers.push(waiting)
 	p.pending.Add(1)
 	if !p.running {
 		p.running = true

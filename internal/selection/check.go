@@ -191,22 +191,22 @@ func (c *checker) exclude(e Entry) {
 // wildcard reports a problem for a topic name such as a.b whose dot also matches another topic, such as a-b. The other
 // topic is not a problem if another entry of the list matches it too, or if the list does not decide whether it is
 // mirrored.
-func (c *checker) wildcard(e Entry, list []Entry, includes bool) {
-	name, isName := literal(e.Text)
-	if !isName || !strings.Contains(strings.TrimRight(strings.ReplaceAll(e.Text, `\.`, "_"), "."), ".") {
+func (c *checker) wildcard(entry Entry, list []Entry, includes bool) {
+	name, isName := literal(entry.Text)
+	if !isName || !strings.Contains(strings.TrimRight(strings.ReplaceAll(entry.Text, `\.`, "_"), "."), ".") {
 		return // a dot at the end is meant as a wildcard
 	}
-	for _, topic := range Matching(e.Text, c.Topics) {
+	for _, topic := range Matching(entry.Text, c.Topics) {
 		if topic == name || includes && c.SkipReason(topic) != "" {
 			continue
 		}
-		intended := func(text string) bool { return text != e.Text && len(Matching(text, []string{topic})) > 0 }
+		intended := func(text string) bool { return text != entry.Text && len(Matching(text, []string{topic})) > 0 }
 		matchedByOther := slices.ContainsFunc(list, func(other Entry) bool {
 			return slices.ContainsFunc(alternatives(other.Text), intended)
 		})
 		if !matchedByOther {
 			hint := "a dot matches any character; " + didYouMean(strings.ReplaceAll(name, ".", `\.`))
-			c.add(Problem{Entry: e, Reason: "also matches topic " + topic, Hint: hint}, nil)
+			c.add(Problem{Entry: entry, Reason: "also matches topic " + topic, Hint: hint}, nil)
 			return
 		}
 	}

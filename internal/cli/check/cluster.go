@@ -260,13 +260,13 @@ func (s *clusterInfo) recordVersions(conn *wire.Conn) {
 }
 
 // checkVersions checks that the brokers are recent enough for their role.
-func (s *clusterInfo) checkVersions(r *Report) {
+func (s *clusterInfo) checkVersions(report *Report) {
 	if len(s.versions) == 0 {
 		return
 	}
 	const fix = "upgrade the brokers"
 	if s.role == "source" && s.versions[kmsg.Fetch] < 0 {
-		r.add(result{
+		report.add(result{
 			Severity: Error,
 			Key:      "source Fetch version",
 			Value:    "unsupported",
@@ -275,9 +275,9 @@ func (s *clusterInfo) checkVersions(r *Report) {
 		})
 	}
 
-	s.checkTopicIDs(r)
+	s.checkTopicIDs(report)
 	if s.role == "target" && s.versions[kmsg.Produce] < 0 {
-		r.add(result{
+		report.add(result{
 			Severity: Error,
 			Key:      "target Produce version",
 			Value:    "unsupported",

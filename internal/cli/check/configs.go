@@ -115,22 +115,22 @@ func (p *checker) checkConflicts(pair *topicPair) {
 	target := topicconfig.Target{Partitions: partitions, Configs: pair.target.configs}
 	shared := p.writes[pair.Target]
 	target.Configs = shared.afterJoining(pair, sources, target)
-	for _, c := range p.file.Sync.Configs.SharedWith(shared.others).Conflicts(sources, target) {
+	for _, conflict := range p.file.Sync.Configs.SharedWith(shared.others).Conflicts(sources, target) {
 		level := Warning
 		hint := topicconfig.IntendedHint
 		switch {
-		case c.Effect == topicconfig.DeletesEarlier:
+		case conflict.Effect == topicconfig.DeletesEarlier:
 			level = Error
-		case c.Effect == topicconfig.RejectsAll && !p.file.AtLeastOnce():
+		case conflict.Effect == topicconfig.RejectsAll && !p.file.AtLeastOnce():
 			level = Error
 			hint = route.AtLeastOnceHint
 		}
 		p.add(result{
 			Severity: level,
-			Key:      "target " + c.Key,
-			Value:    c.Value,
-			Reason:   "the target topic " + c.Reason,
-			Fix:      "set it to " + c.Want + "; " + hint,
+			Key:      "target " + conflict.Key,
+			Value:    conflict.Value,
+			Reason:   "the target topic " + conflict.Reason,
+			Fix:      "set it to " + conflict.Want + "; " + hint,
 		}, pair.Target)
 	}
 }

@@ -29,8 +29,8 @@ type write struct {
 
 // readWriters finds out which other routes have written the target topics.
 func (p *checker) readWriters(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
-	r := p.file
-	registry := writers.NewRegistry(p.file.RouteName(), r.Source.Bootstrap, target.Groups, nil)
+	routeConfig := p.file
+	registry := writers.NewRegistry(p.file.RouteName(), routeConfig.Source.Bootstrap, target.Groups, nil)
 	published, err := registry.Read(ctx)
 	if err != nil {
 		p.add(result{
@@ -43,8 +43,8 @@ func (p *checker) readWriters(ctx context.Context, target *clusterInfo, pairs []
 		})
 	}
 
-	policy := r.Sync.Configs
-	policy.TwoWay = r.Loops == config.LoopsDrop
+	policy := routeConfig.Sync.Configs
+	policy.TwoWay = routeConfig.Loops == config.LoopsDrop
 	p.writes = map[string]*write{}
 	for _, t := range pairs {
 		if t != t.merged[0] {

@@ -134,22 +134,22 @@ func (p *checker) checkInventoryACLs(ctx context.Context, source, target *cluste
 		})
 	}
 
-	for _, c := range []*clusterInfo{source, target} {
-		operations := c.clusterOperations(ctx)
+	for _, side := range []*clusterInfo{source, target} {
+		operations := side.clusterOperations(ctx)
 		if operations.Denies(kmsg.ACLOperationDescribe) {
-			denied(c, cluster.ACLOnCluster("Describe"))
+			denied(side, cluster.ACLOnCluster("Describe"))
 		}
 		if operations.Denies(kmsg.ACLOperationDescribeConfigs) {
-			denied(c, cluster.ACLOnCluster("DescribeConfigs"))
+			denied(side, cluster.ACLOnCluster("DescribeConfigs"))
 		}
 
 		cannotFence := operations.Denies(kmsg.ACLOperationClusterAction) && operations.Denies(kmsg.ACLOperationAlter)
-		if c == target && !p.file.AtLeastOnce() && cannotFence {
+		if side == target && !p.file.AtLeastOnce() && cannotFence {
 			p.add(result{
 				Severity: Warning,
 				Key:      targetACLKey,
 				Value:    "no ClusterAction",
-				Reason: p.denial(c.role, cluster.ACLOnCluster("ClusterAction")) +
+				Reason: p.denial(side.role, cluster.ACLOnCluster("ClusterAction")) +
 					": records are mirrored, but a cutover cannot fence a frozen worker",
 				Fix: "grant this ACL, or add fence_unavailable to route.readiness.ignore",
 			})

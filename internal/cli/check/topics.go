@@ -341,21 +341,21 @@ func (s *clusterInfo) readConfigs(ctx context.Context, infos map[string]*topicIn
 }
 
 // checkSource checks that a source topic can be read.
-func (p *checker) checkSource(t *topicPair) {
-	f := &t.source
-	if f.err != nil {
+func (p *checker) checkSource(pair *topicPair) {
+	info := &pair.source
+	if info.err != nil {
 		p.add(result{
 			Severity: Error,
 			Key:      "source topic",
-			Value:    cause(f.err),
+			Value:    cause(info.err),
 			Reason:   "failed to describe the topic",
 			Fix:      "fix the error that the broker reports",
-		}, t.Source)
+		}, pair.Source)
 		return
 	}
 
-	p.checkLeaders("source", t.Source, f)
-	if f.operations == wire.UnknownOperations {
+	p.checkLeaders("source", pair.Source, info)
+	if info.operations == wire.UnknownOperations {
 		p.add(result{
 			Severity: Warning,
 			Key:      sourceACLKey,
@@ -363,14 +363,14 @@ func (p *checker) checkSource(t *topicPair) {
 			Reason:   "brokers before Kafka 2.3 do not report authorized operations",
 			Fix:      "compare the ACLs with docs/reference/acls.md manually",
 		})
-	} else if f.operations.Denies(kmsg.ACLOperationRead) {
+	} else if info.operations.Denies(kmsg.ACLOperationRead) {
 		p.add(result{
 			Severity: Error,
 			Key:      sourceACLKey,
 			Value:    "no Read",
 			Reason:   p.denial("source", onTopic("Read")),
 			Fix:      "grant Read on the topic",
-		}, t.Source)
+		}, pair.Source)
 	}
 }
 
@@ -431,8 +431,8 @@ func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, pair *to
 }
 
 // checkTargetACLs compares the authorized operations with the table in docs/reference/acls.md.
-func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
-	if f.operations == wire.UnknownOperations {
+func (p *checker) checkTargetACLs(info *topicInfo, topic string) {
+	if info.operations == wire.UnknownOperations {
 		p.add(result{
 			Severity: Warning,
 			Key:      targetACLKey,
@@ -442,7 +442,7 @@ func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 		})
 		return
 	}
-	if f.operations.Denies(kmsg.ACLOperationWrite) {
+	if info.operations.Denies(kmsg.ACLOperationWrite) {
 		p.add(result{
 			Severity: Error,
 			Key:      targetACLKey,
@@ -451,7 +451,7 @@ func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 			Fix:      "grant Write on the topic",
 		}, topic)
 	}
-	if f.operations.Denies(kmsg.ACLOperationRead) && !p.file.AtLeastOnce() {
+	if info.operations.Denies(kmsg.ACLOperationRead) && !p.file.AtLeastOnce() {
 		const reason = ": after a restart or a lost connection, " +
 			"the mirror cannot determine which records were written, and the partition halts"
 		p.add(result{
@@ -461,7 +461,7 @@ func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 			Reason:   p.denial("target", onTopic("Read")) + reason,
 			Fix:      "grant Read on the topic; " + route.AtLeastOnceHint,
 		}, topic)
-	} else if f.operations.Denies(kmsg.ACLOperationRead) && len(p.file.Sync.Groups.Include) > 0 {
+	} else if info.operations.Denies(kmsg.ACLOperationRead) && len(p.file.Sync.Groups.Include) > 0 {
 		const reason = ": the offsets of consumer groups cannot be committed"
 		p.add(result{
 			Severity: Error,
@@ -474,7 +474,7 @@ func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 }
 
 // checkCreation checks that the target would create a missing topic. It does not create the topic.
-func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *topicPair) {
+func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, pair *topicPair) {
 	const key = "route.topics.create (--create-topics)"
 	if !p.file.Topics.Create {
 		p.add(result{
@@ -483,14 +483,14 @@ func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *top
 			Value:    "false",
 			Reason:   "the topic does not exist on the target",
 			Fix:      "create the topic, or enable topic creation",
-		}, t.Target)
+		}, pair.Target)
 		return
 	}
-	if !p.validateCreation(ctx, target, t, result{Key: key, Value: "true"}) {
+	if !p.validateCreation(ctx, target, pair, result{Key: key, Value: "true"}) {
 		return
 	}
-	p.add(result{OK, key, "true", "the topic does not exist on the target yet and will be created", ""}, t.Target)
-	p.checkDefaults(target, t)
+	p.add(result{OK, key, "true", "the topic does not exist on the target yet and will be created", ""}, pair.Target)
+	p.checkDefaults(target, pair)
 }
 
 // checkDefaults checks a target topic that does not exist yet. It uses the configs that the topic would be created
@@ -593,30 +593,30 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, pair *to
 }
 
 // checkReplicas checks that the target topic can accept writes with acks=all, which the mirror uses.
-func (p *checker) checkReplicas(t *topicPair) {
+func (p *checker) checkReplicas(pair *topicPair) {
 	const key = "target min.insync.replicas"
-	want, ok := t.target.intConfig("min.insync.replicas")
+	want, ok := pair.target.intConfig("min.insync.replicas")
 	value := decimal(want)
 	switch {
-	case !ok || t.target.partitions == 0:
-	case want > int64(t.target.replicas):
+	case !ok || pair.target.partitions == 0:
+	case want > int64(pair.target.replicas):
 		p.add(result{
 			Severity: Error,
 			Key:      key,
 			Value:    value,
 			Reason: fmt.Sprintf("the topic has only %d replicas, so every produce request with acks=all would fail",
-				t.target.replicas),
+				pair.target.replicas),
 			Fix: "lower min.insync.replicas, or add replicas",
-		}, t.Target)
-	case want > int64(t.target.isr):
+		}, pair.Target)
+	case want > int64(pair.target.isr):
 		p.add(result{
 			Severity: Error,
 			Key:      key,
 			Value:    value,
 			Reason: fmt.Sprintf("a partition has only %d in-sync replicas, so produce requests to it would fail",
-				t.target.isr),
+				pair.target.isr),
 			Fix: "start the brokers that host the other replicas",
-		}, t.Target)
+		}, pair.Target)
 	}
 }
 

@@ -313,11 +313,17 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	if err != nil {
 		return nil, found, err
 	}
+
 	listed := map[*side]map[route.Partition]logOffsets{source: {}, target: {}}
-	for active, standby := range map[*side]*side{source: target, target: source} {
+	for _, reversed := range []bool{false, true} {
+		active := source
+		standby := target
+		if reversed {
+			active, standby = standby, active
+		}
 		names := map[*side][]string{}
 		for _, name := range slices.Sorted(maps.Keys(topics)) {
-			if v.promotionOf(name).Reversed == (active == target) {
+			if v.promotionOf(name).Reversed == reversed {
 				names[source] = append(names[source], name)
 				names[target] = append(names[target], topics[name].Target)
 			}
@@ -403,23 +409,23 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 }
 
 func (v *verification) pairs(
-	topic handler.Topic, n, m int32, sources, targets map[route.Partition]logOffsets,
+	topic handler.Topic, sourceCount, targetCount int32, sources, targets map[route.Partition]logOffsets,
 ) ([]pair, error) {
-	align, err := v.handler.Align(topic.Source, n, m)
+	align, err := v.handler.Align(topic.Source, sourceCount, targetCount)
 	// A partition that the mirror had not seen before a cutover exists only on the source. It is paired with an empty
 	// one.
 	if latest := v.promotionOf(topic.Source); err != nil && (latest.Reversed || latest.Offsets != nil) {
-		m = n
-		align, err = v.handler.Align(topic.Source, n, m)
+		targetCount = sourceCount
+		align, err = v.handler.Align(topic.Source, sourceCount, targetCount)
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	var all []pair
-	for p := range n {
+	for p := range sourceCount {
 		q, shared := align.Target(p)
-		if shared && n > m {
+		if shared && sourceCount > targetCount {
 			return nil, fmt.Errorf("cannot compare topic %s: several of its partitions are interleaved in one "+
 				"target partition", topic.Source)
 		}
@@ -518,10 +524,10 @@ func (v *verification) heldBack(ctx context.Context, source *side, topics []stri
 	if !v.committed || len(topics) == 0 {
 		return nil, nil
 	}
-	held, err := logscan.AwaitTransactions(ctx,
-		func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
-			return source.listEnds(ctx, stable, topics)
-		}, v.Timeout)
+	listEnds := func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
+		return source.listEnds(ctx, stable, topics)
+	}
+	held, err := logscan.AwaitTransactions(ctx, listEnds, v.Timeout)
 	for _, h := range held {
 		notCompared = append(notCompared, h.String())
 	}

@@ -342,9 +342,9 @@ func (v *validator) provider(s SASL) {
 }
 
 // assertion checks the settings of a client assertion by creating one.
-func (v *validator) assertion(s SASL) {
-	a := s.Assertion
-	v.exclusive(s.ClientSecret != "" || s.ClientSecretFile != "", "sasl.client_secret", "sasl.assertion")
+func (v *validator) assertion(login SASL) {
+	a := login.Assertion
+	v.exclusive(login.ClientSecret != "" || login.ClientSecretFile != "", "sasl.client_secret", "sasl.assertion")
 	v.exclusive(a.KeyPassword != "" && a.KeyPasswordFile != "", "sasl.assertion.key_password",
 		"sasl.assertion.key_password_file")
 	switch {
@@ -358,7 +358,7 @@ func (v *validator) assertion(s SASL) {
 		v.reject(true, "sasl.assertion.key_file", "", "is missing",
 			"set a private key, or a file that contains a signed assertion")
 	default:
-		_, err := s.assertion()
+		_, err := login.assertion()
 		if invalid, ok := errors.AsType[*ConfigError](err); ok {
 			v.errs = append(v.errs, invalid)
 		}

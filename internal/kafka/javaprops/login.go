@@ -12,48 +12,45 @@ import (
 
 // loginKeys maps the properties of Kerberos and of OAuth assertions (KIP-1139, KIP-1258) to the functions that apply
 // them.
-func loginKeys() map[string]func(r *reader, key, value string) {
+func (r *reader) loginKeys() map[string]setter {
 	const assertion = "sasl.oauthbearer.assertion."
-	return map[string]func(r *reader, key, value string){
-		"sasl.login.callback.handler.class":    (*reader).callbackHandler,
-		"sasl.client.callback.handler.class":   (*reader).callbackHandler,
-		"sasl.oauthbearer.jwt.retriever.class": (*reader).retriever,
+	return map[string]setter{
+		"sasl.login.callback.handler.class":    r.callbackHandler,
+		"sasl.client.callback.handler.class":   r.callbackHandler,
+		"sasl.oauthbearer.jwt.retriever.class": r.retriever,
 
-		assertion + "file":             func(r *reader, _, v string) { r.cfg.SASL.Assertion.File = v },
-		assertion + "private.key.file": func(r *reader, _, v string) { r.cfg.SASL.Assertion.KeyFile = v },
-		assertion + "private.key.passphrase": func(r *reader, k, _ string) {
-			r.cfg.SASL.Assertion.KeyPassword = r.secret(k)
-		},
-		assertion + "algorithm":     func(r *reader, _, v string) { r.cfg.SASL.Assertion.Algorithm = v },
-		assertion + "template.file": func(r *reader, _, v string) { r.cfg.SASL.Assertion.TemplateFile = v },
-		assertion + "claim.iss":     func(r *reader, _, v string) { r.cfg.SASL.Assertion.Issuer = v },
-		assertion + "claim.sub":     func(r *reader, _, v string) { r.cfg.SASL.Assertion.Subject = v },
-		assertion + "claim.aud":     func(r *reader, _, v string) { r.cfg.SASL.Assertion.Audience = v },
-		assertion + "claim.exp.seconds": func(r *reader, k, v string) {
-			r.cfg.SASL.Assertion.Lifetime = r.seconds(k, v)
-		},
-		assertion + "claim.nbf.seconds": func(r *reader, k, v string) {
-			r.cfg.SASL.Assertion.Backdate = r.seconds(k, v)
-		},
-		assertion + "claim.jti.include": (*reader).noEffect, // every assertion has an ID
+		assertion + "file":                   setText(&r.cfg.SASL.Assertion.File),
+		assertion + "private.key.file":       setText(&r.cfg.SASL.Assertion.KeyFile),
+		assertion + "private.key.passphrase": r.setSecret(&r.cfg.SASL.Assertion.KeyPassword),
+		assertion + "algorithm":              setText(&r.cfg.SASL.Assertion.Algorithm),
+		assertion + "template.file":          setText(&r.cfg.SASL.Assertion.TemplateFile),
+		assertion + "claim.iss":              setText(&r.cfg.SASL.Assertion.Issuer),
+		assertion + "claim.sub":              setText(&r.cfg.SASL.Assertion.Subject),
+		assertion + "claim.aud":              setText(&r.cfg.SASL.Assertion.Audience),
+		assertion + "claim.exp.seconds":      r.setSeconds(&r.cfg.SASL.Assertion.Lifetime),
+		assertion + "claim.nbf.seconds":      r.setSeconds(&r.cfg.SASL.Assertion.Backdate),
+		assertion + "claim.jti.include":      r.noEffect, // every assertion has an ID
 
-		"sasl.kerberos.service.name":               func(r *reader, _, v string) { r.serviceName = v },
-		"sasl.kerberos.kinit.cmd":                  (*reader).noEffect, // tickets always come from the keytab
-		"sasl.kerberos.min.time.before.relogin":    (*reader).noEffect,
-		"sasl.kerberos.ticket.renew.jitter":        (*reader).noEffect,
-		"sasl.kerberos.ticket.renew.window.factor": (*reader).noEffect,
+		"sasl.kerberos.service.name":               setText(&r.serviceName),
+		"sasl.kerberos.kinit.cmd":                  r.noEffect, // tickets always come from the keytab
+		"sasl.kerberos.min.time.before.relogin":    r.noEffect,
+		"sasl.kerberos.ticket.renew.jitter":        r.noEffect,
+		"sasl.kerberos.ticket.renew.window.factor": r.noEffect,
 	}
 }
 
 // noEffect accepts a key that only tunes Java's implementation.
 func (r *reader) noEffect(key, _ string) { r.cfg.Ignored = append(r.cfg.Ignored, key) }
 
-func (r *reader) seconds(key, value string) time.Duration {
-	seconds, err := strconv.ParseUint(value, 10, 31)
-	if err != nil {
-		r.addError(key, value, "is not a number of seconds", "example: 300")
+// setSeconds stores a number of seconds in a field.
+func (r *reader) setSeconds(field *time.Duration) setter {
+	return func(key, value string) {
+		seconds, err := strconv.ParseUint(value, 10, 31)
+		if err != nil {
+			r.addError(key, value, "is not a number of seconds", "example: 300")
+		}
+		*field = time.Duration(seconds) * time.Second
 	}
-	return time.Duration(seconds) * time.Second
 }
 
 // SimpleName returns the name of a Java class without its package. Packages differ between releases and shaded jars.

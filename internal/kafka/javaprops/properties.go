@@ -44,12 +44,12 @@ func ToConfig(name string, p map[string]string) (cluster.Config, error) {
 // Parse is like ToConfig, but does not validate the result. It reads no key store or other file.
 func Parse(name string, p map[string]string) (cluster.Config, []*cluster.ConfigError) {
 	r := &reader{cfg: cluster.Config{Name: name, KeyNames: javaNames()}, given: p}
-	keys := javaKeys()
+	keys := r.keys()
 	for _, key := range slices.Sorted(maps.Keys(p)) {
 		value := strings.TrimSpace(p[key])
 		switch read, known := keys[key]; {
 		case known:
-			read(r, key, value)
+			read(key, value)
 		case isSecurityKey(key):
 			r.rejectKey(key)
 		default:
@@ -106,51 +106,52 @@ func (r *reader) rejectKey(key string) {
 	r.addError(key, "", reason, hint)
 }
 
-// javaKeys maps each supported key to the function that applies it.
-func javaKeys() map[string]func(r *reader, key, value string) {
-	keys := map[string]func(r *reader, key, value string){
-		"bootstrap.servers": func(r *reader, _, v string) { r.cfg.Bootstrap = SplitList(v) },
-		"client.id":         func(r *reader, _, v string) { r.cfg.ClientID = v },
-		"client.rack":       func(r *reader, _, v string) { r.cfg.ClientRack = v },
-		"security.protocol": (*reader).protocol,
+// keys maps each supported key to the function that applies it.
+func (r *reader) keys() map[string]setter {
+	keys := map[string]setter{
+		"bootstrap.servers": func(_, v string) { r.cfg.Bootstrap = SplitList(v) },
+		"client.id":         setText(&r.cfg.ClientID),
+		"client.rack":       setText(&r.cfg.ClientRack),
+		"security.protocol": r.protocol,
 
-		"ssl.truststore.location": func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Location = v },
-		"ssl.truststore.password": func(r *reader, k, _ string) {
-			r.cfg.TLS.TrustStore.Password = r.secret(k)
-		},
-		"ssl.truststore.type":         func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Type = v },
-		"ssl.truststore.certificates": func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Certificates = v },
-		"ssl.keystore.location":       func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Location = v },
-		"ssl.keystore.password": func(r *reader, k, _ string) {
-			r.cfg.TLS.KeyStore.Password = r.secret(k)
-		},
-		"ssl.keystore.type": func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Type = v },
-		"ssl.keystore.key": func(r *reader, _, v string) {
-			r.cfg.TLS.KeyStore.Key = cluster.Secret(v)
-		},
-		"ssl.keystore.certificate.chain":        func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Certificates = v },
-		"ssl.key.password":                      func(r *reader, k, _ string) { r.cfg.TLS.KeyPassword = r.secret(k) },
-		"ssl.endpoint.identification.algorithm": (*reader).endpointIdentification,
-		"ssl.enabled.protocols":                 (*reader).enabledProtocols,
-		"ssl.protocol":                          (*reader).sslProtocol,
+		"ssl.truststore.location":               setText(&r.cfg.TLS.TrustStore.Location),
+		"ssl.truststore.password":               r.setSecret(&r.cfg.TLS.TrustStore.Password),
+		"ssl.truststore.type":                   setText(&r.cfg.TLS.TrustStore.Type),
+		"ssl.truststore.certificates":           setText(&r.cfg.TLS.TrustStore.Certificates),
+		"ssl.keystore.location":                 setText(&r.cfg.TLS.KeyStore.Location),
+		"ssl.keystore.password":                 r.setSecret(&r.cfg.TLS.KeyStore.Password),
+		"ssl.keystore.type":                     setText(&r.cfg.TLS.KeyStore.Type),
+		"ssl.keystore.key":                      func(_, v string) { r.cfg.TLS.KeyStore.Key = cluster.Secret(v) },
+		"ssl.keystore.certificate.chain":        setText(&r.cfg.TLS.KeyStore.Certificates),
+		"ssl.key.password":                      r.setSecret(&r.cfg.TLS.KeyPassword),
+		"ssl.endpoint.identification.algorithm": r.endpointIdentification,
+		"ssl.enabled.protocols":                 r.enabledProtocols,
+		"ssl.protocol":                          r.sslProtocol,
 
-		"sasl.mechanism": func(r *reader, _, v string) {
-			r.cfg.SASL.Mechanism = strings.ToUpper(v)
-		},
-		"sasl.jaas.config":                              (*reader).jaas,
-		"sasl.oauthbearer.token.endpoint.url":           (*reader).endpoint,
-		"sasl.oauthbearer.scope":                        func(r *reader, _, v string) { r.cfg.SASL.Scope = v },
-		"sasl.oauthbearer.client.credentials.client.id": func(r *reader, _, v string) { r.cfg.SASL.ClientID = v },
-		"sasl.oauthbearer.client.credentials.client.secret": func(r *reader, k, _ string) {
-			r.cfg.SASL.ClientSecret = r.secret(k)
-		},
+		"sasl.mechanism":   func(_, v string) { r.cfg.SASL.Mechanism = strings.ToUpper(v) },
+		"sasl.jaas.config": r.jaas,
+
+		"sasl.oauthbearer.token.endpoint.url":               r.endpoint,
+		"sasl.oauthbearer.scope":                            setText(&r.cfg.SASL.Scope),
+		"sasl.oauthbearer.client.credentials.client.id":     setText(&r.cfg.SASL.ClientID),
+		"sasl.oauthbearer.client.credentials.client.secret": r.setSecret(&r.cfg.SASL.ClientSecret),
 	}
-	maps.Copy(keys, loginKeys())
+	maps.Copy(keys, r.loginKeys())
 	return keys
 }
 
-// secret returns the untrimmed value, because a password may end with a space.
-func (r *reader) secret(key string) cluster.Secret { return cluster.Secret(r.given[key]) }
+// setter applies one property. The value is trimmed.
+type setter func(key, value string)
+
+// setText stores the value in a field.
+func setText(field *string) setter {
+	return func(_, value string) { *field = value }
+}
+
+// setSecret stores the untrimmed value in a field, because a password may end with a space.
+func (r *reader) setSecret(field *cluster.Secret) setter {
+	return func(key, _ string) { *field = cluster.Secret(r.given[key]) }
+}
 
 // SplitList splits a comma-separated list, trims the items and drops empty ones.
 func SplitList(value string) []string {
@@ -318,7 +319,7 @@ func (r *reader) applyLogin() {
 
 // ignore adds the supported keys with the given prefix to Config.Ignored. Unsupported keys were already rejected.
 func (r *reader) ignore(prefix string) {
-	known := javaKeys()
+	known := r.keys()
 	for key := range r.given {
 		if _, ok := known[key]; ok && strings.HasPrefix(key, prefix) {
 			r.cfg.Ignored = append(r.cfg.Ignored, key)

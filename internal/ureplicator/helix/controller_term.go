@@ -31,15 +31,15 @@ type Leadership struct {
 	snap *snapshot // guarded by mu; modified only by the goroutine that executes Leadership.run
 }
 
-func newTerm(c *Controller, s *Session, guard Guard) *Leadership {
+func newTerm(controller *Controller, s *Session, guard Guard) *Leadership {
 	term := &Leadership{
-		c:       c,
-		log:     c.deps.Log,
-		admin:   NewAdmin(s, c.cfg.Cluster).Guarded(guard),
+		c:       controller,
+		log:     controller.deps.Log,
+		admin:   NewAdmin(s, controller.cfg.Cluster).Guarded(guard),
 		guard:   guard,
 		session: s,
 		changed: make(chan struct{}, 1),
-		watcher: newWatcher(s, c.deps.Log),
+		watcher: newWatcher(s, controller.deps.Log),
 		snap:    newSnapshot(),
 	}
 
@@ -47,8 +47,8 @@ func newTerm(c *Controller, s *Session, guard Guard) *Leadership {
 	term.watcher.awaited = func(p znodeRef) bool {
 		return p.path == term.cluster().pause() || p.path == term.cluster().maintenance()
 	}
-	term.watcher.malformed = c.metrics.malformed.Inc
-	term.watcher.reads = func(n int) { c.metrics.reads.Add(float64(n)) }
+	term.watcher.malformed = controller.metrics.malformed.Inc
+	term.watcher.reads = func(n int) { controller.metrics.reads.Add(float64(n)) }
 	term.dispatch = dispatcher{t: term, deferred: map[string]map[string]bool{}, stale: map[string]time.Time{}}
 	term.views = viewWriter{t: term, written: map[string]*Record{}, due: map[string]struct{}{}}
 	return term
@@ -426,22 +426,22 @@ func (t *Leadership) applyCurrentState(r readResult, instance, session, resource
 	return nil
 }
 
-func (t *Leadership) applyMessage(r readResult, instance, id string) []znodeRef {
+func (t *Leadership) applyMessage(result readResult, instance, id string) []znodeRef {
 	if t.snap.live[instance] == nil {
 		return nil
 	}
 	switch {
-	case r.dir:
+	case result.dir:
 		var left []znodeRef
-		refs := t.children(r, func(id string) { left = append(left, t.messageDeleted(instance, id)...) })
+		refs := t.children(result, func(id string) { left = append(left, t.messageDeleted(instance, id)...) })
 		return append(refs, distinct(left)...)
-	case !r.exists:
+	case !result.exists:
 		return t.messageDeleted(instance, id)
 	}
 
 	var m *Message
-	if r.record != nil {
-		m = parseMessage(id, r.record)
+	if result.record != nil {
+		m = parseMessage(id, result.record)
 		namesPartitions := checkName("resource", m.Resource) == nil && len(m.Partitions) > 0
 		if m.Type != msgTransition || m.Target != instance || !namesPartitions {
 			m = nil

@@ -91,24 +91,24 @@ func (t Tree) Secure(ctx context.Context, oldPassword string) (Report, error) {
 	if t.Security.Digest == nil {
 		return Report{}, fmt.Errorf("%s is not set", t.Security.authKey())
 	}
-	w, err := t.newWalker(ctx)
+	walk, err := t.newWalker(ctx)
 	if err != nil {
 		return Report{}, err
 	}
-	defer w.session.Close()
+	defer walk.session.Close()
 
-	w.update = true
+	walk.update = true
 	if oldPassword != "" {
 		old := NewDigest(t.Security.Digest.username, oldPassword).credentials()
-		err = w.session.do(ctx, "authenticate for", t.Path, true, func() error {
-			return w.session.conn.AddAuth(schemeDigest, old)
+		err = walk.session.do(ctx, "authenticate for", t.Path, true, func() error {
+			return walk.session.conn.AddAuth(schemeDigest, old)
 		})
 		if err != nil {
-			return w.report, err
+			return walk.report, err
 		}
 	}
-	err = w.walk(ctx, AllNodes)
-	return w.report, err
+	err = walk.walk(ctx, AllNodes)
+	return walk.report, err
 }
 
 // walker holds the state of one traversal of a tree of znodes.
