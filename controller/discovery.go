@@ -262,7 +262,7 @@ func (d *Discoverer) newReport(
 		if before.missing[name] {
 			continue
 		}
-		// The topic is missing from the list because of an ACL, so do not treat it as deleted. checkSelection reports
+		// The topic is missing from the list because of an ACL, so do not treat it as deleted. Selection.check reports
 		// the missing permission.
 		if hidden, _ := d.source.HiddenTopics(ctx, name); hidden[name] == nil {
 			d.events.Emit(events.Event{

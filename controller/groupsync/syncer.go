@@ -134,15 +134,15 @@ type Syncer struct {
 	status  atomic.Pointer[Status] // nil while Run is not running
 
 	turn chan struct{} // a lock that allows one round at a time; it guards term
-	term *term         // nil while Run is not running
+	term *syncState    // nil while Run is not running
 
 	mu        sync.Mutex              // guards the fields below
 	urgent    int                     // the number of calls with Request.WithoutSource
 	interrupt context.CancelCauseFunc // ends the requests of the latest round to the source; nil before the first round
 }
 
-// term is what the syncer remembers during one term of leadership.
-type term struct {
+// syncState is what the syncer remembers during one term of leadership.
+type syncState struct {
 	atEnd   func(do func()) (stop func() bool) // calls do when the term ends
 	groups  map[string]*memory
 	listed  time.Time // when the source groups were last listed completely
@@ -202,11 +202,11 @@ func (s *Syncer) Run(ctx context.Context) {
 // retry, a route that has just started would not be ready for a whole interval.
 const firstRetry = 200 * time.Millisecond
 
-func (s *Syncer) begin(ctx context.Context) *term {
+func (s *Syncer) begin(ctx context.Context) *syncState {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
 	now := time.Now()
-	s.term = &term{
+	s.term = &syncState{
 		groups:       map[string]*memory{},
 		listed:       now,
 		listing:      reported{},

@@ -150,8 +150,8 @@ func (r *reader) readConnectClusters(ctx context.Context, workers []string) {
 			connect.unmirrored = append(connect.unmirrored, topic)
 		}
 	}
-	// It is unknown whether the cluster concerns the route.
 	if len(connect.unmirrored) == len(used) && slices.Contains(connect.notFound, statusRole) {
+		// It is unknown whether the cluster concerns the route.
 		used = namesOf(r.topics, sourceName)
 		connect.unmirrored = nil
 	}

@@ -219,8 +219,8 @@ func (f *facts) deniedOnTarget(source admin.BindingIndex, isClient func(string) 
 	for _, deny := range denies {
 		switch {
 		case deny.Resource == kmsg.ACLResourceTypeTopic, source.Covers(deny):
-		// It is unknown which of these resources are in use.
 		case f.source.noAuthorizer && deny.Resource != kmsg.ACLResourceTypeGroup:
+			// It is unknown which of these resources are in use.
 			check(deny, deny, allowAll(deny.Resource), isClient)
 		default:
 			check(deny, deny, f.source.acls, isClient)

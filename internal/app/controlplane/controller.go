@@ -231,7 +231,8 @@ func (c *Controller) newController() (*controller.Controller, error) {
 		inputs.Backup.FailedBack = effects.failedBack
 		inputs.LineagePromoted = c.lineage.Promoted
 		inputs.Backup.CopiedTopics = c.lineage.Copied
-		if !c.file.Coordination.OnZooKeeper() { // ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it
+		// ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it.
+		if !c.file.Coordination.OnZooKeeper() {
 			inputs.Backup.Store = &backup.Store{
 				Checkpoints:      deps.Store,
 				Source:           deps.Source.Unbound,
