@@ -119,7 +119,7 @@ func (rs *Routes) reload(next *config.File) error {
 			return withName(spec.Name, err)
 		}
 		mapping, err := process.readMapping(f)
-		// Any other route starts with the new file.
+		// A route that is not running starts with the new file.
 		if s := rs.slots[spec.Name]; err == nil && s != nil && s.route != nil && !s.retired {
 			err = s.route.checkReload(f, mapping)
 			changes = append(changes, func() { s.route.reconfigure(f, mapping) })
@@ -184,7 +184,7 @@ func (r *Route) checkReload(next *config.Route, mapping *handler.Handler) error 
 	disagreement := agreement.Disagreement(r.file.Load(), r.handler, published)
 	for _, topic := range topics {
 		key := r.handler.ChangedKey(mapping, topic)
-		// Otherwise it waits for a reload.
+		// A topic whose current mapping disagrees with the leader is waiting for a reload.
 		if current, _ := r.handler.Topic(topic); key != "" && len(disagreement(current)) == 0 {
 			return &restartError{keys: []string{"route.topics." + key}, topic: topic}
 		}

@@ -246,23 +246,23 @@ func (l *location) open(ctx context.Context, acceptNew bool) (*connection, error
 
 // monitor watches an open location until ctx ends or the store fails. If the cluster is replaced, it closes the location,
 // which is then like that of a cluster without state.
-func (l *location) monitor(ctx context.Context, c *connection) error {
-	node := start(ctx, c.node.Monitor, func() {})
+func (l *location) monitor(ctx context.Context, conn *connection) error {
+	node := start(ctx, conn.node.Monitor, func() {})
 	for {
 		select {
-		case <-c.routes.Changed():
+		case <-conn.routes.Changed():
 			backoff.Wake(l.changed)
-		case <-c.replaced:
+		case <-conn.replaced:
 			l.log.Error("the cluster that held the state was replaced; stopping the routes that write to it",
-				"error", c.store.Problem())
+				"error", conn.store.Problem())
 			l.mu.Lock()
 			l.replaced = true
 			l.current.Store(nil)
 			l.mu.Unlock()
-			close(c.lost)
+			close(conn.lost)
 			backoff.Wake(l.changed)
 			stopErr := node.stop()
-			closeErr := c.close() // also after a failure
+			closeErr := conn.close() // also after a failure
 			return errors.Join(stopErr, closeErr)
 		case <-node.done:
 			return node.stop()
