@@ -137,7 +137,6 @@ func (g *guard) lowestRole(needed access) Role {
 // allows reports whether the request may proceed, and records its caller. If it returns false, it has written the error
 // response.
 func (g *guard) allows(ex *exchange) bool {
-	w := ex.response
 	r := ex.request
 	caller, err := g.identify(r)
 	ex.caller = caller
@@ -151,9 +150,9 @@ func (g *guard) allows(ex *exchange) bool {
 
 	switch {
 	case g.origins.Check(r) != nil: // prevents cross-site request forgery
-		writeError(w, http.StatusForbidden, "cross_origin", "cross-origin write requests are not allowed")
+		writeError(ex.response, http.StatusForbidden, "cross_origin", "cross-origin write requests are not allowed")
 	case write && g.cfg.ReadOnly && !ex.op.ignoresReadOnly:
-		writeError(w, http.StatusForbidden, "read_only", "the API is read-only because server.read_only is set")
+		writeError(ex.response, http.StatusForbidden, "read_only", "the API is read-only because server.read_only is set")
 	case required == noRole, caller.Role == required, caller.Role == Operator:
 		if caller.Role == noRole || len(g.tokens) == 0 { // other credentials must not be forwarded to the leader
 			r.Header.Del("Authorization")
@@ -162,12 +161,12 @@ func (g *guard) allows(ex *exchange) bool {
 		return true
 	case err != nil:
 		g.log.Error("request rejected: a token file is invalid", "error", err)
-		writeError(w, http.StatusServiceUnavailable, "unavailable",
+		writeError(ex.response, http.StatusServiceUnavailable, "unavailable",
 			"a token file of the server is invalid; see the server log for details")
 	case caller.Role == noRole:
-		rejectUnauthenticated(w, r)
+		rejectUnauthenticated(ex.response, r)
 	default:
-		writeError(w, http.StatusForbidden, "forbidden",
+		writeError(ex.response, http.StatusForbidden, "forbidden",
 			fmt.Sprintf("token %q has the role %s, but this request needs the role %s", caller.Name, caller.Role, required))
 	}
 	return false

@@ -162,12 +162,13 @@ func (g routeGauges) verdict(r *status.Route) {
 		"1 if everything was checked recently, and no condition is a warning or an error.")(oneIf(r.Healthy))
 	g.of("causeway_route_paused", "1 while an operator has paused the route.")(oneIf(r.Paused))
 	if r.Failover != "" {
-		g.of("causeway_route_failover_ready",
-			"1 if the failover readiness is ready, without limits. Absent if the route has ended.")(oneIf(r.Failover == status.Ready))
+		ready := g.of("causeway_route_failover_ready",
+			"1 if the failover readiness is ready, without limits. Absent if the route has ended.")
+		ready(oneIf(r.Failover == status.Ready))
 	}
 }
 
-func (g routeGauges) partitions(r *status.Route, parts []status.Partition) {
+func (g routeGauges) partitions(verdict *status.Route, parts []status.Partition) {
 	age := g.of("causeway_recovery_point_seconds",
 		"Age of the oldest source record that is not yet on the target, or 0 if there is none. Absent if it is unknown.",
 		"topic", "partition")
@@ -186,9 +187,9 @@ func (g routeGauges) partitions(r *status.Route, parts []status.Partition) {
 		}
 	}
 	// The partitions of the other processes are in no series, so a series without a topic stands for them.
-	if r.Partial && r.RecoveryPointSeconds >= 0 {
-		age(r.RecoveryPointSeconds, "", "")
-	} else if r.Partial && !r.Promoted {
+	if verdict.Partial && verdict.RecoveryPointSeconds >= 0 {
+		age(verdict.RecoveryPointSeconds, "", "")
+	} else if verdict.Partial && !verdict.Promoted {
 		unknown = max(unknown, 1)
 	}
 	g.of("causeway_recovery_point_unknown_partitions", "Partitions whose recovery point is unknown.")(float64(unknown))

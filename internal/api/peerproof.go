@@ -50,7 +50,9 @@ type derivedKey struct {
 // Verify checks that the process at the given URL knows the API token and advertises exactly this scheme and host. The
 // error wraps ErrUnverified if the process responds without a valid proof. It also wraps ErrUnverified if TLS is
 // required and the URL is not https. Any other error means that the process is unreachable.
-func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *url.URL, token string, requireTLS bool) error {
+func (v *PeerVerifier) Verify(
+	ctx context.Context, via http.RoundTripper, peer *url.URL, token string, requireTLS bool,
+) error {
 	address := originOf(peer)
 	if requireTLS && peer.Scheme != "https" {
 		return fmt.Errorf("%w %s: a token received over TLS is not forwarded over plain HTTP", ErrUnverified, address)
@@ -69,7 +71,8 @@ func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *
 	_, _ = io.CopyN(io.Discard, resp.Body, maxHealthBody)
 	_ = resp.Body.Close()
 	if !constantTimeEqual(resp.Header.Get(proofHeader), v.mac(token, proofHeader, address, nonce)) {
-		return fmt.Errorf("%w %s: the process at that address did not prove that it has the same API token", ErrUnverified, address)
+		return fmt.Errorf("%w %s: the process at that address did not prove that it has the same API token",
+			ErrUnverified, address)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ const DeploymentHeader = "Causeway-Deployment"
 type Readiness struct {
 	Ready    bool              `json:"ready"`
 	Reason   string            `json:"reason"`
-	Halted   []string          `json:"halted"`                     // at most status.MaxSubjects halted partitions for each cause
+	Halted   []string          `json:"halted"`                     // at most status.MaxSubjects for each cause
 	AtRisk   []string          `json:"at_risk,omitempty"`          // the same for degraded partitions
 	NotReady map[string]string `json:"not_ready_routes,omitempty"` // the reason of each route that is not healthy
 }

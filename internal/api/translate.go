@@ -49,26 +49,26 @@ type translateInput struct {
 	page      page
 }
 
-func parseTranslateInput(p *parser) translateInput {
-	group := p.text("group")
-	topic := topicInQuery(p)
-	partition := p.number("partition", 0)
-	offset := p.number("offset", -1)
+func parseTranslateInput(params *parser) translateInput {
+	group := params.text("group")
+	topic := topicInQuery(params)
+	partition := params.number("partition", 0)
+	offset := params.number("offset", -1)
 
 	switch {
-	case p.failed():
+	case params.failed():
 	case partition > math.MaxInt32:
-		p.failf("query parameter partition: %d: must be at most %d", partition, math.MaxInt32)
+		params.failf("query parameter partition: %d: must be at most %d", partition, math.MaxInt32)
 	case group == "" && (topic == "" || offset < 0):
-		p.failf(`set either the query parameter "group", or both "topic" and "offset"`)
-	case group != "" && (topic != "" || offset >= 0 || p.query.Has("partition")):
-		p.failf(`query parameter "group" cannot be combined with "topic", "partition" or "offset"`)
+		params.failf(`set either the query parameter "group", or both "topic" and "offset"`)
+	case group != "" && (topic != "" || offset >= 0 || params.query.Has("partition")):
+		params.failf(`query parameter "group" cannot be combined with "topic", "partition" or "offset"`)
 	}
 	return translateInput{
 		group:     group,
 		partition: route.Partition{Topic: topic, Partition: int32(partition)},
 		offset:    route.Offset(offset),
-		page:      translationLister().parsePage(p),
+		page:      translationLister().parsePage(params),
 	}
 }
 

@@ -173,7 +173,8 @@ func (c *Client) ExplainRole(ctx context.Context, err error) error {
 // been discovered yet, or a long poll timed out.
 func Retriable(err error) bool {
 	if e, ok := errors.AsType[*Error](err); ok {
-		return e.Status == http.StatusNotFound || e.Status == http.StatusServiceUnavailable || e.Status == http.StatusRequestTimeout
+		return e.Status == http.StatusNotFound || e.Status == http.StatusServiceUnavailable ||
+			e.Status == http.StatusRequestTimeout
 	}
 	_, network := errors.AsType[interface {
 		error
@@ -252,7 +253,8 @@ func (c *Client) GapRecords(ctx context.Context, g cutover.Gap, each func(cutove
 
 const gatewaysPath = "/api/v1/gateways"
 
-// ReportGateway sends the report of a gateway. The response takes up to clientswitch.PollTimeout if there is no new directive.
+// ReportGateway sends the report of a gateway. The response takes up to clientswitch.PollTimeout if there is no
+// new directive.
 func (c *Client) ReportGateway(ctx context.Context, report *clientswitch.Report) (*clientswitch.Directive, error) {
 	directive := new(clientswitch.Directive)
 	if err := c.Send(ctx, http.MethodPost, "/api/v1/gateway-reports", report, directive); err != nil {

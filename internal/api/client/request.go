@@ -70,8 +70,8 @@ func IsNotFound(err error) bool {
 	return ok && failed.Status == http.StatusNotFound
 }
 
-// do sends a request and decodes the response into v, unless v is nil.
-func (c *Client) do(ctx context.Context, req request, v any) error {
+// do sends a request and decodes the response, unless into is nil.
+func (c *Client) do(ctx context.Context, req request, into any) error {
 	token, err := c.cfg.Token()
 	if err != nil {
 		return err
@@ -99,14 +99,14 @@ func (c *Client) do(ctx context.Context, req request, v any) error {
 		return transportError("the mirror at --api "+redact.URL(c.cfg.URL), err)
 	case got.status/100 != 2:
 		return got.asError(target, token)
-	case v == nil:
+	case into == nil:
 		return nil
 	}
-	if raw, ok := v.(*[]byte); ok {
+	if raw, ok := into.(*[]byte); ok {
 		*raw = got.body
 		return nil
 	}
-	if err = json.Unmarshal(got.body, v); err != nil {
+	if err = json.Unmarshal(got.body, into); err != nil {
 		return fmt.Errorf("failed to decode the response from %s: %w", req.path, err)
 	}
 	return nil
@@ -142,17 +142,25 @@ func (c *Client) exchange(ctx context.Context, req request, target *url.URL, tok
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	c.log.Debug("request", "method", req.method, "url", withoutUserinfo(target))
-	resp, err := c.http.Do(r)
-	var body []byte
-	if err == nil {
-		body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
-		err = errors.Join(err, resp.Body.Close())
-	}
+	got, err := c.roundTrip(r)
 	switch {
 	case err != nil && ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded):
 		return response{}, fmt.Errorf("no response within %s: %w", limit, unwrapURL(err))
 	case err != nil:
 		return response{}, unwrapURL(err)
+	}
+	return got, nil
+}
+
+func (c *Client) roundTrip(r *http.Request) (response, error) {
+	resp, err := c.http.Do(r)
+	if err != nil {
+		return response{}, err
+	}
+	body, readErr := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	closeErr := resp.Body.Close() // also after a failed read
+	if err := errors.Join(readErr, closeErr); err != nil {
+		return response{}, err
 	}
 	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
 	return response{status: resp.StatusCode, mediaType: kind, body: body}, nil

@@ -30,7 +30,12 @@ const minLagAge = 30 * time.Second
 
 // ConfigOf returns the settings for the configuration of one route.
 func ConfigOf(f *config.Route) Config {
-	cfg := Config{Cluster: f.Coordination.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
+	cfg := Config{
+		Cluster:        f.Coordination.ClusterName(),
+		WorkerCapacity: workerCapacity,
+		DedicatedRatio: dedicatedRatio,
+		UseSource:      true,
+	}
 	if t := f.Compat.Tuning; t != nil {
 		cfg.WorkerCapacity = t.WorkerCapacity
 		cfg.DedicatedRatio = t.DedicatedRatio

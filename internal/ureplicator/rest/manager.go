@@ -264,11 +264,13 @@ func (m *Manager) postAdmin(w http.ResponseWriter, req request) {
 	on := strings.HasPrefix(opt, "enable_")
 	switch opt {
 	case "enable_autoscaling", "disable_autoscaling":
-		if _, err := m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) { s.AutoScaling = on }); !failedAdmin(w, req, err) {
+		_, err := m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) { s.AutoScaling = on })
+		if !failedAdmin(w, req, err) {
 			writeJSON(w, map[string]any{"opt": opt, optScaling: on})
 		}
 	case "enable_autobalancing", "disable_autobalancing":
-		if _, err := m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) { s.AutoBalancing = on }); !failedAdmin(w, req, err) {
+		_, err := m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) { s.AutoBalancing = on })
+		if !failedAdmin(w, req, err) {
 			writeJSON(w, map[string]any{"opt": opt, optBalancing: on})
 		}
 	case "manual_rebalance", "force_rebalance":
@@ -300,7 +302,7 @@ func (m *Manager) rebalance(req request, force bool) error {
 		return err
 	}
 	terms, err := m.terms(req.Context())
-	for term := range maps.Values(terms) {
+	for term := range maps.Values(terms) { // a failure in one route must not stop the others
 		_, failure := term.Rebalancer.Rebalance(req.Context())
 		err = errors.Join(err, failure)
 	}
@@ -316,9 +318,10 @@ func (m *Manager) setBalancing(w http.ResponseWriter, req request) {
 	}
 	on := strings.EqualFold(query.Get("enabled"), "true")
 	terms, err := m.terms(req.Context())
-	if err == nil {
-		_, err = m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) { s.AutoScaling = on })
+	if failedAdmin(w, req, err) {
+		return
 	}
+	_, err = m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) { s.AutoScaling = on })
 	if failedAdmin(w, req, err) {
 		return
 	}

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -60,7 +61,8 @@ func (m *Manager) describeTopic(w http.ResponseWriter, terms map[Pipeline]*contr
 	workers := map[string][]string{}
 	for p, term := range terms {
 		if topic, view, err := term.Topics.Topic(name); err == nil {
-			views[p.route()], workers[p.route()] = topicView(name, topic.Assigned, view), liveWorkers(term)
+			views[p.route()] = topicView(name, topic.Assigned, view)
+			workers[p.route()] = liveWorkers(term)
 		}
 	}
 	if len(views) == 0 {
@@ -127,7 +129,8 @@ func (m *Manager) postTopic(w http.ResponseWriter, req request) {
 	case errors.Is(err, route.ErrExists):
 		writeMessagef(w, http.StatusOK, "Failed to add new topic: %s, it is already existed!", subject)
 	case errors.As(err, &absent) && absent.Denied == nil: // a missing ACL is reported as an exception, with its reason
-		writeMessagef(w, http.StatusNotFound, "Failed to whitelist new topic: %s, it's not existed in source Kafka cluster!", topic)
+		writeMessagef(w, http.StatusNotFound,
+			"Failed to whitelist new topic: %s, it's not existed in source Kafka cluster!", topic)
 	default:
 		writeManagerFailure(w, err, http.StatusInternalServerError, "Failed add new topic: "+subject)
 	}
@@ -176,7 +179,7 @@ func (m *Manager) expand(req request, name, count string) error {
 
 func (m *Manager) deleteTopic(w http.ResponseWriter, req request) {
 	topic := req.arg(0)
-	p := req.pipeline()
+	pipeline := req.pipeline()
 	if topic == "" {
 		writeException(w, req, errNoTopic)
 		return
@@ -185,19 +188,25 @@ func (m *Manager) deleteTopic(w http.ResponseWriter, req request) {
 		m.deletePipeline(w, req, topic)
 		return
 	}
-	term, err := m.federation.Term(req.Context(), p)
-	if err == nil {
-		err = term.Topics.Delete(req.Context(), topic)
-	}
+
+	err := m.deleteFromPipeline(req.Context(), pipeline, topic)
 	switch {
 	case err == nil:
-		writeMessagef(w, http.StatusOK, "Successfully delete topic: %s from %s to %s", topic, p.Source, p.Target)
+		writeMessagef(w, http.StatusOK, "Successfully delete topic: %s from %s to %s", topic, pipeline.Source, pipeline.Target)
 	case errors.Is(err, route.ErrNotFound):
-		writeMessagef(w, http.StatusOK, "Failed to delete not existed topic: %s in pipeline: %s", topic, p)
+		writeMessagef(w, http.StatusOK, "Failed to delete not existed topic: %s in pipeline: %s", topic, pipeline)
 	default:
-		operation := fmt.Sprintf("Failed to delete topic: %s from: %s to: %s", topic, p.Source, p.Target)
+		operation := fmt.Sprintf("Failed to delete topic: %s from: %s to: %s", topic, pipeline.Source, pipeline.Target)
 		writeManagerFailure(w, err, http.StatusInternalServerError, operation)
 	}
+}
+
+func (m *Manager) deleteFromPipeline(ctx context.Context, pipeline Pipeline, topic string) error {
+	term, err := m.federation.Term(ctx, pipeline)
+	if err != nil {
+		return err
+	}
+	return term.Topics.Delete(ctx, topic)
 }
 
 func (m *Manager) deletePipeline(w http.ResponseWriter, req request, name string) {

@@ -32,16 +32,20 @@ func limitRate(w http.ResponseWriter, text string, set func(float64) error) {
 		writeText(w, http.StatusBadRequest, "Failed to add new rate limit due to missing parameter messagerate\n")
 		return
 	}
-	rate, err := strconv.ParseFloat(text, 64)
-	if err == nil && (!(rate > 0) || math.IsInf(rate, 0)) {
-		err = errInvalidRate
-	}
-	if err == nil {
-		err = set(rate)
-	}
-	if err != nil {
+	if err := applyRate(text, set); err != nil {
 		writeText(w, http.StatusBadRequest, "Failed to add new topic, with exception: %s\n", err)
 		return
 	}
 	writeText(w, http.StatusOK, "Successfully set rate: %s\n", text) // echo the rate exactly as the client wrote it
+}
+
+func applyRate(text string, set func(float64) error) error {
+	rate, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return err
+	}
+	if rate <= 0 || math.IsNaN(rate) || math.IsInf(rate, 0) {
+		return errInvalidRate
+	}
+	return set(rate)
 }

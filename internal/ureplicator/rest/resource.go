@@ -142,12 +142,15 @@ func statusTextOf(code int) statusText {
 		return statusText{"Not Found", "The server has not found anything matching the request URI", "10.4.5"}
 	case http.StatusMethodNotAllowed:
 		return statusText{
-			"Method Not Allowed", "The method specified in the request is not allowed for the resource identified by the request URI", "10.4.6",
+			"Method Not Allowed",
+			"The method specified in the request is not allowed for the resource identified by the request URI",
+			"10.4.6",
 		}
 	default:
 		return statusText{
 			"Unsupported Media Type",
-			"The server is refusing to service the request because the entity of the request is in a format not supported by the requested resource for the requested method",
+			"The server is refusing to service the request because the entity of the request is in a format " +
+				"not supported by the requested resource for the requested method",
 			"10.4.16",
 		}
 	}
@@ -162,14 +165,15 @@ func writeStatus(w http.ResponseWriter, r *http.Request, code int) {
 // writeException responds to a request on which uReplicator fails with an uncaught exception. The status and the format are
 // uReplicator's, but the description has the cause instead of a generic text.
 func writeException(w http.ResponseWriter, req request, cause error) {
-	writeStatusText(w, req.Request, http.StatusInternalServerError, statusText{"Internal Server Error", cause.Error(), "10.5.1"})
+	writeStatusText(w, req.Request, http.StatusInternalServerError,
+		statusText{"Internal Server Error", cause.Error(), "10.5.1"})
 }
 
-func writeStatusText(w http.ResponseWriter, r *http.Request, code int, f statusText) {
-	uri := "http://www.w3.org/Protocols/rfc2616/rfc2616-sec10.html#sec" + f.section
+func writeStatusText(w http.ResponseWriter, r *http.Request, code int, details statusText) {
+	uri := "http://www.w3.org/Protocols/rfc2616/rfc2616-sec10.html#sec" + details.section
 	switch api.PreferredType(r) {
 	case "text/html":
-		write(w, code, "text/html;charset=utf-8", []byte(statusPage(f, uri)))
+		write(w, code, "text/html;charset=utf-8", []byte(statusPage(details, uri)))
 	case "text/plain":
 		write(w, code, "text/xml", nil)
 	case "application/xml":
@@ -178,9 +182,9 @@ func writeStatusText(w http.ResponseWriter, r *http.Request, code int, f statusT
 		text, err := json.Marshal(map[string]any{
 			"code":         code,
 			"contactEmail": nil,
-			"description":  f.description,
+			"description":  details.description,
 			"homeRef":      "/",
-			"reasonPhrase": f.reason,
+			"reasonPhrase": details.reason,
 			"uri":          uri,
 		})
 		if err != nil {
@@ -193,7 +197,8 @@ func writeStatusText(w http.ResponseWriter, r *http.Request, code int, f statusT
 // statusPage returns the HTML error page that uReplicator sends to browsers.
 func statusPage(f statusText, uri string) string {
 	return "<html>\n<head>\n   <title>Status page</title>\n</head>\n<body style=\"font-family: sans-serif;\">\n" +
-		"<p style=\"font-size: 1.2em;font-weight: bold;margin: 1em 0px;\">" + f.reason + "</p>\n<p>" + html.EscapeString(f.description) + "</p>\n" +
+		"<p style=\"font-size: 1.2em;font-weight: bold;margin: 1em 0px;\">" + f.reason + "</p>\n<p>" +
+		html.EscapeString(f.description) + "</p>\n" +
 		"<p>You can get technical details <a href=\"" + uri + "\">here</a>.<br>\n" +
 		"Please continue your visit at our <a href=\"/\">home page</a>.\n</p>\n</body>\n</html>\n"
 }

@@ -152,17 +152,21 @@ func (c *Controller) postTopic(w http.ResponseWriter, req request) {
 }
 
 func (*Controller) putTopic(w http.ResponseWriter, req request) {
+	const failure = "Failed to expand topic, with exception: %s"
 	body, err := parseTopic(req.Request)
-	if err == nil {
-		err = req.term.Topics.Expand(req.Context(), body.topic, body.partitions)
+	if err != nil {
+		writeFailure(w, err, failure, err)
+		return
 	}
+
+	err = req.term.Topics.Expand(req.Context(), body.topic, body.partitions)
 	switch {
 	case err == nil:
 		writeText(w, http.StatusOK, "Successfully expand topic: %s", describe(body.topic, body.partitions))
 	case errors.Is(err, route.ErrNotFound):
 		writeText(w, http.StatusNotFound, "Failed to expand topic, topic: %s is not existed!", body.topic)
 	default:
-		writeFailure(w, err, "Failed to expand topic, with exception: %s", err)
+		writeFailure(w, err, failure, err)
 	}
 }
 
@@ -196,10 +200,10 @@ func (c *Controller) getHealth(w http.ResponseWriter, req request) {
 
 func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 	if req.arg(0) == "srcKafka" {
-		d := controller.Discrepancy{}
+		discrepancy := controller.Discrepancy{}
 		err := route.ErrNoSource
 		if c.cfg.UseSource {
-			d, err = req.term.Validator.Compare(req.Context())
+			discrepancy, err = req.term.Validator.Compare(req.Context())
 		}
 		switch {
 		case errors.Is(err, route.ErrNoSource):
@@ -208,10 +212,10 @@ func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 			writeFailure(w, err, "Failed to compare with the source kafka cluster, with exception: %s", err)
 		default:
 			writeJSON(w, map[string]any{
-				"numMissingTopics":             d.Missing,
-				"numMismatchedTopics":          len(d.Mismatched),
-				"numMismatchedTopicPartitions": d.Partitions,
-				"mismatchedTopicPartitions":    d.Mismatched,
+				"numMissingTopics":             discrepancy.Missing,
+				"numMismatchedTopics":          len(discrepancy.Mismatched),
+				"numMismatchedTopicPartitions": discrepancy.Partitions,
+				"mismatchedTopicPartitions":    discrepancy.Mismatched,
 			})
 		}
 		return
@@ -313,7 +317,7 @@ func (*Controller) postBlacklist(w http.ResponseWriter, req request) {
 		writeText(w, http.StatusBadRequest, "Parameter topic, partition and opt are required.")
 		return
 	}
-	n, err := strconv.ParseInt(partition, 10, 32)
+	number, err := strconv.ParseInt(partition, 10, 32)
 	if err != nil {
 		writeText(w, http.StatusBadRequest, "Parameter partition should be Integer")
 		return
@@ -327,14 +331,14 @@ func (*Controller) postBlacklist(w http.ResponseWriter, req request) {
 			return
 		}
 	}
-	err = req.term.Partitions.Blacklist(req.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off)
+	err = req.term.Partitions.Blacklist(req.Context(), route.Partition{Topic: topic, Partition: int32(number)}, off)
 	switch {
 	case err == nil:
 		writeText(w, http.StatusOK, "OK")
 	case errors.Is(err, route.ErrAlready):
-		writeText(w, http.StatusBadRequest, "Topic %s, partition %d already set %s", topic, n, state)
+		writeText(w, http.StatusBadRequest, "Topic %s, partition %d already set %s", topic, number, state)
 	case errors.Is(err, route.ErrNotFound):
-		writeText(w, http.StatusBadRequest, "Topic %s, partition %d not exists in current route.", topic, n)
+		writeText(w, http.StatusBadRequest, "Topic %s, partition %d not exists in current route.", topic, number)
 	default:
 		writeFailure(w, err, "%s", err)
 	}
