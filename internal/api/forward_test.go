@@ -123,7 +123,7 @@ func TestStandbyForwardsEveryDocumentedRequest(t *testing.T) {
 	s, leaderless := standbyOf(t, leader.URL, unchanged), standbyOf(t, "", unchanged)
 	_, operations := readDescription(t)
 	for _, o := range operations {
-		servedLocally := slices.Contains([]string{"/api/v1/openapi.yaml", "/api/v1/config", "/api/v1/routes", "/api/v1/routes/{name}", "/api/v1/status", "/api/v1/whoami", LogLevelPath}, o.path)
+		servedLocally := o.node["x-forwarded"] == false
 		if !strings.HasPrefix(o.path, "/api/v1/") || servedLocally || !slices.Contains(o.roles, "controller") {
 			continue
 		}

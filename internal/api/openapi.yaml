@@ -13,7 +13,8 @@ info:
     `route_required`. An unknown route returns 404, and a route that is not running returns 503, except for `/api/v1/status`.
     `/readyz` accepts the parameter too.
 
-    A standby controller forwards requests under `/api/v1` to the leader, and never redirects. If no leader responds, the status, the routes, the
+    A standby controller forwards requests under `/api/v1` to the leader, unless the operation has `x-forwarded: false`. It never redirects.
+    If no leader responds, the status, the routes, the
     topics, the partitions, the excluded topics, the events and the history show what the responding process sees, and `partial` is true. Other
     requests then return 503 `no_leader`.
 
@@ -105,6 +106,7 @@ paths:
       summary: Get the name and the role of the request's token.
       tags: [process]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: read
       responses:
         '200': {description: The caller., content: {application/json: {schema: {$ref: '#/components/schemas/Caller'}}}}
@@ -114,6 +116,7 @@ paths:
       summary: Get the log level of the responding process.
       tags: [process]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: read
       responses:
         '200': {description: The log level., content: {application/json: {schema: {$ref: '#/components/schemas/LogLevel'}}}}
@@ -122,6 +125,7 @@ paths:
       summary: Set the log level of the responding process. It lasts until the next restart or reload. The request is not forwarded.
       tags: [process]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: operator
       security: [{token: []}]
       requestBody:
@@ -129,6 +133,7 @@ paths:
         content:
           application/json:
             schema: {type: object, required: [level], properties: {level: {type: string, enum: [trace, debug, info, warn, error]}}, additionalProperties: false}
+            example: {level: info}
       responses:
         '200': {description: The new log level., content: {application/json: {schema: {$ref: '#/components/schemas/LogLevel'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -158,6 +163,7 @@ paths:
       summary: Get this OpenAPI document.
       tags: [process]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: public
       responses:
         '200': {description: This document., content: {application/yaml: {schema: {type: object}}}}
@@ -168,6 +174,7 @@ paths:
       summary: List the clusters and the routes with their health.
       tags: [read]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: read
       responses:
         '200': {description: The clusters and routes., content: {application/json: {schema: {$ref: '#/components/schemas/RouteList'}}}}
@@ -176,6 +183,7 @@ paths:
       summary: Add a route between two clusters of the configuration.
       tags: [write]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: operator
       security: [{token: []}]
       parameters:
@@ -183,7 +191,12 @@ paths:
           in: query
           description: The definition is from a backup, and may be that of a reverse direction. Otherwise the name must not end with .reverse or .forward.
           schema: {type: boolean, default: false}
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/RouteSpec'}}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/RouteSpec'}
+            example: {name: default, source: a, target: b}
       responses:
         '201': {description: The route was added., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -198,6 +211,7 @@ paths:
       summary: Get a route with its health.
       tags: [read]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: read
       responses:
         '200': {description: The route., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
@@ -208,6 +222,7 @@ paths:
       summary: Stop and remove a route that was added at run time. Its checkpoints are kept.
       tags: [write]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: operator
       security: [{token: []}]
       responses:
@@ -256,6 +271,7 @@ paths:
       summary: Get the status of the process, and the verdict on its route. Every controller returns the leader's verdict, or a partial one if no leader responds.
       tags: [read]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: read
       responses:
         '200': {description: The status., content: {application/json: {schema: {$ref: '#/components/schemas/Status'}}}}
@@ -265,6 +281,7 @@ paths:
       summary: Get the effective configuration of the responding process, with secrets masked. It is not forwarded.
       tags: [read]
       x-roles: [worker, controller]
+      x-forwarded: false
       x-access: viewer
       responses:
         '200':
@@ -314,7 +331,12 @@ paths:
       x-roles: [controller]
       x-access: operator
       security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/NewTopic'}}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/NewTopic'}
+            example: {topic: orders}
       responses:
         '201': {description: The topic was added., content: {application/json: {schema: {$ref: '#/components/schemas/NewTopic'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -334,6 +356,7 @@ paths:
       responses:
         '200': {description: The topic., content: {application/json: {schema: {$ref: '#/components/schemas/Topic'}}}}
         '404': {$ref: '#/components/responses/NotFound'}
+        '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/NoLeader'}
     delete:
       operationId: removeTopic
@@ -360,7 +383,10 @@ paths:
       security: [{token: []}]
       requestBody:
         required: true
-        content: {application/json: {schema: {type: object, required: [partitions], properties: {partitions: {type: integer, format: int32}}, additionalProperties: false}}}
+        content:
+          application/json:
+            schema: {type: object, required: [partitions], properties: {partitions: {type: integer, format: int32}}, additionalProperties: false}
+            example: {partitions: 6}
       responses:
         '202': {description: The expansion was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -441,7 +467,12 @@ paths:
       x-roles: [controller]
       x-access: operator
       security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Limits'}}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Limits'}
+            example: {records_per_second: 5000}
       responses:
         '202': {description: The limits were accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -458,7 +489,12 @@ paths:
       x-roles: [controller]
       x-access: operator
       security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Limits'}}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Limits'}
+            example: {bytes_per_second: 1000000}
       responses:
         '202': {description: The limits were accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -585,7 +621,12 @@ paths:
       x-roles: [controller]
       x-access: operator
       security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Reset'}}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Reset'}
+            example: {to: earliest}
       responses:
         '202': {description: The reset was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -605,7 +646,10 @@ paths:
       security: [{token: []}]
       requestBody:
         required: true
-        content: {application/json: {schema: {type: object, required: [worker], properties: {worker: {type: string}}, additionalProperties: false}}}
+        content:
+          application/json:
+            schema: {type: object, required: [worker], properties: {worker: {type: string}}, additionalProperties: false}
+            example: {worker: mirror-1}
       responses:
         '202': {description: The move was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -660,6 +704,7 @@ paths:
         - {name: topic, in: query, description: The source topic. Defaults to all topics., schema: {type: string}}
       responses:
         '204': {description: The target has the records.}
+        '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/worker/translate:
     get:
@@ -957,7 +1002,12 @@ paths:
       x-roles: [controller]
       x-access: operator
       security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/GatewayReport'}}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/GatewayReport'}
+            example: {id: gateway-1, instance: '1'}
       responses:
         '200': {description: The current directive., content: {application/json: {schema: {$ref: '#/components/schemas/GatewayDirective'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -973,7 +1023,12 @@ paths:
       x-roles: [controller]
       x-access: operator
       security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/AcceptGaps'}}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/AcceptGaps'}
+            example: {gaps: [{topic: orders, cluster: a, cluster_topic: orders, code: stranded_records, kind: stranded, partition: 0, from: 5, to: 9, at: '2026-01-02T15:04:05Z'}]}
       responses:
         '200': {description: The gaps of the request., content: {application/json: {schema: {$ref: '#/components/schemas/AcceptGaps'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -990,7 +1045,12 @@ paths:
       x-roles: [controller]
       x-access: operator
       security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Gap'}}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Gap'}
+            example: {topic: orders, cluster: a, cluster_topic: orders, code: stranded_records, kind: stranded, partition: 0, from: 5, to: 9, at: '2026-01-02T15:04:05Z'}
       responses:
         '200': {description: A page of records., content: {application/json: {schema: {$ref: '#/components/schemas/GapPage'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -1103,7 +1163,12 @@ paths:
       x-roles: [controller]
       x-access: operator
       security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Backup'}
+            example: {v: 1}
       responses:
         '202':
           description: The backup was restored, except for the parts that the warnings describe.

@@ -275,24 +275,16 @@ type request struct {
 	body   string
 }
 
-// bodies returns a valid request body for each write that needs one.
-func bodies() map[string]string {
-	const gap = `{"topic":"orders","cluster":"a","cluster_topic":"orders","code":"stranded_records","kind":"stranded","partition":0,
-		"from":5,"to":9,"at":"2026-01-02T15:04:05Z"}`
-	return map[string]string{
-		"POST /api/v1/gaps/accept":                                 `{"gaps":[` + gap + `]}`,
-		"POST /api/v1/gateway-reports":                             `{"id":"g","instance":"1"}`,
-		"POST /api/v1/gaps/records":                                gap,
-		"POST /api/v1/topics":                                      `{"topic":"orders"}`,
-		"POST /api/v1/topics/{topic}/expand":                       `{"partitions":6}`,
-		"POST /api/v1/topics/{topic}/partitions/{partition}/move":  `{"worker":"w1"}`,
-		"PUT /api/v1/topics/{topic}/limits":                        `{"records_per_second":5}`,
-		"PUT /api/v1/topics/{topic}/partitions/{partition}/limits": `{"bytes_per_second":5}`,
-		"POST /api/v1/topics/{topic}/partitions/{partition}/reset": `{"to":"earliest"}`,
-		"POST /api/v1/routes":                                      `{"name":"default","source":"a","target":"b"}`,
-		"PUT /api/v1/log-level":                                    `{"level":"info"}`,
-		"POST /api/v1/restore":                                     `{"v":1}`,
+// exampleBody returns the example of an operation's request body, or "" if it has none.
+func exampleBody(t *testing.T, o documentedOperation) string {
+	t.Helper()
+	example := table(table(table(o.node, "requestBody"), "content"), "application/json")["example"]
+	if example == nil {
+		return ""
 	}
+	text, err := json.Marshal(example)
+	require.NoError(t, err)
+	return string(text)
 }
 
 // queries returns the query string that makes a GET request return the given HTTP status.
@@ -328,7 +320,7 @@ func requestFor(t *testing.T, o documentedOperation, code int) request {
 	}
 	name := map[bool]string{true: "nosuch", false: route.DefaultName}[code == http.StatusNotFound || code == http.StatusServiceUnavailable]
 	r := request{
-		lead: leader{fakeAdmin{}}, change: unchanged, body: bodies()[o.method+" "+o.path],
+		lead: leader{fakeAdmin{}}, change: unchanged, body: exampleBody(t, o),
 		path: strings.NewReplacer("{topic}", topic, "{partition}", "2", "{id}", "w1", "{name}", name, "{group}", groupFor(code)).Replace(o.path) + queries(o.path, code),
 	}
 	switch code {
@@ -345,7 +337,7 @@ func requestFor(t *testing.T, o documentedOperation, code int) request {
 	case http.StatusUnprocessableEntity:
 		r.lead = leader{fakeAdmin{err: route.ErrInvalid}}
 		if o.method == http.MethodGet && !strings.Contains(r.path, "?") {
-			r.path += "?limit=x"
+			r.path = strings.Replace(r.path, "orders", "a*", 1) + "?limit=x&topic=a*"
 		}
 	case http.StatusRequestTimeout:
 		r.change = func(_ *Config, m *fakeMirror) { m.lag.Store(42) }

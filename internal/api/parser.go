@@ -14,7 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // parser reads the parameters and the body of a request. It collects the problems, so that one response lists all of
@@ -131,6 +133,19 @@ func (p *parser) emptyOrOneOf(name string, allowed []string) string {
 	return p.oneOf(name, allowed)
 }
 
+// checkTopic rejects a name that Kafka does not allow. A topic name becomes a part of ZooKeeper paths and of Kafka
+// requests, whose errors would look like an outage.
+func (p *parser) checkTopic(name string) {
+	err := coordination.ValidateTopic(name, 0)
+	if err == nil {
+		return
+	}
+	if hint := selection.NameHint(name, nil); hint != "" {
+		err = fmt.Errorf("%w; %s", err, hint)
+	}
+	p.check(err)
+}
+
 // none is the input of an operation that has no parameters and no body.
 type none struct{}
 
@@ -142,12 +157,18 @@ func inPath(name string) func(*parser) string {
 }
 
 func topicInPath(p *parser) string {
-	return p.request.PathValue("topic")
+	topic := p.request.PathValue("topic")
+	p.checkTopic(topic)
+	return topic
 }
 
 // topicInQuery returns "" if the request names no topic.
 func topicInQuery(p *parser) string {
-	return p.text("topic")
+	topic := p.text("topic")
+	if topic != "" {
+		p.checkTopic(topic)
+	}
+	return topic
 }
 
 func partitionInPath(p *parser) route.Partition {

@@ -18,10 +18,11 @@ func topicAdminOperations() []operation {
 			handler: respondsJSON(http.StatusCreated, parseNewTopic, newTopicEditor, topicEditor.add),
 		},
 		{
+			// The name is not validated. Another tool may have stored an illegal name, which must be removable.
 			pattern: "DELETE /api/v1/topics/{topic}",
 			scope:   scopeAdmin,
 			access:  accessOperator,
-			handler: respondsEmpty(http.StatusNoContent, topicInPath, newTopicEditor, topicEditor.remove),
+			handler: respondsEmpty(http.StatusNoContent, inPath("topic"), newTopicEditor, topicEditor.remove),
 		},
 		{
 			pattern: "POST /api/v1/topics/{topic}/expand",
@@ -61,6 +62,8 @@ func parseNewTopic(p *parser) newTopic {
 		p.failf(`field "topic" is required`)
 	case body.Partitions < 0:
 		p.failf(`field "partitions" is %d, but must be at least 1`, body.Partitions)
+	default:
+		p.checkTopic(body.Topic)
 	}
 	return body
 }
