@@ -44,7 +44,7 @@ func (p *Process) listen(ctx context.Context) error {
 
 func (p *Process) listenAt(ctx context.Context, address string) (err error) {
 	if p.listener, err = program.HostOf(ctx).Listen(ctx, "tcp", address); err != nil {
-		return config.InvalidValue("server.listen (--listen)", address, err.Error())
+		return config.InvalidValue("server.listen", address, err.Error())
 	}
 	return nil
 }

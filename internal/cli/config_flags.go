@@ -153,7 +153,7 @@ func (f *settingFlags) loadAny() (config.File, error) {
 func loadFile(path string) (config.File, error) {
 	f := settingFlags{set: pflag.NewFlagSet("", pflag.ContinueOnError), config: path}
 	file, err := f.loadAny()
-	return file, config.StripFlagNames(err)
+	return file, config.WithoutFlags(err)
 }
 
 // defaults returns the defaults of the program that the configuration file is for. separate is true if the file can be

@@ -6,7 +6,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// Compat holds the settings that only uReplicator's command-line options can express. They have no YAML keys. The zero
+// Compat holds the settings that only uReplicator's programs and their options need. They have no YAML keys. The zero
 // value selects the normal behaviour.
 type Compat struct {
 	Hostname string // advertised to other processes; if empty, it is derived from server.listen
@@ -26,7 +26,18 @@ type Compat struct {
 	// Unrestricted means that no file limits the stored routes and topics. With uReplicator's options, ZooKeeper and the
 	// REST API define all of them.
 	Unrestricted bool
-	Tuning       *Tuning // nil selects the defaults
+	// NoFlags means that the program is a separate worker or controller, which lacks the flags of `causeway run`. It is
+	// set with a YAML file too.
+	NoFlags bool
+	Tuning  *Tuning // nil selects the defaults
+}
+
+// Mention returns a key for the advice in a message, with its flag if the program has one.
+func (c *Compat) Mention(key string) Setting {
+	if c.NoFlags {
+		return Setting{Key: key}
+	}
+	return SettingOf(key)
 }
 
 // Tuning holds the options of uReplicator's controller that have no YAML key. See controller.Config and rest.Config.

@@ -166,18 +166,6 @@ func number(v reflect.Value) float64 {
 	return float64(v.Int())
 }
 
-// withFlag adds the flag to the name of a key or of a list item, as in "route.topics.include[2] (--topics)". Other names
-// are returned unchanged.
-func withFlag(name string) string {
-	key := listItem.ReplaceAllString(name, "")
-	for _, k := range declaredKeys() {
-		if flag, _, _ := k.Flag(); k.Name == key && flag != "" {
-			return name + " (--" + flag + ")"
-		}
-	}
-	return name
-}
-
 // changedKeys compares the keys of two values of one type, and returns those that differ.
 func changedKeys(before, after []Key) []Key {
 	var changed []Key

@@ -169,7 +169,7 @@ func (f *File) ForRoute(spec *route.Spec) (*Route, error) {
 		return nil, err
 	}
 	if err = one.Validate(); err != nil {
-		return one, renameKeys(err, "")
+		return one, inRoute("", err)
 	}
 	return one, f.Authority().restrict(one, spec)
 }
@@ -332,10 +332,5 @@ func (r *NamedRoute) asWritten(err error) error {
 	if r.shorthand {
 		return err
 	}
-	return renameKeys(err, "routes["+r.Name+"].")
-}
-
-// renameKeys replaces the prefix "route." in each joined error, and removes the flag names.
-func renameKeys(err error, prefix string) error {
-	return mapErrors(StripFlagNames(err), func(e error) error { return &rewordedError{prefix + strings.TrimPrefix(e.Error(), "route."), e} })
+	return inRoute("routes["+r.Name+"].", err)
 }

@@ -31,8 +31,9 @@ func (f *File) ValidateRoute() error {
 func (f *File) validateClusters(shorthand bool) error {
 	var errs []error
 	if shorthand {
-		errs = append(errs, PrefixEach(f.Route.Source.Validate(), "route.source (--source): "),
-			PrefixEach(f.Route.Target.Validate(), "route.target (--target): "))
+		errs = append(errs,
+			inCluster(Setting{Key: "route.source", Flag: "source"}, f.Route.Source.Validate()),
+			inCluster(Setting{Key: "route.target", Flag: "target"}, f.Route.Target.Validate()))
 	} else {
 		for _, key := range changedKeys(keysOf("route.", new(Default().Route)), keysOf("route.", &f.Route)) {
 			errs = append(errs, fmt.Errorf("%s: has no effect without route.source and route.target; "+
@@ -51,7 +52,7 @@ func (f *File) validateClusters(shorthand bool) error {
 			errs = append(errs, InvalidValue("clusters", name, "is already the name of route.source or route.target"))
 		default:
 			c.Name = name
-			errs = append(errs, PrefixEach(c.Validate(), key+": "))
+			errs = append(errs, inCluster(Setting{Key: key}, c.Validate()))
 		}
 	}
 	return errors.Join(errs...)
@@ -81,9 +82,13 @@ func (f *File) ValidateMapping() error {
 func (f *File) ValidateWorker() error {
 	_, inFlightErr := f.Worker.InFlightBytes()
 	spill := &f.Worker.Spill
-	errs := []error{validateKeys("worker", &f.Worker), inFlightErr, PrefixEach(spill.Limits().Validate(), "worker.spill.")}
+	errs := []error{validateKeys("worker", &f.Worker), inFlightErr, inSection("worker.spill", spill.Limits().Validate())}
 	if spill.MaxBytes != 0 && f.SectionRoute().SpillDir() == "" {
-		errs = append(errs, InvalidValue("worker.spill.dir", "", "is required without a state directory (--state)"))
+		errs = append(errs, &ValueError{
+			Setting: SettingOf("worker.spill.dir"),
+			Reason:  "is required without a %s",
+			related: Setting{Key: "state directory", Flag: "state"},
+		})
 	}
 	return errors.Join(errs...)
 }

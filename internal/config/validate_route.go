@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -21,7 +20,7 @@ func (r *Route) Validate() error {
 	_, ignoreErr := r.Readiness.Ignored()
 	errs := []error{
 		TopicErrors(r.Topics.Validate()),
-		PrefixEach(r.Sync.Configs.Validate(), "route.sync.configs."),
+		inSection("route.sync.configs", r.Sync.Configs.Validate()),
 		validateKeys("route", &r.RouteSection),
 		validateCombinations(r),
 		codecErr,
@@ -32,23 +31,47 @@ func (r *Route) Validate() error {
 		validatePolicies(r.On),
 		validateDeadLetter(r.DeadLetter.Topic),
 		validateProgressGroup(r.ProgressGroup),
+		validateNamePart(Setting{Key: "route.source.name", Flag: "source-name"}, r.Source.Name),
+		validateNamePart(Setting{Key: "route.target.name", Flag: "target-name"}, r.Target.Name),
+		validateNamePart(Setting{Key: "route.id"}, r.ID),
+		validateTargetNames(r),
 	}
-	for _, name := range []struct{ key, value string }{
-		{"route.source.name (--source-name)", r.Source.Name}, {"route.target.name (--target-name)", r.Target.Name}, {"route.id", r.ID},
-	} {
-		if name.value == "" || strings.ContainsAny(name.value, "@/ ") {
-			errs = append(errs, InvalidValue(name.key, name.value, "must not be empty or contain @, / or spaces"))
+	return errors.Join(errs...)
+}
+
+// validateNamePart validates a part of the route's identity, which is written as @SOURCE@TARGET@ID.
+func validateNamePart(setting Setting, value string) error {
+	if value == "" || strings.ContainsAny(value, "@/ ") {
+		return &ValueError{Setting: setting, Value: value, Reason: "must not be empty or contain @, / or spaces"}
+	}
+	return nil
+}
+
+// validateTargetNames rejects a route that would write to an internal topic, or to its own source topics.
+func validateTargetNames(cfg *Route) error {
+	topics := &cfg.Topics
+	if topics.MappingFile != "" { // the file can give any topic another name
+		return nil
+	}
+
+	var errs []error
+	for _, topic := range topics.Include {
+		target := cfg.TargetName(topic)
+		renamed := plainName.MatchString(topic) && target != topic && topics.Mapping[topic] == ""
+		if renamed && !topics.Reversed && selection.InternalTarget(target) {
+			errs = append(errs, InvalidValue("route.topics.rename", topics.Rename,
+				"maps "+topic+" to "+target+", which "+selection.ReasonInternalTarget))
 		}
 	}
-	for _, topic := range r.Topics.Include {
-		target := r.TargetName(topic)
-		renamed := plainName.MatchString(topic) && target != topic && r.Topics.Mapping[topic] == "" && r.Topics.MappingFile == ""
-		if renamed && !r.Topics.Reversed && selection.InternalTarget(target) {
-			errs = append(errs, InvalidValue("route.topics.rename", r.Topics.Rename, "maps "+topic+" to "+target+", which "+selection.ReasonInternalTarget))
-		}
-	}
-	if SameCluster(r.Source.Bootstrap, r.Target.Bootstrap) && cmp.Or(r.Topics.Rename, "{topic}") == "{topic}" && len(r.Topics.Mapping) == 0 && r.Topics.MappingFile == "" {
-		errs = append(errs, InvalidValue("route.target (--target)", strings.Join(r.Target.Bootstrap, ","), "is the same cluster as the source, so each topic would be mirrored onto itself; use another target or set route.topics.rename"))
+
+	keepsNames := cmp.Or(topics.Rename, "{topic}") == "{topic}" && len(topics.Mapping) == 0
+	if keepsNames && SameCluster(cfg.Source.Bootstrap, cfg.Target.Bootstrap) {
+		errs = append(errs, &ValueError{
+			Setting: Setting{Key: "route.target", Flag: "target"},
+			Value:   strings.Join(cfg.Target.Bootstrap, ","),
+			Reason: "is the same cluster as the source, so each topic would be mirrored onto itself; " +
+				"use another target or set route.topics.rename",
+		})
 	}
 	return errors.Join(errs...)
 }
@@ -95,13 +118,22 @@ func (g GroupSync) validate() error {
 			errs = append(errs, InvalidValue(key, "[]", "must list the patterns of the topics that the groups write"))
 		}
 	}
-	const off = `has no effect, because group sync is off; set route.sync.groups.include (--groups), for example to ".*"`
 	if len(g.Include) == 0 && len(g.Exclude) > 0 {
-		errs = append(errs, InvalidValue("route.sync.groups.exclude", strings.Join(g.Exclude, ","), off))
+		errs = append(errs, groupSyncOff("route.sync.groups.exclude", g.Exclude))
 	} else if len(g.Include) == 0 && len(writers) > 0 {
-		errs = append(errs, InvalidValue("route.sync.groups.outputs", strings.Join(writers, ","), off))
+		errs = append(errs, groupSyncOff("route.sync.groups.outputs", writers))
 	}
 	return errors.Join(errs...)
+}
+
+// groupSyncOff returns the error for a key that is set although the route syncs no groups.
+func groupSyncOff(key string, values []string) error {
+	return &ValueError{
+		Setting: SettingOf(key),
+		Value:   strings.Join(values, ","),
+		Reason:  `has no effect, because group sync is off; set %s, for example to ".*"`,
+		related: SettingOf("route.sync.groups.include"),
+	}
 }
 
 // validateProgressGroup rejects names that were probably not meant as a group name, and the names of lineage records.
@@ -116,13 +148,13 @@ func validateProgressGroup(name string) error {
 	return nil
 }
 
-// TopicErrors rewrites the errors of a handler configuration to use the full configuration keys and flag names.
+// TopicErrors adds the full keys and their flags to the errors of a handler configuration.
 func TopicErrors(err error) error {
 	return mapErrors(err, func(err error) error {
 		if keyErr, ok := errors.AsType[*handler.ConfigError](err); ok && keyErr.Key == "rename" {
 			return InvalidValue("route.topics.rename", keyErr.Value, keyErr.Reason)
 		}
-		return fmt.Errorf("route.topics.%w", err)
+		return inSection("route.topics", err)
 	})
 }
 

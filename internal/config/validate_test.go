@@ -53,17 +53,17 @@ func TestPolicyAndDeadLetterValidation(t *testing.T) {
 }
 
 // Regression test: a worker's error messages must not mention the --listen flag, because a worker has no such flag.
-func TestStripFlagNames(t *testing.T) {
+func TestWithoutFlags(t *testing.T) {
 	t.Parallel()
 	f := Default()
 	f.Server.Listen, f.Route.Source.Name = "8080", ""
-	err := StripFlagNames(errors.Join(f.Server.Validate(), f.ValidateRoute()))
+	err := WithoutFlags(errors.Join(f.Server.Validate(), f.ValidateRoute()))
 	require.ErrorContains(t, err, `server.listen "8080"`)
 	require.ErrorContains(t, err, "route.source: bootstrap: ")
 	require.NotContains(t, err.Error(), "(--")
 	var keyErr *ValueError
 	require.ErrorAs(t, err, &keyErr)
-	require.NoError(t, StripFlagNames(nil))
+	require.NoError(t, WithoutFlags(nil))
 }
 
 func TestNamesHaveDefaults(t *testing.T) {
@@ -78,4 +78,20 @@ func TestNamesHaveDefaults(t *testing.T) {
 	f.Offsets.Group = "g"
 	f.Offsets.ZooKeeper = "zk9:2181"
 	require.Equal(t, []string{"w9", "g", "zk9:2181"}, []string{f.WorkerID("w"), f.SectionRoute().Group(), f.SectionRoute().OffsetsZooKeeper()})
+}
+
+func TestErrorsKeepTheirKeyAndValueAsData(t *testing.T) {
+	t.Parallel()
+	const value = "route.x (--start)"
+	err := validateStart(value)
+	for want, located := range map[Setting]error{
+		{Key: "route.start", Flag: "start"}: err,
+		{Key: "route.start"}:                WithoutFlags(PrefixEach(err, "route r: ")),
+		{Key: "routes[r].start"}:            inRoute("routes[r].", err),
+	} {
+		var valueErr *ValueError
+		require.ErrorAs(t, located, &valueErr)
+		require.Equal(t, want, valueErr.Setting)
+		require.ErrorContains(t, located, want.String()+` "`+value+`"`)
+	}
 }

@@ -28,7 +28,7 @@ type ZooKeeperAuth struct {
 // Validate checks the settings and reads their files. section is the key that contains them.
 func (z ZooKeeperSecurity) Validate(section string) error {
 	_, err := z.Auth.ReadPassword(section + ".auth")
-	return errors.Join(err, PrefixEach(z.TLS.Validate(), section+"."))
+	return errors.Join(err, inSection(section, z.TLS.Validate()))
 }
 
 // ReadPassword validates the credentials and returns the password, or "" if authentication is not configured. key is

@@ -78,6 +78,7 @@ func (c *command) read(args []string) (options.Result, error) {
 // may set the format of the error message.
 func (c *command) load(path string) (*config.File, error) {
 	f := config.Default()
+	f.Compat.NoFlags = true
 	fileErr := f.Load(path)
 	validateRole := f.Controller.Validate
 	if c.program.Worker {
@@ -134,7 +135,7 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 
 	err = app.Run(ctx, file, prog)
 	if !started {
-		return config.StripFlagNames(err) // these programs do not have the flags of `causeway run`
+		return config.WithoutFlags(err) // these programs do not have the flags of `causeway run`
 	}
 	return err
 }

@@ -55,12 +55,18 @@ func CheckDeployment(file *config.File, location string, stored map[string]coord
 			}
 		}
 		if evidence && len(own) > 0 {
-			refusal = fmt.Errorf("%w: %s has the route %s with topics such as %s. This process has neither a route of that name whose "+
-				"%s selects one of those topics, nor routes from the same source address that select all of them. For a separate "+
-				"deployment, choose another coordination.name (--name). To change the topics on purpose, reload the new file with SIGHUP, or "+
-				"restart once with the old route name and both the old and the new patterns",
-				ErrOtherDeployment, file.Coordination.StateName(), name, slices.Min(stopped), config.IncludeKey)
+			refusal = otherDeployment(file, name, slices.Min(stopped))
 		}
 	}
 	return refusal
+}
+
+// otherDeployment returns the error for a stored route, with one of the topics that the file would stop.
+func otherDeployment(file *config.File, routeName, topic string) error {
+	return fmt.Errorf("%w: %s has the route %s with topics such as %s. This process has neither a route of that name "+
+		"whose %s selects one of those topics, nor routes from the same source address that select all of them. "+
+		"For a separate deployment, choose another %s. To change the topics on purpose, reload the new file with "+
+		"SIGHUP, or restart once with the old route name and both the old and the new patterns",
+		ErrOtherDeployment, file.Coordination.StateName(), routeName, topic,
+		file.Compat.Mention("route.topics.include"), file.Compat.Mention("coordination.name"))
 }

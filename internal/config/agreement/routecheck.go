@@ -1,6 +1,8 @@
 package agreement
 
 import (
+	"fmt"
+
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -17,14 +19,13 @@ func RouteCheck(cfg *config.Route, h *handler.Handler) *coordination.RouteCheck 
 		SourceBootstrap: cfg.Source.Bootstrap,
 		TargetBootstrap: cfg.Target.Bootstrap,
 	}
-	switch {
-	case cfg.Coordination.OnZooKeeper():
+	if cfg.Coordination.OnZooKeeper() {
 		c.Route.Group = cfg.Group()
-	case cfg.Coordination.OnDisk():
-		c.Route.ID, c.Hint = cfg.ID, mismatchHint("state directory (--state)")
-	default:
-		c.Route.ID, c.Hint = cfg.ID, mismatchHint("coordination.name (--name)")
+	} else {
+		c.Route.ID = cfg.ID
+		c.Hint = mismatchHint(cfg)
 	}
+
 	filter, _ := cfg.Filter() // ValidateRoute has already reported any error
 	c.TargetTopic = func(topic string) string {
 		// Skip topics that the configuration does not select, because an operator may remove a topic's mapping together
@@ -37,8 +38,13 @@ func RouteCheck(cfg *config.Route, h *handler.Handler) *coordination.RouteCheck 
 	return c
 }
 
-// mismatchHint returns the advice for a process that has found the state of another route. setting selects the state.
-func mismatchHint(setting string) string {
-	return "Correct the configuration, or give this route its own " + setting + ". To change a route on purpose, stop " +
-		"all of its processes, and start them with a new " + setting + " and with route.start (--start) set to target"
+// mismatchHint returns the advice for a process that has found the state of another route.
+func mismatchHint(cfg *config.Route) string {
+	location := cfg.Compat.Mention("coordination.name").String()
+	if cfg.Coordination.OnDisk() {
+		location = "state directory (--state)"
+	}
+	return fmt.Sprintf("Correct the configuration, or give this route its own %s. To change a route on purpose, stop "+
+		"all of its processes, and start them with a new %s and with %s set to target",
+		location, location, cfg.Compat.Mention("route.start"))
 }

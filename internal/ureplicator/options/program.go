@@ -56,6 +56,7 @@ func (p Program) Parse(args []string) (Result, error) {
 		return Result{}, err
 	}
 	f.Compat.Unrestricted = true
+	f.Compat.NoFlags = true
 	for _, o := range p.options {
 		if o.ignored && v.isSet(o.name) {
 			v.warn("-%s %s", o.name, o.usage)
