@@ -34,6 +34,7 @@ type apiFlags struct {
 	url, config, tokenFile, caFile string
 	route                          string
 	dialTimeout                    time.Duration // 0 for the default
+	log                            *config.Log   // the log settings before the flags are applied; nil for the defaults
 }
 
 // registerConnection registers the flags that say how to reach the API.
@@ -101,6 +102,9 @@ func (f *apiFlags) open() (*client.Client, error) {
 	}
 
 	file.Log = config.Default().Log // the log section of the file is for the mirror
+	if f.log != nil {
+		file.Log = *f.log
+	}
 	logErr := errors.Join(applyKeyFlags(f.cmd.Flags(), file.Keys(), "log-level", "log-format"), file.Log.Validate())
 	roots, caErr := network.ReadCertPool(f.caFile)
 	if caErr != nil {

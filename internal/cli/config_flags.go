@@ -73,66 +73,87 @@ func (f *settingFlags) register(cmd *cobra.Command, names ...string) {
 
 // addKeyFlags defines the named flags of configuration keys. applyKeyFlags reads them.
 func addKeyFlags(cmd *cobra.Command, names ...string) {
+	for _, key := range flagKeys() {
+		if slices.Contains(names, key.flag) {
+			addKeyFlag(cmd, key.Key)
+		}
+	}
+}
+
+// addKeyFlag defines the flag of a key. The current value of the key is the default in the help text.
+func addKeyFlag(cmd *cobra.Command, key config.Key) {
+	name, placeholder, help := key.Flag()
+	if placeholder != "" {
+		help = strings.Replace(help, placeholder, "`"+placeholder+"`", 1)
+	}
+
 	set := cmd.Flags()
-	for _, k := range flagKeys() {
-		if !slices.Contains(names, k.flag) {
-			continue
-		}
-		name, placeholder, help := k.Flag()
-		if placeholder != "" {
-			help = strings.Replace(help, placeholder, "`"+placeholder+"`", 1)
-		}
-		switch field := k.Field().(type) {
-		case *string:
-			set.String(name, *field, help)
-		case *bool:
-			set.Bool(name, *field, help)
-		case *int:
-			set.Int(name, *field, help)
-		case *yamlconf.Duration:
-			set.Duration(name, field.Duration(), help)
-		case *yamlconf.Bytes: // parsed later, so that an invalid size is reported together with the other errors
-			set.String(name, strings.TrimPrefix(field.String(), "0"), help)
-		case *[]string:
-			set.StringArray(name, nil, help)
-		default:
-			panic(fmt.Sprintf("BUG: the flag --%s has the unsupported type %T", name, field))
-		}
-		if words := k.Choices(); len(words) > 0 {
-			choices(cmd, name, words...)
-		}
+	switch field := key.Field().(type) {
+	case *string:
+		set.String(name, *field, help)
+	case *bool:
+		set.Bool(name, *field, help)
+	case *int:
+		set.Int(name, *field, help)
+	case *yamlconf.Duration:
+		set.Duration(name, field.Duration(), help)
+	case *yamlconf.Bytes: // parsed later, so that an invalid size is reported together with the other errors
+		set.String(name, strings.TrimPrefix(field.String(), "0"), help)
+	case *config.Addresses:
+		set.String(name, "", help)
+	case *[]string, *config.AddressLimits:
+		set.StringArray(name, nil, help)
+	default:
+		panic(fmt.Sprintf("BUG: the flag --%s has the unsupported type %T", name, field))
+	}
+
+	if words := key.Choices(); len(words) > 0 {
+		choices(cmd, name, words...)
 	}
 }
 
 // applyKeyFlags overrides the keys whose flags are named and were set on the command line.
 func applyKeyFlags(set *pflag.FlagSet, keys []config.Key, names ...string) error {
 	var errs []error
-	for _, k := range keys {
-		name, _, _ := k.Flag()
-		if !slices.Contains(names, name) || !set.Changed(name) {
-			continue
-		}
-		text := set.Lookup(name).Value.String()
-		switch field := k.Field().(type) { // the getters cannot fail, because addKeyFlags has used the same types
-		case *string:
-			*field = text
-		case *bool:
-			*field, _ = set.GetBool(name)
-		case *int:
-			*field, _ = set.GetInt(name)
-		case *yamlconf.Duration:
-			d, _ := set.GetDuration(name)
-			*field = yamlconf.Duration(d)
-		case *yamlconf.Bytes:
-			if err := field.Set(text); err != nil {
-				errs = append(errs, config.InvalidValue("--"+name, text, withoutValue(err)))
-			}
-		case *[]string:
-			lists, _ := set.Lookup(name).Value.(pflag.SliceValue) // GetStringArray would drop a single empty value
-			*field = splitAll(lists.GetSlice())
+	for _, key := range keys {
+		if name, _, _ := key.Flag(); slices.Contains(names, name) {
+			errs = append(errs, applyKeyFlag(set, key))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// applyKeyFlag overrides a key if its flag was set on the command line.
+func applyKeyFlag(set *pflag.FlagSet, key config.Key) (err error) {
+	name, _, _ := key.Flag()
+	if !set.Changed(name) {
+		return nil
+	}
+
+	value := set.Lookup(name).Value
+	repeated, _ := value.(pflag.SliceValue) // GetStringArray would drop a single empty value
+	switch field := key.Field().(type) {    // the getters cannot fail, because addKeyFlag has used the same types
+	case *string:
+		*field = value.String()
+	case *bool:
+		*field, _ = set.GetBool(name)
+	case *int:
+		*field, _ = set.GetInt(name)
+	case *yamlconf.Duration:
+		duration, _ := set.GetDuration(name)
+		*field = yamlconf.Duration(duration)
+	case *yamlconf.Bytes:
+		if err = field.Set(value.String()); err != nil {
+			return config.InvalidValue("--"+name, value.String(), withoutValue(err))
+		}
+	case *config.Addresses:
+		*field = splitList(value.String())
+	case *[]string:
+		*field = splitAll(repeated.GetSlice())
+	case *config.AddressLimits:
+		*field, err = config.ParseAddressLimits(repeated.GetSlice())
+	}
+	return err
 }
 
 // load returns the effective configuration of the command run, and all errors in the file and the flags.
@@ -211,22 +232,30 @@ func (f *settingFlags) applyCluster(c *cluster.Config, role string) error {
 	if !f.isSet(role + "-config") {
 		return nil
 	}
-	file := f.text(role + "-config")
+	unreadable, err := applyProperties(c, role+"-config", f.text(role+"-config"), f.isSet(role))
+	if unreadable {
+		f.readErrs = append(f.readErrs, &yamlconf.DecodeError{Key: "route." + role})
+	}
+	return err
+}
+
+// applyProperties replaces the settings of a cluster with those in the Kafka client properties file of a flag. The
+// cluster keeps its bootstrap servers if keepServers is true, or if the file has none.
+func applyProperties(c *cluster.Config, flag, file string, keepServers bool) (unreadable bool, _ error) {
 	properties, err := javaprops.Load(file)
 	if err != nil {
-		f.readErrs = append(f.readErrs, &yamlconf.DecodeError{Key: "route." + role})
-		return config.InvalidValue("--"+role+"-config", file, err.Error())
+		return true, config.InvalidValue("--"+flag, file, err.Error())
 	}
 	read, err := javaprops.ToConfig(c.Name, properties)
-	if len(read.Bootstrap) == 0 || f.isSet(role) {
+	if len(read.Bootstrap) == 0 || keepServers {
 		read.Bootstrap = c.Bootstrap
 	}
 	if err != nil { // keep the bootstrap servers, so that they are not also reported as missing
 		c.Bootstrap = read.Bootstrap
-		return config.PrefixEach(err, "--"+role+"-config "+file+": ")
+		return false, config.PrefixEach(err, "--"+flag+" "+file+": ")
 	}
 	*c = read
-	return nil
+	return false, nil
 }
 
 func splitAll(lists []string) []string {

@@ -1,11 +1,17 @@
 package cli
 
 import (
+	"io"
+	"os"
+	"path/filepath"
 	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/gateway"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -39,4 +45,28 @@ func TestGatewayServesUntilItIsInterrupted(t *testing.T) {
 			p.end(t)
 		})
 	}
+}
+
+func TestGatewayFlagOverridesFileAndFileOverridesEnvironment(t *testing.T) {
+	t.Setenv("CAUSEWAY_API", "http://environment")
+	t.Setenv("CAUSEWAY_TOKEN_FILE", "environment")
+	path := filepath.Join(t.TempDir(), "gateway.yaml")
+	text := `{upstream: ["a:1,a:2"], target_upstream: ["b:1"], advertise: file, api: "http://file", max_connections_of: {10.0.0.1: 1}}`
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	command := gatewayCommand{cmd: newGateway(io.Discard, io.Discard), path: path, settings: config.DefaultGateway()}
+	require.NoError(t, command.cmd.ParseFlags([]string{"--advertise", "flag", "--max-connections-of", "0::1=2"}))
+
+	got, _, err := command.load()
+	require.NoError(t, err)
+	require.Equal(t, "http://file", command.settings.API)
+	require.Equal(t, "environment", command.settings.TokenFile)
+	require.True(t, command.isSet("api"))
+	require.False(t, command.isSet("token-file"))
+
+	want := gateway.DefaultConfig() // the struct tags must have the same defaults
+	want.Upstream = cluster.Config{Name: "upstream", Bootstrap: []string{"a:1", "a:2"}}
+	want.Follow.Target = cluster.Config{Name: "target-upstream", Bootstrap: []string{"b:1"}}
+	want.Advertise = "flag"
+	want.Connections.Overrides = map[string]int{"::1": 2}
+	require.Equal(t, want, got)
 }

@@ -1,10 +1,20 @@
 // Package config defines the YAML configuration file: its sections, their defaults and their validation.
 //
-// All Causeway programs use the same file format. Each program parses the whole file and validates only the sections
-// that it uses, so a worker and its controller can share one file.
+// All programs of a mirror use the same file format. Each program parses the whole file and validates only the sections
+// that it uses, so a worker and its controller can share one file. The gateway has its own format (Gateway).
 //
 // Unknown keys are errors. Validation reports all errors at once, each with the key, the value and the reason. The
 // package starts no goroutines.
+//
+// # The file and its routes
+//
+// A File holds the keys as the user wrote them, and belongs to the process. File.ForRoute resolves one direction of one
+// route to a Route, which is what the components of that route take. Authority limits the routes that are added at run
+// time, and Filter selects the topics of a route. The section Coordination selects the backend. The subpackage agreement
+// compares the configurations of several processes.
+//
+// Each route is validated as if the section `route` defined it. A ValueError keeps its key and its flag as data, so the
+// error can then name the key that the user wrote, such as routes[a-b].start.
 //
 // # Declaring a key
 //
@@ -23,8 +33,14 @@
 //	fingerprint:"true"        the key decides which records are copied or how, so a worker must have the leader's value
 //	advanced:"true"           lists the key in the advanced part of the reference
 //
+// The fields of Gateway have the same tags, except for the last three.
+//
 // Rules that involve several keys, or a parser, are code in the Validate methods. Components do not check these keys again.
 //
-// Only the programs may import this package. It embeds the configuration types of the cluster and handler packages, and
-// must not depend on the data path.
+// # Dependencies
+//
+// The programs import this package, and so do the packages that build components: internal/worker, internal/app and
+// internal/ureplicator. They convert a Route to the Config of each component. This package imports the packages that
+// define parts of the file, such as handler, kafka/cluster and spill/queue, and package coordination for the stored
+// routes. It must not import connector, controller, the gateway or anything in internal/ureplicator.
 package config

@@ -85,14 +85,16 @@ func (f *File) Load(path string) error {
 	return err
 }
 
-// LoadInto is like File.Load for any pointer to a struct.
-func LoadInto(path string, into any) error {
+// LoadInto reads a YAML file once, and decodes it into each of the pointers.
+func LoadInto(path string, pointers ...any) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("--config %q: %w", path, err)
 	}
-	if err = yamlconf.Decode(text, into, os.LookupEnv); err != nil {
-		return PrefixEach(err, path+": ")
+	for _, into := range pointers {
+		if err = yamlconf.Decode(text, into, os.LookupEnv); err != nil {
+			return PrefixEach(err, path+": ")
+		}
 	}
 	return nil
 }

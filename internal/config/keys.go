@@ -103,12 +103,18 @@ func setDefaults(section any) {
 // validateKeys checks the keys of the struct that section points to against their tags.
 func validateKeys(name string, section any) error {
 	var errs []error
-	for _, k := range keysOf(name+".", section) {
-		if !k.valid() {
-			errs = append(errs, InvalidValue(k.Name, fmt.Sprint(k.value), "must be "+k.rule()))
-		}
+	for _, key := range keysOf(name+".", section) {
+		errs = append(errs, key.validate(key.Name))
 	}
 	return errors.Join(errs...)
+}
+
+// validate checks the value against the tags. The error calls the key by the given name.
+func (k Key) validate(name string) error {
+	if k.valid() {
+		return nil
+	}
+	return InvalidValue(name, fmt.Sprint(k.value), "must be "+k.rule())
 }
 
 // valid reports whether the value is one that rule describes.

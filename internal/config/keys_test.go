@@ -1,6 +1,7 @@
 package config
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -8,8 +9,18 @@ import (
 
 func TestTagsOfEveryKeyAreConsistent(t *testing.T) {
 	t.Parallel()
+	checkTags(t, new(Default()).Keys())
+	checkTags(t, new(DefaultGateway()).Keys())
+	for _, k := range new(Gateway).Keys() {
+		name, _, _ := k.Flag()
+		require.Equal(t, strings.ReplaceAll(k.Name, "_", "-"), name)
+	}
+}
+
+func checkTags(t *testing.T, keys []Key) {
+	t.Helper()
 	flags := map[string]bool{}
-	for _, k := range new(Default()).Keys() {
+	for _, k := range keys {
 		require.True(t, k.valid(), "the default of %s must be %s", k.Name, k.rule())
 		require.Subset(t, []Component{InProcess, InRoute, InWorker, InController}, k.ReloadedBy(), k.Name)
 		if name, placeholder, help := k.Flag(); name != "" {

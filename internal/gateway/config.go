@@ -101,7 +101,8 @@ type ConfigError struct{ Key, Value, Reason string }
 // Error names the flag, value and reason.
 func (e *ConfigError) Error() string { return fmt.Sprintf("--%s %q: %s", e.Key, e.Value, e.Reason) }
 
-// Validate reports all errors at once. Each is a *ConfigError whose key is a flag name without the dashes.
+// Validate reports all errors at once. Each is a *ConfigError whose key is a flag name without the dashes. The
+// limits of the numbers that users can set are struct tags of config.Gateway, and are not checked again.
 func (c Config) Validate() error {
 	var errs []error
 	reject := func(invalid bool, key, value, reason string) {
@@ -135,20 +136,8 @@ func (c Config) Validate() error {
 	reject(c.Names != "" && c.TLS.CertFile == "", "broker-names", c.Names, "requires --tls-cert, because the TLS server name (SNI) selects the broker")
 	reject((c.TLS.CertFile == "") != (c.TLS.KeyFile == ""), "tls-cert", c.TLS.CertFile, "must be set together with --tls-key")
 	reject(c.TLS.ClientCAFile != "" && c.TLS.CertFile == "", "tls-client-ca", c.TLS.ClientCAFile, "requires --tls-cert")
-	for _, row := range []struct {
-		key string
-		n   int64
-	}{
-		{"max-connections", int64(c.Connections.Total)},
-		{"max-connections-per-address", int64(c.Connections.PerAddress)},
-		{"max-in-flight", int64(c.MaxInFlight)},
-		{"max-request", int64(c.MaxRequest)},
-		{"max-response-bytes", c.MaxResponseBytes},
-	} {
-		reject(row.n <= 0, row.key, strconv.FormatInt(row.n, 10), "must be greater than 0")
-	}
-	reject(c.IdleTimeout <= 0, "idle-timeout", c.IdleTimeout.String(), "must be greater than 0s")
+	reject(c.MaxRequest <= 0, "max-request", strconv.Itoa(c.MaxRequest), "must be greater than 0")
+	reject(c.MaxResponseBytes <= 0, "max-response-bytes", strconv.FormatInt(c.MaxResponseBytes, 10), "must be greater than 0")
 	reject(c.FrameTimeout <= 0, "frame-timeout", c.FrameTimeout.String(), "must be greater than 0s")
-	reject(c.DrainTimeout < 0, "drain-timeout", c.DrainTimeout.String(), "must not be negative")
 	return errors.Join(errs...)
 }

@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/gateway"
+	"github.com/causeway-mirror/causeway/internal/program"
+)
+
+const (
+	defaultBrokerPorts = 100 // the number of broker ports if --port-range is not set
+	lastPort           = 65535
+)
+
+// portRange is the range of broker ports. The zero value means that any free ports may be used.
+type portRange struct{ first, last int }
+
+// String returns the range in the format of --port-range.
+func (b portRange) String() string { return fmt.Sprintf("%d-%d", b.first, b.last) }
+
+// brokerPorts reads --port-range.
+func brokerPorts(settings *config.Gateway) (b portRange, err error) {
+	_, text, _ := net.SplitHostPort(settings.Listen) // an invalid address is reported later, when the port is opened
+	bootstrapPort, _ := strconv.Atoi(text)
+	switch {
+	case settings.BrokerNames != "" && settings.PortRange != "":
+		return b, config.InvalidValue("--port-range", settings.PortRange, "cannot be used with --broker-names, where all brokers share one port")
+	case settings.PortRange == "" && bootstrapPort == 0:
+		return b, nil
+	case settings.PortRange == "" && settings.BrokerNames == "" && bootstrapPort >= lastPort:
+		return b, config.InvalidValue("--listen", settings.Listen, "leaves no higher ports for the brokers; set --port-range")
+	case settings.PortRange == "":
+		return portRange{bootstrapPort + 1, min(bootstrapPort+defaultBrokerPorts, lastPort)}, nil
+	}
+	first, last, _ := strings.Cut(settings.PortRange, "-")
+	low, errLow := strconv.ParseUint(first, 10, 16)
+	high, errHigh := strconv.ParseUint(last, 10, 16)
+	b = portRange{int(low), int(high)}
+	if errLow != nil || errHigh != nil || b.first == 0 || b.last < b.first {
+		return b, config.InvalidValue("--port-range", settings.PortRange, "must be FIRST-LAST, where FIRST is not greater than LAST")
+	}
+	if bootstrapPort >= b.first && bootstrapPort <= b.last {
+		return b, config.InvalidValue("--port-range", settings.PortRange, fmt.Sprintf("must not include the bootstrap port %d", bootstrapPort))
+	}
+	return b, nil
+}
+
+// gatewayListeners are the sockets of a gateway.
+type gatewayListeners struct {
+	bootstrap net.Listener
+	brokers   []net.Listener // empty if --broker-names is set
+	metrics   net.Listener   // nil if --metrics is not set
+}
+
+// openGatewayListeners opens all ports. If a port cannot be opened, it closes the other ports and reports every failure.
+func openGatewayListeners(ctx context.Context, settings *config.Gateway, b portRange) (d gatewayListeners, err error) {
+	var all []net.Listener
+	var errs []error
+	listen := func(flag, value, at string) net.Listener {
+		l, err := program.HostOf(ctx).Listen(ctx, "tcp", at)
+		if err != nil {
+			errs = append(errs, config.InvalidValue(flag, value, err.Error()))
+			return nil
+		}
+		all = append(all, l)
+		return l
+	}
+	d.bootstrap = listen("--listen", settings.Listen, settings.Listen)
+	host, _, _ := net.SplitHostPort(settings.Listen) // an invalid address has just been reported
+	switch {
+	case d.bootstrap == nil: // the host may be wrong, and opening the other ports would only repeat the error
+	case settings.BrokerNames != "":
+	case b == portRange{}:
+		for range defaultBrokerPorts {
+			d.brokers = append(d.brokers, listen("--listen", settings.Listen, net.JoinHostPort(host, "0")))
+		}
+	default:
+		for port := b.first; port <= b.last; port++ {
+			d.brokers = append(d.brokers, listen("--port-range", b.String(), net.JoinHostPort(host, strconv.Itoa(port))))
+		}
+	}
+	if settings.Metrics != "" {
+		d.metrics = listen("--metrics", settings.Metrics, settings.Metrics)
+	}
+	if err = errors.Join(errs...); err != nil {
+		for _, l := range all {
+			_ = l.Close() // the listener was never used, so the error does not matter
+		}
+	}
+	return d, err
+}
+
+// advertised describes the addresses that are advertised to clients.
+func (g gatewayListeners) advertised(cfg *gateway.Config) string {
+	if cfg.Names != "" {
+		return cfg.Names
+	}
+	at := func(l net.Listener) string {
+		_, port, _ := net.SplitHostPort(l.Addr().String()) // a TCP listener always has a port
+		return port
+	}
+	return fmt.Sprintf("%s:%s, brokers at %s to %s", cfg.Advertise, at(g.bootstrap), at(g.brokers[0]), at(g.brokers[len(g.brokers)-1]))
+}
