@@ -14,7 +14,8 @@ import (
 )
 
 func newConfig(stdout io.Writer) *cobra.Command {
-	return group("config", "Validate, print or import the configuration of a mirror", newConfigValidate(stdout), newConfigShow(stdout), newConfigImport(stdout))
+	return group("config", "Validate, print or import the configuration of a mirror", newConfigValidate(stdout),
+		newConfigShow(stdout), newConfigImport(stdout))
 }
 
 func newConfigValidate(stdout io.Writer) *cobra.Command {
@@ -88,7 +89,8 @@ func newConfigImport(stdout io.Writer) *cobra.Command {
 		Args:  requireFlags(argsFromUsage, "mirrormaker2"),
 		RunE:  action(func(context.Context) error { return importMirrorMaker(stdout, path) }),
 	}
-	cmd.Flags().StringVar(&path, "mirrormaker2", "", "`FILE` with properties, connectors (JSON) or KafkaMirrorMaker2 resources (YAML or JSON)")
+	cmd.Flags().StringVar(&path, "mirrormaker2", "",
+		"`FILE` with properties, connectors (JSON) or KafkaMirrorMaker2 resources (YAML or JSON)")
 	return cmd
 }
 

@@ -193,27 +193,28 @@ func (f *settingFlags) defaults() (_ config.File, separate bool) {
 
 // loadFor starts from the given defaults, applies the configuration file and then the flags, and validates the result.
 // It returns the configuration even if there are errors.
-func (f *settingFlags) loadFor(s config.File, validateFile func(*config.File) error) (config.File, error) {
+func (f *settingFlags) loadFor(file config.File, validateFile func(*config.File) error) (config.File, error) {
 	var fileErr error
 	f.readErrs = nil
 	if f.config != "" {
-		fileErr = s.Load(f.config)
+		fileErr = file.Load(f.config)
 	}
-	flagErr := errors.Join(f.applyCluster(&s.Route.Source, cluster.RoleSource), f.applyCluster(&s.Route.Target, cluster.RoleTarget),
-		applyKeyFlags(f.set, s.Keys(), f.keyFlags...))
-	if f.isSet("state") && s.Offsets.Dir == "" { // for example, an unset shell variable, which must not select Kafka
+	flagErr := errors.Join(f.applyCluster(&file.Route.Source, cluster.RoleSource),
+		f.applyCluster(&file.Route.Target, cluster.RoleTarget),
+		applyKeyFlags(f.set, file.Keys(), f.keyFlags...))
+	if f.isSet("state") && file.Offsets.Dir == "" { // for example, an unset shell variable, which must not select Kafka
 		flagErr = errors.Join(flagErr, config.InvalidValue("--state", "", "must be set to a directory"))
 	}
-	s.SelectBackend()
+	file.SelectBackend()
 	// An empty rename template keeps the topic names. Replace it with the equivalent explicit template, so that the
 	// printed configuration shows this.
-	if s.Route.Topics.Rename == "" {
-		s.Route.Topics.Rename = handler.DefaultConfig().Rename
+	if file.Route.Topics.Rename == "" {
+		file.Route.Topics.Rename = handler.DefaultConfig().Rename
 	}
 	// Report parse errors and validation errors together. Do not report a value as missing if it may be in a part of
 	// the file that could not be parsed.
-	validationErr := config.DropFollowUpErrors(validateFile(&s), errors.Join(append(f.readErrs, fileErr)...))
-	return s, errors.Join(fileErr, flagErr, validationErr)
+	validationErr := config.DropFollowUpErrors(validateFile(&file), errors.Join(append(f.readErrs, fileErr)...))
+	return file, errors.Join(fileErr, flagErr, validationErr)
 }
 
 func (f *settingFlags) isSet(name string) bool { return f.set.Changed(name) }
@@ -281,8 +282,9 @@ func splitList(text string) []string {
 // validateRun reports every setting that is invalid for the command run.
 func validateRun(s *config.File) error {
 	if s.Coordination.OnZooKeeper() {
-		return config.InvalidValue("coordination.backend", s.Coordination.Backend, "must be kafka or local for `causeway run`; "+
-			"with coordination.zookeeper, run causeway-worker and causeway-controller")
+		return config.InvalidValue("coordination.backend", s.Coordination.Backend,
+			"must be kafka or local for `causeway run`; "+
+				"with coordination.zookeeper, run causeway-worker and causeway-controller")
 	}
 	return errors.Join(validateSettings(s), s.EachRoute(requireTopics))
 }

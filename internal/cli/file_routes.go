@@ -22,14 +22,15 @@ type routeSelector struct{ api apiFlags }
 
 func (r *routeSelector) register(cmd *cobra.Command) {
 	r.api.registerConnection(cmd)
-	cmd.Flags().StringVar(&r.api.route, "route", "", "`NAME` of one route (default: all routes of the file); a route that was added at run time is read from --api")
+	cmd.Flags().StringVar(&r.api.route, "route", "",
+		"`NAME` of one route (default: all routes of the file); a route that was added at run time is read from --api")
 }
 
-// routes returns the configuration of the route that --route names, or else of each route of the file f, which was read
+// routes returns the configuration of the route that --route names, or else of each route of the file file, which was read
 // from path. It returns at least one route or an error.
-func (r *routeSelector) routes(ctx context.Context, f *config.File, path string) ([]*config.Route, error) {
-	specs := f.RouteSpecs()
-	if name := nameOfSelector(r.api.route); f.HasRoute(name) {
+func (r *routeSelector) routes(ctx context.Context, file *config.File, path string) ([]*config.Route, error) {
+	specs := file.RouteSpecs()
+	if name := nameOfSelector(r.api.route); file.HasRoute(name) {
 		specs = []route.Spec{{Name: name}}
 	} else if name != "" {
 		spec, err := r.fetch(ctx, path)
@@ -45,7 +46,7 @@ func (r *routeSelector) routes(ctx context.Context, f *config.File, path string)
 	all := make([]*config.Route, len(specs))
 	for i := range specs {
 		var err error
-		if all[i], err = f.ForRoute(&specs[i]); err != nil {
+		if all[i], err = file.ForRoute(&specs[i]); err != nil {
 			return nil, config.PrefixEach(err, "route "+specs[i].Name+": ")
 		}
 	}
@@ -62,7 +63,8 @@ func (r *routeSelector) fetch(ctx context.Context, path string) (route.Spec, err
 	defer c.Close()
 	var info api.RouteInfo
 	// The other direction has the clusters in the opposite order, which does not fit the mapping.
-	if err = c.Get(ctx, routePath(route.Direction(nameOfSelector(r.api.route))), nil, &info); err == nil && info.Origin != route.OriginAPI {
+	err = c.Get(ctx, routePath(route.Direction(nameOfSelector(r.api.route))), nil, &info)
+	if err == nil && info.Origin != route.OriginAPI {
 		err = errors.New("the mirror has that route in its own configuration file; pass that file with --config")
 	}
 	return info.Spec, err
@@ -92,7 +94,7 @@ func (r *routeSelector) queryMirror(ctx context.Context, path string, query func
 
 // noteScope prints which routes a command covers, if the mirror has or may have routes that were added at run time. A
 // file with named clusters is likely to be used for them.
-func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, f *config.File, path string) {
+func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, file *config.File, path string) {
 	if r.api.route != "" {
 		return
 	}
@@ -106,10 +108,11 @@ func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, f *conf
 		}
 		return err
 	})
-	note := fmt.Sprintf("covering the routes of the file (%s); select a route that was added at run time with --route", specNames(f.RouteSpecs()))
+	note := fmt.Sprintf("covering the routes of the file (%s); select a route that was added at run time with --route",
+		specNames(file.RouteSpecs()))
 	if len(others) > 0 {
 		fmt.Fprintf(stderr, "%s (not covered: %s)\n", note, strings.Join(others, ", "))
-	} else if len(f.Clusters) > 0 {
+	} else if len(file.Clusters) > 0 {
 		fmt.Fprintln(stderr, note)
 	}
 }

@@ -250,10 +250,10 @@ func serveGateway(
 }
 
 // serveGatewayMetrics serves /metrics, /healthz and /readyz until ctx is canceled.
-func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Registry, ready func() bool, log hclog.Logger) error {
+func serveGatewayMetrics(ctx context.Context, listener net.Listener, reg *prometheus.Registry, ready func() bool, log hclog.Logger) error {
 	const timeout = 10 * time.Second
 	mux := http.NewServeMux()
-	hosts := api.NewHostFilter(l.Addr(), nil)
+	hosts := api.NewHostFilter(listener.Addr(), nil)
 	metrics := promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		if !hosts.AllowsScrape(r) {
@@ -265,7 +265,8 @@ func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Re
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if !ready() {
-			http.Error(w, "the active cluster is not known, because the mirror's API has not responded", http.StatusServiceUnavailable)
+			http.Error(w, "the active cluster is not known, because the mirror's API has not responded",
+				http.StatusServiceUnavailable)
 			return
 		}
 		_, _ = io.WriteString(w, "ok\n")
@@ -278,7 +279,7 @@ func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Re
 	}
 	closing := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer closing()
-	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve metrics: %w", err)
 	}
 	return nil

@@ -25,30 +25,34 @@ type portRange struct{ first, last int }
 func (b portRange) String() string { return fmt.Sprintf("%d-%d", b.first, b.last) }
 
 // brokerPorts reads --port-range.
-func brokerPorts(settings *config.Gateway) (b portRange, err error) {
+func brokerPorts(settings *config.Gateway) (ports portRange, err error) {
 	_, text, _ := net.SplitHostPort(settings.Listen) // an invalid address is reported later, when the port is opened
 	bootstrapPort, _ := strconv.Atoi(text)
 	switch {
 	case settings.BrokerNames != "" && settings.PortRange != "":
-		return b, config.InvalidValue("--port-range", settings.PortRange, "cannot be used with --broker-names, where all brokers share one port")
+		return ports, config.InvalidValue("--port-range", settings.PortRange,
+			"cannot be used with --broker-names, where all brokers share one port")
 	case settings.PortRange == "" && bootstrapPort == 0:
-		return b, nil
+		return ports, nil
 	case settings.PortRange == "" && settings.BrokerNames == "" && bootstrapPort >= lastPort:
-		return b, config.InvalidValue("--listen", settings.Listen, "leaves no higher ports for the brokers; set --port-range")
+		return ports, config.InvalidValue("--listen", settings.Listen,
+			"leaves no higher ports for the brokers; set --port-range")
 	case settings.PortRange == "":
 		return portRange{bootstrapPort + 1, min(bootstrapPort+defaultBrokerPorts, lastPort)}, nil
 	}
 	first, last, _ := strings.Cut(settings.PortRange, "-")
 	low, errLow := strconv.ParseUint(first, 10, 16)
 	high, errHigh := strconv.ParseUint(last, 10, 16)
-	b = portRange{int(low), int(high)}
-	if errLow != nil || errHigh != nil || b.first == 0 || b.last < b.first {
-		return b, config.InvalidValue("--port-range", settings.PortRange, "must be FIRST-LAST, where FIRST is not greater than LAST")
+	ports = portRange{int(low), int(high)}
+	if errLow != nil || errHigh != nil || ports.first == 0 || ports.last < ports.first {
+		return ports, config.InvalidValue("--port-range", settings.PortRange,
+			"must be FIRST-LAST, where FIRST is not greater than LAST")
 	}
-	if bootstrapPort >= b.first && bootstrapPort <= b.last {
-		return b, config.InvalidValue("--port-range", settings.PortRange, fmt.Sprintf("must not include the bootstrap port %d", bootstrapPort))
+	if bootstrapPort >= ports.first && bootstrapPort <= ports.last {
+		return ports, config.InvalidValue("--port-range", settings.PortRange,
+			fmt.Sprintf("must not include the bootstrap port %d", bootstrapPort))
 	}
-	return b, nil
+	return ports, nil
 }
 
 // gatewayListeners are the sockets of a gateway.
@@ -59,7 +63,9 @@ type gatewayListeners struct {
 }
 
 // openGatewayListeners opens all ports. If a port cannot be opened, it closes the other ports and reports every failure.
-func openGatewayListeners(ctx context.Context, settings *config.Gateway, b portRange) (d gatewayListeners, err error) {
+func openGatewayListeners(
+	ctx context.Context, settings *config.Gateway, ports portRange,
+) (listeners gatewayListeners, err error) {
 	var all []net.Listener
 	var errs []error
 	listen := func(flag, value, at string) net.Listener {
@@ -71,29 +77,30 @@ func openGatewayListeners(ctx context.Context, settings *config.Gateway, b portR
 		all = append(all, l)
 		return l
 	}
-	d.bootstrap = listen("--listen", settings.Listen, settings.Listen)
+	listeners.bootstrap = listen("--listen", settings.Listen, settings.Listen)
 	host, _, _ := net.SplitHostPort(settings.Listen) // an invalid address has just been reported
 	switch {
-	case d.bootstrap == nil: // the host may be wrong, and opening the other ports would only repeat the error
+	case listeners.bootstrap == nil: // the host may be wrong, and opening the other ports would only repeat the error
 	case settings.BrokerNames != "":
-	case b == portRange{}:
+	case ports == portRange{}:
 		for range defaultBrokerPorts {
-			d.brokers = append(d.brokers, listen("--listen", settings.Listen, net.JoinHostPort(host, "0")))
+			listeners.brokers = append(listeners.brokers, listen("--listen", settings.Listen, net.JoinHostPort(host, "0")))
 		}
 	default:
-		for port := b.first; port <= b.last; port++ {
-			d.brokers = append(d.brokers, listen("--port-range", b.String(), net.JoinHostPort(host, strconv.Itoa(port))))
+		for port := ports.first; port <= ports.last; port++ {
+			listeners.brokers = append(listeners.brokers,
+				listen("--port-range", ports.String(), net.JoinHostPort(host, strconv.Itoa(port))))
 		}
 	}
 	if settings.Metrics != "" {
-		d.metrics = listen("--metrics", settings.Metrics, settings.Metrics)
+		listeners.metrics = listen("--metrics", settings.Metrics, settings.Metrics)
 	}
 	if err = errors.Join(errs...); err != nil {
 		for _, l := range all {
 			_ = l.Close() // the listener was never used, so the error does not matter
 		}
 	}
-	return d, err
+	return listeners, err
 }
 
 // advertised describes the addresses that are advertised to clients.
@@ -105,5 +112,6 @@ func (g gatewayListeners) advertised(cfg *gateway.Config) string {
 		_, port, _ := net.SplitHostPort(l.Addr().String()) // a TCP listener always has a port
 		return port
 	}
-	return fmt.Sprintf("%s:%s, brokers at %s to %s", cfg.Advertise, at(g.bootstrap), at(g.brokers[0]), at(g.brokers[len(g.brokers)-1]))
+	return fmt.Sprintf("%s:%s, brokers at %s to %s", cfg.Advertise, at(g.bootstrap), at(g.brokers[0]),
+		at(g.brokers[len(g.brokers)-1]))
 }

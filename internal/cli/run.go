@@ -124,7 +124,8 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	section("Inspect a mirror", newStatus(), newEvents(), newWait(), newVerify(stdout, stderr), newSync())
 	section("Choose what is mirrored", newRoutes(), newTopics(), newPartitions(), newGroups(stderr))
 	section("Move clients to the other cluster",
-		newCutover(cutover.Promote, stdout, stderr), newCutover(cutover.Failover, stdout, stderr), newCutover(cutover.Failback, stdout, stderr),
+		newCutover(cutover.Promote, stdout, stderr), newCutover(cutover.Failover, stdout, stderr),
+		newCutover(cutover.Failback, stdout, stderr),
 		newCutovers(stdout, stderr), newGaps(stderr), newGateway(stdout, stderr), newGateways())
 	section("Maintain and repair", newWorkers(), newDeadLetters(), newOffsets(), newBackup(), newRestore(),
 		newState(stdout, stderr), newZooKeeper(stdout), newLogLevel(), newSupportBundle(), newVersion(stdout))

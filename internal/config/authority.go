@@ -63,11 +63,15 @@ func (a Authority) restrict(one *Route, spec *route.Spec) error {
 	}
 	one.restricted = true
 	excluded, syncsACLs := a.inherit(one, spec.Like)
+
+	byDefault := a.file.RuntimeRoutes.Allow == nil
 	reason := "it has no entry from " + spec.Source + " to " + spec.Target
 	for _, g := range a.grants() {
-		switch byDefault := a.file.RuntimeRoutes.Allow == nil; {
-		case byDefault && g.Source == spec.Target && g.Target == spec.Source && one.copiesNothing() && spec.OffsetsGroup == "":
-			one.granted = append(one.granted, AllowedRoute{Exclude: []string{".*"}}) // it can replace a lost state topic after a failback
+		opposite := g.Source == spec.Target && g.Target == spec.Source
+		switch {
+		case byDefault && opposite && one.copiesNothing() && spec.OffsetsGroup == "":
+			// it can replace a lost state topic after a failback
+			one.granted = append(one.granted, AllowedRoute{Exclude: []string{".*"}})
 		case g.Source != spec.Source || g.Target != spec.Target:
 		case one.Sync.ACLs.Enabled && !g.SyncACLs && !syncsACLs:
 			reason = "ACL sync from " + g.Source + " to " + g.Target + " needs an entry with sync_acls: true"
@@ -82,6 +86,7 @@ func (a Authority) restrict(one *Route, spec *route.Spec) error {
 	if one.NeedsPromotion() {
 		a.grantFailback(one, excluded)
 	}
+
 	switch {
 	case a.file.Server.ReadOnly:
 		return fmt.Errorf("%w by server.read_only: a read-only process runs only the routes of its file", route.ErrNotAllowed)
@@ -90,6 +95,7 @@ func (a Authority) restrict(one *Route, spec *route.Spec) error {
 	case one.Topics.Reversed: // it need not copy all topics that the route names
 		return nil
 	}
+
 	// Discovery skips the forbidden topics that a pattern matches. A topic that the route names is an error instead.
 	filter, _ := one.Filter() // ForRoute has already reported any error
 	for _, topic := range slices.Concat(selection.Literals(spec.Topics), sortedKeys(spec.Mapping)) {
@@ -110,7 +116,9 @@ func (a Authority) grantFailback(one *Route, excluded []string) {
 	forward := *one
 	forward.Source, forward.Target = forward.Target, forward.Source
 	originals, syncsACLs := a.inherit(&forward, "")
-	inFile := slices.ContainsFunc(a.grants(), func(g AllowedRoute) bool { return g.Source == forward.Source.Name && g.Target == forward.Target.Name })
+	inFile := slices.ContainsFunc(a.grants(), func(g AllowedRoute) bool {
+		return g.Source == forward.Source.Name && g.Target == forward.Target.Name
+	})
 	if inFile && (syncsACLs || !forward.Sync.ACLs.Enabled) {
 		one.granted = append(one.granted, AllowedRoute{Exclude: excluded, excludeTargets: originals})
 		one.Sync.Groups = forward.Sync.Groups
@@ -118,12 +126,13 @@ func (a Authority) grantFailback(one *Route, excluded []string) {
 }
 
 // inherit copies the filters, transforms and group excludes of the file's routes between the same clusters to the run-time
-// route one. It returns the excluded topics of those routes, and whether one of them syncs ACLs. If several have a filter or
-// a transform for a topic, the route called like takes precedence, and then the first one.
+// route one. It returns the excluded topics of those routes, and whether one of them syncs ACLs. If several have a
+// filter or a transform for a topic, the route called like takes precedence, and then the first one.
 func (a Authority) inherit(one *Route, like string) (excluded []string, syncsACLs bool) {
 	one.Topics.Overrides = map[string]handler.TopicConfig{}
 	_ = a.file.EachRoute(func(other *Route) error {
-		if sameNames := other.Source.Name == one.Source.Name && other.Target.Name == one.Target.Name; !sameNames && !sameClusters(one, other) {
+		sameNames := other.Source.Name == one.Source.Name && other.Target.Name == one.Target.Name
+		if !sameNames && !sameClusters(one, other) {
 			return nil
 		}
 		for topic, settings := range other.Topics.Overrides {
@@ -157,32 +166,34 @@ func (a Authority) SameFor(spec *route.Spec, next Authority) bool {
 	return sameGrants && sameOverrides && reflect.DeepEqual(before.Sync, after.Sync)
 }
 
-// AddRoute adds a run-time route to c. The error wraps route.ErrInvalid if the route is invalid with this file, or if
-// it conflicts with another route.
-func (a Authority) AddRoute(c *coordination.StoredRoutes, spec route.Spec) error {
-	if i := slices.IndexFunc(c.Routes, named(spec.Like)); i >= 0 { // only a route of the file has further settings
-		like := &c.Routes[i]
+// AddRoute adds a run-time route to the catalog. The error wraps route.ErrInvalid if the route is invalid with this
+// file, or if it conflicts with another route.
+func (a Authority) AddRoute(catalog *coordination.StoredRoutes, spec route.Spec) error {
+	if i := slices.IndexFunc(catalog.Routes, named(spec.Like)); i >= 0 { // only a route of the file has further settings
+		like := &catalog.Routes[i]
 		spec.Like = like.Like
 		spec.SyncACLs = spec.SyncACLs || like.SyncACLs
 		if len(spec.Groups) == 0 {
 			spec.Groups = like.Groups
 		}
 	}
-	err := checkOverlap(a.file, &spec, append(a.file.RouteSpecs(), c.Routes...))
-	if i := slices.IndexFunc(c.Removed, named(spec.Name)); i >= 0 && (c.Removed[i].Source != spec.Source || c.Removed[i].Target != spec.Target) {
+	err := checkOverlap(a.file, &spec, append(a.file.RouteSpecs(), catalog.Routes...))
+	i := slices.IndexFunc(catalog.Removed, named(spec.Name))
+	if i >= 0 && (catalog.Removed[i].Source != spec.Source || catalog.Removed[i].Target != spec.Target) {
 		err = InvalidValue("name", spec.Name, fmt.Sprintf("holds the checkpoints of a route from %s to %s; choose another name",
-			c.Removed[i].Source, c.Removed[i].Target))
+			catalog.Removed[i].Source, catalog.Removed[i].Target))
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %s", route.ErrInvalid, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
-	c.Routes, c.Removed = append(c.Routes, spec), slices.DeleteFunc(c.Removed, named(spec.Name))
+	catalog.Routes = append(catalog.Routes, spec)
+	catalog.Removed = slices.DeleteFunc(catalog.Removed, named(spec.Name))
 	return nil
 }
 
-// RemoveRoute removes a run-time route from c, and returns it.
-func (a Authority) RemoveRoute(c *coordination.StoredRoutes, name string) (route.Spec, error) {
-	i := slices.IndexFunc(c.Routes, named(name))
+// RemoveRoute removes a run-time route from the catalog, and returns it.
+func (a Authority) RemoveRoute(catalog *coordination.StoredRoutes, name string) (route.Spec, error) {
+	i := slices.IndexFunc(catalog.Routes, named(name))
 	switch {
 	case a.file.HasRoute(name):
 		return route.Spec{}, fmt.Errorf("%w: route %s is defined by the configuration file or the flags; change it there, or pause it",
@@ -190,9 +201,9 @@ func (a Authority) RemoveRoute(c *coordination.StoredRoutes, name string) (route
 	case i < 0:
 		return route.Spec{}, &route.NotFoundError{What: "route", Name: name}
 	}
-	spec := c.Routes[i]
-	c.Routes = slices.Delete(c.Routes, i, i+1)
-	c.Removed = append(c.Removed, route.Spec{
+	spec := catalog.Routes[i]
+	catalog.Routes = slices.Delete(catalog.Routes, i, i+1)
+	catalog.Removed = append(catalog.Removed, route.Spec{
 		Name:         name,
 		Source:       spec.Source,
 		Target:       spec.Target,

@@ -18,8 +18,8 @@
 //
 // # Declaring a key
 //
-// A key is a field of File or of one of its sections. The field's comment is its text in docs/reference/configuration.md. Its
-// struct tags declare the rest:
+// A key is a field of File or of one of its sections. The field's comment is its text in
+// docs/reference/configuration.md. Its struct tags declare the rest:
 //
 //	yaml:"linger"             the name of the key
 //	default:"20ms"            the default, written as in a file; without this tag, it is the zero value

@@ -37,7 +37,8 @@ type File struct {
 func Default() File {
 	var f File
 	setDefaults(&f)
-	f.Route.Source.Name, f.Route.Target.Name = cluster.RoleSource, cluster.RoleTarget
+	f.Route.Source.Name = cluster.RoleSource
+	f.Route.Target.Name = cluster.RoleTarget
 	f.Route.RouteSettings = defaultRouteSettings()
 	l := queue.DefaultConfig().Limits
 	s := &f.Worker.Spill
@@ -54,7 +55,8 @@ func Default() File {
 // defaultRouteSettings combines the default tags with the defaults that other packages define.
 func defaultRouteSettings() RouteSettings {
 	s := RouteSettings{On: map[string]string{}, DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}}
-	s.Topics.Config, s.Sync.Configs.Enabled = handler.DefaultConfig(), true
+	s.Topics.Config = handler.DefaultConfig()
+	s.Sync.Configs.Enabled = true
 	for failure, policies := range route.Policies() {
 		s.On[failure] = policies[0]
 	}

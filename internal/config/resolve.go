@@ -59,23 +59,24 @@ type expansion struct {
 // and for its two clusters. The result is derived and not stored in f, so that f keeps the keys that the user wrote, for
 // error messages, reloads and `causeway config show`.
 func (f *File) expand() expansion {
-	e := expansion{clusters: map[string]cluster.Config{}, routes: f.Routes}
+	expanded := expansion{clusters: map[string]cluster.Config{}, routes: f.Routes}
 	stateName := f.Coordination.Kafka.Cluster
 	for name, c := range f.Clusters {
 		c.Name = name
-		e.clusters[name] = c
+		expanded.clusters[name] = c
 	}
-	if c, found := e.clusters[stateName]; found {
-		e.state = c
-		e.stateRole = "state"
+	if c, found := expanded.clusters[stateName]; found {
+		expanded.state = c
+		expanded.stateRole = "state"
 	}
 	source := f.Route.Source
 	target := f.Route.Target
 	if len(f.Clusters)+len(f.Routes) > 0 && len(source.Bootstrap)+len(target.Bootstrap) == 0 {
-		return e
+		return expanded
 	}
-	e.clusters[source.Name], e.clusters[target.Name] = source, target
-	e.routes = slices.Concat([]NamedRoute{{
+	expanded.clusters[source.Name] = source
+	expanded.clusters[target.Name] = target
+	expanded.routes = slices.Concat([]NamedRoute{{
 		Name:          route.DefaultName,
 		Source:        source.Name,
 		Target:        target.Name,
@@ -85,16 +86,16 @@ func (f *File) expand() expansion {
 	switch stateName { // the words source and target take precedence over the names of the clusters
 	case "":
 	case cluster.RoleTarget:
-		e.state = target
-		e.stateRole = cluster.RoleTarget
+		expanded.state = target
+		expanded.stateRole = cluster.RoleTarget
 	case cluster.RoleSource, source.Name:
-		e.state = source
-		e.stateRole = cluster.RoleSource
+		expanded.state = source
+		expanded.stateRole = cluster.RoleSource
 	case target.Name:
-		e.state = target
-		e.stateRole = cluster.RoleTarget
+		expanded.state = target
+		expanded.stateRole = cluster.RoleTarget
 	}
-	return e
+	return expanded
 }
 
 // NamedClusters returns all clusters by name, including the two clusters of the section `route`.
@@ -157,10 +158,12 @@ func (f *File) ForRoute(spec *route.Spec) (*Route, error) {
 	if r, found := f.findRoute(spec.Name); found {
 		return f.resolve(&r)
 	}
-	r, err := f.routeOf(spec)
+
+	convert := f.routeOf
 	if route.IsReverse(spec.Name) && spec.FoundOn == "" {
-		r, err = f.reverseOf(spec)
+		convert = f.reverseOf
 	}
+	r, err := convert(spec)
 	if err != nil {
 		return nil, err
 	}
@@ -184,33 +187,38 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 	if spec.Name == route.DefaultName {
 		return NamedRoute{}, InvalidValue("name", spec.Name, "is reserved for a route of the configuration file")
 	}
-	s := defaultRouteSettings()
+	settings := defaultRouteSettings()
 	if spec.Like != "" {
 		like, found := f.findRoute(spec.Like)
 		if !found {
 			return NamedRoute{}, InvalidValue("like", spec.Like, "must be the name of a route in the configuration file")
 		}
-		s, s.ProgressGroup = like.RouteSettings, ""
+		settings = like.RouteSettings
+		settings.ProgressGroup = ""
 		// The file lets that route change topics that it did not create, but only on its own two clusters.
 		ends := []string{like.Source, like.Target}
-		s.Sync.Configs.ExistingTopics = s.Sync.Configs.ExistingTopics && slices.Contains(ends, spec.Source) && slices.Contains(ends, spec.Target)
+		if !slices.Contains(ends, spec.Source) || !slices.Contains(ends, spec.Target) {
+			settings.Sync.Configs.ExistingTopics = false
+		}
 	}
-	s.Topics.Include, s.Topics.Exclude, s.Topics.Config = spec.Topics, spec.ExcludeTopics, handler.DefaultConfig()
-	s.Topics.Rename = cmp.Or(spec.Rename, s.Topics.Rename)
-	s.Topics.Mapping = spec.Mapping
-	s.Start = cmp.Or(spec.Start, "earliest")
-	s.PreserveOffsets = spec.PreserveOffsets
-	s.Sync.ACLs.Enabled = s.Sync.ACLs.Enabled || spec.SyncACLs
+	settings.Topics.Include = spec.Topics
+	settings.Topics.Exclude = spec.ExcludeTopics
+	settings.Topics.Config = handler.DefaultConfig()
+	settings.Topics.Rename = cmp.Or(spec.Rename, settings.Topics.Rename)
+	settings.Topics.Mapping = spec.Mapping
+	settings.Start = cmp.Or(spec.Start, "earliest")
+	settings.PreserveOffsets = spec.PreserveOffsets
+	settings.Sync.ACLs.Enabled = settings.Sync.ACLs.Enabled || spec.SyncACLs
 	if len(spec.Groups) > 0 {
-		s.Sync.Groups.Include = spec.Groups
-		s.Sync.Groups.Exclude = nil
+		settings.Sync.Groups.Include = spec.Groups
+		settings.Sync.Groups.Exclude = nil
 	}
 	return NamedRoute{
 		Name:          spec.Name,
 		Source:        spec.Source,
 		Target:        spec.Target,
 		OffsetsGroup:  spec.OffsetsGroup,
-		RouteSettings: s,
+		RouteSettings: settings,
 	}, nil
 }
 
@@ -219,7 +227,9 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 // factor and the config overrides are settings for the route's target, so they do not apply to the route's source.
 func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 	forward := *spec
-	forward.Name, forward.Source, forward.Target = route.NameOf(spec.Name), spec.Target, spec.Source
+	forward.Name = route.NameOf(spec.Name)
+	forward.Source = spec.Target
+	forward.Target = spec.Source
 	r, inFile := f.findRoute(forward.Name)
 	if !inFile {
 		r, err = f.routeOf(&forward)
@@ -260,21 +270,23 @@ func (f *File) newRoute(section *RouteSection) *Route {
 }
 
 // resolve looks up the clusters of a route, and gives its state a location. It validates only the route's identity.
-func (f *File) resolve(r *NamedRoute) (*Route, error) {
-	if r.shorthand { // its clusters are not looked up by name, because they may have the same name
+func (f *File) resolve(entry *NamedRoute) (*Route, error) {
+	if entry.shorthand { // its clusters are not looked up by name, because they may have the same name
 		return f.SectionRoute(), nil
 	}
 
 	clusters := f.NamedClusters()
 	var errs []error
-	if !validName.MatchString(route.NameOf(r.Name)) {
-		errs = append(errs, InvalidValue("name", r.Name, nameRule))
-	} else if route.IsReverse(r.Name) != r.Topics.Reversed || strings.HasSuffix(r.Name, route.ForwardSuffix) {
-		errs = append(errs, InvalidValue("name", r.Name, "must not end with "+route.ForwardSuffix+" or "+route.ReverseSuffix))
+	if !validName.MatchString(route.NameOf(entry.Name)) {
+		errs = append(errs, InvalidValue("name", entry.Name, nameRule))
+	} else if route.IsReverse(entry.Name) != entry.Topics.Reversed || strings.HasSuffix(entry.Name, route.ForwardSuffix) {
+		errs = append(errs, InvalidValue("name", entry.Name,
+			"must not end with "+route.ForwardSuffix+" or "+route.ReverseSuffix))
 	}
-	errs = append(errs, checkCluster("source", r.Source, clusters), checkCluster("target", r.Target, clusters))
-	if r.OffsetsGroup != "" && (f.Offsets.Store != StoreZooKeeper || strings.Contains(r.OffsetsGroup, "/")) {
-		errs = append(errs, InvalidValue("offsets_group", r.OffsetsGroup, "needs offsets.store zookeeper, and must not contain /"))
+	errs = append(errs, checkCluster("source", entry.Source, clusters), checkCluster("target", entry.Target, clusters))
+	if entry.OffsetsGroup != "" && (f.Offsets.Store != StoreZooKeeper || strings.Contains(entry.OffsetsGroup, "/")) {
+		errs = append(errs, InvalidValue("offsets_group", entry.OffsetsGroup,
+			"needs offsets.store zookeeper, and must not contain /"))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
@@ -282,14 +294,14 @@ func (f *File) resolve(r *NamedRoute) (*Route, error) {
 
 	one := f.newRoute(&RouteSection{
 		ID:            f.Route.ID,
-		Source:        clusters[r.Source],
-		Target:        clusters[r.Target],
-		RouteSettings: r.RouteSettings,
+		Source:        clusters[entry.Source],
+		Target:        clusters[entry.Target],
+		RouteSettings: entry.RouteSettings,
 	})
-	if r.Name != route.DefaultName {
-		one.separateState(r.Name)
+	if entry.Name != route.DefaultName {
+		one.separateState(entry.Name)
 	}
-	one.Offsets.Group = cmp.Or(r.OffsetsGroup, one.Offsets.Group)
+	one.Offsets.Group = cmp.Or(entry.OffsetsGroup, one.Offsets.Group)
 	return one, nil
 }
 

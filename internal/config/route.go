@@ -69,7 +69,8 @@ func (r *Route) UniformRenamePattern() string {
 
 // RenamePattern returns route.topics.rename with the cluster names filled in.
 func (r *Route) RenamePattern() string {
-	return strings.NewReplacer("{source}", r.Source.Name, "{target}", r.Target.Name).Replace(cmp.Or(r.Topics.Rename, "{topic}"))
+	names := strings.NewReplacer("{source}", r.Source.Name, "{target}", r.Target.Name)
+	return names.Replace(cmp.Or(r.Topics.Rename, "{topic}"))
 }
 
 // TargetName returns the target topic of a source topic, without regard to the mapping file.
@@ -97,7 +98,8 @@ func (r *Route) NeedsPromotion() bool {
 }
 
 func (r *Route) copiesNothing() bool {
-	return len(r.Topics.Include)+len(r.Topics.Mapping)+len(r.Sync.Groups.Include) == 0 && !r.Sync.ACLs.Enabled && !r.Topics.Reversed
+	hasTopics := len(r.Topics.Include) > 0 || len(r.Topics.Mapping) > 0 || r.Topics.Reversed
+	return !hasTopics && len(r.Sync.Groups.Include) == 0 && !r.Sync.ACLs.Enabled
 }
 
 // Group returns the consumer group name under which checkpoints are stored.
@@ -139,7 +141,8 @@ func (r *Route) separateState(name string) {
 	r.name = name
 	r.Coordination.Cluster = RouteCluster(r.Coordination.Cluster, name)
 	r.Offsets.Group = r.Group() + "-" + name
-	r.Worker.Spill.Dir, r.Controller.Backup.Dir = routeDir(r.Worker.Spill.Dir, name), routeDir(r.Controller.Backup.Dir, name)
+	r.Worker.Spill.Dir = routeDir(r.Worker.Spill.Dir, name)
+	r.Controller.Backup.Dir = routeDir(r.Controller.Backup.Dir, name)
 }
 
 // routeDir returns the subdirectory of a named route. The default route, whose name is empty, uses dir itself.

@@ -36,8 +36,8 @@ type RouteSettings struct {
 	Start string `yaml:"start" fingerprint:"true" default:"earliest" suggest:"earliest latest" flag:"start POSITION" help:"start POSITION of the topics found at the first start: earliest, latest, a time (RFC 3339) or a duration ago (24h); \"target\" resumes every partition that has no checkpoint after the last record of its target partition"`
 	// The isolation level for reading the source. With `read_uncommitted`, open and aborted transactions are copied too.
 	Isolation string `yaml:"isolation" fingerprint:"true" default:"read_committed" oneof:"read_committed read_uncommitted" flag:"isolation LEVEL" help:"isolation LEVEL for reading the source: read_committed or read_uncommitted"`
-	// The delivery guarantee. Use [at-least-once](../guides/restricted-targets.md) for a target that has no idempotent producers
-	// or denies Read.
+	// The delivery guarantee. Use [at-least-once](../guides/restricted-targets.md) for a target that has no idempotent
+	// producers or denies Read.
 	Delivery string `yaml:"delivery" fingerprint:"true" default:"exactly-once" oneof:"exactly-once at-least-once" flag:"delivery GUARANTEE" help:"delivery GUARANTEE: exactly-once, or at-least-once for a target that has no idempotent producers or denies Read"`
 	// The policy for each kind of failure.
 	On         map[string]string `yaml:"on" fingerprint:"true"`
@@ -55,8 +55,9 @@ type RouteSettings struct {
 	PreserveOffsets bool `yaml:"preserve_offsets" fingerprint:"true" flag:"preserve-offsets" help:"give records the same offsets on the target as on the source"`
 	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
 	TransactionStallTimeout yamlconf.Duration `yaml:"transaction_stall_timeout" default:"30s" above:"0s" reload:"worker"`
-	// A consumer group on the source to which the mirror [commits its progress](../concepts/lag.md#show-the-lag-in-kafkas-tools), so
-	// that Kafka's tools show its lag. No consumer may use the group. Empty disables the commits.
+	// A consumer group on the source to which the mirror [commits its
+	// progress](../concepts/lag.md#show-the-lag-in-kafkas-tools), so that Kafka's tools show its lag. No consumer may use
+	// the group. Empty disables the commits.
 	ProgressGroup string `yaml:"progress_group" flag:"progress-group GROUP" help:"commit the mirror's progress to this consumer GROUP on the source, so that Kafka's tools show its lag"`
 }
 
@@ -97,7 +98,8 @@ func (r Readiness) Ignored() ([]status.Ignore, error) {
 
 // ACLSync configures [ACL sync](../guides/acl-sync.md).
 type ACLSync struct {
-	// Whether to copy the ACLs of mirrored topics and of consumer groups to the target. A cutover adds those of transactional IDs.
+	// Whether to copy the ACLs of mirrored topics and of consumer groups to the target. A cutover adds those of
+	// transactional IDs.
 	Enabled bool `yaml:"enabled" flag:"sync-acls" help:"copy topic and group ACLs to the target; write permissions are withheld"`
 }
 
@@ -159,9 +161,9 @@ func (t Topics) AddsPartitions() bool {
 
 // RuntimeRoutes limits the routes that are added at run time.
 type RuntimeRoutes struct {
-	// The clusters and topics that [routes added at run time](../guides/api-access.md#stored-state) may use. If unset, these are the
-	// directions of the file's routes without their excluded topics, and the failback of promoted topics. An empty
-	// list allows nothing.
+	// The clusters and topics that [routes added at run time](../guides/api-access.md#stored-state) may use. If unset,
+	// these are the directions of the file's routes without their excluded topics, and the failback of promoted topics.
+	// An empty list allows nothing.
 	Allow AllowList `yaml:"allow,omitempty" reload:"process"`
 }
 
@@ -310,11 +312,12 @@ type Offsets struct {
 	ZooKeeper string `yaml:"zookeeper"`
 	// The consumer group name for the checkpoints; defaults to causeway-SOURCE-TARGET, with the cluster names.
 	Group string `yaml:"group"`
-	// The [state directory](../guides/run.md#keep-the-state-in-a-directory) of `causeway run`. Setting it selects the local backend,
-	// with which it defaults to ./causeway-state.
+	// The [state directory](../guides/run.md#keep-the-state-in-a-directory) of `causeway run`. Setting it selects the
+	// local backend, with which it defaults to ./causeway-state.
 	Dir string `yaml:"dir" flag:"state DIR" help:"local directory DIR that holds the state of a single process (default: the state is in Kafka)"`
 	// The connection string for checkpoints by the name of the source cluster, as in
-	// [federated uReplicator](../guides/migrate-federated.md). It overrides offsets.zookeeper for the routes from that cluster.
+	// [federated uReplicator](../guides/migrate-federated.md). It overrides offsets.zookeeper for the routes from that
+	// cluster.
 	BySource map[string]string `yaml:"zookeeper_by_source,omitempty"`
 
 	ZooKeeperSecurity `yaml:",inline"`

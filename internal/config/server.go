@@ -27,7 +27,8 @@ type Server struct {
 	Advertise string     `yaml:"advertise"`
 	TLS       ServerTLS  `yaml:"tls"`
 	Auth      ServerAuth `yaml:"auth"`
-	// Reject all write requests, even with a valid token, and run [only what the file defines](../guides/api-access.md#stored-state).
+	// Reject all write requests, even with a valid token, and run [only what the file
+	// defines](../guides/api-access.md#stored-state).
 	ReadOnly bool `yaml:"read_only"`
 	// Serve [profiles](../guides/troubleshooting.md#profiles) at /debug/pprof/ to requests that have an operator token.
 	Pprof bool `yaml:"pprof"`
@@ -98,14 +99,16 @@ func (a *ServerAuth) validate() error {
 		if t.TokenFile == "" {
 			err = InvalidValue(key+".token_file", "", "is required")
 		} else if other := keys[token]; err == nil && other != "" {
-			err = InvalidValue(key+".token_file", t.TokenFile, "contains the same token as "+other+"; every token must be different")
+			err = InvalidValue(key+".token_file", t.TokenFile,
+				"contains the same token as "+other+"; every token must be different")
 		}
 		errs = append(errs, validateKeys(key, &t), err)
 		users[t.Name] = key
 		keys[token] = key
 	}
 	if err = errors.Join(errs...); err == nil && len(a.Tokens) > 0 && a.OwnTokenFile() == "" {
-		return InvalidValue(ownKey, "", "is required if server.auth.tokens has no operator, because the processes need that role to call each other")
+		return InvalidValue(ownKey, "",
+			"is required if server.auth.tokens has no operator, because the processes need that role to call each other")
 	}
 	return err
 }
@@ -122,7 +125,8 @@ func (s *Server) Validate() error {
 		errs = append(errs, InvalidValue("server.pprof", "true", "requires server.auth.token_file or server.auth.tokens"))
 	}
 	if s.Auth.ProtectReads && s.Auth.OwnTokenFile() == "" {
-		errs = append(errs, InvalidValue("server.auth.protect_reads", "true", "requires server.auth.token_file or server.auth.tokens"))
+		errs = append(errs, InvalidValue("server.auth.protect_reads", "true",
+			"requires server.auth.token_file or server.auth.tokens"))
 	}
 	return errors.Join(errs...)
 }
@@ -206,7 +210,8 @@ func (t ServerTLS) validatePair() error {
 		return errors.Join(errs...)
 	}
 	if _, err := tls.X509KeyPair(texts[0], texts[1]); err != nil {
-		return InvalidValue("server.tls.cert_file", t.CertFile, "is not a valid PEM key pair with key_file "+t.KeyFile+": "+strings.TrimPrefix(err.Error(), "tls: "))
+		return InvalidValue("server.tls.cert_file", t.CertFile,
+			"is not a valid PEM key pair with key_file "+t.KeyFile+": "+strings.TrimPrefix(err.Error(), "tls: "))
 	}
 	return nil
 }

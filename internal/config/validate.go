@@ -66,7 +66,8 @@ func (f *File) validateAllow() error {
 		key := fmt.Sprintf("%s[%d].", AllowKey, i)
 		_, topicsErr := compilePatterns(key+"topics", "topics", entry.Topics)
 		_, excludeErr := compilePatterns(key+"exclude", "topics", entry.Exclude)
-		errs = append(errs, checkCluster(key+"source", entry.Source, clusters), checkCluster(key+"target", entry.Target, clusters), topicsErr, excludeErr)
+		errs = append(errs, checkCluster(key+"source", entry.Source, clusters),
+			checkCluster(key+"target", entry.Target, clusters), topicsErr, excludeErr)
 	}
 	return errors.Join(errs...)
 }
@@ -123,10 +124,8 @@ func validateZooKeeper(key, text string) error {
 			continue
 		}
 		name, port, err := net.SplitHostPort(host)
-		if err == nil {
-			_, err = strconv.ParseUint(port, 10, 16)
-		}
-		if err != nil || name == "" {
+		_, portErr := strconv.ParseUint(port, 10, 16)
+		if err != nil || portErr != nil || name == "" {
 			return InvalidValue(key, text, "must be HOST:PORT,... with an optional /chroot suffix")
 		}
 	}
@@ -137,8 +136,9 @@ func validateZooKeeper(key, text string) error {
 func (f *File) ValidateOffsets() error {
 	errs := []error{OneOf("offsets.store", f.Offsets.Store, f.Coordination.store()), validateKeys("offsets", &f.Offsets), f.Offsets.Validate("offsets")}
 	if f.Offsets.Dir != "" && !f.Coordination.OnDisk() {
-		errs = append(errs, InvalidValue("offsets.dir", f.Offsets.Dir, "needs `causeway run` with coordination.backend: local, "+
-			"but the backend is "+cmp.Or(f.Coordination.Backend, BackendZooKeeper)+", which stores the checkpoints itself"))
+		errs = append(errs, InvalidValue("offsets.dir", f.Offsets.Dir,
+			"needs `causeway run` with coordination.backend: local, "+
+				"but the backend is "+cmp.Or(f.Coordination.Backend, BackendZooKeeper)+", which stores the checkpoints itself"))
 	}
 	if f.Offsets.Store == StoreZooKeeper && f.Offsets.ZooKeeper != "" {
 		errs = append(errs, validateZooKeeper("offsets.zookeeper", f.Offsets.ZooKeeper))
@@ -162,25 +162,29 @@ var stateName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,200}$`)
 // backends do not support.
 func (f *File) ValidateBackend() error {
 	const stateNameRule = "must be 1 to 200 letters, digits, dots, underscores or hyphens"
-	c := &f.Coordination
+	section := &f.Coordination
 	var errs []error
 	rejectIf := func(invalid bool, key, value, reason string) {
 		if invalid {
 			errs = append(errs, InvalidValue(key, value, reason))
 		}
 	}
-	rejectIf(!stateName.MatchString(c.Name), "coordination.name", c.Name, stateNameRule)
+	rejectIf(!stateName.MatchString(section.Name), "coordination.name", section.Name, stateNameRule)
 	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id", f.Worker.ID, stateNameRule)
-	if e := f.expand(); e.stateRole == "" && c.Kafka.Cluster != "" && f.Coordination.OnKafka() {
-		errs = append(errs, unknownCluster("coordination.kafka.cluster", c.Kafka.Cluster, e.clusters))
+	if e := f.expand(); e.stateRole == "" && section.Kafka.Cluster != "" && f.Coordination.OnKafka() {
+		errs = append(errs, unknownCluster("coordination.kafka.cluster", section.Kafka.Cluster, e.clusters))
 	}
 
-	unsupported := "is not supported with coordination.backend: " + c.Backend
+	unsupported := "is not supported with coordination.backend: " + section.Backend
 	defaults := Default()
-	rejectIf(c.ZooKeeper != "", "coordination.zookeeper", c.ZooKeeper, unsupported+"; remove it, or run causeway-worker and causeway-controller on ZooKeeper")
-	rejectIf(c.Auth != ZooKeeperAuth{} || c.TLS.On(), "coordination.auth, coordination.tls", "", unsupported+", because they are for ZooKeeper")
-	rejectIf(c.Cluster != defaults.Coordination.Cluster, "coordination.cluster", c.Cluster, unsupported+"; use coordination.name")
-	rejectIf(f.Offsets.ZooKeeper != "", "offsets.zookeeper", f.Offsets.ZooKeeper, unsupported+", which stores the checkpoints itself")
+	rejectIf(section.ZooKeeper != "", "coordination.zookeeper", section.ZooKeeper,
+		unsupported+"; remove it, or run causeway-worker and causeway-controller on ZooKeeper")
+	rejectIf(section.Auth != ZooKeeperAuth{} || section.TLS.On(), "coordination.auth, coordination.tls", "",
+		unsupported+", because they are for ZooKeeper")
+	rejectIf(section.Cluster != defaults.Coordination.Cluster, "coordination.cluster", section.Cluster,
+		unsupported+"; use coordination.name")
+	rejectIf(f.Offsets.ZooKeeper != "", "offsets.zookeeper", f.Offsets.ZooKeeper,
+		unsupported+", which stores the checkpoints itself")
 	rejectIf(f.Offsets.Group != "", "offsets.group", f.Offsets.Group, unsupported+"; use coordination.name")
 	return errors.Join(errs...)
 }

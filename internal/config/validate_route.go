@@ -77,7 +77,7 @@ func validateTargetNames(cfg *Route) error {
 }
 
 // validateCombinations rejects the route settings that are valid alone, but not together.
-func validateCombinations(r *Route) error {
+func validateCombinations(cfg *Route) error {
 	const atLeastOnce, dropLoops = "route.delivery: at-least-once", "route.loops: drop"
 	var errs []error
 	conflict := func(both bool, key, value, other, why string) {
@@ -85,20 +85,21 @@ func validateCombinations(r *Route) error {
 			errs = append(errs, InvalidValue(key, value, "cannot be combined with "+other+", because "+why))
 		}
 	}
-	drop := r.Loops == LoopsDrop
-	existing := r.Sync.Configs.ExistingTopics
-	conflict(drop && r.AtLeastOnce(), "route.loops", LoopsDrop, atLeastOnce,
+	drop := cfg.Loops == LoopsDrop
+	existing := cfg.Sync.Configs.ExistingTopics
+	conflict(drop && cfg.AtLeastOnce(), "route.loops", LoopsDrop, atLeastOnce,
 		"the opposite route recognizes mirrored records by their producer ID")
-	conflict(drop && r.On["foreign_writer"] == "halt", "route.loops", LoopsDrop, "route.on.foreign_writer: halt",
+	conflict(drop && cfg.On["foreign_writer"] == "halt", "route.loops", LoopsDrop, "route.on.foreign_writer: halt",
 		"other producers write to both clusters in a two-way mirror")
-	conflict(r.PreserveOffsets && r.AtLeastOnce(), "route.preserve_offsets", "true", atLeastOnce,
+	conflict(cfg.PreserveOffsets && cfg.AtLeastOnce(), "route.preserve_offsets", "true", atLeastOnce,
 		"a record that is stored twice shifts all later offsets")
-	conflict(r.PreserveOffsets && drop, "route.preserve_offsets", "true", dropLoops,
+	conflict(cfg.PreserveOffsets && drop, "route.preserve_offsets", "true", dropLoops,
 		"the opposite route would copy the filler records, and offsets differ when producers write to both clusters")
 	conflict(existing && drop, "route.sync.configs.existing_topics", "true", dropLoops,
 		"the routes in both directions would overwrite each other's topic configs")
-	if existing && !r.Sync.Configs.Enabled {
-		errs = append(errs, InvalidValue("route.sync.configs.existing_topics", "true", "has no effect, because route.sync.configs.enabled is false"))
+	if existing && !cfg.Sync.Configs.Enabled {
+		errs = append(errs, InvalidValue("route.sync.configs.existing_topics", "true",
+			"has no effect, because route.sync.configs.enabled is false"))
 	}
 	return errors.Join(errs...)
 }
@@ -141,7 +142,8 @@ func validateProgressGroup(name string) error {
 	const key = "route.progress_group"
 	switch {
 	case name == "true" || name == "false" || name != strings.TrimSpace(name) || len(name) > 255:
-		return InvalidValue(key, name, "must be the name of a consumer group, such as causeway-sjc1-dca1, with at most 255 characters")
+		return InvalidValue(key, name,
+			"must be the name of a consumer group, such as causeway-sjc1-dca1, with at most 255 characters")
 	case strings.HasPrefix(name, "__"):
 		return InvalidValue(key, name, "must not start with __, which is reserved for internal groups")
 	}
@@ -162,7 +164,8 @@ func TopicErrors(err error) error {
 func validateDeadLetter(topic string) error {
 	name := strings.ReplaceAll(topic, "{topic}", "t")
 	if !plainName.MatchString(name) || name == "." || name == ".." || topic == "{topic}" {
-		return InvalidValue("route.dead_letter.topic", topic, "must be a valid topic name that differs from the source topic; {topic} is replaced with the source topic")
+		return InvalidValue("route.dead_letter.topic", topic,
+			"must be a valid topic name that differs from the source topic; {topic} is replaced with the source topic")
 	}
 	if selection.InternalTarget(name) {
 		return InvalidValue("route.dead_letter.topic", topic, selection.ReasonInternalTarget)
@@ -177,7 +180,8 @@ func validatePolicies(on map[string]string) error {
 		can, ok := known[key]
 		switch {
 		case !ok:
-			errs = append(errs, InvalidValue("route.on."+key, on[key], "unknown key; valid keys are "+strings.Join(sortedKeys(known), ", ")))
+			errs = append(errs, InvalidValue("route.on."+key, on[key],
+				"unknown key; valid keys are "+strings.Join(sortedKeys(known), ", ")))
 		case !slices.Contains(can, on[key]):
 			errs = append(errs, InvalidValue("route.on."+key, on[key], "must be one of "+strings.Join(can, ", ")))
 		}

@@ -126,14 +126,17 @@ func (c Config) Validate() error {
 	checkUpstream("upstream", c.Upstream)
 	checkUpstream("target-upstream", c.Follow.Target)
 	for _, address := range c.Follow.Target.Bootstrap {
-		reject(slices.Contains(c.Upstream.Bootstrap, address), "target-upstream", address, "is also in --upstream, but must belong to the other cluster")
+		reject(slices.Contains(c.Upstream.Bootstrap, address), "target-upstream", address,
+			"is also in --upstream, but must belong to the other cluster")
 	}
-	reject(route.NameOf(c.Follow.Route) != c.Follow.Route || strings.HasSuffix(c.Follow.Route, ".forward"), "route", c.Follow.Route,
+	reject(route.NameOf(c.Follow.Route) != c.Follow.Route || strings.HasSuffix(c.Follow.Route, ".forward"),
+		"route", c.Follow.Route,
 		"must be a name without a direction, because a gateway follows both directions")
 	reject(c.Advertise == "", "advertise", "", "must be a host name that clients can reach")
 	reject(strings.ContainsAny(c.Advertise, ":/ "), "advertise", c.Advertise, "must be a host without a port")
 	reject(c.Names != "" && strings.Count(c.Names, "{id}") != 1, "broker-names", c.Names, "must contain {id} exactly once")
-	reject(c.Names != "" && c.TLS.CertFile == "", "broker-names", c.Names, "requires --tls-cert, because the TLS server name (SNI) selects the broker")
+	reject(c.Names != "" && c.TLS.CertFile == "", "broker-names", c.Names,
+		"requires --tls-cert, because the TLS server name (SNI) selects the broker")
 	reject((c.TLS.CertFile == "") != (c.TLS.KeyFile == ""), "tls-cert", c.TLS.CertFile, "must be set together with --tls-key")
 	reject(c.TLS.ClientCAFile != "" && c.TLS.CertFile == "", "tls-client-ca", c.TLS.ClientCAFile, "requires --tls-cert")
 	reject(c.MaxRequest <= 0, "max-request", strconv.Itoa(c.MaxRequest), "must be greater than 0")

@@ -105,11 +105,13 @@ func (d *directory) indexLocked(id int32) (int32, bool) {
 		index := (id%n + i) % n
 		s := d.endpoints[index]
 		if s == nil || !s.known {
-			found, ok = index, true
+			found = index
+			ok = true
 			break
 		}
 		if time.Since(s.lastSeen) > portReuseDelay && (!ok || s.lastSeen.Before(d.endpoints[found].lastSeen)) {
-			found, ok = index, true
+			found = index
+			ok = true
 		}
 	}
 	if !ok {

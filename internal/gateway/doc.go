@@ -8,7 +8,7 @@
 // Kafka credentials. SASL passes through, and clients authenticate directly with the brokers.
 //
 // A gateway can also follow a route, and then moves its clients to the other cluster at each cutover (DESIGN.md, and
-// docs/adr/041-client-switch.md).
+// docs/adr/041-client-switch.md). It pauses the clients during the switch, which is called a hold (hold.go).
 //
 // Guarantees:
 //   - Clients are never directed to a broker's real address.

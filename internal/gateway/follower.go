@@ -100,7 +100,8 @@ func (f *follower) side(target bool) *side {
 	return &f.source
 }
 
-// load reads the state directory. It ignores the state of another gateway, because a copied directory can name the old cluster.
+// load reads the state directory. It ignores the state of another gateway, because a copied directory can name the old
+// cluster.
 func (f *follower) load(ctx context.Context, address string) error {
 	if f.deps.State != nil {
 		entries, err := f.deps.State.Get(ctx, stateKey)
@@ -169,7 +170,8 @@ func (f *follower) run(ctx context.Context) {
 	if f.deps.State == nil {
 		f.identity.Leaving = true
 		if _, err := f.send(context.WithoutCancel(ctx), f.report()); err != nil && f.state.Directive != nil {
-			f.log.Warn("failed to end the registration; run `causeway gateways remove` unless this gateway starts again", "id", f.state.ID, "error", err)
+			f.log.Warn("failed to end the registration; run `causeway gateways remove` unless this gateway starts again",
+				"id", f.state.ID, "error", err)
 		}
 	}
 }
@@ -217,7 +219,8 @@ func (f *follower) send(ctx context.Context, r clientswitch.Report) (*clientswit
 
 var errOutdatedReport = errors.New("the gateway has a newer report")
 
-// exchange sends a report, and waits for the response. It returns errOutdatedReport as soon as the leader needs a new report.
+// exchange sends a report, and waits for the response. It returns errOutdatedReport as soon as the leader needs a new
+// report.
 func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -243,30 +246,35 @@ func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error
 	})
 	d, err := f.send(ctx, sent)
 	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
+		if cause := context.Cause(ctx); cause != nil {
+			return nil, cause
+		}
+		return nil, err
 	}
 	f.survey.CompareAndSwap(sent.Survey, nil)
 	return d, nil
 }
 
-// accept makes a directive the current one, and stores it.
-func (f *follower) accept(ctx context.Context, d *clientswitch.Directive) error {
+// accept makes a directive the current one, and stores it. A gateway that restarts during a hold must continue to hold,
+// because the leader may switch on the basis of its earlier confirmation.
+func (f *follower) accept(ctx context.Context, directive *clientswitch.Directive) error {
 	old := f.state.Directive
 	f.identity.Switch = nil
-	if old != nil && d.Generation < old.Generation {
+	if old != nil && directive.Generation < old.Generation {
 		f.identity.Switch = old.Switch
 	}
-	if old != nil && d.Generation == old.Generation {
-		d.Switch = old.Switch
+	if old != nil && directive.Generation == old.Generation {
+		directive.Switch = old.Switch
 	}
 	switch {
-	case old != nil && (d.Compare(old.Version) < 0 || d.Generation == old.Generation && d.OnTarget != old.OnTarget):
-		return fmt.Errorf("the leader's state %+v does not follow the gateway's state %+v; see `causeway gateways list`", d.Version, old.Version)
-	case d.Generation > 0 && d.Switch == nil:
-		return fmt.Errorf("the leader has not described switch %d", d.Generation)
-	case !reflect.DeepEqual(d, old): // a new survey ID is not stored, because the write would delay held clients
-		f.state.Directive = d
-		f.unsaved = f.unsaved || old == nil || d.Version != old.Version || d.Active != old.Active || d.Standby != old.Standby
+	case old != nil && (directive.Compare(old.Version) < 0 || directive.Generation == old.Generation && directive.OnTarget != old.OnTarget):
+		return fmt.Errorf("the leader's state %+v does not follow the gateway's state %+v; see `causeway gateways list`",
+			directive.Version, old.Version)
+	case directive.Generation > 0 && directive.Switch == nil:
+		return fmt.Errorf("the leader has not described switch %d", directive.Generation)
+	case !reflect.DeepEqual(directive, old): // a new survey ID is not stored, because the write would delay held clients
+		f.state.Directive = directive
+		f.unsaved = f.unsaved || old == nil || directive.Version != old.Version || directive.Active != old.Active || directive.Standby != old.Standby
 	}
 	if f.unsaved {
 		if err := f.save(ctx); err != nil {
@@ -279,43 +287,46 @@ func (f *follower) accept(ctx context.Context, d *clientswitch.Directive) error 
 
 // apply makes the connections follow the current directive. silence is the time since the last response of the leader.
 func (f *follower) apply(silence time.Duration) {
-	d := f.state.Directive
-	g := f.current.Load()
-	if d == nil {
+	directive := f.state.Directive
+	gen := f.current.Load()
+	if directive == nil {
 		return
 	}
 	old := &policy{directive: &clientswitch.Directive{}}
-	next := &policy{directive: d, since: time.Now()}
-	if g != nil {
-		old = g.policy.Load()
+	next := &policy{directive: directive, since: time.Now()}
+	if gen != nil {
+		old = gen.policy.Load()
 	}
 	// The leader cannot switch before this gateway has confirmed HoldAll, so it is safe to resume in an earlier phase.
-	if d.Hold != nil && d.Hold.Phase != clientswitch.HoldAll && silence > f.cfg.AbandonTimeout {
-		f.abandoned = d.Hold.Plan
+	// HoldAll has no such timeout. The leader may have committed the switch just before it failed, and other gateways may
+	// already use the new cluster. The old cluster would acknowledge writes that the mirror no longer copies.
+	if directive.Hold != nil && directive.Hold.Phase != clientswitch.HoldAll && silence > f.cfg.AbandonTimeout {
+		f.abandoned = directive.Hold.Plan
 	}
-	if d.Hold != nil && d.Hold.Plan != f.abandoned {
-		next.Hold = *d.Hold
+	if directive.Hold != nil && directive.Hold.Plan != f.abandoned {
+		next.Hold = *directive.Hold
 	}
 	if next.Plan == old.Plan {
 		next.since = old.since
 	}
 	switch {
-	case g == nil || d.Generation != old.directive.Generation:
+	case gen == nil || directive.Generation != old.directive.Generation:
 		f.begin(next)
-	case d == old.directive && next.Plan == old.Plan:
+	case directive == old.directive && next.Plan == old.Plan:
 		return
 	default:
-		g.enforce(next)
+		gen.enforce(next)
 	}
 	f.held.Signal(struct{}{})
-	if d.SurveyID != old.directive.SurveyID || f.current.Load() != g {
+	if directive.SurveyID != old.directive.SurveyID || f.current.Load() != gen {
 		backoff.Wake(f.surveyWanted)
 	}
 	f.metrics.set(next)
 	if next.Plan != "" && next.Phase != old.Phase {
 		f.log.Info("holding requests for a cutover", "plan", next.Plan, "phase", next.Phase)
-	} else if next.Phase != old.Phase || f.current.Load() != g {
-		f.log.Info("forwarding to the active cluster", "route", d.Route, "cluster", d.Active.Name, "generation", d.Generation, "id", f.state.ID)
+	} else if next.Phase != old.Phase || f.current.Load() != gen {
+		f.log.Info("forwarding to the active cluster", "route", directive.Route, "cluster", directive.Active.Name,
+			"generation", directive.Generation, "id", f.state.ID)
 	}
 }
 
@@ -323,7 +334,7 @@ func (f *follower) apply(silence time.Duration) {
 func (f *follower) begin(p *policy) {
 	active := f.side(p.directive.OnTarget)
 	old := f.current.Load()
-	g := &generation{
+	gen := &generation{
 		upstream:   f.gateway.newUpstream(active.Config),
 		mapping:    newMapping(p.directive),
 		started:    time.Now(),
@@ -331,36 +342,43 @@ func (f *follower) begin(p *policy) {
 		topicNames: map[route.TopicID]string{},
 		clusterID:  p.directive.Active.ID,
 	}
-	g.policy.Store(p)
-	for name, t := range g.mapping.Topics {
-		g.topicNames[t.ID] = name
+	gen.policy.Store(p)
+	for name, t := range gen.mapping.Topics {
+		gen.topicNames[t.ID] = name
 	}
 	if resp := active.recentBrokers(2 * clientswitch.SurveyInterval); resp != nil { // saves most clients a second reconnect
-		rewriteAddresses(resp, g.dir.translate)
+		rewriteAddresses(resp, gen.dir.translate)
 	}
 	if old == nil {
-		g.unknownWrite = g.started // the previous process may have been killed with writes in flight
-		f.current.Store(g)
+		gen.unknownWrite = gen.started // the previous process may have been killed with writes in flight
+		f.current.Store(gen)
 		return
 	}
+
+	// All connections of the old generation are closed. A connection cannot continue on the other cluster, because the
+	// client has authenticated and negotiated its API versions with one broker.
 	ended := *old.policy.Load()
 	ended.ended = true
 	old.policy.Store(&ended) // no write is admitted for the old cluster once one can be admitted for the new cluster
-	f.current.Store(g)
+	f.current.Store(gen)
 	old.enforce(&ended)
 }
 
 // errSwapped marks a connection that leads to another cluster than the active one.
 var errSwapped = errors.New("--upstream must be the route's configured source, and --target-upstream its configured target")
 
-// identify processes a response to listBrokers on a client's connection. It fails if the broker belongs to the standby, or if a
-// switch has led to a third cluster. With SASL, the leader cannot check that beforehand. Before the first switch, an unknown
-// cluster ID is accepted, because the clients must not depend on what the mirror knows about their cluster.
+// identify processes a response to listBrokers on a client's connection. It fails if the broker belongs to the standby,
+// or if a switch has led to a third cluster. With SASL, the leader cannot check that beforehand. Before the first
+// switch, an unknown cluster ID is accepted, because the clients must not depend on what the mirror knows about their
+// cluster.
 func (f *follower) identify(g *generation, resp *kmsg.MetadataResponse) error {
 	d := g.policy.Load().directive
 	id := f.side(d.OnTarget).record(resp)
-	if id != "" && id != d.Active.ID && id != g.clusterID && (id == d.Standby.ID || d.Generation > 0 && g.clusterID != "") {
-		return fmt.Errorf("the broker has the cluster ID %s, which is not that of the active cluster %s: %w", id, d.Active.Name, errSwapped)
+	unexpected := id != "" && id != d.Active.ID && id != g.clusterID
+	switchedToKnownCluster := d.Generation > 0 && g.clusterID != ""
+	if unexpected && (id == d.Standby.ID || switchedToKnownCluster) {
+		return fmt.Errorf("the broker has the cluster ID %s, which is not that of the active cluster %s: %w", id,
+			d.Active.Name, errSwapped)
 	}
 	rewriteAddresses(resp, g.dir.translate)
 	return nil

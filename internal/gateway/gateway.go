@@ -154,21 +154,21 @@ type origin struct {
 }
 
 // serve proxies one client connection until it closes.
-func (g *Gateway) serve(ctx, stop context.Context, w origin) {
+func (g *Gateway) serve(ctx, stop context.Context, from origin) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	log := g.log.With("client", w.raw.RemoteAddr().String())
-	conn, name, err := g.handshake(ctx, w.raw)
+	log := g.log.With("client", from.raw.RemoteAddr().String())
+	conn, name, err := g.handshake(ctx, from.raw)
 	if err != nil {
 		log.Debug("TLS handshake with client failed", "error", err)
 		return
 	}
 	if id, ok := g.fixed.dir.brokerForName(name); ok {
-		w.index = id
+		from.index = id
 	}
-	p := &pipe{
+	connection := &pipe{
 		gateway: g,
-		origin:  w,
+		origin:  from,
 		log:     log,
 		cancel:  cancel,
 		client: network.NewFrames(conn, network.Limits{
@@ -176,14 +176,14 @@ func (g *Gateway) serve(ctx, stop context.Context, w origin) {
 			ReadTimeout:  g.cfg.FrameTimeout,
 			WriteTimeout: g.cfg.IdleTimeout,
 		}),
-		window: network.NewWindow[pendingRequest](g.cfg.MaxInFlight, func(idle bool) { w.listener.SetIdle(w.raw, idle) }),
+		window: network.NewWindow[pendingRequest](g.cfg.MaxInFlight, func(idle bool) { from.listener.SetIdle(from.raw, idle) }),
 	}
-	defer context.AfterFunc(stop, p.client.Stop)()
-	defer context.AfterFunc(ctx, p.abort)()
+	defer context.AfterFunc(stop, connection.client.Stop)()
+	defer context.AfterFunc(ctx, connection.abort)()
 	if g.follower != nil {
-		p.logClose(g.follower.serve(ctx, p))
+		connection.logClose(g.follower.serve(ctx, connection))
 	} else {
-		p.logClose(p.run(ctx, g.fixed, p.forwardUnchanged))
+		connection.logClose(connection.run(ctx, g.fixed, connection.forwardUnchanged))
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// mapping makes the active cluster look like the previous cluster after a leader election. It changes nothing before the first
-// switch. Only its field continued is mutable.
+// mapping makes the active cluster look like the previous cluster after a leader election. It changes nothing before
+// the first switch. Only its field continued is mutable.
 //
 //   - Topic IDs stay the same, because franz-go never adopts a new ID.
 //   - Leader epochs rise, because Java and sarama ignore metadata with a lower epoch, and librdkafka stops committing.
@@ -43,7 +43,7 @@ func newMapping(d *clientswitch.Directive) *mapping {
 	if d.Switch == nil {
 		return &mapping{}
 	}
-	m := &mapping{
+	ids := &mapping{
 		Switch:        *d.Switch,
 		switched:      true,
 		toBroker:      topicIDs{},
@@ -53,19 +53,19 @@ func newMapping(d *clientswitch.Directive) *mapping {
 		lastSequences: map[producerPartition]int32{},
 	}
 	for earlier := range d.Generation {
-		m.earlierRanges[clientswitch.MapProducerID(0, earlier)>>clientswitch.ProducerRangeBits] = true
+		ids.earlierRanges[clientswitch.MapProducerID(0, earlier)>>clientswitch.ProducerRangeBits] = true
 	}
-	for name, t := range m.Topics {
+	for name, t := range ids.Topics {
 		if t.PublicID.Differs(t.ID) {
-			m.toBroker[t.PublicID] = t.ID
-			m.toClient[t.ID] = t.PublicID
+			ids.toBroker[t.PublicID] = t.ID
+			ids.toClient[t.ID] = t.PublicID
 		}
 		for _, s := range t.Sequences {
-			m.lastSequences[producerPartition{s.Producer, partitionRef{topicRef{name: name}, s.Partition}}] = s.Last
-			m.lastSequences[producerPartition{s.Producer, partitionRef{topicRef{id: t.ID}, s.Partition}}] = s.Last
+			ids.lastSequences[producerPartition{s.Producer, partitionRef{topicRef{name: name}, s.Partition}}] = s.Last
+			ids.lastSequences[producerPartition{s.Producer, partitionRef{topicRef{id: t.ID}, s.Partition}}] = s.Last
 		}
 	}
-	return m
+	return ids
 }
 
 // producerID converts a producer ID in either direction.
@@ -85,8 +85,8 @@ func (m *mapping) issuedEarlier(id int64) bool {
 // outdated reports whether a client's leader epoch is from before the switch.
 func (m *mapping) outdated(epoch int32) bool { return epoch >= 0 && epoch < m.EpochShift }
 
-// brokerEpoch converts a client's leader epoch. An outdated epoch becomes -1, which means unknown. Committed offsets therefore
-// have only the cluster's own epochs, and a client can later connect directly.
+// brokerEpoch converts a client's leader epoch. An outdated epoch becomes -1, which means unknown. Committed offsets
+// therefore have only the cluster's own epochs, and a client can later connect directly.
 func (m *mapping) brokerEpoch(epoch int32) int32 { return max(max(epoch, -1)-m.EpochShift, -1) }
 
 func (m *mapping) clientEpoch(epoch int32) int32 {
@@ -157,8 +157,9 @@ func (m *mapping) response(resp kmsg.Response) {
 	}
 }
 
-// convert changes the topic IDs, leader epochs and producer IDs of a message, at any depth. It finds them by the names that kmsg
-// gives them, so it also covers the fields of future versions. Produce and Fetch are too frequent for reflection.
+// convert changes the topic IDs, leader epochs and producer IDs of a message, at any depth. It finds them by the names
+// that kmsg gives them, so it also covers the fields of future versions. Produce and Fetch are too frequent for
+// reflection.
 func (m *mapping) convert(v reflect.Value, ids topicIDs, epoch func(int32) int32) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -184,9 +185,9 @@ func (m *mapping) convert(v reflect.Value, ids topicIDs, epoch func(int32) int32
 	}
 }
 
-// endOutdatedEpochs makes each outdated leader epoch end at the cutover offset (KIP-320). A consumer then keeps its position, or
-// goes back to the cutover offset if it has read records that were not mirrored. The broker's own response would describe another
-// log, so the consumer would detect a truncation that has not happened.
+// endOutdatedEpochs makes each outdated leader epoch end at the cutover offset (KIP-320). A consumer then keeps its
+// position, or goes back to the cutover offset if it has read records that were not mirrored. The broker's own response
+// would describe another log, so the consumer would detect a truncation that has not happened.
 func (m *mapping) endOutdatedEpochs(req *kmsg.OffsetForLeaderEpochRequest) func(kmsg.Response) {
 	asked := map[route.Partition]int32{}
 	for _, t := range req.Topics {
@@ -239,32 +240,32 @@ func (m *mapping) fetchRequest(req *kmsg.FetchRequest) {
 }
 
 // fetchResponse converts a streamed Fetch response of version 4 or later. Its position is after the correlation ID.
-func (m *mapping) fetchResponse(f *fields, version int16) {
+func (m *mapping) fetchResponse(stream *fields, version int16) {
 	skipFrom := func(firstVersion int16, n int) {
 		if version >= firstVersion {
-			f.Skip(n)
+			stream.Skip(n)
 		}
 	}
-	f.flexible = version >= 12
-	f.tags(nil)
-	f.Skip(4)      // the throttle time
+	stream.flexible = version >= 12
+	stream.tags(nil)
+	stream.Skip(4) // the throttle time
 	skipFrom(7, 6) // the error code and the session ID
-	for range f.array {
-		f.topic(version, m.toClient)
-		for range f.array {
-			f.Skip(4) // the partition
-			if code := f.fixed(2); int16(binary.BigEndian.Uint16(code)) == kerr.UnknownLeaderEpoch.Code {
+	for range stream.array {
+		stream.topic(version, m.toClient)
+		for range stream.array {
+			stream.Skip(4) // the partition
+			if code := stream.fixed(2); int16(binary.BigEndian.Uint16(code)) == kerr.UnknownLeaderEpoch.Code {
 				binary.BigEndian.PutUint16(code, uint16(kerr.FencedLeaderEpoch.Code))
 			}
-			f.Skip(16)     // the high watermark and the last stable offset
-			skipFrom(5, 8) // the log start offset
-			for range f.array {
-				f.Skip(16) // an aborted transaction
-				f.tags(nil)
+			stream.Skip(16) // the high watermark and the last stable offset
+			skipFrom(5, 8)  // the log start offset
+			for range stream.array {
+				stream.Skip(16) // an aborted transaction
+				stream.tags(nil)
 			}
 			skipFrom(11, 4) // the preferred read replica
-			m.fetchedBatches(f, f.length())
-			f.tags(func(tag int, value []byte) {
+			m.fetchedBatches(stream, stream.length())
+			stream.tags(func(tag int, value []byte) {
 				// Tag 0 starts with the diverging epoch. Tag 1 has the ID of the current leader, and then its epoch.
 				if tag <= 1 && len(value) >= 8 {
 					epoch := value[4*tag:]
@@ -272,7 +273,7 @@ func (m *mapping) fetchResponse(f *fields, version int16) {
 				}
 			})
 		}
-		f.tags(nil)
+		stream.tags(nil)
 	}
 }
 

@@ -87,7 +87,8 @@ func (p *pipe) logClose(err error) {
 	}
 }
 
-// forwarder sends one request to the broker. head holds the bytes that were already read, and left is the number of unread bytes.
+// forwarder sends one request to the broker. head holds the bytes that were already read, and left is the number of
+// unread bytes.
 type forwarder func(ctx context.Context, a pendingRequest, head []byte, left int) error
 
 // run forwards requests and responses until either side closes. It returns the cause, or nil for a normal close.
@@ -95,7 +96,7 @@ func (p *pipe) run(ctx context.Context, to upstream, forward forwarder) error {
 	defer p.abort()
 	p.upstream = to
 	head := make([]byte, requestHead)
-	left, a, err := p.nextRequest(head)
+	left, pending, err := p.nextRequest(head)
 	if err != nil {
 		return err
 	}
@@ -111,8 +112,8 @@ func (p *pipe) run(ctx context.Context, to upstream, forward forwarder) error {
 	var responder sync.WaitGroup
 	responder.Go(func() { p.fail(p.forwardResponses(ctx, broker)) })
 	for err == nil {
-		if err = forward(ctx, a, head, left); err == nil {
-			left, a, err = p.nextRequest(head)
+		if err = forward(ctx, pending, head, left); err == nil {
+			left, pending, err = p.nextRequest(head)
 		}
 	}
 	if orderly(err) { // deliver the in-flight responses first
@@ -134,7 +135,7 @@ func orderly(err error) bool {
 }
 
 // nextRequest reads the start of the next request into head. left is the number of unread bytes in the frame.
-func (p *pipe) nextRequest(head []byte) (left int, a pendingRequest, err error) {
+func (p *pipe) nextRequest(head []byte) (left int, pending pendingRequest, err error) {
 	idle := p.gateway.cfg.IdleTimeout
 	for {
 		left, err = p.client.Await(head, idle)
@@ -142,19 +143,20 @@ func (p *pipe) nextRequest(head []byte) (left int, a pendingRequest, err error) 
 			break
 		}
 		if p.window.Idle() >= idle {
-			return 0, a, errIdle
+			return 0, pending, errIdle
 		}
 	}
-	if err == nil {
-		a, err = parseRequest(head, p.gateway.allowed)
+	if err != nil {
+		return left, pending, err
 	}
-	return left, a, err
+	pending, err = parseRequest(head, p.gateway.allowed)
+	return left, pending, err
 }
 
 // dial connects to the endpoint's broker, or to a bootstrap broker if that broker is not known. The caller must call
 // leave when the connection has closed.
 func (p *pipe) dial(ctx context.Context) (broker *network.Frames, leave func(), err error) {
-	g := p.gateway
+	proxy := p.gateway
 	addresses := make([]string, 0, len(p.upstream.cluster.Bootstrap))
 	for _, i := range rand.Perm(len(p.upstream.cluster.Bootstrap)) {
 		addresses = append(addresses, p.upstream.cluster.Bootstrap[i])
@@ -167,7 +169,7 @@ func (p *pipe) dial(ctx context.Context) (broker *network.Frames, leave func(), 
 	for _, at := range addresses {
 		var conn net.Conn
 		if conn, err = p.upstream.cluster.Dial(ctx, at); err != nil {
-			g.metrics.dialErrors.Inc()
+			proxy.metrics.dialErrors.Inc()
 			p.log.Warn("failed to connect to broker", "error", err)
 			continue
 		}
@@ -177,7 +179,7 @@ func (p *pipe) dial(ctx context.Context) (broker *network.Frames, leave func(), 
 		if err != nil {
 			break
 		}
-		return network.NewFrames(conn, g.brokerLimits()), leave, nil
+		return network.NewFrames(conn, proxy.brokerLimits()), leave, nil
 	}
 	leave()
 	return nil, nil, err
@@ -196,24 +198,24 @@ func (p *pipe) attach(conn net.Conn) error {
 }
 
 // forwardUnchanged is the forwarder of a gateway that follows no route.
-func (p *pipe) forwardUnchanged(_ context.Context, a pendingRequest, head []byte, left int) error {
-	if a.tooNew {
+func (p *pipe) forwardUnchanged(_ context.Context, pending pendingRequest, head []byte, left int) error {
+	if pending.tooNew {
 		if _, err := io.CopyN(io.Discard, p.client, int64(left)); err != nil {
 			return fmt.Errorf("read a request: %w", err)
 		}
-		_, frame := ownRequest(&kmsg.ApiVersionsRequest{}, a.correlation)
-		return p.send(a, frame)
+		_, frame := ownRequest(&kmsg.ApiVersionsRequest{}, pending.correlation)
+		return p.send(pending, frame)
 	}
 	f := fields{Stream: p.client.Stream(p.frames, head, left)}
 	defer f.Release()
-	if a.key == keyProduce {
+	if pending.key == keyProduce {
 		f.Skip(clientIDLength(head))
-		a.noResponse = readProduce(&f, a.version).acks == 0
+		pending.noResponse = readProduce(&f, pending.version).acks == 0
 	}
 	if f.Err() != nil {
-		return a.malformed(f.Err())
+		return pending.malformed(f.Err())
 	}
-	if err := p.expect(a, len(head)+left); err != nil {
+	if err := p.expect(pending, len(head)+left); err != nil {
 		return err
 	}
 	return f.Finish()
@@ -259,7 +261,8 @@ func ask[R kmsg.Response](ctx context.Context, p *pipe, req kmsg.Request) (resp 
 	}
 }
 
-// respond sends a response of the gateway itself, after the responses to all earlier requests. Only a forwarder may call it.
+// respond sends a response of the gateway itself, after the responses to all earlier requests. Only a forwarder may
+// call it.
 func (p *pipe) respond(a pendingRequest, resp kmsg.Response) error {
 	header := binary.BigEndian.AppendUint64(nil, uint64(uint32(a.correlation))) // encode sets the length in the upper half
 	if resp.IsFlexible() {
@@ -284,17 +287,17 @@ func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) err
 			return fmt.Errorf("wait for a response: %w", err)
 		}
 		correlation := int32(binary.BigEndian.Uint32(head[4:]))
-		a, ok := p.window.First()
+		pending, ok := p.window.First()
 		switch {
-		case !ok || a.correlation != correlation:
-			return fmt.Errorf("%w: it has correlation ID %d, expected %d", errResponse, correlation, a.correlation)
-		case a.needsRewrite():
-			err = p.forwardRewritten(ctx, broker, a, head[:], left)
+		case !ok || pending.correlation != correlation:
+			return fmt.Errorf("%w: it has correlation ID %d, expected %d", errResponse, correlation, pending.correlation)
+		case pending.needsRewrite():
+			err = p.forwardRewritten(ctx, broker, pending, head[:], left)
 		default:
 			p.gateway.metrics.out.Add(float64(len(head) + left))
 			f := &fields{Stream: broker.Stream(p.client, head[:], left)}
-			if a.patch != nil {
-				a.patch(f, a.version)
+			if pending.patch != nil {
+				pending.patch(f, pending.version)
 			}
 			err = f.Finish()
 			f.Release()
@@ -302,11 +305,11 @@ func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) err
 		if err != nil {
 			return err
 		}
-		if a.own == nil && a.key != keyAPIVersions {
+		if pending.own == nil && pending.key != keyAPIVersions {
 			closeNormally()
 		}
-		if a.done != nil {
-			a.done()
+		if pending.done != nil {
+			pending.done()
 		}
 		p.window.Pop()
 	}
@@ -314,29 +317,31 @@ func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) err
 
 // forwardRewritten buffers a response, rewrites its broker addresses and sends it to the client. All connections share
 // one memory limit for buffered responses, so the client must read the response within FrameTimeout.
-func (p *pipe) forwardRewritten(ctx context.Context, broker *network.Frames, a pendingRequest, head []byte, left int) error {
-	g := p.gateway
+func (p *pipe) forwardRewritten(
+	ctx context.Context, broker *network.Frames, pending pendingRequest, head []byte, left int,
+) error {
+	proxy := p.gateway
 	size := int64(len(head) + left)
-	if size > g.cfg.MaxResponseBytes {
+	if size > proxy.cfg.MaxResponseBytes {
 		return fmt.Errorf("%w: %s response of %d bytes exceeds the limit of %d bytes",
-			errResponse, kmsg.NameForKey(a.key), size, g.cfg.MaxResponseBytes)
+			errResponse, kmsg.NameForKey(pending.key), size, proxy.cfg.MaxResponseBytes)
 	}
-	if err := g.bufferBudget.Acquire(ctx, size); err != nil {
+	if err := proxy.bufferBudget.Acquire(ctx, size); err != nil {
 		return err
 	}
-	defer g.bufferBudget.Release(size)
+	defer proxy.bufferBudget.Release(size)
 	frame, err := broker.ReadFrame(head, left)
 	if err != nil {
 		return err
 	}
-	if a.own != nil {
-		resp, _, err := a.decode(frame)
-		a.own <- resp
+	if pending.own != nil {
+		resp, _, err := pending.decode(frame)
+		pending.own <- resp
 		return err
 	}
-	if frame, err = a.rewrite(frame, p.upstream.dir.translate, g.allowed); err != nil {
+	if frame, err = pending.rewrite(frame, p.upstream.dir.translate, proxy.allowed); err != nil {
 		return err
 	}
-	g.metrics.out.Add(float64(len(frame)))
-	return p.client.Send(frame, g.cfg.FrameTimeout)
+	proxy.metrics.out.Add(float64(len(frame)))
+	return p.client.Send(frame, proxy.cfg.FrameTimeout)
 }

@@ -24,9 +24,9 @@ type producerPartition struct {
 }
 
 const (
-	// diverted is added to the partition of a batch that the broker must not store. A batch cannot be removed, because the size
-	// of the request has already been sent. The broker checks the ACLs and rejects the unknown partition, and the gateway
-	// replaces that error.
+	// diverted is added to the partition of a batch that the broker must not store. A batch cannot be removed, because
+	// the size of the request has already been sent. The broker checks the ACLs and rejects the unknown partition, and
+	// the gateway replaces that error.
 	diverted = 1 << 30
 	// maxPipelined is the number of batches that an idempotent producer can send after an unacknowledged batch.
 	maxPipelined = 4
@@ -34,17 +34,18 @@ const (
 	maxRetriedRecords = 1 << 24
 )
 
-// firstBatches checks the sequence numbers of a connection's producers until the new cluster can do so. A broker accepts any
-// sequence number from a producer that it does not know. It would store a retried batch that the mirror has already copied. It
-// would also store a batch whose predecessor has failed with a retriable error, and then reject the predecessor.
+// firstBatches checks the sequence numbers of a connection's producers until the new cluster can do so. A broker
+// accepts any sequence number from a producer that it does not know. It would store a retried batch that the mirror has
+// already copied. It would also store a batch whose predecessor has failed with a retriable error, and then reject the
+// predecessor.
 //
 // A request with such a batch is not pipelined, so the goroutines of the connection never use the state at the same time.
 type firstBatches map[producerPartition]firstBatch
 
 type firstBatch struct {
 	stored bool // the broker knows the producer
-	// After a retriable error, the next batches fail with the same code until the client has retried the failed sequence number.
-	// Their number is limited, because that retry can use another connection.
+	// After a retriable error, the next batches fail with the same code until the client has retried the failed sequence
+	// number. Their number is limited, because that retry can use another connection.
 	failed     int32
 	code       int16
 	rejections int
@@ -61,53 +62,55 @@ type checkedBatch struct {
 // precedes reports whether a sequence number equals another one or is shortly before it.
 func precedes(a, b int32) bool { return (b-a)&math.MaxInt32 < maxRetriedRecords }
 
-// moved reports whether a producer may have written to a partition before a recent switch. A failover has no sequence numbers.
+// moved reports whether a producer may have written to a partition before a recent switch. A failover has no sequence
+// numbers.
 func (m *mapping) moved(key producerPartition) bool {
 	_, known := m.lastSequences[key]
 	return (known || len(m.lastSequences) == 0 && m.issuedEarlier(key.producer.ID)) && time.Since(m.At) < clientswitch.RetryWindow
 }
 
 // check decides on a batch with a producer ID, after a switch. It returns false if the batch needs no attention.
-func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (checkedBatch, bool) {
-	b := checkedBatch{
+func (all firstBatches) check(ids *mapping, at partitionRef, header batch.Batch) (checkedBatch, bool) {
+	checked := checkedBatch{
 		producer: clientswitch.Producer{ID: header.ProducerID(), Epoch: header.ProducerEpoch()},
 		sequence: header.BaseSequence(),
 	}
 	if header.Transactional() { // before KIP-890, a broker would store the batch, and no coordinator would end the transaction
-		b.diverted = true
-		b.code = kerr.InvalidProducerIDMapping.Code
-		return b, m.issuedEarlier(b.producer.ID)
+		checked.diverted = true
+		checked.code = kerr.InvalidProducerIDMapping.Code
+		return checked, ids.issuedEarlier(checked.producer.ID)
 	}
-	key := producerPartition{b.producer, at}
+	key := producerPartition{checked.producer, at}
 	state := all[key]
 	if state.stored {
-		return b, false
+		return checked, false
 	}
-	last, known := m.lastSequences[key]
-	_, continued := m.continued.Load(key)
-	retried := state.code != 0 && precedes(b.sequence, state.failed)
+	last, known := ids.lastSequences[key]
+	_, continued := ids.continued.Load(key)
+	retried := state.code != 0 && precedes(checked.sequence, state.failed)
 	if !known {
 		last = -1
 	}
-	switch moved := m.moved(key); {
-	case moved && known && precedes(b.sequence, last):
-		if b.diverted = true; !precedes(b.sequence+header.LastOffsetDelta(), last) { // the client has added records to the batch
-			b.code = kerr.OutOfOrderSequenceNumber.Code
+	switch moved := ids.moved(key); {
+	case moved && known && precedes(checked.sequence, last):
+		checked.diverted = true
+		if !precedes(checked.sequence+header.LastOffsetDelta(), last) { // the client has added records to the batch
+			checked.code = kerr.OutOfOrderSequenceNumber.Code
 		}
 	case retried:
 	case state.rejections > 0:
 		state.rejections--
 		all[key] = state
-		b.diverted = true
-		b.code = state.code
-	case moved && !continued && b.sequence != (last+1)&math.MaxInt32:
+		checked.diverted = true
+		checked.code = state.code
+	case moved && !continued && checked.sequence != (last+1)&math.MaxInt32:
 		// The missing batches have either passed another gateway, or were lost with a connection: franz-go sends its queued
 		// requests over the next connection. After a retriable error, a producer starts with its oldest unacknowledged batch.
-		b.diverted = true
-		b.code = kerr.NotEnoughReplicas.Code
-		all.record(m, at, b, b.code)
+		checked.diverted = true
+		checked.code = kerr.NotEnoughReplicas.Code
+		all.record(ids, at, checked, checked.code)
 	}
-	return b, true
+	return checked, true
 }
 
 // record stores the result of a batch that is not a duplicate.
@@ -149,28 +152,28 @@ func readProduce(f *fields, version int16) *produceRequest {
 }
 
 // convertProduce converts the topics of a Produce request.
-func (s *session) convertProduce(f *fields, version int16, req *produceRequest) {
-	for range f.array {
-		topic := f.topic(version, s.mapping.toBroker)
+func (s *session) convertProduce(stream *fields, version int16, req *produceRequest) {
+	for range stream.array {
+		topic := stream.topic(version, s.mapping.toBroker)
 		producerID := int64(-1)
-		for range f.array {
+		for range stream.array {
 			// The partition and the header of its only batch are changed together. The size of the batch is between them.
-			start := f.Peek(4 + binary.MaxVarintLen32 + batch.HeaderSize)
+			start := stream.Peek(4 + binary.MaxVarintLen32 + batch.HeaderSize)
 			sizeBytes := 4
 			if len(start) >= 4+1+batch.HeaderSize {
 				size := uint64(binary.BigEndian.Uint32(start[4:]))
-				if f.flexible {
+				if stream.flexible {
 					size, sizeBytes = binary.Uvarint(start[4:])
 				}
 				if header := start[4+max(0, sizeBytes):]; int32(size) > batch.HeaderSize && len(header) >= batch.HeaderSize {
 					producerID = s.convertBatch(req, topic, start[:4], header)
 				}
 			}
-			f.Skip(4)
-			f.Skip(f.length())
-			f.tags(nil)
+			stream.Skip(4)
+			stream.Skip(stream.length())
+			stream.tags(nil)
 		}
-		f.tags(nil)
+		stream.tags(nil)
 		s.mu.Lock()
 		s.usage.produces.add(topic)
 		s.usage.producerIDs.add(producerID)
@@ -203,24 +206,26 @@ func (s *session) convertBatch(req *produceRequest, topic topicRef, partition []
 // convertProduced converts the response to a Produce request.
 func (s *session) convertProduced(req *produceRequest, resp *kmsg.ProduceResponse) {
 	for i := range resp.Topics {
-		t := &resp.Topics[i]
-		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			p.CurrentLeader.LeaderEpoch = s.mapping.clientEpoch(p.CurrentLeader.LeaderEpoch)
-			at := partitionRef{topicRef{t.Topic, t.TopicID}, p.Partition}
+		topic := &resp.Topics[i]
+		for j := range topic.Partitions {
+			partition := &topic.Partitions[j]
+			partition.CurrentLeader.LeaderEpoch = s.mapping.clientEpoch(partition.CurrentLeader.LeaderEpoch)
+			at := partitionRef{topicRef{topic.Topic, topic.TopicID}, partition.Partition}
 			switch b, checked := req.checked[at]; {
 			case b.diverted:
-				p.Partition &^= diverted
-				if p.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-					p.ErrorCode, p.ErrorMessage, p.BaseOffset = b.code, nil, -1 // the offset of a duplicate is not known
+				partition.Partition &^= diverted
+				if partition.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+					partition.ErrorCode = b.code
+					partition.ErrorMessage = nil
+					partition.BaseOffset = -1 // the offset of a duplicate is not known
 				}
-				if p.ErrorCode == 0 {
+				if partition.ErrorCode == 0 {
 					s.follower.metrics.duplicates.Inc()
 				}
 			case checked:
-				s.firstBatches.record(s.mapping, at, b, p.ErrorCode)
+				s.firstBatches.record(s.mapping, at, b, partition.ErrorCode)
 			}
 		}
-		s.mapping.toClient.replace(&t.TopicID)
+		s.mapping.toClient.replace(&topic.TopicID)
 	}
 }

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -29,22 +28,22 @@ func (e *RequestError) Error() string {
 
 // parseRequest decodes a request header. It returns a *RequestError if the API or its version is not allowed.
 func parseRequest(head []byte, allowed map[int16]versionRange) (pendingRequest, error) {
-	a := pendingRequest{
+	pending := pendingRequest{
 		key:         int16(binary.BigEndian.Uint16(head[4:])),
 		version:     int16(binary.BigEndian.Uint16(head[6:])),
 		correlation: int32(binary.BigEndian.Uint32(head[8:])),
 	}
-	s, ok := allowed[a.key]
+	s, ok := allowed[pending.key]
 	switch {
 	case !ok:
-		return a, &RequestError{a.key, a.version, "the gateway does not allow this API"}
-	case a.key == keyAPIVersions && a.version > s.highest:
-		a.version = 0
-		a.tooNew = true
-	case a.version < s.lowest || a.version > s.highest:
-		return a, &RequestError{a.key, a.version, fmt.Sprintf("the gateway allows only versions %d to %d", s.lowest, s.highest)}
+		return pending, &RequestError{pending.key, pending.version, "the gateway does not allow this API"}
+	case pending.key == keyAPIVersions && pending.version > s.highest:
+		pending.version = 0
+		pending.tooNew = true
+	case pending.version < s.lowest || pending.version > s.highest:
+		return pending, &RequestError{pending.key, pending.version, fmt.Sprintf("the gateway allows only versions %d to %d", s.lowest, s.highest)}
 	}
-	return a, nil
+	return pending, nil
 }
 
 // clientIDLength returns the length of the client ID that follows a request's head. It never has the compact encoding.
@@ -69,10 +68,18 @@ func (a pendingRequest) decodeRequest(frame []byte) (req kmsg.Request, header []
 	if req.IsFlexible() {
 		kmsg.SkipTags(&r)
 	}
-	if err = cmp.Or(r.Complete(), req.ReadFrom(r.Src)); err != nil {
+	if err = decodeBody(&r, req); err != nil {
 		return nil, nil, &RequestError{a.key, a.version, err.Error()}
 	}
 	return req, frame[:len(frame)-len(r.Src)], nil
+}
+
+// decodeBody decodes the rest of a frame, after reader has read the header.
+func decodeBody(reader *kbin.Reader, body interface{ ReadFrom(src []byte) error }) error {
+	if err := reader.Complete(); err != nil {
+		return err
+	}
+	return body.ReadFrom(reader.Src)
 }
 
 // encode returns a new frame with a header and a body. size is an estimate of its size.

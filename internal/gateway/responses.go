@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -48,7 +47,7 @@ const headSize = 8
 
 // rewrite returns the response frame to send to the client. The argument and the result both include the length prefix.
 // If nothing needs to change, rewrite returns its argument.
-func (a pendingRequest) rewrite(frame []byte, t translate, allowed map[int16]versionRange) ([]byte, error) {
+func (a pendingRequest) rewrite(frame []byte, toGateway translate, allowed map[int16]versionRange) ([]byte, error) {
 	resp, header, err := a.decode(frame)
 	if err != nil {
 		return nil, err
@@ -63,7 +62,7 @@ func (a pendingRequest) rewrite(frame []byte, t translate, allowed map[int16]ver
 			v.ErrorCode = unsupportedVersion
 		}
 	default:
-		if !rewriteAddresses(resp, t) && a.convert == nil {
+		if !rewriteAddresses(resp, toGateway) && a.convert == nil {
 			return frame, nil
 		}
 	}
@@ -81,7 +80,7 @@ func (a pendingRequest) decode(frame []byte) (resp kmsg.Response, header []byte,
 	if a.key == keyAPIVersions && len(r.Src) >= 2 && binary.BigEndian.Uint16(r.Src) == unsupportedVersion {
 		resp.SetVersion(0) // if a broker does not support the request's ApiVersions version, it responds in version 0
 	}
-	if err = cmp.Or(r.Complete(), resp.ReadFrom(r.Src)); err != nil {
+	if err = decodeBody(&r, resp); err != nil {
 		return nil, nil, fmt.Errorf("%w: decode %s version %d: %w", errResponse, kmsg.NameForKey(a.key), a.version, err)
 	}
 	return resp, frame[:len(frame)-len(r.Src)], nil
@@ -95,31 +94,31 @@ func rewriteAddresses(resp kmsg.Response, t translate) (changed bool) {
 			changed = true
 		}
 	}
-	switch v := resp.(type) {
+	switch typed := resp.(type) {
 	case *kmsg.MetadataResponse:
-		for i := range v.Brokers {
-			move(v.Brokers[i].NodeID, &v.Brokers[i].Host, &v.Brokers[i].Port)
+		for i := range typed.Brokers {
+			move(typed.Brokers[i].NodeID, &typed.Brokers[i].Host, &typed.Brokers[i].Port)
 		}
 	case *kmsg.FindCoordinatorResponse:
-		move(v.NodeID, &v.Host, &v.Port)
-		for i := range v.Coordinators {
-			move(v.Coordinators[i].NodeID, &v.Coordinators[i].Host, &v.Coordinators[i].Port)
+		move(typed.NodeID, &typed.Host, &typed.Port)
+		for i := range typed.Coordinators {
+			move(typed.Coordinators[i].NodeID, &typed.Coordinators[i].Host, &typed.Coordinators[i].Port)
 		}
 	case *kmsg.DescribeClusterResponse:
-		for i := range v.Brokers {
-			move(v.Brokers[i].NodeID, &v.Brokers[i].Host, &v.Brokers[i].Port)
+		for i := range typed.Brokers {
+			move(typed.Brokers[i].NodeID, &typed.Brokers[i].Host, &typed.Brokers[i].Port)
 		}
 	case *kmsg.ProduceResponse:
-		for i := range v.Brokers {
-			move(v.Brokers[i].NodeID, &v.Brokers[i].Host, &v.Brokers[i].Port)
+		for i := range typed.Brokers {
+			move(typed.Brokers[i].NodeID, &typed.Brokers[i].Host, &typed.Brokers[i].Port)
 		}
 	case *kmsg.ShareFetchResponse:
-		for i := range v.NodeEndpoints {
-			move(v.NodeEndpoints[i].NodeID, &v.NodeEndpoints[i].Host, &v.NodeEndpoints[i].Port)
+		for i := range typed.NodeEndpoints {
+			move(typed.NodeEndpoints[i].NodeID, &typed.NodeEndpoints[i].Host, &typed.NodeEndpoints[i].Port)
 		}
 	case *kmsg.ShareAcknowledgeResponse:
-		for i := range v.NodeEndpoints {
-			move(v.NodeEndpoints[i].NodeID, &v.NodeEndpoints[i].Host, &v.NodeEndpoints[i].Port)
+		for i := range typed.NodeEndpoints {
+			move(typed.NodeEndpoints[i].NodeID, &typed.NodeEndpoints[i].Host, &typed.NodeEndpoints[i].Port)
 		}
 	}
 	return changed

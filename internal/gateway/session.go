@@ -26,8 +26,9 @@ var (
 const (
 	// emptyFetchDelay is the delay of the empty Fetch responses during a hold.
 	emptyFetchDelay = 100 * time.Millisecond
-	// rebalanceDelay is the minimum time between the last Fetch request and the rebalance of a classic group. A cooperative Java
-	// consumer with automatic commits commits when it rejoins, and would repeat the records that it gets after that.
+	// rebalanceDelay is the minimum time between the last Fetch request and the rebalance of a classic group. A
+	// cooperative Java consumer with automatic commits commits when it rejoins, and would repeat the records that it gets
+	// after that.
 	rebalanceDelay = 500 * time.Millisecond
 )
 
@@ -52,30 +53,31 @@ type session struct {
 }
 
 // serve proxies a client connection to the active cluster.
-func (f *follower) serve(ctx context.Context, p *pipe) error {
+func (f *follower) serve(ctx context.Context, connection *pipe) error {
 	if !f.wait(ctx, func() bool { return f.current.Load() != nil }) {
 		return errors.New("the active cluster is not known yet")
 	}
-	g := f.current.Load()
+	gen := f.current.Load()
 	s := &session{
-		pipe:         p,
+		pipe:         connection,
 		follower:     f,
-		generation:   g,
-		mapping:      g.mapping,
+		generation:   gen,
+		mapping:      gen.mapping,
 		firstBatches: firstBatches{},
 		groups:       handoff.Groups{},
 		transactions: handoff.Transactions{},
 	}
-	s.usage.host, _, _ = net.SplitHostPort(p.origin.raw.RemoteAddr().String())
-	g.mu.Lock()
-	g.sessions[s] = true
-	g.mu.Unlock()
+	s.usage.host, _, _ = net.SplitHostPort(connection.origin.raw.RemoteAddr().String())
+	gen.mu.Lock()
+	gen.sessions[s] = true
+	gen.mu.Unlock()
 	defer s.close()
-	return p.run(ctx, g.upstream, s.forward)
+	return connection.run(ctx, gen.upstream, s.forward)
 }
 
-// wait holds the caller in the purgatory until ready returns true. It returns false after a timeout and at shutdown. The timeout
-// removes the connections that clients have given up, which the gateway does not notice while it holds their requests.
+// wait holds the caller in the purgatory until ready returns true. It returns false after a timeout and at shutdown.
+// The timeout removes the connections that clients have given up, which the gateway does not notice while it holds
+// their requests.
 func (f *follower) wait(ctx context.Context, ready func() bool) bool {
 	return ready() || f.held.Wait(ctx, f.cfg.HoldTimeout, ready, struct{}{}) == purgatory.Completed
 }
@@ -93,7 +95,8 @@ func (s *session) close() {
 	defer g.mu.Unlock()
 	delete(g.sessions, s)
 	if s.verified {
-		s.usage.closed, s.usage.members = time.Now(), s.membersLocked(time.Now())
+		s.usage.closed = time.Now()
+		s.usage.members = s.membersLocked(time.Now())
 		g.departed = append(g.departed[max(0, len(g.departed)-s.gateway.cfg.Connections.Total):], new(s.usage))
 	}
 }
@@ -146,7 +149,9 @@ func (s *session) admitLocked(t *ticket, p *policy) bool {
 	if p.ended || p.holds(t.key) {
 		return false
 	}
-	t.admitted, t.revision, s.inFlight = true, p.directive.Revision, append(s.inFlight, t)
+	t.admitted = true
+	t.revision = p.directive.Revision
+	s.inFlight = append(s.inFlight, t)
 	return true
 }
 
@@ -159,35 +164,35 @@ func (s *session) complete(t *ticket) {
 }
 
 // forward is the forwarder of the connection.
-func (s *session) forward(ctx context.Context, a pendingRequest, head []byte, left int) error {
-	t := &ticket{key: kmsg.Key(a.key), received: time.Now()}
+func (s *session) forward(ctx context.Context, pending pendingRequest, head []byte, left int) error {
+	admission := &ticket{key: kmsg.Key(pending.key), received: time.Now()}
 	defer func() {
-		if !t.admitted {
-			s.follower.release(t)
+		if !admission.admitted {
+			s.follower.release(admission)
 		}
 	}()
 	// Most held requests wait here, before their bodies are read, and need no memory.
-	if err := s.await(ctx, func(p *policy) bool { return !p.holds(t.key) }); err != nil {
+	if err := s.await(ctx, func(p *policy) bool { return !p.holds(admission.key) }); err != nil {
 		return err
 	}
-	if !s.verified && !handshake(t.key) {
+	if !s.verified && !handshake(admission.key) {
 		if err := s.verify(ctx); err != nil {
 			return err
 		}
 	}
-	if a.tooNew {
-		return s.forwardUnchanged(ctx, a, head, left)
+	if pending.tooNew {
+		return s.forwardUnchanged(ctx, pending, head, left)
 	}
-	a.done = func() { s.complete(t) }
-	if decoded(t.key) {
-		return s.forwardDecoded(ctx, a, t, head, left)
+	pending.done = func() { s.complete(admission) }
+	if decoded(admission.key) {
+		return s.forwardDecoded(ctx, pending, admission, head, left)
 	}
-	return s.forwardStreamed(ctx, a, t, head, left)
+	return s.forwardStreamed(ctx, pending, admission, head, left)
 }
 
-// verify sends a Metadata request before the client's first request. The response proves that the client has authenticated, so
-// that no other party can use the memory budget or block a switch. It also identifies the cluster, and lists the brokers, whose
-// addresses the client may have learned through another gateway.
+// verify sends a Metadata request before the client's first request. The response proves that the client has
+// authenticated, so that no other party can use the memory budget or block a switch. It also identifies the cluster,
+// and lists the brokers, whose addresses the client may have learned through another gateway.
 func (s *session) verify(ctx context.Context) error {
 	resp, err := ask[*kmsg.MetadataResponse](ctx, s.pipe, listBrokers())
 	if err != nil {
@@ -218,56 +223,59 @@ func decoded(key kmsg.Key) bool {
 }
 
 // forwardStreamed admits a request just before its last bytes are sent, so a slow client does not delay a hold.
-func (s *session) forwardStreamed(ctx context.Context, a pendingRequest, t *ticket, head []byte, left int) error {
-	if t.key == kmsg.Produce && s.checking && !s.window.AwaitEmpty() {
+// A broker processes only complete requests, and discards an incomplete one when the connection closes.
+func (s *session) forwardStreamed(
+	ctx context.Context, pending pendingRequest, admission *ticket, head []byte, left int,
+) error {
+	if admission.key == kmsg.Produce && s.checking && !s.window.AwaitEmpty() {
 		return net.ErrClosed
 	}
-	f := &fields{Stream: s.client.Stream(s.frames, head, left)}
-	defer f.Release()
-	clientID := string(f.Take(clientIDLength(head)))
+	stream := &fields{Stream: s.client.Stream(s.frames, head, left)}
+	defer stream.Release()
+	clientID := string(stream.Take(clientIDLength(head)))
 	software := ""
 	switch {
-	case t.key == kmsg.Produce:
-		req := readProduce(f, a.version)
-		s.convertProduce(f, a.version, req)
+	case admission.key == kmsg.Produce:
+		req := readProduce(stream, pending.version)
+		s.convertProduce(stream, pending.version, req)
 		s.checking = req.checked != nil
-		a.noResponse = req.acks == 0
+		pending.noResponse = req.acks == 0
 		if req.transaction.TransactionalID != "" {
-			t.transaction = &req.transaction
+			admission.transaction = &req.transaction
 		}
 		if s.mapping.switched {
-			a.convert = func(resp kmsg.Response) { s.convertProduced(req, resp.(*kmsg.ProduceResponse)) } //nolint:errcheck,forcetypeassert // see t.key
+			pending.convert = func(resp kmsg.Response) { s.convertProduced(req, resp.(*kmsg.ProduceResponse)) } //nolint:errcheck,forcetypeassert // see t.key
 		}
-	case t.key == kmsg.ApiVersions && a.version >= 3:
-		f.flexible = true
-		f.tags(nil)
-		software = f.string() + " " + f.string()
+	case admission.key == kmsg.ApiVersions && pending.version >= 3:
+		stream.flexible = true
+		stream.tags(nil)
+		software = stream.string() + " " + stream.string()
 	}
 	s.mu.Lock()
-	s.usage.identify(clientID, software, t.key)
-	s.usage.noAcks = s.usage.noAcks || a.noResponse
+	s.usage.identify(clientID, software, admission.key)
+	s.usage.noAcks = s.usage.noAcks || pending.noResponse
 	s.mu.Unlock()
-	f.Skip(f.Remaining())
-	if f.Err() != nil {
-		return a.malformed(f.Err())
+	stream.Skip(stream.Remaining())
+	if stream.Err() != nil {
+		return pending.malformed(stream.Err())
 	}
-	if err := s.admit(ctx, t); err != nil {
+	if err := s.admit(ctx, admission); err != nil {
 		return err
 	}
-	if err := s.expect(a, len(head)+left); err != nil {
+	if err := s.expect(pending, len(head)+left); err != nil {
 		return err
 	}
-	err := f.Finish()
-	if a.noResponse {
+	err := stream.Finish()
+	if pending.noResponse {
 		s.generation.noteUnknownWrite()
-		s.complete(t)
+		s.complete(admission)
 	}
 	return err
 }
 
-// readRequest buffers a request within the memory limits. A client that sends slowly, or that pipelines many requests, must not
-// delay the small requests of other clients.
-func (s *session) readRequest(ctx context.Context, t *ticket, head []byte, left int) (frame []byte, err error) {
+// readRequest buffers a request within the memory limits. A client that sends slowly, or that pipelines many requests,
+// must not delay the small requests of other clients.
+func (s *session) readRequest(ctx context.Context, admission *ticket, head []byte, left int) (frame []byte, err error) {
 	size := int64(len(head) + left)
 	var pipelined int64
 	s.mu.Lock()
@@ -286,55 +294,61 @@ func (s *session) readRequest(ctx context.Context, t *ticket, head []byte, left 
 	if err = s.follower.budget(size).Acquire(ctx, size); err != nil {
 		return nil, err
 	}
-	t.reserved = size
+	admission.reserved = size
 	if frame == nil {
 		return s.client.ReadFrame(head, left)
 	}
 	return frame, nil
 }
 
-func (s *session) forwardDecoded(ctx context.Context, a pendingRequest, t *ticket, head []byte, left int) error {
+func (s *session) forwardDecoded(
+	ctx context.Context, pending pendingRequest, admission *ticket, head []byte, left int,
+) error {
 	if limit := s.follower.cfg.MaxHeldBytes / 8; int64(left) > limit { // a decoded request is many times larger
-		return &RequestError{a.key, a.version, fmt.Sprintf("its %d bytes exceed the limit of %d bytes", left, limit)}
+		return &RequestError{pending.key, pending.version, fmt.Sprintf("its %d bytes exceed the limit of %d bytes", left, limit)}
 	}
-	frame, err := s.readRequest(ctx, t, head, left)
+	frame, err := s.readRequest(ctx, admission, head, left)
 	if err != nil {
 		return err
 	}
-	req, header, err := a.decodeRequest(frame)
+	req, header, err := pending.decodeRequest(frame)
 	if err != nil {
 		return err
 	}
 	convertResponse := s.mapping.request(req)
-	t.transaction = handoff.TransactionOf(req)
+	admission.transaction = handoff.TransactionOf(req)
 	s.mu.Lock()
-	s.usage.identify(string(header[requestHead:][:clientIDLength(head)]), "", t.key)
+	s.usage.identify(string(header[requestHead:][:clientIDLength(head)]), "", admission.key)
 	s.usage.observe(req)
 	s.mu.Unlock()
-	if own, err := s.admitDecoded(ctx, req, t); err != nil {
+
+	own, err := s.admitDecoded(ctx, req, admission)
+	if err != nil {
 		return err
-	} else if own != nil {
-		return s.respond(a, own)
 	}
-	if t.key != kmsg.Fetch {
-		a.convert = func(resp kmsg.Response) {
+	if own != nil {
+		return s.respond(pending, own)
+	}
+	if admission.key != kmsg.Fetch {
+		pending.convert = func(resp kmsg.Response) {
 			s.observe(req, resp)
 			convertResponse(resp)
 		}
-	} else if s.mapping.switched && a.version >= 4 { // older versions have neither topic IDs nor leader epochs
-		a.patch = s.mapping.fetchResponse
+	} else if s.mapping.switched && pending.version >= 4 { // older versions have neither topic IDs nor leader epochs
+		pending.patch = s.mapping.fetchResponse
 	}
 	if s.mapping.switched {
 		frame = encode(header, req, len(frame))
 	}
-	return s.send(a, frame)
+	return s.send(pending, frame)
 }
 
 // admitDecoded is like admit, but it also hands off the groups. If it returns a response, the request is not admitted.
-func (s *session) admitDecoded(ctx context.Context, req kmsg.Request, t *ticket) (kmsg.Response, error) {
+func (s *session) admitDecoded(ctx context.Context, req kmsg.Request, admission *ticket) (kmsg.Response, error) {
 	if p := s.generation.policy.Load(); p.Plan != "" {
 		switch req := req.(type) {
 		case *kmsg.FetchRequest:
+			// The consumer must get no further records, so that its last commit covers all records that it has received.
 			// A broker sends this response when a quota is exceeded. Holding the request would also hold the group requests
 			// that sarama sends over the same connection.
 			backoff.Sleep(ctx, emptyFetchDelay)
@@ -345,10 +359,10 @@ func (s *session) admitDecoded(ctx context.Context, req kmsg.Request, t *ticket)
 	}
 	for {
 		s.mu.Lock()
-		p := s.generation.policy.Load()
-		decision := s.groups.Decide(req, p.Plan)
+		current := s.generation.policy.Load()
+		decision := s.groups.Decide(req, current.Plan)
 		s.leaves = decision.Leave != nil
-		admitted := decision == handoff.Decision{} && s.admitLocked(t, p)
+		admitted := decision == handoff.Decision{} && s.admitLocked(admission, current)
 		s.mu.Unlock()
 		switch {
 		case admitted || decision.Response != nil:
@@ -361,10 +375,12 @@ func (s *session) admitDecoded(ctx context.Context, req kmsg.Request, t *ticket)
 			s.mu.Lock()
 			s.groups.Described(described)
 			s.mu.Unlock()
-			return nil, s.admit(ctx, t)
+			return nil, s.admit(ctx, admission)
 		}
-		err := s.await(ctx, func(next *policy) bool { return next != p })
+		err := s.await(ctx, func(next *policy) bool { return next != current })
 		if errors.Is(err, errSwitched) && decision.Leave != nil {
+			// A coordinator rejects offset commits from outside a group that has members. The member therefore leaves its
+			// group on the old cluster, so that a failback can sync the offsets there. The client can already reconnect.
 			_ = s.origin.raw.Close()
 			_, _ = ask[kmsg.Response](ctx, s.pipe, decision.Leave) // after an error, the member's session expires
 		}

@@ -3,7 +3,6 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -66,7 +65,9 @@ type usage struct {
 }
 
 func (u *usage) identify(clientID, software string, key kmsg.Key) {
-	u.clientID, u.software, u.sasl = clip(clientID), cmp.Or(clip(software), u.software), u.sasl || key == kmsg.SASLHandshake
+	u.clientID = clip(clientID)
+	u.software = cmp.Or(clip(software), u.software)
+	u.sasl = u.sasl || key == kmsg.SASLHandshake
 }
 
 // observe records a request that has been converted for the broker.
@@ -125,7 +126,8 @@ func (g *generation) clients() []clientswitch.Client {
 		s.mu.Lock()
 		if s.verified {
 			c := s.usage.mergeInto(merged)
-			c.connections, c.members = c.connections+1, append(c.members, s.membersLocked(now)...)
+			c.connections++
+			c.members = append(c.members, s.membersLocked(now)...)
 		}
 		s.mu.Unlock()
 	}
@@ -202,7 +204,8 @@ type side struct {
 	clusterID string
 	brokers   []kmsg.MetadataResponseBroker
 	listed    time.Time
-	// needsSASL is true if the brokers have rejected a Metadata request. They log each such request as a failed authentication.
+	// needsSASL is true if the brokers have rejected a Metadata request. They log each such request as a failed
+	// authentication.
 	needsSASL bool
 }
 
@@ -268,7 +271,10 @@ func (s *side) testBroker(ctx context.Context, g *Gateway, address string, withM
 	limits.Frame = 1 << 20
 	broker := network.NewFrames(conn, limits)
 	if _, err = roundTrip(broker, &kmsg.ApiVersionsRequest{}); err != nil {
-		return fmt.Errorf("broker %s did not respond to ApiVersions; check the address and the TLS settings: %w", address, cmp.Or(ctx.Err(), err))
+		if ctx.Err() != nil { // the timeout has closed the connection
+			err = ctx.Err()
+		}
+		return fmt.Errorf("broker %s did not respond to ApiVersions; check the address and the TLS settings: %w", address, err)
 	}
 	if !withMetadata {
 		return nil
@@ -288,12 +294,16 @@ func (s *side) testBroker(ctx context.Context, g *Gateway, address string, withM
 // roundTrip sends a request over a connection that has no client.
 func roundTrip(broker *network.Frames, req kmsg.Request) (kmsg.Response, error) {
 	a, frame := ownRequest(req, 0)
-	_, err := broker.Write(frame)
-	head := make([]byte, headSize)
-	left, errRead := broker.Await(head, connectionTestTimeout)
-	if err = errors.Join(err, errRead); err == nil {
-		frame, err = broker.ReadFrame(head, left)
+	if _, err := broker.Write(frame); err != nil {
+		return nil, err
 	}
+
+	head := make([]byte, headSize)
+	left, err := broker.Await(head, connectionTestTimeout)
+	if err != nil {
+		return nil, err
+	}
+	frame, err = broker.ReadFrame(head, left)
 	if err != nil {
 		return nil, err
 	}

@@ -14,16 +14,16 @@ import (
 // be enabled in a release binary.
 var shortTimers string
 
-// Config converts the configuration of a route to a connector configuration. A duration in route.start is subtracted from the
-// given current time to get the start time.
-func Config(f *config.Route, now time.Time) (connector.Config, error) {
-	inFlight, err := f.Worker.InFlightBytes()
+// Config converts the configuration of a route to a connector configuration. A duration in route.start is subtracted
+// from the given current time to get the start time.
+func Config(settings *config.Route, now time.Time) (connector.Config, error) {
+	inFlight, err := settings.Worker.InFlightBytes()
 	if err != nil {
 		return connector.Config{}, err
 	}
 	cfg := connector.DefaultConfig()
-	cfg.AtLeastOnce = f.AtLeastOnce()
-	if cfg.TargetCodecs, err = f.Codecs(); err != nil {
+	cfg.AtLeastOnce = settings.AtLeastOnce()
+	if cfg.TargetCodecs, err = settings.Codecs(); err != nil {
 		return connector.Config{}, err
 	}
 	if shortTimers != "" {
@@ -31,54 +31,56 @@ func Config(f *config.Route, now time.Time) (connector.Config, error) {
 		cfg.Timers.MissingTopicAfter /= 10
 		cfg.DataLossGracePeriod /= 10
 	}
-	cfg.Streams = f.Worker.Streams
-	cfg.Fetchers = f.Worker.Fetchers
-	cfg.MemoryBytes = int64(f.Worker.Memory)
+
+	cfg.Streams = settings.Worker.Streams
+	cfg.Fetchers = settings.Worker.Fetchers
+	cfg.MemoryBytes = int64(settings.Worker.Memory)
 	cfg.InFlightBytes = inFlight
-	cfg.MaxRequestBytes = int(f.Worker.MaxRequestSize)
-	cfg.Merge = f.Worker.MergeBatches
-	cfg.Linger = f.Worker.Linger.Duration()
-	cfg.CommitInterval = f.Worker.CommitInterval.Duration()
-	cfg.ShutdownTimeout = f.Worker.ShutdownTimeout.Duration()
-	cfg.Isolation = f.Isolation
-	cfg.CreateTopics = f.Topics.Create
-	cfg.AddPartitions = f.Topics.AddsPartitions()
-	cfg.ReplicationFactor = int16(f.Topics.ReplicationFactor)
-	cfg.TopicConfigs = f.Sync.Configs
+	cfg.MaxRequestBytes = int(settings.Worker.MaxRequestSize)
+	cfg.Merge = settings.Worker.MergeBatches
+	cfg.Linger = settings.Worker.Linger.Duration()
+	cfg.CommitInterval = settings.Worker.CommitInterval.Duration()
+	cfg.ShutdownTimeout = settings.Worker.ShutdownTimeout.Duration()
+
+	cfg.Isolation = settings.Isolation
+	cfg.CreateTopics = settings.Topics.Create
+	cfg.AddPartitions = settings.Topics.AddsPartitions()
+	cfg.ReplicationFactor = int16(settings.Topics.ReplicationFactor)
+	cfg.TopicConfigs = settings.Sync.Configs
 	cfg.Limits = mirror.Limits{
-		RecordsPerSecond: f.Limits.RecordsPerSecond,
-		BytesPerSecond:   float64(f.Limits.BytesPerSecond),
+		RecordsPerSecond: settings.Limits.RecordsPerSecond,
+		BytesPerSecond:   float64(settings.Limits.BytesPerSecond),
 	}
-	cfg.Selection = Selection(f)
-	cfg.DropLoops = f.Loops == config.LoopsDrop
-	cfg.LoopInterval = f.Topics.DiscoverInterval.Duration()
-	cfg.TransactionStallTimeout = f.TransactionStallTimeout.Duration()
-	cfg.On = mirror.PoliciesOf(f.On)
-	cfg.Spill = SpillConfig(f)
-	cfg.DeadLetter = f.DeadLetter.Topic
-	cfg.Start = f.Start
-	cfg.PreserveOffsets = f.PreserveOffsets
-	if back, err := time.ParseDuration(f.Start); err == nil {
+	cfg.Selection = Selection(settings)
+	cfg.DropLoops = settings.Loops == config.LoopsDrop
+	cfg.LoopInterval = settings.Topics.DiscoverInterval.Duration()
+	cfg.TransactionStallTimeout = settings.TransactionStallTimeout.Duration()
+	cfg.On = mirror.PoliciesOf(settings.On)
+	cfg.Spill = SpillConfig(settings)
+	cfg.DeadLetter = settings.DeadLetter.Topic
+	cfg.Start = settings.Start
+	cfg.PreserveOffsets = settings.PreserveOffsets
+	if back, err := time.ParseDuration(settings.Start); err == nil {
 		cfg.Start = now.Add(-back).UTC().Format(time.RFC3339)
 	}
 	return cfg, nil
 }
 
 // Selection returns the topic patterns and the rename rule of the route.
-func Selection(f *config.Route) lineage.Selection {
+func Selection(settings *config.Route) lineage.Selection {
 	return lineage.Selection{
-		Include: f.Topics.Include,
-		Exclude: f.Topics.Exclude,
-		Rename:  f.UniformRenamePattern(),
+		Include: settings.Topics.Include,
+		Exclude: settings.Topics.Exclude,
+		Rename:  settings.UniformRenamePattern(),
 	}
 }
 
 // SpillConfig returns the configuration of the route's spill queues. Its Dir is empty if there is no spill directory.
-func SpillConfig(f *config.Route) queue.Config {
+func SpillConfig(settings *config.Route) queue.Config {
 	spill := queue.DefaultConfig()
-	spill.Dir = f.SpillDir()
-	spill.MaxBytes = int64(f.Worker.Spill.MaxBytes)
-	spill.MemoryFirst = f.Worker.Spill.MemoryFirst
-	spill.Limits = f.Worker.Spill.Limits()
+	spill.Dir = settings.SpillDir()
+	spill.MaxBytes = int64(settings.Worker.Spill.MaxBytes)
+	spill.MemoryFirst = settings.Worker.Spill.MemoryFirst
+	spill.Limits = settings.Worker.Spill.Limits()
 	return spill
 }

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	saveFromTimeout   = 5 * time.Second // how long an offset reset waits to save the producer epoch in the stored reset command
+	// how long an offset reset waits to save the producer epoch in the stored reset command
+	saveFromTimeout   = 5 * time.Second
 	commandRetryDelay = time.Second
 )
 

@@ -22,11 +22,14 @@ func newReportMetrics(routeName string, report func() *status.Report) *reportMet
 	return &reportMetrics{
 		report: report,
 		states: desc("causeway_partitions", "Partitions by state.", "state"),
-		atRisk: desc("causeway_partitions_at_risk", "Partitions with an open_transaction or a config_conflict. Absent unless there are any.", "topic", "kind"),
+		atRisk: desc("causeway_partitions_at_risk",
+			"Partitions with an open_transaction or a config_conflict. Absent unless there are any.", "topic", "kind"),
 		heldBack: desc("causeway_held_back_records",
-			"Source records held back by open transactions, which the lag excludes. Absent unless there are any.", "topic", "partition"),
+			"Source records held back by open transactions, which the lag excludes. Absent unless there are any.", "topic",
+			"partition"),
 		aligned: desc("causeway_preserved_offsets_partitions",
-			"Partitions whose offsets are identical, different or unknown. Absent unless route.preserve_offsets is set.", "topic", "offsets"),
+			"Partitions whose offsets are identical, different or unknown. Absent unless route.preserve_offsets is set.",
+			"topic", "offsets"),
 		fillers: desc("causeway_padding_remaining_offsets",
 			"Offsets to pad before the partition is copied. Absent unless there are any.", "topic", "partition"),
 	}
@@ -45,9 +48,9 @@ func (m *reportMetrics) Collect(ch chan<- prometheus.Metric) {
 		desc         *prometheus.Desc
 		topic, label string
 	}
-	r := m.report()
+	report := m.report()
 	values := map[series]int64{}
-	r.Derive()
+	report.Derive()
 	states := map[status.State]int{
 		status.StateStarting:  0,
 		status.StatePadding:   0,
@@ -59,23 +62,23 @@ func (m *reportMetrics) Collect(ch chan<- prometheus.Metric) {
 		status.StateDegraded:  0,
 		status.StateStopped:   0,
 	}
-	for i := range r.Partitions {
-		p := &r.Partitions[i]
-		states[p.State]++
-		if status.Has(p.Conditions, status.TransactionStalled) {
-			values[series{m.atRisk, p.Topic, "open_transaction"}]++
+	for i := range report.Partitions {
+		partition := &report.Partitions[i]
+		states[partition.State]++
+		if status.Has(partition.Conditions, status.TransactionStalled) {
+			values[series{m.atRisk, partition.Topic, "open_transaction"}]++
 		}
-		if status.Has(p.Conditions, status.ConfigConflict) {
-			values[series{m.atRisk, p.Topic, "config_conflict"}]++
+		if status.Has(partition.Conditions, status.ConfigConflict) {
+			values[series{m.atRisk, partition.Topic, "config_conflict"}]++
 		}
-		if p.Offsets != "" {
-			values[series{m.aligned, p.Topic, p.Offsets}]++
+		if partition.Offsets != "" {
+			values[series{m.aligned, partition.Topic, partition.Offsets}]++
 		}
-		if p.HeldBackRecords > 0 {
-			values[series{m.heldBack, p.Topic, strconv.Itoa(int(p.Partition))}] = p.HeldBackRecords
+		if partition.HeldBackRecords > 0 {
+			values[series{m.heldBack, partition.Topic, strconv.Itoa(int(partition.Partition))}] = partition.HeldBackRecords
 		}
-		if p.Padding != nil {
-			values[series{m.fillers, p.Topic, strconv.Itoa(int(p.Partition))}] = int64(p.Padding.To - p.Padding.Reached)
+		if partition.Padding != nil {
+			values[series{m.fillers, partition.Topic, strconv.Itoa(int(partition.Partition))}] = int64(partition.Padding.To - partition.Padding.Reached)
 		}
 	}
 	for state, n := range states {

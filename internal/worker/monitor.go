@@ -29,7 +29,7 @@ func (w *Worker) Monitor(ctx context.Context) {
 			degraded = announce(w.deps.Events, degraded, w.conditions(time.Now()))
 		}
 	})
-	interval := w.file.Load().Topics.DiscoverInterval.Duration()
+	interval := w.settings.Load().Topics.DiscoverInterval.Duration()
 	for running := true; running; running = backoff.Sleep(ctx, interval) {
 		w.checkMappingFile(ctx)
 	}
@@ -41,7 +41,9 @@ const outageTick = time.Second
 // announce emits route_degraded when the first condition that degrades the worker begins, and route_recovered when the
 // last one ends. It returns whether the worker is degraded now.
 func announce(log *events.Log, wasDegraded bool, conditions []status.Condition) (degraded bool) {
-	outages := slices.DeleteFunc(conditions, func(c status.Condition) bool { return c.Code.Entry().State != status.StateDegraded })
+	outages := slices.DeleteFunc(conditions, func(c status.Condition) bool {
+		return c.Code.Entry().State != status.StateDegraded
+	})
 	degraded = len(outages) > 0
 	switch {
 	case degraded && !wasDegraded:

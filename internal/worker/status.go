@@ -25,7 +25,9 @@ func (w *Worker) Report() *status.Report {
 	}
 	w.partitionsSince.Stamp(now, nil, r.Partitions)
 	// During an outage the log end offsets are out of date, so a lag of 0 proves nothing.
-	outage := slices.ContainsFunc(r.Conditions, func(c status.Condition) bool { return c.Scope == status.ScopeRoute && c.Code.Entry().Records })
+	outage := slices.ContainsFunc(r.Conditions, func(c status.Condition) bool {
+		return c.Scope == status.ScopeRoute && c.Code.Entry().Records
+	})
 	for i := range r.Partitions {
 		if p := &r.Partitions[i]; p.Copying && p.LagRecords == 0 && !outage && !p.Troubled() {
 			p.RecoveryPointSeconds = max(p.RecoveryPointSeconds, 0)
@@ -38,7 +40,8 @@ func (w *Worker) Report() *status.Report {
 // less time, and so does the detection of the outage of its cluster.
 const storeFailingAfter = 7 * time.Second
 
-// conditions returns the conditions that do not belong to a partition. Its cost does not depend on the number of partitions.
+// conditions returns the conditions that do not belong to a partition. Its cost does not depend on the number of
+// partitions.
 func (w *Worker) conditions(now time.Time) []status.Condition {
 	source := w.deps.Source.Status()
 	target := w.deps.Target.Status()
@@ -59,7 +62,9 @@ func (w *Worker) conditions(now time.Time) []status.Condition {
 	w.ownSince.Stamp(now, all, nil)
 	return slices.DeleteFunc(all, func(c status.Condition) bool {
 		lasted := now.Sub(c.Since)
-		return c.Code == status.StateUnavailable && lasted < storeFailingAfter || c.Code == status.MemoryExhausted && lasted < exhaustedAfter
+		briefOutage := c.Code == status.StateUnavailable && lasted < storeFailingAfter
+		briefPeak := c.Code == status.MemoryExhausted && lasted < exhaustedAfter
+		return briefOutage || briefPeak
 	})
 }
 

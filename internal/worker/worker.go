@@ -56,7 +56,7 @@ type Deps struct {
 // api.Translator. The caller runs Mirror, Participate and Monitor at the same time.
 type Worker struct {
 	deps     Deps
-	file     atomic.Pointer[config.Route] // the latest accepted configuration
+	settings atomic.Pointer[config.Route] // the latest accepted configuration
 	reload   func(*config.Route)
 	share    *share
 	data     *connector.Connector
@@ -72,26 +72,28 @@ type Worker struct {
 	ownSince, partitionsSince status.Tracker
 }
 
-// New builds the worker of the route that f describes. It does no network I/O. The caller must call Close.
-func New(f *config.Route, deps Deps) (*Worker, error) {
-	cfg, err := Config(f, time.Now())
+// New builds the worker of a route. It does no network I/O. The caller must call Close.
+func New(settings *config.Route, deps Deps) (*Worker, error) {
+	cfg, err := Config(settings, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	if cfg.DropLoops {
 		deps.Log.Warn("route.loops is drop: " + config.LoopsDropWarning)
 	}
-	w := &Worker{deps: deps, comparison: comparison{own: f}}
-	name := f.RouteName()
-	w.reload = config.Hooks(config.InWorker, w.reloadHooks()...)
-	w.expiry.log = deps.Events
-	w.expiry.clusters = []cluster.Config{f.Source, f.Target}
-	w.file.Store(f)
-	w.readMappingFile(f)
-	if w.share, err = deps.Resources.join(); err != nil {
+
+	worker := &Worker{deps: deps, comparison: comparison{own: settings}}
+	name := settings.RouteName()
+	worker.reload = config.Hooks(config.InWorker, worker.reloadHooks()...)
+	worker.expiry.log = deps.Events
+	worker.expiry.clusters = []cluster.Config{settings.Source, settings.Target}
+	worker.settings.Store(settings)
+	worker.readMappingFile(settings)
+	if worker.share, err = deps.Resources.join(); err != nil {
 		return nil, err
 	}
-	w.data = connector.New(cfg, connector.Deps{
+
+	worker.data = connector.New(cfg, connector.Deps{
 		Log:        deps.Log,
 		Registerer: deps.Registry,
 		Route:      name,
@@ -103,23 +105,26 @@ func New(f *config.Route, deps Deps) (*Worker, error) {
 		Handler:    deps.Handler,
 		Admit:      deps.Admit,
 		Owners:     deps.Owners,
-		Buffers:    w.share.buffers,
-		SpillSpace: w.share.spill,
+		Buffers:    worker.share.buffers,
+		SpillSpace: worker.share.spill,
 	})
-	w.model = statemodel.New(statemodel.Deps{Partitions: w.data.Assignment, Events: deps.Events, Log: deps.Log.Named("states")})
-	deps.Registry.MustRegister(newCertificates(name.Key(), w.expiry.clusters...), newReportMetrics(name.Key(), w.Report))
-	if f.Coordination.OnDisk() {
-		deps.Registry.MustRegister(newDisk(name.Key(), f.Offsets.Dir))
+	worker.model = statemodel.New(statemodel.Deps{Partitions: worker.data.Assignment, Events: deps.Events, Log: deps.Log.Named("states")})
+	deps.Registry.MustRegister(newCertificates(name.Key(), worker.expiry.clusters...),
+		newReportMetrics(name.Key(), worker.Report))
+	if settings.Coordination.OnDisk() {
+		deps.Registry.MustRegister(newDisk(name.Key(), settings.Offsets.Dir))
 	}
-	for _, c := range w.expiry.clusters {
+	for _, c := range worker.expiry.clusters {
 		if len(c.Ignored) > 0 {
-			deps.Log.Warn("ignoring Kafka client properties that do not apply to Causeway", "cluster", c.Name, "keys", strings.Join(c.Ignored, ","))
+			deps.Log.Warn("ignoring Kafka client properties that do not apply to Causeway", "cluster", c.Name,
+				"keys", strings.Join(c.Ignored, ","))
 		}
 	}
 	// The controller reads the stored events, so these warnings are stored like errors.
 	deps.Events.SetStore(deps.Store, offsets.MaxEvents)
-	deps.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled, events.OffsetsDiverged)
-	return w, nil
+	deps.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled,
+		events.OffsetsDiverged)
+	return worker, nil
 }
 
 // OpenSpill opens the spill directory. After it has succeeded, the caller must run Mirror, which closes the directory.
@@ -135,7 +140,8 @@ func (w *Worker) exitError(err error) error {
 	case err == nil, errors.Is(err, context.Canceled):
 		return nil
 	case errors.Is(err, offsets.ErrUnavailable):
-		w.deps.Log.Warn("failed to store the final checkpoints; the next owner will recover the progress from the target", "error", err)
+		w.deps.Log.Warn("failed to store the final checkpoints; the next owner will recover the progress from the target",
+			"error", err)
 		return nil
 	}
 	return fmt.Errorf("%w: mirror stopped: %w", program.ErrInternal, err)
@@ -185,31 +191,31 @@ func (w *Worker) SetDraining() {
 // Close gives the worker's share of the Resources to the other routes.
 func (w *Worker) Close() { w.share.leave() }
 
-// Reconfigure applies a reloaded configuration file.
-func (w *Worker) Reconfigure(f *config.Route) { w.reload(f) }
+// Reconfigure applies a reloaded configuration.
+func (w *Worker) Reconfigure(settings *config.Route) { w.reload(settings) }
 
 // reloadHooks lists the keys that a running worker applies.
 func (w *Worker) reloadHooks() []config.Hook[config.Route] {
 	return []config.Hook[config.Route]{
-		{Keys: config.TopicKeys(), Apply: func(f *config.Route) { w.data.Reconfigure(Selection(f)) }},
+		{Keys: config.TopicKeys(), Apply: func(settings *config.Route) { w.data.Reconfigure(Selection(settings)) }},
 		{
 			Keys: config.TopicKeys(),
-			Apply: func(f *config.Route) {
-				w.compare(context.Background(), func(c *comparison) { c.own = f }) //nolint:forbidigo // a drain has its own deadline
+			Apply: func(settings *config.Route) {
+				w.compare(context.Background(), func(c *comparison) { c.own = settings }) //nolint:forbidigo // a drain has its own deadline
 			},
 		},
 		{Keys: []string{"route.topics.mapping_file"}, Apply: w.readMappingFile},
 		{
 			Keys: []string{"route.transaction_stall_timeout"},
-			Apply: func(f *config.Route) {
-				w.data.SetTransactionStallTimeout(f.TransactionStallTimeout.Duration())
+			Apply: func(settings *config.Route) {
+				w.data.SetTransactionStallTimeout(settings.TransactionStallTimeout.Duration())
 			},
 		},
 		{
 			Keys: []string{"route.limits.records_per_second", "route.limits.bytes_per_second"},
-			Apply: func(f *config.Route) {
-				if w.file.Swap(f).Limits != f.Limits { // otherwise a limit from SetRecordRate stays in effect
-					w.SetRecordRate(f.Limits.RecordsPerSecond)
+			Apply: func(settings *config.Route) {
+				if w.settings.Swap(settings).Limits != settings.Limits { // otherwise a limit from SetRecordRate stays in effect
+					w.SetRecordRate(settings.Limits.RecordsPerSecond)
 				}
 			},
 		},
@@ -220,7 +226,7 @@ func (w *Worker) reloadHooks() []config.Hook[config.Route] {
 func (w *Worker) SetRecordRate(perSecond float64) {
 	w.data.Commands.SetLimits(mirror.Limits{
 		RecordsPerSecond: perSecond,
-		BytesPerSecond:   float64(w.file.Load().Limits.BytesPerSecond),
+		BytesPerSecond:   float64(w.settings.Load().Limits.BytesPerSecond),
 	})
 }
 

@@ -32,35 +32,35 @@ func (c *checker) lastError() *DecodeError { return c.errs[len(c.errs)-1] }
 
 // check validates a YAML node against a Go type. It returns whether the node can be decoded after its invalid children
 // are removed.
-func (c *checker) check(n *yaml.Node, t reflect.Type, key string) bool {
+func (c *checker) check(node *yaml.Node, typ reflect.Type, key string) bool {
 	switch {
-	case n.Kind == yaml.AliasNode:
-		return c.follow(n, t, key)
-	case c.unset[n] != nil:
-		for _, decodeErr := range c.unset[n] {
+	case node.Kind == yaml.AliasNode:
+		return c.follow(node, typ, key)
+	case c.unset[node] != nil:
+		for _, decodeErr := range c.unset[node] {
 			decodeErr.Key = key // the config key was not known yet when the environment variable was expanded
 		}
 		return false
-	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" && c.expanded[n] == "":
+	case node.Kind == yaml.ScalarNode && node.ShortTag() == "!!null" && c.expanded[node] == "":
 		return true // a key without a value
-	case reflect.PointerTo(t).Implements(reflect.TypeFor[Defaulter]()):
-		return c.fields(n, t, key)
-	case reflect.PointerTo(t).Implements(reflect.TypeFor[yaml.Unmarshaler]()):
-		return c.leaf(n, t, key)
-	case reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):
-		return c.text(n, t, key)
+	case reflect.PointerTo(typ).Implements(reflect.TypeFor[Defaulter]()):
+		return c.fields(node, typ, key)
+	case reflect.PointerTo(typ).Implements(reflect.TypeFor[yaml.Unmarshaler]()):
+		return c.leaf(node, typ, key)
+	case reflect.PointerTo(typ).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):
+		return c.text(node, typ, key)
 	}
-	switch t.Kind() {
+	switch typ.Kind() {
 	case reflect.Pointer:
-		return c.check(n, t.Elem(), key)
+		return c.check(node, typ.Elem(), key)
 	case reflect.Struct:
-		return c.fields(n, t, key)
+		return c.fields(node, typ, key)
 	case reflect.Map:
-		return c.entries(n, t, key)
+		return c.entries(node, typ, key)
 	case reflect.Slice:
-		return c.items(n, t, key)
+		return c.items(node, typ, key)
 	default:
-		return c.leaf(n, t, key)
+		return c.leaf(node, typ, key)
 	}
 }
 
@@ -96,15 +96,15 @@ func (c *checker) keep(n *yaml.Node, size int, valid func(i int) bool) bool {
 }
 
 // pairs calls the given function to validate each entry of a YAML mapping, and reports duplicate keys.
-func (c *checker) pairs(n *yaml.Node, key string, value func(name, value *yaml.Node) bool) bool {
-	if n.Kind != yaml.MappingNode {
-		c.addError(n, key, "expected a mapping, got %s", c.show(n, key))
+func (c *checker) pairs(node *yaml.Node, key string, value func(name, value *yaml.Node) bool) bool {
+	if node.Kind != yaml.MappingNode {
+		c.addError(node, key, "expected a mapping, got %s", c.show(node, key))
 		return false
 	}
 	first := map[string]*yaml.Node{}
 	duplicate := map[string]bool{}
-	for i := 0; i < len(n.Content); i += 2 {
-		name := n.Content[i]
+	for i := 0; i < len(node.Content); i += 2 {
+		name := node.Content[i]
 		if other := first[name.Value]; other != nil {
 			c.addError(name, join(key, name.Value), "duplicate key, first defined on line %d", other.Line)
 			duplicate[name.Value] = true
@@ -112,7 +112,9 @@ func (c *checker) pairs(n *yaml.Node, key string, value func(name, value *yaml.N
 		}
 		first[name.Value] = name
 	}
-	return c.keep(n, 2, func(i int) bool { return value(n.Content[i], n.Content[i+1]) && !duplicate[n.Content[i].Value] })
+	return c.keep(node, 2, func(i int) bool {
+		return value(node.Content[i], node.Content[i+1]) && !duplicate[node.Content[i].Value]
+	})
 }
 
 func (c *checker) fields(n *yaml.Node, t reflect.Type, key string) bool {
@@ -174,30 +176,31 @@ func (c *checker) text(n *yaml.Node, t reflect.Type, key string) bool {
 
 // leaf validates a single value by decoding it into a temporary variable. An error can then be reported with its key,
 // and validation continues with the other keys.
-func (c *checker) leaf(n *yaml.Node, t reflect.Type, key string) bool {
-	if t.Kind() == reflect.String {
-		if n.Kind != yaml.ScalarNode {
-			c.addError(n, key, "expected a single value, got %s", c.show(n, key))
+func (c *checker) leaf(node *yaml.Node, typ reflect.Type, key string) bool {
+	if typ.Kind() == reflect.String {
+		if node.Kind != yaml.ScalarNode {
+			c.addError(node, key, "expected a single value, got %s", c.show(node, key))
 			return false
 		}
-		c.asString(n)
-	} else if _, ok := c.expanded[n]; ok && t.Kind() != reflect.Interface {
+		c.asString(node)
+	} else if _, ok := c.expanded[node]; ok && typ.Kind() != reflect.Interface {
 		// Inside a YAML flow mapping ({ }), ${…} must be quoted even if its value is a number, so the quotes are
 		// ignored.
-		n.Tag, n.Style = "", 0
+		node.Tag = ""
+		node.Style = 0
 	}
-	if describe(t) == integer && n.ShortTag() == "!!float" { // the YAML library would truncate the float to an integer
-		c.addError(n, key, "expected %s, got %s", integer, c.show(n, key))
+	if describe(typ) == integer && node.ShortTag() == "!!float" { // the YAML library would truncate the float to an integer
+		c.addError(node, key, "expected %s, got %s", integer, c.show(node, key))
 		return false
 	}
-	err := n.Decode(reflect.New(t).Interface())
+	err := node.Decode(reflect.New(typ).Interface())
 	var typed *yaml.TypeError
 	switch {
 	case err == nil:
-	case errors.As(err, &typed) && n.Kind == yaml.ScalarNode:
-		c.addError(n, key, "expected %s, got %s", describe(t), c.show(n, key))
+	case errors.As(err, &typed) && node.Kind == yaml.ScalarNode:
+		c.addError(node, key, "expected %s, got %s", describe(typ), c.show(node, key))
 	default:
-		c.reject(n, key, err.Error())
+		c.reject(node, key, err.Error())
 	}
 	return err == nil
 }
@@ -259,13 +262,13 @@ func describe(t reflect.Type) string {
 // fieldsOf returns the YAML keys of a struct with their types, including the keys of inlined structs.
 func fieldsOf(t reflect.Type) map[string]reflect.Type {
 	known := map[string]reflect.Type{}
-	for _, f := range reflect.VisibleFields(t) {
-		name, options, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-		if (!f.IsExported() && !f.Anonymous) || name == "-" || len(f.Index) > 1 {
+	for _, field := range reflect.VisibleFields(t) {
+		name, options, _ := strings.Cut(field.Tag.Get("yaml"), ",")
+		if (!field.IsExported() && !field.Anonymous) || name == "-" || len(field.Index) > 1 {
 			continue
 		}
 		if slices.Contains(strings.Split(options, ","), "inline") {
-			inner := f.Type
+			inner := field.Type
 			if inner.Kind() == reflect.Pointer {
 				inner = inner.Elem()
 			}
@@ -273,9 +276,9 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 			continue
 		}
 		if name == "" {
-			name = strings.ToLower(f.Name)
+			name = strings.ToLower(field.Name)
 		}
-		known[name] = f.Type
+		known[name] = field.Type
 	}
 	return known
 }

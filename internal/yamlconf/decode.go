@@ -48,7 +48,7 @@ type Defaulter interface{ SetDefaults() }
 func Decode(data []byte, into any, env func(string) (string, bool)) error {
 	target := reflect.ValueOf(into)
 	if target.Kind() != reflect.Pointer || target.IsNil() {
-		panic("BUG: conf.Decode needs a pointer")
+		panic("BUG: yamlconf.Decode needs a pointer")
 	}
 	root, err := parse(data)
 	if err != nil || root == nil {
@@ -91,10 +91,10 @@ func parse(data []byte) (*yaml.Node, error) {
 		return nil, fmt.Errorf("parse configuration: %w", err)
 	}
 	if err := withoutValue(d.Decode(&second)); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("parse configuration: %w", cmp.Or(err, error(&DecodeError{
-			Line:   second.Line,
-			Reason: "the file must not contain a second document",
-		})))
+		if err == nil {
+			err = &DecodeError{Line: second.Line, Reason: "the file must not contain a second document"}
+		}
+		return nil, fmt.Errorf("parse configuration: %w", err)
 	}
 	root := document.Content[0]
 	if root.Kind == yaml.ScalarNode && root.ShortTag() == "!!null" {
@@ -140,12 +140,12 @@ func (c *checker) split(item *yaml.Node) (items []*yaml.Node) {
 	return items
 }
 
-func (c *checker) expandScalar(n *yaml.Node) {
-	if !strings.Contains(n.Value, "${") {
+func (c *checker) expandScalar(node *yaml.Node) {
+	if !strings.Contains(node.Value, "${") {
 		return
 	}
-	before := n.Value
-	n.Value = placeholder().ReplaceAllStringFunc(before, func(found string) string {
+	before := node.Value
+	node.Value = placeholder().ReplaceAllStringFunc(before, func(found string) string {
 		if found == "$${" {
 			return "${"
 		}
@@ -162,14 +162,14 @@ func (c *checker) expandScalar(n *yaml.Node) {
 			} else if !closed || name == "" {
 				reason = "incomplete ${NAME} placeholder; write $${ for a literal ${"
 			}
-			c.addError(n, "", "%s", reason)
-			c.unset[n] = append(c.unset[n], c.lastError())
+			c.addError(node, "", "%s", reason)
+			c.unset[node] = append(c.unset[node], c.lastError())
 		}
 		return value
 	})
-	c.expanded[n] = before
-	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle|yaml.LiteralStyle|yaml.FoldedStyle) == 0 {
-		n.Tag = "" // infer the type of an unquoted value again, because ${STREAMS} may be a number
+	c.expanded[node] = before
+	if node.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle|yaml.LiteralStyle|yaml.FoldedStyle) == 0 {
+		node.Tag = "" // infer the type of an unquoted value again, because ${STREAMS} may be a number
 	}
 }
 

@@ -41,29 +41,29 @@ func nearest(name string, known []string) (best string, near bool) {
 
 // Distance returns the edit distance between two names: the number of insertions, deletions, substitutions and swaps of
 // adjacent characters. It ignores case and treats - and _ as equal.
-func Distance(a, b string) int {
+func Distance(first, second string) int {
 	plain := strings.NewReplacer("-", "_")
-	a = plain.Replace(strings.ToLower(a))
-	b = plain.Replace(strings.ToLower(b))
-	rows := make([][]int, len(a)+1)
+	first = plain.Replace(strings.ToLower(first))
+	second = plain.Replace(strings.ToLower(second))
+	rows := make([][]int, len(first)+1)
 	for i := range rows {
-		rows[i] = make([]int, len(b)+1)
+		rows[i] = make([]int, len(second)+1)
 		rows[i][0] = i
 	}
 	for j := range rows[0] {
 		rows[0][j] = j
 	}
-	for i := 1; i <= len(a); i++ {
-		for j := 1; j <= len(b); j++ {
+	for i := 1; i <= len(first); i++ {
+		for j := 1; j <= len(second); j++ {
 			cost := 1
-			if a[i-1] == b[j-1] {
+			if first[i-1] == second[j-1] {
 				cost = 0
 			}
 			rows[i][j] = min(rows[i-1][j]+1, rows[i][j-1]+1, rows[i-1][j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+			if i > 1 && j > 1 && first[i-1] == second[j-2] && first[i-2] == second[j-1] {
 				rows[i][j] = min(rows[i][j], rows[i-2][j-2]+1)
 			}
 		}
 	}
-	return rows[len(a)][len(b)]
+	return rows[len(first)][len(second)]
 }

@@ -29,8 +29,8 @@ func RouteDigests(file *config.File, location string) map[string]route.Digests {
 var ErrOtherDeployment = errors.New("the stored state belongs to a deployment that mirrors other topics")
 
 // CheckDeployment returns an error that wraps ErrOtherDeployment if the routes of a file have stored topics at a location,
-// and no route of the file continues any of them. That is probably a second deployment without its own coordination.name. As the
-// leader, its process would stop all topics of the first deployment.
+// and no route of the file continues any of them. That is probably a second deployment without its own
+// coordination.name. As the leader, its process would stop all topics of the first deployment.
 //
 // Routes with other names must continue all topics, because two teams may share some. They have new route records, so the
 // route check does not compare their source.
@@ -45,12 +45,14 @@ func CheckDeployment(file *config.File, location string, stored map[string]coord
 			one, _ := file.ForRoute(&route.Spec{Name: ownName}) // the file has been validated
 			filter, _ := one.Filter()
 			selected := func(topic string) bool { return filter.SkipReason(topic, false) == "" }
-			sameSource := slices.ContainsFunc(one.Source.Bootstrap, func(address string) bool { return slices.Contains(s.Source, address) })
+			sameSource := config.SameCluster(one.Source.Bootstrap, s.Source)
 			samePatterns := digests[route.KeyInclude] == s.Include
 			if sameSource {
 				stopped = slices.DeleteFunc(stopped, func(topic string) bool { return samePatterns || selected(topic) })
 			}
-			if ownName == name && (!evidence || samePatterns || slices.ContainsFunc(s.Topics, selected)) || len(stopped) == 0 && len(s.Topics) > 0 {
+			continuesRoute := ownName == name && (!evidence || samePatterns || slices.ContainsFunc(s.Topics, selected))
+			continuesAllTopics := len(stopped) == 0 && len(s.Topics) > 0
+			if continuesRoute || continuesAllTopics {
 				return nil
 			}
 		}

@@ -38,7 +38,8 @@ func DecisiveKeys() []string {
 	return append(recordKeys(), route.KeyInclude, route.KeyExclude, route.KeyMapping, route.KeyOverrides, config.AllowKey)
 }
 
-// digest hashes the YAML form of a value, in which the keys of maps are sorted. The order of a list of strings does not matter.
+// digest hashes the YAML form of a value, in which the keys of maps are sorted. The order of a list of strings does not
+// matter.
 func digest(value any) string {
 	if list, ok := value.([]string); ok {
 		value = slices.Sorted(slices.Values(list))
@@ -60,9 +61,9 @@ func topicDigests(t handler.Topic) route.Digests {
 	return d
 }
 
-// Fingerprints describes a validated route. h is nil if the process lacks the mapping file. The result is nil
+// Fingerprints describes a validated route. mapping is nil if the process lacks the mapping file. The result is nil
 // if only the workers know how the topics are copied.
-func Fingerprints(cfg *config.Route, h *handler.Handler) route.Fingerprints {
+func Fingerprints(cfg *config.Route, mapping *handler.Handler) route.Fingerprints {
 	if cfg.Compat.MappingUnknown {
 		return nil
 	}
@@ -75,15 +76,16 @@ func Fingerprints(cfg *config.Route, h *handler.Handler) route.Fingerprints {
 	if cfg.RuntimeRoutes.Allow != nil { // an empty list is not the default
 		own[config.AllowKey] = digest(cfg.RuntimeRoutes.Allow)
 	}
-	mappingKnown := h != nil
+
+	mappingKnown := mapping != nil
 	if !mappingKnown {
-		h, _ = handler.New(handler.Config{Overrides: cfg.Topics.Overrides}, "", "") // the overrides have been validated
+		mapping, _ = handler.New(handler.Config{Overrides: cfg.Topics.Overrides}, "", "") // the overrides have been validated
 	}
 	// The handler has the effective values of these keys. For example, a mapping may be in the file or in the mapping file.
 	all := route.Fingerprints{route.AllTopics: own}
 	mappings := map[string]string{}
 	filters := map[string]string{}
-	for _, t := range h.Special() {
+	for _, t := range mapping.Special() {
 		all[t.Source] = topicDigests(t)
 		if t.Mapped != "" {
 			mappings[t.Source] = t.Mapped
@@ -92,7 +94,12 @@ func Fingerprints(cfg *config.Route, h *handler.Handler) route.Fingerprints {
 			filters[t.Source] = t.Fingerprint
 		}
 	}
-	for key, value := range map[string]any{route.KeyMapping: mappings, route.KeyOverrides: filters, route.KeyOverrides + ".*.limits": h.Limits()} {
+	effective := map[string]any{
+		route.KeyMapping:                 mappings,
+		route.KeyOverrides:               filters,
+		route.KeyOverrides + ".*.limits": mapping.Limits(),
+	}
+	for key, value := range effective {
 		own[key] = digest(value)
 		if reflect.ValueOf(value).Len() == 0 {
 			delete(own, key)
@@ -107,8 +114,8 @@ func Fingerprints(cfg *config.Route, h *handler.Handler) route.Fingerprints {
 	return all
 }
 
-// Disagreement returns the check of a worker that has the configuration cfg. The check returns the keys that keep the worker from
-// copying a topic, because their values differ from those that the leader has published.
+// Disagreement returns the check of a worker that has the configuration cfg. The check returns the keys that keep the
+// worker from copying a topic, because their values differ from those that the leader has published.
 func Disagreement(cfg *config.Route, h *handler.Handler, leader route.Fingerprints) func(handler.Topic) []string {
 	own := Fingerprints(cfg, h)[route.AllTopics]
 	ofRoute := leader[route.AllTopics]
@@ -124,7 +131,8 @@ func Disagreement(cfg *config.Route, h *handler.Handler, leader route.Fingerprin
 			case route.KeyExclude:
 				return filter.Exclusion(t.Source) == ""
 			case route.KeyInclude: // a worker needs no patterns
-				return own[key] == "" || ofRoute[key] == "" || leader[t.Source][route.MarkManual] != "" || filter.SkipReason(t.Source, false) == ""
+				addedByHand := leader[t.Source][route.MarkManual] != ""
+				return own[key] == "" || ofRoute[key] == "" || addedByHand || filter.SkipReason(t.Source, false) == ""
 			}
 			return !slices.Contains(decisive, key)
 		})

@@ -8,34 +8,34 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
-// RouteCheck returns the part of a route check that follows from a validated file. h is nil if the process does not know
-// the topic mapping.
-func RouteCheck(cfg *config.Route, h *handler.Handler) *coordination.RouteCheck {
+// RouteCheck returns the part of a route check that follows from a validated file. mapping is nil if the process does
+// not know the topic mapping.
+func RouteCheck(cfg *config.Route, mapping *handler.Handler) *coordination.RouteCheck {
 	if cfg.Compat.ClustersOnly {
 		return &coordination.RouteCheck{}
 	}
-	c := &coordination.RouteCheck{
+	check := &coordination.RouteCheck{
 		Route:           coordination.Route{Rename: cfg.RenamePattern()},
 		SourceBootstrap: cfg.Source.Bootstrap,
 		TargetBootstrap: cfg.Target.Bootstrap,
 	}
 	if cfg.Coordination.OnZooKeeper() {
-		c.Route.Group = cfg.Group()
+		check.Route.Group = cfg.Group()
 	} else {
-		c.Route.ID = cfg.ID
-		c.Hint = mismatchHint(cfg)
+		check.Route.ID = cfg.ID
+		check.Hint = mismatchHint(cfg)
 	}
 
 	filter, _ := cfg.Filter() // ValidateRoute has already reported any error
-	c.TargetTopic = func(topic string) string {
+	check.TargetTopic = func(topic string) string {
 		// Skip topics that the configuration does not select, because an operator may remove a topic's mapping together
 		// with its include pattern. The worker checks the topics that were added by hand.
-		if h == nil || filter.Exclusion(topic) != "" || len(cfg.Topics.Include) > 0 && filter.SkipReason(topic, false) != "" {
+		if mapping == nil || filter.Exclusion(topic) != "" || len(cfg.Topics.Include) > 0 && filter.SkipReason(topic, false) != "" {
 			return ""
 		}
-		return h.TargetName(topic)
+		return mapping.TargetName(topic)
 	}
-	return c
+	return check
 }
 
 // mismatchHint returns the advice for a process that has found the state of another route.

@@ -100,24 +100,26 @@ func (s *source) mountSecret(location string) string {
 
 // keepVolumes keeps the volumes whose files the configuration refers to. They are mounted at the same paths as before.
 func (s *source) keepVolumes() {
-	c := s.chart
-	for _, m := range c.mounts {
-		dir, _ := m.mount["mountPath"].(string)
+	chart := s.chart
+	for _, mounted := range chart.mounts {
+		dir, _ := mounted.mount["mountPath"].(string)
 		dir = path.Clean(dir) + "/"
-		i := slices.IndexFunc(c.ExtraVolumeMounts, func(known map[string]any) bool { return known["mountPath"] == m.mount["mountPath"] })
-		name := "imported-" + strconv.Itoa(len(c.ExtraVolumes)) // the original name may be that of a volume of the chart
+		i := slices.IndexFunc(chart.ExtraVolumeMounts, func(known map[string]any) bool {
+			return known["mountPath"] == mounted.mount["mountPath"]
+		})
+		name := "imported-" + strconv.Itoa(len(chart.ExtraVolumes)) // the original name may be that of a volume of the chart
 		switch {
 		case !slices.ContainsFunc(s.values, func(value string) bool { return strings.HasPrefix(value+"/", dir) }):
-			s.add(Note{Difference, m.origin, "is not mounted, because the configuration refers to none of its files"})
+			s.add(Note{Difference, mounted.origin, "is not mounted, because the configuration refers to none of its files"})
 		case i < 0:
-			m.volume["name"] = name
-			m.mount["name"] = name
-			c.ExtraVolumes = append(c.ExtraVolumes, m.volume)
-			c.ExtraVolumeMounts = append(c.ExtraVolumeMounts, m.mount)
+			mounted.volume["name"] = name
+			mounted.mount["name"] = name
+			chart.ExtraVolumes = append(chart.ExtraVolumes, mounted.volume)
+			chart.ExtraVolumeMounts = append(chart.ExtraVolumeMounts, mounted.mount)
 		default:
-			m.volume["name"] = c.ExtraVolumes[i]["name"]
-			if !reflect.DeepEqual(m.volume, c.ExtraVolumes[i]) {
-				s.add(Note{Unconverted, m.origin, "another resource mounts another volume at this path; import the resources separately"})
+			mounted.volume["name"] = chart.ExtraVolumes[i]["name"]
+			if !reflect.DeepEqual(mounted.volume, chart.ExtraVolumes[i]) {
+				s.add(Note{Unconverted, mounted.origin, "another resource mounts another volume at this path; import the resources separately"})
 			}
 		}
 	}

@@ -53,7 +53,8 @@ func (c *clusters) add(alias string, prefixes []string) string {
 	}
 	if variants > 0 {
 		config.Name = alias + "-" + strconv.Itoa(variants+1)
-		c.note(Difference, alias+".bootstrap.servers", "the flows connect to "+alias+" with different settings, so it is also listed as "+config.Name)
+		c.note(Difference, alias+".bootstrap.servers",
+			"the flows connect to "+alias+" with different settings, so it is also listed as "+config.Name)
 	}
 	c.entries = append(c.entries, clusterEntry{alias, config})
 	return config.Name
@@ -108,7 +109,8 @@ func (c *clusters) parse(alias string, values, origins map[string]string) cluste
 			"host names are always verified; if the certificates have another name than the brokers, set tls.server_name")
 	}
 	if config.SASL.Unsecured != nil {
-		c.note(Unconverted, origin("sasl.jaas.config"), "unsecured OAUTHBEARER tokens cannot be configured in this file; set sasl.token_file")
+		c.note(Unconverted, origin("sasl.jaas.config"),
+			"unsecured OAUTHBEARER tokens cannot be configured in this file; set sasl.token_file")
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if name == "ssl.protocol" || name == "ssl.enabled.protocols" {
@@ -129,7 +131,9 @@ func (c *clusters) useFiles(tls *cluster.TLS) {
 		tls.TrustStore = cluster.Store{}
 	}
 	if keys := tls.KeyStore; c.isFile(keys.Certificates) && c.isFile(keys.Key.Reveal()) {
-		tls.CertFile, tls.KeyFile, tls.KeyStore = c.file(keys.Certificates), c.file(keys.Key.Reveal()), cluster.Store{}
+		tls.CertFile = c.file(keys.Certificates)
+		tls.KeyFile = c.file(keys.Key.Reveal())
+		tls.KeyStore = cluster.Store{}
 	}
 }
 

@@ -52,24 +52,24 @@ func (c connectorConfig) aliases() (from, to string) {
 // findConnectors collects the connectors in a document. The responses of Connect's REST API and the lists of Kubernetes
 // nest them in different ways, so every level is searched. name is the name that an enclosing object has given.
 func (s *source) findConnectors(value any, name string) {
-	e := newElement(value, name)
-	name = cmp.Or(e.get("name").text(), e.get("metadata", "name").text(), e.get("info", "name").text(), name)
-	e = newElement(value, cmp.Or(name, javaprops.SimpleName(e.get("connector.class").text())))
-	switch kind := e.get("kind").text(); {
+	entry := newElement(value, name)
+	name = cmp.Or(entry.get("name").text(), entry.get("metadata", "name").text(), entry.get("info", "name").text(), name)
+	entry = newElement(value, cmp.Or(name, javaprops.SimpleName(entry.get("connector.class").text())))
+	switch kind := entry.get("kind").text(); {
 	case kind == "KafkaMirrorMaker2":
-		s.addResource(e)
+		s.addResource(entry)
 	case kind == "KafkaConnector":
-		s.addConnector(e.get("spec", "class"), e.get("spec", "config"))
-		s.noteState(e.get("spec", "state"), e.get("spec", "pause"))
-	case e.get("connector.class").exists():
-		s.addConnector(e.get("connector.class"), e)
+		s.addConnector(entry.get("spec", "class"), entry.get("spec", "config"))
+		s.noteState(entry.get("spec", "state"), entry.get("spec", "pause"))
+	case entry.get("connector.class").exists():
+		s.addConnector(entry.get("connector.class"), entry)
 	case kind == "" || strings.HasSuffix(kind, "List"):
-		s.noteState(e.get("initial_state"), e.get("status", "connector", "state"))
-		for _, item := range e.items() {
+		s.noteState(entry.get("initial_state"), entry.get("status", "connector", "state"))
+		for _, item := range entry.items() {
 			s.findConnectors(item.value, "")
 		}
-		for _, key := range e.keys() {
-			s.findConnectors(e.get(key).value, name)
+		for _, key := range entry.keys() {
+			s.findConnectors(entry.get(key).value, name)
 		}
 	}
 }

@@ -82,7 +82,8 @@ func (s *source) convert(flows []flow, disabled func(key string) bool) (Result, 
 	var out file
 	clusters := &clusters{source: s}
 	for _, f := range flows {
-		out.Routes = append(out.Routes, f.route(clusters.add(f.from, f.consumerPrefixes()), clusters.add(f.to, f.producerPrefixes())))
+		out.Routes = append(out.Routes,
+			f.route(clusters.add(f.from, f.consumerPrefixes()), clusters.add(f.to, f.producerPrefixes())))
 	}
 	out.Clusters = clusters.node()
 	s.noteUnused(disabled)

@@ -106,7 +106,8 @@ func (f flow) number(name string) (int, bool) {
 func (f flow) interval(name string) string {
 	seconds, ok := f.number(name)
 	if ok && seconds <= 0 {
-		f.note(Difference, f.get("", name).key, "the task cannot be disabled with an interval, so it runs at Causeway's default interval")
+		f.note(Difference, f.get("", name).key,
+			"the task cannot be disabled with an interval, so it runs at Causeway's default interval")
 	}
 	if seconds <= 0 {
 		return ""
@@ -116,7 +117,7 @@ func (f flow) interval(name string) string {
 
 // route converts the flow. source and target are the names of the two clusters in the new file.
 func (f flow) route(source, target string) route {
-	r := route{
+	converted := route{
 		Name:   f.from + "-" + f.to + f.suffix,
 		Source: source,
 		Target: target,
@@ -124,7 +125,7 @@ func (f flow) route(source, target string) route {
 		Topics: f.topics(source),
 	}
 	isolation := f.consumer("read_uncommitted", "isolation.level")
-	r.Isolation = strings.ToLower(isolation.value)
+	converted.Isolation = strings.ToLower(isolation.value)
 	if !isolation.set {
 		f.note(Difference, "isolation.level", "the default of MirrorMaker 2 also copies aborted transactions, and is kept; "+
 			"change isolation to read_committed after the switch")
@@ -133,33 +134,35 @@ func (f flow) route(source, target string) route {
 		f.note(Difference, reset.key, "a partition whose target has never received a record is copied from its log start offset; "+
 			"verify the copy with `--from mirror-start`")
 	}
-	r.Sync.Configs, r.Sync.Groups = f.configSync(), f.groupSync()
-	r.Sync.ACLs.Enabled = f.get("true", "sync.topic.acls.enabled").isTrue()
-	if r.Sync.ACLs.Enabled {
+	converted.Sync.Configs = f.configSync()
+	converted.Sync.Groups = f.groupSync()
+	converted.Sync.ACLs.Enabled = f.get("true", "sync.topic.acls.enabled").isTrue()
+	if converted.Sync.ACLs.Enabled {
 		f.note(Difference, "sync.topic.acls.enabled", "is on, and Causeway also copies the ACLs of consumer groups; "+
 			"set sync.acls.enabled to false if a cluster has no authorizer")
 	}
 	f.checkClasses()
-	return r
+	return converted
 }
 
 func (f flow) topics(source string) topics {
-	t := topics{ReplicationFactor: 2, DiscoverInterval: f.interval("refresh.topics.interval.seconds")}
+	section := topics{ReplicationFactor: 2, DiscoverInterval: f.interval("refresh.topics.interval.seconds")}
 	if n, ok := f.number("replication.factor"); ok {
-		t.ReplicationFactor = max(n, 0) // -1 selects the broker's default, as 0 does in Causeway
+		section.ReplicationFactor = max(n, 0) // -1 selects the broker's default, as 0 does in Causeway
 	}
 	if refresh := f.get("true", "refresh.topics.enabled"); !refresh.isTrue() {
 		f.note(Difference, refresh.key, "Causeway always discovers new topics and partitions")
 	}
 	var implied []string
-	t.Rename, implied = f.policy(source)
-	t.patterns = f.patterns(f.get(".*", "topics"), f.get(internalSuffix+`, .*\.replica, __.*`, "topics.exclude", "topics.blacklist"))
-	t.addExcludes(implied)
-	if slices.Contains(t.Exclude, internalSuffix) {
+	section.Rename, implied = f.policy(source)
+	section.patterns = f.patterns(f.get(".*", "topics"),
+		f.get(internalSuffix+`, .*\.replica, __.*`, "topics.exclude", "topics.blacklist"))
+	section.addExcludes(implied)
+	if slices.Contains(section.Exclude, internalSuffix) {
 		f.note(Difference, "topics.exclude", "topics that end with -internal or .internal are excluded, as in Kafka 3; "+
 			`if you run MirrorMaker 2 of Kafka 4, replace that pattern with mm2.*\.internal and .*\.checkpoints\.internal`)
 	}
-	return t
+	return section
 }
 
 // internalSuffix matches the topics that MirrorMaker 2 treats as internal up to Kafka 3.9 (KIP-1074).
@@ -200,7 +203,8 @@ func (f flow) policy(source string) (rename string, exclude []string) {
 			"if your applications have such a topic, add it to topics.mapping")
 		return "{topic}", exclude
 	default:
-		f.note(Unconverted, class.key, "Java classes cannot be loaded; set topics.rename or topics.mapping to the names that the class produces")
+		f.note(Unconverted, class.key,
+			"Java classes cannot be loaded; set topics.rename or topics.mapping to the names that the class produces")
 		return rewriteMarker, exclude
 	}
 }
@@ -215,8 +219,9 @@ func (f flow) configSync() configSync {
 		}
 	}
 	if enabled {
-		f.note(Difference, "sync.topic.configs.enabled", "is on, and Causeway syncs retention, compaction, compression and max.message.bytes; "+
-			"list other configs in sync.configs.include")
+		f.note(Difference, "sync.topic.configs.enabled",
+			"is on, and Causeway syncs retention, compaction, compression and max.message.bytes; "+
+				"list other configs in sync.configs.include")
 	}
 	return c
 }

@@ -62,7 +62,8 @@ func (s *source) expressions(list setting) (converted []string) {
 			return "|"
 		})
 		if _, err := regexp.Compile(item); err != nil || classOperation.MatchString(escaped.ReplaceAllString(item, "")) {
-			s.note(Unconverted, list.key, item+" is not valid RE2, or has another meaning in RE2; rewrite the pattern that starts with "+rewriteMarker)
+			s.note(Unconverted, list.key,
+				item+" is not valid RE2, or has another meaning in RE2; rewrite the pattern that starts with "+rewriteMarker)
 			item = rewriteMarker + item
 		}
 		if item != "" {

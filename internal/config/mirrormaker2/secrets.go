@@ -61,9 +61,9 @@ func quoted(value string) *yaml.Node {
 
 // encode converts a part of a cluster.Config to YAML, without empty values and without secrets. keys is the path of the
 // value. Reflection finds every field of the type cluster.Secret, including fields that are added later.
-func (s *source) encode(v reflect.Value, keys []string) *yaml.Node {
-	n := &yaml.Node{Kind: yaml.MappingNode}
-	switch value := v.Interface().(type) {
+func (s *source) encode(part reflect.Value, keys []string) *yaml.Node {
+	node := &yaml.Node{Kind: yaml.MappingNode}
+	switch value := part.Interface().(type) {
 	case bool:
 		return &yaml.Node{Kind: yaml.ScalarNode, Value: "true"}
 	case string:
@@ -74,21 +74,21 @@ func (s *source) encode(v reflect.Value, keys []string) *yaml.Node {
 	case cluster.Secret:
 		return quoted(s.text(value.Reveal(), keys, true))
 	case []string:
-		n.Kind = yaml.SequenceNode
-		n.Style = yaml.FlowStyle
+		node.Kind = yaml.SequenceNode
+		node.Style = yaml.FlowStyle
 		for _, item := range s.texts(value, keys) {
-			n.Content = append(n.Content, quoted(item))
+			node.Content = append(node.Content, quoted(item))
 		}
 	case map[string]string: // SASL extensions can hold secrets
 		for _, name := range slices.Sorted(maps.Keys(value)) {
-			n.Content = append(n.Content, scalar(name), quoted(s.text(value[name], append(slices.Clip(keys), name), true)))
+			node.Content = append(node.Content, scalar(name), quoted(s.text(value[name], append(slices.Clip(keys), name), true)))
 		}
 	default:
-		for i := range v.NumField() {
-			n.Content = append(n.Content, s.field(v, i, keys)...)
+		for i := range part.NumField() {
+			node.Content = append(node.Content, s.field(part, i, keys)...)
 		}
 	}
-	return n
+	return node
 }
 
 // field returns the key and the value of a struct field, or nothing if the field is empty or has no key.
@@ -112,7 +112,8 @@ func (s *source) provider(value string) (class, location, key string) {
 	if m == nil {
 		return "", "", ""
 	}
-	return javaprops.SimpleName(strings.TrimSpace(cmp.Or(s.properties["config.providers."+m[1]+".class"], s.providers[m[1]]))), m[2], m[3]
+	return javaprops.SimpleName(strings.TrimSpace(cmp.Or(s.properties["config.providers."+m[1]+".class"],
+		s.providers[m[1]]))), m[2], m[3]
 }
 
 // isFile reports whether a value refers to the whole content of a file, or of a key of a Secret that the chart can mount.

@@ -89,7 +89,8 @@ func (s *source) first(fallback string, keys ...string) setting {
 		}
 	}
 	if strings.Contains(found.value, "${") {
-		s.note(Unconverted, found.key, "the value comes from a config provider; write the value into the file and import the file again")
+		s.note(Unconverted, found.key,
+			"the value comes from a config provider; write the value into the file and import the file again")
 	}
 	return found
 }

@@ -163,7 +163,8 @@ func (s *source) trustedCertificates(brokers, endpoint element) string {
 // login returns the client properties for the section authentication, and whether they use SASL.
 func (s *source) login(auth element) (client map[string]string, sasl bool) {
 	password := func(module string) string {
-		return fmt.Sprintf("%s required username=%q password=%q;", module, auth.get("username").text(), secretField(auth.get("passwordSecret"), "password"))
+		return fmt.Sprintf("%s required username=%q password=%q;", module, auth.get("username").text(),
+			secretField(auth.get("passwordSecret"), "password"))
 	}
 	switch kind := auth.get("type").text(); kind {
 	case "":
@@ -192,7 +193,8 @@ func (s *source) oauthModule(auth element) string {
 	options := []string{"OAuthBearerLoginModule required"}
 	for field, option := range map[string]string{
 		"tokenEndpointUri": "token.endpoint.uri", "clientId": "client.id", "clientSecret": "client.secret", "scope": "scope",
-		"accessToken": "access.token", "accessTokenLocation": "access.token.location", "clientAssertionLocation": "client.assertion.location",
+		"accessToken": "access.token", "accessTokenLocation": "access.token.location",
+		"clientAssertionLocation": "client.assertion.location",
 	} {
 		if value := auth.get(field); value.child("secretName").exists() {
 			options = append(options, fmt.Sprintf("oauth.%s=%q", option, secretField(value, "key")))

@@ -11,8 +11,9 @@ import (
 )
 
 // Groups holds the group members of one connection, by group. During a hold, it acts as a coordinator that assigns no
-// partitions. Each member then revokes its partitions as in any rebalance, and commits to the old cluster, where it is still
-// a member. Without that, a member would be unknown on the new cluster, and would repeat the records since its last commit.
+// partitions. Each member then revokes its partitions as in any rebalance, and commits to the old cluster, where it is
+// still a member. Without that, a member would be unknown on the new cluster, and would repeat the records since its
+// last commit.
 //
 // The argument plan of the methods is clientswitch.Hold.Plan, or empty outside a hold.
 type Groups map[string]*member
@@ -35,8 +36,8 @@ type member struct {
 // memberTimeout is how long a member without heartbeats is listed. It is the default session timeout.
 const memberTimeout = 45 * time.Second
 
-// firstHeartbeatTimeout is how long a member is listed after SyncGroup. It is short, because the member may send its heartbeats
-// and its LeaveGroup request over another connection.
+// firstHeartbeatTimeout is how long a member is listed after SyncGroup. It is short, because the member may send its
+// heartbeats and its LeaveGroup request over another connection.
 const firstHeartbeatTimeout = 5 * time.Second
 
 // handoffHeartbeatMillis is the heartbeat interval of a KIP-848 member that has been asked to revoke its partitions.
@@ -46,8 +47,9 @@ const handoffHeartbeatMillis = 100
 type Decision struct {
 	// Response is sent to the client in place of forwarding the request.
 	Response kmsg.Response
-	// Leave is set if the request must wait for the end of the hold. If the clients stay, Decide is then called again. After a
-	// switch, Leave is sent to the old cluster, where the member would otherwise block group sync until its session expires.
+	// Leave is set if the request must wait for the end of the hold. If the clients stay, Decide is then called again.
+	// After a switch, Leave is sent to the old cluster, where the member would otherwise block group sync until its
+	// session expires.
 	Leave kmsg.Request
 	// Describe is sent before the request is forwarded, and its response is passed to Described.
 	Describe *kmsg.ConsumerGroupDescribeRequest
@@ -73,8 +75,8 @@ func (g Groups) Decide(req kmsg.Request, plan string) Decision {
 	return Decision{}
 }
 
-// join handles JoinGroup. An eager member has already revoked its partitions. A cooperative member (KIP-429) still owns them,
-// and needs an empty assignment first. It keeps its generation, so that the coordinator accepts its commit.
+// join handles JoinGroup. An eager member has already revoked its partitions. A cooperative member (KIP-429) still owns
+// them, and needs an empty assignment first. It keeps its generation, so that the coordinator accepts its commit.
 func (m *member) join(req *kmsg.JoinGroupRequest, plan string) Decision {
 	m.released = false
 	if plan == "" {
@@ -123,14 +125,17 @@ func (m *member) sync(req *kmsg.SyncGroupRequest, plan string) Decision {
 func (m *member) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, plan string) Decision {
 	if req.Topics != nil {
 		m.ownershipKnown = true
-		m.ownsPartitions = slices.ContainsFunc(req.Topics, func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool { return len(t.Partitions) > 0 })
+		m.ownsPartitions = slices.ContainsFunc(req.Topics, func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool {
+			return len(t.Partitions) > 0
+		})
 	}
 	ownsNothing := m.ownershipKnown && !m.ownsPartitions
 	m.released = plan != "" && (req.MemberEpoch == 0 || req.MemberEpoch > 0 && m.emptied == plan && ownsNothing)
 	m.assigned = nil
-	// After a canceled switch, the coordinator does not send the assignment again, because it has never revoked the partitions.
-	// The empty assignment may have come over another connection, and the member may have acknowledged it there. Every report of no
-	// partitions is therefore checked, and so is a connection's first heartbeat that lists nothing.
+	// After a canceled switch, the coordinator does not send the assignment again, because it has never revoked the
+	// partitions. The empty assignment may have come over another connection, and the member may have acknowledged it
+	// there. Every report of no partitions is therefore checked, and so is a connection's first heartbeat that lists
+	// nothing.
 	mayLackAssignment := plan == "" && (m.emptied != "" || req.Topics != nil && ownsNothing)
 	switch {
 	case m.released:
@@ -147,8 +152,8 @@ func (m *member) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, plan
 	return Decision{}
 }
 
-// Described processes the response to Decision.Describe. The assignment of a member changes only with its own heartbeats, so
-// it is still valid if the response to the next heartbeat has none.
+// Described processes the response to Decision.Describe. The assignment of a member changes only with its own
+// heartbeats, so it is still valid if the response to the next heartbeat has none.
 func (g Groups) Described(resp *kmsg.ConsumerGroupDescribeResponse) {
 	for _, group := range resp.Groups {
 		for _, described := range group.Members {
@@ -170,8 +175,8 @@ func (g Groups) Described(resp *kmsg.ConsumerGroupDescribeResponse) {
 	}
 }
 
-// Observe processes the coordinator's response to a request of any API, and may change the response. Heartbeats are forwarded
-// during a hold, so that the sessions of the members do not expire.
+// Observe processes the coordinator's response to a request of any API, and may change the response. Heartbeats are
+// forwarded during a hold, so that the sessions of the members do not expire.
 //
 //nolint:errcheck,forcetypeassert // the type of a request determines the type of its response
 func (g Groups) Observe(req kmsg.Request, resp kmsg.Response, plan string, now time.Time) {
@@ -187,9 +192,12 @@ func (g Groups) Observe(req kmsg.Request, resp kmsg.Response, plan string, now t
 	case *kmsg.HeartbeatRequest:
 		code := &resp.(*kmsg.HeartbeatResponse).ErrorCode
 		if *code == 0 && plan != "" {
+			// A classic member learns of a rebalance only from this error. The coordinator has not started one, so it
+			// still accepts the member's commit with the current generation.
 			*code = kerr.RebalanceInProgress.Code
 		}
-		alive(req.Group, req.MemberID, clientswitch.ProtocolClassic, *code == 0 || *code == kerr.RebalanceInProgress.Code).generation = req.Generation
+		accepted := *code == 0 || *code == kerr.RebalanceInProgress.Code
+		alive(req.Group, req.MemberID, clientswitch.ProtocolClassic, accepted).generation = req.Generation
 	case *kmsg.SyncGroupRequest: // the first heartbeat follows only seconds later
 		if resp.(*kmsg.SyncGroupResponse).ErrorCode == 0 {
 			g.member(req.Group, req.MemberID, clientswitch.ProtocolClassic).synced = now
@@ -208,9 +216,11 @@ func (g Groups) Observe(req kmsg.Request, resp kmsg.Response, plan string, now t
 			m.assign(resp, plan)
 		}
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		alive(req.Group, req.MemberID, clientswitch.ProtocolStreams, resp.(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode == 0 && req.MemberEpoch >= 0)
+		accepted := resp.(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode == 0 && req.MemberEpoch >= 0
+		alive(req.Group, req.MemberID, clientswitch.ProtocolStreams, accepted)
 	case *kmsg.ShareGroupHeartbeatRequest:
-		alive(req.GroupID, req.MemberID, clientswitch.ProtocolShare, resp.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode == 0 && req.MemberEpoch >= 0)
+		accepted := resp.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode == 0 && req.MemberEpoch >= 0
+		alive(req.GroupID, req.MemberID, clientswitch.ProtocolShare, accepted)
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 
 // Transactions holds the latest transaction of each transactional ID on a connection to a transaction coordinator.
 //
-// With transaction version 2 (KIP-890), each transaction has its own producer epoch, so the list of the leader identifies the
-// open transactions. Older producers keep their epoch, but they start each transaction with a request to the coordinator. That
-// request must be held, or a busy producer would never be without a transaction.
+// With transaction version 2 (KIP-890), each transaction has its own producer epoch, so the list of the leader
+// identifies the open transactions. Older producers keep their epoch, but they start each transaction with a request to
+// the coordinator. That request must be held, or a busy producer would never be without a transaction.
 type Transactions map[string]transaction
 
 type transaction struct {
@@ -23,24 +23,24 @@ type transaction struct {
 
 // TransactionOf returns the transaction that a request other than Produce starts or continues, or nil.
 func TransactionOf(req kmsg.Request) *clientswitch.Transaction {
-	var t clientswitch.Transaction
+	var txn clientswitch.Transaction
 	switch req := req.(type) {
 	case *kmsg.AddPartitionsToTxnRequest:
-		t.TransactionalID = req.TransactionalID
-		t.ID = req.ProducerID
-		t.Epoch = req.ProducerEpoch
+		txn.TransactionalID = req.TransactionalID
+		txn.ID = req.ProducerID
+		txn.Epoch = req.ProducerEpoch
 	case *kmsg.AddOffsetsToTxnRequest:
-		t.TransactionalID = req.TransactionalID
-		t.ID = req.ProducerID
-		t.Epoch = req.ProducerEpoch
+		txn.TransactionalID = req.TransactionalID
+		txn.ID = req.ProducerID
+		txn.Epoch = req.ProducerEpoch
 	case *kmsg.TxnOffsetCommitRequest:
-		t.TransactionalID = req.TransactionalID
-		t.ID = req.ProducerID
-		t.Epoch = req.ProducerEpoch
+		txn.TransactionalID = req.TransactionalID
+		txn.ID = req.ProducerID
+		txn.Epoch = req.ProducerEpoch
 	default:
 		return nil
 	}
-	return &t
+	return &txn
 }
 
 // MayContinue reports whether a request of a transaction may be forwarded in the phase HoldTransactions.

@@ -35,7 +35,12 @@ func Controller() Program {
 		{name: "config", usage: "YAML configuration file, or a properties file with defaults for the other options"},
 		{name: "port", key: "controller.port", usage: "port of the REST API; required"},
 		{name: "env", key: "controller.environment", fallback: "env", usage: "environment; used in the names of backups"},
-		{name: "enableFederated", key: "federated.enabled", fallback: "false", usage: "run as one more manager of a federated deployment"},
+		{
+			name:     "enableFederated",
+			key:      "federated.enabled",
+			fallback: "false",
+			usage:    "run as one more manager of a federated deployment",
+		},
 		{name: "deploymentName", key: "federated.deployment.name", usage: "name of the deployment; required in federated mode"},
 	}
 	return Program{
@@ -53,32 +58,158 @@ func routeOptions() []option {
 		{name: "helixClusterName", key: "controller.helix.cluster.name", usage: "name of the Helix cluster; required"},
 		{name: "srcKafkaZkPath", key: "controller.srckafka.zkStr", usage: "ZooKeeper address of the source cluster"},
 		{name: "destKafkaZkPath", key: "controller.destkafka.zkStr", usage: "ZooKeeper address of the target cluster"},
-		{name: "srcBootstrapServers", key: "controller.srckafka.bootstrap.servers", usage: "bootstrap servers of the source cluster, instead of its ZooKeeper address"},
-		{name: "destBootstrapServers", key: "controller.destkafka.bootstrap.servers", usage: "bootstrap servers of the target cluster, instead of its ZooKeeper address"},
-		{name: "consumerCommitZkPath", key: "controller.consumerCommit.zkStr", usage: "ZooKeeper address of the committed offsets; default: -srcKafkaZkPath"},
-		{name: "groupId", key: "controller.group.id", usage: "consumer group of the committed offsets; required to measure lag"},
-		{name: "enableAutoWhitelist", key: "controller.enable.auto.whitelist", fallback: "false", usage: "automatically mirror the topics that exist on both clusters"},
-		{name: "enableAutoTopicExpansion", key: "controller.enable.auto.topic.expansion", fallback: "false", usage: "automatically mirror partitions that are added to a source topic"},
-		{name: "patternToExcludeTopics", key: "controller.pattern.exclude.topics", fallback: offsetsTopic, usage: "regular expression for the topics that -enableAutoWhitelist skips"},
-		{name: "enableSrcKafkaValidation", key: "controller.enable.src.kafka.validation", fallback: "false", usage: "compare the mirrored topics with the topics of the source cluster"},
-		{name: "maxWorkingInstances", key: "controller.max.working.instances", fallback: "0", usage: "maximum number of workers that own partitions; 0 = no limit"},
-		{name: "autoRebalanceDelayInSeconds", key: "controller.auto.rebalance.delay.in.seconds", fallback: "120", usage: "delay before a rebalance after a worker joins or leaves"},
-		{name: "refreshTimeInSeconds", key: "controller.refresh.time.in.seconds", fallback: "600", usage: "interval of topic discovery"},
-		{name: "initWaitTimeInSeconds", key: "controller.init.wait.time.in.seconds", fallback: "120", usage: "delay before the first topic discovery"},
-		{name: "autoRebalancePeriodInSeconds", key: "controller.auto.rebalance.period.in.seconds", fallback: "0", usage: "interval between checks of the load balance; 0 = never"},
-		{name: "autoRebalanceMinIntervalInSeconds", key: "controller.auto.rebalance.min.interval.in.seconds", fallback: "600", usage: "minimum time between two rebalances for load"},
-		{name: "autoRebalanceMinLagTimeInSeconds", key: "controller.auto.rebalance.min.lag.in.seconds", fallback: "900", usage: "minimum lag, in seconds, for a partition to count as lagging"},
-		{name: "autoRebalanceMinLagOffset", key: "controller.auto.rebalance.min.lag.offset", fallback: "100000", usage: "minimum lag, in offsets, for a partition to count as lagging"},
-		{name: "autoRebalanceMaxOffsetInfoValidInSeconds", key: "controller.auto.rebalance.max.offset.valid.in.seconds", fallback: "1800", usage: "maximum age of a lag measurement that is used for rebalancing"},
-		{name: "autoRebalanceWorkloadRatioThreshold", key: "controller.auto.rebalance.workload.ratio.threshold", fallback: "1.2", usage: "ratio of a worker's load to the average load that triggers a rebalance"},
-		{name: "workloadRefreshPeriodInSeconds", key: "controller.workload.refresh.period.in.seconds", fallback: "600", usage: "interval between load measurements"},
-		{name: "maxDedicatedLaggingInstancesRatio", key: "controller.auto.rebalance.max.dedicated.ratio", fallback: "0.5", usage: "maximum fraction of the workers to reserve for lagging partitions"},
-		{name: "maxStuckPartitionMovements", key: "controller.max.stuck.partition.movements", fallback: "3", usage: "maximum number of times that a stuck partition is moved; 0 = never move"},
-		{name: "moveStuckPartitionAfterMinutes", key: "controller.move.stuck.partition.after.minutes", fallback: "20", usage: "time without progress after which a partition is moved to another worker"},
-		{name: "offsetRefreshIntervalInSec", key: "controller.offset.refresh.interval.in.sec", fallback: "300", usage: "interval between lag measurements; 0 = never"},
-		{name: "localBackupFilePath", key: "controller.local.backup.file.path", fallback: defaultBackupDir, usage: "directory for backups"},
-		{name: "maxWorkloadPerWorkerByteWithinRegion", key: "controller.max.workload.per.worker.byte.within.region", fallback: "8388608", usage: "capacity of a worker in bytes per second, if both cluster names start with the same three characters"},
-		{name: "maxWorkloadPerWorkerByteCrossRegion", key: "controller.max.workload.per.worker.byte.cross.region", fallback: "8388608", usage: "capacity of a worker in bytes per second, if the clusters are in different regions"},
+		{
+			name:  "srcBootstrapServers",
+			key:   "controller.srckafka.bootstrap.servers",
+			usage: "bootstrap servers of the source cluster, instead of its ZooKeeper address",
+		},
+		{
+			name:  "destBootstrapServers",
+			key:   "controller.destkafka.bootstrap.servers",
+			usage: "bootstrap servers of the target cluster, instead of its ZooKeeper address",
+		},
+		{
+			name:  "consumerCommitZkPath",
+			key:   "controller.consumerCommit.zkStr",
+			usage: "ZooKeeper address of the committed offsets; default: -srcKafkaZkPath",
+		},
+		{
+			name:  "groupId",
+			key:   "controller.group.id",
+			usage: "consumer group of the committed offsets; required to measure lag",
+		},
+		{
+			name:     "enableAutoWhitelist",
+			key:      "controller.enable.auto.whitelist",
+			fallback: "false",
+			usage:    "automatically mirror the topics that exist on both clusters",
+		},
+		{
+			name:     "enableAutoTopicExpansion",
+			key:      "controller.enable.auto.topic.expansion",
+			fallback: "false",
+			usage:    "automatically mirror partitions that are added to a source topic",
+		},
+		{
+			name:     "patternToExcludeTopics",
+			key:      "controller.pattern.exclude.topics",
+			fallback: offsetsTopic,
+			usage:    "regular expression for the topics that -enableAutoWhitelist skips",
+		},
+		{
+			name:     "enableSrcKafkaValidation",
+			key:      "controller.enable.src.kafka.validation",
+			fallback: "false",
+			usage:    "compare the mirrored topics with the topics of the source cluster",
+		},
+		{
+			name:     "maxWorkingInstances",
+			key:      "controller.max.working.instances",
+			fallback: "0",
+			usage:    "maximum number of workers that own partitions; 0 = no limit",
+		},
+		{
+			name:     "autoRebalanceDelayInSeconds",
+			key:      "controller.auto.rebalance.delay.in.seconds",
+			fallback: "120",
+			usage:    "delay before a rebalance after a worker joins or leaves",
+		},
+		{
+			name:     "refreshTimeInSeconds",
+			key:      "controller.refresh.time.in.seconds",
+			fallback: "600",
+			usage:    "interval of topic discovery",
+		},
+		{
+			name:     "initWaitTimeInSeconds",
+			key:      "controller.init.wait.time.in.seconds",
+			fallback: "120",
+			usage:    "delay before the first topic discovery",
+		},
+		{
+			name:     "autoRebalancePeriodInSeconds",
+			key:      "controller.auto.rebalance.period.in.seconds",
+			fallback: "0",
+			usage:    "interval between checks of the load balance; 0 = never",
+		},
+		{
+			name:     "autoRebalanceMinIntervalInSeconds",
+			key:      "controller.auto.rebalance.min.interval.in.seconds",
+			fallback: "600",
+			usage:    "minimum time between two rebalances for load",
+		},
+		{
+			name:     "autoRebalanceMinLagTimeInSeconds",
+			key:      "controller.auto.rebalance.min.lag.in.seconds",
+			fallback: "900",
+			usage:    "minimum lag, in seconds, for a partition to count as lagging",
+		},
+		{
+			name:     "autoRebalanceMinLagOffset",
+			key:      "controller.auto.rebalance.min.lag.offset",
+			fallback: "100000",
+			usage:    "minimum lag, in offsets, for a partition to count as lagging",
+		},
+		{
+			name:     "autoRebalanceMaxOffsetInfoValidInSeconds",
+			key:      "controller.auto.rebalance.max.offset.valid.in.seconds",
+			fallback: "1800",
+			usage:    "maximum age of a lag measurement that is used for rebalancing",
+		},
+		{
+			name:     "autoRebalanceWorkloadRatioThreshold",
+			key:      "controller.auto.rebalance.workload.ratio.threshold",
+			fallback: "1.2",
+			usage:    "ratio of a worker's load to the average load that triggers a rebalance",
+		},
+		{
+			name:     "workloadRefreshPeriodInSeconds",
+			key:      "controller.workload.refresh.period.in.seconds",
+			fallback: "600",
+			usage:    "interval between load measurements",
+		},
+		{
+			name:     "maxDedicatedLaggingInstancesRatio",
+			key:      "controller.auto.rebalance.max.dedicated.ratio",
+			fallback: "0.5",
+			usage:    "maximum fraction of the workers to reserve for lagging partitions",
+		},
+		{
+			name:     "maxStuckPartitionMovements",
+			key:      "controller.max.stuck.partition.movements",
+			fallback: "3",
+			usage:    "maximum number of times that a stuck partition is moved; 0 = never move",
+		},
+		{
+			name:     "moveStuckPartitionAfterMinutes",
+			key:      "controller.move.stuck.partition.after.minutes",
+			fallback: "20",
+			usage:    "time without progress after which a partition is moved to another worker",
+		},
+		{
+			name:     "offsetRefreshIntervalInSec",
+			key:      "controller.offset.refresh.interval.in.sec",
+			fallback: "300",
+			usage:    "interval between lag measurements; 0 = never",
+		},
+		{
+			name:     "localBackupFilePath",
+			key:      "controller.local.backup.file.path",
+			fallback: defaultBackupDir,
+			usage:    "directory for backups",
+		},
+		{
+			name:     "maxWorkloadPerWorkerByteWithinRegion",
+			key:      "controller.max.workload.per.worker.byte.within.region",
+			fallback: "8388608",
+			usage:    "capacity of a worker in bytes per second, if both cluster names start with the same three characters",
+		},
+		{
+			name:     "maxWorkloadPerWorkerByteCrossRegion",
+			key:      "controller.max.workload.per.worker.byte.cross.region",
+			fallback: "8388608",
+			usage:    "capacity of a worker in bytes per second, if the clusters are in different regions",
+		},
 		ignored("mode", "controller.mode", noEffect),
 		ignored("numOffsetThread", "controller.num.offset.thread", noEffect),
 		ignored("blockingQueueSize", "controller.blocking.queue.size", noEffect),
@@ -130,22 +261,24 @@ func withExamples(v *values, file map[string]string) map[string]string {
 }
 
 // convertRouteController converts the options of a controller that has one route.
-func convertRouteController(v *values, f *config.File) error {
+func convertRouteController(v *values, file *config.File) error {
 	for _, name := range []string{"deploymentName", "srcClusters", "destClusters", "secureConfig", "secureClusters"} {
 		if v.isSet(name) {
 			v.warn("-%s has no effect: it applies only to federated mode", name)
 		}
 	}
-	f.Compat = config.Compat{NoCatalog: true, MappingUnknown: true, ClustersOnly: true}
-	f.Coordination.ZooKeeper, f.Coordination.Cluster = v.address("zookeeper"), v.text("helixClusterName")
-	readCheckpoints(v, f)
-	err := errors.Join(v.require("helixClusterName", "zookeeper", "port"), readServer(v, "port", f), readClusters(v, f), readTuning(v, f))
+	file.Compat = config.Compat{NoCatalog: true, MappingUnknown: true, ClustersOnly: true}
+	file.Coordination.ZooKeeper = v.address("zookeeper")
+	file.Coordination.Cluster = v.text("helixClusterName")
+	readCheckpoints(v, file)
+	err := errors.Join(v.require("helixClusterName", "zookeeper", "port"), readServer(v, "port", file),
+		readClusters(v, file), readTuning(v, file))
 	if err != nil {
 		return err
 	}
 	// ValidateController is too strict for these options, because an interval of 0 turns the measurement of lag off.
-	return errors.Join(f.ValidateCoordination(), f.ValidateOffsets(),
-		config.PrefixEach(controlplane.ControllerConfig(f.SectionRoute(), nil).Validate(), "controller."))
+	return errors.Join(file.ValidateCoordination(), file.ValidateOffsets(),
+		config.PrefixEach(controlplane.ControllerConfig(file.SectionRoute(), nil).Validate(), "controller."))
 }
 
 // readCheckpoints reads the location of the committed offsets.
@@ -164,12 +297,12 @@ func readCheckpoints(v *values, f *config.File) {
 
 // readClusters reads the addresses of the Kafka clusters. A cluster without bootstrap servers is looked up in its
 // ZooKeeper. A cluster without either is unknown to the controller.
-func readClusters(v *values, f *config.File) error {
-	security, err := readZooKeeperSecurity(v, "zookeeperSecurityConfig", f)
+func readClusters(given *values, f *config.File) error {
+	security, err := readZooKeeperSecurity(given, "zookeeperSecurityConfig", f)
 	errs := []error{err}
 	read := func(role, brokers, ensemble string, own config.ZooKeeperSecurity) cluster.Config {
-		address := v.text(ensemble)
-		c := cluster.Config{Name: clusterName(address, role), Bootstrap: v.list(brokers)}
+		address := given.text(ensemble)
+		c := cluster.Config{Name: clusterName(address, role), Bootstrap: given.list(brokers)}
 		if len(c.Bootstrap) == 0 && address != "" && err == nil {
 			resolved, resolveErr := zookeeper.ResolveSecurity(own, role, address, f.Coordination)
 			c.Lookup = zkconn.BrokerLookup{Address: address, Security: resolved}
@@ -179,11 +312,13 @@ func readClusters(v *values, f *config.File) error {
 	}
 	f.Route.Source = read(cluster.RoleSource, "srcBootstrapServers", "srcKafkaZkPath", security.Source)
 	f.Route.Target = read(cluster.RoleTarget, "destBootstrapServers", "destKafkaZkPath", security.Target)
-	if usesSource(v) && v.text("srcBootstrapServers")+v.text("srcKafkaZkPath") == "" {
-		errs = append(errs, invalid("srcKafkaZkPath", "", "is required for -enableSrcKafkaValidation and -enableAutoWhitelist, unless -srcBootstrapServers is set"))
+	if usesSource(given) && given.text("srcBootstrapServers")+given.text("srcKafkaZkPath") == "" {
+		errs = append(errs, invalid("srcKafkaZkPath", "",
+			"is required for -enableSrcKafkaValidation and -enableAutoWhitelist, unless -srcBootstrapServers is set"))
 	}
-	if v.boolean("enableAutoWhitelist") && v.text("destBootstrapServers")+v.text("destKafkaZkPath") == "" {
-		errs = append(errs, invalid("destKafkaZkPath", "", "is required for -enableAutoWhitelist, unless -destBootstrapServers is set"))
+	if given.boolean("enableAutoWhitelist") && given.text("destBootstrapServers")+given.text("destKafkaZkPath") == "" {
+		errs = append(errs, invalid("destKafkaZkPath", "",
+			"is required for -enableAutoWhitelist, unless -destBootstrapServers is set"))
 	}
 	return errors.Join(errs...)
 }
@@ -204,29 +339,29 @@ func clusterName(address, fallback string) string {
 }
 
 // readTuning reads the options for rebalancing, lag measurement, backups and topic discovery. It needs the clusters.
-func readTuning(v *values, f *config.File) error {
-	c := &f.Controller
-	c.Rebalance.Delay = yamlconf.Duration(v.seconds("autoRebalanceDelayInSeconds"))
+func readTuning(given *values, file *config.File) error {
+	c := &file.Controller
+	c.Rebalance.Delay = yamlconf.Duration(given.seconds("autoRebalanceDelayInSeconds"))
 	c.Rebalance.SettleTime = 0
-	c.Rebalance.MinInterval = yamlconf.Duration(v.seconds("autoRebalanceMinIntervalInSeconds"))
-	c.Rebalance.Threshold = v.number("autoRebalanceWorkloadRatioThreshold")
-	c.LagInterval = yamlconf.Duration(v.seconds("offsetRefreshIntervalInSec"))
-	c.Stuck.After = yamlconf.Duration(time.Duration(v.integer("moveStuckPartitionAfterMinutes")) * time.Minute)
-	c.Stuck.MaxMoves = v.integer("maxStuckPartitionMovements")
-	c.Backup.Dir = v.text("localBackupFilePath")
-	discovery, err := readDiscovery(v)
-	f.Compat.Tuning = &config.Tuning{
+	c.Rebalance.MinInterval = yamlconf.Duration(given.seconds("autoRebalanceMinIntervalInSeconds"))
+	c.Rebalance.Threshold = given.number("autoRebalanceWorkloadRatioThreshold")
+	c.LagInterval = yamlconf.Duration(given.seconds("offsetRefreshIntervalInSec"))
+	c.Stuck.After = yamlconf.Duration(time.Duration(given.integer("moveStuckPartitionAfterMinutes")) * time.Minute)
+	c.Stuck.MaxMoves = given.integer("maxStuckPartitionMovements")
+	c.Backup.Dir = given.text("localBackupFilePath")
+	discovery, err := readDiscovery(given)
+	file.Compat.Tuning = &config.Tuning{
 		Discovery:        discovery,
-		RebalancePeriod:  v.seconds("autoRebalancePeriodInSeconds"),
-		MaxActiveWorkers: v.integer("maxWorkingInstances"),
-		MinLagRecords:    int64(v.integer("autoRebalanceMinLagOffset")),
-		MinLagTime:       v.seconds("autoRebalanceMinLagTimeInSeconds"),
-		MaxLagAge:        v.seconds("autoRebalanceMaxOffsetInfoValidInSeconds"),
-		WeighInterval:    max(time.Second, v.seconds("workloadRefreshPeriodInSeconds")),
-		BackupName:       v.text("env") + "-" + v.text("helixClusterName"),
-		WorkerCapacity:   workerCapacity(v, f.Route.Source, f.Route.Target),
-		DedicatedRatio:   v.number("maxDedicatedLaggingInstancesRatio"),
-		UseSource:        usesSource(v),
+		RebalancePeriod:  given.seconds("autoRebalancePeriodInSeconds"),
+		MaxActiveWorkers: given.integer("maxWorkingInstances"),
+		MinLagRecords:    int64(given.integer("autoRebalanceMinLagOffset")),
+		MinLagTime:       given.seconds("autoRebalanceMinLagTimeInSeconds"),
+		MaxLagAge:        given.seconds("autoRebalanceMaxOffsetInfoValidInSeconds"),
+		WeighInterval:    max(time.Second, given.seconds("workloadRefreshPeriodInSeconds")),
+		BackupName:       given.text("env") + "-" + given.text("helixClusterName"),
+		WorkerCapacity:   workerCapacity(given, file.Route.Source, file.Route.Target),
+		DedicatedRatio:   given.number("maxDedicatedLaggingInstancesRatio"),
+		UseSource:        usesSource(given),
 	}
 	return err
 }
@@ -245,16 +380,16 @@ func workerCapacity(v *values, source, target cluster.Config) float64 {
 
 // readDiscovery reads the options that add topics and partitions automatically.
 func readDiscovery(v *values) (config.AutoWhitelist, error) {
-	d := config.AutoWhitelist{
+	whitelist := config.AutoWhitelist{
 		Interval: v.seconds("refreshTimeInSeconds"),
 		Expand:   v.boolean("enableAutoTopicExpansion"),
 	}
-	d.First = min(d.Interval, v.seconds("initWaitTimeInSeconds"))
+	whitelist.First = min(whitelist.Interval, v.seconds("initWaitTimeInSeconds"))
 	if !v.boolean("enableAutoWhitelist") {
 		if v.isSet("patternToExcludeTopics") {
 			v.warn("-patternToExcludeTopics has no effect without -enableAutoWhitelist true")
 		}
-		return d, nil
+		return whitelist, nil
 	}
 	text := v.text("patternToExcludeTopics")
 	if !strings.Contains(text, offsetsTopic) {
@@ -262,14 +397,14 @@ func readDiscovery(v *values) (config.AutoWhitelist, error) {
 	}
 	exclude, err := regexp.Compile("^(?:" + text + ")$")
 	if err != nil {
-		return d, invalid("patternToExcludeTopics", text, "not a regular expression (RE2): "+err.Error())
+		return whitelist, invalid("patternToExcludeTopics", text, "not a regular expression (RE2): "+err.Error())
 	}
-	d.Lists.Exclude = selection.Entries("-patternToExcludeTopics", text)
-	d.SkipReason = func(topic string) string {
+	whitelist.Lists.Exclude = selection.Entries("-patternToExcludeTopics", text)
+	whitelist.SkipReason = func(topic string) string {
 		if exclude.MatchString(topic) {
 			return "matches the exclude pattern " + text
 		}
 		return ""
 	}
-	return d, nil
+	return whitelist, nil
 }

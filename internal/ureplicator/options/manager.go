@@ -13,15 +13,24 @@ import (
 // Manager returns the command line of uReplicator's manager. The program has no YAML configuration.
 func Manager() Program {
 	own := []option{
-		{name: "config", usage: "properties file with the addresses of the clusters, and with defaults for the other options; required"},
+		{
+			name:  "config",
+			usage: "properties file with the addresses of the clusters, and with defaults for the other options; required",
+		},
 		{name: "managerPort", key: "manager.port", usage: "port of the REST API; required"},
 		{name: "deployment", key: "manager.deployment", usage: "name of the federated deployment; required"},
-		{name: "enableRebalance", key: "manager.enable.rebalance", fallback: "true", usage: "default of /admin/autobalancing_status"},
+		{
+			name:     "enableRebalance",
+			key:      "manager.enable.rebalance",
+			fallback: "true",
+			usage:    "default of /admin/autobalancing_status",
+		},
 	}
 	all := slices.Concat(own, commonOptions("manager"))
 	all = append(all, option{name: "env", key: "manager.environment", usage: noEffect})
 	for _, name := range []string{
-		"clusterPrefixLength", "bytesPerSecondDefault", "msgsPerSecondDefault", "workloadRefreshPeriodInSeconds", "initMaxNumPartitionsPerRoute",
+		"clusterPrefixLength", "bytesPerSecondDefault", "msgsPerSecondDefault", "workloadRefreshPeriodInSeconds",
+		"initMaxNumPartitionsPerRoute",
 		"maxNumPartitionsPerRoute", "initMaxNumWorkersPerRoute", "maxNumWorkersPerRoute", "updateStatusCoolDownMs",
 	} {
 		all = append(all, ignored(name, "", noEffect))
@@ -45,14 +54,42 @@ func Manager() Program {
 func commonOptions(role string) []option {
 	return []option{
 		{name: "zookeeper", key: role + ".zk.str", usage: "ZooKeeper address of Helix, as HOST:PORT,.../chroot; required"},
-		{name: "zookeeperSecurityConfig", key: role + ".zk.security.config", usage: "YAML file with the credentials and TLS settings for ZooKeeper"},
+		{
+			name:  "zookeeperSecurityConfig",
+			key:   role + ".zk.security.config",
+			usage: "YAML file with the credentials and TLS settings for ZooKeeper",
+		},
 		{name: "instanceId", key: role + ".instance.id", usage: "name of this " + role + "; default: the host name"},
-		{name: "hostname", key: role + ".hostname", usage: "host name that other processes use to reach this " + role + "; default: the host name"},
-		{name: "allowedHosts", key: role + ".allowed.hosts", usage: "comma-separated additional host names under which clients may call the API"},
-		{name: "srcClusters", key: "kafka.source.clusters", usage: "comma-separated names of the clusters to read from; required in federated mode"},
-		{name: "destClusters", key: "kafka.destination.clusters", usage: "comma-separated names of the clusters to write to; required in federated mode"},
-		{name: "secureConfig", key: "kafka.secure.config", usage: "properties file with the Kafka security settings for -secureClusters"},
-		{name: "secureClusters", key: "kafka.secure.clusters", usage: "comma-separated names of the clusters that need -secureConfig, in federated mode"},
+		{
+			name:  "hostname",
+			key:   role + ".hostname",
+			usage: "host name that other processes use to reach this " + role + "; default: the host name",
+		},
+		{
+			name:  "allowedHosts",
+			key:   role + ".allowed.hosts",
+			usage: "comma-separated additional host names under which clients may call the API",
+		},
+		{
+			name:  "srcClusters",
+			key:   "kafka.source.clusters",
+			usage: "comma-separated names of the clusters to read from; required in federated mode",
+		},
+		{
+			name:  "destClusters",
+			key:   "kafka.destination.clusters",
+			usage: "comma-separated names of the clusters to write to; required in federated mode",
+		},
+		{
+			name:  "secureConfig",
+			key:   "kafka.secure.config",
+			usage: "properties file with the Kafka security settings for -secureClusters",
+		},
+		{
+			name:  "secureClusters",
+			key:   "kafka.secure.clusters",
+			usage: "comma-separated names of the clusters that need -secureConfig, in federated mode",
+		},
 		ignored("c3Host", role+".c3.host", noChaperone),
 		ignored("c3Port", role+".c3.port", noChaperone),
 		ignored("graphiteHost", role+".graphite.host", noGraphite),
@@ -66,35 +103,38 @@ func commonOptions(role string) []option {
 
 // convertManager converts the options of the manager, or of a controller in federated mode, to a configuration without
 // routes. The two programs have different names for the options portOption and deploymentOption.
-func convertManager(v *values, f *config.File, portOption, deploymentOption string, balancing bool) (federation.Process, error) {
+func convertManager(
+	given *values, file *config.File, portOption, deploymentOption string, balancing bool,
+) (federation.Process, error) {
 	cfg := federation.Config{
-		Deployment: federation.Deployment(v.text(deploymentOption)),
+		Deployment: federation.Deployment(given.text(deploymentOption)),
 		Balancing:  balancing,
-		Clusters:   federation.Clusters{Properties: v.file, Secure: v.list("secureClusters")},
+		Clusters:   federation.Clusters{Properties: given.file, Secure: given.list("secureClusters")},
 	}
-	_, securityErr := readZooKeeperSecurity(v, "zookeeperSecurityConfig", f)
+	_, securityErr := readZooKeeperSecurity(given, "zookeeperSecurityConfig", file)
 	errs := []error{
-		v.require("zookeeper", portOption, deploymentOption, "config", "srcClusters", "destClusters"), readServer(v, portOption, f), securityErr,
+		given.require("zookeeper", portOption, deploymentOption, "config", "srcClusters", "destClusters"),
+		readServer(given, portOption, file), securityErr,
 	}
-	switch path := v.text("secureConfig"); {
+	switch path := given.text("secureConfig"); {
 	case (path == "") != (len(cfg.Clusters.Secure) == 0):
 		errs = append(errs, invalid("secureConfig", path, "must be set together with -secureClusters"))
 	case path != "":
 		var err error
-		cfg.Clusters.Security, err = v.properties("secureConfig")
+		cfg.Clusters.Security, err = given.properties("secureConfig")
 		errs = append(errs, err)
 	}
-	cfg.API = rest.ManagerConfig{ID: f.Controller.ID, Sources: v.list("srcClusters"), Targets: v.list("destClusters")}
-	f.Coordination.ZooKeeper = v.address("zookeeper")
-	f.Coordination.Cluster = string(cfg.Deployment.Cluster())
-	f.Offsets.BySource = cfg.Clusters.ZooKeepers(slices.Concat(cfg.API.Sources, cfg.API.Targets))
+	cfg.API = rest.ManagerConfig{ID: file.Controller.ID, Sources: given.list("srcClusters"), Targets: given.list("destClusters")}
+	file.Coordination.ZooKeeper = given.address("zookeeper")
+	file.Coordination.Cluster = string(cfg.Deployment.Cluster())
+	file.Offsets.BySource = cfg.Clusters.ZooKeepers(slices.Concat(cfg.API.Sources, cfg.API.Targets))
 	for _, source := range cfg.API.Sources {
-		errs = append(errs, federation.RequireZooKeeper(&f.Offsets, source))
+		errs = append(errs, federation.RequireZooKeeper(&file.Offsets, source))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	return federation.NewManager(cfg), f.ValidateCoordination()
+	return federation.NewManager(cfg), file.ValidateCoordination()
 }
 
 // warnNotFederated adds one warning for all options of the controller that are set, but that do not apply to a

@@ -46,23 +46,23 @@ func (p Program) YAMLFile(args []string) string {
 // Parse converts uReplicator's options, and the files that they name. It reports all errors at once. The error wraps
 // program.ErrUsage if the command line is malformed.
 func (p Program) Parse(args []string) (Result, error) {
-	v, err := parseArgs(args, p.options, p.flags...)
+	given, err := parseArgs(args, p.options, p.flags...)
 	if err != nil {
 		return Result{}, fmt.Errorf("%w: %w", err, program.ErrUsage)
 	}
 	f := config.Default()
-	process, err := p.convert(v, &f)
+	process, err := p.convert(given, &f)
 	if err != nil {
 		return Result{}, err
 	}
 	f.Compat.Unrestricted = true
 	f.Compat.NoFlags = true
 	for _, o := range p.options {
-		if o.ignored && v.isSet(o.name) {
-			v.warn("-%s %s", o.name, o.usage)
+		if o.ignored && given.isSet(o.name) {
+			given.warn("-%s %s", o.name, o.usage)
 		}
 	}
-	return Result{File: &f, Warnings: v.warnings, Federation: process}, nil
+	return Result{File: &f, Warnings: given.warnings, Federation: process}, nil
 }
 
 // Usage returns the help text, with one line per option.
@@ -127,19 +127,27 @@ type zooKeeperSecurity struct {
 	Target config.ZooKeeperSecurity `yaml:"target"`
 }
 
+// load reads the file, and reports the errors of all its sections at once.
+func (s *zooKeeperSecurity) load(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err = yamlconf.Decode(text, s, os.LookupEnv); err != nil {
+		return err
+	}
+	return errors.Join(s.Coordination.Validate("coordination"), s.Offsets.Validate("offsets"),
+		s.Source.Validate("source"), s.Target.Validate("target"))
+}
+
 // readZooKeeperSecurity reads and validates the file that an option names, if the option is set.
 func readZooKeeperSecurity(v *values, name string, f *config.File) (s zooKeeperSecurity, _ error) {
 	path := v.text(name)
 	if path == "" {
 		return s, nil
 	}
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = yamlconf.Decode(text, &s, os.LookupEnv)
-	}
-	if err == nil {
-		err = errors.Join(s.Coordination.Validate("coordination"), s.Offsets.Validate("offsets"), s.Source.Validate("source"), s.Target.Validate("target"))
-	}
-	f.Coordination.ZooKeeperSecurity, f.Offsets.ZooKeeperSecurity = s.Coordination, s.Offsets
+	err := s.load(path)
+	f.Coordination.ZooKeeperSecurity = s.Coordination
+	f.Offsets.ZooKeeperSecurity = s.Offsets
 	return s, config.PrefixEach(err, fmt.Sprintf("-%s %q: ", name, path))
 }

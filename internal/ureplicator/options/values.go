@@ -42,7 +42,7 @@ func newValues(options []option, file map[string]string) *values {
 // parseArgs parses a command line. The names in flags take no value. Every other option takes a value, either as the next
 // argument or after "=". Other arguments are ignored with a warning.
 func parseArgs(args []string, options []option, flags ...string) (*values, error) {
-	v := newValues(options, map[string]string{})
+	given := newValues(options, map[string]string{})
 	var stray []string
 	for len(args) > 0 {
 		word := args[0]
@@ -53,11 +53,12 @@ func parseArgs(args []string, options []option, flags ...string) (*values, error
 		}
 		name, value, joined := strings.Cut(strings.TrimLeft(word, "-"), "=")
 		if slices.Contains(flags, name) {
-			v.line[name] = "true"
+			given.line[name] = "true"
 			continue
 		}
-		if _, known := v.options[name]; !known {
-			return nil, invalid(name, "", "unknown option"+yamlconf.DidYouMean(name, slices.Sorted(maps.Keys(v.options)), "-"))
+		if _, known := given.options[name]; !known {
+			return nil, invalid(name, "",
+				"unknown option"+yamlconf.DidYouMean(name, slices.Sorted(maps.Keys(given.options)), "-"))
 		}
 		if !joined {
 			if len(args) == 0 || isOption(args[0]) {
@@ -66,15 +67,15 @@ func parseArgs(args []string, options []option, flags ...string) (*values, error
 			value = args[0]
 			args = args[1:]
 		}
-		v.line[name] = value
+		given.line[name] = value
 	}
-	if len(stray) > 0 && len(v.line) == 0 {
+	if len(stray) > 0 && len(given.line) == 0 {
 		return nil, fmt.Errorf("unexpected argument %q; use --config to pass a configuration file", stray[0])
 	}
 	for _, word := range stray {
-		v.warn("%q is not an option and is ignored", word)
+		given.warn("%q is not an option and is ignored", word)
 	}
-	return v, nil
+	return given, nil
 }
 
 // isOption reports whether an argument is an option name. A negative number is a value.

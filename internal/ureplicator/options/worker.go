@@ -15,20 +15,52 @@ import (
 func Worker() Program {
 	all := []option{
 		{name: "config", usage: "YAML configuration file; replaces all other options"},
-		{name: "federated_enabled", fallback: "false", usage: "serve all routes of the deployment that federated.deployment.name in -helix_config names"},
-		{name: "consumer_config", fallback: "consumer.properties", usage: "properties file with the Kafka client settings and worker settings for the source"},
-		{name: "producer_config", fallback: "producer.properties", usage: "properties file with the Kafka client settings and worker settings for the target"},
-		{name: "helix_config", fallback: "helix.config", usage: "properties file with zkServer, instanceId and helixClusterName"},
+		{
+			name:     "federated_enabled",
+			fallback: "false",
+			usage:    "serve all routes of the deployment that federated.deployment.name in -helix_config names",
+		},
+		{
+			name:     "consumer_config",
+			fallback: "consumer.properties",
+			usage:    "properties file with the Kafka client settings and worker settings for the source",
+		},
+		{
+			name:     "producer_config",
+			fallback: "producer.properties",
+			usage:    "properties file with the Kafka client settings and worker settings for the target",
+		},
+		{
+			name:     "helix_config",
+			fallback: "helix.config",
+			usage:    "properties file with zkServer, instanceId and helixClusterName",
+		},
 		{name: "zookeeper_security_config", usage: "YAML file with the credentials and TLS settings for ZooKeeper"},
 		{name: "topic_mappings", usage: "properties file: source topic = target topic"},
-		{name: "topic_partition_count_observer", fallback: "false", usage: "has no effect: partition p is always copied to p modulo the target's partition count"},
+		{
+			name:     "topic_partition_count_observer",
+			fallback: "false",
+			usage:    "has no effect: partition p is always copied to p modulo the target's partition count",
+		},
 		{name: "worker_port", fallback: "0", usage: "port of the REST API; 0 = disabled"},
 		{name: "worker_hostname", usage: "host name that is advertised to other processes; default: the host name"},
 		{name: "allowed_hosts", usage: "comma-separated additional host names under which clients may call the API"},
-		{name: "abort_on_send_failure", fallback: "true", usage: "has no effect: a partition that cannot continue is halted, and the process keeps running"},
-		{name: "secure_feature_enabled", fallback: "false", usage: "apply -secure_config to the clusters in -secure_clusters_set, in federated mode"},
+		{
+			name:     "abort_on_send_failure",
+			fallback: "true",
+			usage:    "has no effect: a partition that cannot continue is halted, and the process keeps running",
+		},
+		{
+			name:     "secure_feature_enabled",
+			fallback: "false",
+			usage:    "apply -secure_config to the clusters in -secure_clusters_set, in federated mode",
+		},
 		{name: "secure_clusters_set", usage: "comma-separated names of the clusters that need -secure_config"},
-		{name: "secure_config", fallback: "secure.properties", usage: "properties file with the Kafka security settings for -secure_clusters_set"},
+		{
+			name:     "secure_config",
+			fallback: "secure.properties",
+			usage:    "properties file with the Kafka security settings for -secure_clusters_set",
+		},
 		{name: "cluster_config", usage: "properties file with the addresses of the clusters; required in federated mode"},
 		ignored("region", "", noGraphite),
 		ignored("metrics_prefix", "", noGraphite),
@@ -83,7 +115,8 @@ func (r *workerReader) read() error {
 	if !r.v.boolean("abort_on_send_failure") {
 		r.v.warn("-abort_on_send_failure false: records are never skipped; a partition that cannot continue is halted, and the other partitions keep running")
 	}
-	r.Route.Sync.Configs.Enabled = false // a controller with uReplicator's options does not sync, so the worker reports all conflicts
+	// a controller with uReplicator's options does not sync, so the worker reports all conflicts
+	r.Route.Sync.Configs.Enabled = false
 	r.Route.Topics.PartitionMismatch = "modulo"
 	r.Route.Topics.ModuloAsFallback = true
 	r.Route.Topics.MappingFile = r.v.text("topic_mappings")
@@ -101,7 +134,8 @@ func (r *workerReader) readServer() error {
 	if port < 0 || port > 65535 {
 		return invalid("worker_port", strconv.Itoa(port), "must be between 0 and 65535")
 	}
-	r.Compat.NoServer, r.Compat.Hostname = port == 0, r.v.text("worker_hostname")
+	r.Compat.NoServer = port == 0
+	r.Compat.Hostname = r.v.text("worker_hostname")
 	r.Server.Listen = net.JoinHostPort("", strconv.Itoa(port))
 	r.Server.AllowedHosts = r.v.list("allowed_hosts")
 	return config.ValidateHosts("-allowed_hosts", r.Server.AllowedHosts)

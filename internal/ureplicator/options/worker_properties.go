@@ -43,9 +43,9 @@ func (f propertiesFile) forwardWarnings(to *values) {
 
 // readCluster reads the Kafka client properties of a file for the source or the target. In federated mode, they apply to
 // every cluster in that role.
-func (r *workerReader) readCluster(f propertiesFile, role string, into *cluster.Config) (err error) {
-	client := maps.Clone(f.file)
-	for name := range f.options {
+func (r *workerReader) readCluster(file propertiesFile, role string, into *cluster.Config) (err error) {
+	client := maps.Clone(file.file)
+	for name := range file.options {
 		delete(client, name)
 	}
 	switch {
@@ -58,7 +58,7 @@ func (r *workerReader) readCluster(f propertiesFile, role string, into *cluster.
 	default:
 		r.federated.Targets, err = r.clusters.Configs(r.clusters.Names(), client)
 	}
-	return config.PrefixEach(err, f.path+": ")
+	return config.PrefixEach(err, file.path+": ")
 }
 
 // deploymentKey is the Helix property that names a federated deployment.
@@ -66,23 +66,24 @@ const deploymentKey = "federated.deployment.name"
 
 // readHelix reads the address and name of the Helix cluster, and the worker's instance ID.
 func (r *workerReader) readHelix() error {
-	f, err := r.open("helix_config", []option{
-		key("zkServer", ""), key("instanceId", "uReplicator-"+strconv.FormatInt(time.Now().UnixMilli(), 10)), key("helixClusterName", "testMirrorMaker"),
+	file, err := r.open("helix_config", []option{
+		key("zkServer", ""), key("instanceId", "uReplicator-"+strconv.FormatInt(time.Now().UnixMilli(), 10)),
+		key("helixClusterName", "testMirrorMaker"),
 		key(deploymentKey, ""),
 	})
 	if err != nil {
 		return err
 	}
-	r.Coordination.ZooKeeper = f.address("zkServer")
-	r.Coordination.Cluster = f.text("helixClusterName")
-	r.Worker.ID = f.text("instanceId")
+	r.Coordination.ZooKeeper = file.address("zkServer")
+	r.Coordination.Cluster = file.text("helixClusterName")
+	r.Worker.ID = file.text("instanceId")
 	if r.Coordination.ZooKeeper == "" {
-		return fmt.Errorf("%s: zkServer is required", f.path) //nolint:err113 // only printed, never compared
+		return fmt.Errorf("%s: zkServer is required", file.path) //nolint:err113 // only printed, never compared
 	}
 	if r.federated != nil {
-		r.federated.Deployment = federation.Deployment(f.text(deploymentKey))
+		r.federated.Deployment = federation.Deployment(file.text(deploymentKey))
 		if r.federated.Deployment == "" {
-			return fmt.Errorf("%s: %s is required with -federated_enabled true", f.path, deploymentKey)
+			return fmt.Errorf("%s: %s is required with -federated_enabled true", file.path, deploymentKey)
 		}
 	}
 	return nil
@@ -91,41 +92,45 @@ func (r *workerReader) readHelix() error {
 // consumerKeys returns the consumer properties that configure the worker and not the Kafka connection.
 func consumerKeys() []option {
 	return []option{
-		key("zookeeper.connect", ""), key("commit.zookeeper.connect", ""), key("group.id", "ureplicator"), key("auto.offset.reset", "latest"),
-		key("isolation.level", connector.ReadUncommitted), key("num.consumer.fetchers", "3"), key("consumer.num.of.messages.rate", "0"),
-		key("enable.auto.commit", "false"), key("queued.max.message.chunks", "5"), key("refresh.backoff.ms", "200"), key("poll.timeout.ms", "100"),
+		key("zookeeper.connect", ""), key("commit.zookeeper.connect", ""), key("group.id", "ureplicator"),
+		key("auto.offset.reset", "latest"),
+		key("isolation.level", connector.ReadUncommitted), key("num.consumer.fetchers", "3"),
+		key("consumer.num.of.messages.rate", "0"),
+		key("enable.auto.commit", "false"), key("queued.max.message.chunks", "5"), key("refresh.backoff.ms", "200"),
+		key("poll.timeout.ms", "100"),
 		key("fetcher.manager.refresh.ms", "100"), key("consumer.timeout.ms", "300"), key("offset.monitor.ms", "60000"),
 	}
 }
 
 // readConsumer reads the settings of the source cluster and the checkpoint store.
 func (r *workerReader) readConsumer() error {
-	f, err := r.open("consumer_config", consumerKeys())
+	file, err := r.open("consumer_config", consumerKeys())
 	if err != nil {
 		return err
 	}
-	defer f.forwardWarnings(r.v)
-	err = r.readCluster(f, cluster.RoleSource, &r.Route.Source)
-	r.Offsets.Group = f.text("group.id")
-	r.Offsets.ZooKeeper = cmp.Or(f.address("commit.zookeeper.connect"), f.address("zookeeper.connect"))
+	defer file.forwardWarnings(r.v)
+	err = r.readCluster(file, cluster.RoleSource, &r.Route.Source)
+	r.Offsets.Group = file.text("group.id")
+	r.Offsets.ZooKeeper = cmp.Or(file.address("commit.zookeeper.connect"), file.address("zookeeper.connect"))
 	errs := []error{err}
 	if r.Offsets.ZooKeeper == "" && r.federated == nil {
-		errs = append(errs, fmt.Errorf("%s: commit.zookeeper.connect or zookeeper.connect is required, because checkpoints are stored in ZooKeeper", f.path))
+		errs = append(errs, fmt.Errorf("%s: commit.zookeeper.connect or zookeeper.connect is required, because checkpoints are stored in ZooKeeper", file.path))
 	}
-	r.Worker.Fetchers = max(1, f.integer("num.consumer.fetchers"))
-	r.Route.Limits.RecordsPerSecond = max(0, f.number("consumer.num.of.messages.rate"))
+	r.Worker.Fetchers = max(1, file.integer("num.consumer.fetchers"))
+	r.Route.Limits.RecordsPerSecond = max(0, file.number("consumer.num.of.messages.rate"))
 	r.Compat.FixedRate = r.Route.Limits.RecordsPerSecond == 0
-	r.Route.Start = f.text("auto.offset.reset")
+	r.Route.Start = file.text("auto.offset.reset")
 	switch r.Route.Start {
 	case connector.StartEarliest, connector.StartLatest:
 	default:
-		errs = append(errs, fmt.Errorf("%s: auto.offset.reset %q: must be earliest or latest", f.path, r.Route.Start))
+		errs = append(errs, fmt.Errorf("%s: auto.offset.reset %q: must be earliest or latest", file.path, r.Route.Start))
 	}
-	r.Route.Isolation = f.text("isolation.level")
+	r.Route.Isolation = file.text("isolation.level")
 	switch r.Route.Isolation {
 	case connector.ReadCommitted, connector.ReadUncommitted:
 	default:
-		errs = append(errs, fmt.Errorf("%s: isolation.level %q: must be read_committed or read_uncommitted", f.path, r.Route.Isolation))
+		errs = append(errs, fmt.Errorf("%s: isolation.level %q: must be read_committed or read_uncommitted", file.path,
+			r.Route.Isolation))
 	}
 	return errors.Join(errs...)
 }
@@ -134,9 +139,12 @@ func (r *workerReader) readConsumer() error {
 // itself. The others are overridden because the producer is idempotent.
 func producerKeys() []option {
 	return []option{
-		key("num.of.producers", "2"), key("producer.type", "async"), key("offset.commit.interval.ms", "60000"), key("zookeeper.connect", ""),
-		key("zkPath", "/brokers/topics"), key("acks", "all"), key("retries", ""), key("max.block.ms", ""), key("max.in.flight.requests.per.connection", ""),
-		key("connection.timeout.ms", ""), key("session.timeout.ms", ""), key("refresh.interval.ms", ""), key("delivery.timeout.ms", ""),
+		key("num.of.producers", "2"), key("producer.type", "async"), key("offset.commit.interval.ms", "60000"),
+		key("zookeeper.connect", ""),
+		key("zkPath", "/brokers/topics"), key("acks", "all"), key("retries", ""), key("max.block.ms", ""),
+		key("max.in.flight.requests.per.connection", ""),
+		key("connection.timeout.ms", ""), key("session.timeout.ms", ""), key("refresh.interval.ms", ""),
+		key("delivery.timeout.ms", ""),
 	}
 }
 
@@ -154,7 +162,8 @@ func (r *workerReader) readProducer() error {
 		r.v.warn("%s: acks %q is ignored: the producer always waits for all in-sync replicas", f.path, acks)
 	}
 	if f.text("producer.type") == "sync" {
-		r.v.warn("%s: producer.type sync is ignored: requests are pipelined, and the order of records is still preserved", f.path)
+		r.v.warn("%s: producer.type sync is ignored: requests are pipelined, and the order of records is still preserved",
+			f.path)
 	}
 	return err
 }
