@@ -88,22 +88,22 @@ func (a *ServerAuth) validate() error {
 	errs := []error{err}
 	users := map[string]string{"deployment": ownKey, "anonymous": "requests without a token"} // by name
 	keys := map[string]string{own: ownKey}                                                    // by token
-	for i, t := range a.Tokens {
+	for i, entry := range a.Tokens {
 		key := "server.auth.tokens[" + strconv.Itoa(i) + "]"
-		if !plainName.MatchString(t.Name) {
-			errs = append(errs, InvalidValue(key+".name", t.Name, "must consist of letters, digits, '.', '_' and '-'"))
-		} else if other := users[t.Name]; other != "" {
-			errs = append(errs, InvalidValue(key+".name", t.Name, "is already the name of "+other))
+		if !plainName.MatchString(entry.Name) {
+			errs = append(errs, InvalidValue(key+".name", entry.Name, "must consist of letters, digits, '.', '_' and '-'"))
+		} else if other := users[entry.Name]; other != "" {
+			errs = append(errs, InvalidValue(key+".name", entry.Name, "is already the name of "+other))
 		}
-		token, err := ReadToken(key+".token_file", t.TokenFile)
-		if t.TokenFile == "" {
+		token, err := ReadToken(key+".token_file", entry.TokenFile)
+		if entry.TokenFile == "" {
 			err = InvalidValue(key+".token_file", "", "is required")
 		} else if other := keys[token]; err == nil && other != "" {
-			err = InvalidValue(key+".token_file", t.TokenFile,
+			err = InvalidValue(key+".token_file", entry.TokenFile,
 				"contains the same token as "+other+"; every token must be different")
 		}
-		errs = append(errs, validateKeys(key, &t), err)
-		users[t.Name] = key
+		errs = append(errs, validateKeys(key, &entry), err)
+		users[entry.Name] = key
 		keys[token] = key
 	}
 	if err = errors.Join(errs...); err == nil && len(a.Tokens) > 0 && a.OwnTokenFile() == "" {

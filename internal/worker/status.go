@@ -18,22 +18,22 @@ import (
 // result. While nothing changes, all reports are equal.
 func (w *Worker) Report() *status.Report {
 	now := time.Now()
-	r := &status.Report{
+	report := &status.Report{
 		Observation: status.Observation{Conditions: w.conditions(now)},
 		Partitions:  w.data.Status.Partitions(),
 		Excluded:    w.data.Status.Excluded(),
 	}
-	w.partitionsSince.Stamp(now, nil, r.Partitions)
+	w.partitionsSince.Stamp(now, nil, report.Partitions)
 	// During an outage the log end offsets are out of date, so a lag of 0 proves nothing.
-	outage := slices.ContainsFunc(r.Conditions, func(c status.Condition) bool {
+	outage := slices.ContainsFunc(report.Conditions, func(c status.Condition) bool {
 		return c.Scope == status.ScopeRoute && c.Code.Entry().Records
 	})
-	for i := range r.Partitions {
-		if p := &r.Partitions[i]; p.Copying && p.LagRecords == 0 && !outage && !p.Troubled() {
+	for i := range report.Partitions {
+		if p := &report.Partitions[i]; p.Copying && p.LagRecords == 0 && !outage && !p.Troubled() {
 			p.RecoveryPointSeconds = max(p.RecoveryPointSeconds, 0)
 		}
 	}
-	return r
+	return report
 }
 
 // storeFailingAfter is how long the store may fail before that is a condition. A leader change of the state topic takes
