@@ -215,7 +215,8 @@ func (a *agreement) conditions(excluded map[string]string) (all []status.Conditi
 	if a.differs(route.KeyInclude) {
 		for _, topic := range slices.Sorted(maps.Keys(excluded)) {
 			if !selection.Reserved(topic) && !a.cluster.State().Excluded[topic] {
-				all = append(all, status.PatternsDiffer.Of(status.ScopeTopic, topic, strconv.Quote(topic)+" is not mirrored"))
+				all = append(all,
+					status.PatternsDiffer.Of(status.ScopeTopic, topic, strconv.Quote(topic)+" is not mirrored"))
 			}
 		}
 	}

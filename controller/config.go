@@ -145,10 +145,13 @@ func (c Config) Validate() error {
 		bad("validate_interval", c.ValidateInterval, "must be greater than 0")
 	}
 	if c.Rebalance.Threshold < 1 {
-		bad("rebalance.threshold", c.Rebalance.Threshold, "must be at least 1 (the maximum ratio of a worker's load to its fair share)")
+		bad("rebalance.threshold", c.Rebalance.Threshold,
+			"must be at least 1 (the maximum ratio of a worker's load to its fair share)")
 	}
 	for key, n := range map[string]int{
-		"rebalance.spares": c.Rebalance.Spares, "rebalance.max_active": c.Rebalance.MaxActive, "stuck.max_moves": c.Stuck.MaxMoves,
+		"rebalance.spares":     c.Rebalance.Spares,
+		"rebalance.max_active": c.Rebalance.MaxActive,
+		"stuck.max_moves":      c.Stuck.MaxMoves,
 	} {
 		if n < 0 {
 			bad(key, n, "must not be negative")

@@ -94,7 +94,8 @@ func (c lagCollector) Describe(ch chan<- *prometheus.Desc) { ch <- c.desc }
 func (c lagCollector) Collect(ch chan<- prometheus.Metric) {
 	if t := c.term.Load(); t != nil {
 		for p, records := range t.Lag.Table().Known() {
-			ch <- prometheus.MustNewConstMetric(c.desc, prometheus.GaugeValue, float64(records), p.Topic, strconv.Itoa(int(p.Partition)))
+			ch <- prometheus.MustNewConstMetric(c.desc, prometheus.GaugeValue, float64(records),
+				p.Topic, strconv.Itoa(int(p.Partition)))
 		}
 	}
 }

@@ -39,7 +39,11 @@ func (p *predecessors) inherit(ctx context.Context, found []coordination.Topic) 
 	}
 
 	for name, activity := range earlier {
-		event := events.Event{Type: events.ConfigChanged, Severity: events.Info, Message: "this route continues route " + name}
+		event := events.Event{
+			Type:     events.ConfigChanged,
+			Severity: events.Info,
+			Message:  "this route continues route " + name,
+		}
 		if activity.Manual == nil {
 			event.Severity = events.Warning
 			event.Reason = "on ZooKeeper, repeat the commands that added, removed, paused or limited topics of that route"
@@ -57,7 +61,8 @@ func (p *predecessors) inherit(ctx context.Context, found []coordination.Topic) 
 		var manual []coordination.Topic
 		cfg := p.config.Load()
 		for topic, partitions := range activity.Manual {
-			if owners[topic].Route == name && cfg.unselected(topic) != "" && cfg.stopReason(topic, coordination.OriginManual) == "" {
+			needsAdding := owners[topic].Route == name && cfg.unselected(topic) != ""
+			if needsAdding && cfg.stopReason(topic, coordination.OriginManual) == "" {
 				manual = append(manual, coordination.Topic{
 					Name:       topic,
 					Partitions: partitions,

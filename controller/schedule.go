@@ -52,7 +52,8 @@ func (c *schedule) observe(state *coordination.State, now time.Time) (joined, le
 		is := member{live: w.Live, usable: w.Usable(), delayedUntil: was.delayedUntil, joinedAt: was.joinedAt}
 		switch {
 		case !known && !w.Live && !first: // The worker has registered and has not joined yet.
-		case first && w.Live, was.live == is.live && was.usable && !is.usable: // Draining a worker takes effect without a delay.
+		case first && w.Live, was.live == is.live && was.usable && !is.usable:
+			// Draining a worker takes effect without a delay.
 			c.requestLocked(now.Add(debounce))
 		case !known || was.live != is.live || was.usable != is.usable:
 			is.delayedUntil = now.Add(c.cfg.Delay)

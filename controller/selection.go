@@ -103,8 +103,8 @@ func (s *Selection) check(ctx context.Context, source map[string]int32, found *d
 		topic, mirrored := state.Topics[name]
 		switch {
 		case mirrored && topic.Partitions < source[name]:
-			report(name, fmt.Sprintf("has %d partitions on the source, but only %d are mirrored", source[name], topic.Partitions),
-				"expand the topic")
+			report(name, fmt.Sprintf("has %d partitions on the source, but only %d are mirrored",
+				source[name], topic.Partitions), "expand the topic")
 		case !mirrored && s.guard.onlyInLineage(name) && discovery.unselected(name) == "":
 			report(name, "is not mirrored: "+reasonOnlyInLineage, "")
 		case mirrored || excluded[name] == "" || state.Excluded[name]:

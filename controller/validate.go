@@ -22,9 +22,11 @@ type Validator struct {
 // Validation is the result of comparing the desired assignment (the Helix ideal states) with the partition states that
 // the workers report (the external views).
 type Validation struct {
-	Topics, ErrorTopics                int // ErrorTopics counts topics whose reported and assigned partition counts differ
-	Partitions, Online, Offline, Error int // Online, Offline and Error count the partitions that workers report in each state
-	Ideal, External                    map[string]int
+	Topics                 int
+	ErrorTopics            int // the topics whose reported and assigned partition counts differ
+	Partitions             int
+	Online, Offline, Error int // the partitions that workers report in each state
+	Ideal, External        map[string]int
 }
 
 // Validate compares the current ideal states with the external views. It does no I/O.

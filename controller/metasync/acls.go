@@ -224,7 +224,8 @@ func (now *snapshot) origins(targetName func(source string) string) map[string][
 	origins := make(map[string][]string, len(now.target.Topics))
 	for name := range now.target.Topics {
 		origins[name] = slices.Collect(maps.Keys(now.records[name].Sources))
-		if slices.ContainsFunc(origins[name], func(source string) bool { return cmp.Or(targetName(source), name) != name }) {
+		mapsElsewhere := func(source string) bool { return cmp.Or(targetName(source), name) != name }
+		if slices.ContainsFunc(origins[name], mapsElsewhere) {
 			origins[name] = nil
 		}
 	}

@@ -310,7 +310,8 @@ func (s *Syncer) storeRecords(ctx context.Context, now *snapshot, records map[st
 			keys = append(keys, name)
 		}
 	}
-	err := topicconfig.Records(s.deps.Store).Update(ctx, keys, func(name string, old topicconfig.Record, found bool) (topicconfig.Record, bool) {
+	table := topicconfig.Records(s.deps.Store)
+	err := table.Update(ctx, keys, func(name string, old topicconfig.Record, found bool) (topicconfig.Record, bool) {
 		if !reflect.DeepEqual(old, now.records[name]) {
 			return old, found
 		}

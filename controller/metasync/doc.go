@@ -23,7 +23,8 @@
 //   - A principal gets no access to a target topic that it lacks on the topic's source, and no write access before the
 //     topic is promoted. The one exception is access that was revoked just before a cutover, which Release reports.
 //   - After Release, the source has no influence on the topic's configs and ACLs, or on the client ACLs of its clients.
-//   - Release creates a prefixed ACL only if it gives no new access to a topic that is not promoted, or that a route may discover.
+//   - Release creates a prefixed ACL only if it gives no new access to a topic that is not promoted, or that a
+//     route may discover.
 //   - A round trip without other changes leaves the ACLs of both clusters as they were.
 //
 // docs/adr/023-config-and-acl-sync.md explains the design.

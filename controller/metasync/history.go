@@ -66,10 +66,13 @@ type sourceACLs struct {
 func (s *Syncer) readSource(ctx context.Context, topics []string) *sourceACLs {
 	found, err := s.deps.Source.Admin.Bindings(ctx)
 	source := &sourceACLs{all: found.All, err: err}
-	if err == nil && s.deps.Forward != nil {
-		if source.forward, err = releaseTable(s.deps.Forward).Get(ctx, topics); err != nil {
-			source.err = fmt.Errorf("read which ACLs the source had before its topics were promoted: %w", err)
-		}
+	if err != nil || s.deps.Forward == nil {
+		return source
+	}
+
+	source.forward, err = releaseTable(s.deps.Forward).Get(ctx, topics)
+	if err != nil {
+		source.err = fmt.Errorf("read which ACLs the source had before its topics were promoted: %w", err)
 	}
 	return source
 }

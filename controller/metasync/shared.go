@@ -144,18 +144,23 @@ func (r *configRound) shareTopic(topic *topicConfigs, published writers.Publishe
 	}
 }
 
+// writeNeeds writes the needs to the target. It fails if the round could not read the published needs.
+func (r *configRound) writeNeeds(ctx context.Context) error {
+	if r.unread != nil {
+		return r.unread
+	}
+	ctx, cancel := context.WithTimeout(ctx, writersTimeout)
+	defer cancel()
+	return r.registry.Publish(ctx, r.published, r.needs)
+}
+
 // publish stores the needs of a round that has called share. A failure is an error only if the route knows of another
 // writer, because a route may run without the ACL for its consumer groups.
 func (r *configRound) publish(ctx context.Context) error {
 	if r.needs == nil {
 		return nil
 	}
-	err := r.unread
-	if err == nil {
-		limited, cancel := context.WithTimeout(ctx, writersTimeout)
-		defer cancel()
-		err = r.registry.Publish(limited, r.published, r.needs)
-	}
+	err := r.writeNeeds(ctx)
 	if r.unshared == nil { // a cutover does not wait for the needs
 		return nil
 	}
@@ -290,15 +295,20 @@ func (t *topicConfigs) withWriters(record topicconfig.Record) topicconfig.Record
 func (s *Syncer) observeConfigs(ctx context.Context) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	r, err := s.planConfigRound(ctx)
-	if err == nil {
-		r.shareIfDue(ctx)
-		err = r.store(ctx)
-	}
-	if err != nil {
+	logFailure := func(err error) {
 		if !errors.Is(err, context.Canceled) { // the route reports an unreachable cluster itself
 			s.deps.Log.Debug("failed to record the topic configs; retrying", "error", err)
 		}
+	}
+
+	r, err := s.planConfigRound(ctx)
+	if err != nil {
+		logFailure(err)
+		return false
+	}
+	r.shareIfDue(ctx)
+	if err := r.store(ctx); err != nil {
+		logFailure(err)
 		return false
 	}
 	return len(r.withStatus(Waiting)) == 0

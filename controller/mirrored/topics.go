@@ -171,7 +171,8 @@ func (t *Topics) ForGroupSync(names []string, promoted map[string]bool) map[stri
 		}
 
 		for n := range assigned.Partitions {
-			if p := known.Partition(assigned.Owner(n), route.Partition{Topic: name, Partition: n}); p != nil && p.Halt() != nil {
+			p := known.Partition(assigned.Owner(n), route.Partition{Topic: name, Partition: n})
+			if p != nil && p.Halt() != nil {
 				topic.Suspended[n] = p.Halt().String() // the cause may be a diverged log, for which the offset map is wrong
 			}
 		}

@@ -77,7 +77,8 @@ func (c *CatchUp) onlyPromoted(ctx context.Context, topic string) (bool, error) 
 	if err := c.Cutovers.CheckSource(ctx); err != nil || topic != "" {
 		return true, err
 	}
-	return !slices.ContainsFunc(c.Collector.Status().Partitions, func(p status.Partition) bool { return !p.Promoted() }), nil
+	notPromoted := func(p status.Partition) bool { return !p.Promoted() }
+	return !slices.ContainsFunc(c.Collector.Status().Partitions, notPromoted), nil
 }
 
 // hasPromoted reports whether one of the promoted topics matches. It does no I/O.

@@ -167,7 +167,8 @@ func (l *Lineage) Promoted(ctx context.Context) (topics []string, err error) {
 			Type:     events.LoopsUnseen,
 			Severity: events.Warning,
 			Reason:   err.Error(),
-			Message: "cannot read this route's lineage records on the target, so `--start target` also resumes topics that were " +
+			Message: "cannot read this route's lineage records on the target, " +
+				"so `--start target` also resumes topics that were " +
 				"promoted before the state was lost; " + controller.ExcludeRemedy,
 		})
 	}

@@ -138,7 +138,8 @@ func (t *Translator) owners(ctx context.Context) (*coordination.State, map[strin
 func (t *Translator) translateAll(ctx context.Context, state *coordination.State, workers map[string]reports.Client,
 	committed groups.Offsets, promoted map[string]bool,
 ) []route.Translation {
-	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
+	parts := slices.SortedFunc(maps.Keys(committed), route.Partition.Compare)
+	parts = slices.DeleteFunc(parts, func(p route.Partition) bool {
 		return errors.Is(state.CheckTopic(p.Topic), route.ErrNotFound) && !promoted[p.Topic]
 	})
 

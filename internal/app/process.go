@@ -95,7 +95,8 @@ func newProcess(file *config.File, prog Program) *Process {
 	}
 	process.monitor = network.NewMonitor(network.DefaultMonitorConfig(), process.log.Named("network"))
 	process.starting.Store(new("the process is starting"))
-	process.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	process.registry.MustRegister(collectors.NewGoCollector())
+	process.registry.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	process.reloaded = newReloadedGauge(process.registry, process.label())
 	process.workers = process.peers.Clone()
 	process.workers.MaxConnsPerHost = maxWorkerConnections

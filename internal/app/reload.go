@@ -230,7 +230,8 @@ func (r *Route) reloadHooks() []config.Hook[config.Route] {
 			Keys: []string{"route.topics.mapping", "route.topics.mapping_file", "route.topics.overrides"},
 			Apply: func(*config.Route) {
 				if r.handler != nil {
-					r.handler.Replace(r.nextMapping) // before the worker, which reads the limits of the topics from the handler
+					// This precedes the worker's reload, which reads the limits of the topics from the handler.
+					r.handler.Replace(r.nextMapping)
 				}
 			},
 		},

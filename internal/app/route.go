@@ -154,7 +154,12 @@ func (p *Process) routeCheck(hosted *Route) *coordination.RouteCheck {
 		check.Store = hosted.backend.Member
 		check.WorkerOnly = true
 	}
-	check.Binding = &coordination.Binding{Store: check.Store, Owners: check.Owners, Source: hosted.source, Target: hosted.target}
+	check.Binding = &coordination.Binding{
+		Store:  check.Store,
+		Owners: check.Owners,
+		Source: hosted.source,
+		Target: hosted.target,
+	}
 	if hosted.source != nil {
 		check.Source = hosted.source.ClusterID
 	}

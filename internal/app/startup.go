@@ -133,8 +133,8 @@ func (r *Route) selfCopy(ctx context.Context) error {
 	for name, t := range source.Topics {
 		mapped, _ := r.handler.Sources(name) // discovery skips the route's own target topics
 		if filter.SkipReason(name, t.Internal) == "" && r.handler.TargetName(name) == name && len(mapped) == 0 {
-			return fmt.Errorf("the source and target addresses lead to the same cluster, so topic %s would be mirrored onto itself",
-				name)
+			return fmt.Errorf("the source and target addresses lead to the same cluster, "+
+				"so topic %s would be mirrored onto itself", name)
 		}
 	}
 	return nil

@@ -39,7 +39,8 @@ const admitRetryDelay = 500 * time.Millisecond
 var ErrNoState = errors.New("there is no state topic")
 
 // errReplaced means that the state of a route was on a cluster that has been replaced while the process was running.
-var errReplaced = errors.New("the cluster was replaced by one with another cluster ID, so the state of the route is lost; " +
+var errReplaced = errors.New("the cluster was replaced by one with another cluster ID, " +
+	"so the state of the route is lost; " +
 	"correct the address, or see docs/guides/operations.md#replace-a-cluster")
 
 // state is the Backend whose state is in key-value stores: a Kafka topic on each target, a Kafka topic on one cluster, or
@@ -97,7 +98,12 @@ func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig
 	opened := &state{node: node, locations: map[string]*location{}}
 	opened.file.Store(f)
 	for target := range f.NamedClusters() {
-		l := &location{state: opened, name: f.Coordination.StateLocation(target), cluster: f.StateClusterOf(target), log: log}
+		l := &location{
+			state:   opened,
+			name:    f.Coordination.StateLocation(target),
+			cluster: f.StateClusterOf(target),
+			log:     log,
+		}
 		l.opened = make(chan struct{}, 1)
 		l.changed = make(chan struct{}, 1)
 		opened.locations[l.name] = l

@@ -159,7 +159,8 @@ func (l *leaderCluster) Exclude(ctx context.Context, on bool, topics ...string) 
 
 // Pin implements Cluster.
 func (l *leaderCluster) Pin(ctx context.Context, p route.Partition, worker string) error {
-	return write(ctx, l, []string{keyPins + p.Topic}, func(_ string, old *map[int32]string) (next *map[int32]string, _ error) {
+	keys := []string{keyPins + p.Topic}
+	return write(ctx, l, keys, func(_ string, old *map[int32]string) (next *map[int32]string, _ error) {
 		pins := map[int32]string{}
 		if old != nil {
 			maps.Copy(pins, *old)
@@ -177,7 +178,8 @@ func (l *leaderCluster) Pin(ctx context.Context, p route.Partition, worker strin
 
 // Configure implements Cluster.
 func (l *leaderCluster) Configure(ctx context.Context, topic string, change func(*route.TopicSettings)) error {
-	return write(ctx, l, []string{keySettings + topic}, func(_ string, old *route.TopicSettings) (next *route.TopicSettings, _ error) {
+	keys := []string{keySettings + topic}
+	return write(ctx, l, keys, func(_ string, old *route.TopicSettings) (next *route.TopicSettings, _ error) {
 		if old == nil {
 			old = &route.TopicSettings{}
 		}

@@ -144,7 +144,8 @@ func (m *member) publish(ctx context.Context) error {
 		records[keyWorker+id] = encode(storedWorker{Session: session})
 	}
 	for topic, states := range views {
-		if stored := current.views[topic][id]; stored.Session != session || !maps.EqualFunc(stored.States, states, slices.Equal) {
+		stored := current.views[topic][id]
+		if stored.Session != session || !maps.EqualFunc(stored.States, states, slices.Equal) {
 			records[keyView+topic+"/"+id] = encode(storedView{Session: session, States: states})
 		}
 	}
@@ -191,7 +192,8 @@ func (m *member) leave(ctx context.Context, handler Handler) {
 		}
 		return err
 	}
-	if slices.ContainsFunc(slices.Collect(maps.Values(current.Workers)), func(w Worker) bool { return w.Live && w.ID != id }) {
+	otherLiveWorker := func(w Worker) bool { return w.Live && w.ID != id }
+	if slices.ContainsFunc(slices.Collect(maps.Values(current.Workers)), otherLiveWorker) {
 		handler.Reset(ctx, m.partitions.all())
 		_ = put(records) // put has logged the error
 	} else if put(left) == nil {
@@ -240,7 +242,8 @@ func (m *member) Complete(ctx context.Context, c Command, rejection string) erro
 }
 
 func (m *member) updateCommand(ctx context.Context, p route.Partition, version int32, change func(*storedCommand)) error {
-	return update(ctx, m.RouteClient, []string{commandKey(p)}, func(_ string, stored *storedCommand) (*storedCommand, error) {
+	keys := []string{commandKey(p)}
+	return update(ctx, m.RouteClient, keys, func(_ string, stored *storedCommand) (*storedCommand, error) {
 		if _, pending := stored.pending(); !pending || stored.Version != version {
 			return nil, route.ErrConflict
 		}

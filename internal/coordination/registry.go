@@ -108,7 +108,7 @@ func (r *registry) publish(current *status) *roster {
 	if !slices.Contains(*r.members, current.member) {
 		next.Leader = "" // the node was evicted, and does not know who has joined since then
 	}
-	if reflect.DeepEqual(next, current.roster) { //nolint:govet // each call of newRoster creates new errors, so their contents count
+	if reflect.DeepEqual(next, current.roster) { //nolint:govet // newRoster creates new errors, so their contents count
 		return current.roster
 	}
 	if reason := next.Omitted[r.session]; (reason != nil || next.has(r.session)) && !r.decide(reason) {

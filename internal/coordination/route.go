@@ -24,7 +24,7 @@ type RouteStore interface {
 type Route struct {
 	SourceID string `json:"source_cluster_id,omitempty"` // the Kafka cluster ID
 	TargetID string `json:"target_cluster_id,omitempty"`
-	Group    string `json:"offsets_group,omitempty"` // identifies this route's checkpoints in a store that several routes share
+	Group    string `json:"offsets_group,omitempty"` // identifies this route's checkpoints in a shared store
 	ID       string `json:"route_id,omitempty"`      // route.id; not recorded in ZooKeeper
 	Rename   string `json:"rename,omitempty"`        // the topic rename pattern, with the cluster names filled in
 	// SourceBootstrap and TargetBootstrap are comma-separated bootstrap addresses. A controller stores its addresses

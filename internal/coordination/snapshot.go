@@ -169,14 +169,16 @@ func (s *snapshot) applyTopic(name string, value []byte, shared singles) error {
 
 // applySettings pauses a topic whose settings are unreadable, because those settings may have paused it.
 func (s *snapshot) applySettings(topic string, value []byte) error {
-	err := decodeInto(s.Settings, topic, value)
-	if err == nil {
-		err = s.Settings[topic].Validate()
+	paused := route.TopicSettings{Settings: route.Settings{Paused: true}}
+	if err := decodeInto(s.Settings, topic, value); err != nil {
+		s.Settings[topic] = paused
+		return err
 	}
-	if err != nil {
-		s.Settings[topic] = route.TopicSettings{Settings: route.Settings{Paused: true}}
+	if err := s.Settings[topic].Validate(); err != nil {
+		s.Settings[topic] = paused
+		return err
 	}
-	return err
+	return nil
 }
 
 func (s *snapshot) applyPins(topic string, value []byte) error {

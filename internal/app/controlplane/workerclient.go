@@ -52,11 +52,14 @@ func (c *httpClient) Report(ctx context.Context) (status.Report, error) {
 		timeout: reports.RequestTimeout,
 		unless:  c.tag,
 	}, &next)
-	if err == nil && (tag == "" || tag != c.tag) {
+	if err != nil {
+		return c.last, err
+	}
+	if tag == "" || tag != c.tag {
 		c.tag = tag
 		c.last = next
 	}
-	return c.last, err
+	return c.last, nil
 }
 
 // ConfirmTarget implements reports.Client.
@@ -89,10 +92,14 @@ func (c *httpClient) Translate(ctx context.Context, p route.Partition, offset ro
 		query:   query,
 		timeout: translateTimeout,
 	}, &list)
-	if err == nil && list.Items[0].Topic != p.Topic {
-		err = fmt.Errorf("the worker's response has no translated offset for %s", p)
+	translated := list.Items[0]
+	if err != nil {
+		return translated, err
 	}
-	return list.Items[0], err
+	if translated.Topic != p.Topic {
+		return translated, fmt.Errorf("the worker's response has no translated offset for %s", p)
+	}
+	return translated, nil
 }
 
 type workerRequest struct {
@@ -109,7 +116,8 @@ func (c *httpClient) send(ctx context.Context, request workerRequest, into any) 
 	defer cancel()
 	query := url.Values{api.RouteParameter: {c.route}}
 	maps.Copy(query, request.query)
-	req, err := http.NewRequestWithContext(ctx, request.method, c.endpoint.Address+request.path+"?"+query.Encode(), http.NoBody)
+	address := c.endpoint.Address + request.path + "?" + query.Encode()
+	req, err := http.NewRequestWithContext(ctx, request.method, address, http.NoBody)
 	if err != nil {
 		return "", err
 	}

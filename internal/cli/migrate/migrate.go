@@ -146,10 +146,10 @@ func (m *migration) pairRoutes() ([]pair, error) {
 			m.warn("the checkpoints of the removed route %s were not copied: %v", spec.Name, err)
 			continue
 		}
-		if err == nil {
-			err = requireNoSpill(paired.from.SpillDir())
-		}
 		if err != nil {
+			return nil, config.PrefixEach(err, "route "+spec.Name+": ")
+		}
+		if err := requireNoSpill(paired.from.SpillDir()); err != nil {
 			return nil, config.PrefixEach(err, "route "+spec.Name+": ")
 		}
 		if at := location(m.from, spec.Target); m.open[at] == nil {

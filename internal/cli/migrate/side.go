@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -171,7 +170,10 @@ func (s *side) lead(ctx context.Context, do func(context.Context, coordination.C
 				running = fmt.Errorf("%s: %s is the leader: %w", s.location, leader.ID, ErrRunning)
 				cancel()
 			} else if ctx.Err() == nil {
-				unreachable = cmp.Or(s.problem(), err)
+				unreachable = err
+				if problem := s.problem(); problem != nil {
+					unreachable = problem
+				}
 			}
 		}
 	})
@@ -192,8 +194,12 @@ func (s *side) lead(ctx context.Context, do func(context.Context, coordination.C
 		return running
 	case led:
 		return result
+	case unreachable != nil:
+		err = unreachable
+	case err == nil:
+		err = context.Cause(ctx)
 	}
-	return fmt.Errorf("%s: cannot become the leader: %w", s.location, cmp.Or(unreachable, err, context.Cause(ctx)))
+	return fmt.Errorf("%s: cannot become the leader: %w", s.location, err)
 }
 
 func (s *side) requireNoWorkers(c coordination.Cluster) error {
