@@ -43,8 +43,8 @@ type Purpose int
 const (
 	// ForBackup omits the pending commands, and the settings that the leader has stored for itself.
 	ForBackup Purpose = iota + 1
-	// ForMigration omits the assignment, the pins and the state of balancing, because worker IDs change with the
-	// backend.
+	// ForMigration omits the assignment, the pins and the draining workers, because worker IDs change with the backend.
+	// It also omits BalancingOff: the topics arrive unassigned, and a leader does not rebalance while balancing is off.
 	ForMigration
 )
 
