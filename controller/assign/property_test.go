@@ -197,7 +197,7 @@ func TestEvenPartitionsAreBalancedByTheFewestMoves(t *testing.T) {
 }
 
 // A worker's load may exceed the threshold only if no single partition move would improve the balance. In that case,
-// the gap between this worker's load and the lowest worker load is at most the load of this worker's smallest
+// the difference between this worker's load and the lowest worker load is at most the load of this worker's smallest
 // partition.
 func TestWeightsAreBalancedAsFarAsPartitionsAllow(t *testing.T) {
 	t.Parallel()

@@ -71,7 +71,7 @@ func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
 		acl := acls("allow app write transactional_id tx")
 		require.Empty(t, j.deps.Source.Admin.CreateBindings(t.Context(), acl))
 		require.NoError(t, j.deps.Source.Groups.CommitGroup(t.Context(), "audit", groups.Offsets{{Topic: "orders"}: {}}, false))
-		require.NoError(t, j.deps.Source.Groups.SaveGroupMetadata(t.Context(), "__causeway.loops", map[string]string{"orders": "marker"}))
+		require.NoError(t, j.deps.Source.Groups.SaveGroupMetadata(t.Context(), "__causeway.loops", map[string]string{"orders": "lineage"}))
 		await(t, j, false, item(status.InventoryUnknown, ""))
 		require.Zero(t, j.ReadAt())
 

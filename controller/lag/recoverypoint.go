@@ -272,10 +272,10 @@ func (h *history) addListing(end route.Offset, now time.Time) {
 // dropDensest removes the listing whose neighbors are closest in time. Without a listing, the bounds of its records are
 // wider but still true.
 func (h *history) dropDensest() {
-	gap := func(i int) time.Duration { return h.listings[i+1].first.Sub(h.listings[i-1].last) }
+	spacing := func(i int) time.Duration { return h.listings[i+1].first.Sub(h.listings[i-1].last) }
 	densest := passedListings + 1
 	for i := densest; i < len(h.listings)-1; i++ {
-		if gap(i) < gap(densest) {
+		if spacing(i) < spacing(densest) {
 			densest = i
 		}
 	}

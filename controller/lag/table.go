@@ -252,7 +252,7 @@ func (tr *lagHistory) remember(end, committed route.Offset, now time.Time) {
 const minLagRetention = time.Minute
 
 // expire marks the lag as unknown, and deletes the lag metric, for partitions that have not been measured recently. A
-// single failed measurement does not expire the lag, because a gap in the metric would restart the timers of Prometheus
+// single failed measurement does not expire the lag, because a missing sample would restart the timers of Prometheus
 // alerts.
 func (l *Table) expire() {
 	l.mu.Lock()

@@ -210,7 +210,7 @@ func TestNothingIsReplayedIfAnnounceFails(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
 	o.writeLetters(letterOf("orders", "first", 1))
-	o.announceErr = errors.New("no marker")
+	o.announceErr = errors.New("no lineage record")
 	got, err := o.Replay(t.Context(), "orders", letterTopic)
 	require.ErrorIs(t, err, o.announceErr)
 	require.Empty(t, got)

@@ -528,8 +528,7 @@ func (w *Watch) changedRecords(topics map[string]string) map[string]string {
 	return out
 }
 
-// lineage record encodes the lineage record of a target topic. It logs one warning if the lineage record has to be
-// truncated.
+// record encodes the lineage record of a target topic. It logs one warning if the lineage record has to be truncated.
 func (w *Watch) record(target string, hops []Hop) string {
 	slices.SortFunc(hops, func(a, b Hop) int {
 		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Topic, b.Topic))

@@ -47,8 +47,8 @@ const (
 	probeTimeout = 10 * time.Second
 	// falseAlarmMemory is how long the ping timeout stays raised after a probe connection was wrongly considered dead.
 	falseAlarmMemory = 10 * time.Minute
-	// slowPeriodGap is the time without an overdue response that ends a slow period; see server.inspect.
-	slowPeriodGap = 30 * time.Second
+	// slowPeriodEndsAfter is the time without an overdue response that ends a slow period; see server.inspect.
+	slowPeriodEndsAfter = 30 * time.Second
 )
 
 // Connect opens a probe connection, and closes it when ctx ends.
@@ -356,7 +356,7 @@ func (s *server) inspect(timeout time.Duration) {
 		if due.IsZero() || min(idle, now.Sub(due), now.Sub(s.responsiveSince)) < timeout {
 			return false
 		}
-		if now.Sub(s.lastSlow) > slowPeriodGap {
+		if now.Sub(s.lastSlow) > slowPeriodEndsAfter {
 			s.slowSince = now
 		}
 		s.lastSlow = now

@@ -181,7 +181,7 @@ func TestSlowRequestIsInterruptedOnlyOnce(t *testing.T) {
 			time.Sleep(3 * time.Minute)
 			require.False(t, second.Silent())
 			second.SetOwner(waiting{})
-			time.Sleep(2 * slowPeriodGap)
+			time.Sleep(2 * slowPeriodEndsAfter)
 		}
 		require.False(t, unsafeToRepeat.Silent())
 		m.mu.Lock()

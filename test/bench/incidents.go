@@ -88,7 +88,7 @@ func (d *faultTest) shares(ctx context.Context) ([]int, error) {
 	return shares, nil
 }
 
-// impact is the effect of one injected fault. Times are in seconds. A gap is a period in which a target partition
+// impact is the effect of one injected fault. Times are in seconds. A pause is a period in which a target partition
 // received no records.
 type impact struct {
 	moved    int     // partitions whose owner changed
@@ -127,7 +127,7 @@ func (d *faultTest) runIncident(ctx context.Context, lasts time.Duration, incide
 	if after, err = d.deployment.owners(ctx, d.probe.topic); err != nil {
 		return impact{}, err
 	}
-	t := d.gaps(before, after, calm, at, time.Now())
+	t := d.pauses(before, after, calm, at, time.Now())
 	t.repeated = float64(d.probe.repeats() - repeats)
 	return t, nil
 }
@@ -146,9 +146,9 @@ func (d *faultTest) settle(ctx context.Context) error {
 	return nil
 }
 
-// gaps measures how long the partitions have paused since a fault. The argument "at" is the time of the fault. The
+// pauses measures how long the partitions have paused since a fault. The argument "at" is the time of the fault. The
 // baseline is a fault-free period, which starts at the time "calm".
-func (d *faultTest) gaps(before, after map[int]string, calm, at, now time.Time) impact {
+func (d *faultTest) pauses(before, after map[int]string, calm, at, now time.Time) impact {
 	var t impact
 	usual := 0.0
 	// Compare periods of equal length, because a longer period tends to contain a longer pause.
@@ -156,17 +156,17 @@ func (d *faultTest) gaps(before, after map[int]string, calm, at, now time.Time) 
 		calm = equal
 	}
 	for p := range d.probe.partitions {
-		gap, _ := d.probe.gap(p, calm, at)
-		usual = max(usual, gap.Seconds())
+		pause, _ := d.probe.pause(p, calm, at)
+		usual = max(usual, pause.Seconds())
 	}
 	for p := range d.probe.partitions {
-		gap, end := d.probe.gap(p, at, now)
+		pause, end := d.probe.pause(p, at, now)
 		if before[p] == after[p] {
-			t.others = max(t.others, gap.Seconds()-usual)
+			t.others = max(t.others, pause.Seconds()-usual)
 			continue
 		}
 		t.moved++
-		t.resumed, t.paused = max(t.resumed, end.Sub(at).Seconds()), max(t.paused, gap.Seconds())
+		t.resumed, t.paused = max(t.resumed, end.Sub(at).Seconds()), max(t.paused, pause.Seconds())
 	}
 	return t
 }

@@ -32,8 +32,8 @@ func (l *testEnv) checkOffsets(ctx context.Context, r jobRun) error {
 	return err
 }
 
-// gaps measures how many holes per second one partition passes.
-func (l *testEnv) gaps(ctx context.Context) (*report, error) {
+// holes measures how many holes per second one partition passes.
+func (l *testEnv) holes(ctx context.Context) (*report, error) {
 	if err := l.build(ctx, "test/bench/holeprobe"); err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func (l *testEnv) gaps(ctx context.Context) (*report, error) {
 	rep := newReport(fmt.Sprintf("One partition, %s small records, one replica. A marker follows every batch of ten records, so the holes per second are a tenth of the records/s.",
 		thousands(float64(records))))
 	s, err := l.runCase(ctx, benchCase{
-		name: "1 partition", job: l.job("gaps", 1, "none", records), pairs: l.opts.pairs, target: l.target,
+		name: "1 partition", job: l.job("holes", 1, "none", records), pairs: l.opts.pairs, target: l.target,
 		candidates: []candidate{probe, l.preserving()}, compare: [][2]string{{"preserve", "probe"}},
 		write: func(j job) error {
 			args := command(j.from, j.topic)
@@ -101,12 +101,12 @@ func (l *testEnv) transactionsWAN(ctx context.Context) (*report, error) {
 	return rep, err
 }
 
-// gapless measures what --preserve-offsets costs on a topic without holes.
-func (l *testEnv) gapless(ctx context.Context) (*report, error) {
+// noHoles measures what --preserve-offsets costs on a topic without holes.
+func (l *testEnv) noHoles(ctx context.Context) (*report, error) {
 	records := l.records(1_500_000, 100_000)
 	rep := newReport(fmt.Sprintf("%s records of %d bytes without holes, one replica.", thousands(float64(records)), valueSize))
 	c := benchCase{
-		name: "8, lz4, 16 KB", job: l.job("gapless", 8, "lz4", records), batch: 16 << 10, pairs: l.opts.pairs, target: l.target,
+		name: "8, lz4, 16 KB", job: l.job("no-holes", 8, "lz4", records), batch: 16 << 10, pairs: l.opts.pairs, target: l.target,
 		candidates: []candidate{l.preserving(), l.causeway("causeway", "")}, compare: [][2]string{{"preserve", "causeway"}},
 	}
 	if l.opts.baseline != "" {

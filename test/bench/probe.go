@@ -131,16 +131,16 @@ func (p *probe) advancedSince(at time.Time) (bool, error) {
 	return true, errors.Join(p.errs...)
 }
 
-// gap returns the longest period in which a target partition received no records, and when that period ended. Only the
+// pause returns the longest period in which a target partition received no records, and when that period ended. Only the
 // interval between the two given times is considered.
-func (p *probe) gap(partition int, from, to time.Time) (longest time.Duration, end time.Time) {
+func (p *probe) pause(partition int, from, to time.Time) (longest time.Duration, end time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return longestGap(p.arrivedAt[partition], from, to)
+	return longestPause(p.arrivedAt[partition], from, to)
 }
 
-// longestGap finds the longest period without an arrival. The arrival times must be in ascending order.
-func longestGap(arrivedAt []time.Time, from, to time.Time) (longest time.Duration, end time.Time) {
+// longestPause finds the longest period without an arrival. The arrival times must be in ascending order.
+func longestPause(arrivedAt []time.Time, from, to time.Time) (longest time.Duration, end time.Time) {
 	first, _ := slices.BinarySearchFunc(arrivedAt, from, time.Time.Compare)
 	last := from
 	for _, at := range append(slices.Clone(arrivedAt[first:]), to) {

@@ -171,7 +171,7 @@ func TestSections(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("# Head\n\n<!-- bench wan: generated, begin -->\nold\n<!-- bench wan: generated, end -->\n\nTail\n"), 0o600))
 	require.NoError(t, writeSection(path, "wan", "new\n"))
 	require.Equal(t, "# Head\n\n<!-- bench wan: generated, begin -->\nnew\n<!-- bench wan: generated, end -->\n\nTail\n", read(path))
-	require.NoError(t, writeSection(path, "hot", "more"), "missing markers must be added")
+	require.NoError(t, writeSection(path, "hot", "more"), "missing delimiters must be added")
 	require.NoError(t, writeSection(path, "hot", "most"))
 	require.Equal(t, 1, strings.Count(read(path), "most"))
 	require.NotContains(t, read(path), "more")
@@ -205,7 +205,7 @@ func TestDocumentHasAllSections(t *testing.T) {
 	}
 }
 
-func TestLongestGap(t *testing.T) {
+func TestLongestPause(t *testing.T) {
 	t.Parallel()
 	at := func(seconds ...int) (times []time.Time) {
 		for _, s := range seconds {
@@ -219,7 +219,7 @@ func TestLongestGap(t *testing.T) {
 		longest, end int
 	}{
 		{"in the middle", at(8, 10, 12, 17, 18, 20), 5, 17},
-		{"gap that started earlier counts from the start of the period", at(2, 13, 14, 16, 18, 20), 3, 13},
+		{"pause that started earlier counts from the start of the period", at(2, 13, 14, 16, 18, 20), 3, 13},
 		{"at the end", at(10, 11, 12, 13, 30), 7, 20},
 		{"never", nil, 10, 20},
 		{"all before", at(1, 2), 10, 20},
@@ -227,7 +227,7 @@ func TestLongestGap(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			longest, end := longestGap(c.arrivedAt, time.Unix(10, 0), time.Unix(20, 0))
+			longest, end := longestPause(c.arrivedAt, time.Unix(10, 0), time.Unix(20, 0))
 			require.Equal(t, time.Duration(c.longest)*time.Second, longest)
 			require.Equal(t, int64(c.end), end.Unix())
 		})

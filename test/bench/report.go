@@ -112,7 +112,7 @@ func section(document, part, text string) (string, error) {
 	}
 	_, tail, found := strings.Cut(rest, end)
 	if !found {
-		return "", fmt.Errorf("the section of part %s has no end marker", part)
+		return "", fmt.Errorf("the section of part %s has no end delimiter", part)
 	}
 	return head + begin + text + end + tail, nil
 }

@@ -160,8 +160,8 @@ func (n nodes) busy() time.Duration {
 	slices.SortFunc(times, time.Time.Compare)
 	sum := time.Duration(0)
 	for i := 1; i < len(times); i++ {
-		if gap := times[i].Sub(times[i-1]); gap < burstEnds {
-			sum += gap
+		if interval := times[i].Sub(times[i-1]); interval < burstEnds {
+			sum += interval
 		}
 	}
 	return sum

@@ -82,9 +82,9 @@ func (s *environment) verifyOffsets(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", topic, err)
 		}
-		// A mirror that writes no markers would pass the check above. Only a topic with transactions always has a next gap.
+		// A mirror that writes no markers would pass the check above. Only a topic with transactions always has a next hole.
 		if s.feeds[topic].txn && inRanges > records/10 {
-			t.Errorf("%s: the offsets were not aligned again at the next gaps", topic)
+			t.Errorf("%s: the offsets were not aligned again at the next holes", topic)
 		}
 	}
 }

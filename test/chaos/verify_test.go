@@ -243,7 +243,7 @@ func TestVerificationDetectsEachError(t *testing.T) {
 		"possible duplicates after the gap": {one, []int{10, 11}, eventReport{skipped: of(1, 2), uncertain: of(3, 3)}, ""},
 		"recreated":                         {two, []int{10, 11, 20, 21, 22}, eventReport{recreated: of(0, 0)}, ""},
 		"recreated without an event":        {two, []int{10, 20, 21, 22}, eventReport{}, "no event reports that the topic was recreated at number 20"},
-		"recreated with a gap":              {two, []int{10, 12, 20, 21, 22}, eventReport{recreated: of(0, 0)}, "offset 1, number 11 of incarnation 0, is lost"},
+		"recreated with a loss":             {two, []int{10, 12, 20, 21, 22}, eventReport{recreated: of(0, 0)}, "offset 1, number 11 of incarnation 0, is lost"},
 		"recreated with a lost tail":        {two, []int{10, 20, 21}, eventReport{recreated: of(0, 0)}, "offset 2, number 22 of incarnation 1, is lost"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -207,6 +207,6 @@ func writeComparison(t *testing.T, table string) {
 	require.NoError(t, err)
 	head, rest, _ := strings.Cut(string(document), begin)
 	_, tail, found := strings.Cut(rest, end)
-	require.True(t, found, "%s lacks the markers", path)
+	require.True(t, found, "%s lacks the delimiters", path)
 	require.NoError(t, os.WriteFile(path, []byte(head+begin+"\n"+text+"\n"+end+tail), 0o600))
 }

@@ -68,7 +68,7 @@ func (w *numberedProducer) mustWrite(t *testing.T, n int) {
 
 // TestFilterChangedAfterKill restarts the killed process with a different filter. The new filter forwards different
 // records, so the old sequence numbers no longer identify source offsets. The target must match the old filter up to
-// some record and the new filter after it, without duplicates or gaps.
+// some record and the new filter after it, without duplicates or losses.
 func TestFilterChangedAfterKill(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)

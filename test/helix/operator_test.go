@@ -26,7 +26,7 @@ func (o *operator) edit(ctx context.Context, node string, change func(*helix.Rec
 
 func (o *operator) AddInstance(ctx context.Context, in helix.Instance) error {
 	for _, dir := range []string{"MESSAGES", "CURRENTSTATES", "ERRORS", "STATUSUPDATES", "HISTORY", "TASKCURRENTSTATES", "CUSTOMIZEDSTATES"} {
-		if err := o.SetMarker(ctx, o.root+"/INSTANCES/"+in.Name+"/"+dir, true); err != nil {
+		if err := o.SetFlag(ctx, o.root+"/INSTANCES/"+in.Name+"/"+dir, true); err != nil {
 			return err
 		}
 	}

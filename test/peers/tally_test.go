@@ -85,7 +85,7 @@ func TestCount(t *testing.T) {
 	}{
 		"equal":              {[]string{"a", "b", "c"}, tally{}},
 		"nothing":            {nil, tally{Loss: 3}},
-		"a gap":              {[]string{"a", "c"}, tally{Loss: 1}},
+		"a lost record":      {[]string{"a", "c"}, tally{Loss: 1}},
 		"copied again":       {[]string{"a", "b", "b", "c"}, tally{Dup: 1}},
 		"all again":          {[]string{"a", "b", "a", "b", "c"}, tally{Dup: 2}},
 		"aborted records":    {[]string{"a", "x", "b", "c", "x"}, tally{Strange: 2}},

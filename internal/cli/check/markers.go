@@ -26,8 +26,8 @@ const (
 	markerBytes      = 78
 	// fillerBytes is the size of an uncompressed filler in a compacted topic.
 	fillerBytes = 25
-	// minGapTime is the time that one gap takes on a fast link.
-	minGapTime = time.Millisecond
+	// minHoleTime is the time that one hole takes on a fast link.
+	minHoleTime = time.Millisecond
 	// A partition's backlog is divided into sampledRanges ranges, and the first sampledRecords records of each are read.
 	sampledRanges  = 4
 	sampledRecords = 1000
@@ -35,44 +35,44 @@ const (
 	ratePeriod = time.Minute
 )
 
-// gapSample estimates the offsets of a range that have no record to copy.
-type gapSample struct {
-	offsets       float64 // the length of the range
-	missing, gaps float64 // a gap is a run of missing offsets
-	longest       int64   // the longest gap that was seen
+// holeSample estimates the offsets of a range that have no record to copy.
+type holeSample struct {
+	offsets        float64 // the length of the range
+	missing, holes float64 // a hole is a run of missing offsets
+	longest        int64   // the longest hole that was seen
 }
 
 // missingIn extrapolates the missing offsets to the backlog of all partitions of a topic.
-func (s gapSample) missingIn(t *topicPair, logs logRanges) (missing float64) {
+func (s holeSample) missingIn(t *topicPair, logs logRanges) (missing float64) {
 	for part := range t.source.leaders {
 		missing += logs.after(logs.starts, part) * s.missing / max(1, s.offsets)
 	}
 	return missing
 }
 
-// topicGaps describes the longest partition of a topic. The other partitions are assumed to be similar.
-type topicGaps struct {
-	backlog, newest gapSample
+// topicHoles describes the longest partition of a topic. The other partitions are assumed to be similar.
+type topicHoles struct {
+	backlog, newest holeSample
 	err             error
 }
 
-// sampleGaps divides the offsets from an offset to the end of a log into equal ranges, and extrapolates from the first
+// sampleHoles divides the offsets from an offset to the end of a log into equal ranges, and extrapolates from the first
 // records of each range.
-func sampleGaps(
+func sampleHoles(
 	ctx context.Context, log logscan.Log, t *topicPair, from, ranges route.Offset,
-) (sample gapSample, err error) {
+) (sample holeSample, err error) {
 	from = min(max(from, log.Start), log.End)
 	sample.offsets = float64(log.End - from)
 	next := from // the offset after the last copied record
 	step := (log.End-from)/ranges + 1
 	for ; from < log.End && err == nil; from += step {
 		to := min(from+step, log.End)
-		var read, copied, gaps float64
+		var read, copied, holes float64
 		reached := to
 		_, err = (&logscan.Source{Log: log}).EachRecord(ctx, from, to, func(r *batch.Record) bool {
 			if t.copies(r) {
 				if r.Offset > next {
-					gaps++
+					holes++
 				}
 				copied++
 				sample.longest = max(sample.longest, int64(r.Offset-next))
@@ -91,7 +91,7 @@ func sampleGaps(
 		}
 		scale := float64(to-from) / float64(reached-from)
 		sample.missing += (float64(reached-from) - copied) * scale
-		sample.gaps += gaps * scale
+		sample.holes += holes * scale
 	}
 	return sample, err
 }
@@ -105,7 +105,7 @@ func (t *topicPair) copies(r *batch.Record) bool {
 	return err == nil && verdict != batch.Drop
 }
 
-func sampleTopic(ctx context.Context, source *clusterInfo, pair *topicPair, logs logRanges) (found topicGaps) {
+func sampleTopic(ctx context.Context, source *clusterInfo, pair *topicPair, logs logRanges) (found topicHoles) {
 	partitions := slices.Collect(maps.Keys(pair.source.leaders))
 	longest := slices.MaxFunc(partitions, func(a, b route.Partition) int {
 		return cmp.Or(cmp.Compare(logs.after(logs.starts, a), logs.after(logs.starts, b)),
@@ -116,18 +116,18 @@ func sampleTopic(ctx context.Context, source *clusterInfo, pair *topicPair, logs
 	defer cancel()
 	log, err := logscan.Open(ctx, source.Control, longest, true)
 	if err != nil {
-		return topicGaps{err: err}
+		return topicHoles{err: err}
 	}
 
-	found.newest, found.err = sampleGaps(ctx, log, pair, log.End-sampledRecords, 1)
+	found.newest, found.err = sampleHoles(ctx, log, pair, log.End-sampledRecords, 1)
 	if found.err != nil {
 		return found
 	}
-	found.backlog, found.err = sampleGaps(ctx, log, pair, logs.starts[longest].Offset, sampledRanges)
+	found.backlog, found.err = sampleHoles(ctx, log, pair, logs.starts[longest].Offset, sampledRanges)
 	return found
 }
 
-// checkMarkers checks that the gaps of the topics can be filled with abort markers, and estimates the cost.
+// checkMarkers checks that the holes of the topics can be filled with abort markers, and estimates the cost.
 func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo, pairs []*topicPair, logs logRanges) {
 	trip, err := target.roundTrip(ctx)
 	if err == nil {
@@ -146,22 +146,22 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 		return
 	}
 
-	gapTime := max(trip, minGapTime)
-	var markers, gaps float64 // gaps is the maximum over the partitions, because they are copied at the same time
+	holeTime := max(trip, minHoleTime)
+	var markers, holes float64 // holes is the maximum over the partitions, because they are copied at the same time
 	var filled []string
-	for i, found := range concurrently(pairs, func(t *topicPair) topicGaps { return sampleTopic(ctx, source, t, logs) }) {
+	for i, found := range concurrently(pairs, func(t *topicPair) topicHoles { return sampleTopic(ctx, source, t, logs) }) {
 		switch pair := pairs[i]; {
 		case found.err != nil:
 			p.add(result{
 				Severity: Warning,
 				Key:      preserveKey,
 				Value:    "true",
-				Reason:   "cannot estimate the gaps: " + found.err.Error(),
+				Reason:   "cannot estimate the holes: " + found.err.Error(),
 				Fix:      checkAgain,
 			}, pair.Source)
 		case found.backlog.missing+found.newest.missing == 0 && pair.Records == nil &&
 			!topicconfig.Compacts(pair.source.configs):
-			reason := "the samples have no gaps"
+			reason := "the samples have no holes"
 			if err != nil {
 				reason += "; the target refuses markers, so the offsets would differ after a transaction or a skipped record"
 			}
@@ -171,7 +171,7 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 				Severity: Warning,
 				Key:      targetACLKey,
 				Value:    "no markers",
-				Reason: "the offsets will differ after the first gap from a transaction, compaction or a filter: " +
+				Reason: "the offsets will differ after the first hole from a transaction, compaction or a filter: " +
 					err.Error(),
 				Fix: "grant ClusterAction on the cluster, " +
 					"or Alter from Kafka 3.8 (see docs/reference/acls.md); otherwise " + useTranslation,
@@ -179,12 +179,12 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 		default:
 			missing := found.backlog.missingIn(pair, logs)
 			if p.checkFillers(target, pair, found.backlog, missing) {
-				found.backlog = gapSample{}
+				found.backlog = holeSample{}
 				missing = 0
 			}
-			p.checkGapLimits(pair, found, logs, gapTime)
+			p.checkHoleLimits(pair, found, logs, holeTime)
 			markers += missing
-			gaps = max(gaps, found.backlog.gaps)
+			holes = max(holes, found.backlog.holes)
 			filled = append(filled, pair.Source)
 		}
 	}
@@ -194,10 +194,10 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 	}
 	for _, reason := range []string{
 		fmt.Sprintf("estimated from samples, the first copy needs %s markers, which take about %s and %s on each replica",
-			human.Count(int64(markers)), time.Duration(markers/markersPerSecond+gaps*gapTime.Seconds()+1)*time.Second,
+			human.Count(int64(markers)), time.Duration(markers/markersPerSecond+holes*holeTime.Seconds()+1)*time.Second,
 			human.Bytes(markers*markerBytes)),
-		fmt.Sprintf("with a round-trip time of %s to the target, a partition passes up to about %.0f gaps per second",
-			trip.Round(10*time.Microsecond), 1/gapTime.Seconds()),
+		fmt.Sprintf("with a round-trip time of %s to the target, a partition passes up to about %.0f holes per second",
+			trip.Round(10*time.Microsecond), 1/holeTime.Seconds()),
 		"markers have the time of the copy, so a lookup by timestamp can return an earlier offset on the target " +
 			"than on the source",
 	} {
@@ -206,10 +206,10 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 }
 
 // checkFillers reports whether the first copy of a topic gets fillers that the log cleaner removes, instead of markers.
-func (p *checker) checkFillers(target *clusterInfo, pair *topicPair, backlog gapSample, missing float64) bool {
+func (p *checker) checkFillers(target *clusterInfo, pair *topicPair, backlog holeSample, missing float64) bool {
 	const metadataOfKafka31 = 12
 	const slow = ", so the first copy of the compacted topic uses markers, which are slower than fillers"
-	nearlyDense := backlog.missing < padding.MinMissingOffsets && backlog.gaps < padding.MinHoles
+	nearlyDense := backlog.missing < padding.MinMissingOffsets && backlog.holes < padding.MinHoles
 	if !topicconfig.Compacts(pair.source.configs) || nearlyDense {
 		return false
 	}
@@ -243,14 +243,14 @@ func (p *checker) checkFillers(target *clusterInfo, pair *topicPair, backlog gap
 	return false
 }
 
-// checkGapLimits warns about gaps that are too long or too frequent.
-func (p *checker) checkGapLimits(pair *topicPair, found topicGaps, logs logRanges, gapTime time.Duration) {
+// checkHoleLimits warns about holes that are too long or too frequent.
+func (p *checker) checkHoleLimits(pair *topicPair, found topicHoles, logs logRanges, holeTime time.Duration) {
 	if found.backlog.longest > offsets.MaxMarkers {
 		p.add(result{
 			Severity: Warning,
 			Key:      preserveKey,
 			Value:    "true",
-			Reason:   fmt.Sprintf("a gap has more than %s offsets, which is too long for markers, so the offsets will differ", human.Count(int64(offsets.MaxMarkers))),
+			Reason:   fmt.Sprintf("a hole has more than %s offsets, which is too long for markers, so the offsets will differ", human.Count(int64(offsets.MaxMarkers))),
 			Fix:      useTranslation,
 		}, pair.Source)
 	}
@@ -260,16 +260,16 @@ func (p *checker) checkGapLimits(pair *topicPair, found topicGaps, logs logRange
 		scale = max(scale, logs.after(logs.recent, part)/ratePeriod.Seconds()/max(1, found.newest.offsets))
 	}
 	// The warning starts at half the limit, because replication adds to the round trip, and a mirror must also catch up.
-	gaps := scale * found.newest.gaps
+	holes := scale * found.newest.holes
 	markers := scale * found.newest.missing
-	if gaps*gapTime.Seconds()+markers/markersPerSecond > 0.5 {
+	if holes*holeTime.Seconds()+markers/markersPerSecond > 0.5 {
 		p.add(result{
 			Severity: Warning,
 			Key:      preserveKey,
 			Value:    "true",
-			Reason: fmt.Sprintf("in the last minute, a partition had about %.0f gaps and %.0f missing offsets per "+
+			Reason: fmt.Sprintf("in the last minute, a partition had about %.0f holes and %.0f missing offsets per "+
 				"second; the limits are about %.0f and %s, so the lag may grow",
-				gaps, markers, 1/gapTime.Seconds(), human.Count(markersPerSecond)),
+				holes, markers, 1/holeTime.Seconds(), human.Count(markersPerSecond)),
 			Fix: "run the mirror closer to the target, use larger transactions or more partitions, " +
 				"or mirror the topic without this setting",
 		}, pair.Source)

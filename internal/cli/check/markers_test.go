@@ -30,14 +30,14 @@ func TestCheckEstimatesMarkers(t *testing.T) {
 		severity         Severity
 		want             string
 	}{
-		"no gaps":              {want: "no gaps"},
-		"no gaps, no ACL":      {response: kerr.ClusterAuthorizationFailed, want: "refuses markers"},
-		"transactions":         {load: kafkatest.LoadOptions{Records: 50, TxnRecords: 10, AbortEvery: 3}, want: " 15 markers"},
-		"timestamps":           {override: everyOther, want: "lookup"},
-		"extrapolated filter":  {load: kafkatest.LoadOptions{Records: 20_000}, override: everyOther, want: " 10,000 markers"},
-		"compacted, many gaps": {load: kafkatest.LoadOptions{Records: 20_000}, policy: "compact", override: everyOther, want: " 10,000 fillers"},
-		"compacted, no ACL":    {policy: "compact", response: kerr.ClusterAuthorizationFailed, severity: Warning, want: "ClusterAction"},
-		"unknown permission":   {response: kerr.UnknownServerError, severity: Warning, want: "cannot test"},
+		"no holes":              {want: "no holes"},
+		"no holes, no ACL":      {response: kerr.ClusterAuthorizationFailed, want: "refuses markers"},
+		"transactions":          {load: kafkatest.LoadOptions{Records: 50, TxnRecords: 10, AbortEvery: 3}, want: " 15 markers"},
+		"timestamps":            {override: everyOther, want: "lookup"},
+		"extrapolated filter":   {load: kafkatest.LoadOptions{Records: 20_000}, override: everyOther, want: " 10,000 markers"},
+		"compacted, many holes": {load: kafkatest.LoadOptions{Records: 20_000}, policy: "compact", override: everyOther, want: " 10,000 fillers"},
+		"compacted, no ACL":     {policy: "compact", response: kerr.ClusterAuthorizationFailed, severity: Warning, want: "ClusterAction"},
+		"unknown permission":    {response: kerr.UnknownServerError, severity: Warning, want: "cannot test"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -65,19 +65,19 @@ func TestCheckEstimatesMarkers(t *testing.T) {
 	}
 }
 
-func TestCheckWarnsAboutLongAndFrequentGaps(t *testing.T) {
+func TestCheckWarnsAboutLongAndFrequentHoles(t *testing.T) {
 	t.Parallel()
 	part := route.Partition{Topic: "orders"}
-	warnings := func(found topicGaps, offsetsPerSecond route.Offset, trip time.Duration) int {
+	warnings := func(found topicHoles, offsetsPerSecond route.Offset, trip time.Duration) int {
 		p, logs := &checker{}, logRanges{ends: map[route.Partition]wire.ListedOffset{part: {Offset: 60 * offsetsPerSecond}}}
-		p.checkGapLimits(&topicPair{source: topicInfo{leaders: map[route.Partition]int32{part: 0}}}, found, logs, trip)
+		p.checkHoleLimits(&topicPair{source: topicInfo{leaders: map[route.Partition]int32{part: 0}}}, found, logs, trip)
 		return p.Count(Warning)
 	}
-	everyTenth := topicGaps{newest: gapSample{offsets: 1000, missing: 100, gaps: 100}}
+	everyTenth := topicHoles{newest: holeSample{offsets: 1000, missing: 100, holes: 100}}
 	require.Zero(t, warnings(everyTenth, 100, 20*time.Millisecond))
 	require.Equal(t, 1, warnings(everyTenth, 100, 80*time.Millisecond))
 	require.Equal(t, 1, warnings(everyTenth, 400, 20*time.Millisecond))
-	require.Equal(t, 1, warnings(topicGaps{newest: gapSample{offsets: 1000, missing: 1000}}, markersPerSecond, minGapTime))
-	require.Zero(t, warnings(topicGaps{backlog: gapSample{longest: offsets.MaxMarkers}}, 0, minGapTime))
-	require.Equal(t, 1, warnings(topicGaps{backlog: gapSample{longest: offsets.MaxMarkers + 1}}, 0, minGapTime))
+	require.Equal(t, 1, warnings(topicHoles{newest: holeSample{offsets: 1000, missing: 1000}}, markersPerSecond, minHoleTime))
+	require.Zero(t, warnings(topicHoles{backlog: holeSample{longest: offsets.MaxMarkers}}, 0, minHoleTime))
+	require.Equal(t, 1, warnings(topicHoles{backlog: holeSample{longest: offsets.MaxMarkers + 1}}, 0, minHoleTime))
 }

@@ -205,7 +205,7 @@ func (f flow) policy(source string) (rename string, exclude []string) {
 	default:
 		f.note(Unconverted, class.key,
 			"Java classes cannot be loaded; set topics.rename or topics.mapping to the names that the class produces")
-		return rewriteMarker, exclude
+		return rewriteTag, exclude
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 )
 
-// rewriteMarker makes a pattern or a rename template invalid, so that Causeway does not start with a value that could
+// rewriteTag makes a pattern or a rename template invalid, so that Causeway does not start with a value that could
 // not be converted. Omitting the value would silently select other topics.
-const rewriteMarker = "(?REWRITE)"
+const rewriteTag = "(?REWRITE)"
 
 // patterns selects names with RE2 expressions.
 type patterns struct {
@@ -63,8 +63,8 @@ func (s *source) expressions(list setting) (converted []string) {
 		})
 		if _, err := regexp.Compile(item); err != nil || classOperation.MatchString(escaped.ReplaceAllString(item, "")) {
 			s.note(Unconverted, list.key,
-				item+" is not valid RE2, or has another meaning in RE2; rewrite the pattern that starts with "+rewriteMarker)
-			item = rewriteMarker + item
+				item+" is not valid RE2, or has another meaning in RE2; rewrite the pattern that starts with "+rewriteTag)
+			item = rewriteTag + item
 		}
 		if item != "" {
 			converted = append(converted, item)

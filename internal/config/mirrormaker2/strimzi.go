@@ -149,8 +149,8 @@ func (s *source) trustedCertificates(brokers, endpoint element) string {
 				key = "ca.crt"
 				s.add(Note{Difference, pattern.path, "only the key ca.crt of the Secret is trusted"})
 			} else {
-				key = rewriteMarker
-				s.add(Note{Unconverted, pattern.path, "the keys of the Secret are unknown; replace " + rewriteMarker + " with the key of the certificate"})
+				key = rewriteTag
+				s.add(Note{Unconverted, pattern.path, "the keys of the Secret are unknown; replace " + rewriteTag + " with the key of the certificate"})
 			}
 		}
 		if reference := secretReference(item, key); !slices.Contains(references, reference) {

@@ -237,7 +237,7 @@ func (r *reader) skipToLocked(offset int64) {
 	if offset > r.position {
 		r.position = offset
 		r.complete = false
-		r.gaps++
+		r.holes++
 	}
 }
 

@@ -72,8 +72,8 @@ type Log struct {
 	pending  map[proposal]bool
 	watches  map[*watch]bool
 	position int64 // the offset of the next record to read
-	gaps     int   // how often the reader has skipped offsets that the log cleaner had removed
-	// complete is false from a gap until the reader has reached the high watermark. In between, the table may lack a
+	holes    int   // how often the reader has skipped offsets that the log cleaner had removed
+	// complete is false from a hole until the reader has reached the high watermark. In between, the table may lack a
 	// key, because the record that replaced the removed one is still ahead.
 	complete bool
 	prepared bool  // the topic exists and has safe configs

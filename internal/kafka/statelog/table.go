@@ -110,7 +110,7 @@ func (t *table) apply(entry record) (accepted bool) {
 	if old.slot != "" && old.slot != entry.slot {
 		t.setObsolete(entry.key, old.slot, true)
 	}
-	t.setObsolete(entry.key, entry.slot, false) // after a gap, a rejected write can briefly seem to have replaced this slot
+	t.setObsolete(entry.key, entry.slot, false) // after a hole, a rejected write can briefly seem to have replaced this slot
 	t.current[entry.key] = entry
 	return true
 }
@@ -143,7 +143,7 @@ type writer struct {
 }
 
 // propose returns the record that changes a key to a value, followed by tombstones for the obsolete slots of the key.
-// The table must have reached the end of the topic since its last gap.
+// The table must have reached the end of the topic since its last hole.
 //
 // A tombstone can never remove an accepted write. A process reuses a slot only for the version that directly follows
 // its own accepted write, and that version is already taken when any other process sees the slot as obsolete.

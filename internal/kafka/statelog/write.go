@@ -247,13 +247,13 @@ func (l *Log) attempt(ctx context.Context, open map[string]bool, change kv.Chang
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	proposed, records, gaps := l.propose(before, values)
+	proposed, records, holes := l.propose(before, values)
 	if len(records) > 0 {
 		err = l.roundTrip(ctx, records)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err == nil && l.gaps != gaps {
+	if err == nil && l.holes != holes {
 		err = l.unavailable(errOutcomeUnknown)
 	}
 	for id, r := range proposed {
@@ -269,7 +269,7 @@ func (l *Log) attempt(ctx context.Context, open map[string]bool, change kv.Chang
 // propose prepares the writes of the keys that still have the version on which their new value is based.
 func (l *Log) propose(
 	before map[string]record, values map[string][]byte,
-) (proposed map[proposal]record, records []record, gaps int) {
+) (proposed map[proposal]record, records []record, holes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(values, func(key string, _ []byte) bool {
@@ -283,5 +283,5 @@ func (l *Log) propose(
 		l.pending[id] = false
 		records = append(records, next...)
 	}
-	return proposed, records, l.gaps
+	return proposed, records, l.holes
 }

@@ -55,11 +55,11 @@ func (c *Conn) loginLocked(ctx context.Context, m cluster.Mechanism) error {
 // never is the re-authentication delay for a SASL session that does not expire.
 const never = 100 * 365 * 24 * time.Hour
 
-func dueIn(started time.Time, lifetime, gap time.Duration) time.Time {
+func dueIn(started time.Time, lifetime, minInterval time.Duration) time.Time {
 	if lifetime <= 0 {
 		return started.Add(never)
 	}
 	// This time may be after the SASL session has expired. The broker accepts a late re-authentication, as long as the
 	// client sends no other request before it.
-	return started.Add(max(lifetime/5*4, gap))
+	return started.Add(max(lifetime/5*4, minInterval))
 }

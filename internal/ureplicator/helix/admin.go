@@ -200,8 +200,8 @@ func (a *Admin) SetConfig(ctx context.Context, set map[string]string) error {
 	})
 }
 
-// SetMarker creates or deletes an empty znode whose existence is a setting. It is idempotent.
-func (a *Admin) SetMarker(ctx context.Context, path string, on bool) error {
+// SetFlag creates or deletes an empty znode whose existence is a setting. It is idempotent.
+func (a *Admin) SetFlag(ctx context.Context, path string, on bool) error {
 	if !on {
 		return a.remove(ctx, path)
 	}

@@ -125,7 +125,7 @@ func TestGuardedWritesFailAfterTheNextElection(t *testing.T) {
 		"resource": func() error { return guarded.AddResource(ctx, NewIdealState("other", 1, 1)) },
 		"set":      func() error { return guarded.SetIdealState(ctx, is) },
 		"drop":     func() error { return guarded.DropResource(ctx, "topic") },
-		"marker":   func() error { return guarded.SetMarker(ctx, r.cfg.Cluster.Root()+"/MARKERS/x", true) },
+		"flag":     func() error { return guarded.SetFlag(ctx, r.cfg.Cluster.Root()+"/FLAGS/x", true) },
 	} {
 		require.ErrorIs(t, write(), ErrDeposed, name)
 	}

@@ -15,7 +15,7 @@ func (a *Admin) addInstance(ctx context.Context, name string) error {
 	}
 	for _, dir := range a.cluster.instanceDirs(name) {
 		if err == nil {
-			err = a.SetMarker(ctx, dir, true)
+			err = a.SetFlag(ctx, dir, true)
 		}
 	}
 	return err

@@ -599,7 +599,7 @@ func (c *cluster) SetBalancing(ctx context.Context, on bool) error {
 // Exclude implements coordination.Cluster.
 func (c *cluster) Exclude(ctx context.Context, on bool, topics ...string) error {
 	return eachTopic(topics, func(topic string) error {
-		if err := c.term.Admin().SetMarker(ctx, c.excludedPath()+"/"+topic, on); err != nil {
+		if err := c.term.Admin().SetFlag(ctx, c.excludedPath()+"/"+topic, on); err != nil {
 			return translate(err)
 		}
 		c.publish(func() { c.excluded = withEntry(c.excluded, topic, true, on) })
