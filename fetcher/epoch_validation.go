@@ -72,9 +72,9 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 	ends, err := f.deps.Client.OffsetsForLeaderEpoch(ctx, leader, queries)
 	for _, check := range checks {
 		end, ok := ends[check.m.p]
-		checkErr := err
-		if err == nil {
-			checkErr = end.Err
+		checkErr := end.Err
+		if err != nil { // the whole request has failed
+			checkErr = err
 		}
 		switch {
 		case cannotValidate(checkErr):

@@ -131,7 +131,7 @@ func (t *mapTracker) placeBetweenMarkers(target, end route.Offset) {
 		for source := r.First; source < r.Next(); {
 			target = t.markers.Skip(target)
 			n := r.Next() - source
-			t.markers.Skip(target)
+			t.markers.Skip(target)  // removes the range that the first call has passed
 			if len(t.markers) > 0 { // a surplus marker can lie inside the run
 				n = min(n, t.markers[0].From-target)
 			}

@@ -319,11 +319,12 @@ func (o *sendSide) rebuild(first, last uint64, from batch.Producer) *route.Parti
 		}
 		return batch.Keep, nil
 	}})
-	if err == nil && (len(pieces) != 1 || pieces[0].Batch.Records() != records) {
-		err = fmt.Errorf("expected the rebuilt data to be exactly one batch of %d records", records)
-	}
 	if err != nil {
 		return decodeError(fmt.Errorf("cannot rebuild the batch at source offset %d: %w", item.first, err))
+	}
+	if len(pieces) != 1 || pieces[0].Batch.Records() != records {
+		return decodeError(fmt.Errorf("cannot rebuild the batch at source offset %d: "+
+			"expected the rebuilt data to be exactly one batch of %d records", item.first, records))
 	}
 
 	o.mem.release(item)

@@ -448,10 +448,7 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 	if len(checkpoints) == 0 {
 		return nil
 	}
-	err := s.deps.Events.Flush(ctx) // first, so that a skipped offset is never committed without its event and its known gap
-	if err == nil {
-		err = s.deps.Saver.Save(ctx, checkpoints)
-	}
+	err := s.flushAndSave(ctx, checkpoints)
 	var conflict *offsets.ConflictError
 	if errors.As(err, &conflict) {
 		// Another owner has progressed further or has started a newer epoch. The rejected checkpoint is correct but
@@ -470,4 +467,13 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 		s.deps.Log.Warn("checkpoints not committed because another owner has stored newer ones", "error", conflict)
 	}
 	return err
+}
+
+// flushAndSave does the I/O of commitLocked. It stores the events first, so that a skipped offset is never committed
+// without its event and its known gap.
+func (s *Stream) flushAndSave(ctx context.Context, checkpoints []offsets.Checkpoint) error {
+	if err := s.deps.Events.Flush(ctx); err != nil {
+		return err
+	}
+	return s.deps.Saver.Save(ctx, checkpoints)
 }

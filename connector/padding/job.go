@@ -1,7 +1,6 @@
 package padding
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,7 +108,10 @@ func (j *job) run(ctx context.Context) {
 // round can simply be repeated.
 func (j *job) round(ctx context.Context) (result Result, done bool, err error) {
 	if j.Cancel == "" && j.deps.Held(j.Source) {
-		return result, false, cmp.Or(j.copier.suspend(ctx), errWait)
+		if err := j.copier.suspend(ctx); err != nil {
+			return result, false, err
+		}
+		return result, false, errWait
 	}
 	if j.Cancel == "" && j.copier.seen.copied < j.CopyTo && !j.copier.seen.closed && !j.deps.Limiter(j.Source).Due() {
 		return result, false, errWait

@@ -1,7 +1,6 @@
 package padding
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -226,10 +225,15 @@ func (w *writer) fence(ctx context.Context, log targetLog) error {
 	if err = w.produceLast(ctx, log.Leader(), b); err == nil {
 		return nil
 	}
-	if ending, retry := w.handleError(err, log.End, 1); ending.Reason == "" {
-		return cmp.Or(retry, errWait)
+
+	ending, err := w.handleError(err, log.End, 1)
+	if ending.Reason != "" {
+		return nil // the target rejects the fillers of the other owners too
 	}
-	return nil // the target rejects the fillers of the other owners too
+	if err != nil {
+		return err
+	}
+	return errWait
 }
 
 // produceLast sends the last filler of a padding, which is the only batch in producer epoch 1.

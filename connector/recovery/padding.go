@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -143,7 +142,10 @@ func (d *decision) cancelPadding(ctx context.Context) error {
 	}
 	if d.at.Padding.Copies() && !d.at.Foreign { // the next attempt resets a checkpoint that shows the copied records
 		defer d.deps.Wake()
-		return cmp.Or(d.storePadding(ctx, afterPadding(d.at, result), false), ErrPadding)
+		if err := d.storePadding(ctx, afterPadding(d.at, result), false); err != nil {
+			return err
+		}
+		return ErrPadding
 	}
 	d.next.Padding = offsets.Padding{}
 	d.onStored = append(d.onStored, func() { d.deps.Padder.Stop(d.source) })

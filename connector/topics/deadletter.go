@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,7 +73,10 @@ func (m *Manager) writeDeadLetter(
 	}
 	t := meta.Topics[topic]
 	if len(t.Partitions) == 0 {
-		return cmp.Or(t.Err, ErrUnknown)
+		if t.Err != nil {
+			return t.Err
+		}
+		return ErrUnknown
 	}
 
 	to := route.Partition{Topic: topic, Partition: source.Partition % int32(len(t.Partitions))}

@@ -104,17 +104,18 @@ func (m *Manager) keepsWaiting(j *joiner) bool {
 const joinTimeout = 2 * time.Second
 
 // describeJoiners reads the configs of both clusters, and computes the route's needs.
-func (m *Manager) describeJoiners(ctx context.Context, joiners []*joiner) (err error) {
+func (m *Manager) describeJoiners(ctx context.Context, joiners []*joiner) error {
+	remaining := joiners
 	for chunk := range slices.Chunk(joiners, MaxPerRequest) {
-		if err == nil {
-			err = m.describeChunk(ctx, chunk)
-			continue
-		}
-		for _, j := range chunk {
-			j.sources.err = err
+		remaining = remaining[len(chunk):]
+		if err := m.describeChunk(ctx, chunk); err != nil {
+			for _, j := range remaining {
+				j.sources.err = err
+			}
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 func (m *Manager) describeChunk(ctx context.Context, joiners []*joiner) error {

@@ -105,9 +105,12 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 func (r *round) reportListing(news map[Problem][]Group) string {
 	var result Result
 	problems := map[Problem]Result{}
-	if err := cmp.Or(r.source.err, r.source.listing.Err); err != nil {
-		result = failure(SourceUnavailable, err)
-	} else if r.target.err != nil {
+	switch {
+	case r.source.err != nil:
+		result = failure(SourceUnavailable, r.source.err)
+	case r.source.listing.Err != nil:
+		result = failure(SourceUnavailable, r.source.listing.Err)
+	case r.target.err != nil:
 		result = failure(TargetUnavailable, r.target.err)
 	}
 	if result.State != "" {

@@ -71,14 +71,19 @@ func (s *side) fetch(ctx context.Context, c Cluster, names []string) {
 
 func (s *side) describe(ctx context.Context, c Cluster, topics []string) {
 	s.topicsErr = s.err
-	if s.err == nil && len(topics) > 0 {
-		s.topics, s.topicsErr = c.Topics(ctx, topics)
+	if s.err != nil || len(topics) == 0 {
+		return
 	}
+	s.topics, s.topicsErr = c.Topics(ctx, topics)
 }
 
 // group returns the offsets of a group.
 func (s *side) group(name string) (groups.Offsets, error) {
-	return s.offsets[name].Offsets, cmp.Or(s.err, s.offsets[name].Err)
+	fetched := s.offsets[name]
+	if s.err != nil {
+		return fetched.Offsets, s.err
+	}
+	return fetched.Offsets, fetched.Err
 }
 
 // log returns the offsets of a partition's log, and false if they are unknown.

@@ -142,10 +142,7 @@ func (w *Watch) maybeRenewClaims(ctx context.Context) {
 	listed := due && err == nil
 	var unrenewedGroups []string
 	for _, group := range groups {
-		records, failed := w.target.GroupMetadata(ctx, group)
-		if failed == nil {
-			failed = w.target.SaveGroupMetadata(ctx, group, records)
-		}
+		failed := w.recommit(ctx, group)
 		if failed != nil { // continue after the error, so that the remaining producer IDs are still renewed
 			unrenewedGroups = append(unrenewedGroups, group)
 			err = cmp.Or(err, failed)
@@ -159,4 +156,13 @@ func (w *Watch) maybeRenewClaims(ctx context.Context) {
 	if listed {
 		w.claimsRenewedAt = time.Now()
 	}
+}
+
+// recommit commits the lineage records of a group on the target again, so that they do not expire.
+func (w *Watch) recommit(ctx context.Context, group string) error {
+	records, err := w.target.GroupMetadata(ctx, group)
+	if err != nil {
+		return err
+	}
+	return w.target.SaveGroupMetadata(ctx, group, records)
 }

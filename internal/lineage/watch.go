@@ -296,7 +296,10 @@ func (w *Watch) readRecords(ctx context.Context) error {
 	// Both reads must run: the own lineage records are needed even if the source is unreachable or denies access.
 	sourceErr := w.readSourceRecords(ctx)
 	ownErr := w.readOwnRecords(ctx)
-	return cmp.Or(sourceErr, ownErr)
+	if sourceErr != nil {
+		return sourceErr
+	}
+	return ownErr
 }
 
 func (w *Watch) readOwnRecords(ctx context.Context) error {

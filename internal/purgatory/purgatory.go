@@ -219,22 +219,22 @@ func (p *Purgatory[K]) done(e *entry[K], o Outcome) {
 }
 
 // addLocked adds an operation to the watch lists of its keys and to the timer heap.
-func (p *Purgatory[K]) addLocked(waiting *entry[K], keys []K) {
-	waiting.waiting = true
-	if waiting.op.Limit > 0 {
-		waiting.due = time.Now().Add(waiting.op.Limit)
+func (p *Purgatory[K]) addLocked(added *entry[K], keys []K) {
+	added.waiting = true
+	if added.op.Limit > 0 {
+		added.due = time.Now().Add(added.op.Limit)
 	}
-	waiting.watches = make([]watch[K], len(keys))
+	added.watches = make([]watch[K], len(keys))
 	for i, key := range keys {
 		l := p.watchLists[key]
 		if l == nil {
 			l = &watchList[K]{key: key}
 			p.watchLists[key] = l
 		}
-		l.push(&waiting.watches[i], waiting)
+		l.push(&added.watches[i], added)
 	}
 
-	first := p.timers.push(waiting)
+	first := p.timers.push(added)
 	p.pending.Add(1)
 	if !p.running {
 		p.running = true

@@ -27,19 +27,7 @@ func (p *Partition) step(ctx context.Context) {
 	if closed {
 		return
 	}
-	var err error
-	switch {
-	case spilling:
-		if err = p.write(ctx); err == nil && lane != nil {
-			err = p.serve(ctx, lane)
-		}
-	case lane != nil:
-		err = p.direct(lane)
-	}
-
-	if err == nil && lane != nil && p.queue != nil {
-		err = p.queue.Trim(lane.Flow().Stored)
-	}
+	err := p.transfer(ctx, lane, spilling)
 	switch {
 	case err == nil:
 		p.clearOldError()
@@ -59,6 +47,29 @@ func (p *Partition) step(ctx context.Context) {
 	if wake {
 		p.wake()
 	}
+}
+
+// transfer does the I/O of a step, and stops at the first error. The lane is nil until it is attached.
+func (p *Partition) transfer(ctx context.Context, lane Lane, spilling bool) error {
+	if spilling {
+		if err := p.write(ctx); err != nil {
+			return err
+		}
+	}
+	if lane == nil {
+		return nil
+	}
+
+	var err error
+	if spilling {
+		err = p.serve(ctx, lane)
+	} else {
+		err = p.direct(lane)
+	}
+	if err != nil || p.queue == nil {
+		return err
+	}
+	return p.queue.Trim(lane.Flow().Stored)
 }
 
 // spillError is the latest error that keeps a partition from spilling: a disk error or a failed checkpoint commit.
@@ -168,6 +179,7 @@ func (p *Partition) write(ctx context.Context) error {
 	p.waiting = nil
 	p.mu.Unlock()
 
+	// Nothing is written after an error, but every buffer must still be released.
 	var err error
 	for i := range puts {
 		if err == nil {

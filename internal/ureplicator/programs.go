@@ -53,12 +53,14 @@ func controllerCommand(o options.Program) *command {
 func (c *command) run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return program.Program{Name: c.options.Name, Usage: c.options.Usage()}.Run(args, stdout, stderr, func() error {
 		parsed, err := c.read(args)
-		if err == nil {
-			err = c.serve(ctx, parsed, stderr)
-		}
 		if parsed.File == nil {
 			return err
 		}
+		if err != nil {
+			return program.WithLogFormat(parsed.File.Log.Format, err)
+		}
+
+		err = c.serve(ctx, parsed, stderr)
 		return program.WithLogFormat(parsed.File.Log.Format, err)
 	})
 }

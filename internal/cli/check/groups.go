@@ -26,12 +26,15 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	if !patterns.Enabled() {
 		return
 	}
+
+	setting := result{Key: selection.GroupsKey, Value: strings.Join(p.file.Sync.Groups.Include, ",")}
 	listing, err := source.GroupSync.List(ctx)
-	if err != nil || listing.Err != nil {
-		p.add(source.failure(result{
-			Key:   selection.GroupsKey,
-			Value: strings.Join(p.file.Sync.Groups.Include, ","),
-		}, cmp.Or(err, listing.Err)))
+	if err != nil {
+		p.add(source.failure(setting, err))
+		return
+	}
+	if listing.Err != nil {
+		p.add(source.failure(setting, listing.Err))
 		return
 	}
 

@@ -127,16 +127,20 @@ func (p *checker) checkStateTopic(ctx context.Context, side *clusterInfo) {
 		denied(cluster.TopicACL("Write", name))
 	}
 
-	err = topic.err
-	if err == nil {
-		err = statelog.CheckTopic(ctx, side.Admin, name, int(topic.partitions))
-	}
-	if err != nil {
+	if err := stateTopicError(ctx, side, name, topic); err != nil {
 		at.Severity = Error
 		at.Reason = err.Error()
 		at.Fix = "see docs/guides/backup.md#repair-the-state-topic"
 	}
 	p.add(at)
+}
+
+// stateTopicError returns why an existing topic cannot hold the state, or nil.
+func stateTopicError(ctx context.Context, side *clusterInfo, name string, topic *topicInfo) error {
+	if topic.err != nil {
+		return topic.err
+	}
+	return statelog.CheckTopic(ctx, side.Admin, name, int(topic.partitions))
 }
 
 // checkNewStateTopic asks the brokers whether they would create the state topic.

@@ -301,12 +301,14 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 			}
 		}
 
+		at := result{Key: side.key("topics"), Value: strings.Join(side.Config.Bootstrap, ",")}
 		infos, err := side.describeTopics(ctx, names)
-		if err == nil {
-			err = side.readConfigs(ctx, infos)
-		}
 		if err != nil {
-			p.add(side.failure(result{Key: side.key("topics"), Value: strings.Join(side.Config.Bootstrap, ",")}, err))
+			p.add(side.failure(at, err))
+			return false
+		}
+		if err = side.readConfigs(ctx, infos); err != nil {
+			p.add(side.failure(at, err))
 			return false
 		}
 
@@ -694,7 +696,10 @@ func decimal[N ~int16 | ~int32 | ~int64](n N) string { return strconv.FormatInt(
 func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	const key = "target producer.id.expiration.ms"
 	// This is the last check, so it is also responsible for reporting an expired overall timeout.
-	err := cmp.Or(ctx.Err(), target.configsErr)
+	err := target.configsErr
+	if ctx.Err() != nil {
+		err = ctx.Err()
+	}
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
 	case p.file.AtLeastOnce() && ctx.Err() == nil: // no producer ID is used

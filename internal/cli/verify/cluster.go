@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -105,7 +104,10 @@ func (s *side) listOffsets(ctx context.Context, topics []string) (map[route.Part
 		return map[route.Partition]logOffsets{}, nil
 	}
 	starts, err := s.admin.ListStartOffsets(ctx, topics...)
-	if err = cmp.Or(err, starts.Error()); err != nil {
+	if err != nil {
+		return nil, fmt.Errorf("failed to list log start offsets on the %s: %w", s.name, err)
+	}
+	if err = starts.Error(); err != nil {
 		return nil, fmt.Errorf("failed to list log start offsets on the %s: %w", s.name, err)
 	}
 	ends, err := s.listEnds(ctx, s.committed, topics)

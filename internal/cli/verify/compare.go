@@ -220,9 +220,15 @@ func (l *lockstep) expected(ctx context.Context) (want *kgo.Record, optional boo
 // awaitSource waits for the mirror to copy the target's next record to the source. It returns io.EOF if the target has
 // no more records, or if none arrives.
 func (l *lockstep) awaitSource(ctx context.Context) (rec *kgo.Record, optional bool, err error) {
-	if _, _, err = l.to.peekShared(ctx, l.targetEnd); err == nil {
-		rec, optional, err = l.from.peekShared(ctx, noEnd)
+	_, _, err = l.to.peekShared(ctx, l.targetEnd)
+	if errors.Is(err, errIdle) {
+		return nil, false, io.EOF
 	}
+	if err != nil {
+		return nil, false, err
+	}
+
+	rec, optional, err = l.from.peekShared(ctx, noEnd)
 	if errors.Is(err, errIdle) {
 		err = io.EOF // checkExtraRecords reports the record
 	}

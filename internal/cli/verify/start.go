@@ -99,7 +99,8 @@ func (v *verification) listStarts(ctx context.Context, source, target *side, pai
 // matches is true. It returns sourceEnd if there is none.
 func (p *pair) firstSource(ctx context.Context, source *side, matches func(want *kgo.Record) bool) (int64, error) {
 	r := source.read(p.source, max(p.sourceFrom, p.sourceStart), p.sourceGaps...)
-	for r.compacted = p.retention.compacted; ; r.skip() {
+	r.compacted = p.retention.compacted
+	for {
 		rec, _, err := r.peekShared(ctx, p.sourceEnd)
 		if err != nil {
 			return p.sourceEnd, r.unlessEnd(err, p.sourceEnd)
@@ -107,6 +108,7 @@ func (p *pair) firstSource(ctx context.Context, source *side, matches func(want 
 		if want, keep, err := p.handle(rec); err != nil || keep && matches(want) {
 			return rec.Offset, err
 		}
+		r.skip()
 	}
 }
 
@@ -141,7 +143,10 @@ func (p *pair) findMirrorStart(ctx context.Context, source, target *side) error 
 	}
 
 	start, err := p.firstSource(ctx, source, func(want *kgo.Record) bool { return difference(want, first) == "" })
-	if err == nil && start == p.sourceEnd && p.retention.compacted {
+	if err != nil {
+		return err
+	}
+	if start == p.sourceEnd && p.retention.compacted {
 		start, err = p.firstSource(ctx, source, func(want *kgo.Record) bool {
 			return !want.Timestamp.Before(first.Timestamp)
 		})

@@ -68,22 +68,25 @@ func (a Azure) managedIdentity(ctx context.Context) (string, time.Time, error) {
 	}
 
 	issuer := newMetadataClient()
-	client, err := managedidentity.New(id, managedidentity.WithHTTPClient(issuer.client()),
-		managedidentity.WithRetryPolicyDisabled())
-	var result managedidentity.AuthResult
-	if err == nil {
-		result, err = client.AcquireToken(ctx, a.Scope)
-	}
-
-	switch {
-	case err == nil:
-		return result.AccessToken, result.ExpiresOn, nil
-	case issuer.rejection == nil:
-		return "", time.Time{}, &Error{
+	failed := func(err error) error {
+		if issuer.rejection != nil {
+			return issuer.failure("cannot get a token for the Azure managed identity", err, fix)
+		}
+		return &Error{
 			Problem: NoCredentials,
 			Reason:  "no Azure workload identity or managed identity found: " + describe(err),
 			Fix:     fix,
 		}
 	}
-	return "", time.Time{}, issuer.failure("cannot get a token for the Azure managed identity", err, fix)
+
+	client, err := managedidentity.New(id, managedidentity.WithHTTPClient(issuer.client()),
+		managedidentity.WithRetryPolicyDisabled())
+	if err != nil {
+		return "", time.Time{}, failed(err)
+	}
+	result, err := client.AcquireToken(ctx, a.Scope)
+	if err != nil {
+		return "", time.Time{}, failed(err)
+	}
+	return result.AccessToken, result.ExpiresOn, nil
 }

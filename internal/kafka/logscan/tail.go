@@ -1,7 +1,6 @@
 package logscan
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -162,7 +161,10 @@ func (s *Source) searchStart(ctx context.Context, t Tail) (route.Offset, error) 
 	// ListOffsets returns the first offset with an equal or later timestamp, even if timestamps are out of order
 	// (KIP-33).
 	found, err := s.client.ListOffsets(ctx, map[route.Partition]int32{s.partition: s.broker}, t.Timestamp, s.committed)
-	if err = cmp.Or(err, found[s.partition].Err); err != nil {
+	if err != nil {
+		return 0, fmt.Errorf("%s: list the offset of timestamp %d: %w", s.partition, t.Timestamp, err)
+	}
+	if err = found[s.partition].Err; err != nil {
 		return 0, fmt.Errorf("%s: list the offset of timestamp %d: %w", s.partition, t.Timestamp, err)
 	}
 	return found[s.partition].Offset, nil

@@ -76,19 +76,26 @@ func (c *Conn) WriteMarkers(
 			done(failed, nil)
 		}
 	})
-	if err == nil && len(list) > 0 {
-		err = pipeline(ctx, c, c.client.listOffsetsRequest(list, AtEnd, false), func(resp *kmsg.ListOffsetsResponse, err error) {
-			ends := c.client.listedOffsets(resp)
-			for _, p := range list {
-				end, listed := ends[p]
-				if !listed {
-					end.Err = errPartitionMissing
-				}
-				failed[p] = cmp.Or(failed[p], err, end.Err)
-			}
-			done(failed, ends)
-		})
+	if err != nil {
+		done(c.client.markerErrors(markers, nil, err), nil)
+		return
 	}
+	if len(list) == 0 {
+		return
+	}
+
+	listEnds := c.client.listOffsetsRequest(list, AtEnd, false)
+	err = pipeline(ctx, c, listEnds, func(resp *kmsg.ListOffsetsResponse, err error) {
+		ends := c.client.listedOffsets(resp)
+		for _, p := range list {
+			end, listed := ends[p]
+			if !listed {
+				end.Err = errPartitionMissing
+			}
+			failed[p] = cmp.Or(failed[p], err, end.Err)
+		}
+		done(failed, ends)
+	})
 	if err != nil {
 		done(c.client.markerErrors(markers, nil, err), nil)
 	}

@@ -122,17 +122,21 @@ func (q *Queue) Last() (Item, error) {
 		return Item{}, ErrEmpty
 	}
 
-	r := reader{log: q.log, alloc: q.store.deps.Alloc}
-	defer r.close()
-	err := r.seek(next - 1)
-	var item Item
-	if err == nil {
-		item, err = r.read()
-	}
+	item, err := q.readFromDisk(next - 1)
 	if c := (*Corruption)(nil); errors.As(err, &c) || errors.Is(err, io.EOF) {
 		return Item{}, ErrEmpty
 	}
 	return item, err
+}
+
+// readFromDisk reads the item at an offset with a temporary reader.
+func (q *Queue) readFromDisk(at route.Offset) (Item, error) {
+	r := reader{log: q.log, alloc: q.store.deps.Alloc}
+	defer r.close()
+	if err := r.seek(at); err != nil {
+		return Item{}, err
+	}
+	return r.read()
 }
 
 // Trim deletes the files that contain only offsets before the given offset. The offset must be a committed checkpoint,

@@ -78,14 +78,7 @@ func (t *Take) takenLocked(item Item) {
 // nextOnDisk reads the item at an offset from disk, without holding q.mu. Only Commit can run concurrently, and Commit
 // does not change which item is next.
 func (t *Take) nextOnDisk(at route.Offset) (Item, error) {
-	var item Item
-	var err error
-	if t.reader.offset() != at {
-		err = t.reader.seek(at)
-	}
-	if err == nil {
-		item, err = t.reader.read()
-	}
+	item, err := t.readAt(at)
 	var c *Corruption
 	if errors.As(err, &c) {
 		t.skipCorrupt(c)
@@ -102,6 +95,16 @@ func (t *Take) nextOnDisk(at route.Offset) (Item, error) {
 	t.takenLocked(item)
 	t.q.mu.Unlock()
 	return item, nil
+}
+
+// readAt reads the item at an offset. It seeks only if the reader is at another offset.
+func (t *Take) readAt(at route.Offset) (Item, error) {
+	if t.reader.offset() != at {
+		if err := t.reader.seek(at); err != nil {
+			return Item{}, err
+		}
+	}
+	return t.reader.read()
 }
 
 // skipCorrupt moves past a corrupt range, and reports it the first time.

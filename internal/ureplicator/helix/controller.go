@@ -169,26 +169,32 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	c.deps.Log.Info("became the leader", "epoch", elected.Epoch(), "session", s.ID())
 	defer c.deps.Log.Info("no longer the leader", "epoch", elected.Epoch(), "session", s.ID())
 
-	err := elected.prepare(ctx)
-	if err == nil {
-		c.metrics.leader.Set(1)
-		defer c.metrics.leader.Set(0)
-		if c.deps.Lead != nil {
-			children.Go(func() {
-				err := c.deps.Lead(ctx, elected)
-				if ctx.Err() != nil {
-					return
-				}
-				if err == nil {
-					err = errors.New("the leadership callback returned early, while this controller was still the leader")
-				}
-				cancel(fmt.Errorf("lead: %w", err))
-			})
-		}
-		err = elected.run(ctx)
+	if err := elected.prepare(ctx); err != nil {
+		return endOfTerm(ctx, err)
 	}
+
+	c.metrics.leader.Set(1)
+	defer c.metrics.leader.Set(0)
+	if c.deps.Lead != nil {
+		children.Go(func() {
+			err := c.deps.Lead(ctx, elected)
+			if ctx.Err() != nil {
+				return
+			}
+			if err == nil {
+				err = errors.New("the leadership callback returned early, while this controller was still the leader")
+			}
+			cancel(fmt.Errorf("lead: %w", err))
+		})
+	}
+	err := elected.run(ctx)
+	return endOfTerm(ctx, err)
+}
+
+// endOfTerm returns why a term has ended. If the term was canceled, err is only a consequence of the cause.
+func endOfTerm(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		err = context.Cause(ctx)
+		return context.Cause(ctx)
 	}
 	return err
 }

@@ -276,7 +276,7 @@ func convertRouteController(v *values, file *config.File) error {
 	if err != nil {
 		return err
 	}
-	// ValidateController is too strict for these options, because an interval of 0 turns the measurement of lag off.
+	// The validation of a YAML file is too strict here, because an interval of 0 turns the measurement of lag off.
 	return errors.Join(file.ValidateCoordination(), file.ValidateOffsets(),
 		config.PrefixEach(controlplane.ControllerConfig(file.SectionRoute(), nil).Validate(), "controller."))
 }

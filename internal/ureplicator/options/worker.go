@@ -176,7 +176,12 @@ func (r *workerReader) readFederatedClusters() error {
 	} else if len(secure) > 0 {
 		r.v.warn("-secure_clusters_set has no effect without -secure_feature_enabled true")
 	}
-	if r.clusters.Properties, err = load("cluster_config"); err == nil && len(r.clusters.Names()) == 0 {
+
+	r.clusters.Properties, err = load("cluster_config")
+	if err != nil {
+		return errors.Join(err, secureErr)
+	}
+	if len(r.clusters.Names()) == 0 {
 		err = invalid("cluster_config", r.v.text("cluster_config"), "has no key kafka.cluster.servers.<name>")
 	}
 	return errors.Join(err, secureErr)

@@ -50,9 +50,11 @@ func (r *workerReader) readCluster(file propertiesFile, role string, into *clust
 	}
 	switch {
 	case r.federated == nil:
-		if *into, err = javaprops.ToConfig(role, client); err == nil {
-			err = into.Validate()
+		*into, err = javaprops.ToConfig(role, client)
+		if err != nil {
+			return config.PrefixEach(err, file.path+": ")
 		}
+		err = into.Validate()
 	case role == cluster.RoleSource:
 		r.Clusters, err = r.clusters.Configs(r.clusters.Names(), client)
 	default:

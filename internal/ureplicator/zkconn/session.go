@@ -323,8 +323,8 @@ func (s *Session) once(ctx context.Context, call func() error) error {
 
 	select {
 	case err := <-result:
-		if errors.Is(err, ErrLost) {
-			return cmp.Or(s.Err(), err)
+		if errors.Is(err, ErrLost) && s.Err() != nil {
+			return s.Err() // the end of the session explains the lost connection
 		}
 		return err
 	case <-ctx.Done():

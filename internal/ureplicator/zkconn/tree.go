@@ -91,24 +91,24 @@ func (t Tree) Secure(ctx context.Context, oldPassword string) (Report, error) {
 	if t.Security.Digest == nil {
 		return Report{}, fmt.Errorf("%s is not set", t.Security.authKey())
 	}
-	walk, err := t.newWalker(ctx)
+	traversal, err := t.newWalker(ctx)
 	if err != nil {
 		return Report{}, err
 	}
-	defer walk.session.Close()
+	defer traversal.session.Close()
 
-	walk.update = true
+	traversal.update = true
 	if oldPassword != "" {
 		old := NewDigest(t.Security.Digest.username, oldPassword).credentials()
-		err = walk.session.do(ctx, "authenticate for", t.Path, true, func() error {
-			return walk.session.conn.AddAuth(schemeDigest, old)
+		err = traversal.session.do(ctx, "authenticate for", t.Path, true, func() error {
+			return traversal.session.conn.AddAuth(schemeDigest, old)
 		})
 		if err != nil {
-			return walk.report, err
+			return traversal.report, err
 		}
 	}
-	err = walk.walk(ctx, AllNodes)
-	return walk.report, err
+	err = traversal.walk(ctx, AllNodes)
+	return traversal.report, err
 }
 
 // walker holds the state of one traversal of a tree of znodes.
@@ -157,10 +157,7 @@ func (w *walker) probe(ctx context.Context) error {
 func (w *walker) walk(ctx context.Context, limit int) error {
 	var denied error
 	for ancestor := path.Dir(w.Path); ancestor != "/"; ancestor = path.Dir(ancestor) {
-		exclusive, err := w.exclusive(ctx, ancestor)
-		if err == nil && exclusive {
-			err = w.visit(ctx, ancestor)
-		}
+		err := w.visitIfExclusive(ctx, ancestor)
 		if err != nil && !errors.Is(err, ErrDenied) { // Skip an ancestor that denies access; an administrator manages it.
 			return err
 		}
@@ -173,9 +170,7 @@ func (w *walker) walk(ctx context.Context, limit int) error {
 		errs := make([]error, len(level))
 		// One failed node must not stop the others.
 		_ = w.session.Each(ctx, len(level), func(ctx context.Context, i int) error {
-			if errs[i] = w.visit(ctx, level[i]); errs[i] == nil {
-				children[i], errs[i] = w.children(ctx, level[i])
-			}
+			children[i], errs[i] = w.visitAndList(ctx, level[i])
 			return nil
 		})
 
@@ -189,6 +184,22 @@ func (w *walker) walk(ctx context.Context, limit int) error {
 	}
 	slices.Sort(w.report.Open)
 	return denied
+}
+
+// visitAndList processes a znode, and then returns its children.
+func (w *walker) visitAndList(ctx context.Context, node string) ([]string, error) {
+	if err := w.visit(ctx, node); err != nil {
+		return nil, err
+	}
+	return w.children(ctx, node)
+}
+
+func (w *walker) visitIfExclusive(ctx context.Context, ancestor string) error {
+	exclusive, err := w.exclusive(ctx, ancestor)
+	if err != nil || !exclusive {
+		return err
+	}
+	return w.visit(ctx, ancestor)
 }
 
 // children returns the full paths of a node's children.

@@ -254,12 +254,15 @@ func Secure(ctx context.Context, file *config.File, oldPassword string, secured 
 	}
 
 	for i := range specs {
+		prefix := "route " + specs[i].Name + ": "
 		one, err := file.ForRoute(&specs[i])
-		if err == nil {
-			trees, err = TreesOf(one)
-		}
 		if err != nil {
-			errs = append(errs, config.PrefixEach(err, "route "+specs[i].Name+": "))
+			errs = append(errs, config.PrefixEach(err, prefix))
+			continue
+		}
+		trees, err = TreesOf(one)
+		if err != nil {
+			errs = append(errs, config.PrefixEach(err, prefix))
 			continue
 		}
 		secure(trees.InUse()...)
