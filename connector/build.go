@@ -35,7 +35,7 @@ func New(cfg Config, deps Deps) *Connector {
 func (c *Connector) buildDataPath() {
 	log := c.deps.Log
 	registerer := c.deps.Registerer
-	label := c.deps.Route.Key()
+	label := c.deps.Route.ID().Name
 	c.pool = c.deps.Buffers
 	if c.pool == nil {
 		c.pool = slab.NewPool(slab.NewBudget(c.cfg.bufferBytes()), IdleBytes(c.cfg.MemoryBytes))
@@ -218,7 +218,7 @@ func (c *Connector) buildMonitors() {
 	}
 
 	loss := recovery.LossChecker{
-		Route:         c.deps.Route.Key(),
+		Route:         c.deps.Route.ID().Name,
 		Source:        c.deps.Source.Data,
 		Target:        c.deps.Target.Data,
 		Store:         c.deps.Store,

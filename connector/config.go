@@ -197,7 +197,7 @@ func (c Config) topics() topics.Config {
 func (c Config) recovery(deps Deps) recovery.Config {
 	startAt, _ := ParseStart(c.Start) // the configuration file has been validated
 	return recovery.Config{
-		Route:           deps.Route.Key(),
+		Route:           deps.Route.ID().Name,
 		Worker:          deps.Worker,
 		SourceCluster:   deps.Source.Config.Name,
 		StartAt:         startAt,

@@ -107,7 +107,7 @@ func (c *Connector) OpenSpill() error {
 		Space:      c.deps.SpillSpace,
 		Log:        c.deps.Log.Named("spill"),
 		Registerer: c.deps.Registerer,
-		Route:      c.deps.Route.Key(),
+		Route:      c.deps.Route.ID().Name,
 	})
 }
 

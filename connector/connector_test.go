@@ -102,7 +102,7 @@ func startLogged(t testing.TB, at bootstraps, store offsets.Store, out io.Writer
 	h, err := handler.New(hc, "src", "dst")
 	require.NoError(t, err)
 	reg := prometheus.NewRegistry()
-	r := route.Route{Source: "src", Target: "dst", ID: "1"}
+	r := route.Route{Source: "src", Target: "dst", Instance: "1"}
 	eventLog = events.NewLog(r, "w1", 100, log, reg)
 	eventLog.SetStore(store, offsets.MaxEvents)
 	source := newClients(t, cluster.RoleSource, cluster.Config{Name: "src", Bootstrap: at.src}, log)

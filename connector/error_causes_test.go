@@ -111,7 +111,7 @@ func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Co
 	h, err := handler.New(hc, "src", "dst")
 	require.NoError(t, err)
 	log, registry := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: &o.log}), prometheus.NewRegistry()
-	r := route.Route{Source: "src", Target: "dst", ID: "1"}
+	r := route.Route{Source: "src", Target: "dst", Instance: "1"}
 	o.events = events.NewLog(r, "w1", 1000, log, registry)
 	o.Connector = connector.New(cfg, connector.Deps{
 		Log: log, Registerer: registry, Route: r, Worker: "w1", Store: store, Events: o.events, Handler: h,

@@ -9,7 +9,7 @@ import (
 )
 
 func registerMetrics(deps Deps, pool *slab.Pool) {
-	labels := prometheus.Labels{"route": deps.Route.Key()}
+	labels := prometheus.Labels{"route": deps.Route.ID().Name}
 	buffers := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "causeway_buffer_bytes",
 		Help:        "Bytes reserved for batches in memory.",
@@ -27,7 +27,7 @@ func registerMetrics(deps Deps, pool *slab.Pool) {
 		deps.Registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name:        "causeway_throttle_seconds_total",
 			Help:        "Sum of the throttle times that brokers reported because of a quota.",
-			ConstLabels: prometheus.Labels{"route": deps.Route.Key(), "side": role},
+			ConstLabels: prometheus.Labels{"route": deps.Route.ID().Name, "side": role},
 		}, func() float64 { return client.ThrottleTime().Seconds() }))
 	}
 }

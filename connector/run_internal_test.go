@@ -58,7 +58,7 @@ func idleAt(t testing.TB, bootstrap []string, store offsets.Store, out io.Writer
 	require.NoError(t, err)
 	log := hclog.New(&hclog.LoggerOptions{Output: out})
 	reg := prometheus.NewRegistry()
-	r := route.Route{Source: "src", Target: "dst", ID: "1"}
+	r := route.Route{Source: "src", Target: "dst", Instance: "1"}
 	connect := func(role string, at cluster.Config) *clients.Set {
 		set, err := clients.New(role, at, hclog.NewNullLogger())
 		require.NoError(t, err)

@@ -484,7 +484,7 @@ func newRig(t *testing.T, cfg Config, workers ...string) *rig {
 		target: &fakeKafka{counts: map[string]int32{}}, checkpoints: &fakeCheckpoints{at: map[route.Partition]route.Offset{}, reads: map[route.Partition]int{}},
 		registry: prometheus.NewRegistry(),
 	}
-	who := route.Route{Source: "a", Target: "b", ID: "1"}
+	who := route.Route{Source: "a", Target: "b", Instance: "1"}
 	r.events = events.NewLog(who, "c1", 1000, hclog.NewNullLogger(), r.registry)
 	var err error
 	r.Controller, err = New(cfg, Deps{

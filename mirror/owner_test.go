@@ -109,7 +109,7 @@ func newOwner(w *world, cfg Config, plan Plan, at offsets.Checkpoint) *owner {
 	o := &owner{t: w.t, rng: w.rng, v: w.variant, movedTo: at.SourceOffset, pool: slab.NewPool(slab.NewBudget(1<<30), 1<<20).Poison()}
 	reg := prometheus.NewRegistry()
 	log := hclog.NewNullLogger()
-	r := route.Route{Source: "a", Target: "b", ID: "1"}
+	r := route.Route{Source: "a", Target: "b", Instance: "1"}
 	o.events = events.NewLog(r, "w", 1000, log, reg)
 	if w.variant.ignoreLateWrites {
 		cfg.LateWriteWindow = 0

@@ -45,7 +45,7 @@ func newRig(t testing.TB, at offsets.Checkpoint, plan Plan) *rig {
 	t.Helper()
 	r := &rig{t: t, clock: time.Unix(1_700_000_000, 0), reg: prometheus.NewPedanticRegistry(), pool: slab.NewPool(slab.NewBudget(1<<24), 1<<20).Poison()}
 	log := hclog.NewNullLogger()
-	way := route.Route{Source: "a", Target: "b", ID: "1"}
+	way := route.Route{Source: "a", Target: "b", Instance: "1"}
 	r.events = events.NewLog(way, "w", 100, log, r.reg)
 	r.mirror = New(DefaultConfig(), Deps{
 		Saver: r, Events: r.events, Pool: r.pool, Log: log, Registerer: r.reg, Route: way.String(), Worker: "w1",

@@ -82,7 +82,7 @@ func (r *recorder) failing(err error) {
 
 func newModel() (*Model, *recorder, *events.Log) {
 	r := &recorder{running: map[route.Partition]bool{}, busy: map[route.Partition]bool{}}
-	log := events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
+	log := events.NewLog(route.Route{Source: "a", Target: "b", Instance: "1"}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
 	return New(Deps{Partitions: r, Events: log, Log: hclog.NewNullLogger()}), r, log
 }
 

@@ -53,7 +53,7 @@ func newFixture(t *testing.T, opts ...kfake.Opt) *fixture {
 	}}
 	f.Resolver = New(Config{Worker: "w1", StartAt: wire.AtStart, ReadCommitted: true, On: mirror.PoliciesOf(nil)}, Deps{
 		Log: log, Store: store, Source: client, Target: client, Wake: func() {}, Padder: padding.New(padding.DefaultConfig(), padding.Deps{}), LineageProducers: func(string) []int64 { return nil },
-		Events: events.NewLog(route.Route{Source: "src", Target: "dst", ID: "1"}, "w1", 100, log, prometheus.NewRegistry()),
+		Events: events.NewLog(route.Route{Source: "src", Target: "dst", Instance: "1"}, "w1", 100, log, prometheus.NewRegistry()),
 	})
 	require.NoError(t, store.Begin(t.Context(), nil, offsets.Checkpoint{
 		Partition: route.Partition{Topic: "t"}, SourceOffset: 5, TargetOffset: 5, Sequence: 5, ProducerID: 7, LeaderEpoch: -1,

@@ -83,7 +83,7 @@ func (d *draft) checkOtherGateways(ctx context.Context, o *observation) {
 	}
 	for _, m := range d.deps.Opposite.Others().Managers {
 		other := m.loadedTerm()
-		name := route.NameOf(m.deps.Route.Key())
+		name := m.deps.Route.ID().Name
 		if other == nil && d.plan.Kind != Failover {
 			d.notes.add(unknown, "the state of route "+name+" has not been read")
 		}

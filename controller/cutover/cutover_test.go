@@ -164,18 +164,18 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	cfg.Poll = time.Millisecond
 	cfg.ReadTimeout = time.Minute
 	cfg.CreatesTopics = true
-	manage := func(name string, r, other *fakeRoute, source, target *Cluster) {
+	manage := func(direction route.Direction, r, other *fakeRoute, source, target *Cluster) {
 		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
 		r.manager = New(cfg, Deps{
 			PurgedOnTarget: new(groups.Client).Purged, // it sends no request without a repartition topic
 
 			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
-			Route: route.Route{Name: name}, Store: r, Mirror: r, Opposite: other, Source: source, Target: target,
+			Route: route.Route{Name: "a-b", Direction: direction}, Store: r, Mirror: r, Opposite: other, Source: source, Target: target,
 			SourceAdmin: p.sourceAdmin, TargetAdmin: p.targetAdmin, AddedHeaders: func(string) []batch.Header { return nil },
 		})
 	}
-	manage("a-b", p.forward, p.reverse, p.a, p.b)
-	manage("a-b"+route.ReverseSuffix, p.reverse, p.forward, p.b, p.a)
+	manage(route.Forward, p.forward, p.reverse, p.a, p.b)
+	manage(route.Reverse, p.reverse, p.forward, p.b, p.a)
 	runs := []func(context.Context) error{p.forward.manager.Lead(ctx), p.reverse.manager.Lead(ctx)}
 	for _, run := range runs {
 		leader.Go(func() { _ = run(ctx) })

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -93,11 +92,11 @@ func (t *term) outcome(p *Promotion, s *state) status.Condition {
 	switch {
 	case p.Retired.IsZero() && s.rebuilt(p.Topic) != nil && t.dropped(p.Topic, s):
 		return status.FailedOver.OfRoute(fmt.Sprintf("the rebuild of topic %s has ended early, so it is mirrored in neither direction; "+
-			"run `%s --route %s`", p.Topic, RebuildCommand([]string{p.Topic}), route.Direction(t.deps.Route.Key())))
+			"run `%s --route %s`", p.Topic, RebuildCommand([]string{p.Topic}), t.deps.Route.ID().Name))
 	case p.Retired.IsZero() && t.dropped(p.Topic, s):
 		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but is mirrored in neither direction; if its clients use %s, run "+
 			"`causeway topics add %s --route %s`; if no client needs it, run `causeway cutovers retire --topics %[1]s --route %[5]s`",
-			p.Topic, t.deps.Route.Target, p.TargetTopic, route.Direction(route.Opposite(t.deps.Route.Key())), route.Direction(t.deps.Route.Key())))
+			p.Topic, t.deps.Route.Target, p.TargetTopic, t.deps.Route.ID().Name, t.deps.Route.ID().Name))
 	case t.handedOver(s.promoted[p.Topic]):
 		return status.FailedBack.OfRoute("")
 	case !p.Retired.IsZero():

@@ -12,7 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -124,7 +123,7 @@ func (t *term) readClusterIDs(ctx context.Context) error {
 // Gateways lists the registered gateways, sorted by ID.
 func (m *Manager) Gateways(ctx context.Context) (all []clientswitch.Gateway, err error) {
 	err = m.withGateways(ctx, func(t *term) error {
-		all = t.gateways.View().List(route.NameOf(t.deps.Route.Key()))
+		all = t.gateways.View().List(t.deps.Route.ID().Name)
 		return nil
 	})
 	return all, err
@@ -133,7 +132,7 @@ func (m *Manager) Gateways(ctx context.Context) (all []clientswitch.Gateway, err
 // listGateways returns the gateways that this direction owns.
 func (t *term) listGateways() []clientswitch.Gateway {
 	if v := t.gateways.View(); v.Owned() {
-		return v.List(route.NameOf(t.deps.Route.Key()))
+		return v.List(t.deps.Route.ID().Name)
 	}
 	return nil
 }

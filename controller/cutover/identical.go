@@ -52,8 +52,8 @@ func (t *term) checkSeed(a *attempt, p route.Partition, seed *offsets.Checkpoint
 
 // realignHint states how to get identical offsets if a failback does not keep them.
 func (t *term) realignHint() string {
-	if key := t.deps.Route.Key(); !route.IsReverse(key) {
-		return "`causeway failback --rebuild --topics TOPIC --route " + route.Direction(key) + "` makes them identical again."
+	if key := t.deps.Route.ID(); key.Direction == route.Forward {
+		return "`causeway failback --rebuild --topics TOPIC --route " + key.Name + "` makes them identical again."
 	}
 	// A reverse direction is removed after its failback, so that failback cannot be repeated.
 	return "`causeway failback --rebuild --topics TOPIC` makes them identical again, in place of this failback or after the next promotion."

@@ -177,9 +177,9 @@ type Others struct {
 	// Conflicts holds the target topics that cannot be mirrored back because of another route, with the reason.
 	Conflicts map[string]error
 	// Writers holds the target topics that another route also writes, with that route.
-	Writers map[string]string
+	Writers map[string]route.ID
 	// SameSource lists the routes that mirror topics from the same source.
-	SameSource []string
+	SameSource []route.ID
 	// Managers has an entry for each direction that uses one of the two clusters.
 	Managers []*Manager
 	// Unknown is why Conflicts and Writers may be incomplete, or nil.
@@ -410,7 +410,7 @@ func (t *term) idle(s *state) bool { return t.ended(s) && len(s.unsettled()) == 
 
 // collector computes the gauges when they are scraped. Only the leader exports them.
 func (m *Manager) collector() prometheus.CollectorFunc {
-	labels := prometheus.Labels{"route": m.deps.Route.Key()}
+	labels := prometheus.Labels{"route": m.deps.Route.ID().Name}
 	topic := []string{"topic"}
 	promoted := prometheus.NewDesc("causeway_promoted_topics", "Number of promoted topics, which the route mirrors in neither direction.", nil, labels)
 	running := prometheus.NewDesc("causeway_cutover_running", "1 while a cutover is running.", nil, labels)

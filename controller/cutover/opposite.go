@@ -116,8 +116,8 @@ func (d *draft) checkOtherDirections(ctx context.Context) {
 			for _, key := range d.deps.Opposite.Others().SameSource {
 				d.notes.add(rule{
 					code:    status.SourceUnreachable,
-					summary: "route " + route.NameOf(key) + " also mirrors from {source}, and is not part of this failover",
-					remedy:  "To move its clients too, run `causeway failover --route " + route.Direction(key) + "`.",
+					summary: "route " + key.Name + " also mirrors from {source}, and is not part of this failover",
+					remedy:  "To move its clients too, run `causeway failover --route " + key.Name + "`.",
 				}, "")
 			}
 		}
@@ -127,12 +127,12 @@ func (d *draft) checkOtherDirections(ctx context.Context) {
 // targetWritten returns the rule for a target topic that has new records before an undo. If another route also writes the
 // topic, these records need not come from an application, and a failback is refused.
 func (o *Others) targetWritten(target string) rule {
-	if key := o.Writers[target]; key != "" {
+	if key := o.Writers[target]; key.Name != "" {
 		return rule{
 			code:       status.TargetWritten,
 			effect:     fails,
 			acceptable: true,
-			summary:    "route " + route.NameOf(key) + " or applications have written to {target}",
+			summary:    "route " + key.Name + " or applications have written to {target}",
 			remedy:     "Make sure that no application has written there, because its records would stay only on {target}.",
 		}
 	}
@@ -150,12 +150,12 @@ func (o *Others) checkUndo(f *findings, topics map[string]Topic) {
 		}, o.Unknown.Error())
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		if key := o.Writers[topics[name].Target]; route.IsReverse(key) {
+		if key := o.Writers[topics[name].Target]; key.Direction == route.Reverse {
 			f.addTopic(rule{
 				code:    status.RouteConflict,
 				effect:  fails,
-				summary: "route " + route.NameOf(key) + " has made {target} the standby of the topics",
-				remedy:  "First move their clients back to {target} with `causeway promote --reverse --route " + key + "`.",
+				summary: "route " + key.Name + " has made {target} the standby of the topics",
+				remedy:  "First move their clients back to {target} with `causeway promote --reverse --route " + key.Name + "`.",
 			}, name, "")
 		}
 	}
@@ -271,7 +271,7 @@ func (t *term) resumeDiscovery(ctx context.Context, opposite *term) error {
 func (t *term) updateShare(ctx context.Context, opposite *term) error {
 	forward := t
 	reverse := opposite
-	if route.IsReverse(t.deps.Route.Key()) {
+	if t.deps.Route.Direction == route.Reverse {
 		forward = opposite
 		reverse = t
 	}
@@ -292,7 +292,7 @@ func (t *term) updateShare(ctx context.Context, opposite *term) error {
 // returned all topics, so that a round trip leaves the deployment as it was.
 func (t *term) tidyDirections(ctx context.Context) error {
 	reverse := t.oppositeTerm()
-	if reverse == nil || route.IsReverse(t.deps.Route.Key()) || t.cfg.ReadOnly {
+	if reverse == nil || t.deps.Route.Direction == route.Reverse || t.cfg.ReadOnly {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)

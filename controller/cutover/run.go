@@ -418,21 +418,15 @@ func (r *run) show(old, next *storedPlan) {
 
 // nextStep returns Plan.Next.
 func (t *term) nextStep(p *storedPlan) string {
-	key := t.deps.Route.Key()
-	s := t.state.Load()
-	options := ""
+	key := t.deps.Route.ID()
+	options := " --route " + key.Name
 	renamed := false // the patterns then select other names in the opposite direction
 	paused := p.Kind == Undo && t.deps.Mirror.Paused()
 	if p.Kind == Failback || p.Reverse {
 		opposite := t.oppositeTerm()
-		key = route.Opposite(key)
+		key = key.Opposite()
 		paused = opposite != nil && opposite.deps.Mirror.Paused()
 		renamed = slices.ContainsFunc(p.Topics, func(name string) bool { return p.Progress[name].Target != name })
-	}
-	if opposite := t.oppositeTerm(); opposite != nil && !t.idle(s) && !opposite.idle(opposite.state.Load()) {
-		options = " --route " + route.Direction(key)
-	} else {
-		options = " --route " + route.NameOf(key)
 	}
 	if !p.WholeRoute && len(p.Patterns) > 0 && !renamed {
 		options += " --topics '" + strings.Join(p.Patterns, ",") + "'"
@@ -453,7 +447,7 @@ func (t *term) nextStep(p *storedPlan) string {
 	}
 	switch {
 	case paused:
-		return fmt.Sprintf("%s. The route is paused, so new records have no second copy until you run `causeway routes resume %s`.", clients, route.NameOf(key))
+		return fmt.Sprintf("%s. The route is paused, so new records have no second copy until you run `causeway routes resume %s`.", clients, key.Name)
 	case p.Reverse:
 		return fmt.Sprintf("%s. Cluster %s is now their standby.", clients, p.Source)
 	case p.Kind.promotes():
@@ -464,7 +458,7 @@ func (t *term) nextStep(p *storedPlan) string {
 		return fmt.Sprintf("Nothing more is needed. The topics are no longer checked on %s.", p.Source)
 	case stranded:
 		return fmt.Sprintf("Save the records that only %s has with `causeway gaps export FILE%s`, and then run `causeway gaps accept%[2]s`.", p.Source, options)
-	case route.IsReverse(key):
+	case key.Direction == route.Reverse:
 		return fmt.Sprintf("To move the clients back to %s, %srun `causeway promote --reverse%s`.", p.Source, stop, options)
 	}
 	return fmt.Sprintf("Nothing more is needed. The route mirrors from %s to %s again.", p.Target, p.Source)

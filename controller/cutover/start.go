@@ -268,7 +268,7 @@ func (d *draft) returnedRule() rule {
 		code:    status.RouteConflict,
 		effect:  refuses,
 		summary: "topics were failed back, so they belong to the direction from {target} to {source}",
-		remedy:  "Use `--route " + route.Direction(route.Opposite(d.deps.Route.Key())) + "`.",
+		remedy:  "Use `--route " + d.deps.Route.ID().Name + "`.",
 	}
 	if _, exists := d.deps.Opposite.Manager(); !exists {
 		r.remedy = "That direction keeps its state on {source}, so repair that cluster. If it was replaced, run `causeway failback --rebuild --topics TOPIC`."

@@ -44,7 +44,7 @@ const (
 )
 
 func defaultPatterns(r route.Route) patterns {
-	if route.IsReverse(r.Key()) {
+	if r.Direction == route.Reverse {
 		return patternsOpposite
 	}
 	return patternsHere
@@ -269,7 +269,7 @@ func (t *term) load(ctx context.Context) error {
 	if err = cmp.Or(err, t.readGaps(ctx), t.gateways.Load(ctx)); err != nil {
 		return err
 	}
-	if len(rows) > 0 || route.IsReverse(t.deps.Route.Key()) { // the first status and the first group sync need the topics
+	if len(rows) > 0 || t.deps.Route.Direction == route.Reverse { // the first status and the first group sync need the topics
 		_, _ = t.topics(ctx) // the watcher repeats the call
 	}
 	t.state.Store((&state{patterns: defaultPatterns(t.deps.Route)}).with(rows))

@@ -102,7 +102,7 @@ func (t *term) scanTopics(ctx context.Context, a *attempt, b *failback, purpose 
 
 // addedHeaders returns the headers that the route appends to the records of a topic. Only its forward direction does that.
 func (t *term) addedHeaders(name, target string) []batch.Header {
-	if !route.IsReverse(t.deps.Route.Key()) {
+	if t.deps.Route.Direction == route.Forward {
 		return t.deps.AddedHeaders(name)
 	}
 	if forward, _ := t.deps.Opposite.Manager(); forward != nil {

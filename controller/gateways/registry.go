@@ -92,11 +92,11 @@ type Registry struct {
 // New returns a Registry. Call Load before the other methods.
 func New(store offsets.DocumentStore, direction route.Route) *Registry {
 	return &Registry{
-		name:     route.NameOf(direction.Key()),
+		name:     direction.ID().Name,
 		records:  offsets.Table[Record]{Store: store, Name: "gateways"},
 		switches: offsets.Blobs{Store: store, Name: "gateway-switches"},
 		view: View{
-			reverse:  route.IsReverse(direction.Key()),
+			reverse:  direction.Direction == route.Reverse,
 			clusters: [2]clientswitch.Cluster{{Name: direction.Source}, {Name: direction.Target}},
 			contacts: map[string]*contact{},
 			surveyID: rand.Text(),

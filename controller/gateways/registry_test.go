@@ -45,9 +45,9 @@ type leader struct {
 	t *testing.T
 }
 
-func lead(t *testing.T, s *store, key string) leader {
+func lead(t *testing.T, s *store, direction route.Direction) leader {
 	t.Helper()
-	r := New(s, route.Route{Name: key})
+	r := New(s, route.Route{Name: "r", Direction: direction})
 	require.NoError(t, r.Load(t.Context()))
 	return leader{r, t}
 }
@@ -73,7 +73,7 @@ func (l leader) commit() error {
 func TestTwoLeadersAgreeOnTheResultOfAHold(t *testing.T) {
 	t.Parallel()
 	s := &store{}
-	deposed, current := lead(t, s, "r"), lead(t, s, "r")
+	deposed, current := lead(t, s, route.Forward), lead(t, s, route.Forward)
 	require.NoError(t, current.hold("1"))
 	require.NoError(t, deposed.Abort(t.Context(), 0, Abort{Plan: "1"}))
 	require.Error(t, current.commit())
@@ -96,8 +96,8 @@ func TestTwoLeadersAgreeOnTheResultOfAHold(t *testing.T) {
 func TestInterruptedHandOverHasNoOwner(t *testing.T) {
 	t.Parallel()
 	a, b := &store{err: offsets.ErrUnavailable}, &store{}
-	forward, reverse := lead(t, b, "r"), lead(t, a, "r.reverse")
-	deposed := lead(t, b, "r")
+	forward, reverse := lead(t, b, route.Forward), lead(t, a, route.Reverse)
+	deposed := lead(t, b, route.Forward)
 	require.NoError(t, forward.hold("1"))
 	forward.confirm("g", "g1")
 	require.NoError(t, forward.commit())
@@ -107,11 +107,11 @@ func TestInterruptedHandOverHasNoOwner(t *testing.T) {
 	require.ErrorIs(t, reverse.start("h", "h1"), ErrNotOwned)
 
 	a.err = nil
-	stale := lead(t, a, "r.reverse")
-	require.NoError(t, lead(t, b, "r").HandOver(t.Context(), reverse.Registry, (*View).Moved))
+	stale := lead(t, a, route.Reverse)
+	require.NoError(t, lead(t, b, route.Forward).HandOver(t.Context(), reverse.Registry, (*View).Moved))
 	require.NoError(t, reverse.start("h", "h1"))
 	require.NoError(t, forward.HandOver(t.Context(), stale.Registry, (*View).Moved))
-	v := lead(t, a, "r.reverse").View()
+	v := lead(t, a, route.Reverse).View()
 	require.Equal(t, []string{"g", "h"}, v.IDs())
 	require.Equal(t, forward.View().Switch, v.Switch)
 }
@@ -120,14 +120,14 @@ func TestOnlyARestartReplacesASilentInstance(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{}
-		l := lead(t, s, "r")
+		l := lead(t, s, route.Forward)
 		for range 2 {
 			l.confirm("restarted", "r1")
 			l.confirm("twin", "t1")
 			l.confirm("twin", "t2")
 			<-time.After(ResponseTimeout)
 		}
-		l = lead(t, s, "r") // the next leader has not seen the twins run together
+		l = lead(t, s, route.Forward) // the next leader has not seen the twins run together
 		<-time.After(ResponseTimeout)
 		l.confirm("restarted", "r2")
 		l.confirm("twin", "t2")
@@ -142,7 +142,7 @@ func TestOnlyARestartReplacesASilentInstance(t *testing.T) {
 
 func TestGatewayRestoresLostStateOfTheSameCluster(t *testing.T) {
 	t.Parallel()
-	l := lead(t, &store{}, "r")
+	l := lead(t, &store{}, route.Forward)
 	moved := &clientswitch.Switch{EpochShift: 9, Topics: map[string]clientswitch.MovedTopic{"orders": {}}}
 	for i, r := range []clientswitch.Report{{}, {Switch: moved, OnTarget: true}, {Switch: moved, Confirmed: true}, {Switch: moved}} {
 		r.ID = "g"
@@ -157,7 +157,7 @@ func TestGatewayRestoresLostStateOfTheSameCluster(t *testing.T) {
 func TestHandOverChangesNoPublishedView(t *testing.T) {
 	t.Parallel()
 	a, b := &store{err: offsets.ErrUnavailable}, &store{}
-	forward, reverse := lead(t, b, "r"), lead(t, a, "r.reverse")
+	forward, reverse := lead(t, b, route.Forward), lead(t, a, route.Reverse)
 	require.NoError(t, forward.hold("1"))
 	forward.confirm("g", "g1")
 	require.NoError(t, forward.commit())

@@ -327,7 +327,7 @@ func TestCopyWithoutACommitGetsAnOffsetInTheOriginal(t *testing.T) {
 func TestOffsetInAStandbyIsNotTranslatedBack(t *testing.T) {
 	t.Parallel()
 	r, back := twoSites(t)
-	back.deps.Route.Name = route.Opposite(r.deps.Route.Key())
+	back.deps.Route.Direction = route.Reverse
 	r.source.commit("billing", route.Partition{Topic: "b.orders"}, 70)
 	back.round()
 	r.expect(route.NoOffset, CopyOfTarget)

@@ -113,7 +113,7 @@ func (r *round) publishMaps(ctx context.Context) {
 			short.TargetOffset = c.TargetOffset
 			short.SourceTopicID = c.SourceTopicID
 			short.TargetTopicID = c.TargetTopicID
-			short.Writer = r.deps.Route.Key()
+			short.Writer = r.deps.Route.ID().StorageKey()
 			text, _ := json.Marshal(short.WithMap(&thinned)) //nolint:errchkjson // a checkpoint can always be encoded
 			if next := (groups.Committed{Offset: c.TargetOffset, Metadata: string(text)}); term.published[partition.target] != next {
 				changed[partition.target] = next
@@ -145,7 +145,7 @@ func (r *round) addCopies(ctx context.Context, names map[string]bool) {
 		if err := json.Unmarshal([]byte(published.Metadata), &checkpoint); err != nil {
 			continue
 		}
-		fromOpposite := checkpoint.Writer == route.Opposite(r.deps.Route.Key())
+		fromOpposite := checkpoint.Writer == r.deps.Route.ID().Opposite().StorageKey()
 		if fromOpposite || checkpoint.Partition.Topic != r.term.loops[source.Topic].Hops[0].Topic {
 			continue
 		}

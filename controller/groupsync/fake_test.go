@@ -188,7 +188,7 @@ func (r *rig) restart(include ...string) {
 		include = []string{".*"}
 	}
 	cfg.Groups = selection.NewGroups(include, []string{"excluded"}, r.outputs)
-	reg, id := prometheus.NewRegistry(), route.Route{Source: r.source.id, Target: r.target.id, ID: "1"}
+	reg, id := prometheus.NewRegistry(), route.Route{Source: r.source.id, Target: r.target.id, Instance: "1"}
 	r.events = events.NewLog(id, "c1", 100, hclog.NewNullLogger(), reg)
 	r.Syncer = New(cfg, Deps{Log: hclog.NewNullLogger(), Registerer: reg, Route: id, Events: r.events, Source: r.source, Target: r.target, Mirror: r})
 	r.begin(r.t.Context())

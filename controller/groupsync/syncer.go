@@ -171,7 +171,7 @@ type syncState struct {
 // New returns a syncer. It opens no connections.
 func New(cfg Config, deps Deps) *Syncer {
 	s := &Syncer{cfg: cfg, deps: deps, turn: make(chan struct{}, 1)}
-	s.metrics = newMetrics(deps.Registerer, deps.Route.Key(), s.status.Load)
+	s.metrics = newMetrics(deps.Registerer, deps.Route.ID().Name, s.status.Load)
 	return s
 }
 

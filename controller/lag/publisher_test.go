@@ -40,7 +40,7 @@ func (g *group) DeleteGroupOffsets(_ context.Context, _ string, parts []route.Pa
 var (
 	running, unknown, removed = route.Partition{Topic: "running"}, route.Partition{Topic: "unknown"}, route.Partition{Topic: "removed"}
 
-	name  = route.Route{Source: "source", Target: "target", ID: "1"}
+	name  = route.Route{Source: "source", Target: "target", Instance: "1"}
 	state = GroupState{Tag: Tag(name, "b"), Offsets: map[route.Partition]route.Offset{running: 7, unknown: route.NoOffset}}
 )
 

@@ -148,7 +148,7 @@ type metrics struct {
 
 func newMetrics(syncer *Syncer) *metrics {
 	with := promauto.With(syncer.deps.Registerer)
-	labels := prometheus.Labels{"route": syncer.deps.Route.Key()}
+	labels := prometheus.Labels{"route": syncer.deps.Route.ID().Name}
 	created := &metrics{
 		changes: with.NewCounterVec(prometheus.CounterOpts{
 			Name:        "causeway_sync_changes_total",

@@ -24,9 +24,10 @@ type Catalog interface {
 	// Check is like Add, but changes nothing.
 	Check(ctx context.Context, spec route.Spec) error
 	Add(ctx context.Context, spec route.Spec) error
-	Remove(ctx context.Context, name string) error
+	// Remove removes a reverse direction, or a forward direction together with its reverse direction.
+	Remove(ctx context.Context, id route.ID) error
 	// SetShare changes the Share of a reverse direction.
-	SetShare(ctx context.Context, reverse string, share route.Share) error
+	SetShare(ctx context.Context, reverse route.ID, share route.Share) error
 	// CreateState lets the routes into a target start again after that cluster was replaced.
 	CreateState(ctx context.Context, target string) error
 }
@@ -60,22 +61,22 @@ type Neighbors struct {
 	Own       *Direction
 	Catalog   Catalog
 	// Running returns a direction that runs in this process.
-	Running func(key string) (*Direction, bool)
+	Running func(id route.ID) (*Direction, bool)
 	// SameCluster reports whether two configurations refer to the same cluster.
 	SameCluster func(a, b *cluster.Config) bool
 }
 
 // Definition returns the definition of the own direction if it was added at run time, or else nil.
 func (n *Neighbors) Definition() *route.Spec {
-	if e, _ := n.entry(n.Own.Name.Key()); e.Origin == route.OriginAPI {
+	if e, _ := n.entry(n.Own.Name.ID()); e.Origin == route.OriginAPI {
 		return &e.Spec
 	}
 	return nil
 }
 
-func (n *Neighbors) entry(key string) (route.Entry, bool) {
+func (n *Neighbors) entry(id route.ID) (route.Entry, bool) {
 	entries := n.Catalog.Entries()
-	if i := slices.IndexFunc(entries, func(e route.Entry) bool { return e.Name == key }); i >= 0 {
+	if i := slices.IndexFunc(entries, func(e route.Entry) bool { return e.ID() == id }); i >= 0 {
 		return entries[i], true
 	}
 	return route.Entry{}, false
@@ -91,11 +92,11 @@ func (n *Neighbors) CheckAuthority() error {
 
 	entries := n.Catalog.Entries()
 	for i := range entries {
-		if other, running := n.Running(entries[i].Name); running && other.Outdated() {
+		if other, running := n.Running(entries[i].ID()); running && other.Outdated() {
 			return fmt.Errorf("%w: the leader %s has an older configuration than route %s, "+
 				"so it adds no topic to a run-time route; "+
 				"give that process the new file, and reload or restart it",
-				route.ErrInvalid, n.ProcessID, entries[i].Name)
+				route.ErrInvalid, n.ProcessID, entries[i].ID())
 		}
 	}
 	return nil
@@ -114,7 +115,7 @@ func (n *Neighbors) MayMirror(ctx context.Context, req *metasync.Request) func(p
 	unknown := n.Catalog.CatalogProblem(target.Name) != nil
 	entries := n.Catalog.Entries()
 	for i := range entries {
-		switch other, running := n.Running(entries[i].Name); {
+		switch other, running := n.Running(entries[i].ID()); {
 		case !running:
 			unknown = unknown || entries[i].Target == target.Name
 		case other != n.Own && n.SameCluster(other.Target, target):

@@ -35,25 +35,26 @@ func NewOpposite(routes *Neighbors, resolve func(route.Spec) (Rules, error)) *Op
 	return &Opposite{routes: routes, resolve: resolve}
 }
 
-func (o *Opposite) key() string { return route.Opposite(o.routes.Own.Name.Key()) }
+func (o *Opposite) id() route.ID { return o.routes.Own.Name.ID().Opposite() }
 
-func (o *Opposite) reverseKey() string { return route.NameOf(o.key()) + route.ReverseSuffix }
+func (o *Opposite) reverseID() route.ID { return route.ID{Name: o.id().Name, Direction: route.Reverse} }
 
 // spec returns the definition of the opposite direction, and whether it exists. A new reverse direction of a route in
 // the file stores no settings, because each process takes them from its own file.
 func (o *Opposite) spec() (spec route.Spec, exists bool, err error) {
-	e, exists := o.routes.entry(o.key())
+	e, exists := o.routes.entry(o.id())
 	switch own := o.routes.Own.Name; {
 	case o.resolve == nil:
 		return spec, false, errors.New("a failback needs a controller with a YAML configuration file")
 	case exists:
 		return e.Spec, true, nil
-	case route.IsReverse(own.Key()):
+	case own.Direction == route.Reverse:
 		return spec, false, fmt.Errorf("the definition of route %s was not found; "+
-			"if it was added at run time, its state is on %s", o.key(), own.Source)
+			"if it was added at run time, its state is on %s", o.id(), own.Source)
 	default:
 		spec = *cmp.Or(o.routes.Definition(), &route.Spec{})
-		spec.Name = o.key()
+		spec.Name = o.id().Name
+		spec.Direction = route.Reverse
 		spec.Source = own.Target
 		spec.Target = own.Source
 		spec.OffsetsGroup = ""
@@ -71,20 +72,20 @@ func (o *Opposite) rules() (Rules, error) {
 
 // Others implements cutover.Opposite.
 func (o *Opposite) Others() cutover.Others {
-	found := cutover.Others{Conflicts: map[string]error{}, Writers: map[string]string{}}
+	found := cutover.Others{Conflicts: map[string]error{}, Writers: map[string]route.ID{}}
 	own := o.routes.Own
 	entries := o.routes.Catalog.Entries()
 	for i := range entries {
-		key := entries[i].Name
-		other, running := o.routes.Running(key)
-		if !running || route.NameOf(key) == route.NameOf(o.key()) {
+		id := entries[i].ID()
+		other, running := o.routes.Running(id)
+		if !running || id.Name == o.id().Name {
 			continue
 		}
 
 		toSource := o.routes.SameCluster(other.Target, own.Source)
 		toTarget := o.routes.SameCluster(other.Target, own.Target)
 		if _, err := other.Term(); err != nil && (toSource || toTarget) {
-			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", key, other.Target.Name, err)
+			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", id, other.Target.Name, err)
 		}
 		if other.Cutovers != nil && o.routes.sharesCluster(other) {
 			found.Managers = append(found.Managers, other.Cutovers)
@@ -92,16 +93,16 @@ func (o *Opposite) Others() cutover.Others {
 
 		topics := other.Topics.Copied()
 		if len(topics) > 0 && o.routes.SameCluster(other.Source, own.Source) {
-			found.SameSource = append(found.SameSource, key)
+			found.SameSource = append(found.SameSource, id)
 		}
 		for _, topic := range topics {
 			conflict := func(target string) {
 				found.Conflicts[target] = fmt.Errorf(
 					"route %s writes topic %s on %s; `causeway promote --topics %s --route %s` ends that",
-					route.NameOf(key), topic.Target, other.Target.Name, topic.Source, route.Direction(key))
+					id.Name, topic.Target, other.Target.Name, topic.Source, id.Name)
 			}
 			if toTarget { // the opposite direction would copy the records of that route to the source
-				found.Writers[topic.Target] = key
+				found.Writers[topic.Target] = id
 				conflict(topic.Target)
 			}
 			if toSource && o.routes.SameCluster(other.Source, own.Target) {
@@ -193,9 +194,9 @@ func (o *Opposite) Prepare(ctx context.Context) error {
 
 // Manager implements cutover.Opposite.
 func (o *Opposite) Manager() (m *cutover.Manager, exists bool) {
-	_, exists = o.routes.entry(o.key())
+	_, exists = o.routes.entry(o.id())
 	if exists {
-		if other, running := o.routes.Running(o.key()); running {
+		if other, running := o.routes.Running(o.id()); running {
 			m = other.Cutovers
 		}
 	}
@@ -204,34 +205,34 @@ func (o *Opposite) Manager() (m *cutover.Manager, exists bool) {
 
 // SetShare implements cutover.Opposite.
 func (o *Opposite) SetShare(ctx context.Context, share route.Share) error {
-	if e, _ := o.routes.entry(o.reverseKey()); e.Share == share {
+	if e, _ := o.routes.entry(o.reverseID()); e.Share == share {
 		return nil
 	}
-	return o.routes.Catalog.SetShare(ctx, o.reverseKey(), share)
+	return o.routes.Catalog.SetShare(ctx, o.reverseID(), share)
 }
 
 // RemoveReverse implements cutover.Opposite.
 func (o *Opposite) RemoveReverse(ctx context.Context) error {
-	return o.routes.Catalog.Remove(ctx, o.reverseKey())
+	return o.routes.Catalog.Remove(ctx, o.reverseID())
 }
 
 // ForwardDocuments gives a reverse direction read-only access to the documents of the forward direction.
 func (o *Opposite) ForwardDocuments() offsets.DocumentStore {
-	return forwardDocuments{key: o.key(), running: o.routes.Running}
+	return forwardDocuments{id: o.id(), running: o.routes.Running}
 }
 
 // forwardDocuments looks up the forward direction for each read, because that direction may restart at any time.
 type forwardDocuments struct {
-	key     string
-	running func(key string) (*Direction, bool)
+	id      route.ID
+	running func(id route.ID) (*Direction, bool)
 }
 
 // Document implements offsets.DocumentStore.
 func (d forwardDocuments) Document(ctx context.Context, name string) ([]byte, error) {
-	if forward, running := d.running(d.key); running {
+	if forward, running := d.running(d.id); running {
 		return forward.Documents.Document(ctx, name)
 	}
-	return nil, fmt.Errorf("%w: the forward direction of route %s is not running", offsets.ErrUnavailable, d.key)
+	return nil, fmt.Errorf("%w: the forward direction of route %s is not running", offsets.ErrUnavailable, d.id)
 }
 
 // SwapDocument implements offsets.DocumentStore.

@@ -47,7 +47,7 @@ func (b *Rebinder) Rebind(ctx context.Context) error {
 	oldSource, oldTarget, recordErr := b.Binding.Refresh(ctx)
 	stored, storeErr := b.Store.Route(ctx)
 	if err = errors.Join(sourceErr, targetErr, recordErr, storeErr); err != nil {
-		return fmt.Errorf("compare the cluster IDs of route %s: %w", b.Route.Key(), err)
+		return fmt.Errorf("compare the cluster IDs of route %s: %w", b.Route.ID().Name, err)
 	}
 	newSource := coordination.IsReplaced(oldSource, source) || coordination.IsReplaced(stored.SourceCluster, source)
 	newTarget := coordination.IsReplaced(oldTarget, target) || coordination.IsReplaced(stored.TargetCluster, target)
@@ -60,7 +60,7 @@ func (b *Rebinder) Rebind(ctx context.Context) error {
 	if topics := term.State().TopicNames(); len(topics) > 0 {
 		return fmt.Errorf("%w: a cluster was replaced (%s), but route %s still mirrors %d topics, such as %s; "+
 			"fail them over or remove them first",
-			route.ErrInvalid, change, b.Route.Key(), len(topics), topics[0])
+			route.ErrInvalid, change, b.Route.ID().Name, len(topics), topics[0])
 	}
 
 	if !newTarget { // a new target has no lineage records

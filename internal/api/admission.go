@@ -36,7 +36,7 @@ type admission struct {
 }
 
 func newAdmission(cfg Config, deps Deps) *admission {
-	name := deps.Identity.Route.Key()
+	name := deps.Identity.Route.ID().Name
 	return &admission{
 		requests:    network.NewPool(cfg.MaxRequests, "requests", name, deps.Registry),
 		waits:       network.NewPool(cfg.MaxWaits, "waits", name, deps.Registry),

@@ -98,7 +98,7 @@ func (a *audit) emitCommand(ex *exchange, body string) {
 	owner := ex.route
 	if owner == nil {
 		all := Listed(a.routes.Hosted())
-		added, _ := findRoute(all, ex.addedRoute)
+		added, _ := findDirection(all, ex.addedRoute)
 		owner = added.Server
 		for i := range all {
 			owner = cmp.Or(owner, all[i].Server)
@@ -111,6 +111,7 @@ func (a *audit) emitCommand(ex *exchange, body string) {
 	target := *ex.request.URL
 	query := target.Query()
 	query.Del(RouteParameter) // the event names the route
+	query.Del(DirectionParameter)
 	target.RawQuery = query.Encode()
 	owner.deps.Events.Emit(events.Event{
 		Type:     events.CommandAccepted,

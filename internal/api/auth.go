@@ -1,12 +1,10 @@
 package api
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -172,16 +170,12 @@ func (g *guard) allows(ex *exchange) bool {
 	return false
 }
 
-// isDryRun applies operation.isDryRun, and leaves the body of the request readable from its start.
+// isDryRun applies operation.isDryRun.
 func isDryRun(r *http.Request, op *operation) bool {
 	if op.isDryRun == nil {
 		return false
 	}
-	var consumed bytes.Buffer
-	body := http.MaxBytesReader(nil, r.Body, op.bodyLimit()) // repeats a read error for the handler
-	dryRun := op.isDryRun(io.TeeReader(body, &consumed))
-	r.Body = io.NopCloser(io.MultiReader(&consumed, body))
-	return dryRun
+	return peekBody(r, op, op.isDryRun)
 }
 
 // mayRead reports whether the response to a health probe may include details, such as topic names and broker addresses.

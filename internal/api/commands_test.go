@@ -74,7 +74,7 @@ type operatorAdmin struct {
 // operatorServer returns the API server of a leader. The server passes admin commands to o.
 func operatorServer(t *testing.T, o *fakeOperator) *Server {
 	t.Helper()
-	r := route.Route{Source: "a", Target: "b", ID: "1"}
+	r := route.Route{Source: "a", Target: "b", Instance: "1"}
 	deps := RouteDeps{
 		Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), DeadLetters: o, Leadership: leader{operatorAdmin{fakeOperator: o}},
 		Identity: Identity{Role: "controller", Worker: "w1", Route: r},

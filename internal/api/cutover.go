@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
@@ -31,20 +32,22 @@ func cutoverOperations() []operation {
 			handler:  respondsJSON(http.StatusOK, planLister().parsePage, newCutoverLists, cutoverLists.plans),
 		},
 		{
-			pattern:  "GET /api/v1/cutovers/{id}",
-			scope:    scopeAdmin,
-			access:   accessRead,
-			requires: requireCutovers,
-			timeout:  cutoverTimeout,
-			handler:  respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Plan),
+			pattern:    "GET /api/v1/cutovers/{id}",
+			scope:      scopeAdmin,
+			access:     accessRead,
+			directions: toDirectionOfPlan,
+			requires:   requireCutovers,
+			timeout:    cutoverTimeout,
+			handler:    respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Plan),
 		},
 		{
-			pattern:  "POST /api/v1/cutovers/{id}/cancel",
-			scope:    scopeAdmin,
-			access:   accessOperator,
-			requires: requireCutovers,
-			timeout:  cutoverTimeout,
-			handler:  respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Cancel),
+			pattern:    "POST /api/v1/cutovers/{id}/cancel",
+			scope:      scopeAdmin,
+			access:     accessOperator,
+			directions: toDirectionOfPlan,
+			requires:   requireCutovers,
+			timeout:    cutoverTimeout,
+			handler:    respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Cancel),
 		},
 		{
 			pattern:  "GET /api/v1/promotions",
@@ -94,6 +97,19 @@ func isCutoverDryRun(body io.Reader) bool {
 	var req cutover.Request
 	err := decode(body, &req)
 	return err == nil && req.DryRun
+}
+
+// toDirectionOfPlan is a directionRule. Only a finished plan can be in both directions, which then have the same copy.
+func toDirectionOfPlan(pair directionPair) error {
+	switch directions, err := pair.having("/api/v1/cutovers/" + url.PathEscape(pair.ex.request.PathValue("id"))); {
+	case len(directions) > 0:
+		pair.serve(directions[0])
+	case err != nil:
+		return err
+	default:
+		pair.serve(pair.first) // the handler reports the unknown ID
+	}
+	return nil
 }
 
 func parseTopicPatterns(p *parser) []string { return p.texts("topics") }

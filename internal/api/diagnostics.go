@@ -49,10 +49,11 @@ func diagnosticOperations() []operation {
 		},
 		{
 			// The configuration has addresses, user names and file paths, so it always needs a token.
-			pattern: "GET /api/v1/config",
-			scope:   scopeRoute,
-			access:  accessViewer,
-			handler: respondsJSON(http.StatusOK, noInput, newConfigReader, configReader.get),
+			pattern:    "GET /api/v1/config",
+			scope:      scopeRoute,
+			access:     accessViewer,
+			directions: toEitherDirection,
+			handler:    respondsJSON(http.StatusOK, noInput, newConfigReader, configReader.get),
 		},
 	}
 }

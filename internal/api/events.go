@@ -59,7 +59,7 @@ func parseEventsInput(p *parser) eventsInput {
 
 	// An unknown type is an error, because an empty list would wrongly suggest that no such event occurred.
 	kind := p.emptyOrOneOf("type", eventTypeNames())
-	input.filter = eventFilter{kind: events.Type(kind), text: input.page.filter}
+	input.filter = eventFilter{kind: events.Type(kind), topic: topicInQuery(p), text: input.page.filter}
 	return input
 }
 
@@ -85,12 +85,13 @@ func wantsStream(r *http.Request) bool {
 
 // eventFilter selects the events that a client requested.
 type eventFilter struct {
-	kind events.Type // "" matches all types
-	text string      // lower-case substring to search for
+	kind  events.Type // "" matches all types
+	topic string      // "" matches all events
+	text  string      // lower-case substring to search for
 }
 
 func (f eventFilter) matches(e *events.Event) bool {
-	if f.kind != "" && e.Type != f.kind {
+	if f.kind != "" && e.Type != f.kind || f.topic != "" && e.Topic != f.topic {
 		return false
 	}
 	text := strings.ToLower(string(e.Type) + " " + e.Topic + " " + e.Message + " " + e.Reason)

@@ -5,6 +5,8 @@ import (
 	"context"
 	"net/http"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // exchange is one request with its response. Each stage of the request records its result here for the later stages.
@@ -19,8 +21,8 @@ type exchange struct {
 	caller      Caller
 	admin       Admin // set for scopeAdmin, on the leader
 
-	isCommand  bool   // the request makes a change in this process; forwarding resets the field
-	addedRoute string // the route that the request has added
+	isCommand  bool     // the request makes a change in this process; forwarding resets the field
+	addedRoute route.ID // the route that the request has added
 }
 
 // runHandler runs the handler of the operation in this process, within the limits of the operation.

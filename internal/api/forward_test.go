@@ -108,7 +108,7 @@ func TestLeaderAddressIsReducedToAnHTTPOrigin(t *testing.T) {
 	t.Parallel()
 	leader := newRecordedPeer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RequestURI) }))
 	w := send(t, standbyOf(t, strings.Replace(leader.URL, "//", "//user:pw@", 1)+"/path?q", unchanged), http.MethodGet, "/api/v1/topics")
-	require.Equal(t, "/api/v1/topics?route=default.forward", w.Body.String())
+	require.Equal(t, "/api/v1/topics?direction=forward&route=default", w.Body.String())
 	require.NotContains(t, leader.headers(), "Authorization")
 	w = send(t, standbyOf(t, "javascript://x/%0aalert(1)", unchanged), http.MethodGet, "/api/v1/workers")
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)

@@ -142,7 +142,7 @@ func (f *forwarder) rewrite(proxied *httputil.ProxyRequest, leader *url.URL, op 
 	// The leader's only route may be another route. A request for the whole process has no route.
 	if f.route != nil && (op.scope != scopeFallback || f.route.Name != "") {
 		query := out.URL.Query()
-		f.nameRoute(query)
+		SelectDirection(query, f.route.ID())
 		out.URL.RawQuery = query.Encode()
 	}
 
@@ -150,11 +150,6 @@ func (f *forwarder) rewrite(proxied *httputil.ProxyRequest, leader *url.URL, op 
 	out.Header = selectHeaders(out.Header, "Accept", "Authorization", "Content-Type", "Last-Event-Id", "User-Agent")
 	out.Header.Set(forwardedHeader, f.peers.id)
 	proxied.SetXForwarded() // for the leader's audit log
-}
-
-// nameRoute makes a query select the same route and direction on the leader.
-func (f *forwarder) nameRoute(query url.Values) {
-	query.Set(RouteParameter, route.Direction(f.route.Key()))
 }
 
 // protectToken runs before a request is forwarded to the leader, which authenticates the request again. If the request
@@ -203,7 +198,7 @@ func (f *forwarder) statusOfLeader(ctx context.Context, forSample bool) (out Sta
 	}
 
 	query := url.Values{}
-	f.nameRoute(query)
+	SelectDirection(query, f.route.ID())
 	leader.Path = statusPath
 	leader.RawQuery = query.Encode()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, leader.String(), http.NoBody)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -19,17 +20,19 @@ func groupOperations() []operation {
 			handler: respondsJSON(http.StatusOK, groupLister().parsePage, newConsumerGroups, consumerGroups.list),
 		},
 		{
-			pattern: "GET /api/v1/groups/{group}",
-			scope:   scopeAdmin,
-			access:  accessRead,
-			handler: respondsJSON(http.StatusOK, inPath("group"), newConsumerGroups, consumerGroups.get),
+			pattern:    "GET /api/v1/groups/{group}",
+			scope:      scopeAdmin,
+			access:     accessRead,
+			directions: toDirectionOfGroup,
+			handler:    respondsJSON(http.StatusOK, inPath("group"), newConsumerGroups, consumerGroups.get),
 		},
 		{
-			pattern: "POST /api/v1/groups/{group}/sync",
-			scope:   scopeAdmin,
-			access:  accessOperator,
-			timeout: untilMaxWait,
-			handler: respondsJSON(http.StatusOK, parseGroupSyncInput, newConsumerGroups, consumerGroups.sync),
+			pattern:    "POST /api/v1/groups/{group}/sync",
+			scope:      scopeAdmin,
+			access:     accessOperator,
+			directions: syncGroupInItsDirections,
+			timeout:    untilMaxWait,
+			handler:    respondsJSON(http.StatusOK, parseGroupSyncInput, newConsumerGroups, consumerGroups.sync),
 		},
 	}
 }
@@ -169,4 +172,76 @@ func findGroup(latest *groupsync.Status, name string) (groupsync.Group, error) {
 	return group, notFoundf("consumer group %q is not synced: route.sync.groups does not select it, "+
 		"it has no committed offsets on the source, the principal may not describe it, "+
 		"or its topics are promoted (`causeway groups sync GROUP --force` syncs those)", name)
+}
+
+// directionsOfGroup returns the directions that sync the group in the path of the request.
+func directionsOfGroup(pair directionPair) ([]*HostedRoute, error) {
+	return pair.having("/api/v1/groups/" + url.PathEscape(pair.ex.request.PathValue("group")))
+}
+
+// toDirectionOfGroup is a directionRule.
+func toDirectionOfGroup(pair directionPair) error {
+	switch directions, err := directionsOfGroup(pair); {
+	case err != nil:
+		return err
+	case len(directions) > 1:
+		return pair.directionRequired("both sync this group, so add direction=forward or direction=reverse")
+	case len(directions) == 1:
+		pair.serve(directions[0])
+	default:
+		pair.serve(pair.first) // the handler explains why the group is not synced
+	}
+	return nil
+}
+
+// syncGroupInItsDirections is a directionRule. A group can consume topics of both directions, so both sync it. The
+// response shows a problem if either direction has one.
+func syncGroupInItsDirections(pair directionPair) error {
+	input := parseGroupSyncInput(newParser(pair.ex.request, 0)) // the handler rejects invalid parameters
+	if input.force {
+		return forceGroupInOneDirection(pair, input.topics)
+	}
+
+	ctx := pair.ex.request.Context()
+	first := pair.repeat(ctx, pair.first)
+	second := pair.repeat(ctx, pair.second)
+	shown := first
+	for _, response := range []*recordedResponse{first, second} {
+		if response.code == http.StatusNotFound {
+			continue
+		}
+		var group groupsync.Group
+		if err := response.decode(&group); err != nil {
+			return err
+		}
+		if !shown.succeeded() || group.Problem != "" && !group.Problem.Expected() {
+			shown = response
+		}
+	}
+	shown.writeTo(pair.ex.response)
+	return nil
+}
+
+// forceGroupInOneDirection never serves both directions, because a forced sync replaces the commits of consumers. The
+// wrong direction would replace them on the cluster on which the group is active.
+func forceGroupInOneDirection(pair directionPair, topics []string) (err error) {
+	var directions []*HostedRoute
+	if len(topics) == 0 {
+		if directions, err = directionsOfGroup(pair); err != nil {
+			return err
+		}
+	}
+	for _, topic := range topics {
+		direction, err := pair.withTopic(topic)
+		if err != nil {
+			return err
+		}
+		directions = append(directions, direction)
+	}
+
+	if len(slices.Compact(directions)) != 1 {
+		return pair.directionRequired("limit the forced sync to the topics of one direction with --topics or ?topics=")
+	}
+	pair.serve(directions[0])
+	return nil
 }

@@ -3,11 +3,10 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	dto "github.com/prometheus/client_model/go"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -15,7 +14,7 @@ import (
 
 // Routes gives the API access to the routes of a process. Errors wrap the sentinel errors of package route.
 type Routes interface {
-	// Hosted returns both directions of all routes, sorted by key. It does no I/O.
+	// Hosted returns both directions of all routes, sorted by ID. It does no I/O.
 	Hosted() []HostedRoute
 	// Clusters returns the sorted names of the clusters in the configuration.
 	Clusters() []string
@@ -24,15 +23,15 @@ type Routes interface {
 	// Refresh makes Hosted include the routes that other processes have just added.
 	Refresh(ctx context.Context) error
 	Add(ctx context.Context, spec route.Spec) error
-	Remove(ctx context.Context, name string) error
+	// Remove removes a reverse direction, or a forward direction together with its reverse direction.
+	Remove(ctx context.Context, id route.ID) error
 }
 
 // HostedRoute is one direction of a route in this process.
 type HostedRoute struct {
 	route.Entry
 
-	Key             string // see route.Route.Key
-	Label, Opposite string // see RouteInfo
+	Listed, HasOpposite bool // see RouteInfo
 
 	Server *RouteServer // nil if the route is not running
 	Err    error        // why the route is not running; nil while it is starting
@@ -40,7 +39,27 @@ type HostedRoute struct {
 
 // Listed omits the directions that have no topics.
 func Listed(all []HostedRoute) []HostedRoute {
-	return slices.DeleteFunc(slices.Clone(all), func(h HostedRoute) bool { return h.Label == "" })
+	return slices.DeleteFunc(slices.Clone(all), func(h HostedRoute) bool { return !h.Listed })
+}
+
+// ListsBothDirections reports whether a route has topics in both of its directions.
+func ListsBothDirections(all []HostedRoute, name string) bool {
+	forward, _ := findDirection(all, route.ID{Name: name, Direction: route.Forward})
+	reverse, _ := findDirection(all, route.ID{Name: name, Direction: route.Reverse})
+	return forward.Listed && reverse.Listed
+}
+
+func findDirection(all []HostedRoute, id route.ID) (HostedRoute, bool) {
+	i := slices.IndexFunc(all, func(h HostedRoute) bool { return h.ID() == id })
+	if i < 0 {
+		return HostedRoute{}, false
+	}
+	return all[i], true
+}
+
+// notRunningError returns the response for a direction that has no server.
+func (h *HostedRoute) notRunningError() error {
+	return retrySoon("unavailable", fmt.Sprintf("route %s is not running: %s", h.ID(), h.StoppedStatus().Reason))
 }
 
 // StoppedStatus returns the verdict on a route that has no server.
@@ -56,22 +75,4 @@ func (h *HostedRoute) StoppedStatus() status.Route {
 	r := status.OfStopped(cause, time.Now()).Route
 	r.Name = h.Name
 	return r
-}
-
-// gather returns the metrics of one direction. Its components know only its key, but the dashboards and the alerts of a
-// route must continue after a failback.
-func (h *HostedRoute) gather() ([]*dto.MetricFamily, error) {
-	families, err := h.Server.deps.Registry.Gather()
-	if h.Label == h.Key {
-		return families, err
-	}
-	for _, family := range families {
-		for _, m := range family.GetMetric() {
-			if i := slices.IndexFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return l.GetName() == "route" }); i >= 0 {
-				m.Label = slices.Clone(m.GetLabel()) // the collector owns the slice and its elements
-				m.Label[i] = &dto.LabelPair{Name: new("route"), Value: &h.Label}
-			}
-		}
-	}
-	return families, err
 }

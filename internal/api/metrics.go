@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -41,7 +42,7 @@ func (h exporter) scrape(w http.ResponseWriter, r *http.Request, _ none) error {
 	all := prometheus.Gatherers{h.process}
 	for _, hosted := range Listed(h.routes.Hosted()) {
 		if hosted.Server != nil {
-			all = append(all, prometheus.GathererFunc(hosted.gather))
+			all = append(all, hosted.Server.deps.Registry)
 		}
 	}
 	promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(w, r)
@@ -61,7 +62,7 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer, id Identity) *metrics {
-	labels := prometheus.Labels{"route": id.Route.Key()}
+	labels := prometheus.Labels{"route": id.Route.ID().Name}
 	auto := promauto.With(reg)
 	return &metrics{
 		requests: auto.NewCounterVec(prometheus.CounterOpts{
@@ -69,7 +70,7 @@ func newMetrics(reg prometheus.Registerer, id Identity) *metrics {
 			Help:        "Completed HTTP requests. Absent until the first request.",
 			ConstLabels: labels,
 		}, []string{"pattern", "code"}),
-		listener: network.NewMetrics("api", id.Route.Key(), reg),
+		listener: network.NewMetrics("api", id.Route.ID().Name, reg),
 	}
 }
 
@@ -79,11 +80,18 @@ func (m *metrics) count(pattern string, code int) {
 	m.requests.WithLabelValues(pattern, strconv.Itoa(code)).Inc()
 }
 
+// labelsOf returns the labels that every series of a direction has.
+func labelsOf(id route.ID) prometheus.Labels {
+	labels := id.Direction.Labels()
+	labels["route"] = id.Name
+	return labels
+}
+
 func exportBuildInfo(reg prometheus.Registerer, id Identity) {
 	promauto.With(reg).NewGaugeVec(prometheus.GaugeOpts{
 		Name:        "causeway_build_info",
 		Help:        "Always 1. The labels identify the build.",
-		ConstLabels: prometheus.Labels{"route": id.Route.Key()},
+		ConstLabels: labelsOf(id.Route.ID()),
 	}, []string{"version", "revision", "goversion"}).WithLabelValues(id.Version, id.Revision, runtime.Version()).Set(1)
 }
 
@@ -92,7 +100,7 @@ func watchCertificate(reg prometheus.Registerer, id Identity, c *certificate) {
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "causeway_server_certificate_expiry_seconds",
 		Help:        "Seconds until the API's certificate expires, or negative. Absent unless one is configured.",
-		ConstLabels: prometheus.Labels{"route": id.Route.Key()},
+		ConstLabels: prometheus.Labels{"route": id.Route.ID().Name},
 	}, c.secondsLeft)
 }
 
@@ -105,11 +113,11 @@ func (statusCollector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c statusCollector) Collect(out chan<- prometheus.Metric) {
 	list := c.routes.all(context.Background()) //nolint:forbidigo // a collector gets no context
-	routeGauges{out, c.routes.identity.Route.Key()}.of("causeway_routes_incomplete",
+	routeGauges{out, c.routes.identity.Route.ID()}.of("causeway_routes_incomplete",
 		"1 if the process may lack routes, because it cannot read those that were added at run time.")(oneIf(list.Problem != ""))
 	routes := list.Routes
 	for i := range routes {
-		g := routeGauges{out, routes[i].Label}
+		g := routeGauges{out, routes[i].ID()}
 		r := &routes[i].Status.Route
 		info := g.of("causeway_route_info", "Always 1. The labels describe a route.", "name", "source", "target")
 		info(1, r.Name, routes[i].Source, routes[i].Target)
@@ -129,12 +137,12 @@ func (c statusCollector) Collect(out chan<- prometheus.Metric) {
 // routeGauges exports the gauges of one route.
 type routeGauges struct {
 	out   chan<- prometheus.Metric
-	route string
+	route route.ID
 }
 
 // of returns a function that exports one series of a gauge.
 func (g routeGauges) of(name, help string, labels ...string) func(value float64, labelValues ...string) {
-	desc := prometheus.NewDesc(name, help, labels, prometheus.Labels{"route": g.route})
+	desc := prometheus.NewDesc(name, help, labels, labelsOf(g.route))
 	return func(value float64, labelValues ...string) {
 		g.out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labelValues...)
 	}

@@ -13,6 +13,16 @@ info:
     `route_required`. An unknown route returns 404, and a route that is not running returns 503, except for `/api/v1/status`.
     `/readyz` accepts the parameter too.
 
+    After a failback, a route also has a reverse direction. The server sends a request to the direction that has the topics. If both have topics:
+
+    - A request that names a topic, a consumer group or a cutover goes to the direction that has it.
+    - A pause, a resume, a rebalance, a wait and a group sync without `force` apply to both directions, and fail if either fails.
+    - `/api/v1/status` shows an unhealthy direction if there is one. `/api/v1/routes/{name}` shows the forward direction.
+    - Any other request whose result depends on the direction, such as a list or a backup, returns 400 `direction_required`.
+
+    The optional query parameter `direction=forward|reverse` addresses one direction, also in the paths under `/api/v1/routes/{name}`.
+    To read everything, send a request for each entry of `/api/v1/routes`, with its `name` and its `direction`.
+
     A standby controller forwards requests under `/api/v1` to the leader, unless the operation has `x-forwarded: false`. It never redirects.
     If no leader responds, the status, the routes, the
     topics, the partitions, the excluded topics, the events and the history show what the responding process sees, and `partial` is true. Other
@@ -189,7 +199,7 @@ paths:
       parameters:
         - name: restore
           in: query
-          description: The definition is from a backup, and may be that of a reverse direction. Otherwise the name must not end with .reverse or .forward.
+          description: The definition is from a backup, and may be that of a reverse direction.
           schema: {type: boolean, default: false}
       requestBody:
         required: true
@@ -766,6 +776,7 @@ paths:
       parameters:
         - {name: since, in: query, description: Return only events with a greater ID., allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807, default: 0}}
         - {name: type, in: query, description: Return only events of this type. Empty means all types., allowEmptyValue: true, schema: {$ref: '#/components/schemas/EventType'}}
+        - {name: topic, in: query, description: Return only the events of this source topic., schema: {type: string}}
         - {name: wait, in: query, description: 'How long to wait for the first event, such as 30s. The maximum is 10m.', schema: {type: string, default: 0s}}
         - {name: sort, in: query, description: id or -id., allowEmptyValue: true, schema: {type: string, enum: [id, -id]}}
         - {$ref: '#/components/parameters/limit'}
@@ -1315,12 +1326,17 @@ components:
         halted: {type: array, description: 'Halted partitions, at most 100 for each cause. With several routes, each name starts with the route and a slash.', items: {type: string}}
         at_risk: {type: array, description: The same for degraded partitions. Absent if there are none., items: {type: string}}
         not_ready_routes: {type: object, description: The reason of each route that is not healthy., additionalProperties: {type: string}}
+    Direction:
+      type: string
+      enum: [forward, reverse]
+      description: The forward direction is that of the route's definition. A failback adds the reverse direction.
     RouteSpec:
       type: object
       required: [name, source, target]
       additionalProperties: false
       properties:
         name: {type: string, example: sjc1-dca1}
+        direction: {$ref: '#/components/schemas/Direction'}
         source: {type: string, description: The name of a cluster in the configuration.}
         target: {type: string, description: The name of a cluster in the configuration.}
         topics: {type: array, description: 'Patterns (RE2) of the topics to mirror. Without them, only topics that are added by hand are mirrored.', items: {type: string}}
@@ -1336,9 +1352,10 @@ components:
         share: {type: string, enum: [some, all], description: 'Only in the backup of a reverse direction, which has some or all topics of the route.'}
     RouteInfo:
       type: object
-      required: [name, source, target, origin, label, direction, paused, state, reason, status]
+      required: [name, source, target, origin, direction, listed, has_opposite, paused, state, reason, status]
       properties:
         name: {type: string, example: sjc1-dca1}
+        direction: {$ref: '#/components/schemas/Direction'}
         source: {type: string, description: The name of a cluster in the configuration.}
         target: {type: string, description: The name of a cluster in the configuration.}
         topics: {type: array, description: 'Patterns (RE2) of the topics to mirror. Without them, only topics that are added by hand are mirrored.', items: {type: string}}
@@ -1352,13 +1369,8 @@ components:
         like: {type: string, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
         offsets_group: {type: string, description: The group under which ZooKeeper stores the checkpoints.}
         origin: {type: string, enum: [file, api]}
-        label:
-          type: string
-          description: >-
-            Selects this direction in requests, and is the value of the metric label route. It is the name, except for the reverse
-            direction of a route that has topics in both directions. It is empty for a direction that is not listed.
-        direction: {type: string, description: 'NAME.forward or NAME.reverse. It selects this direction also after the next failback.'}
-        opposite: {type: string, description: 'Selects the other direction. Absent if the route has only one.'}
+        listed: {type: boolean, description: False for a direction that has no topics. The list of routes omits such a direction.}
+        has_opposite: {type: boolean, description: 'True if the other direction exists, with or without topics.'}
         paused: {type: boolean}
         state: {$ref: '#/components/schemas/RouteState'}
         reason: {type: string}
@@ -1390,6 +1402,7 @@ components:
          lag_seconds, recovery_point_seconds, records_per_second, bytes_per_second, spilled_bytes, held_back_records]
       properties:
         name: {type: string, example: sjc1-dca1}
+        direction: {$ref: '#/components/schemas/Direction'}
         healthy: {type: boolean, description: 'True if everything was checked recently, and no condition is a warning or an error. Lag is not a problem by itself.'}
         caught_up: {type: boolean, description: 'True if the lag is 0, and nothing suggests that the target lacks records.'}
         failover: {type: string, enum: [ready, ready with limits, not ready, ''], description: The failover readiness. Empty if the route has ended on purpose.}

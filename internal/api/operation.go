@@ -18,6 +18,11 @@ type operation struct {
 
 	// selection chooses the route. It is ignored for scopeProcess.
 	selection selectionRule
+	// directions serves a request that names no direction, if the route has topics in both. If it is nil, the request
+	// goes to the direction that has the topic of its path or query. A request without a topic is then rejected.
+	directions directionRule
+	// includesUnlisted applies directions also if one of the two directions has no topics.
+	includesUnlisted bool
 	// ifStopped returns the response for a route that is not running. If it is nil, the response is 503.
 	ifStopped func(Identity, *HostedRoute) Status
 	// requires returns an error if the process lacks the feature. It runs before the input is parsed.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -260,7 +261,7 @@ func checkUndeclaredInputs(r *http.Request, op *operation) error {
 	}
 	declared := op.handler.inputs.queryParameters()
 	for name := range query {
-		if name != RouteParameter && !slices.Contains(declared, name) {
+		if name != RouteParameter && name != DirectionParameter && !slices.Contains(declared, name) {
 			return invalidf("%s has no query parameter %q; nothing was changed", op.pattern, loggable(name))
 		}
 	}
@@ -279,4 +280,13 @@ func checkUndeclaredInputs(r *http.Request, op *operation) error {
 	r.ContentLength = 0
 	r.TransferEncoding = nil
 	return nil
+}
+
+// peekBody passes the body of a request to read, and leaves the body readable from its start.
+func peekBody[T any](r *http.Request, op *operation, read func(io.Reader) T) T {
+	var consumed bytes.Buffer
+	body := http.MaxBytesReader(nil, r.Body, op.bodyLimit()) // repeats a read error for the handler
+	result := read(io.TeeReader(body, &consumed))
+	r.Body = io.NopCloser(io.MultiReader(&consumed, body))
+	return result
 }

@@ -103,8 +103,12 @@ func (h prober) healthz(w http.ResponseWriter, r *http.Request, _ none) error {
 // readyz serves the verdict on all routes, or on the route that the request names.
 func (h prober) readyz(w http.ResponseWriter, r *http.Request, _ none) error {
 	var list RouteList
-	if name := r.URL.Query().Get(RouteParameter); name != "" {
-		list = h.routes.named(r.Context(), name)
+	wanted, err := parseRouteQuery(r)
+	if err != nil {
+		return err
+	}
+	if wanted.name != "" {
+		list = h.routes.named(r.Context(), wanted)
 	} else {
 		list = h.routes.all(r.Context())
 	}
@@ -114,7 +118,7 @@ func (h prober) readyz(w http.ResponseWriter, r *http.Request, _ none) error {
 
 	out := Readiness{Ready: list.Healthy, NotReady: map[string]string{}}
 	for i := range list.Routes {
-		out.add(list.Routes[i].Label, &list.Routes[i].Status.Route, len(list.Routes) > 1)
+		out.add(list.Title(i), &list.Routes[i].Status.Route, len(list.Routes) > 1)
 	}
 	out.Reason = cmp.Or(out.Reason, list.Problem)
 	h.respond(w, out)

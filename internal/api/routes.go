@@ -2,9 +2,9 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -25,7 +25,7 @@ func routeOperations() []operation {
 			pattern: "GET /api/v1/routes/{name}",
 			scope:   scopeProcess,
 			access:  accessRead,
-			handler: respondsJSON(http.StatusOK, inPath("name"), routeReaderOf, routeReader.get),
+			handler: respondsJSON(http.StatusOK, routeInPath, routeReaderOf, routeReader.get),
 		},
 		{
 			pattern: "POST /api/v1/routes",
@@ -39,21 +39,25 @@ func routeOperations() []operation {
 			scope:   scopeProcess,
 			access:  accessOperator,
 			timeout: routeChangeTimeout,
-			handler: respondsEmpty(http.StatusNoContent, inPath("name"), newRouteEditor, routeEditor.remove),
+			handler: respondsEmpty(http.StatusNoContent, routeInPath, newRouteEditor, routeEditor.remove),
 		},
 		{
-			pattern:   "POST /api/v1/routes/{name}/pause",
-			scope:     scopeAdmin,
-			access:    accessOperator,
-			selection: selectRouteInPath,
-			handler:   respondsJSON(http.StatusOK, inPath("name"), newRoutePauser, routePauser.pause),
+			pattern:          "POST /api/v1/routes/{name}/pause",
+			scope:            scopeAdmin,
+			access:           accessOperator,
+			directions:       toBothDirections,
+			includesUnlisted: true,
+			selection:        selectRouteInPath,
+			handler:          respondsJSON(http.StatusOK, noInput, newRoutePauser, routePauser.pause),
 		},
 		{
-			pattern:   "POST /api/v1/routes/{name}/resume",
-			scope:     scopeAdmin,
-			access:    accessOperator,
-			selection: selectRouteInPath,
-			handler:   respondsJSON(http.StatusOK, inPath("name"), newRoutePauser, routePauser.resume),
+			pattern:          "POST /api/v1/routes/{name}/resume",
+			scope:            scopeAdmin,
+			access:           accessOperator,
+			directions:       toBothDirections,
+			includesUnlisted: true,
+			selection:        selectRouteInPath,
+			handler:          respondsJSON(http.StatusOK, noInput, newRoutePauser, routePauser.resume),
 		},
 	}
 }
@@ -68,12 +72,10 @@ const maxStatusRequests = 4
 type RouteInfo struct {
 	route.Entry
 
-	// Label selects this direction in requests, and is the value of the metric label route. It is the name, except for the
-	// reverse direction of a route that has topics in both. It is empty for a direction that is not listed.
-	Label string `json:"label"`
-	// Direction selects this direction also after the next failback. Opposite selects the other one, if that exists.
-	Direction string `json:"direction"`
-	Opposite  string `json:"opposite,omitempty"`
+	// Listed is false for a direction that has no topics. Only a request with DirectionParameter returns it.
+	Listed bool `json:"listed"`
+	// HasOpposite is true if the other direction of the route exists, with or without topics.
+	HasOpposite bool `json:"has_opposite"`
 
 	Paused bool         `json:"paused"`
 	State  status.State `json:"state"`
@@ -94,6 +96,31 @@ type RouteList struct {
 	Problem  string        `json:"problem,omitempty"` // why the list may be incomplete
 }
 
+// Title returns the name of the route at an index. It adds the clusters if the list has both directions of that route.
+func (l *RouteList) Title(index int) string {
+	if l.Has(l.Routes[index].ID().Opposite()) {
+		return l.Routes[index].NameWithClusters()
+	}
+	return l.Routes[index].Name
+}
+
+// Has reports whether the list has a direction.
+func (l *RouteList) Has(id route.ID) bool {
+	for i := range l.Routes {
+		if l.Routes[i].ID() == id {
+			return true
+		}
+	}
+	return false
+}
+
+func routeInPath(p *parser) routeQuery {
+	wanted, err := parseRouteQuery(p.request)
+	p.check(err)
+	wanted.name = p.request.PathValue("name")
+	return wanted
+}
+
 // routeReader returns the routes of a process with their verdicts, for the API, the probes and the metrics.
 type routeReader struct {
 	routes        Routes
@@ -106,8 +133,8 @@ func routeReaderOf(ex *exchange) routeReader { return ex.server.routes }
 
 func (h routeReader) list(ctx context.Context, _ none) (RouteList, error) { return h.all(ctx), nil }
 
-func (h routeReader) get(ctx context.Context, name string) (RouteInfo, error) {
-	hosted, err := h.selector.lookUp(ctx, name)
+func (h routeReader) get(ctx context.Context, wanted routeQuery) (RouteInfo, error) {
+	hosted, err := h.selector.lookUp(ctx, wanted)
 	if err != nil {
 		return RouteInfo{}, err
 	}
@@ -142,9 +169,9 @@ func (h routeReader) all(ctx context.Context) RouteList {
 	return out
 }
 
-// named returns the verdict on the directions that a name selects.
-func (h routeReader) named(ctx context.Context, name string) RouteList {
-	directions, err := h.selector.directions(name)
+// named returns the verdict on the directions that a request selects.
+func (h routeReader) named(ctx context.Context, wanted routeQuery) RouteList {
+	directions, err := h.selector.directions(wanted)
 	if err != nil {
 		return RouteList{Problem: err.Error()}
 	}
@@ -159,10 +186,9 @@ func (h routeReader) named(ctx context.Context, name string) RouteList {
 // info adds the status to a route.
 func (h routeReader) info(ctx context.Context, hosted *HostedRoute) RouteInfo {
 	out := RouteInfo{
-		Entry:     hosted.Entry,
-		Label:     hosted.Label,
-		Direction: route.Direction(hosted.Key),
-		Opposite:  hosted.Opposite,
+		Entry:       hosted.Entry,
+		Listed:      hosted.Listed,
+		HasOpposite: hosted.HasOpposite,
 	}
 	if hosted.Server != nil {
 		out.Status = hosted.Server.Status(ctx)
@@ -183,14 +209,14 @@ func allHealthy(routes []RouteInfo) bool {
 type routeEditor struct {
 	routes  Routes
 	reader  routeReader
-	onAdded func(name string)
+	onAdded func(route.ID)
 }
 
 func newRouteEditor(ex *exchange) routeEditor {
 	return routeEditor{
 		routes:  ex.server.deps.Routes,
 		reader:  ex.server.routes,
-		onAdded: func(name string) { ex.addedRoute = name },
+		onAdded: func(id route.ID) { ex.addedRoute = id },
 	}
 }
 
@@ -205,13 +231,16 @@ func parseRouteSpec(p *parser) route.Spec {
 
 // checkDirection rejects the definition of a reverse direction. Only a failback adds one, or the restore of a backup.
 func checkDirection(spec *route.Spec, restore bool) error {
+	if err := route.CheckReservedName(spec.Name); err != nil {
+		return &route.InvalidError{Key: "name", Value: spec.Name, Reason: err.Error()}
+	}
 	switch {
-	case restore && route.IsReverse(spec.Name):
-	case route.IsReverse(spec.Name) || strings.HasSuffix(spec.Name, route.ForwardSuffix):
+	case spec.Direction == route.Reverse && restore:
+	case spec.Direction == route.Reverse:
 		return &route.InvalidError{
-			Key:    "name",
-			Value:  spec.Name,
-			Reason: "must not end with " + route.ForwardSuffix + " or " + route.ReverseSuffix,
+			Key:    "direction",
+			Value:  spec.Direction.String(),
+			Reason: "must be forward, because only a failback adds a reverse direction",
 		}
 	case spec.Share != route.ShareNone:
 		return &route.InvalidError{
@@ -227,41 +256,50 @@ func (h routeEditor) add(ctx context.Context, spec route.Spec) (RouteInfo, error
 	if err := h.routes.Add(ctx, spec); err != nil {
 		return RouteInfo{}, err
 	}
-	added := route.Direction(spec.Name)
-	h.onAdded(added)
+	h.onAdded(spec.ID())
 	// Add may have used the whole timeout. Reading the route has its own timeouts.
-	return h.reader.get(context.WithoutCancel(ctx), added)
+	return h.reader.get(context.WithoutCancel(ctx), routeQuery{name: spec.Name, direction: &spec.Direction})
 }
 
-func (h routeEditor) remove(ctx context.Context, name string) error {
-	return h.routes.Remove(ctx, name)
+// remove removes a whole route, or only its reverse direction.
+func (h routeEditor) remove(ctx context.Context, wanted routeQuery) error {
+	id := route.ID{Name: wanted.name}
+	if wanted.direction != nil {
+		if *wanted.direction == route.Forward {
+			return invalidf("the forward direction cannot be removed alone; omit the direction to remove the route")
+		}
+		id.Direction = route.Reverse
+	}
+
+	err := h.routes.Remove(ctx, id) // first, because a forged record with a reserved name must be removable
+	if reserved := route.CheckReservedName(id.Name); reserved != nil && errors.Is(err, route.ErrNotFound) {
+		return invalidf("route %q: %v", id.Name, reserved)
+	}
+	return err
 }
 
-// routePauser pauses and resumes the selected route.
+// routePauser pauses and resumes one direction of a route.
 type routePauser struct {
 	admin  SettingsAdmin
-	key    string // of the direction that admin leads
+	id     route.ID // of the direction that admin leads
 	reader routeReader
 }
 
 func newRoutePauser(ex *exchange) routePauser {
-	return routePauser{admin: ex.admin, key: ex.route.deps.Identity.Route.Key(), reader: ex.server.routes}
+	return routePauser{admin: ex.admin, id: ex.route.deps.Identity.Route.ID(), reader: ex.server.routes}
 }
 
-func (h routePauser) pause(ctx context.Context, name string) (RouteInfo, error) {
-	return h.setPaused(ctx, name, true)
+func (h routePauser) pause(ctx context.Context, _ none) (RouteInfo, error) {
+	return h.setPaused(ctx, true)
 }
 
-func (h routePauser) resume(ctx context.Context, name string) (RouteInfo, error) {
-	return h.setPaused(ctx, name, false)
+func (h routePauser) resume(ctx context.Context, _ none) (RouteInfo, error) {
+	return h.setPaused(ctx, false)
 }
 
-func (h routePauser) setPaused(ctx context.Context, name string, paused bool) (RouteInfo, error) {
-	if hosted, _ := findRoute(h.reader.routes.Hosted(), name); hosted.Key != h.key {
-		return RouteInfo{}, &route.NotFoundError{What: "route", Name: name}
-	}
+func (h routePauser) setPaused(ctx context.Context, paused bool) (RouteInfo, error) {
 	if err := h.admin.PauseRoute(ctx, paused); err != nil {
 		return RouteInfo{}, err
 	}
-	return h.reader.get(ctx, name)
+	return h.reader.get(ctx, routeQuery{name: h.id.Name, direction: &h.id.Direction})
 }

@@ -22,12 +22,12 @@ type fakeRoutes struct {
 	err     error // the error of every call that does I/O
 }
 
-func (f *fakeRoutes) Hosted() []HostedRoute                 { return f.hosted }
-func (*fakeRoutes) Clusters() []string                      { return []string{"a", "b"} }
-func (f *fakeRoutes) Problem() error                        { return cmp.Or(f.problem, f.unread) }
-func (f *fakeRoutes) Refresh(context.Context) error         { f.unread = nil; return f.err }
-func (f *fakeRoutes) Add(context.Context, route.Spec) error { return f.err }
-func (f *fakeRoutes) Remove(context.Context, string) error  { return f.err }
+func (f *fakeRoutes) Hosted() []HostedRoute                  { return f.hosted }
+func (*fakeRoutes) Clusters() []string                       { return []string{"a", "b"} }
+func (f *fakeRoutes) Problem() error                         { return cmp.Or(f.problem, f.unread) }
+func (f *fakeRoutes) Refresh(context.Context) error          { f.unread = nil; return f.err }
+func (f *fakeRoutes) Add(context.Context, route.Spec) error  { return f.err }
+func (f *fakeRoutes) Remove(context.Context, route.ID) error { return f.err }
 
 // newProcessHarness returns the server of a process that has one healthy route.
 func newProcessHarness(t *testing.T) (harness, *fakeRoutes) {
@@ -40,7 +40,7 @@ func newProcessHarness(t *testing.T) (harness, *fakeRoutes) {
 func TestRouteThatIsNotRunningIsNotReady(t *testing.T) {
 	t.Parallel()
 	h, routes := newProcessHarness(t)
-	failed, starting := HostedRoute{Key: "failed", Label: "failed", Err: errors.New("unknown cluster")}, HostedRoute{Key: "starting", Label: "starting"}
+	failed, starting := HostedRoute{Listed: true, Err: errors.New("unknown cluster")}, HostedRoute{Listed: true}
 	failed.Name, starting.Name = "failed", "starting"
 	routes.hosted = append(routes.hosted, failed, starting)
 	for name, want := range map[string]int{
@@ -91,7 +91,9 @@ func TestOnlyARestoreAddsAReverseDirection(t *testing.T) {
 		{"", `"name":"x.forward"`, http.StatusUnprocessableEntity},
 		{"", `"name":"x","share":"all"`, http.StatusUnprocessableEntity},
 		{"restore=true", `"name":"x","share":"all"`, http.StatusUnprocessableEntity},
-		{"restore=true", `"name":"x.reverse","share":"all"`, http.StatusConflict},
+		{"restore=true", `"name":"x","direction":"reverse","share":"all"`, http.StatusConflict},
+		{"restore=true", `"name":"x.reverse"`, http.StatusUnprocessableEntity},
+		{"", `"name":"x","direction":"reverse"`, http.StatusUnprocessableEntity},
 	} {
 		w, body := httptest.NewRecorder(), strings.NewReader(`{"source":"a","target":"b",`+row.fields+`}`)
 		h.server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/routes?"+row.query, body))

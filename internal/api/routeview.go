@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -57,7 +56,7 @@ func (v *routeView) status(ctx context.Context, forSample bool) Status {
 func (v *routeView) ownStatus() Status {
 	own := v.mirror.Status()
 	out := Status{Route: own.Route, partitions: own.Partitions}
-	out.Route.Name = route.NameOf(v.identity.Route.Key())
+	out.Route.Name = v.identity.Route.ID().Name
 
 	admin, leads := v.forwarder.admin()
 	switch {

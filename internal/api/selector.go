@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -13,6 +14,15 @@ import (
 
 // RouteParameter is the query parameter that selects a route. It is optional if the process has one route.
 const RouteParameter = "route"
+
+// DirectionParameter is the optional query parameter with which a program addresses one direction of a route.
+const DirectionParameter = "direction"
+
+// SelectDirection makes a query address one direction of a route, whichever direction has the topics.
+func SelectDirection(query url.Values, id route.ID) {
+	query.Set(RouteParameter, id.Name)
+	query.Set(DirectionParameter, id.Direction.String())
+}
 
 // CodeRouteRequired is the error code for a request that does not name one of several routes.
 const CodeRouteRequired = "route_required"
@@ -35,78 +45,134 @@ const (
 	selectIfAllRoutesKnown
 )
 
-// routeSelector decides which route, and which direction of that route, a request is for.
+// routeQuery is the route that a request asks for.
+type routeQuery struct {
+	name      string           // empty if the request names no route
+	direction *route.Direction // nil if the server chooses the direction
+}
+
+// parseRouteQuery reads RouteParameter and DirectionParameter.
+func parseRouteQuery(r *http.Request) (routeQuery, error) {
+	query := r.URL.Query()
+	wanted := routeQuery{name: query.Get(RouteParameter)}
+	text := query.Get(DirectionParameter)
+	if text == "" {
+		return wanted, nil
+	}
+	wanted.direction = new(route.Direction)
+	return wanted, wanted.direction.UnmarshalText([]byte(text))
+}
+
+// find returns the requested direction. The default is the direction that has topics, or the forward one if both have.
+func (q routeQuery) find(all []HostedRoute) (HostedRoute, bool) {
+	if q.direction != nil {
+		return findDirection(all, route.ID{Name: q.name, Direction: *q.direction})
+	}
+	if forward, _ := findDirection(all, route.ID{Name: q.name}); forward.Listed {
+		return forward, true
+	}
+	return findDirection(all, route.ID{Name: q.name, Direction: route.Reverse})
+}
+
+// routeSelector decides which route a request is for. If the route has topics in only one direction, it also chooses
+// the direction. Otherwise a directionRule does.
 type routeSelector struct {
 	routes  Routes
 	process string // the ID of this process, for errors
 }
 
-// running returns the server of the selected route. It returns nil if the request selects no running route.
-func (s routeSelector) running(r *http.Request, rule selectionRule) *RouteServer {
-	if s.checkAllRoutesKnown(r, rule) != nil {
+// running returns the server of the selected direction. It returns nil if the request selects no running direction, or
+// needs a directionRule.
+func (s routeSelector) running(r *http.Request, op *operation) *RouteServer {
+	if s.checkAllRoutesKnown(r, op.selection) != nil {
 		return nil
 	}
 	all := s.routes.Hosted()
-	hosted, _ := findRoute(all, selectedName(r, rule, all))
-	if rule == selectGatewayOwner {
-		opposite, _ := findRoute(all, hosted.Opposite)
+	wanted, err := selectedRoute(r, op.selection, all)
+	if err != nil {
+		return nil
+	}
+
+	hosted, _ := wanted.find(all)
+	opposite, hasOpposite := findDirection(all, hosted.ID().Opposite())
+	switch {
+	case op.selection == selectGatewayOwner:
 		return gatewayOwner(r.Context(), hosted.Server, opposite.Server)
+	case hasOpposite && concernsOpposite(op, wanted, &opposite):
+		return nil
 	}
 	return hosted.Server
 }
 
 // resolve is for a request for which running has returned nil. It reads the stored routes again if that can help. It
-// returns the route, which may not be running, and the name that has selected it.
-func (s routeSelector) resolve(r *http.Request, rule selectionRule) (HostedRoute, string, error) {
-	if s.checkAllRoutesKnown(r, rule) != nil { // the process may have only just started
+// returns the selected direction, which may not be running. opposite is nil unless the request needs a directionRule.
+func (s routeSelector) resolve(r *http.Request, op *operation) (selected, opposite *HostedRoute, err error) {
+	if s.checkAllRoutesKnown(r, op.selection) != nil { // the process may have only just started
 		_ = s.refresh(r.Context()) // the problem remains after an error
 	}
-	if err := s.checkAllRoutesKnown(r, rule); err != nil {
-		return HostedRoute{}, "", err
+	if err := s.checkAllRoutesKnown(r, op.selection); err != nil {
+		return nil, nil, err
 	}
 
-	all := s.routes.Hosted()
-	name := selectedName(r, rule, all)
-	if name == "" {
-		return HostedRoute{}, "", &responseError{
-			status:  http.StatusBadRequest,
-			code:    CodeRouteRequired,
-			message: "select a route with --route NAME or ?route=NAME; " + routeNames(all),
-		}
+	wanted, err := selectedRoute(r, op.selection, s.routes.Hosted())
+	if err != nil {
+		return nil, nil, err
 	}
-	hosted, err := s.lookUp(r.Context(), name)
-	return hosted, name, err
+	hosted, err := s.lookUp(r.Context(), wanted)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	other, exists := findDirection(s.routes.Hosted(), hosted.ID().Opposite())
+	if exists && concernsOpposite(op, wanted, &other) {
+		return &hosted, &other, nil
+	}
+	return &hosted, nil, nil
+}
+
+// concernsOpposite reports whether a request may also be for the opposite of the direction that find has returned.
+func concernsOpposite(op *operation, wanted routeQuery, opposite *HostedRoute) bool {
+	// uReplicator's API has no directions, and both directions share the gateways.
+	if wanted.direction != nil || op.scope == scopeFallback || op.selection == selectGatewayOwner {
+		return false
+	}
+	return opposite.Listed || op.includesUnlisted
 }
 
 // lookUp finds a route, even if another process has only just added it.
-func (s routeSelector) lookUp(ctx context.Context, name string) (HostedRoute, error) {
-	if hosted, found := findRoute(s.routes.Hosted(), name); found {
+func (s routeSelector) lookUp(ctx context.Context, wanted routeQuery) (HostedRoute, error) {
+	if hosted, found := wanted.find(s.routes.Hosted()); found {
 		return hosted, nil
+	}
+	if err := route.CheckReservedName(wanted.name); err != nil {
+		return HostedRoute{}, invalidf("route %q: %v", wanted.name, err)
 	}
 
 	err := s.refresh(ctx)
 	all := s.routes.Hosted()
-	if hosted, found := findRoute(all, name); found { // an error concerns the routes of another target
+	if hosted, found := wanted.find(all); found { // an error concerns the routes of another target
 		return hosted, nil
 	}
 	if err != nil {
-		return HostedRoute{}, fmt.Errorf("look up route %q: %w", name, err)
+		return HostedRoute{}, fmt.Errorf("look up route %q: %w", wanted.name, err)
 	}
-	return HostedRoute{}, notFoundf("route %q is not known to process %s; %s", name, s.process, routeNames(all))
+	if _, found := (routeQuery{name: wanted.name}).find(all); found {
+		return HostedRoute{}, notFoundf("route %q has no %s direction in process %s", wanted.name, wanted.direction, s.process)
+	}
+	return HostedRoute{}, notFoundf("route %q is not known to process %s; %s", wanted.name, s.process, routeNames(all))
 }
 
-// directions returns the direction that name selects. For the name of a route, it adds the opposite direction if that
-// has topics. It does no I/O.
-func (s routeSelector) directions(name string) ([]HostedRoute, error) {
+// directions returns the requested direction, or else each direction of the route that has topics. It does no I/O.
+func (s routeSelector) directions(wanted routeQuery) ([]HostedRoute, error) {
 	all := s.routes.Hosted()
-	named, found := findRoute(all, name)
+	hosted, found := wanted.find(all)
 	if !found {
-		return nil, fmt.Errorf("route %q is not known to this process; %s", name, routeNames(all))
+		return nil, fmt.Errorf("route %q is not known to this process; %s", wanted.name, routeNames(all))
 	}
-	if opposite, _ := findRoute(all, named.Opposite); opposite.Label != "" && name == named.Name {
-		return []HostedRoute{named, opposite}, nil
+	if opposite, _ := findDirection(all, hosted.ID().Opposite()); opposite.Listed && wanted.direction == nil {
+		return []HostedRoute{hosted, opposite}, nil
 	}
-	return []HostedRoute{named}, nil
+	return []HostedRoute{hosted}, nil
 }
 
 func (s routeSelector) refresh(ctx context.Context) error {
@@ -122,40 +188,46 @@ func (s routeSelector) checkAllRoutesKnown(r *http.Request, rule selectionRule) 
 	if rule != selectIfAllRoutesKnown || query.Get(RouteParameter) != "" || query.Get("topic") != "" {
 		return nil
 	}
-	if err := s.routes.Problem(); err != nil && len(Listed(s.routes.Hosted())) == 1 {
+	if err := s.routes.Problem(); err != nil && len(namesOf(s.routes.Hosted())) == 1 {
 		return unavailable("the list of routes may be incomplete: " + err.Error())
 	}
 	return nil
 }
 
-// selectedName returns the name of the route that a request is for. It returns "" if the request must name a route but
-// does not.
-func selectedName(r *http.Request, rule selectionRule, all []HostedRoute) string {
-	if rule == selectRouteInPath {
-		return r.PathValue("name")
+// selectedRoute returns the route that a request is for. It fails if the request must name a route but does not.
+func selectedRoute(r *http.Request, rule selectionRule, all []HostedRoute) (routeQuery, error) {
+	wanted, err := parseRouteQuery(r)
+	if err != nil {
+		return routeQuery{}, err
 	}
-	if name := r.URL.Query().Get(RouteParameter); name != "" {
-		return name
+	if rule == selectRouteInPath {
+		wanted.name = r.PathValue("name")
+	}
+	if wanted.name != "" {
+		return wanted, nil
 	}
 
-	listed := Listed(all)
-	oneRouteInBothDirections := len(listed) == 2 && listed[0].Name == listed[1].Name
-	switch {
-	case len(listed) == 1:
-		return listed[0].Label
-	case rule == selectGatewayOwner && oneRouteInBothDirections:
-		return listed[0].Name
+	switch names := namesOf(all); {
+	case len(names) == 1:
+		wanted.name = names[0]
 	case rule == selectDefaultRoute:
-		return route.DefaultName
+		wanted.name = route.DefaultName
 	case rule == selectAnyRoute:
-		return anyRoute(r.Context(), listed)
+		wanted = anyRoute(r.Context(), Listed(all))
 	}
-	return ""
+	if wanted.name == "" {
+		return routeQuery{}, &responseError{
+			status:  http.StatusBadRequest,
+			code:    CodeRouteRequired,
+			message: "select a route with --route NAME or ?route=NAME; " + routeNames(all),
+		}
+	}
+	return wanted, nil
 }
 
-// anyRoute returns a running route, and prefers one that has a leader. That leader applies the command to all routes
+// anyRoute returns a running direction, and prefers one that has a leader. That leader applies the command to all routes
 // that it leads, so a lost target does not block the command.
-func anyRoute(ctx context.Context, all []HostedRoute) (name string) {
+func anyRoute(ctx context.Context, all []HostedRoute) (chosen routeQuery) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	for i := range all {
@@ -163,12 +235,12 @@ func anyRoute(ctx context.Context, all []HostedRoute) (name string) {
 		if server == nil {
 			continue
 		}
-		name = all[i].Label
+		chosen = routeQuery{name: all[i].Name, direction: &all[i].Direction}
 		if server.forwarder.leads() || server.deps.Leadership.Leader(ctx).ID != "" {
 			break
 		}
 	}
-	return name
+	return chosen
 }
 
 // gatewayOwner returns the direction that owns the gateways of a route, or else one that another process leads. The
@@ -193,24 +265,18 @@ func gatewayOwner(ctx context.Context, named, opposite *RouteServer) *RouteServe
 	return named
 }
 
-func findRoute(all []HostedRoute, name string) (HostedRoute, bool) {
-	i := slices.IndexFunc(all, func(h HostedRoute) bool {
-		return name != "" && (h.Label == name || route.Direction(h.Key) == name)
-	})
-	if i < 0 {
-		return HostedRoute{}, false
+// namesOf returns the name of each route once.
+func namesOf(all []HostedRoute) []string {
+	names := make([]string, len(all))
+	for i := range all {
+		names[i] = all[i].Name
 	}
-	return all[i], true
+	return slices.Compact(names)
 }
 
 func routeNames(all []HostedRoute) string {
-	all = Listed(all)
 	if len(all) == 0 {
 		return "there are no routes; add one with `causeway routes add`"
 	}
-	names := make([]string, len(all))
-	for i := range all {
-		names[i] = all[i].Label
-	}
-	return "the routes are " + strings.Join(names, ", ")
+	return "the routes are " + strings.Join(namesOf(all), ", ")
 }

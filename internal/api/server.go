@@ -207,6 +207,7 @@ func (s *Server) handle(ex *exchange) {
 	}
 	s.selectRoute(ex)
 	if !s.reachesOperation(ex) { // 404 and 405 do not require authentication
+		s.metrics.count(labelUnrouted, ex.response.status())
 		return
 	}
 
@@ -227,8 +228,8 @@ func (s *Server) handle(ex *exchange) {
 		defer slots.Release()
 	}
 
-	lacksRoute := ex.route == nil && !s.isForProcess(ex.op)
-	if lacksRoute && !s.lookUpRoute(ex) {
+	if ex.route == nil && !s.isForProcess(ex.op) {
+		s.lookUpAndDispatch(ex)
 		return
 	}
 	s.dispatch(ex)
@@ -244,7 +245,7 @@ func (s *Server) selectRoute(ex *exchange) {
 	if s.isForProcess(ex.op) {
 		return
 	}
-	ex.route = s.selector.running(ex.request, ex.op.selection)
+	ex.route = s.selector.running(ex.request, ex.op)
 
 	hasFallback := ex.route != nil && ex.route.deps.Fallback != nil
 	if ex.op.scope == scopeFallback && !hasFallback {
@@ -266,28 +267,42 @@ func (s *Server) reachesOperation(ex *exchange) bool {
 		return true
 	}
 	served.reject(ex.response, ex.request)
-	s.metrics.count(labelUnrouted, ex.response.status())
 	return false
 }
 
-// lookUpRoute sets the route of a request for which selectRoute found none. The lookup reads the coordination backend,
-// and its errors list the routes, so the request must be authorized. If it returns false, it has written the response.
-func (s *Server) lookUpRoute(ex *exchange) bool {
-	hosted, name, err := s.selector.resolve(ex.request, ex.op.selection)
+// lookUpAndDispatch serves a request for which selectRoute has set no route. The lookup reads the coordination backend,
+// and its errors list the routes, so the request must be authorized.
+func (s *Server) lookUpAndDispatch(ex *exchange) {
+	selected, opposite, err := s.selector.resolve(ex.request, ex.op)
 	switch {
 	case err != nil:
 		writeFailure(ex.response, err)
+	case opposite != nil:
+		directionPair{ex: ex, first: selected, second: opposite}.applyRule()
+	default:
+		s.dispatchTo(ex, selected)
+	}
+
+	label := ex.op.pattern
+	if ex.route == nil && opposite == nil {
+		label = labelUnrouted
+	}
+	s.metrics.count(label, ex.response.status())
+}
+
+// dispatchTo serves an admitted request in one direction of a route.
+func (s *Server) dispatchTo(ex *exchange, hosted *HostedRoute) {
+	switch {
 	case hosted.Server != nil:
 		ex.route = hosted.Server
-		return s.reachesOperation(ex)
+		if s.reachesOperation(ex) {
+			s.dispatch(ex)
+		}
 	case ex.op.ifStopped != nil:
-		respond(ex.response, http.StatusOK, ex.op.ifStopped(s.deps.Identity, &hosted))
+		respond(ex.response, http.StatusOK, ex.op.ifStopped(s.deps.Identity, hosted))
 	default:
-		message := fmt.Sprintf("route %s is not running: %s", name, hosted.StoppedStatus().Reason)
-		writeFailure(ex.response, retrySoon("unavailable", message))
+		writeFailure(ex.response, hosted.notRunningError())
 	}
-	s.metrics.count(labelUnrouted, ex.response.status())
-	return false
 }
 
 // dispatch serves an admitted request.

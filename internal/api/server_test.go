@@ -96,9 +96,9 @@ func newServer(t *testing.T, cfg Config, deps RouteDeps) *Server {
 	s, err := New(cfg, Deps{Log: deps.Log, Identity: deps.Identity, Registry: deps.Registry, Routes: routes, Deployment: "causeway"})
 	require.NoError(t, err)
 	deps.Registry = prometheus.NewRegistry()
-	spec := route.Spec{Name: deps.Identity.Route.Key(), Source: "a", Target: "b"}
+	spec := route.Spec{Name: deps.Identity.Route.ID().Name, Source: "a", Target: "b"}
 	routes.hosted = []HostedRoute{{
-		Entry: route.Entry{Spec: spec, Origin: route.OriginFile}, Key: spec.Name, Label: spec.Name, Server: s.ForRoute(deps),
+		Entry: route.Entry{Spec: spec, Origin: route.OriginFile}, Listed: true, Server: s.ForRoute(deps),
 	}}
 	return s
 }
@@ -117,7 +117,7 @@ type harness struct {
 
 func newHarness(t *testing.T) harness {
 	t.Helper()
-	r := route.Route{Source: "a", Target: "b", ID: "1"}
+	r := route.Route{Source: "a", Target: "b", Instance: "1"}
 	reg := prometheus.NewRegistry()
 	h := harness{
 		reg: reg,

@@ -14,11 +14,12 @@ func statusOperations() []operation {
 	return []operation{
 		{
 			// The request is not forwarded, because the response combines the leader's verdict with this process's identity.
-			pattern:   "GET " + statusPath,
-			scope:     scopeRoute,
-			access:    accessRead,
-			ifStopped: statusOfStopped,
-			handler:   respondsJSON(http.StatusOK, parseStatusInput, newStatusReader, statusReader.get),
+			pattern:    "GET " + statusPath,
+			scope:      scopeRoute,
+			access:     accessRead,
+			directions: toUnhealthyDirection,
+			ifStopped:  statusOfStopped,
+			handler:    respondsJSON(http.StatusOK, parseStatusInput, newStatusReader, statusReader.get),
 		},
 	}
 }
@@ -47,6 +48,19 @@ func withIdentity(out Status, id Identity) Status {
 
 func statusOfStopped(id Identity, hosted *HostedRoute) Status {
 	return withIdentity(Status{Route: hosted.StoppedStatus(), Workers: -1}, id)
+}
+
+// toUnhealthyDirection is a directionRule. It responds with a healthy status only if both directions are healthy.
+func toUnhealthyDirection(pair directionPair) error {
+	ctx := pair.ex.request.Context()
+	shown := pair.ex.server.routes.info(ctx, pair.first).Status
+	if shown.Route.Healthy {
+		if second := pair.ex.server.routes.info(ctx, pair.second).Status; !second.Route.Healthy {
+			shown = second
+		}
+	}
+	respond(pair.ex.response, http.StatusOK, shown)
+	return nil
 }
 
 type statusInput struct {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -12,10 +13,11 @@ import (
 func topicAdminOperations() []operation {
 	return []operation{
 		{
-			pattern: "POST /api/v1/topics",
-			scope:   scopeAdmin,
-			access:  accessOperator,
-			handler: respondsJSON(http.StatusCreated, parseNewTopic, newTopicEditor, topicEditor.add),
+			pattern:    "POST /api/v1/topics",
+			scope:      scopeAdmin,
+			access:     accessOperator,
+			directions: toDirectionOfNewTopic,
+			handler:    respondsJSON(http.StatusCreated, parseNewTopic, newTopicEditor, topicEditor.add),
 		},
 		{
 			// The name is not validated. Another tool may have stored an illegal name, which must be removable.
@@ -66,6 +68,16 @@ func parseNewTopic(p *parser) newTopic {
 		p.checkTopic(body.Topic)
 	}
 	return body
+}
+
+// toDirectionOfNewTopic is a directionRule that takes the topic from the body.
+func toDirectionOfNewTopic(pair directionPair) error {
+	var body newTopic
+	err := peekBody(pair.ex.request, pair.ex.op, func(r io.Reader) error { return decode(r, &body) })
+	if err == nil && body.Topic != "" {
+		return pair.serveForTopic(body.Topic)
+	}
+	return toEitherDirection(pair) // the handler rejects the body
 }
 
 func (h topicEditor) add(ctx context.Context, input newTopic) (newTopic, error) {

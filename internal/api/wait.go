@@ -18,13 +18,14 @@ import (
 func waitOperations() []operation {
 	return []operation{
 		{
-			pattern:   "GET /api/v1/wait",
-			scope:     scopeLeader,
-			access:    accessRead,
-			selection: selectIfAllRoutesKnown,
-			pool:      poolWaits,
-			longPoll:  parseWaitTimeout,
-			handler:   respondsItself(parseWaitInput, newWaiter, waiter.wait),
+			pattern:    "GET /api/v1/wait",
+			scope:      scopeLeader,
+			access:     accessRead,
+			directions: waitInBothDirections,
+			selection:  selectIfAllRoutesKnown,
+			pool:       poolWaits,
+			longPoll:   parseWaitTimeout,
+			handler:    respondsItself(parseWaitInput, newWaiter, waiter.wait),
 		},
 	}
 }
@@ -61,6 +62,28 @@ func parseWaitInput(p *parser) waitInput {
 }
 
 func parseWaitTimeout(p *parser) time.Duration { return p.waitTime("timeout", defaultWaitTimeout) }
+
+// waitInBothDirections is a directionRule. The second direction gets the time that the first one has left over.
+func waitInBothDirections(pair directionPair) error {
+	r := pair.ex.request
+	query := r.URL.Query()
+	if topic := query.Get("topic"); topic != "" {
+		return pair.serveForTopic(topic)
+	}
+
+	deadline := time.Now().Add(pair.ex.blockingTime())
+	if first := pair.repeat(r.Context(), pair.first); !first.succeeded() {
+		first.writeTo(pair.ex.response)
+		return nil
+	}
+
+	remaining := max(time.Until(deadline), min(lookupTimeout, pair.ex.blockingTime()))
+	query.Set("timeout", remaining.String())
+	pair.ex.request = r.Clone(r.Context())
+	pair.ex.request.URL.RawQuery = query.Encode()
+	pair.serve(pair.second)
+	return nil
+}
 
 // waiter waits until a route has caught up.
 type waiter struct {

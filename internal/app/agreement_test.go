@@ -99,7 +99,7 @@ func (d *rollout) startAs(prog Program, edits ...fileEdit) *mirrorProcess {
 	r, err := launch(d.t, d.file(edits...), prog)
 	require.NoError(d.t, err)
 	p := &mirrorProcess{running: r}
-	p.route, _ = r.routes.Route(route.DefaultName)
+	p.route, _ = r.routes.Route(route.ID{Name: route.DefaultName})
 	testkit.AwaitTrue(d.t, func() bool { return *p.starting.Load() == "" }, "%s has not started", prog.ID)
 	return p
 }
@@ -313,7 +313,7 @@ func TestOutdatedLeaderAddsNoTopicToARunTimeRoute(t *testing.T) {
 			spec := route.Spec{Name: "extra", Source: "source", Target: "target", Topics: []string{"customers"}}
 			require.NoError(t, second.routes.Add(t.Context(), spec))
 			extra := mirrorProcess{running: second.running}
-			extra.route, _ = second.routes.Route("extra")
+			extra.route, _ = second.routes.Route(route.ID{Name: "extra"})
 			extra.await(t, status.DiscoveryFailed)
 			require.Empty(t, d.onTarget.Records("customers"))
 		})

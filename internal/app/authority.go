@@ -28,8 +28,8 @@ func (rs *Routes) forbidden(ctx context.Context, f *config.Route, targets map[st
 	if !f.NeedsPromotion() {
 		return found, nil
 	}
-	name := route.NameOf(f.RouteName().Key())
-	forward, running := rs.Route(name)
+	name := f.RouteName().ID().Name
+	forward, running := rs.Route(route.ID{Name: name})
 	if !running {
 		return nil, fmt.Errorf("cannot read the promoted topics of route %s, because its forward direction is not running; "+
 			"correct that route, or add its clusters in the opposite order to runtime_routes.allow", name)
@@ -83,7 +83,7 @@ func (rs *Routes) logNewRoutes(before, now []route.Spec) {
 	for i := range now {
 		if !slices.ContainsFunc(before, func(old route.Spec) bool { return reflect.DeepEqual(old, now[i]) }) {
 			definition, _ := json.Marshal(now[i]) // it has only strings and booleans
-			rs.process.log.Info("found a stored route", "route", now[i].Name, "definition", string(definition))
+			rs.process.log.Info("found a stored route", append(now[i].ID().LogFields(), "definition", string(definition))...)
 		}
 	}
 }

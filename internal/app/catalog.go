@@ -150,7 +150,7 @@ func (rs *Routes) CreateState(ctx context.Context, target string) error {
 	if i < 0 {
 		return errNoCatalog
 	}
-	return rs.change(ctx, rs.catalogs[i], "", func(*coordination.StoredRoutes, *config.File) error { return nil })
+	return rs.change(ctx, rs.catalogs[i], route.ID{}, func(*coordination.StoredRoutes, *config.File) error { return nil })
 }
 
 // readNow is like read, for a caller other than follow.
@@ -183,7 +183,7 @@ func (rs *Routes) mergeLocked() {
 		c.inUse = slices.ContainsFunc(slices.Concat(rs.file.RouteSpecs(), c.stored.Routes), held)
 		for _, spec := range c.stored.Routes {
 			switch {
-			case held(spec) && rs.isStoredLocked(spec.Name):
+			case held(spec) && rs.isStoredLocked(spec.ID()):
 				problems = append(problems, fmt.Errorf("two clusters hold a route called %s, and the route to %s does not run; "+
 					"run `causeway routes remove %[1]s` twice, and add both routes with different names", spec.Name, spec.Target))
 			case held(spec):
@@ -195,7 +195,7 @@ func (rs *Routes) mergeLocked() {
 		}
 	}
 	for _, spec := range misplaced {
-		if !rs.isStoredLocked(spec.Name) { // if a cluster has two names, both of its catalogs have all of its routes
+		if !rs.isStoredLocked(spec.ID()) { // if a cluster has two names, both of its catalogs have all of its routes
 			rs.stored = append(rs.stored, spec)
 		}
 	}
@@ -218,8 +218,8 @@ func hasNoTopic(err error) bool {
 	return errors.Is(err, ErrNoState) && errors.Is(err, kerr.UnknownTopicOrPartition)
 }
 
-func (rs *Routes) isStoredLocked(name string) bool {
-	return coordination.StoredRoutes{Routes: rs.stored}.Has(name)
+func (rs *Routes) isStoredLocked(id route.ID) bool {
+	return coordination.StoredRoutes{Routes: rs.stored}.Has(id)
 }
 
 // updateExpectedLocked decides whether a catalog may hold routes. Only another catalog is evidence that it holds none.

@@ -150,7 +150,7 @@ func (m *catalogModel) step() {
 		require.Error(m.t, at.Add(m.t.Context(), spec), m.steps)
 	case action == "remove" && len(known) > 0:
 		name = known[m.random.IntN(len(known))]
-		err := at.Remove(m.t.Context(), name)
+		err := at.Remove(m.t.Context(), route.ID{Name: name})
 		if m.routes[name]+m.forged[name] == m.down {
 			require.Error(m.t, err, m.steps)
 		} else {
@@ -194,7 +194,7 @@ func (m *catalogModel) check() {
 	}
 	for _, p := range m.processes {
 		for name, target := range m.routes {
-			_, running := p.Route(name)
+			_, running := p.Route(route.ID{Name: name})
 			require.True(m.t, running || target == m.down && p.Problem() != nil, "route %s is missing without a report after %q", name, m.steps)
 		}
 		for _, hosted := range p.Hosted() {

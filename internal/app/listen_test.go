@@ -119,7 +119,7 @@ func TestRequestForTheLeaderDoesNotReachAnotherDeployment(t *testing.T) {
 		p, err := launch(t, &f, prog)
 		require.NoError(t, err)
 		testkit.AwaitTrue(t, func() bool {
-			c, ok := p.Routes().Controller(route.DefaultName)
+			c, ok := p.Routes().Controller(route.ID{Name: route.DefaultName})
 			if !ok {
 				return false
 			}

@@ -18,7 +18,7 @@ import (
 // owners returns the access of a route to the owner records.
 func (p *Process) owners(r *Route, scope func(context.Context) (ownership.Scope, error)) *ownership.Table {
 	return &ownership.Table{
-		Route:       r.initial.RouteName().Key(),
+		Route:       r.initial.RouteName().ID().StorageKey(),
 		Store:       r.backend.Shared,
 		Checkpoints: r.backend.Store,
 		Scope:       scope,

@@ -75,7 +75,7 @@ func (p *Process) reloadFile() error {
 func newReloadedGauge(reg prometheus.Registerer, label route.Route) prometheus.Gauge {
 	g := promauto.With(reg).NewGauge(prometheus.GaugeOpts{
 		Name:        "causeway_config_last_reload_successful",
-		ConstLabels: prometheus.Labels{"route": label.Key()},
+		ConstLabels: prometheus.Labels{"route": label.ID().Name},
 		Help:        "0 if the last configuration reload was rejected, otherwise 1.",
 	})
 	g.Set(1)
@@ -116,16 +116,16 @@ func (rs *Routes) reload(next *config.File) error {
 	for _, spec := range next.RouteSpecs() {
 		f, err := next.ForRoute(&spec)
 		if err != nil {
-			return withName(spec.Name, err)
+			return withName(spec.ID(), err)
 		}
 		mapping, err := process.readMapping(f)
 		// A route that is not running starts with the new file.
-		if s := rs.slots[spec.Name]; err == nil && s != nil && s.route != nil && !s.retired {
+		if s := rs.slots[spec.ID()]; err == nil && s != nil && s.route != nil && !s.retired {
 			err = s.route.checkReload(f, mapping)
 			changes = append(changes, func() { s.route.reconfigure(f, mapping) })
 		}
 		if err != nil {
-			return withName(spec.Name, err)
+			return withName(spec.ID(), err)
 		}
 	}
 

@@ -42,7 +42,7 @@ func startLiveMirror(t *testing.T) *liveMirror {
 	p, err := launch(t, f, prog)
 	require.NoError(t, err)
 	m := &liveMirror{t: t, process: p.Process, onSource: kafkatest.NewSite(t, source.ListenAddrs())}
-	m.Route, _ = p.routes.Route(route.DefaultName)
+	m.Route, _ = p.routes.Route(route.ID{Name: route.DefaultName})
 	testkit.AwaitTrue(t, func() bool { return m.partition("orders").State == status.StateMirroring })
 	return m
 }
@@ -85,7 +85,7 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 				r.Topics.Include = []string{"clicks"}
 				f.Routes = []config.NamedRoute{r}
 			},
-			func(m *liveMirror) bool { _, found := m.process.routes.Route("added"); return found },
+			func(m *liveMirror) bool { _, found := m.process.routes.Route(route.ID{Name: "added"}); return found },
 		},
 		"runtime_routes.allow": {
 			func(_ *liveMirror, f *config.File) { f.RuntimeRoutes.Allow = config.AllowList{} },

@@ -56,7 +56,7 @@ func TestReloadAppliesAllOrNothing(t *testing.T) {
 			initial, prog := unreachable(t), bothRoles()
 			prog.Log = initial.Log.Logger("causeway", io.Discard)
 			p := open(t, initial, prog)
-			r, _ := p.routes.Route(route.DefaultName)
+			r, _ := p.routes.Route(route.ID{Name: route.DefaultName})
 			r.mirror = runningOrders{}
 			component, next := r.Log.Named("component"), *initial
 			next.Log.Level, next.Route.Topics.Mapping = "debug", map[string]string{"new": "renamed"}
@@ -85,7 +85,7 @@ func TestInvalidFileIsReportedAndChangesNothing(t *testing.T) {
 	prog.Hangups, prog.Reload = hangups, func() (*config.File, error) { return next, errors.New("invalid") }
 	p, err := launch(t, unreachable(t), prog)
 	require.NoError(t, err)
-	r, _ := p.routes.Route(route.DefaultName)
+	r, _ := p.routes.Route(route.ID{Name: route.DefaultName})
 	hangups <- syscall.SIGHUP
 	failed := func(e events.Event) bool { return e.Type == events.ConfigReloadFailed && e.Reason == "invalid" }
 	require.True(t, r.events.Await(t.Context(), testkit.Timeout, "", func() bool { return slices.ContainsFunc(r.events.Since(0), failed) }))

@@ -103,7 +103,7 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 
 	leader, err := launch(t, d.file(orders), withRoles("c2", false, true))
 	require.NoError(t, err)
-	r, _ := leader.routes.Route(route.DefaultName)
+	r, _ := leader.routes.Route(route.ID{Name: route.DefaultName})
 	termOf(t, r)
 	awaitCondition(t, r, status.SourceUnreachable)
 	awaitCondition(t, worker.route, status.SourceUnreachable)
@@ -160,7 +160,7 @@ func TestRouteWithStateElsewhereIsReboundToAReplacedTarget(t *testing.T) {
 
 	p, err := launch(t, d.file(edits...), bothRoles())
 	require.NoError(t, err)
-	r, _ := p.routes.Route(route.DefaultName)
+	r, _ := p.routes.Route(route.ID{Name: route.DefaultName})
 	awaitCondition(t, r, status.TargetUnreachable)
 	require.Zero(t, ordersOn(d.target))
 	require.NoError(t, termOf(t, r).Promotions.StopTopics(ctx, []string{"orders"}))
@@ -190,7 +190,7 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 		t.Helper()
 		require.NoError(t, processes[0].routes.Add(ctx, back))
 		onAll("the route runs, and the list is complete", func(p *mirrorProcess) bool {
-			r, running := p.routes.Route(back.Name)
+			r, running := p.routes.Route(route.ID{Name: back.Name})
 			return running && r.Worker.Session() != "" && r.Controller.LeaderWatch.Joined() && p.routes.Problem() == nil
 		})
 	}
@@ -206,7 +206,7 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 	require.Nil(t, d.source.TopicInfo(processes[0].initial.Coordination.StateName()))
 	addBack()
 	for _, p := range processes {
-		r, _ := p.routes.Route(route.DefaultName)
+		r, _ := p.routes.Route(route.ID{Name: route.DefaultName})
 		require.Same(t, p.route, r, "the route to the other cluster was not restarted")
 		p.end(t)
 	}

@@ -32,7 +32,7 @@ func TestRestartCopiesNoRecordOfADeselectedTopic(t *testing.T) {
 		f.Route.Topics.Include = []string{include}
 		p, err := launch(t, f, bothRoles())
 		require.NoError(t, err)
-		r, _ := p.routes.Route(route.DefaultName)
+		r, _ := p.routes.Route(route.ID{Name: route.DefaultName})
 		testkit.AwaitTrue(t, func() bool {
 			all := r.Worker.Status().Partitions
 			for i := range all {

@@ -42,6 +42,7 @@ type Route struct {
 	initial        *config.Route                // the configuration that the route started with
 	file           atomic.Pointer[config.Route] // the latest accepted configuration
 	registry       *prometheus.Registry         // every metric in it needs the label route
+	registerer     prometheus.Registerer        // registers in registry, and adds the labels of the direction
 	events         *events.History
 	handler        *handler.Handler // the topic mapping; nil if only the workers know it
 	nextMapping    *handler.Handler // the mapping that checkReload has accepted; reload copies it into handler
@@ -81,7 +82,7 @@ func (p *Process) buildRoute(ctx context.Context, cfg *config.Route) (_ *Route, 
 	hosted.handler, handlerErr = p.readMapping(cfg)
 	hosted.source, sourceErr = p.connect(cluster.RoleSource, cfg.Source, hosted.Log)
 	hosted.target, targetErr = p.connect(cluster.RoleTarget, cfg.Target, hosted.Log)
-	hosted.backend, backendErr = p.backend.OpenRoute(ctx, cfg, hosted.registry, hosted.Log)
+	hosted.backend, backendErr = p.backend.OpenRoute(ctx, cfg, hosted.registerer, hosted.Log)
 	if err = errors.Join(handlerErr, sourceErr, targetErr, backendErr); err != nil {
 		return nil, err
 	}
@@ -90,7 +91,7 @@ func (p *Process) buildRoute(ctx context.Context, cfg *config.Route) (_ *Route, 
 	if p.program.Worker {
 		hosted.Worker, err = worker.New(cfg, worker.Deps{ //nolint:contextcheck // a reload has no context
 			Log:       hosted.Log,
-			Registry:  hosted.registry,
+			Registry:  hosted.registerer,
 			Events:    hosted.events.Log,
 			ID:        p.program.ID,
 			Handler:   hosted.handler,
@@ -122,14 +123,15 @@ func (p *Process) buildRoute(ctx context.Context, cfg *config.Route) (_ *Route, 
 func (p *Process) newRoute(f *config.Route) *Route {
 	name := f.RouteName()
 	r := &Route{
-		Log:      p.log.With("route", name.Key()),
+		Log:      p.log.With(name.ID().LogFields()...),
 		initial:  f,
 		registry: prometheus.NewRegistry(),
 		checked:  make(chan struct{}),
 	}
+	r.registerer = prometheus.WrapRegistererWith(name.Direction.Labels(), r.registry)
 	r.file.Store(f)
 	r.reload = config.Hooks(config.InRoute, r.reloadHooks()...)
-	r.events = events.NewHistory(events.NewLog(name, p.program.ID, maxEventsInMemory, p.log.Named("events"), r.registry))
+	r.events = events.NewHistory(events.NewLog(name, p.program.ID, maxEventsInMemory, p.log.Named("events"), r.registerer))
 	r.events.KeepUpTo(func() int { return max(maxEventsInMemory/max(len(p.routes.Hosted()), 1), minEventsInMemory) })
 	return r
 }
@@ -183,7 +185,7 @@ func (p *Process) buildController(hosted *Route) (*controlplane.Controller, erro
 	cfg := hosted.initial
 	deps := controlplane.Deps{
 		Log:         hosted.Log,
-		Registry:    hosted.registry,
+		Registry:    hosted.registerer,
 		Events:      hosted.events.Log,
 		ID:          p.program.ID,
 		Handler:     hosted.handler,

@@ -22,14 +22,16 @@ type edit func(*coordination.StoredRoutes, *config.File) error
 // Add implements api.Routes. It stores a route on its target, and returns when this process has started the route or has
 // failed to. The error wraps route.ErrExists if the name is in use, and route.ErrInvalid if the route is invalid.
 func (rs *Routes) Add(ctx context.Context, spec route.Spec) error {
-	c, err := rs.catalogFor(ctx, &spec)            // first, so that a rejected route creates no state topic
-	if err == nil && !route.IsReverse(spec.Name) { // a failback checks the owner of each topic
-		err = rs.process.checkOwners(ctx, &spec)
-	}
+	c, err := rs.catalogFor(ctx, &spec) // first, so that a rejected route creates no state topic
 	if err != nil {
 		return err
 	}
-	return rs.change(ctx, c, spec.Name, rs.adding(&spec))
+	if spec.Direction == route.Forward { // a failback checks the owner of each topic
+		if err := rs.process.checkOwners(ctx, &spec); err != nil {
+			return err
+		}
+	}
+	return rs.change(ctx, c, spec.ID(), rs.adding(&spec))
 }
 
 // Check implements controlplane.Routes. It does not read the owner records.
@@ -67,7 +69,7 @@ func (rs *Routes) catalogFor(ctx context.Context, spec *route.Spec) (*catalog, e
 
 func (rs *Routes) adding(spec *route.Spec) edit {
 	return func(c *coordination.StoredRoutes, f *config.File) error {
-		if f.HasRoute(spec.Name) || c.Has(spec.Name) {
+		if f.Defines(spec.ID()) || c.Has(spec.ID()) {
 			return fmt.Errorf("%w: there is already a route called %q", route.ErrExists, spec.Name)
 		}
 		if err := rs.checkCount(countRoutes(f, c.Routes) + 1); err != nil {
@@ -78,11 +80,11 @@ func (rs *Routes) adding(spec *route.Spec) edit {
 }
 
 // SetShare implements controlplane.Routes.
-func (rs *Routes) SetShare(ctx context.Context, reverse string, share route.Share) error {
+func (rs *Routes) SetShare(ctx context.Context, reverse route.ID, share route.Share) error {
 	return rs.changeStored(ctx, reverse, func(c *coordination.StoredRoutes, _ *config.File) error {
-		i := slices.IndexFunc(c.Routes, func(spec route.Spec) bool { return spec.Name == reverse })
+		i := slices.IndexFunc(c.Routes, func(spec route.Spec) bool { return spec.ID() == reverse })
 		if i < 0 {
-			return &route.NotFoundError{What: "route", Name: reverse}
+			return &route.NotFoundError{What: "route", Name: reverse.String()}
 		}
 		c.Routes[i].Share = share
 		return nil
@@ -91,20 +93,21 @@ func (rs *Routes) SetShare(ctx context.Context, reverse string, share route.Shar
 
 // Remove implements api.Routes. Every process then drains the route. Its checkpoints are kept, so adding the route again
 // copies nothing twice. A reverse direction is removed with its route, and also if the file no longer has that route.
-func (rs *Routes) Remove(ctx context.Context, name string) error {
-	keys := []string{name}
-	if reverse := name + route.ReverseSuffix; rs.catalogOf(reverse) != nil && !rs.listed.Load().file.HasRoute(name) {
-		keys = []string{reverse}
-		if rs.catalogOf(name) != nil {
-			keys = append(keys, name)
+func (rs *Routes) Remove(ctx context.Context, id route.ID) error {
+	ids := []route.ID{id}
+	hasReverse := id.Direction == route.Forward && rs.catalogOf(id.Opposite()) != nil
+	if hasReverse && !rs.listed.Load().file.Defines(id) {
+		ids = []route.ID{id.Opposite()}
+		if rs.catalogOf(id) != nil {
+			ids = append(ids, id)
 		}
 	}
-	if err := rs.checkNoGateways(ctx, keys); err != nil {
+	if err := rs.checkNoGateways(ctx, ids); err != nil {
 		return err
 	}
-	for _, key := range keys {
-		err := rs.changeStored(ctx, key, func(c *coordination.StoredRoutes, f *config.File) error {
-			_, err := f.Authority().RemoveRoute(c, key)
+	for _, one := range ids {
+		err := rs.changeStored(ctx, one, func(c *coordination.StoredRoutes, f *config.File) error {
+			_, err := f.Authority().RemoveRoute(c, one)
 			return err
 		})
 		if err != nil {
@@ -116,15 +119,15 @@ func (rs *Routes) Remove(ctx context.Context, name string) error {
 
 // checkNoGateways returns an error if gateways follow one of the directions. They could neither move nor start without
 // it.
-func (rs *Routes) checkNoGateways(ctx context.Context, keys []string) error {
-	for _, key := range keys {
-		if c, running := rs.Controller(key); running && c != nil && c.Cutovers() != nil {
+func (rs *Routes) checkNoGateways(ctx context.Context, directions []route.ID) error {
+	for _, id := range directions {
+		if c, running := rs.Controller(id); running && c != nil && c.Cutovers() != nil {
 			if ids, err := c.Cutovers().StoredGateways(ctx); err != nil && !errors.Is(err, offsets.ErrCorrupt) {
 				return err
 			} else if len(ids) > 0 {
 				return fmt.Errorf("%w: the gateways %q follow route %s; "+
 					"stop them, and run `causeway gateways remove ID` for those that stay listed",
-					route.ErrExists, ids, route.NameOf(key))
+					route.ErrExists, ids, id.Name)
 			}
 		}
 	}
@@ -132,15 +135,15 @@ func (rs *Routes) checkNoGateways(ctx context.Context, keys []string) error {
 }
 
 // changeStored changes the catalog that holds a route.
-func (rs *Routes) changeStored(ctx context.Context, name string, change edit) error {
+func (rs *Routes) changeStored(ctx context.Context, id route.ID, change edit) error {
 	if len(rs.catalogs) == 0 {
 		return errNoCatalog
 	}
 	f := rs.listed.Load().file
-	c := rs.catalogOf(name)
-	if c == nil && !f.HasRoute(name) { // another process may have only just added the route
+	c := rs.catalogOf(id)
+	if c == nil && !f.Defines(id) { // another process may have only just added the route
 		err := rs.Refresh(ctx)
-		c = rs.catalogOf(name)
+		c = rs.catalogOf(id)
 		if c == nil && err != nil {
 			return err
 		}
@@ -148,16 +151,16 @@ func (rs *Routes) changeStored(ctx context.Context, name string, change edit) er
 	if c == nil {
 		return change(&coordination.StoredRoutes{}, f) // for its error
 	}
-	return rs.change(ctx, c, name, change)
+	return rs.change(ctx, c, id, change)
 }
 
 // catalogOf returns the catalog from which a route was read, or nil.
-func (rs *Routes) catalogOf(name string) *catalog {
+func (rs *Routes) catalogOf(id route.ID) *catalog {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	for _, c := range rs.catalogs {
 		if slices.ContainsFunc(rs.stored, func(spec route.Spec) bool {
-			return spec.Name == name && c.location == cmp.Or(spec.FoundOn, rs.file.Coordination.StateLocation(spec.Target))
+			return spec.ID() == id && c.location == cmp.Or(spec.FoundOn, rs.file.Coordination.StateLocation(spec.Target))
 		}) {
 			return c
 		}
@@ -188,15 +191,15 @@ func (rs *Routes) apply(c *catalog, own *coordination.StoredRoutes, change edit)
 	return err
 }
 
-// without removes the routes from all whose names are in unwanted.
+// without removes the routes from all whose IDs are in unwanted.
 func without(all, unwanted []route.Spec) []route.Spec {
 	return slices.DeleteFunc(all, func(spec route.Spec) bool {
-		return slices.ContainsFunc(unwanted, func(other route.Spec) bool { return other.Name == spec.Name })
+		return slices.ContainsFunc(unwanted, func(other route.Spec) bool { return other.ID() == spec.ID() })
 	})
 }
 
 // change updates a catalog, and waits until the named route has passed its checks, has failed, or is gone.
-func (rs *Routes) change(ctx context.Context, c *catalog, name string, change edit) error {
+func (rs *Routes) change(ctx context.Context, c *catalog, id route.ID, change edit) error {
 	apply := func(own *coordination.StoredRoutes) error { return rs.apply(c, own, change) }
 	if err := coordination.UpdateRoutes(ctx, c, apply); err != nil {
 		return err
@@ -204,10 +207,10 @@ func (rs *Routes) change(ctx context.Context, c *catalog, name string, change ed
 	if err := rs.readNow(ctx, c); err != nil {
 		return fmt.Errorf("the change was stored, but this process has not applied it yet: %w", err)
 	}
-	notFailed := func(r api.HostedRoute) bool { return r.Key == name && r.Err == nil }
+	notFailed := func(r api.HostedRoute) bool { return r.ID() == id && r.Err == nil }
 	for l := rs.listed.Load(); slices.ContainsFunc(l.routes, notFailed); l = rs.listed.Load() {
 		var checked <-chan struct{} // nil while an earlier instance of the route is stopping
-		if r := l.built[name]; r != nil {
+		if r := l.built[id]; r != nil {
 			checked = r.checked
 		}
 		select {
@@ -215,7 +218,7 @@ func (rs *Routes) change(ctx context.Context, c *catalog, name string, change ed
 			return nil
 		case <-l.replaced:
 		case <-ctx.Done():
-			return fmt.Errorf("the change was stored, but route %s has not started yet: %w", name, ctx.Err())
+			return fmt.Errorf("the change was stored, but route %s has not started yet: %w", id, ctx.Err())
 		}
 	}
 	return nil

@@ -41,7 +41,7 @@ type Routes struct {
 	file       *config.File
 	stored     []route.Spec
 	catalogErr error // why stored may be incomplete
-	slots      map[string]*slot
+	slots      map[route.ID]*slot
 	started    bool  // until then, routes are built but do not run
 	stopping   bool  // no route starts any more
 	fatal      error // ends the process
@@ -62,8 +62,8 @@ type slot struct {
 // listing is an immutable snapshot of the routes.
 type listing struct {
 	routes     []api.HostedRoute
-	entries    []route.Entry     // the definitions of routes, as they are stored
-	built      map[string]*Route // by key; without the routes that have failed or are being replaced
+	entries    []route.Entry       // the definitions of routes, as they are stored
+	built      map[route.ID]*Route // without the routes that have failed or are being replaced
 	file       *config.File
 	catalogErr error
 	unread     map[string]error // by location: why a catalog is unreadable
@@ -74,7 +74,7 @@ func newRoutes(p *Process, catalogs map[string]coordination.Catalog) *Routes {
 	rs := &Routes{
 		process: p,
 		file:    p.initial,
-		slots:   map[string]*slot{},
+		slots:   map[route.ID]*slot{},
 		wake:    make(chan struct{}, 1),
 		release: make(chan struct{}),
 	}
@@ -96,8 +96,8 @@ func (rs *Routes) open(ctx context.Context) error {
 	}
 	rs.reconcileLocked(ctx)
 	errs := make([]error, 0, len(rs.slots))
-	for _, name := range slices.Sorted(maps.Keys(rs.slots)) {
-		errs = append(errs, withName(name, rs.slots[name].err))
+	for _, id := range slices.SortedFunc(maps.Keys(rs.slots), route.ID.Compare) {
+		errs = append(errs, withName(id, rs.slots[id].err))
 	}
 	return errors.Join(errs...)
 }
@@ -110,11 +110,11 @@ func (rs *Routes) checkCount(routes int) error {
 	return rs.process.initial.Worker.CheckMemory(routes)
 }
 
-func withName(name string, err error) error {
-	if name == route.DefaultName {
+func withName(id route.ID, err error) error {
+	if id == (route.ID{Name: route.DefaultName}) {
 		return err
 	}
-	return config.PrefixEach(err, "route "+name+": ")
+	return config.PrefixEach(err, "route "+id.String()+": ")
 }
 
 // supervise keeps the routes of the file and of the catalogs running, until ctx ends or the process must exit. The routes
@@ -177,13 +177,13 @@ func (rs *Routes) stopControllers() error {
 
 // entriesLocked returns the routes that should run. The file takes precedence, so an operator can move a run-time route
 // into the file.
-func (rs *Routes) entriesLocked() map[string]route.Entry {
-	all := map[string]route.Entry{}
+func (rs *Routes) entriesLocked() map[route.ID]route.Entry {
+	all := map[route.ID]route.Entry{}
 	for i := range rs.stored {
-		all[rs.stored[i].Name] = route.Entry{Spec: rs.stored[i], Origin: route.OriginAPI}
+		all[rs.stored[i].ID()] = route.Entry{Spec: rs.stored[i], Origin: route.OriginAPI}
 	}
 	for _, spec := range rs.file.RouteSpecs() {
-		all[spec.Name] = route.Entry{Spec: spec, Origin: route.OriginFile}
+		all[spec.ID()] = route.Entry{Spec: spec, Origin: route.OriginFile}
 	}
 	return all
 }
@@ -192,7 +192,7 @@ func (rs *Routes) entriesLocked() map[string]route.Entry {
 func countRoutes(f *config.File, stored []route.Spec) int {
 	n := len(f.RouteSpecs())
 	for i := range stored {
-		if !f.HasRoute(stored[i].Name) {
+		if !f.Defines(stored[i].ID()) {
 			n++
 		}
 	}
@@ -206,23 +206,23 @@ func (rs *Routes) reconcileLocked(ctx context.Context) {
 		return
 	}
 	wanted := rs.entriesLocked()
-	for name, s := range rs.slots {
-		entry, exists := wanted[name]
+	for id, s := range rs.slots {
+		entry, exists := wanted[id]
 		switch current := exists && s.runs(&entry); {
 		case s.route == nil && (!current || !time.Now().Before(s.retryAt)):
-			delete(rs.slots, name)
+			delete(rs.slots, id)
 		case current:
 		case s.stop != nil:
 			s.retired = true
 			s.stop()
 		default:
 			_ = s.route.close() // the route has never run, so it has nothing to store
-			delete(rs.slots, name)
+			delete(rs.slots, id)
 		}
 	}
-	for name := range wanted {
-		if rs.slots[name] == nil {
-			rs.slots[name] = rs.buildLocked(ctx, wanted[name])
+	for id := range wanted {
+		if rs.slots[id] == nil {
+			rs.slots[id] = rs.buildLocked(ctx, wanted[id])
 		}
 	}
 	rs.publishLocked()
@@ -262,8 +262,8 @@ func (rs *Routes) failLocked(s *slot, err error) {
 	s.err = err
 	s.retryAt = time.Now().Add(retryInterval)
 	if rs.started && rs.fatal == nil { // otherwise Run returns the error
-		rs.process.log.Error("route failed; the other routes continue",
-			"route", s.entry.Name, "error", err, "backoff", retryInterval)
+		rs.process.log.With(s.entry.ID().LogFields()...).Error("route failed; the other routes continue",
+			"error", err, "backoff", retryInterval)
 	}
 }
 
@@ -289,7 +289,7 @@ func (rs *Routes) run(ctx context.Context, routeSlot *slot) {
 	routeSlot.err = err
 	if err != nil {
 		if rs.isFatalLocked(routeSlot) {
-			rs.fatal = errors.Join(rs.fatal, withName(routeSlot.entry.Name, err))
+			rs.fatal = errors.Join(rs.fatal, withName(routeSlot.entry.ID(), err))
 		}
 		rs.failLocked(routeSlot, err)
 	}
@@ -318,23 +318,23 @@ func (rs *Routes) isFatalLocked(failed *slot) bool {
 }
 
 func (rs *Routes) publishLocked() {
-	next := &listing{built: map[string]*Route{}, file: rs.file, catalogErr: rs.catalogErr, replaced: make(chan struct{})}
+	next := &listing{built: map[route.ID]*Route{}, file: rs.file, catalogErr: rs.catalogErr, replaced: make(chan struct{})}
 	next.unread = map[string]error{}
 	for _, c := range rs.catalogs {
 		next.unread[c.location] = c.err
 	}
 	wanted := rs.entriesLocked()
-	for _, key := range slices.Sorted(maps.Keys(wanted)) {
-		hosted := describe(key, wanted)
-		if s := rs.slots[key]; s != nil && s.runs(new(wanted[key])) {
+	for _, id := range slices.SortedFunc(maps.Keys(wanted), route.ID.Compare) {
+		hosted := describe(id, wanted)
+		if s := rs.slots[id]; s != nil && s.runs(new(wanted[id])) {
 			hosted.Err = s.err
 			if s.route != nil {
 				hosted.Server = s.route.server
-				next.built[key] = s.route
+				next.built[id] = s.route
 			}
 		}
 		next.routes = append(next.routes, hosted)
-		next.entries = append(next.entries, wanted[key])
+		next.entries = append(next.entries, wanted[id])
 	}
 	if old := rs.listed.Swap(next); old != nil {
 		close(old.replaced)
@@ -344,25 +344,21 @@ func (rs *Routes) publishLocked() {
 // describe returns one direction of a route as operators see it. Both directions have the name and the origin of the
 // route. A direction without topics is not listed, so a route looks the same before and after a failback, apart from the
 // order of its clusters.
-func describe(key string, all map[string]route.Entry) api.HostedRoute {
-	name := route.NameOf(key)
-	hosted := api.HostedRoute{Entry: all[key], Key: key, Label: key}
-	share := all[name+route.ReverseSuffix].Share
-	forward, hasForward := all[name]
-	if _, exists := all[route.Opposite(key)]; exists {
-		hosted.Opposite = route.Direction(route.Opposite(key))
-	}
+func describe(id route.ID, all map[route.ID]route.Entry) api.HostedRoute {
+	opposite, hasOpposite := all[id.Opposite()]
+	hosted := api.HostedRoute{Entry: all[id], HasOpposite: hasOpposite}
 	switch {
-	case key == name && share == route.ShareAll, key != name && share == route.ShareNone && hasForward:
-		hosted.Label = ""
-	case share == route.ShareAll || !hasForward:
-		hosted.Label = name
+	case !hasOpposite:
+		hosted.Listed = true
+	case id.Direction == route.Forward:
+		hosted.Listed = opposite.Share != route.ShareAll
+	default:
+		hosted.Listed = hosted.Share != route.ShareNone
+		hosted.Entry = opposite
+		hosted.Direction = route.Reverse
+		hosted.Source = opposite.Target
+		hosted.Target = opposite.Source
 	}
-	if key != name && hasForward {
-		hosted.Entry = forward
-		hosted.Source, hosted.Target = forward.Target, forward.Source
-	}
-	hosted.Name = name
 	hosted.Share = route.ShareNone
 	return hosted
 }
@@ -370,7 +366,7 @@ func describe(key string, all map[string]route.Entry) api.HostedRoute {
 // Hosted implements api.Routes. The caller must not change the result.
 func (rs *Routes) Hosted() []api.HostedRoute { return rs.listed.Load().routes }
 
-// Entries returns the definitions of the routes and of their reverse directions, sorted by key. It does no I/O. The
+// Entries returns the definitions of the routes and of their reverse directions, sorted by ID. It does no I/O. The
 // caller must not change the result.
 func (rs *Routes) Entries() []route.Entry { return rs.listed.Load().entries }
 
@@ -384,8 +380,8 @@ func (rs *Routes) Problem() error {
 	if err := rs.listed.Load().catalogErr; err != nil {
 		return err
 	}
-	isOwn := func(name string) bool {
-		return slices.ContainsFunc(rs.Hosted(), func(r api.HostedRoute) bool { return r.Key == name })
+	isOwn := func(key string) bool {
+		return slices.ContainsFunc(rs.Hosted(), func(r api.HostedRoute) bool { return r.ID().StorageKey() == key })
 	}
 	if names := slices.DeleteFunc(rs.process.backend.RoutesOfOthers(), isOwn); len(names) > 0 {
 		return fmt.Errorf("the routes %q are in the configuration of other processes, but not in that of process %s; "+
@@ -401,14 +397,14 @@ func (rs *Routes) CatalogProblem(target string) error {
 }
 
 // Route returns a route that has been built and has not failed.
-func (rs *Routes) Route(name string) (*Route, bool) {
-	r, found := rs.listed.Load().built[name]
+func (rs *Routes) Route(id route.ID) (*Route, bool) {
+	r, found := rs.listed.Load().built[id]
 	return r, found
 }
 
 // Controller implements controlplane.Routes.
-func (rs *Routes) Controller(name string) (*controlplane.Controller, bool) {
-	if r, found := rs.Route(name); found {
+func (rs *Routes) Controller(id route.ID) (*controlplane.Controller, bool) {
+	if r, found := rs.Route(id); found {
 		return r.Controller, true
 	}
 	return nil, false
@@ -421,7 +417,7 @@ func (rs *Routes) Progress() []status.Route {
 	listed := api.Listed(l.routes)
 	all := make([]status.Route, len(listed))
 	for i := range all {
-		switch r := l.built[listed[i].Key]; {
+		switch r := l.built[listed[i].ID()]; {
 		case r == nil:
 			all[i] = listed[i].StoppedStatus()
 		case r.Controller.LeaderWatch.Follows():
@@ -429,7 +425,10 @@ func (rs *Routes) Progress() []status.Route {
 		default:
 			all[i] = r.mirror.Status().Route
 		}
-		all[i].Name = listed[i].Label
+		all[i].Name = listed[i].Name
+		if api.ListsBothDirections(listed, listed[i].Name) {
+			all[i].Name = listed[i].NameWithClusters()
+		}
 	}
 	return all
 }

@@ -77,7 +77,7 @@ func (s *scripted) opener(local *config.File) func(context.Context, *config.File
 
 func (s *scripted) OpenRoute(ctx context.Context, f *config.Route, reg prometheus.Registerer, log hclog.Logger) (*RouteBackend, error) {
 	r, err := s.Backend.OpenRoute(ctx, f, reg, log)
-	name := f.RouteName().Key()
+	name := f.RouteName().ID().StorageKey()
 	if err == nil {
 		r.Member = scriptedMember{r.Member, func(ctx context.Context) error { return s.member(ctx, name) }}
 		r.Coordinator = idleCoordinator{r.Coordinator, func() { s.resigned.Store(name, time.Now()) }}
@@ -107,7 +107,7 @@ func startScripted(t *testing.T, f *config.File, member func(ctx context.Context
 
 func (h fixture) built(t *testing.T, name string) *Route {
 	t.Helper()
-	r, found := h.Route(name)
+	r, found := h.Route(route.ID{Name: name})
 	require.True(t, found, name)
 	return r
 }
@@ -178,8 +178,8 @@ func TestUnsafeChangesOfRoutesAreRejected(t *testing.T) {
 		back := route.Spec{Name: "back", Source: "west", Target: "east"}
 		require.NoError(t, h.Add(ctx, back))
 		require.ErrorIs(t, h.Add(ctx, back), route.ErrExists)
-		require.ErrorIs(t, h.Remove(ctx, "a"), route.ErrUnsupported)
-		require.NoError(t, h.Remove(ctx, "back"))
+		require.ErrorIs(t, h.Remove(ctx, route.ID{Name: "a"}), route.ErrUnsupported)
+		require.NoError(t, h.Remove(ctx, route.ID{Name: "back"}))
 		for _, spec := range []route.Spec{
 			{Name: "back", Source: "east", Target: "west"}, // has the checkpoints of the other direction
 			{Name: "default", Source: "west", Target: "east"},
@@ -219,7 +219,7 @@ func TestRouteThatIsAddedAgainWhileItDrainsGetsAnotherInstance(t *testing.T) {
 		require.NoError(t, h.Add(t.Context(), spec))
 		synctest.Wait() // the worker joins
 		draining := h.built(t, "a")
-		require.NoError(t, h.Remove(t.Context(), "a"))
+		require.NoError(t, h.Remove(t.Context(), route.ID{Name: "a"}))
 		require.NoError(t, h.Add(t.Context(), spec))
 		require.NotSame(t, draining, h.built(t, "a"))
 		h.stop()
@@ -245,7 +245,7 @@ func TestRouteIsRefusedIfTheMemoryLimitIsTooSmallForIt(t *testing.T) {
 		require.ErrorContains(t, err, "worker.memory")
 		require.ErrorContains(t, h.Check(t.Context(), route.Spec{Name: "back", Source: "west", Target: "east"}), "worker.memory")
 
-		require.NoError(t, h.Remove(t.Context(), "r0"))
+		require.NoError(t, h.Remove(t.Context(), route.ID{Name: "r0"}))
 		synctest.Wait()
 		require.NoError(t, add(15))
 		for _, r := range h.Hosted() {

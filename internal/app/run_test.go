@@ -116,7 +116,7 @@ func TestRouteIsNotCaughtUpBeforeTheFirstDiscovery(t *testing.T) {
 		f.Compat.NoServer = true // a listener would stop the clock
 		p, err := launch(t, f, bothRoles())
 		require.NoError(t, err)
-		r, _ := p.routes.Route(route.DefaultName)
+		r, _ := p.routes.Route(route.ID{Name: route.DefaultName})
 		<-r.Controller.Elected()
 		_, ok, err := r.Mirror().WaitCaughtUp(t.Context(), "", 0)
 		require.False(t, ok, "unknown topics are not the same as no lag")
@@ -214,7 +214,7 @@ func TestMappingFileMayBeMissingOnlyWithoutAWorker(t *testing.T) {
 		f, prog := unreachable(t), bothRoles()
 		prog.Worker = false
 		change(f)
-		r, _ := open(t, f, prog).routes.Route(route.DefaultName)
+		r, _ := open(t, f, prog).routes.Route(route.ID{Name: route.DefaultName})
 		return r
 	}
 	r := build(func(f *config.File) {

@@ -85,7 +85,7 @@ func startProxiedRoute(t *testing.T, delivery string) *proxiedRoute {
 	prog.Log = log
 	p, err := launch(t, f, prog)
 	require.NoError(t, err)
-	r.route, _ = p.routes.Route(route.DefaultName)
+	r.route, _ = p.routes.Route(route.ID{Name: route.DefaultName})
 	r.copyRecord()
 	r.awaitHealthy()
 	r.awaitProbes()

@@ -40,10 +40,10 @@ func (rs *Routes) startupObstacle(ctx context.Context) string {
 	for i := range listed.routes {
 		hosted := &listed.routes[i]
 		// Without the first exception, one stored record could block every rollout.
-		if errors.Is(hosted.Err, route.ErrNotAllowed) || lost[hosted.Target] || hosted.Label == "" {
+		if errors.Is(hosted.Err, route.ErrNotAllowed) || lost[hosted.Target] || !hosted.Listed {
 			continue
 		}
-		if r := listed.built[hosted.Key]; r == nil {
+		if r := listed.built[hosted.ID()]; r == nil {
 			return "route " + hosted.Name + ": " + hosted.StoppedStatus().Reason
 		} else if obstacle := r.startupObstacle(ctx); obstacle != "" {
 			return "route " + hosted.Name + ": " + obstacle

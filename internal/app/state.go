@@ -142,10 +142,10 @@ func (s *state) OpenRoute(
 	if err != nil {
 		return nil, err
 	}
-	name := f.RouteName().Key()
-	client := conn.node.Route(name)
+	key := f.RouteName().ID().StorageKey()
+	client := conn.node.Route(key)
 	return &RouteBackend{
-		Store:       kvstore.New(conn.store, name),
+		Store:       kvstore.New(conn.store, key),
 		Member:      client.Member(),
 		Coordinator: client,
 		Close: func() error {

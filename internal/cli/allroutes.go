@@ -27,33 +27,42 @@ const partialView = "the view is partial, because the process at --api is only a
 
 var errNoRoutes = errors.New("there are no routes, so nothing is mirrored; add one with `causeway routes add`")
 
-// selectedRoutes returns the route that --route names, or else all routes. A route that has topics in both directions is
-// returned twice, unless --route names one direction.
+// selectedRoutes returns the route that --route names, or else all routes. A route that has topics in both directions
+// is returned twice.
 func selectedRoutes(ctx context.Context, c *client.Client) (list api.RouteList, err error) {
 	if c.Route == "" {
 		err = c.Get(ctx, routesPath, nil, &list)
 		return list, err
 	}
-	var named, opposite api.RouteInfo
-	err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &named)
-	// The name selects the reverse direction only if that has all topics.
-	if err == nil && c.Route == named.Name && route.IsReverse(named.Opposite) {
-		if err = c.ForRoute("").Get(ctx, routePath(named.Opposite), nil, &opposite); client.IsNotFound(err) {
-			err = nil // the direction has just been removed
-		}
-	}
 
-	named.Label = cmp.Or(named.Label, c.Route) // a direction that is not listed has none
+	var named api.RouteInfo
+	if err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &named); err != nil {
+		return list, err
+	}
 	list = api.RouteList{
 		Healthy:  named.Status.Route.Healthy,
 		Clusters: []api.ClusterInfo{},
 		Routes:   []api.RouteInfo{named},
 	}
-	if opposite.Label != "" {
-		list.Healthy = list.Healthy && opposite.Status.Route.Healthy
-		list.Routes = append(list.Routes, opposite)
+	if !named.HasOpposite || named.Direction == route.Reverse { // the reverse direction then has all topics
+		return list, nil
+	}
+
+	reverse, err := getDirection(ctx, c, named.ID().Opposite())
+	if client.IsNotFound(err) { // the direction has just been removed
+		return list, nil
+	}
+	if reverse.Listed {
+		list.Healthy = list.Healthy && reverse.Status.Route.Healthy
+		list.Routes = append(list.Routes, reverse)
 	}
 	return list, err
+}
+
+// getDirection reads one direction of a route, even if that direction is not listed.
+func getDirection(ctx context.Context, c *client.Client, id route.ID) (info api.RouteInfo, err error) {
+	err = c.ForDirection(id).Get(ctx, routePath(id.Name), nil, &info)
+	return info, err
 }
 
 // severalRoutes reports whether a list has more than the directions of one route.
@@ -61,33 +70,29 @@ func severalRoutes(list *api.RouteList) bool {
 	return slices.ContainsFunc(list.Routes, func(r api.RouteInfo) bool { return r.Name != list.Routes[0].Name })
 }
 
-// directionsOf returns the names that select the directions of one route. If the list does not have exactly one route,
-// the only name is empty, so that the server responds with the names of the routes.
-func directionsOf(list *api.RouteList) (directions []string) {
+// directionsOf returns the listed directions of one route. If the list does not have exactly one route, it returns an
+// ID without a name, so that the server responds with the names of the routes.
+func directionsOf(list *api.RouteList) []route.ID {
 	if len(list.Routes) == 0 || severalRoutes(list) {
-		return []string{""}
+		return []route.ID{{}}
 	}
-	return namesOf(list.Routes, func(r *api.RouteInfo) string { return r.Direction })
-}
-
-// unlistedDirections returns the directions that are not listed, of the named route or else of all routes. After a
-// failback, such a direction still has the promotions.
-func unlistedDirections(list *api.RouteList, name string) (directions []string) {
+	directions := make([]route.ID, len(list.Routes))
 	for i := range list.Routes {
-		r := &list.Routes[i]
-		listed := slices.ContainsFunc(list.Routes, func(other api.RouteInfo) bool {
-			return other.Direction == r.Opposite
-		})
-		if r.Opposite != "" && !listed && (name == "" || name == r.Name) {
-			directions = append(directions, r.Opposite)
-		}
+		directions[i] = list.Routes[i].ID()
 	}
 	return directions
 }
 
-// nameOfSelector returns the name of the route to which a value of --route belongs.
-func nameOfSelector(selector string) string {
-	return route.NameOf(strings.TrimSuffix(selector, route.ForwardSuffix))
+// addUnlistedDirections adds the directions that have no topics to a list, with only their IDs and clusters. After a
+// failback, such a direction still has the promotions.
+func addUnlistedDirections(list *api.RouteList) {
+	for i := range list.Routes {
+		listed := &list.Routes[i]
+		if id := listed.ID().Opposite(); listed.HasOpposite && !list.Has(id) {
+			spec := route.Spec{Name: id.Name, Direction: id.Direction, Source: listed.Target, Target: listed.Source}
+			list.Routes = append(list.Routes, api.RouteInfo{Entry: route.Entry{Spec: spec}})
+		}
+	}
 }
 
 // routeCommand matches the commands in a message that apply to one route.
@@ -101,7 +106,7 @@ func inRoute(text, selector string) string {
 		case selector == "" || strings.Contains(command, "--route "):
 			return command
 		case strings.HasSuffix(command, "resume NAME`"):
-			return strings.Replace(command, "NAME", nameOfSelector(selector), 1)
+			return strings.Replace(command, "NAME", selector, 1)
 		}
 		return strings.TrimSuffix(command, "`") + " --route " + selector + "`"
 	})
@@ -126,17 +131,21 @@ func incomplete(list *api.RouteList) error {
 	return client.Unavailable("the list of routes may be incomplete: " + list.Problem)
 }
 
-// routed is an item that a route has returned. Its JSON is that of the item, with the fields route and partial added.
+// routed is an item that a route has returned. Its JSON is that of the item, with the fields route, direction and
+// partial added.
 type routed[T any] struct {
-	route   string // empty if the item belongs to all routes
-	partial bool   // the list may lack other items
+	id      route.ID // the zero value if the item belongs to all routes
+	route   string   // the title of the direction in tables; see api.RouteList.Title
+	partial bool     // the list may lack other items
 	item    T
 }
 
-func withRoute[T any](name string, partial bool, items []T) []routed[T] {
+// withRoute returns a copy of origin for each item.
+func withRoute[T any](origin routed[T], items []T) []routed[T] {
 	all := make([]routed[T], len(items))
 	for i := range items {
-		all[i] = routed[T]{name, partial, items[i]}
+		all[i] = origin
+		all[i].item = items[i]
 	}
 	return all
 }
@@ -152,8 +161,11 @@ func (r routed[T]) MarshalJSON() ([]byte, error) {
 		return nil, err
 	}
 	text = text[:len(text)-1] // removes the closing brace
-	if r.route != "" && own.Route == nil {
-		text = fmt.Appendf(text, `,"route":%q`, r.route) // a route name needs no escaping
+	if r.id.Name != "" && own.Route == nil {
+		text = fmt.Appendf(text, `,"route":%q`, r.id.Name) // a route name needs no escaping
+	}
+	if r.id.Direction == route.Reverse {
+		text = fmt.Appendf(text, `,"direction":%q`, r.id.Direction)
 	}
 	if r.partial {
 		text = append(text, `,"partial":true`...)
@@ -221,7 +233,7 @@ func readEach[T any](
 	var requests errgroup.Group
 	requests.SetLimit(maxConcurrentRoutes)
 	for i := range list.Routes {
-		clients[i] = apiClient.ForRoute(list.Routes[i].Label)
+		clients[i] = apiClient.ForDirection(list.Routes[i].ID())
 		requests.Go(func() error {
 			items[i], errs[i] = get(clients[i])
 			return nil
@@ -230,13 +242,14 @@ func readEach[T any](
 	_ = requests.Wait() // the errors are in errs
 	responded := slices.Contains(errs, nil)
 	for i, err := range errs {
-		name := list.Routes[i].Label
+		name := list.Title(i)
 		switch {
 		case err == nil:
 			// The route's status is not used here, because it is older than the items. A wait may begin before a leader
 			// exists.
 			partial := clients[i].Partial() || list.Routes[i].Status.Role == "worker"
-			out.items = append(out.items, withRoute(name, partial || list.Problem != "", items[i])...)
+			origin := routed[T]{id: list.Routes[i].ID(), route: name, partial: partial || list.Problem != ""}
+			out.items = append(out.items, withRoute(origin, items[i])...)
 			if partial {
 				out.warnings = append(out.warnings, "route "+name+": "+partialView)
 			}
@@ -322,8 +335,8 @@ func sections[T any](rows func(t *table, item *T)) func(t *table, items []routed
 				t.row("")
 			}
 			if !t.oneRoute {
-				t.route = items[i].route
-				t.row("Route " + t.route)
+				t.route = items[i].id.Name
+				t.row("Route " + items[i].route)
 			}
 			rows(t, &items[i].item)
 		}

@@ -17,11 +17,15 @@ func serveRoutes(t *testing.T, responses map[string]string) string {
 	return "--api=" + serve(t, fixedResponses(responses))
 }
 
-// fixedResponses returns a server. A key is a path, followed by the route if the request names one. A response with an
-// error code has the status 503, and a missing response has the status 404.
+// fixedResponses returns a server. A key is a path, followed by the route if the request names one, and by "reverse"
+// for that direction. A response with an error code has the status 503, and a missing response has the status 404.
 func fixedResponses(responses map[string]string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, found := responses[strings.TrimSpace(strings.TrimPrefix(r.URL.Path, "/api/v1/")+" "+r.URL.Query().Get("route"))]
+		key := strings.TrimSpace(strings.TrimPrefix(r.URL.Path, "/api/v1/") + " " + r.URL.Query().Get("route"))
+		if r.URL.Query().Get("direction") == "reverse" {
+			key += " reverse"
+		}
+		body, found := responses[key]
 		switch {
 		case !found:
 			w.WriteHeader(http.StatusNotFound)
@@ -35,13 +39,13 @@ func fixedResponses(responses map[string]string) http.Handler {
 	})
 }
 
-const twoRoutes = `{"routes":[{"name":"a","label":"a"},{"name":"b","label":"b"}]}`
+const twoRoutes = `{"routes":[{"name":"a"},{"name":"b"}]}`
 
 func TestCommandsCombineTheResponsesOfAllRoutes(t *testing.T) {
 	t.Parallel()
 	server := fixedResponses(map[string]string{
 		"routes":           twoRoutes,
-		"routes/b":         `{"name":"b","label":"b"}`,
+		"routes/b":         `{"name":"b"}`,
 		"topics a":         `{"code":"unavailable","message":"not running"}`,
 		"topics b":         `{"items":[{"topic":"orders","target_topic":"orders"}]}`,
 		"partitions b":     `{"items":[{"topic":"orders","target_topic":"orders"}]}`,
@@ -84,7 +88,7 @@ func TestEventsOfAllRoutesAreInTimeOrder(t *testing.T) {
 
 func TestAnEmptyOrIncompleteListOfRoutesIsNotASuccess(t *testing.T) {
 	t.Parallel()
-	const healthy = `"routes":[{"name":"a","label":"a","status":{"route":{"healthy":true}}}]`
+	const healthy = `"routes":[{"name":"a","status":{"route":{"healthy":true}}}]`
 	for list, want := range map[string]int{
 		`{"healthy":true,` + healthy + `}`:                       exitOK,
 		`{"routes":[]}`:                                          exitFailure,

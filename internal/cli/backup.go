@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,19 +30,20 @@ import (
 
 // routeBackup is one object of a backup file, with the fields that the CLI needs. state.Snapshot defines the full format.
 type routeBackup struct {
-	Name       string        `json:"name,omitempty"`
-	Definition *route.Spec   `json:"definition,omitempty"`
-	Topics     []state.Topic `json:"topics,omitempty"`
+	Name       string          `json:"name,omitempty"`
+	Direction  route.Direction `json:"direction,omitempty"`
+	Definition *route.Spec     `json:"definition,omitempty"`
+	Topics     []state.Topic   `json:"topics,omitempty"`
 	// Incomplete is set in the last object of an incomplete backup. That object has no other field.
 	Incomplete string `json:"incomplete,omitempty"`
 
 	text json.RawMessage
 }
 
-// isOf reports whether a value of --route selects the direction that the object was saved from.
-func (b *routeBackup) isOf(selector string) bool {
-	return b.Name != "" && (selector == "" || selector == route.NameOf(b.Name) || selector == route.Direction(b.Name))
-}
+func (b *routeBackup) id() route.ID { return route.ID{Name: b.Name, Direction: b.Direction} }
+
+// isOf reports whether a value of --route selects the route that the object was saved from.
+func (b *routeBackup) isOf(name string) bool { return b.Name != "" && (name == "" || name == b.Name) }
 
 // parseBackup splits a backup file into its objects.
 func parseBackup(text []byte) (all []routeBackup, err error) {
@@ -68,7 +68,7 @@ func summarizeBackup(all []routeBackup) string {
 	var partitions int64
 	routes := map[string]bool{}
 	for _, one := range all {
-		routes[route.NameOf(one.Name)] = true
+		routes[one.Name] = true
 		topics += len(one.Topics)
 		for _, topic := range one.Topics {
 			partitions += int64(topic.Partitions)
@@ -92,15 +92,13 @@ func newBackup() *cobra.Command {
 			if err != nil {
 				return "", err
 			}
-			for _, direction := range unlistedDirections(&list, c.Route) {
-				list.Routes = append(list.Routes, api.RouteInfo{Label: direction})
-			}
+			addUnlistedDirections(&list)
 			found, err := readEach(c, &list, func(c *client.Client) ([]string, error) {
 				var text json.RawMessage
 				err := c.ExplainRole(ctx, c.Get(ctx, "/api/v1/backup", nil, &text))
 				// readEach omits a route after a 404. That is right only for a reverse direction that has just been
 				// removed.
-				if client.IsNotFound(err) && !route.IsReverse(c.Route) {
+				if client.IsNotFound(err) && c.RouteID().Direction == route.Forward {
 					err = errors.New(err.Error())
 				}
 				return []string{string(text)}, err
@@ -195,7 +193,7 @@ func newRestore() (cmd *cobra.Command) {
 			}
 			// A forward direction precedes its reverse direction, which may copy only the topics that the forward one
 			// has promoted.
-			slices.SortStableFunc(all, func(a, b routeBackup) int { return cmp.Compare(a.Name, b.Name) })
+			slices.SortStableFunc(all, func(a, b routeBackup) int { return a.id().Compare(b.id()) })
 			err = restoreRoutes(ctx, server, all, cmd.ErrOrStderr())
 			return fmt.Sprintf("%s: restored %s", args[0], summarizeBackup(all)), err
 		},
@@ -223,7 +221,11 @@ func restoreRoutes(ctx context.Context, server *client.Client, all []routeBackup
 		return err
 	}
 
-	nothing := routeBackup{Name: all[first].Name, text: fmt.Appendf(nil, `{"v":%d}`, state.Version)}
+	nothing := routeBackup{
+		Name:      all[first].Name,
+		Direction: all[first].Direction,
+		text:      fmt.Appendf(nil, `{"v":%d}`, state.Version),
+	}
 	return restoreRoute(ctx, server, &nothing, stderr)
 }
 
@@ -238,10 +240,10 @@ func restoreRoute(ctx context.Context, server *client.Client, saved *routeBackup
 	}
 	own := saved.isOf(server.Route)
 	if own { // the name alone may select the other direction
-		server = server.ForRoute(route.Direction(saved.Name))
+		server = server.ForDirection(saved.id())
 	}
-	if spec := saved.Definition; own && spec != nil && spec.Name == saved.Name {
-		if err = server.ForRoute("").Get(ctx, routePath(server.Route), nil, &api.RouteInfo{}); client.IsNotFound(err) {
+	if spec := saved.Definition; own && spec != nil && spec.ID() == saved.id() {
+		if _, err = getDirection(ctx, server, saved.id()); client.IsNotFound(err) {
 			err = server.ForRoute("").Send(ctx, http.MethodPost, routesPath+"?restore=true", spec, nil)
 		}
 	}
@@ -257,10 +259,10 @@ func restoreRoute(ctx context.Context, server *client.Client, saved *routeBackup
 		return slices.Contains(result.Skipped, t.Topic)
 	})
 	for _, warning := range result.Warnings {
-		fmt.Fprintf(stderr, "warning: route %s: %s\n", saved.Name, warning)
+		fmt.Fprintf(stderr, "warning: route %s: %s\n", saved.id(), warning)
 	}
 	if err != nil && saved.Name != "" {
-		return fmt.Errorf("route %s: %w", saved.Name, err)
+		return fmt.Errorf("route %s: %w", saved.id(), err)
 	}
 	return err
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"net/url"
 	"os"
 	"slices"
@@ -18,12 +17,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const defaultAPI = "http://127.0.0.1:8080"
@@ -56,8 +55,7 @@ func (f *apiFlags) register(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.config, "config", "",
 		"the mirror's configuration `FILE`, which supplies the API address, token file and CA; flags override it")
-	set.StringVar(&f.route, "route", "",
-		"`NAME` of the route, or NAME.forward or NAME.reverse for one direction; optional if there is only one route")
+	set.StringVar(&f.route, "route", "", "`NAME` of the route; optional if there is only one route")
 	addKeyFlags(cmd, "log-level", "log-format")
 }
 
@@ -110,7 +108,7 @@ func (f *apiFlags) open() (*client.Client, error) {
 	if caErr != nil {
 		caErr = config.Unreadable("--api-ca", f.caFile, caErr)
 	}
-	if err = errors.Join(err, caErr, logErr); err != nil {
+	if err = errors.Join(err, caErr, logErr, f.checkRoute()); err != nil {
 		return nil, err
 	}
 
@@ -119,6 +117,14 @@ func (f *apiFlags) open() (*client.Client, error) {
 	c := client.New(cfg, file.Log.Logger("causeway", f.cmd.ErrOrStderr()))
 	c.Route = f.route
 	return c, nil
+}
+
+// checkRoute rejects a value of --route that includes a direction.
+func (f *apiFlags) checkRoute() error {
+	if err := route.CheckReservedName(f.route); err != nil {
+		return config.InvalidValue("--route", f.route, err.Error())
+	}
+	return nil
 }
 
 // address returns the value of --api as a URL.
@@ -250,40 +256,6 @@ func (v mutation) command() *cobra.Command {
 		v.flags(cmd)
 	}
 	return cmd
-}
-
-// inEitherDirection returns a command that changes one object, such as a topic. If the route has topics in both
-// directions, the command applies to the first direction that has the object.
-func (v mutation) inEitherDirection() *cobra.Command {
-	do := v.do
-	// The direction that has handed a topic over rejects it as invalid, because the topic is promoted there.
-	lacks := func(err error) bool { return client.IsNotFound(err) || hasStatus(err, http.StatusUnprocessableEntity) }
-	v.do = func(ctx context.Context, apiClient *client.Client, args []string) (string, error) {
-		done, first := do(ctx, apiClient, args)
-		rejected, ok := errors.AsType[*client.Error](first)
-		if !ok || !lacks(first) && rejected.Code != api.CodeRouteRequired {
-			return done, first
-		}
-		list, err := selectedRoutes(ctx, apiClient)
-		if err != nil || len(list.Routes) < 2 || severalRoutes(&list) {
-			return done, first
-		}
-
-		var errs []error
-		for i := range list.Routes {
-			r := &list.Routes[i]
-			err = first
-			if r.Label != apiClient.Route {
-				done, err = do(ctx, apiClient.ForRoute(r.Direction), args)
-			}
-			if !lacks(err) {
-				return done, err
-			}
-			errs = append(errs, fmt.Errorf("route %s: %w", r.Direction, err))
-		}
-		return "", errors.Join(errs...)
-	}
-	return v.command()
 }
 
 // plainRequest returns the function mutation.do of a command that sends one request without a body. The command's only

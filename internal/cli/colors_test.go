@@ -34,7 +34,7 @@ func TestColorsKeepColumnsAligned(t *testing.T) {
 		var out bytes.Buffer
 		tab := newTable(&out)
 		tab.colors = colors
-		partitionRows(tab, withRoute("default", false, parts))
+		partitionRows(tab, withRoute(routed[status.Partition]{route: "default"}, parts))
 		require.NoError(t, tab.flush())
 		return out.String()
 	}

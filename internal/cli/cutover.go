@@ -225,12 +225,12 @@ func (c *cutoverCommand) direction(ctx context.Context, all *client.Client, list
 	}
 	listed := &list.Routes[0]
 	kind := c.request.Kind
-	mirror := all.ForRoute(listed.Direction)
-	if listed.Opposite == "" || all.Route == listed.Direction || kind != cutover.Failback && kind != cutover.Retire {
+	mirror := all.ForDirection(listed.ID())
+	if !listed.HasOpposite || kind != cutover.Failback && kind != cutover.Retire {
 		return mirror, nil
 	}
 	// After a failback, the promotions belong to the direction that is no longer listed.
-	for _, one := range []*client.Client{mirror, all.ForRoute(listed.Opposite)} {
+	for _, one := range []*client.Client{mirror, all.ForDirection(listed.ID().Opposite())} {
 		if _, work, err := c.hasWork(ctx, one); work || err != nil {
 			return one, err
 		}
@@ -252,14 +252,14 @@ func (c *cutoverCommand) directionWithWork(ctx context.Context, all *client.Clie
 	results := make(chan result, len(both))
 	for i := range both {
 		requests.Go(func() {
-			one := all.ForRoute(both[i].Direction)
+			one := all.ForDirection(both[i].ID())
 			plan, work, err := c.hasWork(ctx, one)
 			reachable := hasFinding(plan.Blockers, status.SourceReachable) ||
 				plan.State == cutover.Planned && hasFinding(plan.Warnings, status.SourceReachable)
 			results <- result{one, work, work && c.request.Kind == cutover.Failover && !reachable, err}
 		})
 	}
-	chosen := all.ForRoute(both[0].Direction)
+	chosen := all.ForDirection(both[0].ID())
 	count := 0
 	var errs error
 	for range both {
@@ -275,8 +275,7 @@ func (c *cutoverCommand) directionWithWork(ctx context.Context, all *client.Clie
 	}
 	if count > 1 || errs != nil {
 		return nil, errors.Join(errs, fmt.Errorf("route %s has topics in both directions; "+
-			"select one with `--route %s` (from %s to %s) or `--route %s` (from %s to %s)",
-			both[0].Name, both[0].Direction, both[0].Source, both[0].Target, both[1].Direction, both[1].Source, both[1].Target))
+			"select the topics of one direction with --topics", both[0].Name))
 	}
 	return chosen, nil
 }
@@ -287,7 +286,7 @@ func (c *cutoverCommand) hasWork(ctx context.Context, mirror *client.Client) (cu
 	if hasStatus(err, http.StatusUnprocessableEntity) { // the patterns select the topics of the other direction
 		return plan, false, nil
 	}
-	if client.IsNotFound(err) && route.IsReverse(mirror.Route) { // the direction was removed after it was listed
+	if client.IsNotFound(err) && mirror.RouteID().Direction == route.Reverse { // the direction was removed after it was listed
 		return plan, false, nil
 	}
 	return plan, len(plan.Topics) > 0 && !hasFinding(plan.Blockers, status.NotPromoted, status.RouteConflict), err
@@ -328,7 +327,7 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 	})}
 	for i := range found.items {
 		if err := found.items[i].item.refusal(c.out); err != nil {
-			errs = append(errs, fmt.Errorf("route %s: %w", found.items[i].route, routeError{err, found.items[i].route}))
+			errs = append(errs, fmt.Errorf("route %s: %w", found.items[i].route, routeError{err, found.items[i].id.Name}))
 		}
 	}
 	return errors.Join(errs...)
@@ -421,13 +420,13 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 	if c.request.Rebuild {
 		return nil, exportUniqueRecords(ctx, mirror, plan, c.exportFile, c.stderr)
 	}
-	directions := []string{mirror.Route}
+	directions := []route.ID{mirror.RouteID()}
 	if plan.State != cutover.Planned { // a failback hands the gaps to the opposite direction
-		list, err := selectedRoutes(ctx, mirror.ForRoute(nameOfSelector(mirror.Route)))
+		list, err := selectedRoutes(ctx, mirror.ForRoute(mirror.Route))
 		if err != nil {
 			return nil, err
 		}
-		directions = slices.Compact(slices.Sorted(slices.Values(append(directions, directionsOf(&list)...))))
+		directions = slices.Compact(slices.SortedFunc(slices.Values(append(directions, directionsOf(&list)...)), route.ID.Compare))
 	}
 	tails := map[route.Partition]route.Offset{}
 	for _, p := range plan.Partitions {
@@ -525,7 +524,7 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 		overdue := !started.Deadline.IsZero() && time.Since(started.Deadline) > deadlineGracePeriod
 		plan, err := readProgress(ctx, mirror, started.ID, overdue)
 		if client.IsNotFound(err) { // a reverse direction is removed after it has returned its topics and copied its plans
-			plan, err = readProgress(ctx, mirror.ForRoute(nameOfSelector(mirror.Route)), started.ID, overdue)
+			plan, err = readProgress(ctx, mirror.ForRoute(mirror.Route), started.ID, overdue)
 		}
 		if err == nil {
 			responded = time.Now()
@@ -627,7 +626,7 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 		},
 	}
 	return group("cutovers", "Show, cancel, undo or retire cutovers", list.command(), describe.command(),
-		cancel.inEitherDirection(), newCutover(cutover.Undo, stdout, stderr), newCutover(cutover.Retire, stdout, stderr))
+		cancel.command(), newCutover(cutover.Undo, stdout, stderr), newCutover(cutover.Retire, stdout, stderr))
 }
 
 // createBeside creates a temporary file that only the user can read, in the directory of path.

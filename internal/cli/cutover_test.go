@@ -63,7 +63,7 @@ func (f *fakeCutovers) plan(r *http.Request, state cutover.State) cutover.Plan {
 		}},
 	}
 	if f.change != nil {
-		f.change(r.URL.Query().Get("route"), &p)
+		f.change(r.URL.Query().Get("direction"), &p)
 	}
 	return p
 }
@@ -81,7 +81,7 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		})
 	}
 	handle("POST /api/v1/cutovers", func(w http.ResponseWriter, r *http.Request) any {
-		direction := r.URL.Query().Get("route")
+		direction := r.URL.Query().Get("direction")
 		f.noLeader--
 		if f.noLeader >= 0 || f.lost != "" && direction == f.lost {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -106,13 +106,13 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		return nil
 	})
 	handle("GET /api/v1/routes", func(http.ResponseWriter, *http.Request) any {
-		return json.RawMessage(cmp.Or(f.routes, `{"routes":[{"name":"default","label":"default","direction":"default.forward"}]}`))
+		return json.RawMessage(cmp.Or(f.routes, `{"routes":[{"name":"default","direction":"forward"}]}`))
 	})
 	handle("GET /api/v1/routes/default", func(http.ResponseWriter, *http.Request) any {
-		return json.RawMessage(`{"name":"default","label":"default","direction":"default.forward"}`)
+		return json.RawMessage(`{"name":"default","direction":"forward"}`)
 	})
 	handle("GET /api/v1/cutovers/7", func(w http.ResponseWriter, r *http.Request) any {
-		if direction := r.URL.Query().Get("route"); direction == f.removed {
+		if direction := r.URL.Query().Get("direction"); direction == f.removed {
 			w.WriteHeader(http.StatusNotFound)
 		} else if f.removed == "" && direction != f.direction { // after a failback, the name selects the other direction
 			w.WriteHeader(http.StatusBadRequest)
@@ -179,7 +179,7 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 
 func TestCutoverFollowsItsPlanAfterItsDirectionWasRemoved(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{result: cutover.Done, removed: "default.reverse", routes: `{"routes":[{"name":"default","direction":"default.reverse"}]}`}
+	f := &fakeCutovers{result: cutover.Done, removed: "reverse", routes: `{"routes":[{"name":"default","direction":"reverse"}]}`}
 	code, _, stderr := f.run(t, "promote --reverse --yes")
 	require.Equal(t, exitOK, code, stderr)
 }
@@ -187,8 +187,8 @@ func TestCutoverFollowsItsPlanAfterItsDirectionWasRemoved(t *testing.T) {
 func TestCutoverChoosesTheDirectionThatHasWork(t *testing.T) {
 	t.Parallel()
 	const (
-		forward = `{"name":"r","direction":"r.forward","opposite":"r.reverse"}`
-		reverse = `{"name":"r","direction":"r.reverse","opposite":"r.forward"}`
+		forward = `{"name":"r","direction":"forward","has_opposite":true}`
+		reverse = `{"name":"r","direction":"reverse","has_opposite":true}`
 		both    = forward + "," + reverse
 	)
 	for _, row := range []struct {
@@ -196,12 +196,12 @@ func TestCutoverChoosesTheDirectionThatHasWork(t *testing.T) {
 		blocked               map[string]status.Code // by direction
 		want                  string                 // empty if the command fails
 	}{
-		{"promote", both, "", map[string]status.Code{"r.forward": status.RouteConflict}, "r.reverse"},
+		{"promote", both, "", map[string]status.Code{"forward": status.RouteConflict}, "reverse"},
 		{"promote", both, "", nil, ""},
-		{"failover", both, "r.forward", nil, "r.reverse"},
-		{"failover", both, "", map[string]status.Code{"r.reverse": status.SourceReachable}, "r.forward"},
-		{"failback", reverse, "r.forward", nil, "r.reverse"},
-		{"failback", reverse, "", map[string]status.Code{"r.reverse": status.NotPromoted}, "r.forward"},
+		{"failover", both, "forward", nil, "reverse"},
+		{"failover", both, "", map[string]status.Code{"reverse": status.SourceReachable}, "forward"},
+		{"failback", reverse, "forward", nil, "reverse"},
+		{"failback", reverse, "", map[string]status.Code{"reverse": status.NotPromoted}, "forward"},
 	} {
 		f := &fakeCutovers{result: cutover.Done, routes: `{"routes":[` + row.listed + `]}`, lost: row.lost, change: func(direction string, p *cutover.Plan) {
 			if code := row.blocked[direction]; code != "" {
@@ -266,8 +266,8 @@ func TestReadinessShowsTheAgeOfTheInventoryDuringAnOutage(t *testing.T) {
 
 func TestFailoverDryRunCoversAllRoutesThatHaveNotEnded(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{routes: `{"routes":[{"name":"east","label":"east","status":{"route":{"failover":"ready"}}},
-		{"name":"ended","label":"ended","status":{"route":{"failover":""}}},{"name":"west","label":"west","status":{"route":{"failover":"not ready"}}}]}`}
+	f := &fakeCutovers{routes: `{"routes":[{"name":"east","status":{"route":{"failover":"ready"}}},
+		{"name":"ended","status":{"route":{"failover":""}}},{"name":"west","status":{"route":{"failover":"not ready"}}}]}`}
 	code, stdout, stderr := command(t.Context(), "failover", "--dry-run", "-o", "json", "--api", f.serve(t))
 	require.Equal(t, exitOK, code, stderr)
 	require.Regexp(t, `(?s)"route": "east".*"route": "west"`, stdout)
@@ -460,8 +460,8 @@ func TestDryRunPrintsAFindingOnce(t *testing.T) {
 func TestCutoverIgnoresAReverseDirectionThatWasJustRemoved(t *testing.T) {
 	t.Parallel()
 	at := serveRoutes(t, map[string]string{
-		"routes":             `{"routes":[{"name":"a","direction":"a.forward"},{"name":"a","direction":"a.reverse"}]}`,
-		"cutovers a.forward": `{"kind":"failback","state":"planned","topics":["orders"]}`,
+		"routes":     `{"routes":[{"name":"a","direction":"forward"},{"name":"a","direction":"reverse"}]}`,
+		"cutovers a": `{"kind":"failback","state":"planned","topics":["orders"]}`,
 	})
 	require.Contains(t, exits(t, exitOK, "failback --dry-run", at), "orders")
 }

@@ -64,5 +64,5 @@ func newDeadLettersRetry() *cobra.Command {
 				args[0], human.Plural(result.Replayed, "record"), result.DeadLetterTopic, result.Rejected,
 				result.Foreign), err
 		},
-	}.inEitherDirection()
+	}.command()
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func newSupportBundle() (cmd *cobra.Command) {
@@ -119,8 +120,8 @@ func collectBundle(ctx context.Context, c *client.Client, cpuTime time.Duration)
 		b.add("metrics.txt", []byte(redact.Text(string(metrics))))
 	}
 
-	for _, name := range b.addRoutes(ctx, c) {
-		b.addRoute(ctx, c.ForRoute(name))
+	for _, direction := range b.addRoutes(ctx, c) {
+		b.addRoute(ctx, direction)
 	}
 	if len(b.failures) > 0 {
 		b.add("failures.txt", []byte(strings.Join(b.failures, "\n")+"\n"))
@@ -128,27 +129,31 @@ func collectBundle(ctx context.Context, c *client.Client, cpuTime time.Duration)
 	return b, ctx.Err()
 }
 
-// addRoutes adds the list of routes, and returns the names of the routes to collect.
-func (b *supportBundle) addRoutes(ctx context.Context, apiClient *client.Client) (names []string) {
+// addRoutes adds the list of routes, and returns a client for each direction to collect.
+func (b *supportBundle) addRoutes(ctx context.Context, apiClient *client.Client) (directions []*client.Client) {
 	var list api.RouteList
 	// A failure is already recorded.
 	_ = json.Unmarshal(b.addJSON(ctx, apiClient.ForRoute(""), "routes.json", "/api/v1/routes"), &list)
+	addUnlistedDirections(&list)
 	for i := range list.Routes {
 		if r := &list.Routes[i]; apiClient.Route == "" || apiClient.Route == r.Name {
-			names = append(names, r.Label)
+			directions = append(directions, apiClient.ForDirection(r.ID()))
 			if r.Status.Route.Partial {
-				b.failures = append(b.failures, "route "+r.Label+": "+partialView)
+				b.failures = append(b.failures, "route "+list.Title(i)+": "+partialView)
 			}
 		}
 	}
-	if len(names) == 0 {
-		return []string{apiClient.Route}
+	if len(directions) == 0 {
+		return []*client.Client{apiClient}
 	}
-	return append(names, unlistedDirections(&list, apiClient.Route)...)
+	return directions
 }
 
 func (b *supportBundle) addRoute(ctx context.Context, c *client.Client) {
 	dir := strings.TrimSuffix("route-"+url.PathEscape(c.Route), "-") + "/"
+	if direction := c.RouteID().Direction; direction == route.Reverse {
+		dir += direction.String() + "/"
+	}
 	var effective api.ConfigResponse
 	if b.get(ctx, c, dir+"config.yaml", "/api/v1/config", &effective) == nil {
 		b.add(dir+"config.yaml", []byte(redact.Text(effective.YAML)))

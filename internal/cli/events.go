@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const eventsPath = "/api/v1/events"
@@ -31,7 +32,7 @@ type eventsCommand struct {
 	// The events after firstID and from are listed. lastID holds the ID of the last listed event of each route.
 	firstID int64
 	from    time.Time
-	lastID  map[string]int64
+	lastID  map[route.ID]int64
 }
 
 func newEvents() *cobra.Command {
@@ -40,7 +41,7 @@ func newEvents() *cobra.Command {
 		Short: "List events, such as halted partitions, skipped offsets and truncated logs",
 		Args:  argsFromUsage,
 	}
-	e := &eventsCommand{cmd: cmd, lastID: map[string]int64{}}
+	e := &eventsCommand{cmd: cmd, lastID: map[route.ID]int64{}}
 	withClient(cmd, e.run)
 	e.out.flag(cmd)
 	cmd.Flags().BoolVar(&e.follow, "follow", false, "keep printing new events until interrupted")
@@ -76,14 +77,14 @@ func (e *eventsCommand) run(ctx context.Context, c *client.Client, _ []string) (
 // next returns the events that no earlier call has returned, in time order.
 func (e *eventsCommand) next(ctx context.Context, c *client.Client) (routeResults[events.Counted], error) {
 	found, err := readRoutes(ctx, c, func(c *client.Client) ([]events.Counted, error) {
-		since := max(e.firstID, e.lastID[c.Route])
+		since := max(e.firstID, e.lastID[c.RouteID()])
 		return client.All[events.Counted](ctx, c, eventsPath, url.Values{
 			"since": {strconv.FormatInt(since, 10)},
 			"type":  {e.kind},
 		})
 	})
 	for i := range found.items {
-		e.lastID[found.items[i].route] = max(e.lastID[found.items[i].route], found.items[i].item.ID)
+		e.lastID[found.items[i].id] = max(e.lastID[found.items[i].id], found.items[i].item.ID)
 	}
 	found.items = slices.DeleteFunc(found.items, func(ev routed[events.Counted]) bool {
 		return ev.item.Time.Before(e.from)

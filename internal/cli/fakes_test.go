@@ -308,7 +308,7 @@ func apiOf(t *testing.T, role string, backend any, change ...func(*api.Config)) 
 // apiAt is like apiOf, for a cluster member that publishes its address.
 func apiAt(t *testing.T, address, role string, backend any, change ...func(*api.Config)) *api.Server {
 	t.Helper()
-	r := route.Route{Source: "a", Target: "b", ID: "1"}
+	r := route.Route{Source: "a", Target: "b", Instance: "1"}
 	reg := prometheus.NewRegistry()
 	log := events.NewLog(r, "w1", 100, hclog.NewNullLogger(), reg)
 	cfg := api.DefaultConfig()

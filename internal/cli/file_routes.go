@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -29,8 +29,12 @@ func (r *routeSelector) register(cmd *cobra.Command) {
 // routes returns the configuration of the route that --route names, or else of each route of the file file, which was read
 // from path. It returns at least one route or an error.
 func (r *routeSelector) routes(ctx context.Context, file *config.File, path string) ([]*config.Route, error) {
+	if err := r.api.checkRoute(); err != nil {
+		return nil, err
+	}
+
 	specs := file.RouteSpecs()
-	if name := nameOfSelector(r.api.route); file.HasRoute(name) {
+	if name := r.api.route; file.HasRoute(name) {
 		specs = []route.Spec{{Name: name}}
 	} else if name != "" {
 		spec, err := r.fetch(ctx, path)
@@ -61,9 +65,8 @@ func (r *routeSelector) fetch(ctx context.Context, path string) (route.Spec, err
 		return route.Spec{}, err
 	}
 	defer c.Close()
-	var info api.RouteInfo
 	// The other direction has the clusters in the opposite order, which does not fit the mapping.
-	err = c.Get(ctx, routePath(route.Direction(nameOfSelector(r.api.route))), nil, &info)
+	info, err := getDirection(ctx, c, route.ID{Name: r.api.route, Direction: route.Forward})
 	if err == nil && info.Origin != route.OriginAPI {
 		err = errors.New("the mirror has that route in its own configuration file; pass that file with --config")
 	}
@@ -103,7 +106,7 @@ func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, file *c
 		running, err := selectedRoutes(ctx, c)
 		for i := range running.Routes {
 			if running.Routes[i].Origin == route.OriginAPI {
-				others = append(others, running.Routes[i].Label)
+				others = append(others, running.Routes[i].Name)
 			}
 		}
 		return err
@@ -111,7 +114,7 @@ func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, file *c
 	note := fmt.Sprintf("covering the routes of the file (%s); select a route that was added at run time with --route",
 		specNames(file.RouteSpecs()))
 	if len(others) > 0 {
-		fmt.Fprintf(stderr, "%s (not covered: %s)\n", note, strings.Join(others, ", "))
+		fmt.Fprintf(stderr, "%s (not covered: %s)\n", note, strings.Join(slices.Compact(others), ", "))
 	} else if len(file.Clusters) > 0 {
 		fmt.Fprintln(stderr, note)
 	}
@@ -123,4 +126,4 @@ func specNames(specs []route.Spec) string {
 }
 
 // routeName returns the name of the route of a configuration that routeSelector.routes has returned.
-func routeName(f *config.Route) string { return f.RouteName().Key() }
+func routeName(f *config.Route) string { return f.RouteName().ID().Name }

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -55,16 +56,16 @@ func (s *gapSelection) checkPatterns(ctx context.Context, c *client.Client, gaps
 	return s.topics.requireKnown(ctx, c, topics, "topics", "promotions")
 }
 
-// readGaps returns the selected gaps of some directions, each with its direction as the route.
+// readGaps returns the selected gaps of some directions, each with its direction.
 func readGaps(
-	ctx context.Context, c *client.Client, directions []string, selected func(*cutover.Gap) bool,
+	ctx context.Context, c *client.Client, directions []route.ID, selected func(*cutover.Gap) bool,
 ) (all []routed[cutover.Gap], err error) {
 	for _, direction := range directions {
-		gaps, err := c.ForRoute(direction).Gaps(ctx)
+		gaps, err := c.ForDirection(direction).Gaps(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("failed to list the known gaps: %w", err)
 		}
-		all = append(all, withRoute(direction, false, slices.DeleteFunc(gaps, func(g cutover.Gap) bool {
+		all = append(all, withRoute(routed[cutover.Gap]{id: direction}, slices.DeleteFunc(gaps, func(g cutover.Gap) bool {
 			return !selected(&g)
 		}))...)
 	}
@@ -196,14 +197,14 @@ func topicsWithUnknownEnds(gaps []routed[cutover.Gap]) (topics []string) {
 
 // acceptGaps accepts exactly the given ranges, although a stranded tail may have grown since they were listed.
 func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap]) error {
-	byDirection := map[string][]cutover.Gap{}
+	byDirection := map[route.ID][]cutover.Gap{}
 	for i := range gaps {
 		if g := &gaps[i]; g.item.Accepted.IsZero() {
-			byDirection[g.route] = append(byDirection[g.route], g.item)
+			byDirection[g.id] = append(byDirection[g.id], g.item)
 		}
 	}
 	for direction, own := range byDirection {
-		if err := c.ForRoute(direction).AcceptGaps(ctx, own); err != nil {
+		if err := c.ForDirection(direction).AcceptGaps(ctx, own); err != nil {
 			return fmt.Errorf("failed to accept the known gaps: %w", err)
 		}
 	}
@@ -268,7 +269,7 @@ func exportUniqueRecords(
 			ClusterTopic: r.Topic,
 			Code:         status.StrandedRecords,
 		}
-		ranges = append(ranges, routed[cutover.Gap]{route: apiClient.Route, item: gap})
+		ranges = append(ranges, routed[cutover.Gap]{id: apiClient.RouteID(), item: gap})
 	}
 
 	// The ranges come from the present logs, so offsets without a record are no loss. A compacted topic has many of them.
@@ -381,7 +382,7 @@ func copyGaps(
 
 	for i := range gaps {
 		if g := &gaps[i].item; g.To >= 0 {
-			if err = apiClient.ForRoute(gaps[i].route).GapRecords(ctx, *g, write); err != nil {
+			if err = apiClient.ForDirection(gaps[i].id).GapRecords(ctx, *g, write); err != nil {
 				return records, deleted, fmt.Errorf("partition %s on %s: %w", gapPartition(g), g.Cluster, err)
 			}
 		}

@@ -17,7 +17,7 @@ func TestGatewaysAreListedOnceAndRemovedAfterAConfirmation(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.Method + " " + r.URL.Path {
 		case "GET /api/v1/routes":
-			_, _ = io.WriteString(w, `{"routes":[{"name":"r","label":"r"},{"name":"r","label":"r.reverse"}]}`)
+			_, _ = io.WriteString(w, `{"routes":[{"name":"r"},{"name":"r","direction":"reverse"}]}`)
 		case "GET /api/v1/gateways":
 			_, _ = io.WriteString(w, `{"gateways":[{"id":"lost:1","route":"r","state":"unresponsive"},
 				{"id":"up:1","route":"r","state":"forwarding","cluster":"b","problems":["a is unreachable"],

@@ -47,7 +47,7 @@ func newGroupsList(stderr io.Writer) *cobra.Command {
 			}
 			for _, problem := range first.Sync.Problems {
 				printing.Lock()
-				fmt.Fprintf(stderr, "warning: route %s: %s\n", c.Route, problem)
+				fmt.Fprintf(stderr, "warning: route %s: %s\n", c.RouteID(), problem)
 				printing.Unlock()
 			}
 			return client.All[groupsync.Group](ctx, c, "/api/v1/groups", url.Values{"filter": {filter}})
@@ -127,7 +127,7 @@ func newGroupsSync() *cobra.Command {
 			}
 			return result, nil
 		},
-	}.inEitherDirection()
+	}.command()
 }
 
 func groupPath(name string) string { return "/api/v1/groups/" + url.PathEscape(name) }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -71,8 +70,12 @@ func newOffsetsExport() *cobra.Command {
 			file.flag(cmd)
 		},
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
-			missing := checkState(ctx, c) // first, because a restore may finish while the partitions are listed
-			saved, unknown, err := export(ctx, c, &topics)
+			directions, err := directionClients(ctx, c)
+			if err != nil {
+				return "", err
+			}
+			missing := checkState(ctx, directions) // first, because a restore may finish while the partitions are listed
+			saved, unknown, err := export(ctx, directions, &topics)
 			if err != nil {
 				return "", err
 			}
@@ -100,30 +103,54 @@ func newOffsetsExport() *cobra.Command {
 
 // checkState returns an error if the route may have more partitions than it lists, for example during a restore. The
 // leader decides that for backups. A process without a controller has no such endpoint, but marks a partial view.
-func checkState(ctx context.Context, c *client.Client) error {
-	if err := c.Get(ctx, "/api/v1/backup", nil, new(json.RawMessage)); !client.IsNotFound(err) {
-		return err
+func checkState(ctx context.Context, directions []*client.Client) error {
+	for _, c := range directions {
+		if err := c.Get(ctx, "/api/v1/backup", nil, new(json.RawMessage)); err != nil && !client.IsNotFound(err) {
+			return err
+		}
 	}
 	return nil
 }
 
-// export returns the committed offsets, and the number of partitions that have none.
-func export(ctx context.Context, c *client.Client, topics *topicPatterns) (saved exportFile, unknown int, err error) {
-	var current api.Status
-	if err = c.Get(ctx, "/api/v1/status", nil, &current); err != nil {
-		return saved, 0, err
+// directionClients returns a client for each direction of the selected route that has topics.
+func directionClients(ctx context.Context, c *client.Client) (directions []*client.Client, err error) {
+	list, err := selectedRoutes(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	parts, err := partitionsOf(ctx, c, "")
+	for _, id := range directionsOf(&list) {
+		directions = append(directions, c.ForDirection(id))
+	}
+	return directions, nil
+}
+
+func partitionsOfAll(ctx context.Context, directions []*client.Client) (all []status.Partition, err error) {
+	for _, c := range directions {
+		parts, err := partitionsOf(ctx, c, "")
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, parts...)
+	}
+	return all, nil
+}
+
+// export returns the committed offsets, and the number of partitions that have none.
+func export(
+	ctx context.Context, directions []*client.Client, topics *topicPatterns,
+) (saved exportFile, unknown int, err error) {
+	parts, err := partitionsOfAll(ctx, directions)
 	if err != nil {
 		return saved, 0, err
 	}
-	if c.Partial() { // an import would leave out the other partitions without an error
+	// An import would leave out the other partitions without an error.
+	if slices.ContainsFunc(directions, (*client.Client).Partial) {
 		return saved, 0, errors.New("no offsets were exported: " + partialView)
 	}
 
 	saved = exportFile{
 		Version: exportVersion,
-		Route:   current.Route.Name,
+		Route:   directions[0].Route,
 		Time:    time.Now().UTC().Truncate(time.Second),
 		Offsets: []committedOffset{},
 	}
@@ -153,7 +180,11 @@ func newOffsetsImport() *cobra.Command {
 			if err != nil {
 				return "", err
 			}
-			parts, err := partitionsOf(ctx, c, "")
+			directions, err := directionClients(ctx, c)
+			if err != nil {
+				return "", err
+			}
+			parts, err := partitionsOfAll(ctx, directions)
 			if err != nil {
 				return "", err
 			}

@@ -112,7 +112,7 @@ func (v partitionMutation) command() *cobra.Command {
 			done, err := v.do(ctx, c, partition)
 			return partition.String() + ": " + done, err
 		},
-	}.inEitherDirection()
+	}.command()
 }
 
 // partitionPath returns the API path of an action on a partition.
@@ -198,7 +198,7 @@ func newPartitionsReset() *cobra.Command {
 			done, err := reset(ctx, c, partition, to)
 			return partition.String() + ": " + done, err
 		},
-	}.inEitherDirection()
+	}.command()
 }
 
 // resetTopic resets every partition of a topic. A rejected reset does not stop the others.
@@ -235,7 +235,7 @@ func reset(
 	ctx context.Context, apiClient *client.Client, partition route.Partition, to resetTarget,
 ) (done string, err error) {
 	var before api.List[events.Event]
-	newest := url.Values{"sort": {"-id"}, "limit": {"1"}}
+	newest := url.Values{"topic": {partition.Topic}, "sort": {"-id"}, "limit": {"1"}}
 	if err = apiClient.Get(ctx, eventsPath, newest, &before); err != nil {
 		return "", err
 	}
@@ -247,7 +247,7 @@ func reset(
 	done = fmt.Sprintf("reset to %s requested; the worker applies it when both clusters are reachable; "+
 		"`causeway events` then shows range_skipped or duplicates_possible if records are skipped or stored twice",
 		string(to))
-	since := url.Values{}
+	since := url.Values{"topic": {partition.Topic}}
 	for i := range before.Items {
 		since.Set("since", strconv.FormatInt(before.Items[i].ID, 10))
 	}

@@ -69,7 +69,7 @@ func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirro
 // newAPI returns a real API over a fake mirror.
 func newAPI(t *testing.T, partitions int) (server *api.Server, log *events.Log, mirror *fakeMirror) {
 	t.Helper()
-	r := route.Route{Source: "a", Target: "b", ID: "1"}
+	r := route.Route{Source: "a", Target: "b", Instance: "1"}
 	reg := prometheus.NewRegistry()
 	log = events.NewLog(r, "w1", 100, hclog.NewNullLogger(), reg)
 	mirror = &fakeMirror{}

@@ -24,7 +24,7 @@ func TestCommandsInRemediesHaveTheirRequiredArguments(t *testing.T) {
 
 func TestFileWithoutAListenAddressKeepsTheAddressOfTheEnvironment(t *testing.T) { //nolint:paralleltest // it sets a variable
 	address := func(name string) string {
-		return strings.TrimPrefix(serveRoutes(t, map[string]string{"routes": `{"routes":[{"label":"` + name + `"}]}`}), "--api=http://")
+		return strings.TrimPrefix(serveRoutes(t, map[string]string{"routes": `{"routes":[{"name":"` + name + `"}]}`}), "--api=http://")
 	}
 	t.Setenv("CAUSEWAY_API", address("of-variable"))
 	require.Contains(t, exits(t, exitOK, "routes list --config", writeFile(t, "log: {level: info}")), "of-variable")

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -26,22 +25,16 @@ func routePath(name string) string { return routesPath + "/" + url.PathEscape(na
 
 func newRoutes() *cobra.Command {
 	cmd := group("routes", "List, add, remove, pause and resume the routes of a deployment",
-		newRoutesList(), newRoutesDescribe(), newRoutesAdd(),
-		mutation{
-			use:     "remove NAME",
-			short:   "Stop and remove a route that was added at run time",
-			warning: "New records of the route's topics are no longer copied. The checkpoints are kept.",
-			do:      plainRequest(http.MethodDelete, "/api/v1/routes/%s", "removed; its checkpoints are kept"),
-		}.command(),
+		newRoutesList(), newRoutesDescribe(), newRoutesAdd(), newRoutesRemove(),
 		mutation{
 			use:   "pause NAME",
 			short: "Stop mirroring all topics of a route until it is resumed",
-			do:    inEachDirection("pause", "paused"),
+			do:    plainRequest(http.MethodPost, "/api/v1/routes/%s/pause", "paused"),
 		}.command(),
 		mutation{
 			use:   "resume NAME",
 			short: "Resume a paused route",
-			do:    inEachDirection("resume", "resumed"),
+			do:    plainRequest(http.MethodPost, "/api/v1/routes/%s/resume", "resumed"),
 		}.command(),
 	)
 
@@ -55,28 +48,6 @@ func newRoutes() *cobra.Command {
 		}
 	}
 	return cmd
-}
-
-// inEachDirection returns the function mutation.do that posts an action to both directions of a route.
-func inEachDirection(action, done string) func(context.Context, *client.Client, []string) (string, error) {
-	return func(ctx context.Context, c *client.Client, args []string) (string, error) {
-		list, err := selectedRoutes(ctx, c.ForRoute(args[0]))
-		if err != nil {
-			return "", err
-		}
-		for i := range list.Routes { // a direction without a leader does not stop the other one
-			sendErr := c.Send(ctx, http.MethodPost, routePath(list.Routes[i].Label)+"/"+action, nil, nil)
-			err = errors.Join(err, sendErr)
-		}
-		for _, direction := range unlistedDirections(&list, args[0]) {
-			// This direction has no topics, and its state may be on a lost cluster. A cutover that starts it reports a
-			// pause.
-			limited, cancel := context.WithTimeout(ctx, queryTimeout)
-			_ = c.Send(limited, http.MethodPost, routePath(direction)+"/"+action, nil, nil)
-			cancel()
-		}
-		return args[0] + ": " + done, err
-	}
 }
 
 func newRoutesList() (cmd *cobra.Command) {
@@ -102,7 +73,7 @@ func routeRows(t *table, routes []api.RouteInfo) {
 	for i := range routes {
 		info := &routes[i]
 		r := &routes[i].Status.Route
-		t.row(info.Label, info.Source, info.Target, t.colorize(string(r.State)), cmp.Or(string(r.Failover), "-"),
+		t.row(info.Name, info.Source, info.Target, t.colorize(string(r.State)), cmp.Or(string(r.Failover), "-"),
 			human.Count(partitionCount(r)),
 			countText(r.LagRecords), recoveryPointText(r.RecoveryPointSeconds),
 			human.Throughput(r.BytesPerSecond), r.Reason)
@@ -117,19 +88,19 @@ func partitionCount(r *status.Route) (n int) {
 }
 
 func newRoutesDescribe() *cobra.Command {
-	return query[api.RouteInfo]{
+	return query[routeResults[api.RouteInfo]]{
 		use:   "describe NAME",
 		short: "Show the definition and the state of a route",
-		get: func(ctx context.Context, c *client.Client, args []string) (info api.RouteInfo, err error) {
-			err = c.Get(ctx, routePath(args[0]), nil, &info)
-			return info, err
+		get: func(ctx context.Context, c *client.Client, args []string) (routeResults[api.RouteInfo], error) {
+			list, err := selectedRoutes(ctx, c.ForRoute(args[0]))
+			return routeResults[api.RouteInfo]{items: withRoute(routed[api.RouteInfo]{}, list.Routes), objects: true}, err
 		},
-		table: describeRoute,
+		table: func(t *table, directions routeResults[api.RouteInfo]) { directions.rows(t, sections(describeRoute)) },
 	}.command()
 }
 
-func describeRoute(out *table, info api.RouteInfo) {
-	verdictRows(out, &info)
+func describeRoute(out *table, info *api.RouteInfo) {
+	verdictRows(out, info)
 	out.row("")
 	var mapping []string
 	for _, from := range slices.Sorted(maps.Keys(info.Mapping)) {
@@ -204,6 +175,31 @@ func newRoutesAdd() *cobra.Command {
 				done += "; it mirrors nothing until you run `causeway topics add TOPIC --route " + spec.Name + "`"
 			}
 			return done, nil
+		},
+	}.command()
+}
+
+func newRoutesRemove() *cobra.Command {
+	var direction *route.Direction
+	return mutation{
+		use:     "remove NAME",
+		short:   "Stop and remove a route that was added at run time",
+		warning: "New records of the route's topics are no longer copied. The checkpoints are kept.",
+		flags: func(cmd *cobra.Command) {
+			cmd.Flags().Func("direction", "remove only this `DIRECTION`, which must be reverse", func(text string) error {
+				direction = new(route.Direction)
+				return direction.UnmarshalText([]byte(text))
+			})
+			choices(cmd, "direction", route.Reverse.String())
+		},
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			id := route.ID{Name: args[0]}
+			if direction != nil {
+				id.Direction = *direction
+				c = c.ForDirection(id)
+			}
+			err := c.Send(ctx, http.MethodDelete, routePath(id.Name), nil, nil)
+			return id.String() + ": removed; its checkpoints are kept", err
 		},
 	}.command()
 }

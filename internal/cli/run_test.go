@@ -40,7 +40,7 @@ func TestPanicExitsWithInternalError(t *testing.T) {
 func TestCompletion(t *testing.T) {
 	t.Parallel()
 	at := serveRoutes(t, map[string]string{
-		"routes": twoRoutes, "routes/b": `{"name":"b","label":"b"}`,
+		"routes": twoRoutes, "routes/b": `{"name":"b"}`,
 		"topics a": `{"items":[{"topic":"orders"},{"topic":"audit"}]}`, "topics b": `{"items":[{"topic":"orders"}]}`,
 		"groups a": `{"items":[{"group":"billing"},{"group":"b\u001b[2J"}]}`, "workers b": `{"items":[{"id":"w1"}]}`,
 	})

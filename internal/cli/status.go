@@ -79,9 +79,9 @@ func (v *statusView) verdict() error {
 	var names []string
 	for i := range v.Routes {
 		if r := &v.Routes[i].Status.Route; !r.Healthy {
-			names = append(names, v.Routes[i].Label)
+			names = append(names, v.Title(i))
 		} else if r.Partial {
-			names = append(names, v.Routes[i].Label+" (the view is partial)")
+			names = append(names, v.Title(i)+" (the view is partial)")
 		}
 	}
 	switch {
@@ -99,7 +99,7 @@ func statusRows(out *table, view *statusView) {
 		for i := range view.Routes {
 			if view.Routes[i].Status.Route.Healthy == healthy {
 				if len(view.Routes) > 1 {
-					out.route = view.Routes[i].Label
+					out.route = view.Routes[i].Name
 				}
 				verdictRows(out, &view.Routes[i])
 				out.row("")
@@ -131,8 +131,7 @@ func verdictRows(out *table, info *api.RouteInfo) {
 	if routeStatus.Healthy {
 		color = green
 	}
-	out.row(fmt.Sprintf("route %s (%s -> %s): %s",
-		cmp.Or(info.Label, info.Direction), info.Source, info.Target, out.paint(color, headline(routeStatus))))
+	out.row("route " + info.NameWithClusters() + ": " + out.paint(color, headline(routeStatus)))
 	if routeStatus.Remedy != "" {
 		out.row("remedy", routeStatus.Remedy)
 	}

@@ -16,7 +16,7 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	for _, width := range []int{80, 120, 200, 400} {
 		var out bytes.Buffer
 		tab := &table{w: &out, width: width, colors: true, oneRoute: true}
-		partitionRows(tab, withRoute("", false, []status.Partition{{Topic: name, Partition: 7, TargetTopic: name, State: status.StateMirroring, LagRecords: 1234567}}))
+		partitionRows(tab, withRoute(routed[status.Partition]{}, []status.Partition{{Topic: name, Partition: 7, TargetTopic: name, State: status.StateMirroring, LagRecords: 1234567}}))
 		require.NoError(t, tab.flush())
 		text := out.String()
 		for line := range strings.SplitSeq(text, "\n") {

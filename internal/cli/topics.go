@@ -26,17 +26,17 @@ func newTopics() *cobra.Command {
 			short:   "Stop mirroring a topic until it is added again",
 			warning: "New records of the topic are no longer copied. The checkpoints and the target topic are kept.",
 			do:      removeTopic,
-		}.inEitherDirection(),
+		}.command(),
 		mutation{
 			use:   "pause TOPIC",
 			short: "Pause mirroring of a topic",
 			do:    plainRequest(http.MethodPost, "/api/v1/topics/%s/pause", "paused"),
-		}.inEitherDirection(),
+		}.command(),
 		mutation{
 			use:   "resume TOPIC",
 			short: "Resume mirroring of a paused topic",
 			do:    plainRequest(http.MethodPost, "/api/v1/topics/%s/resume", "resumed"),
-		}.inEitherDirection(),
+		}.command(),
 	)
 }
 
@@ -128,7 +128,7 @@ func newTopicsDescribe() *cobra.Command {
 			t.row("recovery point", recoveryPointText(topic.RecoveryPointSeconds))
 			t.row("throughput", rate(topic.RecordsPerSecond)+", "+human.Throughput(topic.BytesPerSecond))
 			t.row("")
-			partitionRows(t, withRoute("", false, topic.Partitions))
+			partitionRows(t, withRoute(routed[status.Partition]{}, topic.Partitions))
 			t.drop("ROUTE") // the section names the route
 		},
 	}.command()
@@ -157,7 +157,7 @@ func newTopicsAdd() *cobra.Command {
 			err := c.Send(ctx, http.MethodPost, "/api/v1/topics", topicPartitions{args[0], partitions}, &added)
 			return args[0] + ": added with " + human.Plural(added.Partitions, "partition"), err
 		},
-	}.inEitherDirection()
+	}.command()
 }
 
 func newTopicsExpand() *cobra.Command {
@@ -175,7 +175,7 @@ func newTopicsExpand() *cobra.Command {
 				topicPartitions{Partitions: partitions}, nil)
 			return args[0] + ": " + human.Plural(partitions, "partition"), err
 		},
-	}.inEitherDirection()
+	}.command()
 }
 
 func newTopicsLimit() *cobra.Command {
@@ -188,5 +188,5 @@ func newTopicsLimit() *cobra.Command {
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			return args[0] + ": " + l.String(), c.Send(ctx, http.MethodPut, topicPath(args[0])+"/limits", l, nil)
 		},
-	}.inEitherDirection()
+	}.command()
 }

@@ -206,7 +206,7 @@ func (v *verifyCommand) parseFrom() error {
 
 // history sets the directions, the cutovers and the known gaps of a comparison from the running mirror.
 func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
-	name := nameOfSelector(cmp.Or(v.routes.api.route, routeName(cfg.Route)))
+	name := cmp.Or(v.routes.api.route, routeName(cfg.Route))
 	known := *cfg
 	known.Promotions = map[string]verify.Promotion{}
 	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) error {
@@ -215,7 +215,7 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 			return err
 		}
 		for i := len(list.Routes) - 1; i >= 0; i-- { // the first direction sets Reversed last
-			err = v.addDirection(ctx, c.ForRoute(list.Routes[i].Direction), &list.Routes[i], &known)
+			err = v.addDirection(ctx, c.ForDirection(list.Routes[i].ID()), &list.Routes[i], &known)
 			if err != nil {
 				return err
 			}
@@ -323,7 +323,7 @@ func (v *verifyCommand) compare(ctx context.Context, routeConfig *config.Route) 
 			return found, fmt.Errorf("--state %s: %w; the mirror must be stopped", routeConfig.Offsets.Dir, err)
 		}
 		defer store.Close()
-		cfg.Checkpoints = kvstore.New(store, routeConfig.RouteName().Key()).Load
+		cfg.Checkpoints = kvstore.New(store, routeConfig.RouteName().ID().StorageKey()).Load
 	}
 	return verify.Run(ctx, cfg)
 }

@@ -124,7 +124,7 @@ func TestVerifyReadsTheKnownGapsFromTheMirror(t *testing.T) {
 	fill(t, target, "a.orders", sampleRecords()...)
 	mux := http.NewServeMux()
 	for path, body := range map[string]string{
-		"routes/default": `{"name": "default", "direction": "default.reverse", "source": "b", "target": "a"}`,
+		"routes/default": `{"name": "default", "direction": "reverse", "source": "b", "target": "a"}`,
 		"promotions":     `{"items": []}`,
 		"gaps":           `{"items": [{"topic": "a.orders", "cluster": "a", "cluster_topic": "orders", "kind": "stranded", "on_target": true, "from": 0, "to": 1}]}`,
 	} {

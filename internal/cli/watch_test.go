@@ -25,7 +25,7 @@ func TestListsCanBeWatched(t *testing.T) {
 					if rounds.Add(1) == 2 {
 						interrupt()
 					}
-					_, _ = io.WriteString(w, `{"routes":[{"name":"default","label":"default"}]}`)
+					_, _ = io.WriteString(w, `{"routes":[{"name":"default"}]}`)
 					return
 				}
 				_, _ = io.WriteString(w, `{"items":[]}`)

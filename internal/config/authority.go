@@ -109,7 +109,7 @@ func (a Authority) restrict(one *Route, spec *route.Spec) error {
 // grantFailback adds the default grant of a reverse direction. A route that was added at run time stays within the limits
 // of the file's routes in its forward direction. excluded holds the excluded topics of those in the reverse direction.
 func (a Authority) grantFailback(one *Route, excluded []string) {
-	if a.file.HasRoute(route.NameOf(one.RouteName().Key())) { // the file has defined all of its settings
+	if a.file.HasRoute(one.RouteName().ID().Name) { // the file has defined all of its settings
 		one.granted = []AllowedRoute{{}}
 		return
 	}
@@ -137,7 +137,7 @@ func (a Authority) inherit(one *Route, like string) (excluded []string, syncsACL
 		}
 		for topic, settings := range other.Topics.Overrides {
 			_, found := one.Topics.Overrides[topic]
-			if (settings.Filter != nil || settings.Transform != nil) && (!found || other.RouteName().Key() == like) {
+			if (settings.Filter != nil || settings.Transform != nil) && (!found || other.RouteName().ID().Name == like) {
 				one.Topics.Overrides[topic] = settings
 			}
 		}
@@ -169,7 +169,8 @@ func (a Authority) SameFor(spec *route.Spec, next Authority) bool {
 // AddRoute adds a run-time route to the catalog. The error wraps route.ErrInvalid if the route is invalid with this
 // file, or if it conflicts with another route.
 func (a Authority) AddRoute(catalog *coordination.StoredRoutes, spec route.Spec) error {
-	if i := slices.IndexFunc(catalog.Routes, named(spec.Like)); i >= 0 { // only a route of the file has further settings
+	if i := slices.IndexFunc(catalog.Routes, hasID(route.ID{Name: spec.Like})); i >= 0 {
+		// Only a route of the file has further settings.
 		like := &catalog.Routes[i]
 		spec.Like = like.Like
 		spec.SyncACLs = spec.SyncACLs || like.SyncACLs
@@ -178,7 +179,7 @@ func (a Authority) AddRoute(catalog *coordination.StoredRoutes, spec route.Spec)
 		}
 	}
 	err := checkOverlap(a.file, &spec, append(a.file.RouteSpecs(), catalog.Routes...))
-	i := slices.IndexFunc(catalog.Removed, named(spec.Name))
+	i := slices.IndexFunc(catalog.Removed, hasID(spec.ID()))
 	if i >= 0 && (catalog.Removed[i].Source != spec.Source || catalog.Removed[i].Target != spec.Target) {
 		err = InvalidValue("name", spec.Name, fmt.Sprintf("holds the checkpoints of a route from %s to %s; choose another name",
 			catalog.Removed[i].Source, catalog.Removed[i].Target))
@@ -187,24 +188,25 @@ func (a Authority) AddRoute(catalog *coordination.StoredRoutes, spec route.Spec)
 		return fmt.Errorf("%w: %s", route.ErrInvalid, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	catalog.Routes = append(catalog.Routes, spec)
-	catalog.Removed = slices.DeleteFunc(catalog.Removed, named(spec.Name))
+	catalog.Removed = slices.DeleteFunc(catalog.Removed, hasID(spec.ID()))
 	return nil
 }
 
 // RemoveRoute removes a run-time route from the catalog, and returns it.
-func (a Authority) RemoveRoute(catalog *coordination.StoredRoutes, name string) (route.Spec, error) {
-	i := slices.IndexFunc(catalog.Routes, named(name))
+func (a Authority) RemoveRoute(catalog *coordination.StoredRoutes, id route.ID) (route.Spec, error) {
+	i := slices.IndexFunc(catalog.Routes, hasID(id))
 	switch {
-	case a.file.HasRoute(name):
+	case a.file.Defines(id):
 		return route.Spec{}, fmt.Errorf("%w: route %s is defined by the configuration file or the flags; change it there, or pause it",
-			route.ErrUnsupported, name)
+			route.ErrUnsupported, id.Name)
 	case i < 0:
-		return route.Spec{}, &route.NotFoundError{What: "route", Name: name}
+		return route.Spec{}, &route.NotFoundError{What: "route", Name: id.String()}
 	}
 	spec := catalog.Routes[i]
 	catalog.Routes = slices.Delete(catalog.Routes, i, i+1)
 	catalog.Removed = append(catalog.Removed, route.Spec{
-		Name:         name,
+		Name:         spec.Name,
+		Direction:    spec.Direction,
 		Source:       spec.Source,
 		Target:       spec.Target,
 		Rename:       spec.Rename,
@@ -214,6 +216,6 @@ func (a Authority) RemoveRoute(catalog *coordination.StoredRoutes, name string) 
 	return spec, nil
 }
 
-func named(name string) func(route.Spec) bool {
-	return func(s route.Spec) bool { return s.Name == name }
+func hasID(id route.ID) func(route.Spec) bool {
+	return func(s route.Spec) bool { return s.ID() == id }
 }

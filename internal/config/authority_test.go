@@ -54,14 +54,14 @@ func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
 		"ACL sync through like":      {"", spec{Source: "a", Target: "b", Like: "a-c"}, false},
 		"ACL sync of the file":       {"", spec{Source: "a", Target: "c", SyncACLs: true}, true},
 		"offsets group":              {"", spec{Source: "a", Target: "b", OffsetsGroup: "billing"}, false},
-		"failback":                   {"", spec{Name: "a-b.reverse", Source: "b", Target: "a"}, true},
-		"failback with ACL sync":     {"", spec{Name: "a-c.reverse", Source: "c", Target: "a"}, true},
-		"run-time failback":          {"", spec{Name: "x.reverse", Source: "b", Target: "a", Topics: list(".*")}, true},
-		"run-time failback, ACLs":    {"", spec{Name: "x.reverse", Source: "b", Target: "a", SyncACLs: true}, false},
-		"the same, ACLs of the file": {"", spec{Name: "x.reverse", Source: "c", Target: "a", SyncACLs: true}, true},
-		"failback of no direction":   {"", spec{Name: "x.reverse", Source: "b", Target: "c"}, false},
-		"failback, read-only":        {"server: {read_only: true}", spec{Name: "x.reverse", Source: "b", Target: "a"}, false},
-		"failback, entry":            {entry, spec{Name: "a-c.reverse", Source: "c", Target: "a"}, false},
+		"failback":                   {"", spec{Name: "a-b", Direction: route.Reverse, Source: "b", Target: "a"}, true},
+		"failback with ACL sync":     {"", spec{Name: "a-c", Direction: route.Reverse, Source: "c", Target: "a"}, true},
+		"run-time failback":          {"", spec{Name: "x", Direction: route.Reverse, Source: "b", Target: "a", Topics: list(".*")}, true},
+		"run-time failback, ACLs":    {"", spec{Name: "x", Direction: route.Reverse, Source: "b", Target: "a", SyncACLs: true}, false},
+		"the same, ACLs of the file": {"", spec{Name: "x", Direction: route.Reverse, Source: "c", Target: "a", SyncACLs: true}, true},
+		"failback of no direction":   {"", spec{Name: "x", Direction: route.Reverse, Source: "b", Target: "c"}, false},
+		"failback, read-only":        {"server: {read_only: true}", spec{Name: "x", Direction: route.Reverse, Source: "b", Target: "a"}, false},
+		"failback, entry":            {entry, spec{Name: "a-c", Direction: route.Reverse, Source: "c", Target: "a"}, false},
 		"other route to the source":  {"", spec{Source: "b", Target: "a", Like: "a-b", Mapping: to("a.orders", "orders")}, false},
 		"empty route to the source":  {"", spec{Source: "b", Target: "a"}, true},
 		"groups to the source":       {"", spec{Source: "b", Target: "a", Groups: list(".*")}, false},
@@ -90,7 +90,7 @@ func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
 func TestReverseDirectionHasOnlyTheSettingsOfTheFile(t *testing.T) {
 	t.Parallel()
 	one, err := loadText(t, guardedRoutes).ForRoute(&route.Spec{
-		Name: "a-b.reverse", Source: "b", Target: "a", Topics: []string{".*"}, Groups: []string{".*"}, SyncACLs: true,
+		Name: "a-b", Direction: route.Reverse, Source: "b", Target: "a", Topics: []string{".*"}, Groups: []string{".*"}, SyncACLs: true,
 		Mapping: map[string]string{"evil": "orders"},
 	})
 	require.NoError(t, err)
@@ -110,7 +110,7 @@ func TestReverseDirectionHasOnlyTheSettingsOfTheFile(t *testing.T) {
 func TestReverseDirectionOfAStoredRouteKeepsTheExcludesOfTheFile(t *testing.T) {
 	t.Parallel()
 	one, err := loadText(t, guardedRoutes).ForRoute(&route.Spec{
-		Name: "x.reverse", Source: "b", Target: "a", Topics: []string{".*"}, Groups: []string{".*"}, Rename: "x.{topic}",
+		Name: "x", Direction: route.Reverse, Source: "b", Target: "a", Topics: []string{".*"}, Groups: []string{".*"}, Rename: "x.{topic}",
 		Mapping: map[string]string{"ordeals": "evil"}, PreserveOffsets: true,
 	})
 	require.NoError(t, err)

@@ -16,8 +16,8 @@ func checkOverlap(f *File, spec *route.Spec, others []route.Spec) error {
 		return err
 	}
 	for i := range others {
-		name := others[i].Name
-		if strings.EqualFold(name, spec.Name) { // some file systems ignore case
+		name := others[i].ID().String()
+		if strings.EqualFold(others[i].ID().StorageKey(), spec.ID().StorageKey()) { // some file systems ignore case
 			return InvalidValue("name", spec.Name, "is already the name of another route")
 		}
 		other, _ := f.ForRoute(&others[i]) // a route that is not allowed counts too, because a reload may allow it again

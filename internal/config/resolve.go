@@ -27,7 +27,8 @@ type NamedRoute struct {
 
 	RouteSettings `yaml:",inline"`
 
-	shorthand bool // the entry stands for the section route
+	direction route.Direction // always forward in a file
+	shorthand bool            // the entry stands for the section route
 }
 
 // SetDefaults implements yamlconf.Defaulter.
@@ -125,6 +126,9 @@ func (f *File) HasRoute(name string) bool {
 	return found
 }
 
+// Defines reports whether a direction comes from the file. A reverse direction is always stored in a catalog.
+func (f *File) Defines(id route.ID) bool { return id.Direction == route.Forward && f.HasRoute(id.Name) }
+
 // RouteSpecs summarizes the routes of the file, in the order of the file.
 func (f *File) RouteSpecs() []route.Spec {
 	all := f.expand().routes
@@ -149,18 +153,18 @@ func (f *File) RouteSpecs() []route.Spec {
 	return specs
 }
 
-// ForRoute resolves one direction of a route. If the file defines a route with the name of spec, the other fields of
+// ForRoute resolves one direction of a route. If the file defines the direction of spec, the other fields of
 // spec are ignored. Otherwise spec is validated. The result shares its maps and slices with f.
 //
 // If the file does not allow spec, the error wraps route.ErrNotAllowed. The result then still locates the route's state,
 // unless spec.FoundOn is set.
 func (f *File) ForRoute(spec *route.Spec) (*Route, error) {
-	if r, found := f.findRoute(spec.Name); found {
+	if r, found := f.findRoute(spec.Name); found && spec.Direction == route.Forward {
 		return f.resolve(&r)
 	}
 
 	convert := f.routeOf
-	if route.IsReverse(spec.Name) && spec.FoundOn == "" {
+	if spec.Direction == route.Reverse && spec.FoundOn == "" {
 		convert = f.reverseOf
 	}
 	r, err := convert(spec)
@@ -180,9 +184,13 @@ func (f *File) ForRoute(spec *route.Spec) (*Route, error) {
 // routeOf converts the definition of a run-time route.
 func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 	if spec.FoundOn != "" {
+		remove := "causeway routes remove " + spec.Name
+		if spec.Direction == route.Reverse {
+			remove += " --direction reverse"
+		}
 		return NamedRoute{}, fmt.Errorf("%w: %w", route.ErrNotAllowed, InvalidValue("target", spec.Target,
 			"can be written only by a route that is stored there, but this route is stored on cluster "+spec.FoundOn+
-				"; remove it with `causeway routes remove "+spec.Name+"`"))
+				"; remove it with `"+remove+"`"))
 	}
 	if spec.Name == route.DefaultName {
 		return NamedRoute{}, InvalidValue("name", spec.Name, "is reserved for a route of the configuration file")
@@ -227,7 +235,7 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 // factor and the config overrides are settings for the route's target, so they do not apply to the route's source.
 func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 	forward := *spec
-	forward.Name = route.NameOf(spec.Name)
+	forward.Direction = route.Forward
 	forward.Source = spec.Target
 	forward.Target = spec.Source
 	r, inFile := f.findRoute(forward.Name)
@@ -246,7 +254,13 @@ func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 	s.ProgressGroup = ""
 	s.Topics.ReplicationFactor = 0
 	s.Sync.Configs = s.Sync.Configs.Reverse()
-	return NamedRoute{Name: spec.Name, Source: spec.Source, Target: spec.Target, RouteSettings: s}, nil
+	return NamedRoute{
+		Name:          spec.Name,
+		Source:        spec.Source,
+		Target:        spec.Target,
+		RouteSettings: s,
+		direction:     route.Reverse,
+	}, nil
 }
 
 // SectionRoute returns the route that the section `route` describes, without validating it. Use ForRoute if the file
@@ -277,11 +291,10 @@ func (f *File) resolve(entry *NamedRoute) (*Route, error) {
 
 	clusters := f.NamedClusters()
 	var errs []error
-	if !validName.MatchString(route.NameOf(entry.Name)) {
+	if !validName.MatchString(entry.Name) {
 		errs = append(errs, InvalidValue("name", entry.Name, nameRule))
-	} else if route.IsReverse(entry.Name) != entry.Topics.Reversed || strings.HasSuffix(entry.Name, route.ForwardSuffix) {
-		errs = append(errs, InvalidValue("name", entry.Name,
-			"must not end with "+route.ForwardSuffix+" or "+route.ReverseSuffix))
+	} else if err := route.CheckReservedName(entry.Name); err != nil {
+		errs = append(errs, InvalidValue("name", entry.Name, err.Error()))
 	}
 	errs = append(errs, checkCluster("source", entry.Source, clusters), checkCluster("target", entry.Target, clusters))
 	if entry.OffsetsGroup != "" && (f.Offsets.Store != StoreZooKeeper || strings.Contains(entry.OffsetsGroup, "/")) {
@@ -298,8 +311,8 @@ func (f *File) resolve(entry *NamedRoute) (*Route, error) {
 		Target:        clusters[entry.Target],
 		RouteSettings: entry.RouteSettings,
 	})
-	if entry.Name != route.DefaultName {
-		one.separateState(entry.Name)
+	if entry.Name != route.DefaultName || entry.direction == route.Reverse {
+		one.separateState(route.ID{Name: entry.Name, Direction: entry.direction})
 	}
 	one.Offsets.Group = cmp.Or(entry.OffsetsGroup, one.Offsets.Group)
 	return one, nil

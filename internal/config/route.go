@@ -29,7 +29,7 @@ type Route struct {
 	Log           Log           `yaml:"log"`
 	Compat        Compat        `yaml:"-"`
 
-	name         string         // empty for the default route
+	id           route.ID       // the zero value for the forward direction of the default route
 	stateCluster cluster.Config // may be neither the source nor the target
 	restricted   bool           // the route was added at run time, and may copy only the topics that granted covers
 	granted      []AllowedRoute
@@ -37,7 +37,13 @@ type Route struct {
 
 // RouteName returns the route's identity, as used in metrics and logs.
 func (r *Route) RouteName() route.Route {
-	return route.Route{Source: r.Source.Name, Target: r.Target.Name, ID: r.ID, Name: r.name}
+	return route.Route{
+		Name:      r.id.Name,
+		Direction: r.id.Direction,
+		Source:    r.Source.Name,
+		Target:    r.Target.Name,
+		Instance:  r.ID,
+	}
 }
 
 // AtLeastOnce reports whether the route writes without an idempotent producer.
@@ -120,7 +126,7 @@ func (r *Route) OffsetsZooKeeper() string {
 // neither.
 func (r *Route) SpillDir() string {
 	if r.Worker.Spill.Dir == "" && r.Coordination.OnDisk() {
-		return filepath.Join(routeDir(r.Offsets.Dir, r.name), "spill")
+		return filepath.Join(routeDir(r.Offsets.Dir, r.id.StorageKey()), "spill")
 	}
 	return r.Worker.Spill.Dir
 }
@@ -137,12 +143,13 @@ func (r *Route) StateOnSource() bool {
 
 // separateState gives a named route its own directories, Helix cluster and offsets group. These names are part of the
 // stored format.
-func (r *Route) separateState(name string) {
-	r.name = name
-	r.Coordination.Cluster = RouteCluster(r.Coordination.Cluster, name)
-	r.Offsets.Group = r.Group() + "-" + name
-	r.Worker.Spill.Dir = routeDir(r.Worker.Spill.Dir, name)
-	r.Controller.Backup.Dir = routeDir(r.Controller.Backup.Dir, name)
+func (r *Route) separateState(id route.ID) {
+	r.id = id
+	key := id.StorageKey()
+	r.Coordination.Cluster = RouteCluster(r.Coordination.Cluster, key)
+	r.Offsets.Group = r.Group() + "-" + key
+	r.Worker.Spill.Dir = routeDir(r.Worker.Spill.Dir, key)
+	r.Controller.Backup.Dir = routeDir(r.Controller.Backup.Dir, key)
 }
 
 // routeDir returns the subdirectory of a named route. The default route, whose name is empty, uses dir itself.

@@ -50,7 +50,7 @@ func TestNamedRoutesHaveDefaultsAndTheirOwnState(t *testing.T) {
 	require.True(t, second.Topics.Create)
 	require.Equal(t, []string{"c:1"}, second.Target.Bootstrap)
 
-	back, err := f.ForRoute(&route.Spec{Name: "a-c.reverse", Source: "c", Target: "a"})
+	back, err := f.ForRoute(&route.Spec{Name: "a-c", Direction: route.Reverse, Source: "c", Target: "a"})
 	require.NoError(t, err)
 	require.Equal(t, "read_uncommitted", back.Isolation)
 	require.Equal(t, []string{"a:1"}, back.Target.Bootstrap)

@@ -37,9 +37,9 @@ type StoredRoutes struct {
 	OtherTargets []string `json:"other_targets,omitempty"`
 }
 
-// Has reports whether a route is stored and has not been removed.
-func (s StoredRoutes) Has(name string) bool {
-	return slices.ContainsFunc(s.Routes, func(r route.Spec) bool { return r.Name == name })
+// Has reports whether a direction is stored and has not been removed.
+func (s StoredRoutes) Has(id route.ID) bool {
+	return slices.ContainsFunc(s.Routes, func(r route.Spec) bool { return r.ID() == id })
 }
 
 // ReadRoutes returns the routes in a catalog.

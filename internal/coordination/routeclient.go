@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // settleDelay is the minimum time between two snapshots, and between two reports of a worker. With a snapshot for each
@@ -62,7 +63,7 @@ func (n *Node) Route(name string) *RouteClient {
 		node:    n,
 		name:    name,
 		prefix:  prefix,
-		log:     n.log.With("route", name),
+		log:     n.log.With(route.ParseStorageKey(name).LogFields()...),
 		watch:   n.state.Watch(prefix),
 		stop:    sync.OnceFunc(func() { close(stopped) }),
 		current: emptySnapshot(),

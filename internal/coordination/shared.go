@@ -5,6 +5,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
@@ -36,7 +37,7 @@ func (s shared) Inspect(ctx context.Context, name string) (ownership.Activity, e
 	if err != nil {
 		return activity, err
 	}
-	activity.Stored = catalog.Has(name)
+	activity.Stored = catalog.Has(route.ParseStorageKey(name))
 	activity.Manual = map[string]int32{}
 	activity.Excluded = now.Excluded
 	activity.Settings = now.Settings

@@ -237,7 +237,7 @@ type Store interface {
 
 // Log keeps the newest events in memory and persists error events in a Store. It is safe for concurrent use.
 type Log struct {
-	route  string
+	route  route.ID
 	worker string
 	log    hclog.Logger
 	total  *prometheus.CounterVec
@@ -265,21 +265,21 @@ type Log struct {
 // memory.
 func NewLog(routeName route.Route, worker string, keep int, log hclog.Logger, reg prometheus.Registerer) *Log {
 	eventLog := &Log{
-		route:  route.NameOf(routeName.Key()),
+		route:  routeName.ID(),
 		worker: worker,
 		keep:   func() int { return keep },
 		log:    log,
 		total: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name:        "causeway_events_total",
 			Help:        "Events by type.",
-			ConstLabels: prometheus.Labels{"route": routeName.Key()},
+			ConstLabels: prometheus.Labels{"route": routeName.ID().Name},
 		}, []string{"type"}),
 		errors: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name:        "causeway_error_events_total",
 			Help:        "Events whose severity is error, by event type.",
-			ConstLabels: prometheus.Labels{"route": routeName.Key()},
+			ConstLabels: prometheus.Labels{"route": routeName.ID().Name},
 		}, []string{"type"}),
-		waits:  purgatory.New[Type]("events", routeName.Key(), reg),
+		waits:  purgatory.New[Type]("events", routeName.ID().Name, reg),
 		nextID: time.Now().UnixMicro(),
 		gaps:   map[string][]offsets.Gap{},
 	}
@@ -394,7 +394,7 @@ func (l *Log) EmitStored(e Event) Event { return l.emit(e, true) }
 func (l *Log) emit(event Event, store bool) Event {
 	l.mu.Lock()
 	event.Time = time.Now()
-	event.Route = l.route
+	event.Route = l.route.Name
 	event.Worker = l.worker
 	event = l.appendLocked(event)
 	store = store || event.Severity == Warning && l.quotas[event.Type].take(event.Time, warningsPerWindow) ||
@@ -415,7 +415,7 @@ func (l *Log) emit(event Event, store bool) Event {
 }
 
 func (l *Log) write(event Event) {
-	args := []any{"type", string(event.Type), "route", event.Route}
+	args := append([]any{"type", string(event.Type)}, l.route.LogFields()...)
 	if event.Topic != "" {
 		args = append(args, "topic", event.Topic)
 	}

@@ -39,7 +39,7 @@ func (s *fakeStore) SaveEvent(_ context.Context, text []byte) error {
 }
 
 func newLog() *Log {
-	return NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
+	return NewLog(route.Route{Source: "a", Target: "b", Instance: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
 }
 
 func TestFlushStoresErrorsOnceAndInOrder(t *testing.T) {

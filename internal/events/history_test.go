@@ -23,7 +23,7 @@ func TestErrorsSurviveARestart(t *testing.T) {
 	t.Parallel()
 	store := &fakeFeed{}
 	process := func() (*Log, *History, func()) {
-		log := NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
+		log := NewLog(route.Route{Source: "a", Target: "b", Instance: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
 		log.SetStore(store, 100)
 		h := NewHistory(log)
 		require.NoError(t, h.Load(t.Context(), store))
@@ -115,7 +115,7 @@ func TestEventIDsIncreaseAfterTheClockIsSetBack(t *testing.T) {
 	text, err := json.Marshal(ahead)
 	require.NoError(t, err)
 	require.NoError(t, store.SaveEvent(t.Context(), text))
-	log := NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
+	log := NewLog(route.Route{Source: "a", Target: "b", Instance: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
 	require.NoError(t, NewHistory(log).Load(t.Context(), store))
 	require.Greater(t, log.Emit(Event{Severity: Info}).ID, ahead.ID)
 }
@@ -131,7 +131,7 @@ func TestAnUnreadableEventHidesNoOther(t *testing.T) {
 	for _, one := range [][]byte{[]byte(`[1]`), text, []byte(`{"id":"seven"}`)} {
 		require.NoError(t, store.SaveEvent(t.Context(), one))
 	}
-	log := NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
+	log := NewLog(route.Route{Source: "a", Target: "b", Instance: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
 	h := NewHistory(log)
 	require.NoError(t, h.Load(t.Context(), store))
 	found := h.Since(0)
@@ -177,7 +177,7 @@ func (s *fakeFeed) EventsAfter(_ context.Context, mark string) (found [][]byte, 
 }
 
 func TestErrorsOfTheWorkersAreShownWithTheControllersOwnEvents(t *testing.T) {
-	log := NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "c1", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
+	log := NewLog(route.Route{Source: "a", Target: "b", Instance: "1"}, "c1", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
 	store := &fakeFeed{err: errors.New("zookeeper is not responding")}
 	h := NewHistory(log)
 	hourAgo := time.Now().Add(-time.Hour)

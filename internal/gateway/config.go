@@ -129,8 +129,7 @@ func (c Config) Validate() error {
 		reject(slices.Contains(c.Upstream.Bootstrap, address), "target-upstream", address,
 			"is also in --upstream, but must belong to the other cluster")
 	}
-	reject(route.NameOf(c.Follow.Route) != c.Follow.Route || strings.HasSuffix(c.Follow.Route, ".forward"),
-		"route", c.Follow.Route,
+	reject(route.CheckReservedName(c.Follow.Route) != nil, "route", c.Follow.Route,
 		"must be a name without a direction, because a gateway follows both directions")
 	reject(c.Advertise == "", "advertise", "", "must be a host name that clients can reach")
 	reject(strings.ContainsAny(c.Advertise, ":/ "), "advertise", c.Advertise, "must be a host without a port")

@@ -92,7 +92,7 @@ func (w clusters) mirror(from, to string, topics ...string) *mirror {
 			w[id] = &fakeCluster{}
 		}
 	}
-	r := route.Route{Source: from, Target: to, ID: "1"}
+	r := route.Route{Source: from, Target: to, Instance: "1"}
 	m := &mirror{ends: Identity{Source: from, Target: to, Producer: int64(from[0])*100 + int64(to[0])}, topics: map[string]string{}}
 	for _, topic := range topics {
 		m.topics[topic] = topic

@@ -55,7 +55,7 @@ func (t *Table) Claim(ctx context.Context, claims map[string]Claim) (map[string]
 			delete(topics, topic)
 		}
 		if claim.failback && !scope.Confirmed {
-			return errors.New("route " + t.Route + " has not read the IDs of its clusters yet")
+			return errors.New("route " + nameOf(t.Route) + " has not read the IDs of its clusters yet")
 		}
 		if err := t.checkTarget(scope, topic, *owners, claim.Target); err != nil {
 			return err
@@ -76,7 +76,7 @@ func (t *Table) Claim(ctx context.Context, claims map[string]Claim) (map[string]
 		h := handover{Table: t, from: name, topics: topics, claims: claims, rejected: rejected}
 		if err := h.run(ctx); err != nil { // the topics that this route owns still start
 			for topic := range topics {
-				rejected[topic] = fmt.Errorf("take over topic %s from route %s: %w", topic, name, err)
+				rejected[topic] = fmt.Errorf("take over topic %s from route %s: %w", topic, nameOf(name), err)
 			}
 		}
 	}
@@ -180,7 +180,7 @@ func (t *Table) conflict(topic, target, owner string) error {
 	return status.RouteConflict.Haltf("route %s already copies topic %s to %s, "+
 		"so every record would be stored twice; run %s to hand the "+
 		"topic to route %s, or exclude it from route %[5]s",
-		owner, topic, target, route.RemoveTopicCommand(owner, topic), t.Route)
+		nameOf(owner), topic, target, route.RemoveTopicCommand(nameOf(owner), topic), nameOf(t.Route))
 }
 
 // Conflict returns the reason why this route cannot own one of the topics, or "". targets maps source topics to target
@@ -194,7 +194,7 @@ func (t *Table) Conflict(ctx context.Context, targets map[string]string) (string
 	for _, name := range slices.Sorted(maps.Keys(contested)) {
 		a, err := t.Store.Inspect(ctx, name)
 		if err != nil {
-			return "", fmt.Errorf("read the state of route %s: %w", name, err)
+			return "", fmt.Errorf("read the state of route %s: %w", nameOf(name), err)
 		}
 		for _, topic := range slices.Sorted(maps.Keys(contested[name])) {
 			if t.holds(a, topic, contested[name][topic]) {
@@ -243,7 +243,7 @@ func (t *Table) Others(ctx context.Context, targetOf func(topic string) string) 
 	for name, topics := range contested {
 		a, err := t.Store.Inspect(ctx, name)
 		if err != nil {
-			return nil, fmt.Errorf("read the state of route %s: %w", name, err)
+			return nil, fmt.Errorf("read the state of route %s: %w", nameOf(name), err)
 		}
 		for topic, r := range topics {
 			others[topic] = Other{Activity: &a, Route: name, Promoted: r.Promoted, Gone: !a.Stored && !t.InFile(name)}
@@ -309,9 +309,10 @@ func (h *handover) run(ctx context.Context) error {
 				"so applications write to target topic %s; only "+
 				"a route called %[1]s can run `causeway failback`, so undo a rename; "+
 				"otherwise add the topic to route.topics.exclude of "+
-				"route %[4]s, or delete the target topic to copy it again", h.from, topic, r.Target, h.Route))
+				"route %[4]s, or delete the target topic to copy it again",
+				nameOf(h.from), topic, r.Target, nameOf(h.Route)))
 		case running:
-			h.reject(topic, fmt.Errorf("waiting for the workers of route %s to stop topic %s", h.from, topic))
+			h.reject(topic, fmt.Errorf("waiting for the workers of route %s to stop topic %s", nameOf(h.from), topic))
 		}
 	}
 	if len(h.topics) == 0 {
@@ -356,7 +357,8 @@ func (h *handover) run(ctx context.Context) error {
 func (h *handover) whileUnchanged(ctx context.Context, change func(Scope, *record, Claim) Claim) error {
 	failed, err := h.update(ctx, slices.Collect(maps.Keys(h.topics)), func(s Scope, topic string, r *record) error {
 		if !slices.Contains(*r, h.topics[topic].owner) {
-			return fmt.Errorf("the owner of topic %s changed while it was being taken over from route %s", topic, h.from)
+			return fmt.Errorf("the owner of topic %s changed while it was being taken over from route %s",
+				topic, nameOf(h.from))
 		}
 		h.claims[topic] = change(s, r, h.claims[topic])
 		return nil

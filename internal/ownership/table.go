@@ -65,7 +65,7 @@ type Scope struct {
 
 // Table is one route's access to the owner records. It is safe for concurrent use.
 type Table struct {
-	Route       string
+	Route       string // the storage key of the direction, as in the records
 	Store       Store
 	Checkpoints offsets.Store // the checkpoints of this route; only a worker needs them
 	Scope       func(context.Context) (Scope, error)
@@ -193,7 +193,7 @@ func (t *Table) topics(ctx context.Context, match func(topic string) bool) ([]st
 // checkTarget returns an error if this route copies a topic to another target topic, and must not change that.
 func (t *Table) checkTarget(s Scope, topic string, r record, target string) error {
 	if was := r.current(t.Route); was.Route != "" && was.Target != target && was.Record == s.Record {
-		return status.RouteConflict.Halt(&RemappedError{Route: t.Route, Topic: topic, Recorded: was.Target, Own: target})
+		return status.RouteConflict.Halt(&RemappedError{Route: nameOf(t.Route), Topic: topic, Recorded: was.Target, Own: target})
 	}
 	return nil
 }
@@ -254,3 +254,6 @@ func (t *Table) Forget(ctx context.Context, deleted func(topic string) bool) err
 	})
 	return err
 }
+
+// nameOf returns the name of the route with a storage key, for a message.
+func nameOf(key string) string { return route.ParseStorageKey(key).Name }

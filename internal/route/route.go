@@ -5,56 +5,30 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strconv"
-	"strings"
 )
 
-// Route is one direction of a route: a source cluster, a target cluster and an ID.
+// Route is one direction of a route, with the names of its clusters.
 type Route struct {
-	Source string
-	Target string
-	ID     string
-	Name   string // empty for the default route; a reverse direction has ReverseSuffix
+	Name      string // empty means DefaultName
+	Direction Direction
+	Source    string // the cluster that this direction reads from
+	Target    string // the cluster that this direction writes to
+	Instance  string // the key route.id, which distinguishes deployments between the same clusters
 }
 
 // DefaultName is the name of the route that the flags or the route section of the configuration define.
 const DefaultName = "default"
 
-// String identifies the route in what it stores on a cluster, such as lineage records, where the default routes of two
-// deployments must differ. It returns the name, or @source@target@id for the default route.
-func (r Route) String() string { return cmp.Or(r.Name, "@"+r.Source+"@"+r.Target+"@"+r.ID) }
+// ID identifies the direction within its deployment.
+func (r Route) ID() ID { return ID{Name: cmp.Or(r.Name, DefaultName), Direction: r.Direction} }
 
-// Key identifies the direction in logs and in the state of its deployment. For a forward direction, it is the route's
-// name.
-func (r Route) Key() string { return cmp.Or(r.Name, DefaultName) }
-
-// A route has the forward direction that its definition names, and after a failback also a reverse direction
-// (docs/adr/039-one-route-with-a-history.md). The route's name selects the direction that has the topics. The name with
-// one of these suffixes always selects the same direction.
-const (
-	ForwardSuffix = ".forward"
-	ReverseSuffix = ".reverse"
-)
-
-// IsReverse reports whether a key belongs to a reverse direction.
-func IsReverse(key string) bool { return strings.HasSuffix(key, ReverseSuffix) }
-
-// NameOf returns the name of the route to which a key belongs.
-func NameOf(key string) string { return strings.TrimSuffix(key, ReverseSuffix) }
-
-// Opposite returns the key of a route's other direction.
-func Opposite(key string) string {
-	if IsReverse(key) {
-		return NameOf(key)
+// String identifies the direction in what it stores on a cluster, such as lineage records, where the default routes of
+// two deployments must differ. It returns the storage key, or @source@target@instance for the default route.
+func (r Route) String() string {
+	if id := r.ID(); id != (ID{Name: DefaultName}) {
+		return id.StorageKey()
 	}
-	return key + ReverseSuffix
-}
-
-// Direction returns the name that selects the direction with a key in the API, whichever direction has the topics.
-func Direction(key string) string {
-	if IsReverse(key) {
-		return key
-	}
-	return key + ForwardSuffix
+	return "@" + r.Source + "@" + r.Target + "@" + r.Instance
 }
 
 // Partition is a topic-partition: the unit of assignment, order, progress and failure.

@@ -20,15 +20,16 @@ const (
 	ShareAll  Share = "all"  // the route's name selects the reverse direction, and the forward direction is not listed
 )
 
-// Spec defines a route that is added at run time, or the reverse direction of any route. In that case, the name has
-// ReverseSuffix, the clusters are exchanged, and the other fields are those of the route.
+// Spec defines a route that is added at run time, or the reverse direction of any route. In that case, the clusters
+// are exchanged, and the other fields are those of the route.
 //
 // It is stored in the coordination backend, so it must never hold an address, a file path or a credential: each process
 // looks up the cluster names in its own configuration.
 type Spec struct {
-	Name   string `json:"name"`
-	Source string `json:"source"` // the name of a cluster
-	Target string `json:"target"` // the name of a cluster
+	Name      string    `json:"name"`
+	Direction Direction `json:"direction"`
+	Source    string    `json:"source"` // the name of a cluster
+	Target    string    `json:"target"` // the name of a cluster
 	// Topics, ExcludeTopics and Groups are RE2 patterns. Without Topics, only topics that are added by hand are mirrored.
 	Topics          []string          `json:"topics,omitempty"`
 	ExcludeTopics   []string          `json:"exclude_topics,omitempty"`
@@ -50,7 +51,13 @@ type Spec struct {
 	FoundOn string `json:"-"`
 }
 
-// Entry describes one route of a deployment.
+// ID identifies the direction that s defines.
+func (s *Spec) ID() ID { return ID{Name: s.Name, Direction: s.Direction} }
+
+// NameWithClusters distinguishes the two directions of a route in output that shows both.
+func (s *Spec) NameWithClusters() string { return s.Name + " (" + s.Source + " -> " + s.Target + ")" }
+
+// Entry describes one direction of a route of a deployment.
 type Entry struct {
 	Spec
 

@@ -95,7 +95,7 @@ func TestPatternWithoutATopicIsAWarningOnlyIfItLooksLikeAMistake(t *testing.T) {
 
 func TestProblemIsReportedOnceUntilItIsResolved(t *testing.T) {
 	t.Parallel()
-	log := events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
+	log := events.NewLog(route.Route{Source: "a", Target: "b", Instance: "1"}, "w", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
 	problems := Lists{Include: Entries("k", "nomatch.*")}.Check(testSource())
 	var r Reporter
 	r.Update(log, problems)

@@ -198,7 +198,7 @@ func newRig(t *testing.T, change func(*Config)) *rig {
 	t.Helper()
 	r := &rig{t: t, dir: t.TempDir(), change: change, read: map[route.Offset]int{}}
 	r.lane = &fakeLane{t: t, got: map[route.Offset]bool{}, at: route.Position{LeaderEpoch: -1}, acked: route.Position{LeaderEpoch: -1}}
-	r.events = events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
+	r.events = events.NewLog(route.Route{Source: "a", Target: "b", Instance: "1"}, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
 	r.open("log")
 	t.Cleanup(func() { r.stop() })
 	return r

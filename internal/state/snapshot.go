@@ -28,7 +28,8 @@ type Snapshot struct {
 	BalancingOff bool `json:"balancing_off,omitempty"`
 
 	// Name is the name of the route in commands.
-	Name string `json:"name,omitempty"`
+	Name      string          `json:"name,omitempty"`
+	Direction route.Direction `json:"direction,omitempty"`
 	// Definition is set if the route was added at run time. Import ignores it: the client adds the route first.
 	Definition *route.Spec `json:"definition,omitempty"`
 	// Settings holds the settings that are not in Topics, such as the pause of the route.
@@ -44,6 +45,9 @@ type Snapshot struct {
 	// until the client sends another request without the field.
 	Unfinished bool `json:"unfinished,omitempty"`
 }
+
+// ID identifies the direction that the snapshot was taken from.
+func (s *Snapshot) ID() route.ID { return route.ID{Name: s.Name, Direction: s.Direction} }
 
 // Topic is one topic of a snapshot.
 type Topic struct {

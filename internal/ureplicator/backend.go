@@ -86,7 +86,7 @@ func (l *ledRoutes) Leads() bool { return l.backend.Leads() }
 
 // Term implements federation.Routes.
 func (l *ledRoutes) Term(name string) (*controller.Term, error) {
-	if c, running := l.Controller(name); running {
+	if c, running := l.Controller(route.ID{Name: name}); running {
 		return c.Term()
 	}
 	return nil, route.ErrNotLeader

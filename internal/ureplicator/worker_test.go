@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
 	"github.com/causeway-mirror/causeway/test/harness"
@@ -217,7 +218,7 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 	t.Parallel()
 	s := unreachableFile()
 	p, stop := startWorker(t, s)
-	r, _ := p.Routes().Route("default")
+	r, _ := p.Routes().Route(route.ID{Name: "default"})
 	client := harness.NewAPI(t, p.Address())
 	ready := client.Get("/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, ready.Status)

@@ -109,10 +109,10 @@ func New(settings *config.Route, deps Deps) (*Worker, error) {
 		SpillSpace: worker.share.spill,
 	})
 	worker.model = statemodel.New(statemodel.Deps{Partitions: worker.data.Assignment, Events: deps.Events, Log: deps.Log.Named("states")})
-	deps.Registry.MustRegister(newCertificates(name.Key(), worker.expiry.clusters...),
-		newReportMetrics(name.Key(), worker.Report))
+	deps.Registry.MustRegister(newCertificates(name.ID().Name, worker.expiry.clusters...),
+		newReportMetrics(name.ID().Name, worker.Report))
 	if settings.Coordination.OnDisk() {
-		deps.Registry.MustRegister(newDisk(name.Key(), settings.Offsets.Dir))
+		deps.Registry.MustRegister(newDisk(name.ID().Name, settings.Offsets.Dir))
 	}
 	for _, c := range worker.expiry.clusters {
 		if len(c.Ignored) > 0 {

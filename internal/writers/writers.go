@@ -47,14 +47,14 @@ func NewRegistry(r route.Route, sourceBootstrap []string, target lineage.Store, 
 // Identify returns a need with the fields that identify the route, its source topics and the target topic.
 func (r *Registry) Identify(need topicconfig.Need, sources []route.TopicID, target route.TopicID) topicconfig.Need {
 	// The route's name is omitted, because a topic can be handed over to another route between the same clusters.
-	parts := []string{r.route.Source + "@" + r.route.Target + "@" + r.route.ID}
+	parts := []string{r.route.Source + "@" + r.route.Target + "@" + r.route.Instance}
 	for _, id := range sources {
 		parts = append(parts, cmp.Or(id.String(), r.sourceAddress)) // brokers before Kafka 2.8 have no topic IDs
 	}
 	slices.Sort(parts)
 	digest := sha256.Sum256([]byte(strings.Join(parts, " ")))
 
-	need.Route = r.route.Key()
+	need.Route = r.route.ID().Name
 	need.Origin = hex.EncodeToString(digest[:8])
 	need.Topic = target
 	return need

@@ -28,8 +28,8 @@ func NewMember(tb testing.TB, cfg api.Config, deps api.RouteDeps, address string
 		Log: deps.Log, Identity: deps.Identity, Registry: prometheus.NewRegistry(), Routes: only, Peers: peers, Address: address,
 	})
 	require.NoError(tb, err)
-	only.Spec, only.Origin = route.Spec{Name: id.Key(), Source: id.Source, Target: id.Target}, route.OriginFile
-	only.Key, only.Label = id.Key(), id.Key()
+	only.Spec, only.Origin = route.Spec{Name: id.ID().Name, Source: id.Source, Target: id.Target}, route.OriginFile
+	only.Listed = true
 	only.Server = process.ForRoute(deps)
 	return process
 }
@@ -55,4 +55,4 @@ func (*oneRoute) Refresh(context.Context) error { return nil }
 func (*oneRoute) Add(context.Context, route.Spec) error { return route.ErrUnsupported }
 
 // Remove implements api.Routes.
-func (*oneRoute) Remove(context.Context, string) error { return route.ErrUnsupported }
+func (*oneRoute) Remove(context.Context, route.ID) error { return route.ErrUnsupported }

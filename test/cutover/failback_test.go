@@ -161,7 +161,7 @@ func TestPartialFailbackListsBothDirections(t *testing.T) {
 		w.a.AwaitValues("first", written["first"])
 		written["second"] = append(written["second"], w.a.produce("second", 2)...)
 		w.b.AwaitValues("a.second", written["second"])
-		m.awaitRoutes("default a>b", "default.reverse b>a")
+		m.awaitRoutes("default a>b", "default b>a")
 		m.awaitStatus(status.StateMirroring, 0)
 		m.on(reverse).awaitStatus(status.StateMirroring, 0)
 
@@ -316,7 +316,7 @@ func TestDrillEndsWhereItBegan(t *testing.T) {
 		m.awaitProblems()
 		w.verify(m)
 		testkit.Await(t, func() error { // the reverse direction is removed in the background
-			if after := m.awaitRoutes("default a>b").Routes[0]; after.Opposite != "" || !reflect.DeepEqual(after.Entry, before.Entry) {
+			if after := m.awaitRoutes("default a>b").Routes[0]; after.HasOpposite || !reflect.DeepEqual(after.Entry, before.Entry) {
 				return fmt.Errorf("the route is %+v instead of %+v", after, before)
 			}
 			return nil

@@ -424,7 +424,7 @@ func (p *process) awaitRoutes(want ...string) (list api.RouteList) {
 		err := p.ForRoute("").Get(p.ctx(), "/api/v1/routes", nil, &list)
 		var got []string
 		for i := range list.Routes {
-			got = append(got, fmt.Sprintf("%s %s>%s", list.Routes[i].Label, list.Routes[i].Source, list.Routes[i].Target))
+			got = append(got, fmt.Sprintf("%s %s>%s", list.Routes[i].Name, list.Routes[i].Source, list.Routes[i].Target))
 		}
 		if err == nil && !slices.Equal(got, want) {
 			err = fmt.Errorf("the routes are %q instead of %q", got, want)

@@ -270,7 +270,7 @@ type access struct {
 // serve runs an api.Server until the test ends, and returns its base URL.
 func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, access access) string {
 	t.Helper()
-	r := route.Route{Source: "sjc1", Target: "dca1", ID: "1"}
+	r := route.Route{Source: "sjc1", Target: "dca1", Instance: "1"}
 	reg := prometheus.NewRegistry()
 	c.log = events.NewLog(r, "controller-1", 1000, hclog.NewNullLogger(), reg)
 	c.log.Emit(events.Event{Type: events.WorkerLost, Severity: events.Warning, Message: "worker mirror-4 left the cluster"})

@@ -93,7 +93,7 @@ func (r *rig) start() {
 	h, err := handler.New(hc, "src", "dst")
 	require.NoError(t, err)
 	log := hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: t.Output()})
-	reg, id := prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", ID: r.source}
+	reg, id := prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", Instance: r.source}
 	r.events = events.NewLog(id, "w1", 100, log, reg)
 	r.metrics = reg
 	r.events.SetStore(store, offsets.MaxEvents)

@@ -55,7 +55,7 @@ func (s *twoSites) routes(t *testing.T) (all []string) {
 	require.NoError(t, s.api.Get("/api/v1/routes").Decode(&list))
 	for i := range list.Routes {
 		r := &list.Routes[i]
-		all = append(all, fmt.Sprintf("%s: %s to %s", r.Label, r.Source, r.Target))
+		all = append(all, fmt.Sprintf("%s: %s to %s", r.Name, r.Source, r.Target))
 	}
 	return all
 }
@@ -213,5 +213,5 @@ server: {listen: %q, auth: {token_file: /etc/causeway/token}}
 	s.awaitAPI("/api/v1/promotions", `"stranded":6`)
 	saved = browse(t, chromium, "failback.mjs", s.api.URL, "orders", siteToken)
 	require.Equal(t, 6, strings.Count(saved, `"topic":"orders"`))
-	s.awaitAPI("/api/v1/topics/orders?route=default.reverse", `"mirroring":4`)
+	s.awaitAPI("/api/v1/topics/orders?route=default", `"mirroring":4`)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const (
@@ -50,6 +51,8 @@ type Client struct {
 	// Route is the name of the route that the requests refer to. It may be empty if the deployment has one route. Do not
 	// change it while requests are in progress; use ForRoute instead.
 	Route string
+
+	direction *route.Direction // nil if the server chooses the direction
 
 	cfg  Config
 	http *http.Client
@@ -99,8 +102,24 @@ func (c *Client) Waiting(d time.Duration) *Client {
 func (c *Client) ForRoute(name string) *Client {
 	other := *c
 	other.Route = name
+	other.direction = nil
 	other.partial = &atomic.Bool{}
 	return &other
+}
+
+// ForDirection is like ForRoute. Its requests address one direction, also after a failback has moved the topics.
+func (c *Client) ForDirection(id route.ID) *Client {
+	other := c.ForRoute(id.Name)
+	other.direction = &id.Direction
+	return other
+}
+
+// RouteID returns the argument of ForDirection. For any other client, it returns the forward direction of Route.
+func (c *Client) RouteID() route.ID {
+	if c.direction == nil {
+		return route.ID{Name: c.Route}
+	}
+	return route.ID{Name: c.Route, Direction: *c.direction}
 }
 
 // Partial reports whether the server has marked a list as partial since New or ForRoute. It covers the calls of All.

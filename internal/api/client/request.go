@@ -80,7 +80,10 @@ func (c *Client) do(ctx context.Context, req request, into any) error {
 	query := url.Values{}
 	maps.Copy(query, req.query)
 	if c.Route != "" {
-		query.Set("route", c.Route)
+		query.Set(api.RouteParameter, c.Route)
+	}
+	if c.direction != nil {
+		query.Set(api.DirectionParameter, c.direction.String())
 	}
 	switch {
 	case len(query) == 0:

@@ -25,7 +25,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/ownership"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/state/backup"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -144,7 +143,7 @@ func (c *Controller) newPoller() *reports.Poller {
 	deps := reports.Deps{
 		Log:       c.deps.Log.Named("workers"),
 		Directory: c.deps.Coordinator,
-		NewClient: workerClients(&http.Client{Transport: c.deps.Transport}, route.Direction(c.file.RouteName().Key())),
+		NewClient: workerClients(&http.Client{Transport: c.deps.Transport}, c.file.RouteName().ID()),
 		LiveWorkers: func() []string {
 			if term, err := c.Term(); err == nil {
 				return term.Workers.LiveWorkers()

@@ -149,7 +149,7 @@ func (c *Controller) newConfigSync() *metasync.Syncer {
 		MirroredBack: func(target string) bool { return c.cutovers.MirroredBack(target) },
 		MayMirror:    c.neighbors.MayMirror,
 	}
-	if route.IsReverse(deps.Route.Key()) {
+	if deps.Route.Direction == route.Reverse {
 		deps.Forward = c.newOpposite().ForwardDocuments()
 	}
 	return metasync.New(metaSyncConfig(c.file), deps)

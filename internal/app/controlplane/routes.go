@@ -13,13 +13,13 @@ type Routes interface {
 	// Resolve returns the configuration that a route has or would have. It does no I/O.
 	Resolve(spec route.Spec) (*config.Route, error)
 	// Controller returns the controller of a route that runs in this process.
-	Controller(name string) (*Controller, bool)
+	Controller(id route.ID) (*Controller, bool)
 }
 
 // runningDirections returns topology.Neighbors.Running.
-func runningDirections(routes Routes) func(key string) (*topology.Direction, bool) {
-	return func(key string) (*topology.Direction, bool) {
-		if other, running := routes.Controller(key); running {
+func runningDirections(routes Routes) func(id route.ID) (*topology.Direction, bool) {
+	return func(id route.ID) (*topology.Direction, bool) {
+		if other, running := routes.Controller(id); running {
 			return other.neighbors.Own, true
 		}
 		return nil, false

@@ -26,9 +26,9 @@ const (
 
 // workerClients returns reports.Deps.NewClient for a route. The HTTP client needs no timeout, because each request sets
 // its own.
-func workerClients(client *http.Client, routeName string) func(coordination.Endpoint) reports.Client {
+func workerClients(client *http.Client, id route.ID) func(coordination.Endpoint) reports.Client {
 	return func(endpoint coordination.Endpoint) reports.Client {
-		return &httpClient{endpoint: endpoint, client: client, route: routeName}
+		return &httpClient{endpoint: endpoint, client: client, route: id}
 	}
 }
 
@@ -36,7 +36,7 @@ func workerClients(client *http.Client, routeName string) func(coordination.Endp
 type httpClient struct {
 	endpoint coordination.Endpoint
 	client   *http.Client
-	route    string // each request names the route, because a worker may run several routes
+	route    route.ID // each request names the route, because a worker may run several routes
 
 	// The worker sends its report again only if it has changed. Only Report uses these two fields.
 	tag  string // the entity tag of last; empty before the first report
@@ -114,7 +114,8 @@ type workerRequest struct {
 func (c *httpClient) send(ctx context.Context, request workerRequest, into any) (tag string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, request.timeout)
 	defer cancel()
-	query := url.Values{api.RouteParameter: {c.route}}
+	query := url.Values{}
+	api.SelectDirection(query, c.route)
 	maps.Copy(query, request.query)
 	address := c.endpoint.Address + request.path + "?" + query.Encode()
 	req, err := http.NewRequestWithContext(ctx, request.method, address, http.NoBody)

@@ -38,7 +38,7 @@ func poolOf(t *testing.T, workers addresses) *reports.Poller {
 	return reports.NewPoller(reports.Deps{
 		Log:         hclog.NewNullLogger(),
 		Directory:   workers,
-		NewClient:   workerClients(client, ""),
+		NewClient:   workerClients(client, route.ID{}),
 		LiveWorkers: func() []string { return nil },
 	})
 }
@@ -160,7 +160,7 @@ func TestWorkerTranslatesAnOffsetOverHTTP(t *testing.T) {
 		}
 		return http.StatusOK, api.List[route.Translation]{Items: []route.Translation{want}}
 	})
-	client := workerClients(worker.Client(), "")(coordination.Endpoint{Address: worker.URL})
+	client := workerClients(worker.Client(), route.ID{})(coordination.Endpoint{Address: worker.URL})
 
 	got, err := client.Translate(t.Context(), route.Partition{Topic: "orders", Partition: 1}, 7)
 	require.NoError(t, err)

@@ -119,7 +119,7 @@ func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err e
 			err = cfg.playFailover(ctx, started, p.ListenURL(), out)
 		} else if cfg.Switch {
 			err = cfg.playSwitch(ctx, started, filepath.Join(dir, "gateway"), p.ListenURL(), out)
-		} else if r, found := p.Routes().Route(file.SectionRoute().RouteName().Key()); found {
+		} else if r, found := p.Routes().Route(file.SectionRoute().RouteName().ID()); found {
 			err = cfg.playMirror(ctx, file, r.Mirror(), out)
 		}
 	}

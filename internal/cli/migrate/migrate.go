@@ -115,11 +115,12 @@ func (m *migration) readOld(ctx context.Context) error {
 		}
 		withState = append(withState, names...)
 	}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(withState))) {
-		named := func(spec route.Spec) bool { return spec.Name == name }
-		if !m.from.HasRoute(name) && !slices.ContainsFunc(slices.Concat(m.stored.Routes, m.stored.Removed), named) {
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(withState))) {
+		id := route.ParseStorageKey(key)
+		named := func(spec route.Spec) bool { return spec.ID() == id }
+		if !m.from.Defines(id) && !slices.ContainsFunc(slices.Concat(m.stored.Routes, m.stored.Removed), named) {
 			m.warn("the checkpoints and promotions of route %s were not copied, "+
-				"because --from does not have that route; %s", name, addRouteHint)
+				"because --from does not have that route; %s", id, addRouteHint)
 		}
 	}
 	if m.from.Coordination.OnZooKeeper() && len(m.from.Clusters) > 0 {
@@ -137,23 +138,23 @@ type pair struct{ from, to *config.Route }
 // pairRoutes checks every route before anything is written. It includes the removed routes, which continue from their
 // checkpoints if they are added again.
 func (m *migration) pairRoutes() ([]pair, error) {
-	inFile := func(r route.Spec) bool { return m.from.HasRoute(r.Name) }
+	inFile := func(r route.Spec) bool { return m.from.Defines(r.ID()) }
 	active := append(m.from.RouteSpecs(), slices.DeleteFunc(slices.Clone(m.stored.Routes), inFile)...)
 	var pairs []pair
 	for i, spec := range slices.Concat(active, slices.DeleteFunc(slices.Clone(m.stored.Removed), inFile)) {
 		paired, err := pairRoute(m.from, m.to, spec)
 		if err != nil && i >= len(active) { // for example, its cluster is no longer in the files
-			m.warn("the checkpoints of the removed route %s were not copied: %v", spec.Name, err)
+			m.warn("the checkpoints of the removed route %s were not copied: %v", spec.ID(), err)
 			continue
 		}
 		if err != nil {
-			return nil, config.PrefixEach(err, "route "+spec.Name+": ")
+			return nil, config.PrefixEach(err, "route "+spec.ID().String()+": ")
 		}
 		if err := requireNoSpill(paired.from.SpillDir()); err != nil {
-			return nil, config.PrefixEach(err, "route "+spec.Name+": ")
+			return nil, config.PrefixEach(err, "route "+spec.ID().String()+": ")
 		}
 		if at := location(m.from, spec.Target); m.open[at] == nil {
-			m.warn("route %s was not copied, because there is no %s", spec.Name, at)
+			m.warn("route %s was not copied, because there is no %s", spec.ID(), at)
 			continue
 		}
 		pairs = append(pairs, paired)
@@ -162,7 +163,7 @@ func (m *migration) pairRoutes() ([]pair, error) {
 }
 
 func pairRoute(from, to *config.File, spec route.Spec) (pair, error) {
-	if from.HasRoute(spec.Name) && !to.HasRoute(spec.Name) {
+	if from.Defines(spec.ID()) && !to.Defines(spec.ID()) {
 		return pair{}, errors.New("the route is missing from --to; a route keeps its state only under the same name")
 	}
 	// The state of a route that is not allowed moves too. No route runs here, and the new processes check it again.
@@ -207,7 +208,7 @@ func (m *migration) copyRoutes(ctx context.Context, pairs []pair) (skipped []pai
 		case errors.Is(err, ErrNoState):
 			skipped = append(skipped, p)
 		default:
-			return nil, config.PrefixEach(err, "route "+p.from.RouteName().Key()+": ")
+			return nil, config.PrefixEach(err, "route "+p.from.RouteName().ID().String()+": ")
 		}
 	}
 	return skipped, nil
@@ -300,7 +301,7 @@ func copyCatalog(
 	return coordination.UpdateRoutes(ctx, to, func(stored *coordination.StoredRoutes) error {
 		for _, spec := range slices.Concat(stored.Routes, stored.Removed) {
 			if !slices.ContainsFunc(known, func(other route.Spec) bool { return reflect.DeepEqual(spec, other) }) {
-				return fmt.Errorf("it already stores another route called %s: %w", spec.Name, route.ErrConflict)
+				return fmt.Errorf("it already stores another route called %s: %w", spec.ID(), route.ErrConflict)
 			}
 		}
 		stored.Routes = own.Routes

@@ -117,7 +117,7 @@ func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
 	from := directory(t)
 	to := directory(t)
 	log := hclog.NewNullLogger()
-	back := &route.Spec{Name: "default.reverse", Source: "target", Target: "source"}
+	back := &route.Spec{Name: "default", Direction: route.Reverse, Source: "target", Target: "source"}
 	writeCatalog(t, from, map[string]any{"v": 1, "routes": []any{back}})
 	old, err := from.ForRoute(back)
 	require.NoError(t, err)
@@ -215,7 +215,7 @@ func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 	from := directory(t)
 	to := directory(t)
 	paused := example(t)
-	spec := &route.Spec{Name: "default.reverse", Source: "target", Target: "source"}
+	spec := &route.Spec{Name: "default", Direction: route.Reverse, Source: "target", Target: "source"}
 	paused.Store.Checkpoints = nil
 	storeRoutes(t, from, "routes", map[*route.Spec]*routeState{spec: paused})
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
@@ -232,7 +232,7 @@ func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 func TestRemovedRouteKeepsItsCheckpoints(t *testing.T) {
 	t.Parallel()
 	from, to := directory(t), directory(t)
-	spec := &route.Spec{Name: "default.reverse", Source: "target", Target: "source"}
+	spec := &route.Spec{Name: "default", Direction: route.Reverse, Source: "target", Target: "source"}
 	fill(t, from.SectionRoute(), example(t))
 	storeRoutes(t, from, "removed", map[*route.Spec]*routeState{spec: example(t)})
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())

@@ -46,7 +46,7 @@ type routeState struct {
 func (s *side) backend(cluster coordination.Cluster, record *coordination.Route) state.Backend {
 	scope := ownership.Scope{Source: record.SourceID, Target: record.TargetID}
 	owners := &ownership.Table{
-		Route: s.file.RouteName().Key(),
+		Route: s.file.RouteName().ID().StorageKey(),
 		Store: s.shared,
 		Scope: func(context.Context) (ownership.Scope, error) { return scope, nil },
 	}

@@ -18,7 +18,7 @@ func RouteDigests(file *config.File, location string) map[string]route.Digests {
 	_ = file.EachRoute(func(one *config.Route) error { // the function returns no error
 		if file.Coordination.StateLocation(one.Target.Name) == location {
 			h, _ := one.Handler() // nil if a controller lacks the mapping file
-			all[one.RouteName().Key()] = Fingerprints(one, h)[route.AllTopics]
+			all[one.RouteName().ID().Name] = Fingerprints(one, h)[route.AllTopics]
 		}
 		return nil
 	})
@@ -57,7 +57,7 @@ func CheckDeployment(file *config.File, location string, stored map[string]coord
 			}
 		}
 		if evidence && len(own) > 0 {
-			refusal = otherDeployment(file, name, slices.Min(stopped))
+			refusal = otherDeployment(file, route.ParseStorageKey(name).Name, slices.Min(stopped))
 		}
 	}
 	return refusal

@@ -45,9 +45,9 @@ func CompareWithFile(path string, now []state.Snapshot) (Replacement, error) {
 			return replacement, nil //nolint:nilerr // the rest of the file is not a backup
 		}
 		replacement.suffix = "." + earlier.Time.Format("20060102T150405.000Z")
-		i := slices.IndexFunc(now, func(s state.Snapshot) bool { return s.Name == earlier.Name })
+		i := slices.IndexFunc(now, func(s state.Snapshot) bool { return s.ID() == earlier.ID() })
 		if i < 0 {
-			replacement.Lacks = "route " + earlier.Name
+			replacement.Lacks = "route " + earlier.ID().String()
 		} else {
 			replacement.compare(&earlier, &now[i])
 		}
@@ -70,7 +70,7 @@ func (r *Replacement) compare(earlier, now *state.Snapshot) {
 	}
 	for i := range earlier.Topics {
 		if name := earlier.Topics[i].Topic; !known[name] { // on ZooKeeper, an operator may also have removed the topic
-			r.Lacks = fmt.Sprintf("topic %s of route %s", name, now.Name)
+			r.Lacks = fmt.Sprintf("topic %s of route %s", name, now.ID())
 			r.StateLost = r.StateLost || len(known) == 0
 		}
 	}
@@ -80,7 +80,7 @@ func (r *Replacement) compare(earlier, now *state.Snapshot) {
 	}
 	for p := range checkpointsOf(earlier.Store) {
 		if !checkpoints[p] {
-			r.Lacks = fmt.Sprintf("the checkpoint of %s of route %s", p, now.Name)
+			r.Lacks = fmt.Sprintf("the checkpoint of %s of route %s", p, now.ID())
 			r.StateLost = true
 		}
 	}

@@ -124,7 +124,8 @@ func (s *Service) export(ctx context.Context) (*candidate, error) {
 	}
 
 	snapshot.Route = s.deps.Route.String()
-	snapshot.Name = s.deps.Route.Key()
+	snapshot.Name = s.deps.Route.ID().Name
+	snapshot.Direction = s.deps.Route.Direction
 	snapshot.Time = started
 	if s.deps.Definition != nil {
 		snapshot.Definition = s.deps.Definition()
@@ -158,10 +159,10 @@ func (s *Service) Restore(ctx context.Context, saved state.Snapshot) (Restored, 
 		return Restored{}, err
 	}
 	// The lineage records that show which promotions of the backup are still current are stored under its route name.
-	if saved.Store != nil && s.deps.Store != nil && saved.Name != s.deps.Route.Key() {
+	if saved.Store != nil && s.deps.Store != nil && saved.ID() != s.deps.Route.ID() {
 		return Restored{}, &route.InvalidError{
 			Key:   "name",
-			Value: saved.Name,
+			Value: saved.ID().String(),
 			Reason: "only a route with this name can use the checkpoints and promotions of the backup; " +
 				"give the route that name, restore the backup, and rename the route afterwards",
 		}

@@ -25,7 +25,7 @@ type Routes interface {
 	// Add adds a route, and returns when this process has started it.
 	Add(ctx context.Context, spec route.Spec) error
 	// Remove removes a route and keeps its checkpoints.
-	Remove(ctx context.Context, name string) error
+	Remove(ctx context.Context, id route.ID) error
 	// Problem returns the reason why Entries may be incomplete, or nil. It does no I/O.
 	Problem() error
 	// Leads reports whether this process leads the deployment.
@@ -46,7 +46,7 @@ func (ps *pipelines) Pipelines() []rest.Pipeline {
 	var all []rest.Pipeline
 	for _, entry := range ps.routes.Entries() {
 		p := rest.Pipeline{Source: entry.Source, Target: entry.Target}
-		if entry.Name == routeName(p) && entry.OffsetsGroup == offsetsGroup(p) {
+		if entry.ID() == (route.ID{Name: routeName(p)}) && entry.OffsetsGroup == offsetsGroup(p) {
 			all = append(all, p)
 		}
 	}
@@ -113,7 +113,7 @@ func (ps *pipelines) change(ctx context.Context, pipeline rest.Pipeline, do func
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
 		// A new route without topics is removed again, above all if the change has failed.
-		removeErr := ps.routes.Remove(ctx, routeName(pipeline))
+		removeErr := ps.routes.Remove(ctx, route.ID{Name: routeName(pipeline)})
 		return errors.Join(err, removeErr)
 	}
 	return err
@@ -142,5 +142,5 @@ func (ps *pipelines) RemovePipeline(ctx context.Context, p rest.Pipeline) error 
 	if state := term.State(); len(state.Topics) > 0 {
 		return &rest.NotEmptyError{Partitions: len(state.Partitions())}
 	}
-	return ps.routes.Remove(ctx, routeName(p))
+	return ps.routes.Remove(ctx, route.ID{Name: routeName(p)})
 }

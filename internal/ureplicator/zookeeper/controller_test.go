@@ -64,7 +64,7 @@ func (r *fixture) start(t *testing.T) *controller.Term {
 	t.Cleanup(h.Close)
 	r.backend = &spy{Coordinator: h}
 	registry := prometheus.NewRegistry()
-	who := route.Route{Source: "a", Target: "b", ID: "1"}
+	who := route.Route{Source: "a", Target: "b", Instance: "1"}
 	var err error
 	r.Controller, err = controller.New(controller.DefaultConfig(), controller.Deps{
 		Log: hclog.NewNullLogger(), Registerer: registry, Route: who, ID: "c1", Coordinator: r.backend,

@@ -149,7 +149,7 @@ func (d *Deployment) Route(
 	}
 	opened := &Route{trees: trees, log: log}
 	name := routeConfig.RouteName()
-	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.Key()}, reg)
+	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.ID().Name}, reg)
 	common := shared{
 		main:    d.main,
 		catalog: d.Catalog,
@@ -163,7 +163,7 @@ func (d *Deployment) Route(
 			return nil, err
 		}
 		opened.Coordinator = d.Follow(opened.Alone)
-		if name.Key() == route.DefaultName {
+		if name.ID() == (route.ID{Name: route.DefaultName}) {
 			opened.Coordinator = d.Main(opened.Alone)
 		}
 		common.session = opened.Alone.withSession

@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -91,7 +92,7 @@ func (s shared) Inspect(ctx context.Context, name string) (a ownership.Activity,
 		if err != nil {
 			return a, err
 		}
-		a.Stored = stored.Has(name)
+		a.Stored = stored.Has(route.ParseStorageKey(name))
 	}
 	err = s.session(ctx, func(session *helix.Session) (err error) {
 		a.Assigned, a.Running, err = helix.NewAdmin(session, s.cluster(name)).ResourcesInUse(ctx)

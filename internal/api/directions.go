@@ -1,0 +1,265 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// CodeDirectionRequired is the error code for a request that could concern either direction of a route.
+const CodeDirectionRequired = "direction_required"
+
+// directionRule serves a request that names no direction, for a route that has two. It writes the response, unless it
+// returns an error. A rule either chooses the direction that has the subject of the request, or serves the request in
+// both. It never lets the result of one direction stand for the whole route.
+type directionRule func(directionPair) error
+
+// directionPair is an authorized request with the two directions of its route.
+//
+// The directions can have different leaders, and one of them can have its state on a lost cluster. A rule therefore
+// queries a direction with a subrequest, which runs in this process or is forwarded like any other request.
+type directionPair struct {
+	ex *exchange
+	// first has topics. If second has topics too, first is the forward direction.
+	first, second *HostedRoute
+}
+
+func (p directionPair) both() []*HostedRoute { return []*HostedRoute{p.first, p.second} }
+
+// applyRule serves the request with the rule of its operation.
+func (p directionPair) applyRule() {
+	p.ex.response.Header().Set("X-Content-Type-Options", "nosniff")
+	if err := checkUndeclaredInputs(p.ex.request, p.ex.op); err != nil {
+		writeFailure(p.ex.response, err)
+		return
+	}
+
+	rule := p.ex.op.directions
+	if rule == nil {
+		rule = toDirectionOfTopic
+	}
+	if err := rule(p); err != nil {
+		writeFailure(p.ex.response, err)
+	}
+}
+
+// serve passes the request to one direction, which writes the response.
+func (p directionPair) serve(direction *HostedRoute) { p.ex.server.dispatchTo(p.ex, direction) }
+
+// directionRequired returns the error for a request that the server cannot assign to one direction.
+func (p directionPair) directionRequired(advice string) error {
+	return &responseError{
+		status: http.StatusBadRequest,
+		code:   CodeDirectionRequired,
+		message: fmt.Sprintf("route %s has topics in both directions, from %s to %s and back; %s",
+			p.first.Name, p.first.Source, p.first.Target, advice),
+	}
+}
+
+// get reads a path of the API from the leader of a direction, and decodes the response unless into is nil. found is
+// false after a 404.
+func (p directionPair) get(direction *HostedRoute, path string, into any) (found bool, err error) {
+	ctx, cancel := context.WithTimeout(p.ex.request.Context(), p.ex.server.cfg.LeaderTimeout)
+	defer cancel()
+	r := p.ex.request.Clone(ctx) // keeps the caller's token
+	r.Method = http.MethodGet
+	r.Body = http.NoBody
+	r.ContentLength = 0
+	r.TransferEncoding = nil
+	r.Header.Del("Accept")
+	if r.URL, err = url.Parse(path); err != nil {
+		return false, err
+	}
+
+	response := p.subrequest(direction, r)
+	if response.code == http.StatusNotFound {
+		return false, nil
+	}
+	err = response.decode(into)
+	return err == nil, err
+}
+
+// repeat serves a copy of the request in one direction, and returns the response. The request must have no body.
+func (p directionPair) repeat(ctx context.Context, direction *HostedRoute) *recordedResponse {
+	p.ex.isCommand = false // each direction emits its own event
+	return p.subrequest(direction, p.ex.request.Clone(ctx))
+}
+
+func (p directionPair) subrequest(direction *HostedRoute, r *http.Request) *recordedResponse {
+	server := p.ex.server
+	response := &recordedResponse{headerRecorder: headerRecorder{header: http.Header{}}, direction: direction}
+	sub := server.newExchange(response, r)
+	sub.caller = p.ex.caller
+	sub.isCommand = isWrite(r.Method) && sub.op.audit == auditCommand
+
+	p.ex.extendDeadline(sub.blockingTime() + forwardTimeout)
+	server.dispatchTo(sub, direction)
+	response.code = sub.response.status()
+	if sub.isCommand && response.succeeded() {
+		server.audit.emitCommand(sub, "")
+	}
+	return response
+}
+
+// having returns the directions in which a path of the API exists. The error means that another direction may have the
+// path too.
+func (p directionPair) having(path string) (directions []*HostedRoute, err error) {
+	for _, direction := range p.both() {
+		found, getErr := p.get(direction, path, nil)
+		if found {
+			directions = append(directions, direction)
+		}
+		err = cmp.Or(err, getErr)
+	}
+	return directions, err
+}
+
+// withTopic returns the direction that has a source topic: the one that mirrors it, or else the one that has promoted
+// it, or else the one to which it could be added.
+func (p directionPair) withTopic(name string) (*HostedRoute, error) {
+	var promotedBy *HostedRoute
+	var unknown error
+	for _, direction := range p.both() {
+		var topic Topic
+		found, err := p.get(direction, "/api/v1/topics/"+url.PathEscape(name), &topic)
+		switch {
+		case err != nil: // a lost cluster must not block the topics of the other direction
+			unknown = err
+		case !found:
+		case topic.States[status.StatePromoted]+topic.States[status.StateRetired] == 0:
+			return direction, nil
+		default:
+			promotedBy = direction
+		}
+	}
+	if promotedBy != nil {
+		return promotedBy, nil
+	}
+	if unknown != nil {
+		return nil, unknown
+	}
+
+	// A failback has given the topic to the reverse direction, even if an operator has removed it there since.
+	var promotions List[cutover.Promotion]
+	query := url.Values{"filter": {name}, "limit": {"100000"}}
+	if _, err := p.get(p.first, "/api/v1/promotions?"+query.Encode(), &promotions); err != nil {
+		return nil, err
+	}
+	failedBack := func(one cutover.Promotion) bool { return one.FailedBack && one.TargetTopic == name }
+	if slices.ContainsFunc(promotions.Items, failedBack) {
+		return p.second, nil
+	}
+	return p.first, nil
+}
+
+// serveForTopic passes the request to the direction that has a topic.
+func (p directionPair) serveForTopic(name string) error {
+	direction, err := p.withTopic(name)
+	if err != nil {
+		return err
+	}
+	p.serve(direction)
+	return nil
+}
+
+// toDirectionOfTopic is the default directionRule.
+func toDirectionOfTopic(pair directionPair) error {
+	topic := pair.ex.request.PathValue("topic")
+	if topic == "" && slices.Contains(pair.ex.op.handler.inputs.queryParameters(), "topic") {
+		topic = pair.ex.request.URL.Query().Get("topic")
+	}
+	if topic == "" {
+		return pair.directionRequired("send this request with direction=forward or direction=reverse")
+	}
+	return pair.serveForTopic(topic)
+}
+
+// toEitherDirection is the directionRule of a request that has the same effect in both directions.
+func toEitherDirection(pair directionPair) error {
+	both := []HostedRoute{*pair.first, *pair.second}
+	chosen, running := anyRoute(pair.ex.request.Context(), both).find(both)
+	if !running {
+		return pair.first.notRunningError()
+	}
+	pair.serve(&chosen)
+	return nil
+}
+
+// toBothDirections is the directionRule of a command for the whole route. The command succeeds only if it succeeds in
+// each direction that has topics. A direction without a leader does not stop the other one.
+func toBothDirections(pair directionPair) error {
+	ctx := pair.ex.request.Context()
+	first := pair.repeat(ctx, pair.first)
+
+	if !pair.second.Listed {
+		// This direction may have its state on a lost cluster. A cutover that starts it reports a remaining pause.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, unlistedTimeout)
+		defer cancel()
+	}
+	second := pair.repeat(ctx, pair.second)
+
+	if !first.succeeded() {
+		return first.failure()
+	}
+	if pair.second.Listed && !second.succeeded() {
+		return second.failure()
+	}
+	first.writeTo(pair.ex.response)
+	return nil
+}
+
+// unlistedTimeout limits a command for a direction that has no topics.
+const unlistedTimeout = 5 * time.Second
+
+// recordedResponse is the response of one direction to a subrequest.
+type recordedResponse struct {
+	headerRecorder
+
+	direction *HostedRoute
+	body      bytes.Buffer
+}
+
+// Write implements http.ResponseWriter.
+func (r *recordedResponse) Write(text []byte) (int, error) { return r.body.Write(text) }
+
+func (r *recordedResponse) succeeded() bool { return r.code < http.StatusMultipleChoices }
+
+// decode returns the error of a failed response. Otherwise it decodes the body, unless into is nil.
+func (r *recordedResponse) decode(into any) error {
+	if !r.succeeded() {
+		return r.failure()
+	}
+	if into == nil {
+		return nil
+	}
+	return json.Unmarshal(r.body.Bytes(), into)
+}
+
+// failure converts an error response to an error that names the direction.
+func (r *recordedResponse) failure() error {
+	body := ErrorResponse{Code: "unavailable", Message: http.StatusText(r.code)}
+	_ = json.Unmarshal(r.body.Bytes(), &body) // a proxy in front of the leader may respond without JSON
+	return &responseError{
+		status:    r.code,
+		code:      body.Code,
+		message:   "route " + r.direction.NameWithClusters() + ": " + body.Message,
+		retrySoon: r.header.Get("Retry-After") != "",
+	}
+}
+
+func (r *recordedResponse) writeTo(w http.ResponseWriter) {
+	maps.Copy(w.Header(), r.header)
+	w.WriteHeader(r.code)
+	_, _ = r.body.WriteTo(w) // the client may have disconnected
+}
