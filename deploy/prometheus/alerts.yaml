@@ -2,6 +2,7 @@
 #
 # The rules have no health check of their own. They read the verdict that `causeway status` shows. Routes of different
 # deployments may have the same name, so each deployment needs its own scrape job, whose name starts with "causeway".
+# Each direction of a route has its own verdict. Only the reverse direction has the label direction.
 # The Helm chart replaces the thresholds (prometheusRule.thresholds), so they must be plain integers.
 groups:
   # The order matters: a rule that reads ALERTS sees the results of the rules before it.
@@ -11,90 +12,90 @@ groups:
       # its unreachable source has been retired.
       - alert: CausewayRouteError
         expr: >-
-          max by (job, route, code) (causeway_conditions{severity="error",code!~"no_worker|worker_unresponsive"}
-          and on (job, instance, route) causeway_route_healthy)
+          max by (job, route, direction, code) (causeway_conditions{severity="error",code!~"no_worker|worker_unresponsive"}
+          and on (job, instance, route, direction) causeway_route_healthy)
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "Route {{ $labels.route }} has the error {{ $labels.code }}."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has the error {{ $labels.code }}."
           runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.code }}"
       # These conditions are normal for a short time, while processes start, stop or take over from each other.
       - alert: CausewayNoLeaderOrWorker
         expr: >-
-          max by (job, route, code) (causeway_conditions{code=~"no_leader|no_worker|worker_unresponsive"}
-          and on (job, instance, route) causeway_route_healthy)
+          max by (job, route, direction, code) (causeway_conditions{code=~"no_leader|no_worker|worker_unresponsive"}
+          and on (job, instance, route, direction) causeway_route_healthy)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Route {{ $labels.route }} has had the condition {{ $labels.code }} for 2 minutes."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has had the condition {{ $labels.code }} for 2 minutes."
           runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.code }}"
       - alert: CausewayFailedOver
-        expr: max by (job, route, code) (causeway_conditions{code="failed_over"} and on (job, instance, route) causeway_route_healthy)
+        expr: max by (job, route, direction, code) (causeway_conditions{code="failed_over"} and on (job, instance, route, direction) causeway_route_healthy)
         for: 15s
         labels: {severity: warning}
         annotations:
-          summary: "Route {{ $labels.route }} has failed over. New records are not replicated."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has failed over. New records are not replicated."
           runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.code }}"
       - alert: CausewayRouteWarning
         expr: >-
-          max by (job, route, code) (
+          max by (job, route, direction, code) (
           (causeway_conditions{severity="warning",code!~"no_leader|failed_over"} or causeway_conditions{code="cutover_in_progress"})
-          and on (job, instance, route) causeway_route_healthy)
-          unless on (job, route) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing"}
+          and on (job, instance, route, direction) causeway_route_healthy)
+          unless on (job, route, direction) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Route {{ $labels.route }} has had the condition {{ $labels.code }} for 5 minutes."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has had the condition {{ $labels.code }} for 5 minutes."
           runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ $labels.code }}"
       # This rule catches a route whose conditions alternate or come and go, so that no rule above fires.
       - alert: CausewayRouteUnhealthy
         expr: >-
-          min by (job, route) (avg_over_time(causeway_route_healthy[5m]) and causeway_route_healthy) < 0.5
-          unless on (job, route)
+          min by (job, route, direction) (avg_over_time(causeway_route_healthy[5m]) and causeway_route_healthy) < 0.5
+          unless on (job, route, direction)
           ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker|CausewayFailedOver|CausewayRouteWarning",alertstate="firing"}
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Route {{ $labels.route }} has been unhealthy for most of the last 10 minutes."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} has been unhealthy for most of the last 10 minutes."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayrouteunhealthy
       # An unhealthy route has one of the alerts above. The excluded codes have no effect on a failover.
       - alert: CausewayFailoverNotReady
         expr: >-
-          (max by (job, route, code) (causeway_conditions{severity="info",code!~"cutover_in_progress|clients_held|retired|failed_back|topic_pattern_unmatched|group_pattern_unmatched|state_not_durable|throttled|rate_limited|records_skipped|copies_not_purged|offsets_aligning|streams_state_invalid"}
-          and on (job, instance, route) causeway_route_failover_ready == 0)
-          or on (job, route) min by (job, route) (causeway_route_failover_ready) == 0)
-          unless on (job, route) causeway_route_healthy == 0
+          (max by (job, route, direction, code) (causeway_conditions{severity="info",code!~"cutover_in_progress|clients_held|retired|failed_back|topic_pattern_unmatched|group_pattern_unmatched|state_not_durable|throttled|rate_limited|records_skipped|copies_not_purged|offsets_aligning|streams_state_invalid"}
+          and on (job, instance, route, direction) causeway_route_failover_ready == 0)
+          or on (job, route, direction) min by (job, route, direction) (causeway_route_failover_ready) == 0)
+          unless on (job, route, direction) causeway_route_healthy == 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Route {{ $labels.route }} is healthy, but a failover would not cover everything{{ with $labels.code }}: {{ . }}{{ end }}."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} is healthy, but a failover would not cover everything{{ with $labels.code }}: {{ . }}{{ end }}."
           runbook_url: "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#{{ or $labels.code \"causewayfailovernotready\" }}"
       # Replace 300 with your recovery point objective in seconds. A route that has ended has no failover readiness.
       - alert: CausewayRecoveryPointHigh
-        expr: max by (job, route) (causeway_recovery_point_seconds) > 300 and on (job, route) causeway_route_failover_ready
+        expr: max by (job, route, direction) (causeway_recovery_point_seconds) > 300 and on (job, route, direction) causeway_route_failover_ready
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "If the source of route {{ $labels.route }} were lost now, the records of the last {{ $value | humanizeDuration }} could be lost."
+          summary: "If the source of route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} were lost now, the records of the last {{ $value | humanizeDuration }} could be lost."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayrecoverypointhigh
       # A high recovery point pages unless an error has already paged. A missing topic does not explain lag.
       - alert: CausewayRouteLagging
         expr: >-
-          max by (job, route) (ALERTS{alertname="CausewayRecoveryPointHigh",alertstate="firing"})
-          unless on (job, route) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing",code!="topic_missing"}
+          max by (job, route, direction) (ALERTS{alertname="CausewayRecoveryPointHigh",alertstate="firing"})
+          unless on (job, route, direction) ALERTS{alertname=~"CausewayRouteError|CausewayNoLeaderOrWorker",alertstate="firing",code!="topic_missing"}
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Route {{ $labels.route }} exceeds its recovery point objective, and no error explains it."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} exceeds its recovery point objective, and no error explains it."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayroutelagging
       - alert: CausewayRecoveryPointUnknown
         expr: >-
-          max by (job, route) (causeway_recovery_point_unknown_partitions) > 0
-          and on (job, route) causeway_route_failover_ready
+          max by (job, route, direction) (causeway_recovery_point_unknown_partitions) > 0
+          and on (job, route, direction) causeway_route_failover_ready
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The recovery point of {{ $value }} partitions of route {{ $labels.route }} is unknown. Any number of their records may be missing from the target."
+          summary: "The recovery point of {{ $value }} partitions of route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} is unknown. Any number of their records may be missing from the target."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayrecoverypointunknown
 
   # These alerts report events after which the route may be healthy again. increase() misses the events that a new process
@@ -104,25 +105,25 @@ groups:
       # If the loss has halted a partition, CausewayRouteError has already paged.
       - alert: CausewayRecordsLost
         expr: >-
-          sum by (job, route, type) (increase(causeway_events_total{type="range_skipped"}[15m]) > 0
+          sum by (job, route, direction, type) (increase(causeway_events_total{type="range_skipped"}[15m]) > 0
           or (causeway_events_total{type="range_skipped"} unless causeway_events_total{type="range_skipped"} offset 15m)) > 0
-          or (sum by (job, route, type) (increase(causeway_error_events_total{type="target_changed"}[15m]) > 0
+          or (sum by (job, route, direction, type) (increase(causeway_error_events_total{type="target_changed"}[15m]) > 0
           or (causeway_error_events_total{type="target_changed"} unless causeway_error_events_total{type="target_changed"} offset 15m)) > 0
-          unless on (job, route) max_over_time(ALERTS{alertname="CausewayRouteError",alertstate="firing",code="target_lost_records"}[15m]))
+          unless on (job, route, direction) max_over_time(ALERTS{alertname="CausewayRouteError",alertstate="firing",code="target_lost_records"}[15m]))
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Route {{ $labels.route }} reported {{ $labels.type }}. The target lacks records of the source."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} reported {{ $labels.type }}. The target lacks records of the source."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewayrecordslost
       - alert: CausewayDataAtRisk
         expr: >-
-          sum by (job, route, type) (
+          sum by (job, route, direction, type) (
           increase(causeway_events_total{type=~"duplicates_possible|foreign_writer|source_diverged|topic_recreated|topic_deleted|disk_full|spill_failed|spill_corrupt|spill_set_aside"}[15m]) > 0
           or (causeway_events_total{type=~"duplicates_possible|foreign_writer|source_diverged|topic_recreated|topic_deleted|disk_full|spill_failed|spill_corrupt|spill_set_aside"}
           unless causeway_events_total offset 15m)) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Route {{ $labels.route }} reported {{ $labels.type }}. The target may differ from the source."
+          summary: "Route {{ $labels.route }}{{ with $labels.direction }} ({{ . }} direction){{ end }} reported {{ $labels.type }}. The target may differ from the source."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#causewaydataatrisk
 
   - name: causeway-processes
@@ -130,7 +131,7 @@ groups:
       # The four parts: a route without a controller, all gateways down, all processes down, and no scrape targets.
       - alert: CausewayAbsent
         expr: >-
-          (count by (job, route) (causeway_route_info) unless on (job, route) causeway_route_healthy)
+          (count by (job, route, direction) (causeway_route_info) unless on (job, route, direction) causeway_route_healthy)
           or count by (job, route) (label_replace((max_over_time(causeway_gateway_brokers[1d]) and on (job, instance) up == 0)
           unless on (job, route) causeway_gateway_brokers, "route", "gateway", "", ""))
           or on (job) max by (job) (up{job=~"causeway.*"}) == 0

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -51,7 +52,7 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 			require.Zero(t, plan.Totals.Missing)
 		}
 		if move == 0 {
-			require.Equal(t, plan, m.on(forward).do(cutover.Failback), "the second command does nothing")
+			require.Equal(t, plan, m.in(route.Forward).do(cutover.Failback), "the second command does nothing")
 		}
 		from.AwaitValues(name(from, "orders"), written)
 		m.awaitRoutes("default " + to.name + ">" + from.name)
@@ -162,11 +163,11 @@ func TestPartialFailbackListsBothDirections(t *testing.T) {
 		written["second"] = append(written["second"], w.a.produce("second", 2)...)
 		w.b.AwaitValues("a.second", written["second"])
 		m.awaitRoutes("default a>b", "default b>a")
-		m.awaitStatus(status.StateMirroring, 0)
-		m.on(reverse).awaitStatus(status.StateMirroring, 0)
+		m.in(route.Forward).awaitStatus(status.StateMirroring, 0)
+		m.in(route.Reverse).awaitStatus(status.StateMirroring, 0)
 
-		m.failOverEarly()
-		m.do(cutover.Failback)
+		m.in(route.Forward).failOverEarly()
+		m.in(route.Forward).do(cutover.Failback)
 		m.awaitRoutes("default b>a")
 		m.Kill()
 		w.run().awaitRoutes("default b>a")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -95,9 +96,9 @@ func TestRebuildRestoresIdenticalOffsetsAfterAStrandedTail(t *testing.T) {
 		m.awaitProblems(status.KnownGaps, status.OffsetsDiffer)
 
 		rebuild := request{Kind: cutover.Failback, Rebuild: true}
-		m.on(forward).refuses(status.StrandedRecords, rebuild)
+		m.in(route.Forward).refuses(status.StrandedRecords, rebuild)
 		require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps()))
-		m.on(forward).complete(rebuild)
+		m.in(route.Forward).complete(rebuild)
 		w.a.AwaitValues("orders", slices.Concat(mirrored, fresh, w.b.produce("orders", 1)))
 		require.Equal(t, w.b.byOffset("orders"), w.a.byOffset("orders"))
 		m.awaitProblems()

@@ -173,8 +173,8 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 			require.EqualValues(t, 2, to.committed("orders"))
 			shift = s.EpochShift
 		}
-		require.Equal(t, "conflict", codeOf(m.Send(m.ctx(), http.MethodDelete, "/api/v1/routes/"+reverse, nil, nil)))
-		other := w.run().on(forward).gateway("two") // that process forwards the reports to the other direction of the leader
+		require.Equal(t, "conflict", codeOf(m.in(route.Reverse).Send(m.ctx(), http.MethodDelete, "/api/v1/routes/default", nil, nil)))
+		other := w.run().in(route.Forward).gateway("two") // that process forwards the reports to the other direction of the leader
 
 		m.caughtUp()
 		w.b.lose()

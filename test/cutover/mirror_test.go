@@ -29,10 +29,6 @@ import (
 )
 
 const (
-	// forward and reverse always select the same direction of the route.
-	forward = "default.forward"
-	reverse = "default.reverse"
-
 	group = "billing"
 	all   = 1 << 30 // the number of records for site.consume
 )
@@ -137,6 +133,13 @@ func (w *world) run() *process { return w.start("causeway", "run") }
 func (w *world) verify(p *process) {
 	w.t.Helper()
 	p.succeed("verify", "--config", w.configFile())
+}
+
+// in returns a client for one direction of the route.
+func (p *process) in(direction route.Direction) *process {
+	other := *p
+	other.Client = p.ForDirection(route.ID{Name: p.Route, Direction: direction})
+	return &other
 }
 
 // on returns a client for another route of the process.
@@ -334,7 +337,11 @@ func (p *process) awaitVerdict(name string, ok func(*api.Status) bool) (s api.St
 	p.t.Helper()
 	testkit.Await(p.t, func() error {
 		s = api.Status{}
-		err := p.ForRoute(name).Get(p.ctx(), "/api/v1/status", nil, &s)
+		c := p.Client // keeps the direction
+		if name != p.Route {
+			c = p.ForRoute(name)
+		}
+		err := c.Get(p.ctx(), "/api/v1/status", nil, &s)
 		if err == nil && !ok(&s) {
 			err = fmt.Errorf("unexpected status of route %s at %s: %+v", name, p.host, s)
 		}
@@ -416,7 +423,7 @@ func (p *process) awaitProblems(want ...status.Code) {
 	})
 }
 
-// awaitRoutes waits until the process lists exactly the given directions, each as "LABEL SOURCE>TARGET".
+// awaitRoutes waits until the process lists exactly the given directions, each as "NAME SOURCE>TARGET".
 func (p *process) awaitRoutes(want ...string) (list api.RouteList) {
 	p.t.Helper()
 	testkit.Await(p.t, func() error {

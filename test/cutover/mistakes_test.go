@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -28,7 +29,7 @@ func TestCutoverInTheWrongDirectionIsNotReportedAsDone(t *testing.T) {
 		m.do(cutover.Failback)
 		w.a.AwaitValues("orders", written)
 		w.verify(m)
-		old := m.on(forward)
+		old := m.in(route.Forward)
 		old.refused(status.RouteConflict, cutover.Promote)
 
 		m.do(cutover.Promote)

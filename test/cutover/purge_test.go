@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -202,11 +203,11 @@ func TestFailbackIsBlockedByDeletedRecordsUnlessTheyWerePurged(t *testing.T) {
 		}
 		require.Empty(t, m.do(cutover.Failback, repartition).Warnings)
 		w.a.AwaitValues(repartition, left[repartition])
-		require.Empty(t, m.on(reverse).gaps())
+		require.Empty(t, m.in(route.Reverse).gaps())
 
 		m.complete(accepting(cutover.Failback, status.LogTruncated))
 		w.a.AwaitValues("orders", left["orders"])
-		require.Equal(t, lost, topicsOf(m.on(reverse).gaps()))
+		require.Equal(t, lost, topicsOf(m.in(route.Reverse).gaps()))
 	})
 }
 

@@ -176,12 +176,12 @@ func requireServed(t *testing.T, listed map[string]metric, where, expr string) {
 	t.Helper()
 	all, grouped := uses(expr)
 	require.True(t, len(all) > 0 || strings.Contains(expr, "ALERTS{"), "%s references no metric", where)
-	known := []string{"route", "job", "instance", "le"}
+	known := []string{"route", "direction", "job", "instance", "le"}
 	if strings.Contains(expr, `, "reason", `) { // set by label_replace
 		known = append(known, "reason")
 	}
 	for _, u := range all {
-		own := []string{"route", "job", "instance"}
+		own := []string{"route", "direction", "job", "instance"}
 		if strings.HasPrefix(u.name, "causeway_") {
 			name := u.name
 			if _, ok := listed[name]; !ok {

@@ -16,8 +16,10 @@ import (
 const metricsHead = "# Metrics\n\n" +
 	"<!-- Generated from the metric declarations by `go test ./test/deploy -run MetricsReference -update`. -->\n\n" +
 	"[Monitor a mirror](../guides/monitoring.md) describes scraping, the alerts and the dashboard.\n\n" +
-	"Every metric also has the label `route`, with the name that `--route` takes. It is `NAME.reverse` for the second direction\n" +
-	"while a route has topics in both. Metrics of a whole process have the route `default`, or else the deployment's name.\n"
+	"Every metric also has the label `route`, with the name that `--route` takes. After a failback, the series of the\n" +
+	"[reverse direction](../guides/routes.md#directions) also have `direction=\"reverse\"`, so join on both labels. A direction\n" +
+	"without topics exports nothing. The label `direction` of `causeway_gateway_bytes_total` is unrelated.\n" +
+	"Metrics of a whole process have the route `default`, or else the deployment's name.\n"
 
 // metricSection is a section of the reference.
 type metricSection struct {

@@ -23,11 +23,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The name of the route selects the direction that has the topics. The other two names always select the same direction.
+// The name of the route, and its directions in the API.
 const (
 	routeName = "default"
-	forward   = routeName + ".forward"
-	backward  = routeName + ".reverse"
+	forward   = "forward"
+	backward  = "reverse"
 )
 
 func opposite(direction string) string {
@@ -230,9 +230,9 @@ func (w *world) causeway(args ...string) output {
 }
 
 // get reads from the API, which takes far less CPU time than a command. It returns the HTTP status, or 0.
-func (w *world) get(result any, path, route string) int {
+func (w *world) get(result any, path, direction string) int {
 	client := http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DialContext: w.net.Host("operator").Dial, DisableKeepAlives: true}}
-	response, err := client.Get(w.api() + "/api/v1/" + path + "?route=" + route)
+	response, err := client.Get(w.api() + "/api/v1/" + path + "?direction=" + direction + "&route=" + routeName)
 	if err != nil {
 		return 0
 	}
@@ -249,7 +249,7 @@ func (w *world) sourceName(t *topic) string { return w.nameOn(t.source(), t) }
 // selectionFlags omits --route if the operator knows of only one direction.
 func (w *world) selectionFlags(s selection) (flags []string) {
 	if s.route != s.topic.route || slices.ContainsFunc(w.topics, func(t *topic) bool { return t.route != s.route || t.removed }) || !w.settled {
-		flags = []string{"--route", s.route}
+		flags = []string{"--route", routeName}
 	}
 	source := w.sites[slices.Index([]string{forward, backward}, s.route)]
 	if !s.whole {
@@ -367,24 +367,24 @@ func (w *world) offsetClaims(t *topic) []offsetClaim {
 
 var pauseVerbs = map[bool]string{true: "pause", false: "resume"}
 
-func (w *world) setRoutePaused(route string, paused bool) {
-	w.causeway("routes", pauseVerbs[paused], route)
+func (w *world) setRoutePaused(paused bool) {
+	w.causeway("routes", pauseVerbs[paused], routeName)
 }
 
-func (w *world) setTopicPaused(route string, t *topic, paused bool) {
-	w.causeway("topics", pauseVerbs[paused], w.sourceName(t), "--route", route)
+func (w *world) setTopicPaused(t *topic, paused bool) {
+	w.causeway("topics", pauseVerbs[paused], w.sourceName(t), "--route", routeName)
 }
 
 func (w *world) selectTopic(t *topic, selected bool) bool {
 	command := map[bool][]string{true: {"topics", "add"}, false: {"topics", "remove", "--yes"}}[selected]
-	out := w.causeway(append(command, w.sourceName(t), "--route", t.route)...)
+	out := w.causeway(append(command, w.sourceName(t), "--route", routeName)...)
 	return out.ok || strings.Contains(out.text, "mirrored already")
 }
 
 // giveUp retires a topic that was deleted after its failback.
-func (w *world) giveUp(t *topic, route string) {
+func (w *world) giveUp(t *topic) {
 	if t.removed && !t.on[t.active].exists() {
-		w.causeway("cutovers", "retire", "--yes", "--route", route, "--topics", w.nameOn(t.active.other, t))
+		w.causeway("cutovers", "retire", "--yes", "--route", routeName, "--topics", w.nameOn(t.active.other, t))
 	}
 }
 
@@ -398,19 +398,19 @@ func (w *world) restore() {
 }
 
 func (w *world) syncGroup(t *topic, group string) {
-	w.causeway("groups", "sync", group, "--route", t.route)
+	w.causeway("groups", "sync", group, "--route", routeName)
 }
 
 func (w *world) forceGroupSync(t *topic) {
 	for _, group := range groups {
 		if t.replicated() {
-			w.causeway("groups", "sync", group, "--force", "--topics", w.sourceName(t), "--route", t.route)
+			w.causeway("groups", "sync", group, "--force", "--topics", w.sourceName(t), "--route", routeName)
 		}
 	}
 }
 
 func (w *world) resetTo(t *topic, r remedy) bool {
-	args := []string{"partitions", "reset", "--yes", "--route", r.route, "--topic", w.sourceName(t), "--to", r.position}
+	args := []string{"partitions", "reset", "--yes", "--route", routeName, "--topic", w.sourceName(t), "--to", r.position}
 	if r.partition != "" {
 		args = append(args, "--partition", r.partition)
 	}

@@ -453,12 +453,14 @@ func giveUpGaps(topics []*topic) {
 }
 
 func (w *world) pause(s selection, paused bool) {
+	affected := w.selected(s)
 	if s.whole {
-		w.setRoutePaused(s.topic.route, paused)
+		w.setRoutePaused(paused)
+		affected = w.topics // of both directions
 	} else {
-		w.setTopicPaused(s.topic.route, s.topic, paused)
+		w.setTopicPaused(s.topic, paused)
 	}
-	for _, t := range w.selected(s) {
+	for _, t := range affected {
 		t.paused = t.paused || paused // a topic can be paused in several ways
 	}
 	w.settled = false
@@ -526,7 +528,7 @@ const (
 // follow carries out a remedy. If a failback is refused, the operator follows the remedies of its blockers.
 func (w *world) follow(r remedy, nested bool) {
 	if r.intent == resumeRoute {
-		w.setRoutePaused(r.route, false)
+		w.setRoutePaused(false)
 	}
 	for _, t := range w.topics {
 		if r.topic != nil && t != r.topic || r.topic == nil && t.route != r.route && r.intent != rebuild || t.moving {
@@ -534,7 +536,7 @@ func (w *world) follow(r remedy, nested bool) {
 		}
 		switch r.intent {
 		case resumeTopic:
-			w.setTopicPaused(r.route, t, false)
+			w.setTopicPaused(t, false)
 		case removeTopic:
 			w.removeTopic(t)
 		case reset:
@@ -552,7 +554,7 @@ func (w *world) follow(r remedy, nested bool) {
 			w.grant(t, t.active, principals[0], "read")
 			w.read(true)
 		case retire:
-			w.giveUp(t, r.route)
+			w.giveUp(t)
 		case acceptGaps:
 			w.acceptGaps(t.selection(false))
 		case failback, rebuild:

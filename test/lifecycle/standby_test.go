@@ -263,7 +263,7 @@ func (w *world) skip(t *topic) {
 	if !t.replicated() || t.paused || len(w.faults) > 0 {
 		return
 	}
-	w.setTopicPaused(t.route, t, true)
+	w.setTopicPaused(t, true)
 	time.Sleep(time.Second)
 	for _, r := range w.produce(t, t.active, 2) {
 		r.skipped = true
@@ -273,7 +273,7 @@ func (w *world) skip(t *topic) {
 	for i := range t.on[t.active].partitions {
 		w.resetPartition(t, remedy{route: t.route, partition: strconv.Itoa(i), position: "latest"})
 	}
-	w.setTopicPaused(t.route, t, false)
+	w.setTopicPaused(t, false)
 	w.settled = false
 }
 

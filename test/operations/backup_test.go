@@ -156,7 +156,7 @@ func TestRestoreDoesNotUndoALaterCutover(t *testing.T) {
 		d.a.write("orders")
 		d.mirror()
 		d.run("wait", "promote --yes --topics orders", "backup --file "+d.backup, "failback --yes",
-			"wait --route default.reverse", "promote --yes --route default.reverse", "failback --yes --route default.reverse",
+			"wait --topics orders", "promote --yes --topics orders", "failback --yes --topics orders",
 			"restore "+d.backup)
 		d.a.write("orders")
 		d.run("wait --route default --topic orders")
@@ -182,8 +182,8 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 		d.mirror()
 		d.run("wait", "promote --yes --topics orders", "failback --yes")
 		d.b.write("orders")
-		d.run("wait --route default.reverse", "promote --yes --route default.reverse", "backup --file "+d.backup,
-			"failback --yes --route default.reverse")
+		d.run("wait --topics orders", "promote --yes --topics orders", "backup --file "+d.backup,
+			"failback --yes --topics orders")
 		d.a.write("orders")
 		d.run("wait --route default --topic orders")
 		d.loseState()
@@ -202,7 +202,8 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 			d.awaitCondition(status.CheckpointMissing, "--route default")
 		}
 		d.run("restore " + d.backup)
-		d.refused("status --route default.forward") // no direction mirrors the topic
+		// No direction mirrors the topic.
+		require.Contains(t, d.get("/api/v1/status?route=default&direction=forward").Body, `"healthy":false`)
 		if row.lineageDeleted {
 			return
 		}
@@ -232,7 +233,7 @@ func TestRestoreBringsBackBothDirections(t *testing.T) {
 		d.mirror("--await-restore")
 		d.run("restore " + d.backup)
 		d.a.awaitCount("orders", 12)
-		d.awaitOutput(`"direction": "default.reverse"`, "routes describe default -o json")
+		d.awaitOutput(`"direction": "reverse"`, "routes describe default -o json")
 		d.run("wait", "promote --reverse --yes")
 		d.requireEqual("orders")
 	})
@@ -350,8 +351,8 @@ func TestFailbackIsPossibleAfterATruncationLostThePromotion(t *testing.T) {
 		d.a.write("orders")
 		d.mirror()
 		// After these cutovers, the document that holds the promotion exists in the old state.
-		d.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route default.reverse",
-			"promote --yes --route default.reverse", "failback --yes --route default.reverse", "wait --route default")
+		d.run("wait", "promote --yes --topics orders", "failback --yes", "wait --topics orders",
+			"promote --yes --topics orders", "failback --yes --topics orders", "wait --route default")
 		oldState := d.copyState()
 		d.a.write("orders") // the old state lacks the checkpoints of these records too
 		d.run("wait --route default", "promote --yes --topics orders --route default", "backup --file "+d.backup)
@@ -361,7 +362,7 @@ func TestFailbackIsPossibleAfterATruncationLostThePromotion(t *testing.T) {
 		d.mirror()
 		d.awaitCondition(status.TopicMissing, "--route default")
 
-		d.run(strings.Replace(remedy, "BACKUP", d.backup, 1), "failback --yes --route default", "wait --route default.reverse")
+		d.run(strings.Replace(remedy, "BACKUP", d.backup, 1), "failback --yes --route default", "wait --topics orders")
 		d.a.awaitCount("orders", 12)
 		d.requireEqual("orders")
 	})
@@ -372,17 +373,17 @@ func TestReverseRouteContinuesAfterTheRemedyForALostPromotion(t *testing.T) {
 		d.a.create("orders", "clicks", "secret")
 		d.a.write("orders")
 		d.mirror()
-		d.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route default.reverse")
+		d.run("wait", "promote --yes --topics orders", "failback --yes", "wait --topics orders")
 		d.loseState()
 		d.mirror("--start target")
-		d.awaitCondition(status.TopicNotAllowed, "--route default.reverse")
+		d.awaitCondition(status.TopicNotAllowed, "--route default")
 		require.Contains(t, d.refused("status"), "runtime_routes.allow")
 		d.stop()
 
 		d.mirror(d.config("runtime_routes: {allow: [{source: target, target: source, topics: [orders]}]}"))
 		d.b.write("orders")
 		d.a.awaitCount("orders", 8)
-		d.run("wait --route default.reverse")
+		d.run("wait --topics orders")
 	})
 }
 
@@ -391,7 +392,7 @@ func TestLostStateTopicWithOnlyRunTimeRoutesIsRepaired(t *testing.T) {
 		d.a.create("orders", "clicks", "secret")
 		d.a.write("orders")
 		d.mirror()
-		d.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route default.reverse", "backup --file "+d.backup)
+		d.run("wait", "promote --yes --topics orders", "failback --yes", "wait --topics orders", "backup --file "+d.backup)
 		lose := func() {
 			d.stop()
 			d.a.deleteTopic(stateTopic)

@@ -3,6 +3,7 @@ package operations
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -143,22 +145,23 @@ func TestNameOfARoutePausesAndResumesBothDirections(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		d.startSites(routeOf("ab", "orders, audit") + "," + routeOf("ac", "audit"))
 		paused := func(direction string) bool {
-			return strings.Contains(d.run("routes describe -o json "+direction), `"paused": true`)
+			return strings.Contains(d.get("/api/v1/routes/ab?direction="+direction).Body, `"paused":true`)
 		}
 		d.run("routes pause ab")
 		d.awaitOutput(`"paused": 4`, "status -o json --route ab")
 		d.run("promote --reverse --route ab --yes", "routes resume ab")
-		require.False(t, paused("ab.forward"), "the direction that is not listed")
+		require.False(t, paused("forward"), "the direction that is not listed")
 
-		report := d.run("routes pause ab.forward", "promote --reverse --route ab --topics orders --yes")
+		require.Equal(t, http.StatusOK, d.send(http.MethodPost, "/api/v1/routes/ab/pause?direction=forward").Status)
+		report := d.run("promote --reverse --route ab --topics orders --yes")
 		d.run("routes pause ab")
-		require.True(t, paused("ab.reverse"))
-		d.awaitOutput(`"paused": 2`, "status -o json --route ab.forward")
+		require.True(t, paused("reverse"))
+		d.awaitStatusOf("ab", route.Forward, `"paused":2`)
 		d.a.Produce("orders", "x")
 		refusal := d.refused("promote --route ab --topics orders --yes")
 		require.Equal(t, d.named(report, "routes resume"), d.named(refusal, "routes resume"))
 		d.run(d.named(d.refused("status"), "routes resume"))
-		require.False(t, paused("ab.forward") || paused("ab.reverse"))
+		require.False(t, paused("forward") || paused("reverse"))
 	})
 }
 
@@ -167,10 +170,15 @@ func TestCommandsFindTheDirectionOfATopic(t *testing.T) {
 		d.mirror()
 		d.run("wait", "promote --reverse --yes --topics orders", "wait", "topics pause orders",
 			"topics resume orders --route default", "topics pause clicks", "topics resume clicks", "routes pause default")
-		d.awaitOutput(`"paused": true`, "status -o json --route default.forward")
-		d.awaitOutput(`"paused": true`, "status -o json --route default.reverse")
+		d.awaitStatusOf("default", route.Forward, `"paused":true`)
+		d.awaitStatusOf("default", route.Reverse, `"paused":true`)
 		d.run("routes resume default", "wait")
-		require.Contains(t, d.refused("promote --yes"), "--route default.reverse")
+		require.Contains(t, d.refused("promote --yes"), "both directions")
+		require.Contains(t, d.refused("topics list --route default.reverse"), "covers both directions")
+		require.Contains(t, d.run("topics list"), "default (target -> source)")
+		require.Regexp(t, `(?s)clicks.*orders`, d.run("offsets export"))
+		require.Contains(t, d.get("/metrics").Body, `causeway_buffer_bytes{direction="reverse",route="default"}`)
+		d.run("topics remove --yes orders", "topics add orders", "wait --topics orders")
 		require.Contains(t, d.run("promote --dry-run -o json --topics orders"), `"source": "target"`)
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/simulation"
@@ -266,10 +267,21 @@ func (p *process) awaitLog(text string, n int) {
 	testkit.AwaitTrue(p.t, func() bool { return strings.Count(p.log.String(), text) >= n }, "the log lacks %s", text)
 }
 
-// get sends a request to the API. Without a response, the status is 0.
-func (p *process) get(path string) harness.Response {
+// awaitStatusOf waits until the status of one direction contains a text.
+func (p *process) awaitStatusOf(name string, direction route.Direction, text string) {
+	p.t.Helper()
+	path := "/api/v1/status?route=" + name + "&direction=" + direction.String()
+	testkit.AwaitTrue(p.t, func() bool { return strings.Contains(p.get(path).Body, text) }, "%s lacks %s", path, text)
+}
+
+func (p *process) get(path string) harness.Response { return p.send(http.MethodGet, path) }
+
+// send sends a request without a body to the API. Without a response, the status is 0.
+func (p *process) send(method, path string) harness.Response {
+	request, err := http.NewRequestWithContext(p.t.Context(), method, "http://"+p.address+path, http.NoBody)
+	require.NoError(p.t, err)
 	client := http.Client{Transport: &http.Transport{DialContext: p.operator.Dial, DisableKeepAlives: true}}
-	response, err := client.Get("http://" + p.address + path)
+	response, err := client.Do(request)
 	if err != nil {
 		return harness.Response{Request: path, Body: err.Error()}
 	}

@@ -374,7 +374,7 @@ check("routes: add, pause, resume and remove", ROUTES, "", async (page) => {
 check("routes: the selector decides which route a view shows and changes", ROUTES, "topics", async (page) => {
   await page.getByRole("region", { name: "Select a route" }).getByRole("link", { name: "sjc1-dca1" }).click();
   await page.getByRole("link", { name: "orders" }).waitFor();
-  await page.getByRole("combobox", { name: /^Route/ }).selectOption("dca1-sjc1");
+  await page.getByRole("combobox", { name: /^Route/ }).selectOption("route=dca1-sjc1");
   await page.getByRole("link", { name: "replies" }).waitFor();
   assert.equal(await page.getByRole("link", { name: "orders" }).count(), 0);
   await page.goBack();

@@ -24,7 +24,7 @@ try {
   await button("Show the plan").click();
   await button("Fail back 1 topic").click();
   await page.locator(".outcome .badge.done").waitFor();
-  await page.locator("label.route select").selectOption("default.reverse");
+  await page.locator("label.route select").selectOption("route=default&direction=reverse");
   await page.getByRole("region", { name: "If dca1 were lost now" }).waitFor();
 } finally {
   await browser.close();

@@ -39,7 +39,7 @@ export function routeList(pairs, status) {
     const name = `${source}-${target}${repeated ? "-" + i : ""}`;
     const healthy = { healthy: true, failover: "ready", state: "mirroring", summary: "", remedy: "", conditions: [], partitions: { mirroring: 48 } };
     const route = { ...status.route, name, ...healthy, lag_records: 40 + 7 * i, recovery_point_seconds: 0.2, bytes_per_second: 2e6 + 3e5 * i, ...problems[i] };
-    return { name, label: name, source, target, origin: i < 3 ? "file" : "api", paused: route.paused ?? false, status: { ...status, route } };
+    return { name, direction: "forward", source, target, origin: i < 3 ? "file" : "api", paused: route.paused ?? false, status: { ...status, route } };
   });
   const clusters = [...new Set(pairs.flat())].map((name) => ({ name }));
   return { healthy: routes.every((r) => r.status.route.healthy), clusters, routes: routes.sort((a, b) => a.name.localeCompare(b.name)) };

@@ -254,7 +254,7 @@ func Secure(ctx context.Context, file *config.File, oldPassword string, secured 
 	}
 
 	for i := range specs {
-		prefix := "route " + specs[i].Name + ": "
+		prefix := "route " + specs[i].ID().String() + ": "
 		one, err := file.ForRoute(&specs[i])
 		if err != nil {
 			errs = append(errs, config.PrefixEach(err, prefix))

@@ -103,7 +103,7 @@ func annotation(name, color, types string) *dashboard.AnnotationQueryBuilder {
 		Datasource(source()).
 		IconColor(color).
 		TitleFormat("{{type}}").
-		TextFormat("{{route}} on {{instance}}").
+		TextFormat("{{route}} {{direction}} on {{instance}}").
 		Step("60s").
-		Expr("sum by (route, type, instance) (increase(causeway_events_total" + ofTypes(types) + "[1m])) > 0")
+		Expr("sum by (route, direction, type, instance) (increase(causeway_events_total" + ofTypes(types) + "[1m])) > 0")
 }

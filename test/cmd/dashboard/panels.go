@@ -67,7 +67,7 @@ func byRoute(title, help, expr string, texts valueTexts) *stat.PanelBuilder {
 		Span(width).
 		Height(height).
 		Datasource(source()).
-		WithTarget(query("{{route}}", expr+" or -1 * group by (route) (causeway_route_info"+ofRoute+")").Instant()).
+		WithTarget(query("{{route}} {{direction}}", expr+" or -1 * group by (route, direction) (causeway_route_info"+ofRoute+")").Instant()).
 		NoValue(unknown).
 		Thresholds(neutral()).
 		Mappings([]dashboard.ValueMapping{{ValueMap: &dashboard.ValueMap{Type: dashboard.MappingTypeValueToText, Options: texts}}}).

@@ -14,20 +14,20 @@ func ofTypes(types string) string { return `{route=~"$route",type=~"` + types + 
 
 const (
 	// ended is -2 for a route that is retired or failed back. Such a route has a verdict, but no failover readiness.
-	ended = "(-2 * group by (route) (causeway_route_healthy" + ofRoute + ")" +
-		" unless on (route) causeway_route_failover_ready" + ofRoute + ")"
+	ended = "(-2 * group by (route, direction) (causeway_route_healthy" + ofRoute + ")" +
+		" unless on (route, direction) causeway_route_failover_ready" + ofRoute + ")"
 
 	// conditions omits the processes without a verdict, as the alerts do. A worker alone has only a partial view.
-	conditions = "max by (route, severity, code) (causeway_conditions" + ofRoute +
-		" and on (instance, route) causeway_route_healthy" + ofRoute + ")"
+	conditions = "max by (route, direction, severity, code) (causeway_conditions" + ofRoute +
+		" and on (instance, route, direction) causeway_route_healthy" + ofRoute + ")"
 
 	// partitionLag uses the leader's measurement for a partition that no worker reports. A route has no lag while its
 	// source is unreachable, because the last known log end offsets would show it as caught up.
-	partitionLag = "(max by (route, topic, partition) (causeway_lag_records" + ofTopic + ")" +
-		" or max by (route, topic, partition) (causeway_controller_lag_records" + ofTopic + "))" +
-		` unless on (route) causeway_conditions{code="source_unreachable"}`
+	partitionLag = "(max by (route, direction, topic, partition) (causeway_lag_records" + ofTopic + ")" +
+		" or max by (route, direction, topic, partition) (causeway_controller_lag_records" + ofTopic + "))" +
+		` unless on (route, direction) causeway_conditions{code="source_unreachable"}`
 
-	topicLegend = "{{topic}} ({{route}})"
+	topicLegend = "{{topic}} ({{route}})" // a topic has only one direction at a time
 )
 
 // rate sums the rates of a counter by the given labels.
@@ -55,38 +55,38 @@ func safety() row {
 	return row{"Is my data safe?", []panel{
 		byRoute("Verdict",
 			"The verdict that `causeway status` shows. It is unknown if no controller of the route is scraped.",
-			"min by (route) (causeway_route_healthy"+ofRoute+")",
+			"min by (route, direction) (causeway_route_healthy"+ofRoute+")",
 			valueTexts{"0": colored("not healthy", "red"), "1": colored("healthy", "green")}).Span(5),
 		byRoute("Failover readiness",
 			"`causeway failover --dry-run` lists what a failover would not cover. Alert: CausewayFailoverNotReady.",
-			"min by (route) (causeway_route_failover_ready"+ofRoute+") or "+ended,
+			"min by (route, direction) (causeway_route_failover_ready"+ofRoute+") or "+ended,
 			valueTexts{"0": colored("not ready, or with limits", "orange"), "1": colored("ready", "green")}).Span(5),
 		list("Halted topics", "partitions", "`causeway partitions list --filter halted` shows the errors.",
-			"max by (route, topic) (causeway_halted_partitions"+ofRoute+")").Span(7),
+			"max by (route, direction, topic) (causeway_halted_partitions"+ofRoute+")").Span(7),
 		list("Loss or duplicates in 24 hours", "events",
 			"The clusters may differ although the route is healthy again. `causeway events` shows the offsets.",
-			"round(sum by (route, type) ("+damage+")) > 0").Span(7),
+			"round(sum by (route, direction, type) ("+damage+")) > 0").Span(7),
 	}}
 }
 
 func lag() row {
 	const (
-		known      = "max by (route) (causeway_recovery_point_seconds" + ofRoute + ")"
+		known      = "max by (route, direction) (causeway_recovery_point_seconds" + ofRoute + ")"
 		incomplete = "(causeway_recovery_point_unknown_partitions" + ofRoute + " > 0)"
 	)
 	return row{"How far behind is it?", []panel{
 		byRoute("Recovery point",
 			"The age of the oldest source record that is not yet on the target. Alert: CausewayRecoveryPointHigh.",
-			ended+" or -1 * group by (route) "+incomplete+" or "+known, valueTexts{}).Unit("s").Span(5),
+			ended+" or -1 * group by (route, direction) "+incomplete+" or "+known, valueTexts{}).Unit("s").Span(5),
 		graph("Recovery point over time", "s",
 			"While the recovery point of a partition is unknown, the route has a lower bound or a gap.",
-			query("{{route}}", known+" unless on (route) "+incomplete),
-			query("{{route}}, at least", known+" > 0 and on (route) "+incomplete)).Span(7),
+			query("{{route}} {{direction}}", known+" unless on (route, direction) "+incomplete),
+			query("{{route}} {{direction}} (at least)", known+" > 0 and on (route, direction) "+incomplete)).Span(7),
 		graph("Lag", "short",
 			"Records that are not yet on the target, for the top ten topics. Unknown while the source is unreachable.",
-			query(topicLegend, topTen("sum by (route, topic) ("+partitionLag+")"))).Span(6),
+			query(topicLegend, topTen("sum by (route, direction, topic) ("+partitionLag+")"))).Span(6),
 		graph("Records per second", "short", "Records that the target has acknowledged, for the top ten topics.",
-			query(topicLegend, topTen(rate("route, topic", "causeway_records_total"+ofTopic)))).Span(6),
+			query(topicLegend, topTen(rate("route, direction, topic", "causeway_records_total"+ofTopic)))).Span(6),
 	}}
 }
 
@@ -96,16 +96,16 @@ func causes() row {
 			"Each code links to its entry in the runbook. `causeway status` shows the subjects and the messages.",
 			conditions).OverrideByName("code", runbookLink()).Span(12),
 		graph("Conditions over time", "short", "The number of topics, partitions or groups that each condition concerns.",
-			query("{{code}} ({{route}})", conditions)).NoValue(noneReported).Span(12),
+			query("{{code}} ({{route}}) {{direction}}", conditions)).NoValue(noneReported).Span(12),
 		graph("Kafka errors per second", "short", "Failed fetches and unacknowledged batches. LINK is a connection failure.",
-			query("source: {{error}} ({{route}})", rate("route, error", "causeway_fetch_errors_total"+ofProcess)),
-			query("target: {{error}} ({{route}})", rate("route, error", "causeway_produce_errors_total"+ofProcess)),
+			query("source: {{error}} ({{route}}) {{direction}}", rate("route, direction, error", "causeway_fetch_errors_total"+ofProcess)),
+			query("target: {{error}} ({{route}}) {{direction}}", rate("route, direction, error", "causeway_produce_errors_total"+ofProcess)),
 		).NoValue(noneReported).Span(12),
 		graph("Latency", "s",
 			"The 99th percentile of the time from a fetch response to the target's acknowledgement. A slow target raises it.",
 			// The comparison drops the NaN of a route without traffic.
-			query("{{route}}", "histogram_quantile(0.99, "+
-				rate("route, le", "causeway_replication_latency_seconds_bucket"+ofProcess)+") >= 0"),
+			query("{{route}} {{direction}}", "histogram_quantile(0.99, "+
+				rate("route, direction, le", "causeway_replication_latency_seconds_bucket"+ofProcess)+") >= 0"),
 		).NoValue(noneReported).Span(12),
 	}}
 }
@@ -115,16 +115,16 @@ func topics() row {
 		list("Partitions with the highest lag", "records", "Records that are not yet on the target.",
 			topTen(partitionLag)).NoValue(unknown),
 		graph("Bytes per second", "Bps", "The size of the mirrored batches after compression, for the top ten topics.",
-			query(topicLegend, topTen(rate("route, topic", "causeway_bytes_total"+ofTopic)))),
+			query(topicLegend, topTen(rate("route, direction, topic", "causeway_bytes_total"+ofTopic)))),
 		graph("Partitions by state", "short", "The partitions that the workers report.",
 			query("{{state}}", "sum by (state) (causeway_partitions"+ofProcess+") > 0")),
 		graph("Records held back by open transactions", "short", "These records are not part of the lag.",
-			query(topicLegend, topTen("sum by (route, topic) (causeway_held_back_records"+ofTopic+")"))).NoValue(noneReported),
+			query(topicLegend, topTen("sum by (route, direction, topic) (causeway_held_back_records"+ofTopic+")"))).NoValue(noneReported),
 		graph("Skipped offsets", "short", "Source offsets that were not mirrored. Alert: CausewayRecordsLost.",
-			query(topicLegend+": {{reason}}", increase("route, topic, reason", "causeway_skipped_records_total"+ofTopic)),
+			query(topicLegend+": {{reason}}", increase("route, direction, topic, reason", "causeway_skipped_records_total"+ofTopic)),
 		).NoValue(noneReported),
 		graph("Offsets left to pad", "short", "With route.preserve_offsets, the filler records to write before copying starts.",
-			query(topicLegend, topTen("sum by (route, topic) (causeway_padding_remaining_offsets"+ofTopic+")")),
+			query(topicLegend, topTen("sum by (route, direction, topic) (causeway_padding_remaining_offsets"+ofTopic+")")),
 		).NoValue(noneReported),
 	}}
 }
@@ -134,14 +134,14 @@ func dataPath() row {
 		graph("Throughput by worker", "Bps", "The size of the mirrored batches after compression.",
 			query("{{instance}}", rate("instance", "causeway_bytes_total"+ofProcess))),
 		graph("Batches per second", "short", "Raw batches are forwarded unchanged. Rewritten batches need more CPU time.",
-			query("{{path}} ({{route}})", rate("route, path", "causeway_batches_total"+ofProcess))),
+			query("{{path}} ({{route}}) {{direction}}", rate("route, direction, path", "causeway_batches_total"+ofProcess))),
 		graph("Throttling", "s", "Throttle time per second because of a broker quota, summed over all connections.",
-			query("{{side}} ({{route}})", rate("route, side", "causeway_throttle_seconds_total"+ofProcess))),
+			query("{{side}} ({{route}}) {{direction}}", rate("route, direction, side", "causeway_throttle_seconds_total"+ofProcess))),
 		graph("Buffers", "bytes", "Memory that each route has reserved for batches, and its limit.",
-			query("{{route}} on {{instance}}", "causeway_buffer_bytes"+ofProcess),
-			query("limit of {{route}} on {{instance}}", "causeway_buffer_limit_bytes"+ofProcess)),
+			query("{{route}} {{direction}} on {{instance}}", "causeway_buffer_bytes"+ofProcess),
+			query("limit of {{route}} {{direction}} on {{instance}}", "causeway_buffer_limit_bytes"+ofProcess)),
 		graph("Checkpoint age", "s", "The age of the oldest acknowledged offset that is not yet in a stored checkpoint.",
-			query("{{route}}", "max by (route) (causeway_commit_age_seconds"+ofProcess+")")),
+			query("{{route}} {{direction}}", "max by (route, direction) (causeway_commit_age_seconds"+ofProcess+")")),
 		graph("Disk", "bytes", "The size of the spill files, and the free space for a state directory.",
 			query("spill on {{instance}}", "sum by (instance) (causeway_spill_bytes"+ofProcess+")"),
 			query("free on {{instance}}", "min by (instance) (causeway_state_free_bytes"+ofProcess+")")).NoValue(noneReported),
@@ -151,8 +151,8 @@ func dataPath() row {
 func sync() row {
 	return row{"Consumer groups, topic configs and ACLs", []panel{
 		graph("Sync age", "s", "The time since the last sync without a failure.",
-			query("groups ({{route}})", "max by (route) (causeway_group_sync_age_seconds"+ofRoute+")"),
-			query("{{kind}} ({{route}})", "max by (route, kind) (causeway_sync_age_seconds"+ofRoute+")")).NoValue(noneReported),
+			query("groups ({{route}}) {{direction}}", "max by (route, direction) (causeway_group_sync_age_seconds"+ofRoute+")"),
+			query("{{kind}} ({{route}}) {{direction}}", "max by (route, direction, kind) (causeway_sync_age_seconds"+ofRoute+")")).NoValue(noneReported),
 		graph("Groups by state", "short", "Groups in the state exact continue on the target with their next record.",
 			query("{{state}}", "sum by (state) (causeway_group_sync_groups"+ofRoute+")")).NoValue(noneReported),
 		graph("Differences in configs and ACLs", "short", "`causeway sync plan` lists them. Blocked changes need an operator.",
@@ -164,13 +164,13 @@ func sync() row {
 func cutovers() row {
 	return row{"Cutovers and gateways", []panel{
 		graph("Records only on the old source", "short", "Offsets of promoted topics that were not mirrored.",
-			query(topicLegend, "max by (route, topic) (causeway_stranded_records"+ofRoute+")"),
+			query(topicLegend, "max by (route, direction, topic) (causeway_stranded_records"+ofRoute+")"),
 			query(topicLegend+", written after the cutover",
-				"max by (route, topic) (causeway_source_written_after_cutover_records"+ofRoute+")"),
+				"max by (route, direction, topic) (causeway_source_written_after_cutover_records"+ofRoute+")"),
 		).NoValue(noneReported).Span(12),
 		graph("Gateways", "short", "By the active cluster that they report, and by the state that the leader sees.",
 			query("on {{cluster}}", "sum by (cluster) (causeway_gateway_active_cluster)"),
-			query("{{state}} ({{route}})", "max by (route, state) (causeway_gateways"+ofRoute+")")).NoValue(noneReported).Span(12),
+			query("{{state}} ({{route}}) {{direction}}", "max by (route, direction, state) (causeway_gateways"+ofRoute+")")).NoValue(noneReported).Span(12),
 		graph("Gateway traffic", "Bps", "Bytes forwarded to brokers (in) and to clients (out).",
 			query("{{direction}}", rate("direction", "causeway_gateway_bytes_total"))).NoValue(noneReported).Span(12),
 		graph("Gateway failures", "short", "Failures per interval.",
@@ -190,9 +190,9 @@ func processes() row {
 		graph("Memory", "bytes", "Resident memory.",
 			query("{{instance}}", "process_resident_memory_bytes"+ofInstance+ofCauseway)),
 		graph("Workers", "short", "The live workers that the leader sees. A gap means that the route has no leader or no worker.",
-			query("{{route}}", "max by (route) (causeway_workers"+ofRoute+") > 0")),
+			query("{{route}} {{direction}}", "max by (route, direction) (causeway_workers"+ofRoute+") > 0")),
 		graph("Events", "short", "Events per interval. See docs/reference/events.md.",
-			query("{{type}} ({{route}})", increase("route, type", "causeway_events_total"+ofProcess))).NoValue(noneReported),
+			query("{{type}} ({{route}}) {{direction}}", increase("route, direction, type", "causeway_events_total"+ofProcess))).NoValue(noneReported),
 		graph("Time until certificate expiry", "s", "The client certificates for the clusters, and the certificate of the API.",
 			query("{{cluster}}", "min by (cluster) (causeway_certificate_expiry_seconds"+ofProcess+")"),
 			query("API", "min(causeway_server_certificate_expiry_seconds"+ofInstance+")")).NoValue(noneReported),

@@ -6,13 +6,13 @@ export type Schemas = components["schemas"];
 
 export type State = Schemas["RouteState"];
 export type Condition = Schemas["Condition"];
-export type Status = Schemas["Status"];
-export type Route = Schemas["Route"];
-export type RouteList = Schemas["RouteList"];
-export type RouteInfo = Schemas["RouteInfo"];
+export type Status = Omit<Schemas["Status"], "route"> & { route: Route };
+export type Route = Schemas["Route"] & { key: RouteKey };
+export type RouteList = Omit<Schemas["RouteList"], "routes"> & { routes: RouteInfo[] };
+export type RouteInfo = Omit<Schemas["RouteInfo"], "status"> & { key: RouteKey; status: Status };
 export type Topic = Schemas["Topic"];
 export type Partition = Schemas["Partition"];
-export type MirrorEvent = Schemas["Event"];
+export type MirrorEvent = Schemas["Event"] & { routeKey: RouteKey };
 export type Worker = Schemas["Worker"];
 export type History = Schemas["History"];
 export type Configuration = operations["getConfig"]["responses"][200]["content"]["application/json"];
@@ -67,15 +67,49 @@ let skew = 0; // server clock minus browser clock, in milliseconds
 export const now = (): number => Date.now() + skew;
 
 /**
- * Returns the name of the selected route, or "" for none. The name is in the page's query string and not in its fragment,
- * so that every link between views keeps the route.
+ * Identifies an entry of the route list, as the query string of its pages. It is not in the fragment, so that every link
+ * between views keeps the route. Only the reverse direction of a route with topics in both has the parameter direction,
+ * so a link to a route stays valid after a failback.
  */
-export const selectedRoute = (): string => new URLSearchParams(location.search).get("route") ?? "";
+export type RouteKey = string;
+
+const routeQuery = (route: string, direction?: string | null): string => String(new URLSearchParams(direction ? { route, direction } : { route }));
+
+/** Returns the name of the selected route, or "" for none. */
+export const selectedName = (): string => new URLSearchParams(location.search).get("route") ?? "";
+
+/** Returns the key of the selected route, or "" for none. */
+export const selectedRoute = (): RouteKey => selectedName() && routeQuery(selectedName(), new URLSearchParams(location.search).get("direction"));
+
+let listed: RouteInfo[] = [];
+
+/** Adds the keys to the latest list of routes, and keeps the list for the functions below. */
+export function indexRoutes(list: Schemas["RouteList"]): RouteList {
+  listed = list.routes.map((r, i) => {
+    const key = routeQuery(r.name, list.routes[i - 1]?.name === r.name ? r.direction : undefined);
+    return { ...r, key, status: { ...r.status, route: { ...r.status.route, key } } };
+  });
+  return { ...list, routes: listed };
+}
+
+/** Returns the name of a route, with its clusters if it has topics in both directions. */
+export function routeTitle(key: RouteKey): string {
+  const name = new URLSearchParams(key).get("route") ?? "";
+  const directions = listed.filter((r) => r.name === name);
+  const own = directions.find((r) => r.key === key);
+  return own && directions.length > 1 ? `${name} (${own.source} → ${own.target})` : name;
+}
+
+/** Returns the query that addresses the listed direction in the API. */
+export function apiQuery(key: RouteKey): string {
+  const own = listed.find((r) => r.key === key);
+  return own ? routeQuery(own.name, own.direction) : key;
+}
 
 /** Returns the URL of an API path. The URL refers to the selected route, unless the path names a route or belongs to no route. */
 export function apiURL(path: string): string {
-  const route = /^(routes|whoami)\b|[?&]route=/.test(path) ? "" : selectedRoute();
-  return "../api/v1/" + path + (route && (path.includes("?") ? "&" : "?") + "route=" + encodeURIComponent(route));
+  const query = /^(routes|whoami)\b|[?&]route=/.test(path) ? "" : apiQuery(selectedRoute());
+  return "../api/v1/" + path + (query && (path.includes("?") ? "&" : "?") + query);
 }
 
 const requestTimeoutMs = 15_000;

@@ -1,8 +1,8 @@
 // Small components that several views share.
 import type { ComponentChildren, JSX } from "preact";
-import type { MirrorEvent, ApiError, State } from "./api";
+import { type MirrorEvent, type ApiError, type State } from "./api";
 import { clock, count, plural } from "./format";
-import { now } from "./api";
+import { now, routeTitle } from "./api";
 import { routeLink } from "./router";
 import { RunbookLink, codeOfEvent } from "./runbook";
 
@@ -137,10 +137,10 @@ export function EventLine({ of: e, withRoute }: { of: MirrorEvent; withRoute?: b
       <time dateTime={e.time}>{clock(e.time, new Date(now()))}</time>
       <Badge state={e.severity} />
       <span class="event-text">
-        {withRoute && <strong>{e.route} </strong>}
+        {withRoute && <strong>{routeTitle(e.routeKey)} </strong>}
         <code>{e.type}</code>{" "}
         {e.topic && (
-          <a {...routeLink(e.route, "#/topics/" + encodeURIComponent(e.topic))}>
+          <a {...routeLink(e.routeKey, "#/topics/" + encodeURIComponent(e.topic))}>
             {e.topic}
             {e.partition !== undefined && "-" + e.partition}
           </a>
@@ -148,7 +148,7 @@ export function EventLine({ of: e, withRoute }: { of: MirrorEvent; withRoute?: b
         {e.actor && <strong>{e.actor} </strong>}
         {e.actor && e.message.startsWith(e.actor + " ") ? e.message.slice(e.actor.length) : e.message}
         {e.first_offset !== undefined && ` (offsets ${e.first_offset} to ${e.last_offset})`}{" "}
-        {(e.count ?? 1) > 1 && <span class="badge">{plural(e.count!, "time")}</span>} <RunbookLink code={codeOfEvent(e)} route={e.route} />
+        {(e.count ?? 1) > 1 && <span class="badge">{plural(e.count!, "time")}</span>} <RunbookLink code={codeOfEvent(e)} route={e.routeKey} />
         {reasons(e).map((reason) => (
           <span key={reason} class="reason">
             {reason}

@@ -37,7 +37,7 @@ export function Events({ routes, loc }: { routes: string[]; loc: ViewLocation })
       {found.length > 0 ? (
         <ul class="events" aria-live="off">
           {found.slice(0, shown).map((e) => (
-            <EventLine key={e.route + e.id} of={e} withRoute={routes.length > 1} />
+            <EventLine key={e.routeKey + e.id} of={e} withRoute={routes.length > 1} />
           ))}
         </ul>
       ) : (

@@ -107,7 +107,7 @@ function ReadinessPanel({ info }: { info: RouteInfo }): JSX.Element {
       </dl>
       <ul class="problems">
         {items.map((c) => (
-          <ConditionLine key={c.code + c.scope} of={c} route={route.name} badge={c.failover!} remedy={c !== headline(route)} />
+          <ConditionLine key={c.code + c.scope} of={c} route={route.key} badge={c.failover!} remedy={c !== headline(route)} />
         ))}
       </ul>
       {error && <p class="error-text">Failed to read the groups and the differences: {error.message}</p>}

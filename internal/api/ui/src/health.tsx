@@ -1,6 +1,6 @@
 // Displays the server's verdict. Nothing here decides whether a route is healthy: it only chooses colors and layout.
 import type { ComponentChildren, JSX } from "preact";
-import { type ApiError, type Code, type Condition, type Route, type RouteList, type Status, now } from "./api";
+import { type ApiError, type Code, type Condition, type Route, type RouteList, type Status, now, routeTitle } from "./api";
 import { Badge, WithCode } from "./components";
 import { clock, duration, firstNames, plural, sentence } from "./format";
 import { routeLink } from "./router";
@@ -60,7 +60,7 @@ export function RouteBanner({ status, prefix = "" }: { status: Status; prefix?: 
   const r = status.route;
   const main = headline(r);
   const others = r.conditions.filter((c) => c !== main && c.severity !== "info").length;
-  const failover = routeLink(r.name, "#/failover");
+  const failover = routeLink(r.key, "#/failover");
   const actions = (
     <>
       {r.partial && <Badge state="partial view" title={`This page shows only the partitions of the process ${status.id}.`} />}
@@ -75,17 +75,17 @@ export function RouteBanner({ status, prefix = "" }: { status: Status; prefix?: 
           <a class="button" {...failover}>
             Fail back…
           </a>
-          <a class="button" {...routeLink(r.name, "#/failover?action=retire")}>
+          <a class="button" {...routeLink(r.key, "#/failover?action=retire")}>
             Retire…
           </a>
         </>
       )}
-      <RunbookLink code={main?.code} route={r.name} />
+      <RunbookLink code={main?.code} route={r.key} />
     </>
   );
   return (
     <Banner level={levelOf(r)} summary={prefix + summaryOf(r)} remedy={r.remedy} actions={actions} more={others > 0 ? ` and ${plural(others, "other problem")}` : ""}>
-      {r.conditions.length > 0 && <Conditions of={r.conditions} route={r.name} explained={main} />}
+      {r.conditions.length > 0 && <Conditions of={r.conditions} route={r.key} explained={main} />}
     </Banner>
   );
 }
@@ -96,7 +96,7 @@ export function DeploymentBanner({ of: { healthy, routes, problem } }: { of: Rou
   const unhealthy = routes.map((r) => r.status).filter((s) => !s.route.healthy);
   const [worst] = unhealthy.sort((a, b) => worstFirst(a.route, b.route));
   if (worst) {
-    const prefix = `${unhealthy.length} of ${plural(routes.length, "route")} ${unhealthy.length === 1 ? "is" : "are"} not healthy. ${worst.route.name}: `;
+    const prefix = `${unhealthy.length} of ${plural(routes.length, "route")} ${unhealthy.length === 1 ? "is" : "are"} not healthy. ${routeTitle(worst.route.key)}: `;
     return <RouteBanner status={worst} prefix={prefix} />;
   }
   if (problem) return <Banner level="warn" summary="the list of routes may be incomplete" remedy={sentence(problem)} actions={<RunbookLink code="routes_unknown" />} />;

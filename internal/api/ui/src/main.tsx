@@ -21,7 +21,7 @@ import "./style.css";
 import { Sync } from "./sync";
 import { Topic } from "./topic";
 import { Topics } from "./topics";
-import { selectedRoute } from "./api";
+import { selectedName, selectedRoute } from "./api";
 import { Workers } from "./workers";
 
 const views: [string, string][] = [
@@ -45,15 +45,15 @@ function Page(): JSX.Element {
   const caller = useCaller();
   const list = routes.last?.list;
   const all = list?.routes ?? [];
-  // Select the only route by name. The views then keep showing that route when a second route is added. A reverse direction
-  // gets the route's name when it has all topics, or has returned them.
-  const only = all.length === 1 && (view === "" || ["", all[0]!.name + ".reverse"].includes(selectedRoute())) ? all[0]!.label : undefined;
+  // Select the only route by name. The views then keep showing that route when a second route is added. The key of a
+  // reverse direction changes when it has all topics, or has returned them.
+  const only = all.length === 1 && (view === "" || ["", all[0]!.name].includes(selectedName())) ? all[0]!.key : undefined;
   useEffect(() => {
     if (only !== undefined && only !== selectedRoute()) selectRoute(only, location.hash, true);
   }, [only, loc]);
   const route = selectedRoute();
   // The first view covers all routes, unless there is only one.
-  const info = view === "" && all.length !== 1 ? undefined : all.find((r) => r.label === route);
+  const info = view === "" && all.length !== 1 ? undefined : all.find((r) => r.key === route);
   const status = (info ?? all[0])?.status;
   const denied = routes.error?.status === 401 ? routes.error : undefined;
   const title = loc.path[1] ?? views.find(([path]) => path === view)?.[1] ?? "Not found";
@@ -76,7 +76,7 @@ function Page(): JSX.Element {
         <strong class="brand">Causeway</strong>
         {all.length > 1 && view !== "" && <RouteSelector routes={all} current={!routes.error} loc={loc} />}
         {all.length === 1 && info && (
-          <span class="route" title={info.label}>
+          <span class="route" title={info.name}>
             {info.source} → {info.target}
           </span>
         )}
@@ -132,7 +132,7 @@ function Page(): JSX.Element {
 /** Shows a view for all routes together, or asks for a route if the view needs one. */
 function AllRoutes({ routes, loc }: { routes: RouteInfo[]; loc: ViewLocation }): JSX.Element {
   const running = routes.filter((r) => r.status.route.state !== "failed");
-  const names = running.map((r) => r.label);
+  const names = running.map((r) => r.key);
   const status = running[0]?.status;
   const view = selectedRoute() === "" && status ? loc.path[0] : undefined;
   const workers = useWorkers(view === "workers" && status?.role === "controller" ? names : []);
@@ -140,7 +140,7 @@ function AllRoutes({ routes, loc }: { routes: RouteInfo[]; loc: ViewLocation }):
   if (view === "workers" && status?.role === "controller") return <Workers status={status} routes={running} workers={workers} />;
   return (
     <Panel title="Select a route" id="select">
-      {selectedRoute() !== "" && <p class="error-text">This process does not know the route {selectedRoute()}.</p>}
+      {selectedRoute() !== "" && <p class="error-text">This process does not know the route {selectedName()}.</p>}
       <RouteTable routes={routes} writable={false} view={location.hash} />
     </Panel>
   );
@@ -160,14 +160,14 @@ function View({ info, loc }: { info: RouteInfo; loc: ViewLocation }): JSX.Elemen
   if (view === "sync") return <Sync status={status} loc={loc} />;
   if (view === "gateways") return <Gateways info={info} />;
   if (view === "failover") return <Failover info={info} loc={loc} />;
-  if (view === "events") return <Events routes={[info.label]} loc={loc} />;
+  if (view === "events") return <Events routes={[info.key]} loc={loc} />;
   if (view === "workers") return <Workers status={status} routes={[info]} workers={workers} />;
   return <p>This page does not exist.</p>;
 }
 
 /** Returns the deployment's workers on a controller. A worker returns only itself. */
 function useWorkersOf({ role, route, id, version }: Status): PollResult<Worker[]> {
-  const workers = useWorkers(role === "controller" ? [route.name] : []);
+  const workers = useWorkers(role === "controller" ? [route.key] : []);
   if (role === "controller") return workers;
   return { data: [{ id, version, reason: "", state: "active", partitions: partitionCount(route), records_per_second: route.records_per_second, bytes_per_second: route.bytes_per_second }] };
 }

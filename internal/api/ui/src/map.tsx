@@ -95,7 +95,7 @@ export function RouteMap({ list }: { list: RouteList }): JSX.Element {
 }
 
 /** An arrow of one route opens that route. An arrow of several routes filters the route list. */
-const linkProps = (link: Link) => (link.routes.length === 1 ? routeLink(link.routes[0]!.name) : { href: "#/?filter=" + encodeURIComponent(direction(link)) });
+const linkProps = (link: Link) => (link.routes.length === 1 ? routeLink(link.routes[0]!.key) : { href: "#/?filter=" + encodeURIComponent(direction(link)) });
 
 const describe = (link: Link): string => [direction(link), ...link.routes.slice(0, 10).map((r) => `${r.name}: ${summaryOf(r)}`)].join("\n");
 

@@ -13,7 +13,7 @@ import { RouteDiagram } from "./diagram";
 export function Overview({ info, workers }: { info: RouteInfo; workers: PollResult<Worker[]> }): JSX.Element {
   const { status } = info;
   const { route } = status;
-  const events = useEvents([info.label], 50);
+  const events = useEvents([info.key], 50);
   const ratesNote = route.partial ? "of this process only" : undefined;
   return (
     <>

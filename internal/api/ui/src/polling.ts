@@ -1,6 +1,6 @@
 // Hooks that poll the API while the browser tab is visible.
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type ApiError, type List, type MirrorEvent, type RouteList, type Schemas, type Worker, now, read, selectedRoute, session } from "./api";
+import { type ApiError, type List, type MirrorEvent, type RouteKey, type RouteList, type Schemas, type Worker, apiQuery, indexRoutes, now, read, selectedRoute, session } from "./api";
 
 /** The result of the last request. An error discards the earlier data, because it could show a good state that has ended. */
 export interface PollResult<T> {
@@ -72,9 +72,9 @@ export const useCaller = (): Caller | undefined =>
   useLoaded("whoami", 5000, async (signal) => ({ sentToken: session.token !== "", ...(await read<Schemas["Caller"]>("whoami", signal)) })).data;
 
 /** Polls a list of each route, and joins the lists. If only some requests fail, the result has both data and an error. */
-function useLists<T>(path: string, routes: string[]): PollResult<(T & { route: string })[]> {
+function useLists<T>(path: string, routes: RouteKey[]): PollResult<(T & { routeKey: RouteKey })[]> {
   const { data } = useLoaded(routes.length > 0 ? `${path} ${routes.join()}` : null, 3000, async (signal) => {
-    const one = async (route: string) => (await read<List<T>>(`${path}&route=${encodeURIComponent(route)}`, signal)).items.map((item) => ({ ...item, route }));
+    const one = async (routeKey: RouteKey) => (await read<List<T>>(`${path}&${apiQuery(routeKey)}`, signal)).items.map((item) => ({ ...item, routeKey }));
     const results = await Promise.allSettled(routes.map(one));
     const lists = results.filter((r) => r.status === "fulfilled");
     return { data: lists.length > 0 ? lists.flatMap((r) => r.value) : undefined, error: results.find((r) => r.status === "rejected")?.reason as ApiError | undefined };
@@ -83,7 +83,7 @@ function useLists<T>(path: string, routes: string[]): PollResult<(T & { route: s
 }
 
 /** Returns the recent events of the routes, newest first. */
-export function useEvents(routes: string[], limit: number): PollResult<MirrorEvent[]> {
+export function useEvents(routes: RouteKey[], limit: number): PollResult<MirrorEvent[]> {
   const { data, error } = useLists<MirrorEvent>(`events?sort=-id&limit=${Math.ceil(limit / routes.length)}`, routes);
   // The IDs are in the order of arrival at the leader, which differs from the order of time for the events of workers.
   return { data: data?.sort((a, b) => Date.parse(b.time) - Date.parse(a.time)), error };
@@ -93,7 +93,7 @@ export function useEvents(routes: string[], limit: number): PollResult<MirrorEve
 const workerStates = ["gone", "draining", "silent", "active", "standby"];
 
 /** Returns the workers, each with its total load from the routes. */
-export function useWorkers(routes: string[]): PollResult<Worker[]> {
+export function useWorkers(routes: RouteKey[]): PollResult<Worker[]> {
   const { data, error } = useLists<Worker>("workers?limit=1000", routes);
   if (!data || error) return { error };
   const workers = new Map<string, Worker>();
@@ -110,7 +110,7 @@ export function useWorkers(routes: string[]): PollResult<Worker[]> {
 
 /** The metrics of a route at one time. An unknown value is negative. */
 export interface RouteSample {
-  route: string;
+  route: RouteKey;
   at: number; // seconds
   lag: number;
   recoveryPoint: number;
@@ -129,13 +129,12 @@ const verdictTimeoutMs = 8000;
 export function useRoutes(): PollResult<RouteList> & { last: { list: RouteList; at: number } | undefined } {
   const last = useRef<{ list: RouteList; at: number } | undefined>(undefined);
   const result = useLoaded("routes", 2000, async (signal) => {
-    const list = await read<RouteList>("routes", signal, verdictTimeoutMs);
-    for (const r of list.routes) r.status.route.name = r.label; // links and requests must tell the two directions of a route apart
+    const list = indexRoutes(await read<Schemas["RouteList"]>("routes", signal, verdictTimeoutMs));
     const at = now() / 1000;
     last.current = { list, at };
     recent = recent.filter((m) => m.at > at - 90);
     for (const { status: { route: r, role } } of list.routes) {
-      recent.push({ route: r.name, at, lag: r.lag_records, recoveryPoint: r.recovery_point_seconds, bytes: r.partial && role !== "worker" ? -1 : r.bytes_per_second });
+      recent.push({ route: r.key, at, lag: r.lag_records, recoveryPoint: r.recovery_point_seconds, bytes: r.partial && role !== "worker" ? -1 : r.bytes_per_second });
     }
     return list;
   });

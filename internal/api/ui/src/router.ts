@@ -1,6 +1,7 @@
 // Client-side routing. The view and its query are stored in the URL fragment, so views can be linked and the back
 // button works.
 import { useEffect, useState } from "preact/hooks";
+import type { RouteKey } from "./api";
 
 export interface ViewLocation {
   path: string[]; // decoded
@@ -48,16 +49,16 @@ export function setQuery(loc: ViewLocation, changes: Record<string, string>, rep
   dispatchEvent(new HashChangeEvent("hashchange"));
 }
 
-const routeURL = (route: string, view: string): string => (route && "?route=" + encodeURIComponent(route)) + view;
+const routeURL = (route: RouteKey, view: string): string => (route && "?" + route) + view;
 
 /** Shows a view of another route. It does not reload the page, because a reload would discard the token. */
-export function selectRoute(route: string, view: string, replace = false): void {
+export function selectRoute(route: RouteKey, view: string, replace = false): void {
   history[replace ? "replaceState" : "pushState"](null, "", routeURL(route, view));
   dispatchEvent(new HashChangeEvent("hashchange"));
 }
 
 /** Returns the attributes of a link to a view of a route. */
-export const routeLink = (route: string, view = "#/overview") => ({
+export const routeLink = (route: RouteKey, view = "#/overview") => ({
   href: routeURL(route, view),
   onClick: (e: MouseEvent): void => {
     if (e.ctrlKey || e.metaKey || e.shiftKey) return; // the browser opens a new tab or window

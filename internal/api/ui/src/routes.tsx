@@ -33,33 +33,33 @@ const addRoute = (clusters: string[]): Action => ({
 });
 
 const pauseRoute = (r: RouteInfo): Action => ({
-  title: `Pause route ${r.label}`,
-  description: `Mirroring from ${r.source} to ${r.target} stops for all topics of this route, and the lag grows. The route stays paused across restarts until you resume it.`,
+  title: `Pause route ${r.name}`,
+  description: `Mirroring between ${r.source} and ${r.target} stops for all topics of this route, and the lag grows. The route stays paused across restarts until you resume it.`,
   verb: "Pause",
   method: "POST",
-  path: routePath(r.label) + "/pause",
-  done: `Route ${r.label} is paused.`,
+  path: routePath(r.name) + "/pause",
+  done: `Route ${r.name} is paused.`,
 });
 
 const resumeRoute = (r: RouteInfo): Action => ({
-  title: `Resume route ${r.label}`,
+  title: `Resume route ${r.name}`,
   description: "Mirroring continues from where it stopped. Topics and partitions that were paused individually stay paused.",
   verb: "Resume",
   method: "POST",
-  path: routePath(r.label) + "/resume",
-  done: `Route ${r.label} was resumed.`,
+  path: routePath(r.name) + "/resume",
+  done: `Route ${r.name} was resumed.`,
 });
 
 const removeRoute = (r: RouteInfo): Action => ({
-  title: `Remove route ${r.label}`,
+  title: `Remove route ${r.name}`,
   description:
-    `Mirroring from ${r.source} to ${r.target} stops for all topics of this route. Its checkpoints are retained, so mirroring continues from them ` +
+    `Mirroring between ${r.source} and ${r.target} stops for all topics of this route. Its checkpoints are retained, so mirroring continues from them ` +
     "if you add the route again. Records that the source deletes in the meantime are not copied.",
   verb: "Remove",
   destructive: true,
   method: "DELETE",
-  path: routePath(r.label),
-  done: `Route ${r.label} was removed.`,
+  path: routePath(r.name),
+  done: `Route ${r.name} was removed.`,
 });
 
 function AddRoute({ list }: { list: RouteList }): JSX.Element {
@@ -69,8 +69,8 @@ function AddRoute({ list }: { list: RouteList }): JSX.Element {
 function RouteActions({ of: r }: { of: RouteInfo }): JSX.Element {
   return (
     <>
-      <ActionButton label={r.paused ? "Resume" : "Pause"} of={"route " + r.label} action={() => (r.paused ? resumeRoute(r) : pauseRoute(r))} />{" "}
-      {r.origin === "api" && <ActionButton label="Remove" of={"route " + r.label} action={() => removeRoute(r)} />}
+      <ActionButton label={r.paused ? "Resume" : "Pause"} of={"route " + r.name} action={() => (r.paused ? resumeRoute(r) : pauseRoute(r))} />{" "}
+      {r.origin === "api" && <ActionButton label="Remove" of={"route " + r.name} action={() => removeRoute(r)} />}
     </>
   );
 }
@@ -80,7 +80,7 @@ export function RouteToolbar({ list, of }: { list: RouteList; of: RouteInfo }): 
   if (of.status.role === "worker") return null;
   return (
     <div class="buttons toolbar">
-      <h2>Route {of.label}</h2>
+      <h2>Route {of.name}</h2>
       <RouteActions of={of} />
       <AddRoute list={list} />
     </div>
@@ -94,7 +94,7 @@ export function Routes({ list, loc }: { list: RouteList; loc: ViewLocation }): J
   const filter = loc.query.get("filter") ?? "";
   const add = writable && <AddRoute list={list} />;
   const matches = (r: RouteInfo): boolean =>
-    filter.includes("→") ? direction(r) === filter : `${r.label} ${direction(r)} ${r.status.route.state}`.toLowerCase().includes(filter.toLowerCase());
+    filter.includes("→") ? direction(r) === filter : `${r.name} ${direction(r)} ${r.status.route.state}`.toLowerCase().includes(filter.toLowerCase());
   const found = list.routes.filter(matches);
   return (
     <Panel title="Clusters and routes" id="routes" aside={add}>
@@ -132,16 +132,16 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
         </thead>
         <tbody>
           {rows.map(({ r, route }) => (
-            <tr key={r.label}>
+            <tr key={r.key}>
               <th scope="row" class="name">
-                <a {...routeLink(r.label, view)}>{r.label}</a>
+                <a {...routeLink(r.key, view)}>{r.name}</a>
                 <small>{direction(r)}</small>
               </th>
               <td class="whole">
                 <span class={"badge " + levelOf(route)}>
                   <span aria-hidden="true">{levelSymbols[levelOf(route)]}</span> {route.state}
                 </span>{" "}
-                <span class="reason">{summaryOf(route)}</span> {route.partial && <Badge state="partial view" />} <RunbookLink code={headline(route)?.code} route={r.label} />
+                <span class="reason">{summaryOf(route)}</span> {route.partial && <Badge state="partial view" />} <RunbookLink code={headline(route)?.code} route={r.key} />
               </td>
               <td data-label="Recovery point" class="number">
                 {route.promoted ? "–" : recoveryPoint(route.recovery_point_seconds)}
@@ -167,7 +167,7 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
 
 /** Selects the route that all views except the map refer to. `current` is false if the verdicts are out of date. */
 export function RouteSelector({ routes, current, loc }: { routes: RouteInfo[]; current: boolean; loc: ViewLocation }): JSX.Element {
-  const known = routes.some((r) => r.label === selectedRoute());
+  const known = routes.some((r) => r.key === selectedRoute());
   // Keep the view, but not a topic or a page of the previous route.
   const view = "#/" + (loc.path[0] ?? "overview");
   return (
@@ -176,8 +176,8 @@ export function RouteSelector({ routes, current, loc }: { routes: RouteInfo[]; c
       <select value={known ? selectedRoute() : ""} onChange={(e) => selectRoute(e.currentTarget.value, view)}>
         <option value="">All routes</option>
         {routes.map((r) => (
-          <option key={r.label} value={r.label}>
-            {current ? levelSymbols[levelOf(r.status.route)] : "?"} {r.label} ({direction(r)})
+          <option key={r.key} value={r.key}>
+            {current ? levelSymbols[levelOf(r.status.route)] : "?"} {r.name} ({direction(r)})
           </option>
         ))}
       </select>

@@ -3,7 +3,7 @@
 import { Lexer, type MarkedToken, type Token } from "marked";
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { type Code, type MirrorEvent, selectedRoute } from "./api";
+import { type Code, type MirrorEvent, selectedName, selectedRoute } from "./api";
 import { routeLink } from "./router";
 
 const eventCodes: Partial<Record<MirrorEvent["type"], Code>> = {
@@ -58,7 +58,12 @@ export function Runbook({ entry }: { entry: string }): JSX.Element {
     heading?.scrollIntoView();
   }, [tokens, entry]);
   if (tokens === "failed") return <p class="error-text">Failed to load the runbook from the server. It is the file docs/reference/runbook.md in the source code.</p>;
-  return <article class="panel runbook">{tokens ? render(tokens) : "Loading…"}</article>;
+  return (
+    <article class="panel runbook">
+      <RouteHint />
+      {tokens ? render(tokens) : "Loading…"}
+    </article>
+  );
 }
 
 /** Converts Markdown tokens to elements. No text is ever interpreted as HTML. */
@@ -79,7 +84,7 @@ function render(tokens: Token[]): ComponentChildren {
         return t.ordered ? <ol>{items}</ol> : <ul>{items}</ul>;
       }
       case "code":
-        return <pre tabIndex={0}>{withRoute(t.text)}</pre>;
+        return <pre tabIndex={0}>{t.text}</pre>;
       case "codespan":
         return <code>{t.text}</code>;
       case "strong":
@@ -100,9 +105,13 @@ function render(tokens: Token[]): ComponentChildren {
 /** Returns the path in the source code that a relative link of the runbook refers to. */
 const repositoryPath = (href: string): string => new URL(href, "file:///docs/reference/").href.slice("file:///".length);
 
-/** Adds the selected route to the commands that refer to one route, so that they can be pasted. */
-function withRoute(commands: string): string {
-  const route = selectedRoute();
-  if (!/^[\w.-]+$/.test(route)) return commands; // the name comes from the URL, and must not inject shell syntax
-  return commands.replace(/^causeway (?!routes |config |version)[^\n#|\\]*$/gm, (line) => (line.includes("--route") ? line : `${line} --route ${route}`));
+/** Shows how the commands of the runbook select the route. */
+function RouteHint(): JSX.Element | null {
+  const name = selectedName();
+  if (!/^[\w.-]+$/.test(name)) return null; // the name comes from the URL, and must not inject shell syntax
+  return (
+    <p>
+      If the deployment has several routes, add <code>--route {name}</code> to the commands that change a route.
+    </p>
+  );
 }

@@ -1,7 +1,7 @@
 // The workers view: the load of each worker, and recent membership changes and rebalances.
 import type { JSX } from "preact";
 import { ActionButton } from "./dialog";
-import type { RouteInfo, Status, Worker } from "./api";
+import { type RouteInfo, type Status, type Worker, routeTitle } from "./api";
 import { drainWorker, enableWorker, capabilities, rebalance } from "./actions";
 import { bytesPerSecond, count, firstNames, perSecond } from "./format";
 import { type PollResult, useEvents } from "./polling";
@@ -11,7 +11,7 @@ const membershipEvents = new Set(["rebalance_started", "rebalance_finished", "wo
 const shown = 50;
 
 export function Workers({ status, routes, workers }: { status: Status; routes: RouteInfo[]; workers: PollResult<Worker[]> }): JSX.Element {
-  const events = useEvents(routes.map((r) => r.label), 500);
+  const events = useEvents(routes.map((r) => r.key), 500);
   const can = capabilities(status).workers;
   const recent = (events.data ?? []).filter((e) => membershipEvents.has(e.type)).slice(0, shown);
   const maxPartitions = Math.max(1, ...(workers.data ?? []).map((w) => w.partitions));
@@ -20,7 +20,7 @@ export function Workers({ status, routes, workers }: { status: Status; routes: R
       <Panel title="Workers" id="workers" aside={can && routes.length === 1 && <ActionButton label="Rebalance" action={rebalance} />}>
         <dl class="stats">
           {[...new Set(routes.map((r) => r.status.leader))].map((id) => (
-            <Stat key={id} name="Leader" value={id || "unknown"} note={"of " + firstNames(routes.filter((r) => r.status.leader === id).map((r) => r.label))} />
+            <Stat key={id} name="Leader" value={id || "unknown"} note={"of " + firstNames(routes.filter((r) => r.status.leader === id).map((r) => routeTitle(r.key)))} />
           ))}
           <Stat name="This page is served by" value={status.id} note={`${status.role} ${status.version}`} />
         </dl>
@@ -77,7 +77,7 @@ export function Workers({ status, routes, workers }: { status: Status; routes: R
           {recent.length > 0 ? (
             <ul class="events">
               {recent.map((e) => (
-                <EventLine key={e.route + e.id} of={e} withRoute={routes.length > 1} />
+                <EventLine key={e.routeKey + e.id} of={e} withRoute={routes.length > 1} />
               ))}
             </ul>
           ) : (
