@@ -213,7 +213,7 @@ func TestProcessWithTheOldFileDoesNotBypassANewFilter(t *testing.T) {
 	d.produce("customers", "public")
 	leader, other := d.start("p0", including("orders")), d.start("p1", including("orders"))
 	d.awaitCopying(other, "orders")
-	require.NoError(t, leader.routes.reload(d.file(next...)))
+	require.NoError(t, leader.supervisor.reload(d.file(next...)))
 	d.requireCopy("customers") // the leader has chosen the worker that agrees
 	leader.await(t, status.ConfigurationDiffers, "p1", route.KeyInclude, route.KeyOverrides)
 
@@ -223,7 +223,7 @@ func TestProcessWithTheOldFileDoesNotBypassANewFilter(t *testing.T) {
 	leader.await(t, status.FingerprintMismatch, "p1", route.KeyOverrides)
 	d.produce("customers", "secret")
 	d.produce("customers", "public")
-	require.NoError(t, other.routes.reload(d.file(next...)))
+	require.NoError(t, other.supervisor.reload(d.file(next...)))
 	d.requireCopy("customers")
 	leader.awaitHealthy(t)
 }
@@ -246,7 +246,7 @@ func TestRunningPartitionStopsWhenALeaderWithANewFilterTakesOver(t *testing.T) {
 	testkit.AwaitTrue(t, func() bool { return w.holdsBack("orders") })
 	d.produce("orders", "secret")
 	d.produce("orders", "public")
-	require.NoError(t, w.routes.reload(d.file(next...)), "a reload may change a topic that waits")
+	require.NoError(t, w.supervisor.reload(d.file(next...)), "a reload may change a topic that waits")
 	d.requireCopy("orders")
 }
 
@@ -256,7 +256,7 @@ func TestLeaderWithTheOldFileDoesNotUndoARollingChange(t *testing.T) {
 	d, old := newRollout(t, "orders", "orders-hr", "customers"), including("orders.*")
 	next := []fileEdit{old, including("customers"), filtering("customers"), func(f *config.File) { f.Route.Topics.Exclude = []string{"orders-hr"} }}
 	first, second := d.start("p0", old), d.start("p1", old)
-	require.NoError(t, first.routes.reload(d.file(next...)))
+	require.NoError(t, first.supervisor.reload(d.file(next...)))
 	d.awaitCopying(first, "customers")
 	first.end(t)
 	second.await(t, status.LeaderOutdated, route.KeyExclude)
@@ -270,7 +270,7 @@ func TestLeaderWithTheOldFileDoesNotUndoARollingChange(t *testing.T) {
 	require.NoError(t, term.Discoverer.Refresh(t.Context()))
 	require.Equal(t, []string{"customers", "orders"}, term.State().TopicNames())
 
-	require.NoError(t, second.routes.reload(d.file(next...)))
+	require.NoError(t, second.supervisor.reload(d.file(next...)))
 	d.requireCopy("customers")
 	d.requireCopy("orders-hr")
 	second.awaitHealthy(t)
@@ -280,11 +280,11 @@ func TestReloadOfAnOutdatedLeaderReturnsToItsFile(t *testing.T) {
 	t.Parallel()
 	d := newRollout(t, "orders", "customers")
 	first, second := d.start("p0", including("orders")), d.start("p1", including("orders"))
-	require.NoError(t, first.routes.reload(d.file(including("orders", "customers"))))
+	require.NoError(t, first.supervisor.reload(d.file(including("orders", "customers"))))
 	d.awaitCopying(first, "customers")
 	first.end(t)
 	second.await(t, status.LeaderOutdated)
-	require.NoError(t, second.routes.reload(d.file(including("orders"))))
+	require.NoError(t, second.supervisor.reload(d.file(including("orders"))))
 	second.awaitHealthy(t)
 	testkit.AwaitTrue(t, func() bool { return !second.has("customers") })
 }
@@ -302,7 +302,7 @@ func TestOutdatedLeaderAddsNoTopicToARunTimeRoute(t *testing.T) {
 			t.Parallel()
 			d := newRollout(t, "orders", "customers")
 			first, second := d.start("p0", including("orders")), d.start("p1", including("orders"))
-			require.NoError(t, first.routes.reload(d.file(including("orders"), change)))
+			require.NoError(t, first.supervisor.reload(d.file(including("orders"), change)))
 			term, err := first.route.Controller.Term()
 			require.NoError(t, err)
 			require.NoError(t, term.Discoverer.Refresh(t.Context()))
@@ -346,7 +346,7 @@ func TestProcessStopsATopicThatItHasDeselectedButNotOneThatWasAddedByHand(t *tes
 		require.NoError(t, term.Workers.Move(t.Context(), route.Partition{Topic: topic}, "p1"))
 		d.awaitCopying(other, topic)
 	}
-	require.NoError(t, other.routes.reload(d.file(including("orders", "other"))))
+	require.NoError(t, other.supervisor.reload(d.file(including("orders", "other"))))
 	leader.await(t, status.FingerprintMismatch, "p1", route.KeyInclude)
 	testkit.AwaitTrue(t, func() bool { return other.holdsBack("customers") })
 	d.produce("manual", "public")
@@ -365,7 +365,7 @@ func TestFollowerRejectsANewFilterForARunningTopic(t *testing.T) {
 	for _, p := range []*mirrorProcess{worker, withoutPartitions} {
 		require.False(t, p.leads())
 		var restart *restartError
-		require.ErrorAs(t, p.routes.reload(d.file(including("orders"), filtering("orders"))), &restart)
+		require.ErrorAs(t, p.supervisor.reload(d.file(including("orders"), filtering("orders"))), &restart)
 		require.Equal(t, "orders", restart.topic)
 	}
 }
@@ -457,7 +457,7 @@ func (m *rolloutModel) edits(version int) []fileEdit {
 
 // update gives a process the newest file. It restarts the process if a reload is not wanted or is rejected.
 func (m *rolloutModel) update(i, version int, reload bool) {
-	reloaded := reload && m.processes[i].routes.reload(m.file(m.edits(version)...)) == nil
+	reloaded := reload && m.processes[i].supervisor.reload(m.file(m.edits(version)...)) == nil
 	m.t.Logf("%s gets version %d; reloaded: %t", m.programs[i].ID, version, reloaded)
 	m.version[i] = version
 	if !reloaded {

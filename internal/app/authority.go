@@ -2,10 +2,8 @@ package app
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/connector"
@@ -17,7 +15,7 @@ import (
 
 // forbidden returns an error for each topic that the route of f must not copy. targets maps source topics to target
 // topics.
-func (rs *Routes) forbidden(ctx context.Context, f *config.Route, targets map[string]string) (map[string]error, error) {
+func (d *directory) forbidden(ctx context.Context, f *config.Route, targets map[string]string) (map[string]error, error) {
 	filter, _ := f.Filter() // the file was validated
 	found := map[string]error{}
 	for topic, target := range targets {
@@ -29,7 +27,7 @@ func (rs *Routes) forbidden(ctx context.Context, f *config.Route, targets map[st
 		return found, nil
 	}
 	name := f.RouteName().ID().Name
-	forward, running := rs.Route(route.ID{Name: name})
+	forward, running := d.Route(route.ID{Name: name})
 	if !running {
 		return nil, fmt.Errorf("cannot read the promoted topics of route %s, because its forward direction is not running; "+
 			"correct that route, or add its clusters in the opposite order to runtime_routes.allow", name)
@@ -50,9 +48,9 @@ func (rs *Routes) forbidden(ctx context.Context, f *config.Route, targets map[st
 // admit returns the check that a worker runs before it starts topics. The assignment is stored state, so the worker
 // does not rely on the leader to have applied the file. A forbidden topic does not reach the route check, which would
 // record it.
-func (rs *Routes) admit(r *Route) connector.AdmitFunc {
+func (d *directory) admit(r *Route) connector.AdmitFunc {
 	return func(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
-		forbidden, err := rs.forbidden(ctx, r.file.Load(), targets)
+		forbidden, err := d.forbidden(ctx, r.file.Load(), targets)
 		if err != nil {
 			return nil, err
 		}
@@ -64,26 +62,5 @@ func (rs *Routes) admit(r *Route) connector.AdmitFunc {
 		rejected, err := r.check.Admit(ctx, sourceID, targetID, targets)
 		maps.Copy(forbidden, rejected)
 		return forbidden, err
-	}
-}
-
-// reauthorizeLocked restarts the run-time routes whose permissions differ in a reloaded file. A route that is no longer
-// allowed then fails to start.
-func (rs *Routes) reauthorizeLocked(next *config.File) {
-	for _, s := range rs.slots {
-		if s.entry.Origin == route.OriginAPI && !rs.file.Authority().SameFor(&s.entry.Spec, next.Authority()) {
-			s.retired = true
-		}
-	}
-}
-
-// logNewRoutes logs the stored routes that are new or have changed. The audit log shows only the routes that were added
-// through the API of this process.
-func (rs *Routes) logNewRoutes(before, now []route.Spec) {
-	for i := range now {
-		if !slices.ContainsFunc(before, func(old route.Spec) bool { return reflect.DeepEqual(old, now[i]) }) {
-			definition, _ := json.Marshal(now[i]) // it has only strings and booleans
-			rs.process.log.Info("found a stored route", append(now[i].ID().LogFields(), "definition", string(definition))...)
-		}
 	}
 }

@@ -15,7 +15,7 @@ func TestReloadAppliesTheFileToStoredRoutes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h, next := startScripted(t, fileWith("one"), untilStopped), fileWith("one")
-		reload := func() { require.NoError(t, h.reload(new(*next))); synctest.Wait() }
+		reload := func() { require.NoError(t, h.process.supervisor.reload(new(*next))); synctest.Wait() }
 		require.NoError(t, h.Add(t.Context(), route.Spec{Name: "stored", Source: "east", Target: "west", Topics: []string{"two"}}))
 		first := h.built(t, "stored")
 		reload()

@@ -24,7 +24,7 @@ func (p *Process) owners(r *Route, scope func(context.Context) (ownership.Scope,
 		Scope:       scope,
 		Source:      topicIDs(r.source),
 		Target:      topicIDs(r.target),
-		InFile:      func(name string) bool { return p.routes.listed.Load().file.HasRoute(name) },
+		InFile:      func(name string) bool { return p.routes.file().HasRoute(name) },
 	}
 }
 
@@ -59,7 +59,7 @@ func (p *Process) checkOwners(ctx context.Context, spec *route.Spec) error {
 }
 
 func (p *Process) findConflict(ctx context.Context, spec *route.Spec) (string, error) {
-	cfg, err := p.routes.listed.Load().file.ForRoute(spec)
+	cfg, err := p.routes.file().ForRoute(spec)
 	if err != nil || len(spec.Topics) == 0 || cfg.Compat.ClustersOnly {
 		return "", err
 	}

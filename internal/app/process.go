@@ -75,10 +75,11 @@ type Process struct {
 	starting atomic.Pointer[string] // why the process has not finished starting; see awaitStartup
 
 	// Process.open sets these fields, in this order.
-	listener net.Listener // nil if the process serves no HTTP
-	backend  Backend
-	routes   *Routes
-	server   *api.Server
+	listener   net.Listener // nil if the process serves no HTTP
+	backend    Backend
+	routes     *Routes
+	supervisor *supervisor
+	server     *api.Server
 }
 
 // newProcess does no I/O.
@@ -121,7 +122,7 @@ func (p *Process) openBackend(ctx context.Context) error {
 		return err
 	}
 	p.backend = backend
-	p.routes = newRoutes(p, backend.Catalogs())
+	p.routes, p.supervisor = newRoutes(p, backend.Catalogs())
 	return nil
 }
 
@@ -191,7 +192,15 @@ func (p *Process) abandon() error {
 		return nil
 	}
 	// The backend must be closed even if a route fails to close.
-	routesErr := p.routes.stopControllers()
+	routesErr := p.supervisor.stopControllers()
 	closeErr := p.backend.Close()
 	return errors.Join(routesErr, closeErr)
+}
+
+// checkRouteCount returns an error if the process cannot run that many routes. Only workers need memory for each route.
+func (p *Process) checkRouteCount(routes int) error {
+	if !p.program.Worker {
+		return nil
+	}
+	return p.initial.Worker.CheckMemory(routes)
 }

@@ -50,7 +50,7 @@ func (p *Process) reloadOnHangup(ctx context.Context) {
 		err := p.reloadFile()
 		if err != nil {
 			p.reloaded.Set(0)
-			p.routes.emit(events.Event{
+			p.supervisor.emit(events.Event{
 				Type:     events.ConfigReloadFailed,
 				Severity: events.Error,
 				Message:  "configuration reload rejected; the previous configuration stays in effect",
@@ -59,7 +59,7 @@ func (p *Process) reloadOnHangup(ctx context.Context) {
 			continue
 		}
 		p.reloaded.Set(1)
-		p.routes.emit(events.Event{Type: events.ConfigReloaded, Severity: events.Info, Message: "configuration reloaded"})
+		p.supervisor.emit(events.Event{Type: events.ConfigReloaded, Severity: events.Info, Message: "configuration reloaded"})
 	}
 }
 
@@ -69,7 +69,7 @@ func (p *Process) reloadFile() error {
 	if err != nil {
 		return err
 	}
-	return p.routes.reload(next)
+	return p.supervisor.reload(next)
 }
 
 func newReloadedGauge(reg prometheus.Registerer, label route.Route) prometheus.Gauge {
@@ -83,13 +83,13 @@ func newReloadedGauge(reg prometheus.Registerer, label route.Route) prometheus.G
 }
 
 // emit adds an event of the process to every route.
-func (rs *Routes) emit(e events.Event) {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	if len(rs.slots) == 0 {
-		rs.process.log.Info(e.Message, "reason", e.Reason)
+func (sv *supervisor) emit(e events.Event) {
+	sv.mu.Lock()
+	defer sv.mu.Unlock()
+	if len(sv.slots) == 0 {
+		sv.process.log.Info(e.Message, "reason", e.Reason)
 	}
-	for _, s := range rs.slots {
+	for _, s := range sv.slots {
 		if s.route != nil {
 			s.route.events.Emit(e)
 		}
@@ -98,8 +98,8 @@ func (rs *Routes) emit(e events.Event) {
 
 // reload applies all of a validated configuration, or none of it. It also starts and stops the entries that were added
 // to or removed from the YAML list `routes`.
-func (rs *Routes) reload(next *config.File) error {
-	process := rs.process
+func (sv *supervisor) reload(next *config.File) error {
+	process := sv.process
 	keys := process.initial.RestartKeys(next)
 	if next.HasRoute(route.DefaultName) != process.initial.HasRoute(route.DefaultName) {
 		keys = append(keys, "routes[default]")
@@ -107,9 +107,9 @@ func (rs *Routes) reload(next *config.File) error {
 	if len(keys) > 0 {
 		return &restartError{keys: keys}
 	}
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	if err := rs.checkCount(countRoutes(next, rs.stored)); err != nil {
+	sv.mu.Lock()
+	defer sv.mu.Unlock()
+	if err := sv.process.checkRouteCount(countRoutes(next, sv.defs.stored)); err != nil {
 		return err
 	}
 	var changes []func()
@@ -120,7 +120,7 @@ func (rs *Routes) reload(next *config.File) error {
 		}
 		mapping, err := process.readMapping(f)
 		// A route that is not running starts with the new file.
-		if s := rs.slots[spec.ID()]; err == nil && s != nil && s.route != nil && !s.retired {
+		if s := sv.slots[spec.ID()]; err == nil && s != nil && s.route != nil && !s.retired {
 			err = s.route.checkReload(f, mapping)
 			changes = append(changes, func() { s.route.reconfigure(f, mapping) })
 		}
@@ -131,7 +131,7 @@ func (rs *Routes) reload(next *config.File) error {
 
 	// The configuration has passed all checks, so nothing below can fail. The process comes first. Otherwise a controller
 	// could assign a new topic before it knows which workers have another file, and the partitions would wait there.
-	rs.applyLocked(next)
+	sv.applyLocked(next)
 	for _, apply := range changes {
 		apply()
 	}
@@ -139,20 +139,32 @@ func (rs *Routes) reload(next *config.File) error {
 }
 
 // reloadHooks lists the keys that a running process applies.
-func (rs *Routes) reloadHooks() []config.Hook[config.File] {
-	p := rs.process
+func (sv *supervisor) reloadHooks() []config.Hook[config.File] {
+	p := sv.process
 	return []config.Hook[config.File]{
 		{Keys: []string{"log.level"}, Apply: func(f *config.File) { p.log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
 		{Keys: []string{"routes", "route.topics.include"}, Apply: func(f *config.File) { p.backend.Reconfigure(f) }},
 		{
 			Keys: []string{"routes", "runtime_routes.allow"},
 			Apply: func(f *config.File) {
-				rs.reauthorizeLocked(f)
-				rs.file = f
-				backoff.Wake(rs.wake)
-				rs.rereadCatalogs()
+				sv.reauthorizeLocked(f)
+				sv.defs.file = f
+				backoff.Wake(sv.wake)
+				for _, c := range sv.defs.catalogs {
+					backoff.Wake(c.reread)
+				}
 			},
 		},
+	}
+}
+
+// reauthorizeLocked restarts the run-time routes whose permissions differ in a reloaded file. A route that is no longer
+// allowed then fails to start.
+func (sv *supervisor) reauthorizeLocked(next *config.File) {
+	for _, s := range sv.slots {
+		if s.entry.Origin == route.OriginAPI && !sv.defs.file.Authority().SameFor(&s.entry.Spec, next.Authority()) {
+			s.retired = true
+		}
 	}
 }
 

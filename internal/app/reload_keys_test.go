@@ -160,7 +160,7 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 			require.False(t, row.effect(m), "before the reload")
 			next := *m.process.initial
 			row.change(m, &next)
-			require.NoError(t, m.process.routes.reload(&next))
+			require.NoError(t, m.process.supervisor.reload(&next))
 			testkit.AwaitTrue(t, func() bool { return row.effect(m) })
 		})
 	}

@@ -61,7 +61,7 @@ func TestReloadAppliesAllOrNothing(t *testing.T) {
 			component, next := r.Log.Named("component"), *initial
 			next.Log.Level, next.Route.Topics.Mapping = "debug", map[string]string{"new": "renamed"}
 			row.change(&next)
-			err := p.routes.reload(&next)
+			err := p.supervisor.reload(&next)
 			if row.rejected == nil {
 				require.NoError(t, err)
 			} else {

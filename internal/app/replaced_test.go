@@ -196,9 +196,9 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 	}
 	addBack()
 	onAll("the other catalog names the cluster", func(p *mirrorProcess) bool {
-		p.routes.mu.Lock()
-		defer p.routes.mu.Unlock()
-		return slices.ContainsFunc(p.routes.catalogs, func(c *catalog) bool { return c.named && len(c.stored.Routes) > 0 })
+		p.supervisor.mu.Lock()
+		defer p.supervisor.mu.Unlock()
+		return slices.ContainsFunc(p.supervisor.defs.catalogs, func(c *catalog) bool { return c.named && len(c.stored.Routes) > 0 })
 	})
 	replace(t, &d.source, "rebuilt")
 	onAll("the route has ended", func(p *mirrorProcess) bool { return len(p.routes.Hosted()) == 1 })

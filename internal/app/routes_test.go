@@ -200,7 +200,7 @@ func TestRejectedReloadChangesNoRoute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, next := startScripted(t, fileWith("one", "two"), untilStopped), fileWith("changed", "two", "three")
 		next.Routes[1].Isolation = "read_uncommitted"
-		require.ErrorAs(t, h.reload(next), new(*restartError))
+		require.ErrorAs(t, h.process.supervisor.reload(next), new(*restartError))
 		synctest.Wait()
 		require.Len(t, h.Entries(), 2)
 		require.Equal(t, []string{"one"}, h.built(t, "a").file.Load().Topics.Include)

@@ -45,7 +45,7 @@ func (p *Process) open(ctx context.Context) error {
 	}
 
 	// 4. The routes of the configuration file (see buildRoute).
-	routesErr := p.routes.open(ctx)
+	routesErr := p.supervisor.open(ctx)
 	return errors.Join(listenErr, routesErr)
 }
 
@@ -68,18 +68,21 @@ func (p *Process) run(ctx context.Context) error {
 	output.Go(func() { p.program.Started(ctx, p) })
 
 	// Start 4: the routes (see Route.run). The supervisor also starts the routes that are added later, and restarts the
-	// routes that have failed. It returns if the failure of a route is fatal (see Routes.isFatalLocked).
-	supervisor := start(ctx, p.routes.supervise, stop)
+	// routes that have failed. It returns if the failure of a route is fatal (see supervisor.isFatalLocked).
+	supervision := start(ctx, func(ctx context.Context) error {
+		defer background(ctx, p.routes.followers()...)()
+		return p.supervisor.supervise(ctx)
+	}, stop)
 
 	<-ctx.Done() // a signal has arrived, or one of the three tasks has returned
 
 	// Stop 1: the workers of all routes drain at the same time. One process leads all routes, so its controllers must
 	// keep assigning partitions until its slowest worker has drained.
-	_ = supervisor.stop() // stopControllers returns the errors of the routes
-	p.routes.drainWorkers()
+	_ = supervision.stop() // stopControllers returns the errors of the routes
+	p.supervisor.drainWorkers()
 
 	// Stop 2: the controllers resign, and the routes close.
-	routesErr := p.routes.stopControllers()
+	routesErr := p.supervisor.stopControllers()
 
 	// Stop 3: the process leaves the backend, so that the next leader need not wait for the process to exit.
 	stopReloads()

@@ -34,8 +34,8 @@ func (p *Process) awaitStartup(ctx context.Context) {
 }
 
 // startupObstacle returns why a route has not started yet, or "" if all have.
-func (rs *Routes) startupObstacle(ctx context.Context) string {
-	listed := rs.listed.Load()
+func (d *directory) startupObstacle(ctx context.Context) string {
+	listed := d.listed.Load()
 	lost := listed.lostClusters(ctx)
 	for i := range listed.routes {
 		hosted := &listed.routes[i]
