@@ -58,7 +58,8 @@ type waitInput struct {
 }
 
 func parseWaitInput(p *parser) waitInput {
-	return waitInput{topic: topicInQuery(p), maxLag: p.number("lag", 0), timeout: parseWaitTimeout(p)}
+	// The topic is not validated. `causeway wait` also sends patterns, to make the leader look for new topics.
+	return waitInput{topic: p.text("topic"), maxLag: p.number("lag", 0), timeout: parseWaitTimeout(p)}
 }
 
 func parseWaitTimeout(p *parser) time.Duration { return p.waitTime("timeout", defaultWaitTimeout) }
