@@ -1630,7 +1630,7 @@ components:
       required: [topic]
       properties:
         topic: {type: string}
-        partitions: {type: integer, format: int32, minimum: 1, maximum: 2147483647, nullable: true}
+        partitions: {type: integer, format: int32, minimum: 0, maximum: 2147483647, nullable: true, description: 0 means the partition count of the source topic.}
       additionalProperties: false
     Limits:
       type: object
@@ -1819,19 +1819,19 @@ components:
       properties:
         id: {type: string}
         instance: {type: string}
-        number: {type: integer, format: int64}
-        address: {type: string}
-        leaving: {type: boolean}
-        applied: {type: object, additionalProperties: true}
-        on_target: {type: boolean}
-        survey_id: {type: string}
-        confirmed: {type: boolean}
-        abandoned: {type: boolean}
-        members: {type: array, items: {$ref: '#/components/schemas/GatewayMember'}}
-        transactions: {type: array, items: {type: object, additionalProperties: true}}
-        highest_epoch: {type: integer}
-        switch: {type: object, additionalProperties: true}
-        survey: {type: object, additionalProperties: true}
+        number: {type: integer, nullable: true, format: int64}
+        address: {type: string, nullable: true}
+        leaving: {type: boolean, nullable: true}
+        applied: {type: object, nullable: true, additionalProperties: true}
+        on_target: {type: boolean, nullable: true}
+        survey_id: {type: string, nullable: true}
+        confirmed: {type: boolean, nullable: true}
+        abandoned: {type: boolean, nullable: true}
+        members: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
+        transactions: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
+        highest_epoch: {type: integer, nullable: true}
+        switch: {type: object, nullable: true, additionalProperties: true}
+        survey: {type: object, nullable: true, additionalProperties: true}
     GatewayDirective:
       type: object
       description: An internal message, which package internal/clientswitch describes.
