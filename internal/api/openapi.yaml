@@ -1339,17 +1339,17 @@ components:
         direction: {$ref: '#/components/schemas/Direction'}
         source: {type: string, description: The name of a cluster in the configuration.}
         target: {type: string, description: The name of a cluster in the configuration.}
-        topics: {type: array, description: 'Patterns (RE2) of the topics to mirror. Without them, only topics that are added by hand are mirrored.', items: {type: string}}
-        exclude_topics: {type: array, items: {type: string}}
-        groups: {type: array, description: Patterns (RE2) of the consumer groups to sync., items: {type: string}}
-        rename: {type: string, description: The template for target topic names.}
-        mapping: {type: object, description: The target topic of single source topics., additionalProperties: {type: string}}
-        start: {type: string, description: Like route.start.}
-        sync_acls: {type: boolean}
-        preserve_offsets: {type: boolean}
-        like: {type: string, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
-        offsets_group: {type: string, description: The group under which ZooKeeper stores the checkpoints.}
-        share: {type: string, enum: [some, all], description: 'Only in the backup of a reverse direction, which has some or all topics of the route.'}
+        topics: {type: array, nullable: true, description: 'Patterns (RE2) of the topics to mirror. Without them, only topics that are added by hand are mirrored.', items: {type: string, nullable: true}}
+        exclude_topics: {type: array, nullable: true, items: {type: string, nullable: true}}
+        groups: {type: array, nullable: true, description: Patterns (RE2) of the consumer groups to sync., items: {type: string, nullable: true}}
+        rename: {type: string, nullable: true, description: The template for target topic names.}
+        mapping: {type: object, nullable: true, description: The target topic of single source topics., additionalProperties: {type: string, nullable: true}}
+        start: {type: string, nullable: true, description: Like route.start.}
+        sync_acls: {type: boolean, nullable: true}
+        preserve_offsets: {type: boolean, nullable: true}
+        like: {type: string, nullable: true, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
+        offsets_group: {type: string, nullable: true, description: The group under which ZooKeeper stores the checkpoints.}
+        share: {type: string, nullable: true, enum: ['', some, all, null], description: 'Only in the backup of a reverse direction, which has some or all topics of the route.'}
     RouteInfo:
       type: object
       required: [name, source, target, origin, direction, listed, has_opposite, paused, state, reason, status]
