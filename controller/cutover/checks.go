@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -19,10 +20,10 @@ import (
 func (f *findings) checkTarget(o *observation) bool {
 	unreachable := rule{code: status.TargetUnreachable, effect: refuses, summary: "{target} is unreachable"}
 	switch {
-	case o.target.err != nil:
-		f.add(unreachable, o.target.err.Error())
-	case targetMismatch(o.route, o.target.clusterID) != "":
-		f.add(unreachable, targetMismatch(o.route, o.target.clusterID))
+	case o.target.Err != nil:
+		f.add(unreachable, o.target.Err.Error())
+	case targetMismatch(o.route, o.target.ClusterID) != "":
+		f.add(unreachable, targetMismatch(o.route, o.target.ClusterID))
 	default:
 		return true
 	}
@@ -39,15 +40,15 @@ func targetMismatch(stored offsets.Route, id string) string {
 
 // checkClusters checks that both clusters are reachable. remedy is that of an unreachable source.
 func (f *findings) checkClusters(o *observation, remedy string) bool {
-	if o.source.err != nil {
+	if o.source.Err != nil {
 		f.add(rule{
 			code:    status.SourceUnreachable,
 			effect:  refuses,
 			summary: "{source} is unreachable",
 			remedy:  remedy,
-		}, o.source.err.Error())
+		}, o.source.Err.Error())
 	}
-	return f.checkTarget(o) && o.source.err == nil
+	return f.checkTarget(o) && o.source.Err == nil
 }
 
 // delayOffline delays the topics that have a partition without a leader, and removes them from the observation. Their other
@@ -60,9 +61,9 @@ func (f *findings) delayOffline(o *observation, plan *Plan) {
 		onSource.remedy, onTarget.remedy = "Repair {source}.", "Repair {target}."
 	}
 	for _, p := range o.parts {
-		if err := o.source.offline(p); err != nil && plan.Kind != Failover {
+		if err := o.source.Offline(p); err != nil && plan.Kind != Failover {
 			f.addPartition(onSource, p, err.Error())
-		} else if err := o.target.offline(o.targetOf(p)); err != nil {
+		} else if err := o.target.Offline(o.targetOf(p)); err != nil {
 			f.addPartition(onTarget, p, err.Error())
 		}
 	}
@@ -78,7 +79,7 @@ func checkPromote(o *observation, plan *Plan) *findings {
 	f.delayOffline(o, plan)
 	f.delayPadding(o, plan)
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
-		n := len(o.source.topics[name].Partitions)
+		n := len(o.source.Topics[name].Partitions)
 		mirrored := o.topics[name].Partitions
 		if n > int(mirrored) {
 			f.addTopic(rule{code: status.PartitionNotStarted, effect: waits}, name, fmt.Sprintf("%d of %d partitions are mirrored", mirrored, n))
@@ -113,7 +114,7 @@ func (f *findings) checkGaps(o *observation, stranded effect) {
 
 func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 	s := o.reported(p)
-	log := o.source.of(p)
+	log := o.source.Of(p)
 	paused := s.State == status.StatePaused
 	risk := riskOf(s)
 	c, started := o.started(p)
@@ -149,8 +150,8 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 func logChange(o *observation, p route.Partition) (rule, string) {
 	c, started := o.started(p)
 	to := o.targetOf(p)
-	source := o.source.stateOf(p)
-	target := o.target.stateOf(to)
+	source := o.source.StateOf(p)
+	target := o.target.StateOf(to)
 	fit := c.Fit(source, target)
 	recreated := rule{code: status.TopicRecreated, effect: fails}
 	truncated := rule{code: status.LogTruncated, effect: fails}
@@ -196,9 +197,9 @@ func (f *findings) warnAboutMissingRecords(o *observation) {
 func checkFailover(o *observation, plan *Plan) *findings {
 	f := &findings{}
 	reachable := (rule{code: status.SourceReachable, effect: refuses, acceptable: true})
-	if o.source.err == nil {
+	if o.source.Err == nil {
 		f.add(reachable, "")
-	} else if worker := o.status.SourceReachedBy; worker != "" && !errors.Is(o.source.err, errNotRead) {
+	} else if worker := o.status.SourceReachedBy; worker != "" && !errors.Is(o.source.Err, errNotRead) {
 		reachable.remedy = "Repair the leader's connection to the source, or stop the leader so that another process leads."
 		f.add(reachable, "worker "+worker+" reaches it, but the leader does not")
 	}
@@ -242,7 +243,7 @@ func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.
 		summary:    "producers still write to {source}",
 	}
 	for _, p := range o.parts {
-		log := o.source.of(p)
+		log := o.source.Of(p)
 		if log.Err != nil {
 			continue
 		}
@@ -270,7 +271,7 @@ func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.
 func openTransactions(o *observation) map[route.Partition]route.Offset {
 	open := map[route.Partition]route.Offset{}
 	for _, p := range o.parts {
-		if log := o.source.of(p); log.Err == nil && log.LastStable < log.End {
+		if log := o.source.Of(p); log.Err == nil && log.LastStable < log.End {
 			open[p] = log.LastStable
 		}
 	}
@@ -279,7 +280,7 @@ func openTransactions(o *observation) map[route.Partition]route.Offset {
 
 // checkGroups checks that the groups skip no record on the target. After a promotion their offsets are no longer synced,
 // so a promote also waits for a group that could still make progress on the source. synced is nil if group sync is off.
-func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Kind, ends map[route.Partition]ending) {
+func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Kind, ends map[route.Partition]boundary.Ending) {
 	if synced == nil {
 		f.add(rule{code: status.GroupSyncOff, effect: warns}, "")
 		return
@@ -416,7 +417,7 @@ func (f *findings) addUncovered(items []status.Condition, kind Kind) {
 
 // hasUnread reports whether a group's offsets on the source are before the last mirrored record of a partition. ends is
 // the result of recordEnds.
-func hasUnread(g *groupsync.Group, o *observation, ends map[route.Partition]ending) bool {
+func hasUnread(g *groupsync.Group, o *observation, ends map[route.Partition]boundary.Ending) bool {
 	return slices.ContainsFunc(g.Partitions, func(row groupsync.Partition) bool {
 		c, selected := o.started(route.Partition{Topic: row.Topic, Partition: row.Partition})
 		end := c.TargetOffset
@@ -441,7 +442,7 @@ func (f *findings) checkBoundaries(m *measurement, plan *Plan) {
 	for _, p := range m.parts {
 		switch b, found := m.boundaries[p]; {
 		case !found:
-			f.addPartition(notCompared(), p, cmp.Or(m.failed[p], errSourceReplaced).Error())
+			f.addPartition(notCompared(), p, cmp.Or(m.failed[p], boundary.ErrSourceReplaced).Error())
 		case b.Inexact:
 			f.addPartition(rule{code: status.CutoverInexact, effect: fails, acceptable: true}, p, b.Reason)
 		case b.Reason != "":

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -12,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -171,7 +170,7 @@ func (t *term) readClients(ctx context.Context, a *attempt, o *observation, sync
 	if a.Kind == Failover {
 		return f
 	}
-	f.members, f.rebalancing, f.membersErr = from.members(ctx, f.groups)
+	f.members, f.rebalancing, f.membersErr = from.Members(ctx, f.groups)
 	var others []string // a survey lists a deleted topic until the connection is closed
 	for i := range f.clients {
 		others = append(others, slices.DeleteFunc(topicsInUse(&f.clients[i]), a.active)...)
@@ -189,47 +188,6 @@ func (t *term) readClients(ctx context.Context, a *attempt, o *observation, sync
 		}
 	}
 	return f
-}
-
-// members describes consumer groups, and names one that is rebalancing. It omits the groups that it may not describe.
-func (c *Cluster) members(ctx context.Context, names []string) (_ map[string][]groups.Member, rebalancing string, _ error) {
-	if len(names) == 0 {
-		return nil, "", nil
-	}
-	listing, err := c.Groups.List(ctx)
-	maps.DeleteFunc(listing.Groups, func(name string, _ groups.Listed) bool {
-		_, found := slices.BinarySearch(names, name)
-		return !found
-	})
-	described, failed := c.Groups.Members(ctx, listing)
-	for name, listed := range listing.Groups {
-		if listed.Active() && listed.State != "Stable" {
-			rebalancing = name
-		} else if listed.State == "Empty" {
-			described[name] = nil
-		}
-	}
-	if err = cmp.Or(err, listing.Err, failed); err != nil && !readDenied(err) {
-		return described, rebalancing, fmt.Errorf("describe the consumer groups on %s: %w", c.Name, err)
-	}
-	return described, rebalancing, nil
-}
-
-// producers returns the producer state of topics. It omits the partitions on brokers before Kafka 2.8.
-func (c *Cluster) producers(ctx context.Context, topics []string) (map[route.Partition][]wire.ActiveProducer, error) {
-	m, err := c.Client.Metadata(ctx, topics...)
-	if err != nil {
-		return nil, err
-	}
-	all := map[route.Partition][]wire.ActiveProducer{}
-	for p, found := range c.Client.ActiveProducers(ctx, m.Leaders(topics)) {
-		if found.Err == nil {
-			all[p] = found.Active
-		} else if !errors.Is(found.Err, wire.ErrUnsupported) {
-			return nil, fmt.Errorf("describe the producers of %s on %s: %w", p, c.Name, found.Err)
-		}
-	}
-	return all, nil
 }
 
 const (
@@ -267,14 +225,14 @@ func (t *term) recentWrites(ctx context.Context, o *observation) (map[writer]wri
 			writes[writer{p.Topic, id}] = write{p, at}
 		}
 	}
-	producers, err := source.producers(ctx, names)
+	producers, err := source.Producers(ctx, names)
 	if err == nil && len(producers) == 0 {
 		err = errors.New("the brokers lack DescribeProducers (Kafka 2.8), so a retried batch can also be stored twice")
 	}
-	recent, _ := source.Client.ListOffsets(ctx, o.source.leaders(), since.UnixMilli(), false) // each entry has its own error
+	recent, _ := source.Client.ListOffsets(ctx, o.source.Leaders(), since.UnixMilli(), false) // each entry has its own error
 	logs := logscan.OpenAll(ctx, source.Client, o.parts)
 	defer logs.Close()
-	concurrently(o.parts, func(p route.Partition) {
+	boundary.Concurrently(o.parts, func(p route.Partition) {
 		for _, one := range producers[p] {
 			if one.LastSequence >= 0 && one.CoordinatorEpoch < 0 {
 				add(p, one.ID, one.LastTimestamp)

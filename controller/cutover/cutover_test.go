@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -36,7 +37,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 func orders() route.Partition { return route.Partition{Topic: "orders"} }
 
 // newCluster returns a cluster whose topic orders has n records of a size in bytes.
-func newCluster(t *testing.T, n, size int) *Cluster {
+func newCluster(t *testing.T, n, size int) *boundary.Cluster {
 	t.Helper()
 	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
 	producer := kfaketest.NewClient(t, fake, kgo.DefaultProduceTopic("orders"), kgo.ProducerLinger(0))
@@ -46,7 +47,7 @@ func newCluster(t *testing.T, n, size int) *Cluster {
 	client, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	return &Cluster{ReadCommitted: true, Client: client}
+	return &boundary.Cluster{ReadCommitted: true, Client: client}
 }
 
 // fakeRoute is the durable state of a route. It implements Store, Mirror and Opposite, and calls wrote after each write.
@@ -127,7 +128,7 @@ func (r *fakeRoute) Manager() (*Manager, bool)                       { return r.
 // pair is a route that has mirrored the source offsets 2 to 4 to the target offsets 0 to 2, and its reverse direction.
 type pair struct {
 	t                *testing.T
-	a, b             *Cluster
+	a, b             *boundary.Cluster
 	forward, reverse *fakeRoute
 	writesLeft       atomic.Int64 // the leader is killed when this reaches 0
 	kill             func()
@@ -135,7 +136,7 @@ type pair struct {
 	sourceAdmin, targetAdmin TopicAdmin // only a rebuild needs them
 }
 
-func newPair(t *testing.T, a, b *Cluster) *pair {
+func newPair(t *testing.T, a, b *boundary.Cluster) *pair {
 	t.Helper()
 	p := &pair{t: t, a: a, b: b}
 	open := func() *fakeRoute {
@@ -164,7 +165,7 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	cfg.Poll = time.Millisecond
 	cfg.ReadTimeout = time.Minute
 	cfg.CreatesTopics = true
-	manage := func(direction route.Direction, r, other *fakeRoute, source, target *Cluster) {
+	manage := func(direction route.Direction, r, other *fakeRoute, source, target *boundary.Cluster) {
 		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
 		r.manager = New(cfg, Deps{
 			PurgedOnTarget: new(groups.Client).Purged, // it sends no request without a repartition topic
@@ -304,9 +305,9 @@ func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
 			o.status.Partitions = append(o.status.Partitions, reported)
 		}
 		o.topics = a.topics()
-		o.source = &logs{offsets: map[route.Partition]wire.LogOffsets{bills: {LogOffsets: route.LogOffsets{End: c.billsEnd}}, orders(): {}}}
-		o.source.topics = map[string]wire.TopicMetadata{"bills": {Partitions: make([]wire.PartitionMetadata, 1+c.added)}}
-		o.target = &logs{offsets: map[route.Partition]wire.LogOffsets{bills: {Err: c.billsErr}, orders(): {}}}
+		o.source = &boundary.Logs{Offsets: map[route.Partition]wire.LogOffsets{bills: {LogOffsets: route.LogOffsets{End: c.billsEnd}}, orders(): {}}}
+		o.source.Topics = map[string]wire.TopicMetadata{"bills": {Partitions: make([]wire.PartitionMetadata, 1+c.added)}}
+		o.target = &boundary.Logs{Offsets: map[route.Partition]wire.LogOffsets{bills: {Err: c.billsErr}, orders(): {}}}
 		a.findings = *checkPromote(o, &a.Plan)
 		if !a.blocks(&a.Plan) {
 			a.advance()
@@ -376,7 +377,7 @@ func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 	intact := newCluster(t, 3, 1)
 	truncated := newCluster(t, 2, 1)
 	for name, test := range map[string]struct {
-		target *Cluster
+		target *boundary.Cluster
 		topic  string
 		code   status.Code
 		want   int64
@@ -394,30 +395,18 @@ func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 			topics: map[string]Topic{"orders": {Target: test.topic, Partitions: 1}}, parts: []route.Partition{orders()},
 			status:      &status.Status{Partitions: []status.Partition{p}},
 			checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
-			source:      source.describe(t.Context(), []string{"orders"}, time.Minute),
-			target:      test.target.describe(t.Context(), []string{test.topic}, time.Minute),
+			source:      source.Describe(t.Context(), []string{"orders"}, time.Minute),
+			target:      test.target.Describe(t.Context(), []string{test.topic}, time.Minute),
 		}, nil)
 		require.Equal(t, test.want, r.Totals.Missing, name)
 		require.EqualValues(t, test.want, r.RecoveryPointSeconds, name)
 	}
 }
 
-func TestGapIsReadInPages(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 12, pageBytes/8)
-	var pages [][]route.Offset
-	for from := route.Offset(1); from >= 0; {
-		page, err := c.read(t.Context(), orders(), route.TopicID{}, from, 11)
-		require.NoError(t, err)
-		pages, from = append(pages, []route.Offset{page.Records[0].Offset, page.Records[len(page.Records)-1].Offset}), page.Next
-	}
-	require.Equal(t, [][]route.Offset{{1, 8}, {9, 10}}, pages)
-}
-
 func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
 	t.Parallel()
 	blockers := func(reachedBy string, sourceErr error, accept ...status.Code) []Finding {
-		o := &observation{status: &status.Status{SourceReachedBy: reachedBy}, source: &logs{err: sourceErr}, target: &logs{}}
+		o := &observation{status: &status.Status{SourceReachedBy: reachedBy}, source: &boundary.Logs{Err: sourceErr}, target: &boundary.Logs{}}
 		plan := &Plan{Options: Options{Kind: Failover, Accept: accept}}
 		return checkFailover(o, plan).list(plan, waits, fails)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -128,7 +129,7 @@ func (t *term) checkFailback(ctx context.Context, a *attempt) (*failback, error)
 		a.setPartitions(b.promoted)
 	}
 	// A source that has not grown since the cutover needs no further observation.
-	unchanged := !slices.ContainsFunc(partitionsOf(b.promoted), func(p Partition) bool { return p.Missing != 0 && !o.source.empty(p.Topic) })
+	unchanged := !slices.ContainsFunc(partitionsOf(b.promoted), func(p Partition) bool { return p.Missing != 0 && !o.source.Empty(p.Topic) })
 	if !a.activity.check(&a.findings, o, time.Now(), t.cfg.Quiet, true) && !unchanged {
 		err = errWatching
 	}
@@ -177,11 +178,11 @@ func (d *draft) checkPartitionCounts(o *observation) {
 	}
 	topics := d.plan.topics()
 	for _, name := range d.plan.names() {
-		have := len(o.source.partitions(name))
-		if saved := o.state.rebuilt(name); saved != nil && o.source.recreated(name, saved.ID) {
+		have := len(o.source.Partitions(name))
+		if saved := o.state.rebuilt(name); saved != nil && o.source.Recreated(name, saved.ID) {
 			have = int(saved.Partitions)
 		}
-		want := len(o.target.partitions(topics[name].Target))
+		want := len(o.target.Partitions(topics[name].Target))
 		if 0 < have && have < want {
 			d.notes.addTopic(fewer, name, fmt.Sprintf("from %d to %d on {source}", have, want))
 		}
@@ -208,14 +209,14 @@ func (t *term) checkTopics(a *attempt, b *failback) {
 		switch {
 		case sources[target] > 1:
 			a.addTopic(cannotReverse(), name, "it shares its target topic with another topic")
-		case b.target.missing(route.Partition{Topic: target}):
+		case b.target.Missing(route.Partition{Topic: target}):
 			b.inFull[name] = b.topics[name]
 			a.addTopic(rule{
 				code:    status.TopicMissing,
 				summary: "{target} lacks topics, so they are not copied",
 				remedy:  "None. {source} keeps its records.",
 			}, name, "")
-		case a.Rebuild || one == nil && b.source.empty(name):
+		case a.Rebuild || one == nil && b.source.Empty(name):
 			b.inFull[name] = b.topics[name]
 		case one == nil || b.sourceRecreated(name):
 			a.addTopic(rule{
@@ -224,7 +225,7 @@ func (t *term) checkTopics(a *attempt, b *failback) {
 				summary: "topics were deleted or recreated on {source}",
 				remedy:  "Copy them in full with `causeway failback --rebuild --topics TOPIC`.",
 			}, name, "")
-		case b.target.recreated(target, one.TargetID):
+		case b.target.Recreated(target, one.TargetID):
 			a.addTopic(rule{
 				code:       status.TopicRecreated,
 				effect:     fails,
@@ -245,15 +246,15 @@ func (t *term) checkTopics(a *attempt, b *failback) {
 func (b *failback) seedOf(p route.Partition) (seed offsets.Checkpoint, exists bool) {
 	at := b.boundaries[p]
 	to := b.targetOf(p)
-	return at.reverseSeed(to, b.target.of(to).Start, b.source.of(p).End), b.target.of(to).Err == nil
+	return at.ReverseSeed(to, b.target.Of(to).Start, b.source.Of(p).End), b.target.Of(to).Err == nil
 }
 
 // checkPartitions checks the partitions that continue at their cutover offsets.
 func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) error {
 	starts := map[route.Partition]route.Offset{}
 	for _, p := range b.parts {
-		if to := b.targetOf(p); b.boundaries[p].Checkpoint.TargetOffset < b.target.of(to).Start {
-			starts[to] = b.target.of(to).Start
+		if to := b.targetOf(p); b.boundaries[p].Checkpoint.TargetOffset < b.target.Of(to).Start {
+			starts[to] = b.target.Of(to).Start
 		}
 	}
 	purged, err := t.deps.PurgedOnTarget(ctx, starts)
@@ -288,7 +289,7 @@ func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) err
 				remedy:     "They cannot be copied.",
 			}, p, fmt.Sprintf("offsets %d to %d", g.From, g.To-1))
 		}
-		t.checkSeed(a, p, &seed, b.target.of(seed.Partition).Start, "Group sync translates the offsets. "+t.realignHint())
+		t.checkSeed(a, p, &seed, b.target.Of(seed.Partition).Start, "Group sync translates the offsets. "+t.realignHint())
 	}
 	return nil
 }
@@ -311,7 +312,7 @@ func (t *term) findForeignOnSource(ctx context.Context, opposite *term, b *failb
 	back := map[route.Partition]route.Partition{}
 	for name, topic := range b.inFull {
 		if one := b.state.promoted[name]; one != nil && one.Failback != "" && b.deletes(name) && !t.promotedBack(topic.Target, one.At) {
-			for _, p := range b.source.partitions(name) {
+			for _, p := range b.source.Partitions(name) {
 				back[route.Partition{Topic: topic.Target, Partition: p.Partition}] = p
 			}
 		}
@@ -345,7 +346,7 @@ func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error 
 	for _, name := range slices.Sorted(maps.Keys(b.inFull)) {
 		one := b.state.promoted[name]
 		target := b.inFull[name].Target
-		if one != nil && len(one.abandonedTails()) > 0 && b.source.recreated(name, one.SourceID) {
+		if one != nil && len(one.abandonedTails()) > 0 && b.source.Recreated(name, one.SourceID) {
 			a.addTopic(rule{
 				code:    status.StrandedUnknown,
 				summary: "the records that {source} had not mirrored are lost",
@@ -365,8 +366,8 @@ func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error 
 			a.addTopic(cannotReverse(), name, "route.topics.create is false, so the rebuild may not create the topic; recreate it on {source} yourself")
 		}
 		a.addTopic(rule{code: status.TopicRebuilt}, name, "")
-		for _, p := range b.source.partitions(name) {
-			if err := cmp.Or(b.failed[p], b.source.offline(p)); err != nil {
+		for _, p := range b.source.Partitions(name) {
+			if err := cmp.Or(b.failed[p], b.source.Offline(p)); err != nil {
 				a.addPartition(notCompared(), p, err.Error())
 			}
 		}
@@ -376,7 +377,7 @@ func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error 
 
 // deletes reports whether a rebuild deletes a topic on the source. The source keeps a topic that the target lacks.
 func (b *failback) deletes(name string) bool {
-	return !b.source.empty(name) && !b.target.missing(route.Partition{Topic: b.inFull[name].Target})
+	return !b.source.Empty(name) && !b.target.Missing(route.Partition{Topic: b.inFull[name].Target})
 }
 
 // topicsToDelete returns the topics that a rebuild has yet to delete, sorted.
@@ -430,8 +431,8 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 			return nil
 		}
 		sealed := cmp.Or(opposite.state.Load().promoted[topic.Target], &promotion{}).Partitions
-		for n := range int32(max(len(sealed), len(b.target.partitions(topic.Target)))) {
-			seeds = append(seeds, fullCopySeed(route.Partition{Topic: topic.Target, Partition: n}))
+		for n := range int32(max(len(sealed), len(b.target.Partitions(topic.Target)))) {
+			seeds = append(seeds, boundary.FullCopySeed(route.Partition{Topic: topic.Target, Partition: n}))
 		}
 		own := slices.DeleteFunc(r.gapsOf(name, topic.Target), func(g offsets.Gap) bool { return g.OnTarget }) // they are copied now
 		b.state.rebuilt(name).acceptDeleted(own)
@@ -467,13 +468,13 @@ func (t *term) seed(ctx context.Context, seeds []offsets.Checkpoint) (err error)
 		p := seeds[i].Partition
 		parts[i] = p
 		if rows[keyReturned+p.Topic].Returned == nil {
-			rows[keyReturned+p.Topic] = row{Returned: &returned{Starts: map[int32]route.Offset{}}}
+			rows[keyReturned+p.Topic] = row{Returned: &boundary.Returned{Starts: map[int32]route.Offset{}}}
 		}
 		one := rows[keyReturned+p.Topic].Returned
 		one.Starts[p.Partition] = seeds[i].TargetOffset
 		one.TargetID = cmp.Or(one.TargetID, seeds[i].TargetTopicID)
 	}
-	stored, unreadable := loadEach(ctx, t.deps.Store, parts)
+	stored, unreadable := boundary.LoadEach(ctx, t.deps.Store, parts)
 	requests := make([]offsets.BeginRequest, len(seeds))
 	for i, p := range parts {
 		err = unreadable[p]
@@ -501,14 +502,14 @@ func (r *run) startOpposite(ctx context.Context, a *attempt) error {
 		return err
 	}
 	topics := a.topics()
-	target := r.deps.Target.describe(ctx, targetsOf(topics), r.cfg.ReadTimeout)
+	target := r.deps.Target.Describe(ctx, targetsOf(topics), r.cfg.ReadTimeout)
 	counts := map[string]int32{}
 	failedBack := map[string]row{}
 	s := r.state.Load()
 	for name, topic := range topics {
-		counts[topic.Target] = int32(len(target.partitions(topic.Target)))
-		if counts[topic.Target] == 0 && !target.empty(topic.Target) {
-			return fmt.Errorf("describe topic %s on %s: %w", topic.Target, a.Target, target.of(route.Partition{Topic: topic.Target}).Err)
+		counts[topic.Target] = int32(len(target.Partitions(topic.Target)))
+		if counts[topic.Target] == 0 && !target.Empty(topic.Target) {
+			return fmt.Errorf("describe topic %s on %s: %w", topic.Target, a.Target, target.Of(route.Partition{Topic: topic.Target}).Err)
 		}
 		if s.promoted[name] == nil && s.patterns == patternsHere {
 			return refusal(rule{code: status.NotPromoted}, name)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -43,10 +44,10 @@ func (t *term) checkStandby(ctx context.Context, all bool) error {
 		c, started := o.started(p)
 		to := o.targetOf(p)
 		reported := o.reported(p)
-		part := cutPartition{Checkpoint: c, Target: to, Returned: s.returned[p.Topic]}
-		switch log := o.target.of(to); {
+		part := boundary.CutPartition{Checkpoint: c, Target: to, Returned: s.returned[p.Topic]}
+		switch log := o.target.Of(to); {
 		case !started || !c.Idempotent() || c.TwoWay() || log.Err != nil || !sending(reported) || o.targetLost(p):
-		case log.End > reported.TargetEnd && reported.TargetEnd >= 0, len(part.foreignGaps(&ending{}, log.Start)) > 0:
+		case log.End > reported.TargetEnd && reported.TargetEnd >= 0, part.HasForeignRanges(log.Start):
 			suspects[p] = to // other offsets follow the copies, or the offset map has them between the copies
 		}
 	}
@@ -68,13 +69,13 @@ func (t *term) checkStandby(ctx context.Context, all bool) error {
 func (t *term) standbyWritten(s *state, name string) bool {
 	since := s.returned[name]
 	return since != nil && s.promoted[name] == nil && slices.ContainsFunc(t.knownGaps()[name], func(g offsets.Gap) bool {
-		return g.OnTarget && g.Kind == offsets.GapForeign && g.Accepted.IsZero() && g.To > since.start(g.TopicID, g.Partition)
+		return g.OnTarget && g.Kind == offsets.GapForeign && g.Accepted.IsZero() && g.To > since.Start(g.TopicID, g.Partition)
 	})
 }
 
 // findForeign returns the records of applications in some target partitions, as gaps by source topic. parts maps source
 // partitions to target partitions, and listed has their offsets. The errors of single partitions are by source partition.
-func (t *term) findForeign(ctx context.Context, target *Cluster, listed *logs, parts map[route.Partition]route.Partition) (
+func (t *term) findForeign(ctx context.Context, target *boundary.Cluster, listed *boundary.Logs, parts map[route.Partition]route.Partition) (
 	gaps map[string][]offsets.Gap, failed map[route.Partition]error, err error,
 ) {
 	gaps = map[string][]offsets.Gap{}
@@ -82,8 +83,8 @@ func (t *term) findForeign(ctx context.Context, target *Cluster, listed *logs, p
 		return gaps, nil, nil
 	}
 	// The checkpoints are newer than the listed offsets, so they have the producer IDs of all copies before those offsets.
-	stored, unreadable := loadEach(ctx, t.deps.Store, slices.Collect(maps.Keys(parts)))
-	var cut []cutPartition
+	stored, unreadable := boundary.LoadEach(ctx, t.deps.Store, slices.Collect(maps.Keys(parts)))
+	var cut []boundary.CutPartition
 	for p, to := range parts {
 		if err := unreadable[p]; err != nil && !errors.Is(err, offsets.ErrCorrupt) {
 			return nil, nil, fmt.Errorf("read the checkpoint of %s: %w", p, err)
@@ -92,20 +93,20 @@ func (t *term) findForeign(ctx context.Context, target *Cluster, listed *logs, p
 		if !exists { // no record is then known to be a copy
 			c = offsets.NotStarted(p)
 		}
-		cut = append(cut, cutPartition{Checkpoint: c, Target: to, Returned: t.state.Load().returned[p.Topic]})
+		cut = append(cut, boundary.CutPartition{Checkpoint: c, Target: to, Returned: t.state.Load().returned[p.Topic]})
 	}
-	endings, failed := findEndings(ctx, target, cut)
+	endings, failed := boundary.FindEndings(ctx, target, cut)
 	for i := range cut {
 		part := &cut[i]
 		p := cut[i].Checkpoint.Partition
-		log := listed.of(part.Target)
+		log := listed.Of(part.Target)
 		part.Ending = endings[p]
 		if failed[p] == nil && log.Err == nil {
 			gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
 			gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the records after the last copy
 				Kind:      offsets.GapForeign,
 				OnTarget:  true,
-				TopicID:   listed.topics[part.Target.Topic].ID,
+				TopicID:   listed.Topics[part.Target.Topic].ID,
 				Partition: p.Partition,
 				From:      max(log.Start, part.Ending.Next),
 				To:        log.End,

@@ -3,11 +3,13 @@ package cutover
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -232,18 +234,18 @@ func (m *Manager) AcceptGaps(ctx context.Context, listed []Gap) error {
 
 // GapRecords returns the first page of the records of a gap that Gaps has returned, or of a UniqueRange that the latest dry run
 // has listed. For the next page, set From to GapPage.Next. Errors: *route.NotFoundError and *RefusedError.
-func (m *Manager) GapRecords(ctx context.Context, g Gap) (GapPage, error) {
+func (m *Manager) GapRecords(ctx context.Context, g Gap) (boundary.GapPage, error) {
 	t, err := m.leading(ctx)
 	if err != nil {
-		return GapPage{}, err
+		return boundary.GapPage{}, err
 	}
 	known := slices.ContainsFunc(t.knownGaps()[g.Topic], func(stored offsets.Gap) bool { return contains(&stored, &g) })
 	if !known && !t.scans.hasListed(&g) {
-		return GapPage{}, notListed(&g)
+		return boundary.GapPage{}, notListed(&g)
 	}
 	target := t.deps.TargetName(g.Topic)
 	if err = t.deps.Mirror.Permit(g.Topic, target); err != nil { // stored state must not give access to other topics
-		return GapPage{}, err
+		return boundary.GapPage{}, err
 	}
 	cluster := t.deps.Source
 	p := route.Partition{Topic: g.Topic, Partition: g.Partition}
@@ -251,5 +253,9 @@ func (m *Manager) GapRecords(ctx context.Context, g Gap) (GapPage, error) {
 		cluster = t.deps.Target
 		p.Topic = target
 	}
-	return cluster.read(ctx, p, g.TopicID, g.From, g.To)
+	page, err := cluster.ReadGap(ctx, p, g.TopicID, g.From, g.To)
+	if _, open := errors.AsType[boundary.OpenTransactionError](err); open {
+		return page, refusal(rule{code: status.OpenTransaction}, err.Error())
+	}
+	return page, err
 }

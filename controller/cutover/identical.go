@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -17,7 +18,7 @@ import (
 
 // checkOffsets adds the partitions of a promote or a failover for which an offset that an application has stored outside
 // Kafka may be wrong on the target. proven holds the boundaries that were compared with the source.
-func (t *term) checkOffsets(a *attempt, o *observation, proven map[route.Partition]boundary) {
+func (t *term) checkOffsets(a *attempt, o *observation, proven map[route.Partition]boundary.Boundary) {
 	for i := 0; t.deps.Target.Filled && i < len(a.Partitions); i++ {
 		row := &a.Partitions[i]
 		p := a.Partitions[i].source()
@@ -28,7 +29,7 @@ func (t *term) checkOffsets(a *attempt, o *observation, proven map[route.Partiti
 		if b, found := proven[p]; found {
 			c = b.Checkpoint
 		}
-		a.addShifts(rule{code: status.OffsetsDiffer}, p, &c, o.source.of(p).Start, c.TargetOffset < c.SourceOffset)
+		a.addShifts(rule{code: status.OffsetsDiffer}, p, &c, o.source.Of(p).Start, c.TargetOffset < c.SourceOffset)
 		// Only the source can prove the offsets of the copies after the checkpoint.
 		if a.Kind == Failover && row.Missing != 0 {
 			a.addPartition(rule{code: status.StoredOffsetsAhead}, p, fmt.Sprintf("offset %d", max(0, min(c.SourceOffset, row.SourceOffset))))
@@ -92,19 +93,19 @@ func (d *draft) checkMarkersOnSource(ctx context.Context) {
 
 // recordEnds reads where the mirrored records of a promote end. The checkpoints do not show that, because they count filled
 // offsets as records. The result omits the partitions that cannot be read.
-func (t *term) recordEnds(ctx context.Context, a *attempt, o *observation) map[route.Partition]ending {
+func (t *term) recordEnds(ctx context.Context, a *attempt, o *observation) map[route.Partition]boundary.Ending {
 	if !t.deps.Target.Filled || a.Kind != Promote {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
-	var parts []cutPartition
+	var parts []boundary.CutPartition
 	for _, p := range o.parts {
 		if c, started := o.started(p); started {
-			parts = append(parts, cutPartition{Checkpoint: c, Target: o.targetOf(p), Returned: o.state.returned[p.Topic]})
+			parts = append(parts, boundary.CutPartition{Checkpoint: c, Target: o.targetOf(p), Returned: o.state.returned[p.Topic]})
 		}
 	}
-	ends, _ := findEndings(ctx, t.deps.Target, parts)
+	ends, _ := boundary.FindEndings(ctx, t.deps.Target, parts)
 	return ends
 }
 
@@ -127,24 +128,14 @@ func readableFillers(padding offsets.Padding) rule {
 
 // findFillers searches the unfinished copies of compacted partitions for fillers, and returns o. A search that exceeds the
 // timeout does not delay the topic, because deleteFillers repeats every search after the fence.
-func (o *observation) findFillers(ctx context.Context, target *Cluster, timeout time.Duration) *observation {
+func (o *observation) findFillers(ctx context.Context, target *boundary.Cluster, timeout time.Duration) *observation {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var parts []cutPartition
+	var parts []boundary.CutPartition
 	for _, p := range o.parts {
-		c := o.checkpointOf(p)
-		to := o.targetOf(p)
-		if c.Padding.Copies() && o.target.of(to).End > c.Padding.From {
-			parts = append(parts, cutPartition{Checkpoint: c, Target: to})
-		}
+		parts = append(parts, boundary.CutPartition{Checkpoint: o.checkpointOf(p), Target: o.targetOf(p)})
 	}
-	_, o.fillers = eachPartition(parts, func(p *cutPartition) (struct{}, error) {
-		err := logscan.CheckNoFillers(ctx, target.Client, p.Target)
-		if ctx.Err() == nil {
-			return struct{}{}, err
-		}
-		return struct{}{}, nil
-	})
+	o.fillers = boundary.FindFillers(ctx, target, o.target, parts)
 	return o
 }
 
@@ -161,7 +152,7 @@ func (f *findings) delayPadding(o *observation, plan *Plan) {
 				remedy: "`causeway status` shows the progress.",
 			}, p, o.reported(p).Reason)
 		case o.fillers[p] != nil:
-			f.addPartition(readableFillers(c.Padding), p, fmt.Sprintf("offset %d: %v", o.target.of(o.targetOf(p)).End, o.fillers[p]))
+			f.addPartition(readableFillers(c.Padding), p, fmt.Sprintf("offset %d: %v", o.target.Of(o.targetOf(p)).End, o.fillers[p]))
 		}
 	}
 	o.omit(f.delayed(plan))

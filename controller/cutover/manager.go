@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
@@ -193,7 +194,7 @@ type Deps struct {
 	Events         *events.Log
 	Route          route.Route
 	Store          Store
-	Source, Target *Cluster
+	Source, Target *boundary.Cluster
 	Mirror         Mirror
 	Groups         GroupSyncer
 	Configs        ConfigSyncer
@@ -372,7 +373,7 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 		rules.FailedBack[name] = true
 	}
 	rules.Returned = func(source route.Partition, target route.TopicID) route.Offset {
-		return s.returned[source.Topic].start(target, source.Partition)
+		return s.returned[source.Topic].Start(target, source.Partition)
 	}
 	return rules, nil
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -24,12 +25,12 @@ type observation struct {
 	statusAt       time.Time // before the status was read
 	checkpoints    map[route.Partition]offsets.Checkpoint
 	route          offsets.Route
-	source, target *logs
+	source, target *boundary.Logs
 	state          *state // before the logs were read
 	gaps           map[string][]offsets.Gap
 	fillers        map[route.Partition]error // the result of findFillers
 	// replacement is set if another cluster is at the source's address. The source then counts as unreachable.
-	replacement *logs
+	replacement *boundary.Logs
 }
 
 var errNotRead = errors.New("the source cluster was unreachable when the failover started")
@@ -65,7 +66,7 @@ func (t *term) observeLogs(ctx context.Context, topics map[string]Topic, withSou
 	o = &observation{
 		topics: topics,
 		status: &status.Status{},
-		source: &logs{err: errNotRead},
+		source: &boundary.Logs{Err: errNotRead},
 		state:  t.state.Load(),
 		gaps:   t.knownGaps(),
 	}
@@ -76,7 +77,7 @@ func (t *term) observeLogs(ctx context.Context, topics map[string]Topic, withSou
 		}
 	}
 	var unreadable map[route.Partition]error
-	o.checkpoints, unreadable = loadEach(ctx, t.deps.Store, o.parts)
+	o.checkpoints, unreadable = boundary.LoadEach(ctx, t.deps.Store, o.parts)
 	for _, err := range unreadable {
 		if !errors.Is(err, offsets.ErrCorrupt) { // a corrupt checkpoint must not prevent the failover of the other partitions
 			return nil, fmt.Errorf("read the checkpoints: %w", err)
@@ -87,15 +88,15 @@ func (t *term) observeLogs(ctx context.Context, topics map[string]Topic, withSou
 	}
 	var reading sync.WaitGroup
 	if withSource {
-		reading.Go(func() { o.source = t.deps.Source.describe(ctx, names, t.cfg.ReadTimeout) })
+		reading.Go(func() { o.source = t.deps.Source.Describe(ctx, names, t.cfg.ReadTimeout) })
 	}
-	o.target = t.deps.Target.describe(ctx, targetsOf(topics), t.cfg.ReadTimeout)
+	o.target = t.deps.Target.Describe(ctx, targetsOf(topics), t.cfg.ReadTimeout)
 	reading.Wait()
 	was := o.route.SourceCluster
-	now := o.source.clusterID
+	now := o.source.ClusterID
 	if coordination.IsReplaced(was, now) {
 		o.replacement = o.source
-		o.source = &logs{err: fmt.Errorf("its cluster ID is %s, but the route has copied from cluster %s", now, was)}
+		o.source = &boundary.Logs{Err: fmt.Errorf("its cluster ID is %s, but the route has copied from cluster %s", now, was)}
 	}
 	return o, ctx.Err()
 }
@@ -191,7 +192,7 @@ func (o *observation) cutover(p route.Partition) cutoverOffsets {
 		out.Source = c.SourceOffset
 		out.Target = c.TargetOffset
 	}
-	if log := o.source.of(p); log.Err == nil {
+	if log := o.source.Of(p); log.Err == nil {
 		out.End, out.Measured = log.End, !o.targetLost(p)
 	}
 	return out
@@ -201,7 +202,7 @@ func (o *observation) cutover(p route.Partition) cutoverOffsets {
 // offsets, because the worker may have stopped, or may not have noticed the loss yet.
 func (o *observation) targetLost(p route.Partition) bool {
 	c, started := o.started(p)
-	fit := c.Fit(offsets.LogState{}, o.target.stateOf(o.targetOf(p))) // a change of the source loses no copied record
+	fit := c.Fit(offsets.LogState{}, o.target.StateOf(o.targetOf(p))) // a change of the source loses no copied record
 	return o.reported(p).TargetLost() || started && fit.Target != offsets.LogUnchanged
 }
 

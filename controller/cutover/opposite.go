@@ -233,15 +233,15 @@ func (t *term) targetTopics(ctx context.Context, s *state) (found unpromoted, er
 	if err != nil || len(names) == 0 {
 		return found, err
 	}
-	source := t.deps.Source.describe(ctx, names, t.cfg.ReadTimeout)
+	source := t.deps.Source.Describe(ctx, names, t.cfg.ReadTimeout)
 	for _, name := range names {
-		if !source.empty(name) {
+		if !source.Empty(name) {
 			found.others = append(found.others, found.created[name].Target)
 			found.clashing = append(found.clashing, name)
 			delete(found.created, name)
 		}
 	}
-	return found, source.err
+	return found, source.Err
 }
 
 // resumeDiscovery lets one direction discover topics again, if a failback or an undo has ended the last promotion of a

@@ -60,7 +60,7 @@ var validatesPosition = regexp.MustCompile(`^(apache-kafka-java|kgo) |(rdkafka[ 
 func (f *clientFacts) lacksCommit(group string) bool {
 	g, _ := cmp.Or(f.synced, &groupsync.Status{}).Group(group)
 	return slices.ContainsFunc(g.Partitions, func(row groupsync.Partition) bool {
-		log := f.source.of(route.Partition{Topic: row.Topic, Partition: row.Partition})
+		log := f.source.Of(route.Partition{Topic: row.Topic, Partition: row.Partition})
 		return row.SourceOffset < 0 && log.End > log.Start
 	})
 }
@@ -114,9 +114,9 @@ func withTopicNames(clients []clientswitch.Client, o *observation, kind Kind) []
 	for _, p := range o.parts {
 		target := o.topics[p.Topic].Target
 		if kind == Undo {
-			names[o.target.topics[target].ID.String()] = target
+			names[o.target.Topics[target].ID.String()] = target
 		} else {
-			names[cmp.Or(o.source.topics[p.Topic].ID, o.checkpointOf(p).SourceTopicID).String()] = p.Topic
+			names[cmp.Or(o.source.Topics[p.Topic].ID, o.checkpointOf(p).SourceTopicID).String()] = p.Topic
 		}
 	}
 	named := func(topics []string) (all []string) {
@@ -292,7 +292,7 @@ func (a *attempt) checkMoves(f *clientFacts) {
 		switch to := f.targetOf(p); {
 		case to.Topic != p.Topic:
 			changed[p.Topic] = "is mirrored as " + to.Topic
-		case to != p || len(f.target.topics[p.Topic].Partitions) > max(int(f.topics[p.Topic].Partitions), len(f.source.topics[p.Topic].Partitions)):
+		case to != p || len(f.target.Topics[p.Topic].Partitions) > max(int(f.topics[p.Topic].Partitions), len(f.source.Topics[p.Topic].Partitions)):
 			changed[p.Topic] = "has other partitions on " + a.Target
 		case started:
 			shifts.addShifts(rule{
@@ -301,7 +301,7 @@ func (a *attempt) checkMoves(f *clientFacts) {
 				acceptable: true,
 				summary:    "records have different offsets on {source} and {target}",
 				remedy:     "Only group members can move safely. `route.preserve_offsets` keeps the offsets identical.",
-			}, p, &c, f.source.of(p).Start, c.TargetOffset > c.SourceOffset || c.TargetOffset >= 0 && c.TargetOffset < c.SourceOffset && !f.filled)
+			}, p, &c, f.source.Of(p).Start, c.TargetOffset > c.SourceOffset || c.TargetOffset >= 0 && c.TargetOffset < c.SourceOffset && !f.filled)
 		}
 	}
 	a.findings, a.Clients = append(a.findings, shifts...), nil

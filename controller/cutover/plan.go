@@ -275,30 +275,3 @@ type Difference struct {
 	Description string `json:"description"`
 	Reason      string `json:"reason"`
 }
-
-// GapPage is a part of the records of a known gap.
-type GapPage struct {
-	Records []GapRecord `json:"records"`
-	// Next is the offset at which the next page starts, or -1 after the last page.
-	Next route.Offset `json:"next"`
-	// Deleted is the number of offsets in the page's range whose records the cluster no longer has.
-	Deleted int64 `json:"deleted"`
-}
-
-// GapRecord is a committed record that only one cluster has. JSON encodes the bytes in base64.
-type GapRecord struct {
-	Cluster   string       `json:"cluster"`
-	Topic     string       `json:"topic"` // the name on that cluster
-	Partition int32        `json:"partition"`
-	Offset    route.Offset `json:"offset"`
-	Timestamp int64        `json:"timestamp"` // in milliseconds since 1970
-	Key       []byte       `json:"key"`
-	Value     []byte       `json:"value"`
-	Headers   []Header     `json:"headers"`
-}
-
-// Header is a record header.
-type Header struct {
-	Key   string `json:"key"`
-	Value []byte `json:"value"`
-}

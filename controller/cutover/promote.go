@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -37,7 +38,7 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 		return err
 	}
 	o.gaps = d.knownGaps()
-	a.WithSource = o.source.err == nil
+	a.WithSource = o.source.Err == nil
 	a.setPartitions(o.promotions(&a.Plan))
 	if a.Reverse {
 		d.checkPartitionCounts(o)
@@ -56,7 +57,7 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 			d.notes.addCondition(rule{}, &missing)
 		}
 	}
-	if o.target.err != nil || a.Kind == Promote && !a.WithSource { // the other findings would only be consequences
+	if o.target.Err != nil || a.Kind == Promote && !a.WithSource { // the other findings would only be consequences
 		return nil
 	}
 	synced, err := d.syncNow(ctx, a.storedPlan)
@@ -108,8 +109,8 @@ func (t *term) syncNow(ctx context.Context, p *storedPlan) (synced *groupsync.St
 // regularly also has open transactions, and the promote waits for that producer to stop.
 func (d *draft) checkStalledTransactions(ctx context.Context, e effect, open map[route.Partition]route.Offset) {
 	for deadline := time.Now().Add(d.cfg.Quiet); len(open) > 0 && time.Now().Before(deadline) && backoff.Sleep(ctx, d.cfg.Poll); {
-		now := d.deps.Source.describe(ctx, d.plan.names(), d.cfg.ReadTimeout)
-		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.of(p).LastStable > stable })
+		now := d.deps.Source.Describe(ctx, d.plan.names(), d.cfg.ReadTimeout)
+		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.Of(p).LastStable > stable })
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(open), route.Partition.Compare) {
 		d.plan.addPartition(rule{code: status.OpenTransaction, effect: e}, p, fmt.Sprintf("from offset %d", open[p]))
@@ -359,9 +360,9 @@ func cannotRecord() rule {
 }
 
 // fenceWorkers fences the observed partitions. It delays the topics for which that fails, and omits them from the observation.
-func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (parts []cutPartition, err error) {
+func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (parts []boundary.CutPartition, err error) {
 	for _, p := range o.parts {
-		if err := o.target.offline(o.targetOf(p)); err != nil {
+		if err := o.target.Offline(o.targetOf(p)); err != nil {
 			a.addPartition(cannotRecord(), p, err.Error())
 		}
 	}
@@ -372,20 +373,20 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 			targets[p] = to
 		}
 	}
-	results := fence(ctx, t.deps.Store, t.deps.Target, targets)
+	results := boundary.Fence(ctx, t.deps.Store, t.deps.Target, targets)
 	unfenced := map[string]string{}
 	for _, p := range o.parts {
 		result, permitted := results[p]
 		if !permitted || errors.Is(result.Err, offsets.ErrCorrupt) { // no retry can help, and no worker can start the partition
 			reason := cmp.Or(result.Err, route.ErrNotAllowed).Error()
-			result = fenced{Checkpoint: o.checkpointOf(p), Unfenced: []string{"of partition " + p.String()}, Reason: reason}
+			result = boundary.Fenced{Checkpoint: o.checkpointOf(p), Unfenced: []string{"of partition " + p.String()}, Reason: reason}
 		} else if result.Err != nil {
 			a.addPartition(cannotRecord(), p, result.Err.Error())
 		}
 		for _, worker := range result.Unfenced {
 			unfenced[worker] = result.Reason
 		}
-		parts = append(parts, cutPartition{
+		parts = append(parts, boundary.CutPartition{
 			Checkpoint: result.Checkpoint,
 			Target:     o.targetOf(p),
 			Returned:   o.state.returned[p.Topic],
@@ -404,17 +405,17 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 		}, "worker "+worker+" ("+unfenced[worker]+")")
 	}
 	o.omit(a.delayed(&a.Plan))
-	return slices.DeleteFunc(parts, func(p cutPartition) bool { return !o.selects(p.Checkpoint.Partition.Topic) }), nil
+	return slices.DeleteFunc(parts, func(p boundary.CutPartition) bool { return !o.selects(p.Checkpoint.Partition.Topic) }), nil
 }
 
 // recordEndings stores the endings of fenced partitions, and the gaps before them.
-func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, parts []cutPartition) error {
+func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, parts []boundary.CutPartition) error {
 	limited, cancel := context.WithTimeout(ctx, attemptTimeout*3/4) // a long search for fillers must not fail the other topics
 	defer cancel()
-	endings, failed := findEndings(limited, t.deps.Target, parts)
-	_, readable := eachPartition(parts, func(p *cutPartition) (struct{}, error) {
+	endings, failed := boundary.FindEndings(limited, t.deps.Target, parts)
+	_, readable := boundary.EachPartition(parts, func(p *boundary.CutPartition) (struct{}, error) {
 		p.Ending = endings[p.Checkpoint.Partition]
-		return struct{}{}, t.deps.Target.deleteFillers(limited, p, t.deps.Mirror.Permit)
+		return struct{}{}, t.deps.Target.DeleteFillers(limited, p, t.deps.Mirror.Permit)
 	})
 	for i := range parts {
 		part := &parts[i]
@@ -442,7 +443,7 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 		}
 		c := &rows[keyPromoted+p.Topic].Promoted.Partitions[p.Partition]
 		*c = cutoverOffsets{
-			Source:          part.firstUnmirrored(),
+			Source:          part.FirstUnmirrored(),
 			Target:          part.Ending.Next,
 			End:             c.End,
 			Reported:        c.End,

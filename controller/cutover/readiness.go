@@ -90,11 +90,11 @@ func (r *Readiness) setForecast(o *observation, synced *groupsync.Status) {
 	r.Totals.setPartitions(partitionsOf(promoted))
 	r.RecoveryPointRecords = r.Totals.Missing
 	r.RecoveryPointSeconds = status.Sum(reported).RecoveryPointSeconds
-	r.SourceReachable = o.source.err == nil || o.status.SourceReachedBy != ""
+	r.SourceReachable = o.source.Err == nil || o.status.SourceReachedBy != ""
 	r.GroupSync = synced != nil
 	r.Groups = []Group{}
 	var forecast Report
-	forecast.addGroups(groupsIn(synced, o.selects, o.source.err == nil))
+	forecast.addGroups(groupsIn(synced, o.selects, o.source.Err == nil))
 	r.Totals.setGroups(forecast.Groups)
 	for _, g := range forecast.Groups {
 		g.Partitions = nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -113,17 +114,17 @@ func (d *definition) acceptDeleted(gaps []offsets.Gap) {
 
 // lostCopies returns the gaps for the copies that the target has deleted since the deletion on the source, for example while
 // there was no leader. The opposite direction starts at the log start offset, so it would not notice them. d may be nil.
-func (d *definition) lostCopies(target *logs, topic string) (gaps []offsets.Gap) {
+func (d *definition) lostCopies(target *boundary.Logs, topic string) (gaps []offsets.Gap) {
 	if d == nil {
 		return nil
 	}
 	for n, copies := range d.Copies {
-		log := target.of(route.Partition{Topic: topic, Partition: int32(n)})
+		log := target.Of(route.Partition{Topic: topic, Partition: int32(n)})
 		if log.Err == nil && copies.From < min(log.Start, copies.To) {
 			gaps = append(gaps, offsets.Gap{
 				Kind:      offsets.GapTruncated,
 				OnTarget:  true,
-				TopicID:   target.topics[topic].ID,
+				TopicID:   target.Topics[topic].ID,
 				Partition: int32(n),
 				From:      copies.From,
 				To:        min(log.Start, copies.To),
@@ -135,16 +136,16 @@ func (d *definition) lostCopies(target *logs, topic string) (gaps []offsets.Gap)
 }
 
 // describeDefinitions reads the settings of topics that the source has. Each topic is in one of the two results.
-func (t *term) describeDefinitions(ctx context.Context, source *logs, names []string) (map[string]*definition, map[string]error) {
+func (t *term) describeDefinitions(ctx context.Context, source *boundary.Logs, names []string) (map[string]*definition, map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
 	all, failed := t.deps.SourceAdmin.DescribeTopicSettings(ctx, nil, names...)
 
 	found := map[string]*definition{}
 	for name, settings := range all {
-		topic := source.topics[name]
+		topic := source.Topics[name]
 		if len(topic.Partitions) == 0 {
-			failed[name] = fmt.Errorf("the partitions are unknown: %w", source.of(route.Partition{Topic: name}).Err)
+			failed[name] = fmt.Errorf("the partitions are unknown: %w", source.Of(route.Partition{Topic: name}).Err)
 			continue
 		}
 		if settings.HiddenOverride != "" {
@@ -196,12 +197,12 @@ func (t *term) readDefinitions(ctx context.Context, a *attempt, b *failback, e e
 
 	for _, name := range names {
 		err := failed[name]
-		if err == nil && int(found[name].ReplicationFactor) > b.source.brokers {
-			err = fmt.Errorf("its replication factor is %d, but the number of live brokers is %d", found[name].ReplicationFactor, b.source.brokers)
+		if err == nil && int(found[name].ReplicationFactor) > b.source.Brokers {
+			err = fmt.Errorf("its replication factor is %d, but the number of live brokers is %d", found[name].ReplicationFactor, b.source.Brokers)
 		}
 		if err != nil {
 			a.addTopic(settingsLost(e), name, err.Error())
-			found[name] = &definition{ID: b.source.topics[name].ID}
+			found[name] = &definition{ID: b.source.Topics[name].ID}
 		}
 	}
 	return found
@@ -324,8 +325,8 @@ func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
 		return err
 	}
 	names := slices.Collect(maps.Keys(o.topics))
-	stopped := r.deps.Source.describe(ctx, names, r.cfg.ReadTimeout)
-	if slices.ContainsFunc(names, func(name string) bool { return stopped.empty(name) != o.source.empty(name) }) {
+	stopped := r.deps.Source.Describe(ctx, names, r.cfg.ReadTimeout)
+	if slices.ContainsFunc(names, func(name string) bool { return stopped.Empty(name) != o.source.Empty(name) }) {
 		return errChanged // a worker has written its first records before it stopped
 	}
 	if err = r.createAgain(ctx, a, opposite, b); err != nil {
@@ -357,7 +358,7 @@ func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) 
 		for name := range o.topics {
 			if one := s.promoted[name]; one != nil && one.Failback != "" && one.Rebuilt == nil {
 				next := one.clone()
-				next.Rebuilt = &definition{ID: o.source.topics[name].ID}
+				next.Rebuilt = &definition{ID: o.source.Topics[name].ID}
 				rows[keyPromoted+name] = row{Promoted: next}
 			}
 		}
@@ -384,9 +385,9 @@ func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) 
 	// Kafka forgets a fence together with the topic. The seal at least keeps a late worker from starting again.
 	var back []route.Partition
 	for _, target := range targets {
-		back = append(back, o.target.partitions(target)...)
+		back = append(back, o.target.Partitions(target)...)
 	}
-	sealed, _ := seal(ctx, opposite.deps.Store, back)
+	sealed, _ := boundary.Seal(ctx, opposite.deps.Store, back)
 	_, err = opposite.topics(ctx)
 	for p := range sealed {
 		err = cmp.Or(err, sealed[p].Err)
@@ -438,14 +439,14 @@ func (t *term) unchangedSince(ctx context.Context, results []scanResult) bool {
 		return false
 	}
 	name := results[0].source.Topic
-	target := t.deps.Target.describe(ctx, []string{results[0].target.Topic}, t.cfg.ReadTimeout)
-	source := t.deps.Source.describe(ctx, []string{name}, t.cfg.ReadTimeout)
+	target := t.deps.Target.Describe(ctx, []string{results[0].target.Topic}, t.cfg.ReadTimeout)
+	source := t.deps.Source.Describe(ctx, []string{name}, t.cfg.ReadTimeout)
 	for i := range results {
 		if !results[i].stillValid(source, target) {
 			return false
 		}
 	}
-	return len(source.partitions(name)) == len(results)
+	return len(source.Partitions(name)) == len(results)
 }
 
 // saveDefinitions stores the definitions of some topics with their promotions.
@@ -523,8 +524,8 @@ func (r *run) createAgain(ctx context.Context, a *attempt, opposite *term, b *fa
 	for _, name := range slices.Sorted(maps.Keys(b.inFull)) {
 		saved := b.state.rebuilt(name)
 		switch {
-		case saved == nil || saved.Partitions == 0 || !b.source.empty(name):
-		case !b.source.missing(route.Partition{Topic: name}):
+		case saved == nil || saved.Partitions == 0 || !b.source.Empty(name):
+		case !b.source.Missing(route.Partition{Topic: name}):
 			existing = append(existing, name)
 		case r.createTopic(ctx, a, name, saved):
 			err = errReplacing
@@ -545,7 +546,7 @@ func (r *run) createAgain(ctx context.Context, a *attempt, opposite *term, b *fa
 		default:
 			r.replaced[name]++
 			backoff.Sleep(ctx, r.cfg.Quiet) // a producer that has caused the creation is about to write
-			if r.deps.Source.describe(ctx, []string{name}, r.cfg.ReadTimeout).empty(name) {
+			if r.deps.Source.Describe(ctx, []string{name}, r.cfg.ReadTimeout).Empty(name) {
 				r.replaceTopic(ctx, a, name, saved)
 			}
 			err = errReplacing

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -62,7 +63,7 @@ func newPromotedPair(t *testing.T) *oldSource {
 	client, err := wire.NewClient(cfg, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	a.pair = newPair(t, &Cluster{ReadCommitted: true, Client: client}, newCluster(t, 3, 1))
+	a.pair = newPair(t, &boundary.Cluster{ReadCommitted: true, Client: client}, newCluster(t, 3, 1))
 	a.pair.sourceAdmin = a
 	a.pair.targetAdmin = fixedConfigs{a}
 	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
@@ -83,16 +84,16 @@ func (a *oldSource) DeleteTopic(ctx context.Context, topic string) error {
 	return a.Client.DeleteTopic(ctx, topic)
 }
 
-func (a *oldSource) logs() *logs {
-	return a.pair.a.describe(a.t.Context(), []string{"orders"}, time.Minute)
+func (a *oldSource) logs() *boundary.Logs {
+	return a.pair.a.Describe(a.t.Context(), []string{"orders"}, time.Minute)
 }
 
 func (a *oldSource) requireRebuilt(at string) {
 	a.t.Helper()
 	logs := a.logs()
-	require.True(a.t, logs.empty("orders"), at)
-	require.Len(a.t, logs.partitions("orders"), 2, at)
-	require.Len(a.t, logs.topics["orders"].Partitions[0].Replicas, 2, at)
+	require.True(a.t, logs.Empty("orders"), at)
+	require.Len(a.t, logs.Partitions("orders"), 2, at)
+	require.Len(a.t, logs.Topics["orders"].Partitions[0].Replicas, 2, at)
 	settings, failed := a.DescribeTopicSettings(a.t.Context(), nil, "orders")
 	require.Empty(a.t, failed, at)
 	require.Equal(a.t, ownSettings().Configs, settings["orders"].Overrides, at)
@@ -127,7 +128,7 @@ func TestRebuildIsBlockedByEachKindOfUniqueRecordSeparately(t *testing.T) {
 	a.produce(1)
 
 	plan := a.dryRun(rebuild())
-	id := a.logs().topics["orders"].ID
+	id := a.logs().Topics["orders"].ID
 	require.Equal(t, []UniqueRange{
 		{Topic: "orders", TopicID: id, From: 3, To: 5, Records: 2, Code: status.OnlyCopy},
 		{Topic: "orders", TopicID: id, From: 5, To: 6, Records: 1, Code: status.StrandedRecords},
@@ -161,7 +162,7 @@ func TestCopiesThatAreLostDuringARebuildBecomeAKnownGap(t *testing.T) {
 	t.Parallel()
 	a := newPromotedPair(t)
 	a.afterDelete = func() {
-		b, err := a.pair.b.open(t.Context(), orders(), false)
+		b, err := a.pair.b.Open(t.Context(), orders(), false)
 		require.NoError(t, err)
 		require.NoError(t, a.pair.b.Client.DeleteRecords(t.Context(), b.Leader(), map[route.Partition]route.Offset{orders(): 2}))
 	}
@@ -197,7 +198,7 @@ func TestRebuildKeepsATopicThatAnOperatorHasCreated(t *testing.T) {
 	plan, _ := a.pair.lead(req)
 	require.Equal(t, []status.Code{status.TopicSettingsLost}, codesOf(plan.Blockers))
 	a.pair.run(rebuild(status.TopicSettingsLost).Options)
-	require.Len(t, a.logs().partitions("orders"), 6)
+	require.Len(t, a.logs().Partitions("orders"), 6)
 }
 
 func TestRebuildKeepsARecordThatIsWrittenAfterItsStart(t *testing.T) {
@@ -212,7 +213,7 @@ func TestRebuildKeepsARecordThatIsWrittenAfterItsStart(t *testing.T) {
 	}
 	plan, _ := a.pair.lead(rebuild(status.OnlyCopy, status.StrandedRecords))
 	require.Equal(t, Failed, plan.State)
-	require.EqualValues(t, 6, a.logs().of(orders()).End)
+	require.EqualValues(t, 6, a.logs().Of(orders()).End)
 }
 
 func TestRebuildDeletesNothingThatItCannotRead(t *testing.T) {
@@ -226,7 +227,7 @@ func TestRebuildDeletesNothingThatItCannotRead(t *testing.T) {
 		req.TimeoutSeconds = 0.001
 		plan, _ := a.pair.lead(req)
 		require.Equal(t, TimedOut, plan.State, key.Name())
-		require.EqualValues(t, 5, a.logs().of(orders()).End, key.Name())
+		require.EqualValues(t, 5, a.logs().Of(orders()).End, key.Name())
 	}
 }
 
@@ -294,12 +295,12 @@ func TestRebuiltTopicIsSyncedOnlyIfItWasBefore(t *testing.T) {
 		a := newPromotedPair(t)
 		records := topicconfig.Records(a.pair.reverse)
 		require.NoError(t, records.Update(t.Context(), []string{"orders"}, func(string, topicconfig.Record, bool) (topicconfig.Record, bool) {
-			return topicconfig.Record{Created: a.logs().topics["orders"].ID}, created
+			return topicconfig.Record{Created: a.logs().Topics["orders"].ID}, created
 		}))
 		a.pair.run(rebuild(status.OnlyCopy).Options)
 		stored, err := records.Load(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, created, stored["orders"].Owns(a.logs().topics["orders"].ID, nil))
+		require.Equal(t, created, stored["orders"].Owns(a.logs().Topics["orders"].ID, nil))
 	}
 }
 
@@ -328,10 +329,10 @@ func TestScanContinuesAfterItsCallerHasGivenUp(t *testing.T) {
 
 func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
 	t.Parallel()
-	logsOf := func(id byte, start, end route.Offset) *logs {
-		return &logs{
-			topics:  map[string]wire.TopicMetadata{"orders": {ID: route.TopicID{id}}},
-			offsets: map[route.Partition]wire.LogOffsets{orders(): {LogOffsets: route.LogOffsets{Start: start, End: end}}},
+	logsOf := func(id byte, start, end route.Offset) *boundary.Logs {
+		return &boundary.Logs{
+			Topics:  map[string]wire.TopicMetadata{"orders": {ID: route.TopicID{id}}},
+			Offsets: map[route.Partition]wire.LogOffsets{orders(): {LogOffsets: route.LogOffsets{Start: start, End: end}}},
 		}
 	}
 	r := scanResult{
@@ -344,7 +345,7 @@ func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
 	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(2, 11, 99)), "retention has deleted a copy")
 	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(2, 10, 14)), "the target has lost a copy")
 	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(3, 10, 99)), "the target topic was recreated")
-	require.False(t, r.stillValid(logsOf(1, 0, 5), &logs{err: kerr.RequestTimedOut}), "the target is unreachable")
+	require.False(t, r.stillValid(logsOf(1, 0, 5), &boundary.Logs{Err: kerr.RequestTimedOut}), "the target is unreachable")
 }
 
 func TestTopicsFlagSelectsOnlyItsTopics(t *testing.T) {

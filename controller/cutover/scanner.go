@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -32,7 +33,7 @@ const (
 // scanner compares the records of source partitions with those of the target. A scan reads both logs in full, which can take
 // longer than a request or an attempt at a step. It therefore runs in the background, and callers poll for its result.
 type scanner struct {
-	source, target *Cluster
+	source, target *boundary.Cluster
 	start          func(scan func(context.Context)) context.CancelFunc // runs a scan until the end of the term at most
 	running        sync.WaitGroup
 	slots          chan struct{} // has an element for each partition that is being read
@@ -71,7 +72,7 @@ type scan struct {
 }
 
 // newScanner returns a scanner whose scans end with ctx.
-func newScanner(ctx context.Context, source, target *Cluster) *scanner {
+func newScanner(ctx context.Context, source, target *boundary.Cluster) *scanner {
 	s := &scanner{
 		source: source,
 		target: target,
@@ -177,31 +178,31 @@ func (s *scanner) scanAll(ctx context.Context, one *scan, inputs []scanInput) {
 }
 
 // scanPartition sets a result. It opens the source first, because the opposite direction may still be copying records to it.
-func (s *scanner) scanPartition(ctx context.Context, r *scanResult, progress func(records int64)) error {
-	all, err := s.source.open(ctx, r.source, false)
+func (s *scanner) scanPartition(ctx context.Context, result *scanResult, progress func(records int64)) error {
+	all, err := s.source.Open(ctx, result.source, false)
 	if err != nil {
-		return fmt.Errorf("source partition %s: %w", r.source, err)
+		return fmt.Errorf("source partition %s: %w", result.source, err)
 	}
-	readable, err := s.source.open(ctx, r.source, s.source.ReadCommitted)
+	readable, err := s.source.Open(ctx, result.source, s.source.ReadCommitted)
 	if err != nil {
-		return fmt.Errorf("source partition %s: %w", r.source, err)
+		return fmt.Errorf("source partition %s: %w", result.source, err)
 	}
-	other, err := s.target.open(ctx, r.target, s.target.ReadCommitted)
+	other, err := s.target.Open(ctx, result.target, s.target.ReadCommitted)
 	if logscan.IsMissing(err) {
 		other = logscan.Log{}
 	} else if err != nil {
-		return fmt.Errorf("target partition %s: %w", r.target, err)
+		return fmt.Errorf("target partition %s: %w", result.target, err)
 	}
-	r.sourceID = all.TopicID
-	r.sourceEnd = all.End
-	r.targetID = other.TopicID
+	result.sourceID = all.TopicID
+	result.sourceEnd = all.End
+	result.targetID = other.TopicID
 
-	ranges := rangeBuilder{result: r}
+	ranges := rangeBuilder{result: result}
 	search := logscan.CopySearch{
 		Log:           readable,
 		Other:         other,
-		AddedHeaders:  r.addedHeaders,
-		ExpiredBefore: r.expiredBefore,
+		AddedHeaders:  result.addedHeaders,
+		ExpiredBefore: result.expiredBefore,
 		Window:        scanWindow,
 		Progress:      progress,
 	}
@@ -224,32 +225,32 @@ type rangeBuilder struct {
 }
 
 func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
-	r := b.result
+	result := b.result
 	if copyOffset != route.NoOffset {
-		if r.copies.To == 0 || copyOffset < r.copies.From {
-			r.copies.From = copyOffset
+		if result.copies.To == 0 || copyOffset < result.copies.From {
+			result.copies.From = copyOffset
 		}
-		r.copies.To = max(r.copies.To, copyOffset+1)
+		result.copies.To = max(result.copies.To, copyOffset+1)
 		b.sawCopy = true
 		return
 	}
 
-	gap := slices.IndexFunc(r.stranded, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
-	startsRange := len(r.unique) == 0 || gap != b.gap || b.sawCopy && len(r.unique) < maxUniqueRanges
+	gap := slices.IndexFunc(result.stranded, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
+	startsRange := len(result.unique) == 0 || gap != b.gap || b.sawCopy && len(result.unique) < maxUniqueRanges
 	if startsRange {
 		next := UniqueRange{
-			Topic:     r.source.Topic,
-			TopicID:   r.sourceID,
-			Partition: r.source.Partition,
+			Topic:     result.source.Topic,
+			TopicID:   result.sourceID,
+			Partition: result.source.Partition,
 			From:      offset,
 			Code:      status.OnlyCopy,
 		}
 		if gap >= 0 {
 			next.Code = status.StrandedRecords
 		}
-		r.unique = append(r.unique, next)
+		result.unique = append(result.unique, next)
 	}
-	last := &r.unique[len(r.unique)-1]
+	last := &result.unique[len(result.unique)-1]
 	last.To = offset + 1
 	last.Records++
 	b.gap = gap
@@ -258,14 +259,14 @@ func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 
 // stillValid reports whether the source has no new record, and the target has deleted no copy. The offsets do not show what the
 // target has compacted since the scan, so checkTargetConfigs warns if it compacts earlier than the source.
-func (r *scanResult) stillValid(source, target *logs) bool {
-	own := source.of(r.source)
-	if own.Err != nil || source.recreated(r.source.Topic, r.sourceID) || own.End != r.sourceEnd {
+func (r *scanResult) stillValid(source, target *boundary.Logs) bool {
+	own := source.Of(r.source)
+	if own.Err != nil || source.Recreated(r.source.Topic, r.sourceID) || own.End != r.sourceEnd {
 		return false
 	}
 	if r.copies.To == 0 {
 		return true
 	}
-	other := target.of(r.target)
-	return other.Err == nil && !target.recreated(r.target.Topic, r.targetID) && other.Start <= r.copies.From && other.End >= r.copies.To
+	other := target.Of(r.target)
+	return other.Err == nil && !target.Recreated(r.target.Topic, r.targetID) && other.Start <= r.copies.From && other.End >= r.copies.To
 }

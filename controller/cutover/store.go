@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -28,10 +29,10 @@ const (
 
 // row is a row of the table "cutovers". One field is set. The zero value deletes the row.
 type row struct {
-	Plan     *storedPlan `json:"plan,omitempty"`
-	Promoted *promotion  `json:"promoted,omitempty"`
-	Returned *returned   `json:"returned,omitempty"`
-	Patterns patterns    `json:"patterns,omitempty"`
+	Plan     *storedPlan        `json:"plan,omitempty"`
+	Promoted *promotion         `json:"promoted,omitempty"`
+	Returned *boundary.Returned `json:"returned,omitempty"`
+	Patterns patterns           `json:"patterns,omitempty"`
 }
 
 // patterns states which direction of a route discovers the new topics that match the route's patterns.
@@ -158,32 +159,16 @@ type cutoverOffsets struct {
 	End      route.Offset `json:"e"`
 	Reported route.Offset `json:"r"`
 	// Measured is true if the latest attempt to read End has succeeded. Otherwise End shows only the minimum of what is missing.
-	Measured        bool   `json:"m,omitempty"`
-	TargetPartition int32  `json:"p"`
-	Ending          ending `json:"x,omitzero"`
-}
-
-// returned marks a topic that this direction mirrors because of a failback or an undo.
-type returned struct {
-	// Starts holds the target offsets at which this direction began to write, by partition. The offset map has no
-	// mirrored record for the markers and the known gaps before them.
-	Starts   map[int32]route.Offset `json:"starts,omitempty"`
-	TargetID route.TopicID          `json:"target_id,omitzero"` // the topic to which Starts refers
-}
-
-// start returns the offset at which the direction began to write to a partition of a target topic, or 0. r may be nil.
-func (r *returned) start(topic route.TopicID, partition int32) route.Offset {
-	if r == nil || r.TargetID.Differs(topic) {
-		return 0
-	}
-	return r.Starts[partition]
+	Measured        bool            `json:"m,omitempty"`
+	TargetPartition int32           `json:"p"`
+	Ending          boundary.Ending `json:"x,omitzero"`
 }
 
 // state is an immutable copy of the table "cutovers".
 type state struct {
 	plans    map[string]*storedPlan
 	promoted map[string]*promotion
-	returned map[string]*returned
+	returned map[string]*boundary.Returned
 	patterns patterns
 }
 
@@ -192,7 +177,7 @@ func (s *state) with(rows map[string]row) *state {
 	return &state{
 		plans:    changed(s.plans, rows, keyPlan, func(r row) *storedPlan { return r.Plan }),
 		promoted: changed(s.promoted, rows, keyPromoted, func(r row) *promotion { return r.Promoted }),
-		returned: changed(s.returned, rows, keyReturned, func(r row) *returned { return r.Returned }),
+		returned: changed(s.returned, rows, keyReturned, func(r row) *boundary.Returned { return r.Returned }),
 		patterns: cmp.Or(rows[keyRoute].Patterns, s.patterns),
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -108,7 +109,7 @@ func (p *storedPlan) aborted(position int, abort gateways.Abort) *storedPlan {
 }
 
 // sides returns the cluster that the clients of a plan leave, and the cluster to which they move.
-func (t *term) sides(kind Kind) (from, to *Cluster) {
+func (t *term) sides(kind Kind) (from, to *boundary.Cluster) {
 	if kind == Undo {
 		return t.deps.Target, t.deps.Source
 	}
@@ -125,7 +126,7 @@ func (r *run) awaitReady(ctx context.Context, a *attempt) error {
 		return err
 	}
 	a.findings = *checkPromote(o, &a.Plan)
-	if o.source.err != nil || o.target.err != nil {
+	if o.source.Err != nil || o.target.Err != nil {
 		return nil //nolint:nilerr // the findings have the cause
 	}
 	synced, err := r.syncNow(ctx, a.storedPlan)
@@ -163,18 +164,18 @@ func (f *findings) omitRunningClients() {
 // checkLag adds the partitions that do not reach the current end of the source within catchUpTime. It also waits for the
 // transactions in r.open, because one that its producer has abandoned would pause all clients until the hold times out.
 func (r *run) checkLag(ctx context.Context, a *attempt) error {
-	source := r.deps.Source.describe(ctx, a.names(), r.cfg.ReadTimeout)
+	source := r.deps.Source.Describe(ctx, a.names(), r.cfg.ReadTimeout)
 	for deadline := time.Now().Add(catchUpTime); ; backoff.Sleep(ctx, r.cfg.Poll) {
 		last := time.Now().After(deadline)
 		o, err := r.observeCommitted(ctx, a)
-		if err = cmp.Or(err, source.err); err != nil {
+		if err = cmp.Or(err, source.Err); err != nil {
 			return err
 		}
 		var behind findings
 		for _, p := range o.parts {
-			if first, open := r.open[p]; open && o.source.of(p).LastStable == first {
+			if first, open := r.open[p]; open && o.source.Of(p).LastStable == first {
 				behind.addPartition(rule{code: status.OpenTransaction, effect: waits}, p, fmt.Sprintf("from offset %d", first))
-			} else if o.checkpointOf(p).SourceOffset < source.of(p).LastStable {
+			} else if o.checkpointOf(p).SourceOffset < source.Of(p).LastStable {
 				behind.addPartition(rule{code: status.Lagging, effect: waits}, p, "")
 			}
 		}
@@ -238,7 +239,7 @@ func (r *run) handOff(ctx context.Context, a *attempt) error {
 			return err
 		}
 	}
-	producers, err := from.producers(ctx, a.names())
+	producers, err := from.Producers(ctx, a.names())
 	if err != nil {
 		return err
 	}
@@ -276,13 +277,13 @@ func (r *run) handOff(ctx context.Context, a *attempt) error {
 
 // awaitMembers adds the group members that have not released their partitions. The coordinators know the members that a
 // restarted gateway has not seen yet, and they no longer list the members that have expired.
-func (r *run) awaitMembers(ctx context.Context, a *attempt, from *Cluster) error {
+func (r *run) awaitMembers(ctx context.Context, a *attempt, from *boundary.Cluster) error {
 	v := r.gateways.Await(ctx, r.cfg.Poll, func(v *gateways.View) bool {
 		reported, _ := v.InHold()
 		return len(unreleased(reported, nil)) == 0
 	})
 	reported, _ := v.InHold()
-	described, _, err := from.members(ctx, groupsInUse(append(v.Clients(), clientswitch.Client{Members: reported}), r.lastSync(), a.active))
+	described, _, err := from.Members(ctx, groupsInUse(append(v.Clients(), clientswitch.Client{Members: reported}), r.lastSync(), a.active))
 	for _, m := range unreleased(reported, described) {
 		a.addSubject(rule{
 			code:       status.GroupActive,
@@ -334,7 +335,7 @@ func (r *run) drainHeld(ctx context.Context, a *attempt) error {
 	var synced *groupsync.Status
 	var reading errgroup.Group
 	reading.Go(func() (err error) {
-		producers, err = r.deps.Source.producers(ctx, a.names())
+		producers, err = r.deps.Source.Producers(ctx, a.names())
 		return err
 	})
 	reading.Go(func() (err error) {
@@ -382,11 +383,11 @@ func (t *term) lastSync() (synced *groupsync.Status) {
 // checkLogEnds checks that the source ends at the observed offsets, and has got no record during HoldAll. It reads the log end
 // offsets, because a batch with acks=1 is acknowledged before the high watermark passes it.
 func (r *run) checkLogEnds(ctx context.Context, a *attempt, o *observation) error {
-	ends, err := r.deps.Source.Client.ListOffsets(ctx, o.source.leaders(), wire.AtLogEnd, false)
+	ends, err := r.deps.Source.Client.ListOffsets(ctx, o.source.Leaders(), wire.AtLogEnd, false)
 	grown := map[route.Partition]logscan.Range{}
 	for _, p := range o.parts {
 		end := ends[p]
-		log := o.source.of(p)
+		log := o.source.Of(p)
 		if err = cmp.Or(err, log.Err, end.Err); err != nil {
 			return fmt.Errorf("read the log end offset of %s on %s: %w", p, a.Source, err)
 		}
@@ -437,9 +438,9 @@ func (r *run) seedHeld(ctx context.Context, a *attempt) error {
 	if err != nil {
 		return err
 	}
-	ends, _ := r.deps.Target.Client.ListOffsets(ctx, o.target.leaders(), wire.AtLogEnd, false) // each entry has its own error
+	ends, _ := r.deps.Target.Client.ListOffsets(ctx, o.target.Leaders(), wire.AtLogEnd, false) // each entry has its own error
 	for p, end := range ends {
-		if end.Err != nil || end.Offset != o.target.of(p).End { // checkUndo would not see an acknowledged batch with acks=1
+		if end.Err != nil || end.Offset != o.target.Of(p).End { // checkUndo would not see an acknowledged batch with acks=1
 			return fmt.Errorf("waiting until partition %s is replicated on %s", p, a.Target)
 		}
 	}
@@ -508,7 +509,7 @@ func (r *run) move(ctx context.Context, a *attempt) error {
 		if err != nil {
 			return nil, err
 		}
-		return nextSwitch(v, o, &a.Plan, nil, time.Now()), o.target.err
+		return nextSwitch(v, o, &a.Plan, nil, time.Now()), o.target.Err
 	})
 }
 
@@ -545,15 +546,15 @@ func nextSwitch(v *gateways.View, o *observation, plan *Plan, producers map[rout
 		c := o.checkpointOf(p)
 		topic := next.Topics[p.Topic]
 		before := previous.Topics[p.Topic]
-		from := cmp.Or(o.source.topics[p.Topic].ID, c.SourceTopicID)
-		to := o.target.topics[p.Topic].ID
+		from := cmp.Or(o.source.Topics[p.Topic].ID, c.SourceTopicID)
+		to := o.target.Topics[p.Topic].ID
 		end := route.NoOffset
 		if offset, known := undone[p]; plan.Kind == Undo {
 			from, to = to, from
 			if known {
 				end = offset
 			}
-		} else if log := o.target.of(p); log.Err == nil {
+		} else if log := o.target.Of(p); log.Err == nil {
 			end = log.End
 		}
 		if before.ID.Differs(from) { // the topic was recreated, and the clients know its real ID

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -53,19 +54,19 @@ func (t *term) checkUndo(ctx context.Context, a *attempt) (*measurement, error) 
 				remedy:  "Run `causeway failback --rebuild --topics TOPIC` or `causeway cutovers retire --topics TOPIC` for them.",
 			}, name, "")
 		}
-		for _, p := range m.target.partitions(m.topics[name].Target) {
-			unwritten[p] = logscan.Range{To: m.target.of(p).End}
+		for _, p := range m.target.Partitions(m.topics[name].Target) {
+			unwritten[p] = logscan.Range{To: m.target.Of(p).End}
 		}
 	}
 	for _, p := range m.parts {
 		one := m.promoted[p.Topic]
 		to := m.targetOf(p)
-		if one != nil && !m.target.recreated(to.Topic, one.TargetID) {
+		if one != nil && !m.target.Recreated(to.Topic, one.TargetID) {
 			c := &one.Partitions[p.Partition]
 			r := unwritten[to]
 			unwritten[to] = logscan.Range{From: max(r.From, c.Target, c.Ending.End), To: r.To}
 			b := m.boundaries[p]
-			t.checkSeed(a, p, new(b.undoSeed(r.To)), m.source.of(p).Start, "Group sync translates the offsets. To keep them identical, "+
+			t.checkSeed(a, p, new(b.UndoSeed(r.To)), m.source.Of(p).Start, "Group sync translates the offsets. To keep them identical, "+
 				"run `causeway failback` and `causeway promote --reverse` instead.")
 		}
 	}
@@ -91,9 +92,9 @@ func (t *term) checkCreatedTopics(ctx context.Context, a *attempt, s *state) err
 	if err != nil || len(found.created) == 0 {
 		return err
 	}
-	target := t.deps.Target.describe(ctx, targetsOf(found.created), t.cfg.ReadTimeout)
+	target := t.deps.Target.Describe(ctx, targetsOf(found.created), t.cfg.ReadTimeout)
 	for _, name := range slices.Sorted(maps.Keys(found.created)) {
-		if !target.empty(found.created[name].Target) {
+		if !target.Empty(found.created[name].Target) {
 			a.addTopic(rule{
 				code:       status.TargetWritten,
 				effect:     fails,
@@ -103,7 +104,7 @@ func (t *term) checkCreatedTopics(ctx context.Context, a *attempt, s *state) err
 			}, name, "")
 		}
 	}
-	return target.err
+	return target.Err
 }
 
 // seedOwn replaces the sealed checkpoints. The direction mirrors the topics again after the next step.
@@ -118,16 +119,16 @@ func (r *run) seedOwn(ctx context.Context, a *attempt) error {
 		b := m.boundaries[p]
 		to := m.targetOf(p)
 		one := m.promoted[p.Topic]
-		if _, started := m.started(p); !started || m.target.missing(to) || m.target.recreated(to.Topic, one.TargetID) {
-			seeds = append(seeds, fullCopySeed(p))
+		if _, started := m.started(p); !started || m.target.Missing(to) || m.target.Recreated(to.Topic, one.TargetID) {
+			seeds = append(seeds, boundary.FullCopySeed(p))
 			continue
 		}
-		end := m.target.of(to).End
-		seeds = append(seeds, b.undoSeed(end))
+		end := m.target.Of(to).End
+		seeds = append(seeds, b.UndoSeed(end))
 		gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the copies of the records that the source has lost
 			Kind:      offsets.GapStranded,
 			OnTarget:  true,
-			TopicID:   m.target.topics[to.Topic].ID,
+			TopicID:   m.target.Topics[to.Topic].ID,
 			Partition: to.Partition,
 			From:      b.Checkpoint.TargetOffset,
 			To:        min(end, one.Partitions[p.Partition].Ending.End),

@@ -63,7 +63,7 @@ func (d discarded) covers(r *UniqueRange) bool {
 // strandedOnSource returns the gaps with the code stranded_records that the source's present topic has.
 func (t *term) strandedOnSource(b *failback, name string) []offsets.Gap {
 	return slices.DeleteFunc(t.gapsOf(name, b.inFull[name].Target), func(g offsets.Gap) bool {
-		return codeOf(&g) != status.StrandedRecords || b.source.recreated(name, g.TopicID)
+		return codeOf(&g) != status.StrandedRecords || b.source.Recreated(name, g.TopicID)
 	})
 }
 
@@ -75,7 +75,7 @@ func (t *term) scanTopics(ctx context.Context, a *attempt, b *failback, purpose 
 	for _, name := range b.topicsToDelete() {
 		target := b.inFull[name].Target
 		stranded := t.strandedOnSource(b, name)
-		for _, p := range b.source.partitions(name) {
+		for _, p := range b.source.Partitions(name) {
 			inputs = append(inputs, scanInput{
 				source:        p,
 				target:        route.Partition{Topic: target, Partition: p.Partition},

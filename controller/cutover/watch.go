@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -114,7 +115,7 @@ func (t *term) findUnmirrored(ctx context.Context) error {
 		if failure == nil {
 			return t.promoteUnmirrored(ctx)
 		}
-		if o, err := t.observeLogs(ctx, nil, true); err != nil || o.source.err != nil { // the callers report an unreachable source
+		if o, err := t.observeLogs(ctx, nil, true); err != nil || o.source.Err != nil { // the callers report an unreachable source
 			return err
 		}
 		if time.Now().After(deadline) || !backoff.Sleep(ctx, t.cfg.Poll) {
@@ -192,20 +193,20 @@ type measurement struct {
 	*observation
 
 	promoted   map[string]*promotion // of the observed topics that are not failed back
-	boundaries map[route.Partition]boundary
+	boundaries map[route.Partition]boundary.Boundary
 	failed     map[route.Partition]error
 }
 
 // sourceRecreated reports whether the source no longer has the topic to which a promotion refers.
 func (m *measurement) sourceRecreated(name string) bool {
-	return m.source == m.replacement || m.source.recreated(name, m.promoted[name].SourceID)
+	return m.source == m.replacement || m.source.Recreated(name, m.promoted[name].SourceID)
 }
 
 // measure compares the logs of promoted topics, and stores their cutover offsets and the stranded records as known gaps. It
 // is the only function that does so. It adds the source partitions that were never mirrored to the observation.
 func (t *term) measure(ctx context.Context, o *observation, why purpose) (*measurement, error) {
 	m := &measurement{observation: o, promoted: map[string]*promotion{}}
-	var unproven []cutPartition
+	var unproven []boundary.CutPartition
 	for name := range o.topics {
 		if one := o.state.promoted[name]; one != nil && one.Recorded && one.Failback == "" {
 			m.promoted[name] = one.clone()
@@ -214,7 +215,7 @@ func (t *term) measure(ctx context.Context, o *observation, why purpose) (*measu
 	}
 	m.failed = map[route.Partition]error{}
 	if len(unproven) > 0 {
-		m.boundaries, m.failed = findBoundaries(ctx, t.deps.Source, t.deps.Target, unproven)
+		m.boundaries, m.failed = boundary.FindBoundaries(ctx, t.deps.Source, t.deps.Target, unproven)
 	}
 	tails := t.findTails(ctx, m, why)
 	slices.SortFunc(o.parts, route.Partition.Compare)
@@ -235,13 +236,13 @@ func (t *term) measure(ctx context.Context, o *observation, why purpose) (*measu
 }
 
 // prepare resets the measurement of a topic, and returns the partitions whose boundaries must be compared.
-func (m *measurement) prepare(name string, why purpose) (unproven []cutPartition) {
+func (m *measurement) prepare(name string, why purpose) (unproven []boundary.CutPartition) {
 	one := m.promoted[name]
-	readable := m.source.err == nil && !m.sourceRecreated(name)
+	readable := m.source.Err == nil && !m.sourceRecreated(name)
 	if readable {
-		one.SourceID = cmp.Or(one.SourceID, m.source.topics[name].ID)
+		one.SourceID = cmp.Or(one.SourceID, m.source.Topics[name].ID)
 	}
-	for n := range int32(max(len(one.Partitions), len(m.source.partitions(name)))) {
+	for n := range int32(max(len(one.Partitions), len(m.source.Partitions(name)))) {
 		p := route.Partition{Topic: name, Partition: n}
 		if int(n) == len(one.Partitions) && readable {
 			one.Partitions = append(one.Partitions, cutoverOffsets{End: -1, Reported: -1, TargetPartition: n})
@@ -252,19 +253,19 @@ func (m *measurement) prepare(name string, why purpose) (unproven []cutPartition
 			m.parts = append(m.parts, p)
 		}
 		c := &one.Partitions[n]
-		log := m.source.of(p)
+		log := m.source.Of(p)
 		c.Measured = readable && log.Err == nil
 		if !c.Measured || why == forGrowth && c.Proven && log.End >= c.End {
 			continue
 		}
-		part := cutPartition{
+		part := boundary.CutPartition{
 			Checkpoint: m.checkpointOf(p),
 			Target:     route.Partition{Topic: one.Target, Partition: c.TargetPartition},
 			Ending:     c.Ending,
 		}
 		part.Gaps = slices.DeleteFunc(slices.Clone(m.gaps[name]), func(g offsets.Gap) bool { return g.OnTarget || g.Partition != n || !g.At.Before(one.At) })
 		if end := part.Checkpoint.TargetOffset; !part.Checkpoint.Sealed && part.Checkpoint.IsSeed() && end >= 0 { // of an interrupted undo
-			part.Ending = ending{Checkpoint: end, End: end, Next: end}
+			part.Ending = boundary.Ending{Checkpoint: end, End: end, Next: end}
 		}
 		unproven = append(unproven, part)
 	}
@@ -275,9 +276,9 @@ func (m *measurement) prepare(name string, why purpose) (unproven []cutPartition
 func (t *term) findTails(ctx context.Context, m *measurement, why purpose) map[string][]offsets.Gap {
 	ranges := map[route.Partition]offsets.Gap{}
 	for name, one := range m.promoted {
-		for _, p := range m.source.partitions(name) {
-			log := m.source.of(p)
-			id := m.source.topics[name].ID
+		for _, p := range m.source.Partitions(name) {
+			log := m.source.Of(p)
+			id := m.source.Topics[name].ID
 			if m.sourceRecreated(name) { // only the opposite direction can have given the new topic records that the target has
 				ranges[p] = offsets.Gap{TopicID: id, From: log.Start, To: log.End, Inexact: t.mirrorsBack(one.Target)}
 				continue
@@ -312,9 +313,9 @@ func (t *term) findTails(ctx context.Context, m *measurement, why purpose) map[s
 	logs := logscan.OpenAll(ctx, t.deps.Source.Client, parts)
 	defer logs.Close()
 	var mu sync.Mutex
-	concurrently(parts, func(p route.Partition) {
+	boundary.Concurrently(parts, func(p route.Partition) {
 		g := ranges[p]
-		if end, err := t.deps.Source.endOfRecords(ctx, logs, p, g.From, g.To); err == nil { // otherwise the gap may include markers
+		if end, err := t.deps.Source.EndOfRecords(ctx, logs, p, g.From, g.To); err == nil { // otherwise the gap may include markers
 			g.To = end
 		}
 		g.Kind = offsets.GapStranded

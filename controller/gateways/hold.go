@@ -37,24 +37,24 @@ func (v *View) Decided(plan string, generation int32) bool {
 
 // Hold begins or changes a hold. The hold ends at the deadline or earlier, unless it is committed.
 func (r *Registry) Hold(ctx context.Context, generation int32, hold clientswitch.Hold, deadline time.Time) error {
-	return r.update(ctx, func(v *View) error {
-		limits := []time.Time{deadline, v.now.Add(HoldTimeout)}
-		switch phase := v.Phase(hold.Plan); {
-		case !v.Owned() || v.Generation != generation || v.Aborted.Plan == hold.Plan:
+	return r.update(ctx, func(view *View) error {
+		limits := []time.Time{deadline, view.now.Add(HoldTimeout)}
+		switch phase := view.Phase(hold.Plan); {
+		case !view.Owned() || view.Generation != generation || view.Aborted.Plan == hold.Plan:
 			return errors.New("the cutover can no longer hold the clients")
 		case phase == clientswitch.HoldAll:
 			return errUnchanged
 		case phase != "":
-			limits = append(limits, v.Deadline)
-		case v.Hold != nil && !hold.Forced: // a failover can finish a committed switch whose plan was lost
-			return fmt.Errorf("cutover %s holds the clients; if it is not running, run `causeway failover`", v.Hold.Plan)
+			limits = append(limits, view.Deadline)
+		case view.Hold != nil && !hold.Forced: // a failover can finish a committed switch whose plan was lost
+			return fmt.Errorf("cutover %s holds the clients; if it is not running, run `causeway failover`", view.Hold.Plan)
 		}
 		if hold.Phase == clientswitch.HoldAll {
-			limits = append(limits, v.now.Add(HoldAllTimeout))
+			limits = append(limits, view.now.Add(HoldAllTimeout))
 		}
-		v.Hold = &hold
-		v.Deadline = slices.MinFunc(limits, time.Time.Compare).UTC()
-		v.Revision = v.Revision + 1
+		view.Hold = &hold
+		view.Deadline = slices.MinFunc(limits, time.Time.Compare).UTC()
+		view.Revision = view.Revision + 1
 		return nil
 	})
 }

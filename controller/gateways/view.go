@@ -242,26 +242,26 @@ func (v *View) Clients() []clientswitch.Client {
 	})
 }
 
-func merge(a, b clientswitch.Client) clientswitch.Client {
-	if a.Connections < b.Connections {
-		a, b = b, a
+func merge(merged, b clientswitch.Client) clientswitch.Client {
+	if merged.Connections < b.Connections {
+		merged, b = b, merged
 	}
-	a.ProducerIDs = union(a.ProducerIDs, b.ProducerIDs)
-	if a.Connections > 0 && b.Connections == 0 {
-		return a // as in a survey, closed connections count only if none is open
+	merged.ProducerIDs = union(merged.ProducerIDs, b.ProducerIDs)
+	if merged.Connections > 0 && b.Connections == 0 {
+		return merged // as in a survey, closed connections count only if none is open
 	}
-	a.Connections = a.Connections + b.Connections
-	a.SASL = a.SASL || b.SASL
-	a.Software = cmp.Or(a.Software, b.Software)
-	a.NoAcks = a.NoAcks || b.NoAcks
-	a.Produces, a.Consumes = union(a.Produces, b.Produces), union(a.Consumes, b.Consumes)
-	a.TransactionalIDs, a.Commits = union(a.TransactionalIDs, b.TransactionalIDs), union(a.Commits, b.Commits)
+	merged.Connections = merged.Connections + b.Connections
+	merged.SASL = merged.SASL || b.SASL
+	merged.Software = cmp.Or(merged.Software, b.Software)
+	merged.NoAcks = merged.NoAcks || b.NoAcks
+	merged.Produces, merged.Consumes = union(merged.Produces, b.Produces), union(merged.Consumes, b.Consumes)
+	merged.TransactionalIDs, merged.Commits = union(merged.TransactionalIDs, b.TransactionalIDs), union(merged.Commits, b.Commits)
 	for _, m := range b.Members {
-		if !slices.Contains(a.Members, m) {
-			a.Members = append(slices.Clip(a.Members), m)
+		if !slices.Contains(merged.Members, m) {
+			merged.Members = append(slices.Clip(merged.Members), m)
 		}
 	}
-	return a
+	return merged
 }
 
 func union[T cmp.Ordered](a, b []T) []T {
@@ -296,32 +296,32 @@ func (v *View) problems(c *contact) (all []string) {
 func (v *View) List(route string) []clientswitch.Gateway {
 	all := []clientswitch.Gateway{}
 	unresponsive := v.Unresponsive()
-	for _, c := range v.instances() {
-		if len(all) == 0 || all[len(all)-1].ID != c.ID {
-			all = append(all, clientswitch.Gateway{ID: c.ID, Route: route, Problems: []string{}})
+	for _, instance := range v.instances() {
+		if len(all) == 0 || all[len(all)-1].ID != instance.ID {
+			all = append(all, clientswitch.Gateway{ID: instance.ID, Route: route, Problems: []string{}})
 		}
-		g := &all[len(all)-1]
-		g.Problems = append(g.Problems, v.problems(c)...)
-		if c.at.Before(g.LastSeen) {
+		gateway := &all[len(all)-1]
+		gateway.Problems = append(gateway.Problems, v.problems(instance)...)
+		if instance.at.Before(gateway.LastSeen) {
 			continue
 		}
-		g.Address = c.Address
-		g.LastSeen = c.at.UTC()
-		g.State = Starting
-		if c.Applied != nil {
-			g.State, g.Cluster, g.Generation = Forwarding, v.cluster(c.OnTarget).Name, c.Applied.Generation
+		gateway.Address = instance.Address
+		gateway.LastSeen = instance.at.UTC()
+		gateway.State = Starting
+		if instance.Applied != nil {
+			gateway.State, gateway.Cluster, gateway.Generation = Forwarding, v.cluster(instance.OnTarget).Name, instance.Applied.Generation
 		}
-		if slices.Contains(unresponsive, c.ID) {
-			g.State = Unresponsive
+		if slices.Contains(unresponsive, instance.ID) {
+			gateway.State = Unresponsive
 			continue
-		} else if c.Confirmed || v.Hold != nil && c.Applied != nil && !c.Abandoned {
-			g.State = Holding
+		} else if instance.Confirmed || v.Hold != nil && instance.Applied != nil && !instance.Abandoned {
+			gateway.State = Holding
 		}
-		if s := v.survey(c); s != nil {
-			g.Clients = append([]clientswitch.Client{}, s.Clients...)
-			if coordination.IsReplaced(v.cluster(c.OnTarget).ID, s.Active.ClusterID) {
-				g.State = Misconfigured
-				g.Cluster = ""
+		if s := v.survey(instance); s != nil {
+			gateway.Clients = append([]clientswitch.Client{}, s.Clients...)
+			if coordination.IsReplaced(v.cluster(instance.OnTarget).ID, s.Active.ClusterID) {
+				gateway.State = Misconfigured
+				gateway.Cluster = ""
 			}
 		}
 	}

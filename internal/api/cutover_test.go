@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -82,8 +83,8 @@ func (f fakeCutovers) Readiness(context.Context, []string) (cutover.Readiness, e
 	return cutover.Readiness{Failover: status.NotReady, Problems: []status.Condition{p.Warnings[0].Condition}, Groups: p.Groups, Differences: []cutover.Difference{{Kind: "acls"}}}, f.err
 }
 
-func (f fakeCutovers) GapRecords(context.Context, cutover.Gap) (cutover.GapPage, error) {
-	return cutover.GapPage{Next: -1, Records: []cutover.GapRecord{{Value: []byte("v"), Headers: []cutover.Header{{Key: "k"}}}}}, f.err
+func (f fakeCutovers) GapRecords(context.Context, cutover.Gap) (boundary.GapPage, error) {
+	return boundary.GapPage{Next: -1, Records: []boundary.GapRecord{{Value: []byte("v"), Headers: []boundary.Header{{Key: "k"}}}}}, f.err
 }
 
 func TestRefusedCutoverHasTheCodeOfItsFirstBlocker(t *testing.T) {

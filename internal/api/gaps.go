@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -46,7 +47,7 @@ type Gaps interface {
 	CheckSource(ctx context.Context) error
 	Gaps(ctx context.Context) ([]cutover.Gap, error)
 	AcceptGaps(ctx context.Context, listed []cutover.Gap) error
-	GapRecords(ctx context.Context, g cutover.Gap) (cutover.GapPage, error)
+	GapRecords(ctx context.Context, g cutover.Gap) (boundary.GapPage, error)
 }
 
 // AcceptGaps is the request to accept known gaps, and its response.
@@ -102,6 +103,6 @@ func (h knownGaps) accept(ctx context.Context, input AcceptGaps) (AcceptGaps, er
 	return input, h.gaps.AcceptGaps(ctx, input.Gaps)
 }
 
-func (h knownGaps) records(ctx context.Context, gap cutover.Gap) (cutover.GapPage, error) {
+func (h knownGaps) records(ctx context.Context, gap cutover.Gap) (boundary.GapPage, error) {
 	return h.gaps.GapRecords(ctx, gap)
 }

@@ -58,39 +58,39 @@ type cutoverCommand struct {
 }
 
 func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
-	c := &cutoverCommand{stdout: stdout, stderr: stderr}
-	c.request.Kind = kind
+	command := &cutoverCommand{stdout: stdout, stderr: stderr}
+	command.request.Kind = kind
 	cmd := &cobra.Command{Use: string(kind), Args: argsFromUsage}
 	withClient(cmd, func(ctx context.Context, mirror *client.Client, _ []string) error {
-		if err := c.parse(); err != nil {
+		if err := command.parse(); err != nil {
 			return err
 		}
-		c.route = mirror.Route
-		return c.run(ctx, mirror)
+		command.route = mirror.Route
+		return command.run(ctx, mirror)
 	})
-	c.out.flag(cmd)
-	c.register(cmd)
+	command.out.flag(cmd)
+	command.register(cmd)
 	set := cmd.Flags()
 	switch kind {
 	case cutover.Promote:
 		cmd.Short = "Move topics to the target in a planned cutover"
-		set.BoolVar(&c.request.Reverse, "reverse", false, "also mirror the topics back, so that the source becomes the standby")
+		set.BoolVar(&command.request.Reverse, "reverse", false, "also mirror the topics back, so that the source becomes the standby")
 	case cutover.Failover:
 		cmd.Short = "Move topics to the target after the source is lost"
 	case cutover.Failback:
 		cmd.Short = "Mirror promoted topics back to the old source, starting at the cutover offsets"
-		set.BoolVar(&c.request.Rebuild, "rebuild", false, "delete the topics on the old source, and copy them again in full")
-		set.StringVar(&c.exportFile, "export-stranded", "", "first write the records that only the old source has to `FILE`, as JSON lines")
+		set.BoolVar(&command.request.Rebuild, "rebuild", false, "delete the topics on the old source, and copy them again in full")
+		set.StringVar(&command.exportFile, "export-stranded", "", "first write the records that only the old source has to `FILE`, as JSON lines")
 	case cutover.Undo:
 		cmd.Short = "End a promotion and resume mirroring, if no application has written to the target"
 	case cutover.Retire:
 		cmd.Short = "Declare the move of promoted topics final, and accept their known gaps"
 	}
-	c.topics.flag(set)
-	set.DurationVar(&c.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the clients and the mirror")
-	set.StringSliceVar(&c.accept, "accept", nil, "continue despite the blockers with these codes, as `CODE,...`; --dry-run shows the codes")
-	set.BoolVar(&c.request.DryRun, "dry-run", false, "print the plan and change nothing")
-	set.StringVar(&c.reportFile, "report", "", "also save the report to `FILE`, as JSON")
+	command.topics.flag(set)
+	set.DurationVar(&command.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the clients and the mirror")
+	set.StringSliceVar(&command.accept, "accept", nil, "continue despite the blockers with these codes, as `CODE,...`; --dry-run shows the codes")
+	set.BoolVar(&command.request.DryRun, "dry-run", false, "print the plan and change nothing")
+	set.StringVar(&command.reportFile, "report", "", "also save the report to `FILE`, as JSON")
 	return cmd
 }
 

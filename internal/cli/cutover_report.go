@@ -48,30 +48,30 @@ func (r *cutoverReport) delays(f cutover.Finding) bool {
 }
 
 // rows prints the long tables first, so that the result stays visible on a terminal.
-func (r *cutoverReport) rows(t *table) {
+func (r *cutoverReport) rows(out *table) {
 	if r.State == cutover.Planned || r.State == cutover.Done || r.Next != "" { // otherwise the offsets are an outdated forecast
-		partitionOffsets(t, &r.Plan)
-		uniqueRows(t, &r.Plan)
-		groupOffsets(t, &r.Plan)
-		differenceRows(t, "CHANGE ON "+r.Target, r.Changes)
-		moveRows(t, r.Clients)
+		partitionOffsets(out, &r.Plan)
+		uniqueRows(out, &r.Plan)
+		groupOffsets(out, &r.Plan)
+		differenceRows(out, "CHANGE ON "+r.Target, r.Changes)
+		moveRows(out, r.Clients)
 	}
-	planSummary(t, &r.Plan)
+	planSummary(out, &r.Plan)
 	if r.State != cutover.Done {
-		planSteps(t, &r.Plan)
+		planSteps(out, &r.Plan)
 	}
 	warnings, problems := r.warningsAndProblems()
-	findingRows(t, "warning", warnings)
-	findingRows(t, "blocker", r.Blockers)
+	findingRows(out, "warning", warnings)
+	findingRows(out, "blocker", r.Blockers)
 	if r.Readiness != nil {
-		readinessRows(t, r.Readiness, problems)
+		readinessRows(out, r.Readiness, problems)
 	}
 	if r.Next != "" {
-		t.row("")
+		out.row("")
 		if len(r.Remaining) > 0 {
-			t.row("The next step does not apply to " + firstNames(r.Remaining) + ".")
+			out.row("The next step does not apply to " + firstNames(r.Remaining) + ".")
 		}
-		t.row(r.Next)
+		out.row(r.Next)
 	}
 }
 
@@ -109,42 +109,42 @@ func heading(p *cutover.Plan) string {
 	return fmt.Sprintf("%s: move the clients from %s to %s", p.Kind, p.Source, p.Target)
 }
 
-func planSummary(t *table, p *cutover.Plan) {
-	missing := "Missing on " + p.Target + ":"
-	if p.Kind == cutover.Failback || p.Kind == cutover.Retire {
-		missing = "Stranded on " + p.Source + ":"
-	} else if p.Kind == cutover.Promote && p.State != cutover.Done {
+func planSummary(out *table, plan *cutover.Plan) {
+	missing := "Missing on " + plan.Target + ":"
+	if plan.Kind == cutover.Failback || plan.Kind == cutover.Retire {
+		missing = "Stranded on " + plan.Source + ":"
+	} else if plan.Kind == cutover.Promote && plan.State != cutover.Done {
 		missing = "Lag:" // a promote waits for these records
 	}
-	t.row("Cutover:", withDetail(heading(p), p.ID))
+	out.row("Cutover:", withDetail(heading(plan), plan.ID))
 	switch {
-	case p.State == cutover.Done && !p.Finished.IsZero(): // a report that combines several plans has no times
-		t.row("State:", fmt.Sprintf("done at %s, after %s", p.Finished.Local().Format(time.DateTime), seconds(p.Finished.Sub(p.Started).Seconds())))
-	case len(p.Blockers) > 0: // the reason repeats the blockers
-		t.row("State:", string(p.State))
+	case plan.State == cutover.Done && !plan.Finished.IsZero(): // a report that combines several plans has no times
+		out.row("State:", fmt.Sprintf("done at %s, after %s", plan.Finished.Local().Format(time.DateTime), seconds(plan.Finished.Sub(plan.Started).Seconds())))
+	case len(plan.Blockers) > 0: // the reason repeats the blockers
+		out.row("State:", string(plan.State))
 	default:
-		t.row("State:", withDetail(string(p.State), p.Reason))
+		out.row("State:", withDetail(string(plan.State), plan.Reason))
 	}
 	partitions := "" // a plan lists none before it has recorded cutover offsets, or if it has none to record
-	if p.Totals.Partitions > 0 {
-		partitions = human.Plural(p.Totals.Partitions, "partition")
+	if plan.Totals.Partitions > 0 {
+		partitions = human.Plural(plan.Totals.Partitions, "partition")
 	}
-	t.row("Topics:", withDetail(firstNames(p.Topics), partitions))
-	if p.Next != "" && len(p.Remaining) > 0 {
-		t.row("Not finished:", firstNames(p.Remaining))
+	out.row("Topics:", withDetail(firstNames(plan.Topics), partitions))
+	if plan.Next != "" && len(plan.Remaining) > 0 {
+		out.row("Not finished:", firstNames(plan.Remaining))
 	}
-	if p.Kind == cutover.Promote || p.Kind == cutover.Failover {
-		t.row("Groups:", exactGroups(p.Totals))
+	if plan.Kind == cutover.Promote || plan.Kind == cutover.Failover {
+		out.row("Groups:", exactGroups(plan.Totals))
 	}
-	if len(p.Gateways) > 0 {
-		t.row("Gateways:", firstNames(p.Gateways))
-		t.row("Clients:", outcomeCounts(p.Clients))
+	if len(plan.Gateways) > 0 {
+		out.row("Gateways:", firstNames(plan.Gateways))
+		out.row("Clients:", outcomeCounts(plan.Clients))
 	}
-	if partitions != "" || p.Kind != cutover.Failback {
-		t.row(missing, p.Totals.MissingText())
+	if partitions != "" || plan.Kind != cutover.Failback {
+		out.row(missing, plan.Totals.MissingText())
 	}
-	if p.Rebuild {
-		t.row("Only on "+p.Source+":", uniqueText(p))
+	if plan.Rebuild {
+		out.row("Only on "+plan.Source+":", uniqueText(plan))
 	}
 }
 
@@ -182,7 +182,7 @@ func planSteps(t *table, p *cutover.Plan) {
 	}
 }
 
-func partitionOffsets(t *table, p *cutover.Plan) {
+func partitionOffsets(out *table, p *cutover.Plan) {
 	if len(p.Partitions) == 0 {
 		return
 	}
@@ -190,16 +190,16 @@ func partitionOffsets(t *table, p *cutover.Plan) {
 	if p.Rebuild { // uniqueRows has all such records
 		missing = "STRANDED"
 	}
-	t.row("ON "+p.Source, "CUTOVER-OFFSET", "ON "+p.Target, "CUTOVER-OFFSET", "END ON "+p.Source, missing)
+	out.row("ON "+p.Source, "CUTOVER-OFFSET", "ON "+p.Target, "CUTOVER-OFFSET", "END ON "+p.Source, missing)
 	for _, part := range p.Partitions {
 		target := "-"
 		if part.TargetPartition >= 0 {
 			target = fmt.Sprintf("%s-%d", part.TargetTopic, part.TargetPartition)
 		}
-		t.row(fmt.Sprintf("%s-%d", part.Topic, part.Partition), human.Count(part.SourceOffset), target, human.Count(part.TargetOffset),
+		out.row(fmt.Sprintf("%s-%d", part.Topic, part.Partition), human.Count(part.SourceOffset), target, human.Count(part.TargetOffset),
 			human.Count(part.SourceEnd), human.Count(part.Missing))
 	}
-	t.row("")
+	out.row("")
 }
 
 func groupOffsets(t *table, plan *cutover.Plan) {
@@ -232,48 +232,48 @@ func differenceRows(t *table, heading string, differences []cutover.Difference) 
 	t.row("")
 }
 
-func readinessRows(t *table, r *cutover.Readiness, problems []status.Condition) {
+func readinessRows(out *table, readiness *cutover.Readiness, problems []status.Condition) {
 	point := "unknown"
 	groups := "group sync is off"
-	if r.RecoveryPointSeconds >= 0 {
-		point = seconds(r.RecoveryPointSeconds)
+	if readiness.RecoveryPointSeconds >= 0 {
+		point = seconds(readiness.RecoveryPointSeconds)
 	}
-	if r.RecoveryPointRecords >= 0 {
-		point += ", " + human.Plural(r.RecoveryPointRecords, "record")
+	if readiness.RecoveryPointRecords >= 0 {
+		point += ", " + human.Plural(readiness.RecoveryPointRecords, "record")
 	}
-	if r.GroupSync {
-		groups = exactGroups(r.Totals)
+	if readiness.GroupSync {
+		groups = exactGroups(readiness.Totals)
 	}
-	t.row("")
-	switch verdict := t.colorize(string(r.Failover)); {
-	case !r.FailoverPossible:
-		t.row("A failover now:", "would not succeed")
-	case r.SourceReachable:
-		t.row("If the source were lost now:", verdict)
+	out.row("")
+	switch verdict := out.colorize(string(readiness.Failover)); {
+	case !readiness.FailoverPossible:
+		out.row("A failover now:", "would not succeed")
+	case readiness.SourceReachable:
+		out.row("If the source were lost now:", verdict)
 	default:
-		t.row("A failover now:", "would succeed; "+verdict)
+		out.row("A failover now:", "would succeed; "+verdict)
 	}
-	t.row("Recovery point:", point)
-	t.row("Groups:", groups)
-	if read := r.InventoryReadAt; !r.SourceReachable && read.IsZero() {
-		t.row("Inventory:", "not read by this leader")
-	} else if !r.SourceReachable {
-		t.row("Inventory:", fmt.Sprintf("last read at %s, %s ago; later groups, configs and ACLs are unknown",
-			read.Local().Format(time.DateTime), human.Duration(r.At.Sub(read))))
+	out.row("Recovery point:", point)
+	out.row("Groups:", groups)
+	if read := readiness.InventoryReadAt; !readiness.SourceReachable && read.IsZero() {
+		out.row("Inventory:", "not read by this leader")
+	} else if !readiness.SourceReachable {
+		out.row("Inventory:", fmt.Sprintf("last read at %s, %s ago; later groups, configs and ACLs are unknown",
+			read.Local().Format(time.DateTime), human.Duration(readiness.At.Sub(read))))
 	}
 	for i := range problems {
-		conditionRows(t, "problem", &problems[i])
+		conditionRows(out, "problem", &problems[i])
 	}
-	if len(r.Groups) > 0 {
-		t.row("")
-		t.row("GROUP", t.colorize("STATE"), "EFFECT", "REASON")
-		for _, g := range r.Groups {
-			t.row(g.Group, t.colorize(g.State), effectText(g.Effect), g.Reason)
+	if len(readiness.Groups) > 0 {
+		out.row("")
+		out.row("GROUP", out.colorize("STATE"), "EFFECT", "REASON")
+		for _, g := range readiness.Groups {
+			out.row(g.Group, out.colorize(g.State), effectText(g.Effect), g.Reason)
 		}
 	}
-	if len(r.Differences) > 0 {
-		t.row("")
-		differenceRows(t, "DIFFERENCE", r.Differences)
+	if len(readiness.Differences) > 0 {
+		out.row("")
+		differenceRows(out, "DIFFERENCE", readiness.Differences)
 	}
 }
 

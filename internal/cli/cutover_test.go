@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
@@ -136,9 +137,9 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		var g cutover.Gap
 		_ = json.NewDecoder(r.Body).Decode(&g)
 		if g.From == 40 {
-			return cutover.GapPage{Records: []cutover.GapRecord{{Offset: 40}}, Next: 41, Deleted: f.deleted}
+			return boundary.GapPage{Records: []boundary.GapRecord{{Offset: 40}}, Next: 41, Deleted: f.deleted}
 		}
-		return cutover.GapPage{Records: []cutover.GapRecord{{Offset: 41}}, Next: -1}
+		return boundary.GapPage{Records: []boundary.GapRecord{{Offset: 41}}, Next: -1}
 	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)

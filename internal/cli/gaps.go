@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -369,7 +370,7 @@ func eachLine(path string, do func(line []byte)) error {
 func copyGaps(
 	ctx context.Context, apiClient *client.Client, gaps []routed[cutover.Gap], to *json.Encoder,
 ) (records, deleted int64, err error) {
-	write := func(page cutover.GapPage) error {
+	write := func(page boundary.GapPage) error {
 		records += int64(len(page.Records))
 		deleted += page.Deleted
 		for i := range page.Records {

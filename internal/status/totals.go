@@ -34,46 +34,46 @@ type PaddingTotals struct {
 // Sum returns the totals of partitions that Evaluate has returned. Promoted partitions have no recovery point, and
 // their stranded records count as lag until they are failed back or retired. A total that covers no partition is unknown.
 func Sum(parts []Partition) Totals {
-	t := Totals{Partitions: map[State]int{}, Offsets: map[string]int{}}
+	totals := Totals{Partitions: map[State]int{}, Offsets: map[string]int{}}
 	var hasLag, hasPoint, lagUnknown, pointUnknown bool
 	for i := range parts {
-		p := &parts[i]
-		t.Partitions[p.State]++
-		if !p.Promoted() {
+		partition := &parts[i]
+		totals.Partitions[partition.State]++
+		if !partition.Promoted() {
 			hasPoint = true
-			pointUnknown = pointUnknown || p.RecoveryPointSeconds < 0
-			t.RecoveryPointSeconds = max(t.RecoveryPointSeconds, p.RecoveryPointSeconds)
+			pointUnknown = pointUnknown || partition.RecoveryPointSeconds < 0
+			totals.RecoveryPointSeconds = max(totals.RecoveryPointSeconds, partition.RecoveryPointSeconds)
 		}
-		if !p.Promoted() || Has(p.Conditions, FailedOver) {
+		if !partition.Promoted() || Has(partition.Conditions, FailedOver) {
 			hasLag = true
-			lagUnknown = lagUnknown || p.LagRecords < 0
-			t.LagRecords += p.LagRecords
+			lagUnknown = lagUnknown || partition.LagRecords < 0
+			totals.LagRecords += partition.LagRecords
 		}
-		t.LagSeconds = max(t.LagSeconds, p.LagSeconds)
-		t.HeldBackRecords += p.HeldBackRecords
-		t.RecordsPerSecond += p.RecordsPerSecond
-		t.BytesPerSecond += p.BytesPerSecond
-		t.SpilledBytes += p.SpilledBytes
-		t.Throttled = cmp.Or(t.Throttled, p.Throttled)
-		if t.Delivery != route.AtLeastOnce {
-			t.Delivery = cmp.Or(p.Delivery, t.Delivery)
+		totals.LagSeconds = max(totals.LagSeconds, partition.LagSeconds)
+		totals.HeldBackRecords += partition.HeldBackRecords
+		totals.RecordsPerSecond += partition.RecordsPerSecond
+		totals.BytesPerSecond += partition.BytesPerSecond
+		totals.SpilledBytes += partition.SpilledBytes
+		totals.Throttled = cmp.Or(totals.Throttled, partition.Throttled)
+		if totals.Delivery != route.AtLeastOnce {
+			totals.Delivery = cmp.Or(partition.Delivery, totals.Delivery)
 		}
-		if p.Offsets != "" {
-			t.Offsets[p.Offsets]++
+		if partition.Offsets != "" {
+			totals.Offsets[partition.Offsets]++
 		}
-		if p.Padding != nil {
-			t.Padding = cmp.Or(t.Padding, &PaddingTotals{SecondsRemaining: -1})
-			t.Padding.Offsets += int64(p.Padding.To - p.Padding.From)
-			t.Padding.RemainingOffsets += int64(p.Padding.To - p.Padding.Reached)
-			t.Padding.SecondsRemaining = max(t.Padding.SecondsRemaining, p.Padding.SecondsRemaining)
+		if partition.Padding != nil {
+			totals.Padding = cmp.Or(totals.Padding, &PaddingTotals{SecondsRemaining: -1})
+			totals.Padding.Offsets += int64(partition.Padding.To - partition.Padding.From)
+			totals.Padding.RemainingOffsets += int64(partition.Padding.To - partition.Padding.Reached)
+			totals.Padding.SecondsRemaining = max(totals.Padding.SecondsRemaining, partition.Padding.SecondsRemaining)
 		}
 	}
 	if !hasLag || lagUnknown {
-		t.LagRecords = -1
-		t.LagSeconds = cmp.Or(t.LagSeconds, -1)
+		totals.LagRecords = -1
+		totals.LagSeconds = cmp.Or(totals.LagSeconds, -1)
 	}
 	if !hasPoint || pointUnknown {
-		t.RecoveryPointSeconds = -1
+		totals.RecoveryPointSeconds = -1
 	}
-	return t
+	return totals
 }

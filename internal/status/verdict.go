@@ -75,45 +75,45 @@ type Route struct {
 }
 
 // Evaluate derives the status of a route from the facts. It does not change them.
-func Evaluate(f *Facts, now time.Time) *Status {
-	reachedBy := f.sourceReachedBy(now)
-	dataPath, sync := f.conditions(now, reachedBy != "")
-	s := &Status{Partitions: make([]Partition, len(f.Expected)), SourceReachedBy: reachedBy, dataPath: dataPath}
+func Evaluate(facts *Facts, now time.Time) *Status {
+	reachedBy := facts.sourceReachedBy(now)
+	dataPath, sync := facts.conditions(now, reachedBy != "")
+	result := &Status{Partitions: make([]Partition, len(facts.Expected)), SourceReachedBy: reachedBy, dataPath: dataPath}
 	all := slices.Concat(dataPath, sync)
-	ofWorker := make(map[string][]Condition, len(f.Reports))
+	ofWorker := make(map[string][]Condition, len(facts.Reports))
 	ofRoute := ofWholeRoute(dataPath)
-	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
-		reported := f.workerConditions(id, now)
+	for _, id := range slices.Sorted(maps.Keys(facts.Reports)) {
+		reported := facts.workerConditions(id, now)
 		ofWorker[id] = withoutSubjects(reported)
 		for _, c := range withoutConsequences(reported, ofWorker[id]) {
 			if c.Scope != ScopeRoute {
-				s.dataPath = append(s.dataPath, c)
+				result.dataPath = append(result.dataPath, c)
 			} else if Has(ofRoute, c.Code) {
 				continue // the condition is not limited to this worker
 			}
 			all = append(all, c)
 		}
 	}
-	for i := range f.Expected {
-		p := &s.Partitions[i]
-		*p = f.partition(&f.Expected[i], now)
+	for i := range facts.Expected {
+		p := &result.Partitions[i]
+		*p = facts.partition(&facts.Expected[i], now)
 		p.derive(ofWorker[p.Worker])
 		all = append(all, withoutConsequences(p.Conditions, ofWorker[p.Worker])...)
 	}
-	if len(f.Expected) == 0 {
+	if len(facts.Expected) == 0 {
 		all = append(all, NothingMirrored.OfRoute(""))
 	}
-	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(f.Ignore, c) })
-	r := &s.Route
-	r.Conditions, r.Totals = Group(withoutConsequences(all, ofWholeRoute(all)), now), Sum(s.Partitions)
-	s.setVerdict()
-	if now.After(f.CompleteAt) {
-		r.LagRecords, r.LagSeconds, r.RecoveryPointSeconds = -1, -1, f.partialRecoveryPoint(s, now)
+	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(facts.Ignore, c) })
+	r := &result.Route
+	r.Conditions, r.Totals = Group(withoutConsequences(all, ofWholeRoute(all)), now), Sum(result.Partitions)
+	result.setVerdict()
+	if now.After(facts.CompleteAt) {
+		r.LagRecords, r.LagSeconds, r.RecoveryPointSeconds = -1, -1, facts.partialRecoveryPoint(result, now)
 	}
-	_, blocked := s.Obstacle("")
+	_, blocked := result.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
-	r.FailoverPossible = r.Failover != "" && !r.Partial && !slices.ContainsFunc(slices.Concat(s.dataPath, sync), blocksFailover)
-	return s
+	r.FailoverPossible = r.Failover != "" && !r.Partial && !slices.ContainsFunc(slices.Concat(result.dataPath, sync), blocksFailover)
+	return result
 }
 
 // outageNoticedWithin is the time after which every worker has noticed an outage of a whole cluster. A worker probes the
@@ -227,7 +227,7 @@ func (f *Facts) partialRecoveryPoint(s *Status, now time.Time) float64 {
 
 // partition combines what the controller knows about a partition with the report of its owner.
 func (f *Facts) partition(expected *Partition, now time.Time) Partition {
-	p := *expected
+	partition := *expected
 	report := f.Reports[expected.Worker]
 	current := report != nil && !now.After(report.ValidUntil)
 	var reported *Partition
@@ -236,43 +236,43 @@ func (f *Facts) partition(expected *Partition, now time.Time) Partition {
 	}
 	if reported != nil && !current {
 		if reported.TargetLost() { // the controller measures from the checkpoint, which does not show the loss
-			p.RecoveryPointSeconds = -1
+			partition.RecoveryPointSeconds = -1
 		}
 		reported = nil
 	}
 	if reported != nil {
-		p = *reported
-		p.Worker = expected.Worker
-		p.TargetTopic = cmp.Or(p.TargetTopic, expected.TargetTopic)
-		p.TopicOrigin = expected.TopicOrigin
-		p.RecoveryPointSeconds = expected.RecoveryPointSeconds
+		partition = *reported
+		partition.Worker = expected.Worker
+		partition.TargetTopic = cmp.Or(partition.TargetTopic, expected.TargetTopic)
+		partition.TopicOrigin = expected.TopicOrigin
+		partition.RecoveryPointSeconds = expected.RecoveryPointSeconds
 	}
-	p.Copying = reported != nil && reported.Copying
-	p.Conditions = slices.Clone(p.Conditions)
+	partition.Copying = reported != nil && reported.Copying
+	partition.Conditions = slices.Clone(partition.Conditions)
 	for _, c := range expected.Conditions {
-		p.promoted = p.promoted || isPromotion(c.Code)
-		if !Has(p.Conditions, c.Code) {
-			p.Conditions = append(p.Conditions, c)
+		partition.promoted = partition.promoted || isPromotion(c.Code)
+		if !Has(partition.Conditions, c.Code) {
+			partition.Conditions = append(partition.Conditions, c)
 		}
 	}
 	// A partition that is not being fetched has an old log end offset, so its lag may be too low. Only the controller's
 	// measurement can show that the lag is 0.
-	if !p.Copying && (expected.LagRecords > p.LagRecords || p.LagRecords == 0) {
-		p.SourceEnd = expected.SourceEnd
-		p.SourceLastStable = expected.SourceLastStable
-		p.Committed = expected.Committed
-		p.LagRecords = expected.LagRecords
-		p.LagBytes = expected.LagBytes
-		p.LagSeconds = expected.LagSeconds
-		p.HeldBackRecords = expected.HeldBackRecords
+	if !partition.Copying && (expected.LagRecords > partition.LagRecords || partition.LagRecords == 0) {
+		partition.SourceEnd = expected.SourceEnd
+		partition.SourceLastStable = expected.SourceLastStable
+		partition.Committed = expected.Committed
+		partition.LagRecords = expected.LagRecords
+		partition.LagBytes = expected.LagBytes
+		partition.LagSeconds = expected.LagSeconds
+		partition.HeldBackRecords = expected.HeldBackRecords
 	}
 	switch {
-	case !current && p.Worker != "":
-		p.Add(PartitionUnknown, "worker "+p.Worker+" has not reported it")
-	case !p.Copying && first(cmp.Or(reported, expected).Conditions, changesState) == nil:
-		p.Add(PartitionNotStarted, "")
+	case !current && partition.Worker != "":
+		partition.Add(PartitionUnknown, "worker "+partition.Worker+" has not reported it")
+	case !partition.Copying && first(cmp.Or(reported, expected).Conditions, changesState) == nil:
+		partition.Add(PartitionNotStarted, "")
 	}
-	return p
+	return partition
 }
 
 // Find returns the status of a partition, or nil if the report does not have it.
@@ -381,38 +381,38 @@ func (c *Condition) explains(other *Condition) bool {
 
 // setVerdict sets the verdict from the route's conditions.
 func (s *Status) setVerdict() {
-	r := &s.Route
-	r.Healthy = true
-	r.Failover = Ready
-	r.State = StateMirroring
-	r.Warnings = []string{}
-	for i := range r.Conditions {
-		c := &r.Conditions[i]
-		e := r.Conditions[i].Code.Entry()
-		if e.Failover != "" && r.Failover != NotReady {
-			r.Failover = e.Failover
+	verdict := &s.Route
+	verdict.Healthy = true
+	verdict.Failover = Ready
+	verdict.State = StateMirroring
+	verdict.Warnings = []string{}
+	for i := range verdict.Conditions {
+		c := &verdict.Conditions[i]
+		e := verdict.Conditions[i].Code.Entry()
+		if e.Failover != "" && verdict.Failover != NotReady {
+			verdict.Failover = e.Failover
 		}
 		switch {
 		case c.Severity == Info:
-		case r.Healthy:
-			r.Healthy = false
+		case verdict.Healthy:
+			verdict.Healthy = false
 			s.setHeadline(c)
 		default:
-			r.Warnings = append(r.Warnings, c.String())
+			verdict.Warnings = append(verdict.Warnings, c.String())
 		}
 	}
-	whole := ofWholeRoute(r.Conditions)
+	whole := ofWholeRoute(verdict.Conditions)
 	if i := slices.IndexFunc(whole, promotesRoute); i >= 0 {
-		if r.Promoted = true; r.Healthy { // retired or failed back
-			r.Failover = ""
+		if verdict.Promoted = true; verdict.Healthy { // retired or failed back
+			verdict.Failover = ""
 			s.setHeadline(&whole[i])
 		}
 	}
-	r.Partial, r.Paused = Has(r.Conditions, PartialView) || Has(r.Conditions, WorkerView), Has(r.Conditions, RoutePaused)
+	verdict.Partial, verdict.Paused = Has(verdict.Conditions, PartialView) || Has(verdict.Conditions, WorkerView), Has(verdict.Conditions, RoutePaused)
 	if Has(whole, SourceUnreachable) {
-		r.Unreachable = "source"
+		verdict.Unreachable = "source"
 	} else if Has(whole, TargetUnreachable) {
-		r.Unreachable = "target"
+		verdict.Unreachable = "target"
 	}
 }
 

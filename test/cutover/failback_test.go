@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -306,7 +307,7 @@ func TestDrillEndsWhereItBegan(t *testing.T) {
 		m.succeed("failback", "--export-stranded", file, "--accept", "stranded_records", "--yes")
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
-		var exported cutover.GapRecord
+		var exported boundary.GapRecord
 		require.NoError(t, json.Unmarshal(text, &exported))
 		require.Equal(t, stranded[0], string(exported.Value))
 		m.succeed("promote", "--reverse", "--yes")

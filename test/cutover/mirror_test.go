@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -392,7 +393,7 @@ func (p *process) stranded(topic string) (values []string) {
 		values = nil
 		gaps, err := p.Gaps(p.ctx())
 		for _, g := range slices.DeleteFunc(gaps, func(g cutover.Gap) bool { return g.Topic != topic }) {
-			err = errors.Join(err, p.GapRecords(p.ctx(), g, func(page cutover.GapPage) error {
+			err = errors.Join(err, p.GapRecords(p.ctx(), g, func(page boundary.GapPage) error {
 				for _, r := range page.Records {
 					values = append(values, string(r.Value))
 				}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -66,7 +67,7 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 		require.NoError(t, err)
 		var exported []string
 		for line := range strings.Lines(string(lines)) {
-			var r cutover.GapRecord
+			var r boundary.GapRecord
 			require.NoError(t, json.Unmarshal([]byte(line), &r))
 			exported = append(exported, string(r.Value))
 		}

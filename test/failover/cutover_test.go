@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	plans "github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/javaclient"
@@ -353,7 +354,7 @@ func exported(t *testing.T, file string) (all []javaclient.Record) {
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	for line := range bytes.Lines(text) {
-		var r plans.GapRecord
+		var r boundary.GapRecord
 		require.NoError(t, json.Unmarshal(line, &r))
 		all = append(all, javaclient.Record{Topic: r.Topic, Partition: r.Partition, Offset: int64(r.Offset), Value: string(r.Value)})
 	}

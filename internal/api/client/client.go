@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -257,9 +258,9 @@ func (c *Client) AcceptGaps(ctx context.Context, gaps []cutover.Gap) error {
 }
 
 // GapRecords calls each with every page of the records of a gap that Gaps has returned, in order.
-func (c *Client) GapRecords(ctx context.Context, g cutover.Gap, each func(cutover.GapPage) error) error {
+func (c *Client) GapRecords(ctx context.Context, g cutover.Gap, each func(boundary.GapPage) error) error {
 	for {
-		var page cutover.GapPage
+		var page boundary.GapPage
 		if err := c.Send(ctx, http.MethodPost, "/api/v1/gaps/records", g, &page); err != nil {
 			return err
 		}

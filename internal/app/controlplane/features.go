@@ -6,6 +6,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/metasync"
@@ -197,13 +198,13 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		Events:     c.deps.Events,
 		Route:      name,
 		Store:      c.deps.Store,
-		Source: &cutover.Cluster{
+		Source: &boundary.Cluster{
 			Name:          name.Source,
 			Client:        c.deps.Source.Unbound,
 			ReadCommitted: c.readCommitted(),
 			Records:       records,
 		},
-		Target: &cutover.Cluster{
+		Target: &boundary.Cluster{
 			Name:          name.Target,
 			Client:        c.deps.Target.Control,
 			ReadCommitted: c.readCommitted(),

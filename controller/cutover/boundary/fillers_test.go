@@ -1,4 +1,4 @@
-package cutover
+package boundary
 
 import (
 	"testing"
@@ -18,14 +18,14 @@ func TestFailoverWithAnOutdatedPaddingDeletesOnlyFillers(t *testing.T) {
 	p := numbered(0)
 	require.NoError(t, l.send(p, batch.Producer{ID: fillerID}, testRecord{-1, 0}, testRecord{-1, 1}))
 	require.NoError(t, l.send(p, batch.Producer{ID: recordID}, testRecord{2, 2}, testRecord{3, 3}))
-	part := cutPartition{Checkpoint: offsets.NotStarted(p), Target: p}
+	part := CutPartition{Checkpoint: offsets.NotStarted(p), Target: p}
 	part.Checkpoint.ProducerID = recordID
 	part.Checkpoint.Padding = offsets.Padding{ProducerID: fillerID, To: 2}
 
-	endings, failed := findEndings(t.Context(), l.Cluster, []cutPartition{part})
+	endings, failed := FindEndings(t.Context(), l.Cluster, []CutPartition{part})
 	require.Empty(t, failed)
 	part.Ending = endings[p]
-	require.NoError(t, l.deleteFillers(t.Context(), &part, func(_, _ string) error { return nil }))
+	require.NoError(t, l.DeleteFillers(t.Context(), &part, func(_, _ string) error { return nil }))
 
 	require.EqualValues(t, 2, l.fake.PartitionInfo("t", 0).LogStartOffset)
 }

@@ -1,4 +1,4 @@
-package cutover
+package boundary
 
 import (
 	"math/rand/v2"
@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -22,7 +21,7 @@ var noProducer = batch.Producer{ID: -1, Epoch: -1, Sequence: -1}
 
 // numbers returns the offset of each record of a partition, by the record's number.
 func (l *testLogs) numbers(p route.Partition) map[int]route.Offset {
-	log, err := l.open(l.t.Context(), p, true)
+	log, err := l.Open(l.t.Context(), p, true)
 	require.NoError(l.t, err)
 	found := map[int]route.Offset{}
 	_, err = (&logscan.Source{Log: log}).EachRecord(l.t.Context(), log.Start, log.End, func(r *batch.Record) bool {
@@ -48,7 +47,7 @@ func testFilter(string) func(*batch.Record) (batch.Verdict, error) {
 // outage is the generated history of one partition. The source is written in its final state, so a record that the
 // source has lost exists only on the target, under the same leader epoch as after a restored disk.
 type outage struct {
-	cutPartition
+	CutPartition
 
 	random       *rand.Rand
 	written      int
@@ -71,7 +70,7 @@ func newOutage(seed int, source, target *testLogs) *outage {
 	t := source.t
 	p := numbered(seed)
 	random := rand.New(rand.NewPCG(uint64(seed), 1))
-	o := &outage{random: random, mirrored: map[int]bool{}, lost: map[int]bool{}, cutPartition: cutPartition{Target: p}}
+	o := &outage{random: random, mirrored: map[int]bool{}, lost: map[int]bool{}, CutPartition: CutPartition{Target: p}}
 	keys := []int{0, 0, 5, 30}[random.IntN(4)]
 	committed := 1 + random.IntN(20)
 	copied := committed + random.IntN(2)*random.IntN(20)
@@ -149,12 +148,12 @@ func checkBoundaries(t *testing.T, filled bool) {
 	source, target := embeddedLogs(t, int32(seeds)), embeddedLogs(t, int32(seeds))
 	source.Records, target.Filled = testFilter, filled
 	var outages []*outage
-	var parts []cutPartition
+	var parts []CutPartition
 	for seed := range seeds {
 		outages = append(outages, newOutage(seed, source, target))
-		parts = append(parts, outages[seed].cutPartition)
+		parts = append(parts, outages[seed].CutPartition)
 	}
-	endings, failed := findEndings(t.Context(), target.Cluster, parts)
+	endings, failed := FindEndings(t.Context(), target.Cluster, parts)
 	require.Empty(t, failed)
 	for seed, o := range outages {
 		p := numbered(seed)
@@ -170,7 +169,7 @@ func checkBoundaries(t *testing.T, filled bool) {
 	}
 	source.fake.Compact()
 	target.fake.Compact()
-	boundaries, failed := findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+	boundaries, failed := FindBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
 	require.Empty(t, failed)
 	inexact := 0
 	for seed, o := range outages {
@@ -202,8 +201,8 @@ func checkBoundaries(t *testing.T, filled bool) {
 				require.GreaterOrEqual(t, offset, c.TargetOffset, about...)
 			}
 		}
-		require.NoError(t, b.undoSeed(target.end(p)).Validate())
-		reverse := b.reverseSeed(p, 0, source.end(p))
+		require.NoError(t, b.UndoSeed(target.end(p)).Validate())
+		reverse := b.ReverseSeed(p, 0, source.end(p))
 		if filled && o.intact && len(endings[p].Foreign) == 0 {
 			require.Empty(t, reverse.Shifted(0), about...)
 		}
@@ -213,7 +212,7 @@ func checkBoundaries(t *testing.T, filled bool) {
 }
 
 // mirroredLogs returns two clusters that have the same 10 records, and their checkpoint.
-func mirroredLogs(t *testing.T) (source, target *testLogs, parts []cutPartition) {
+func mirroredLogs(t *testing.T) (source, target *testLogs, parts []CutPartition) {
 	t.Helper()
 	source, target = embeddedLogs(t, 1), embeddedLogs(t, 1)
 	for i := range 10 {
@@ -221,8 +220,8 @@ func mirroredLogs(t *testing.T) (source, target *testLogs, parts []cutPartition)
 		require.NoError(t, target.send(numbered(0), batch.Producer{ID: 7, Sequence: int32(i)}, testRecord{i, i}))
 	}
 	c := offsets.Checkpoint{Partition: numbered(0), SourceOffset: 10, TargetOffset: 10, Sequence: 10, ProducerID: 7, Opened: true}
-	parts = []cutPartition{{Checkpoint: c, Target: numbered(0)}}
-	endings, failed := findEndings(t.Context(), target.Cluster, parts)
+	parts = []CutPartition{{Checkpoint: c, Target: numbered(0)}}
+	endings, failed := FindEndings(t.Context(), target.Cluster, parts)
 	require.Empty(t, failed)
 	parts[0].Ending = endings[numbered(0)]
 	return source, target, parts
@@ -233,7 +232,7 @@ func TestCleanBoundaryCostsOneFetchFromEachCluster(t *testing.T) {
 	source, target, parts := mirroredLogs(t)
 	fetches := kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Observe: true, Count: -1}
 	fromSource, fromTarget := source.fake.Fault(fetches), target.fake.Fault(fetches)
-	found, failed := findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+	found, failed := FindBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
 	require.Empty(t, failed)
 	require.True(t, found[numbered(0)].Checkpoint.Identical())
 	require.EqualValues(t, 10, found[numbered(0)].Checkpoint.SourceOffset)
@@ -248,29 +247,14 @@ func TestLeaderEpochOverridesEqualRecords(t *testing.T) {
 			Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{EndOffset: 6}},
 		}}}, nil, true
 	})
-	found, failed := findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+	found, failed := FindBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
 	require.Empty(t, failed)
 	c := found[numbered(0)].Checkpoint
 	require.Equal(t, []route.Offset{6, 6}, []route.Offset{c.SourceOffset, c.TargetOffset})
 
 	parts[0].Checkpoint.SourceTopicID = route.TopicID{1}
-	_, failed = findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
-	require.ErrorIs(t, failed[numbered(0)], errSourceReplaced)
-}
-
-func TestExportCountsEveryRemovedRecord(t *testing.T) {
-	t.Parallel()
-	l, p := embeddedLogs(t, 1), numbered(0)
-	for i, key := range []int{0, 1, 2, 2, 3} {
-		require.NoError(t, l.send(p, noProducer, testRecord{key, i}))
-	}
-	require.NoError(t, l.mark(p, 7))
-	require.NoError(t, l.fake.DeleteRecords("t", 0, 1))
-	l.fake.Compact()
-	page, err := l.read(t.Context(), p, route.TopicID{}, 0, 8)
-	require.NoError(t, err)
-	require.Len(t, page.Records, 3)
-	require.EqualValues(t, 4, page.Deleted, "one deleted, one compacted and two truncated records")
+	_, failed = FindBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+	require.ErrorIs(t, failed[numbered(0)], ErrSourceReplaced)
 }
 
 // A failback would copy the late record to the source, which has it already.
@@ -281,11 +265,11 @@ func TestBoundaryIsInexactAfterAWriteOfAnUnfencedWorker(t *testing.T) {
 	p := numbered(0)
 	stranded := testRecord{1, 1}
 	require.NoError(t, source.send(p, noProducer, stranded))
-	parts := []cutPartition{{Target: p, Checkpoint: offsets.Checkpoint{
+	parts := []CutPartition{{Target: p, Checkpoint: offsets.Checkpoint{
 		Partition: p, ProducerID: 7, Sealed: true, Owners: offsets.Owners{}.With(offsets.Owner{Worker: "w1", ProducerID: 7}),
 	}}}
 	inexact := func() bool {
-		found, failed := findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+		found, failed := FindBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
 		require.Empty(t, failed)
 		return found[p].Inexact
 	}
@@ -311,38 +295,31 @@ func TestOnlyRangesWithRecordsBecomeKnownGaps(t *testing.T) {
 	built.Add(3, 5, 1)
 	c := offsets.Checkpoint{Partition: p, SourceOffset: 4, TargetOffset: 6, Sequence: 3, ProducerID: 7, Opened: true}
 	l.Filled = true
-	endings, failed := findEndings(t.Context(), l.Cluster, []cutPartition{{Checkpoint: c.WithMap(&built), Target: p}})
+	endings, failed := FindEndings(t.Context(), l.Cluster, []CutPartition{{Checkpoint: c.WithMap(&built), Target: p}})
 	require.Empty(t, failed)
 	require.Equal(t, []offsets.Gap{{Kind: offsets.GapForeign, OnTarget: true, From: 3, To: 4}}, endings[p].Gaps)
 	require.EqualValues(t, 4, endings[p].Last.Offset, "the last record precedes a marker")
 }
 
-func TestFillersBetweenRecordsDelayOnlyTheirTopicUntilTheyAreRemoved(t *testing.T) {
+func TestFillersBetweenRecordsAreFoundUntilTheyAreRemoved(t *testing.T) {
 	t.Parallel()
 	l, p := embeddedLogs(t, 1), numbered(0)
 	require.NoError(t, l.send(p, batch.Producer{ID: 7}, testRecord{-1, 1}))
 	require.NoError(t, l.send(p, batch.Producer{ID: 7, Sequence: 1}, testRecord{2, 2}))
-	part := cutPartition{Checkpoint: offsets.NotStarted(p), Target: p}
+	part := CutPartition{Checkpoint: offsets.NotStarted(p), Target: p}
 	part.Checkpoint.Padding = offsets.Padding{ProducerID: 7, CopyTo: 2}
 	for _, readable := range []bool{true, false} {
-		o := &observation{
-			topics: map[string]Topic{"t": {Target: "t"}, "other": {Target: "other"}}, parts: []route.Partition{p}, status: &status.Status{},
-			checkpoints: map[route.Partition]offsets.Checkpoint{p: part.Checkpoint},
-			source:      &logs{err: errNotRead}, target: l.describe(t.Context(), []string{"t"}, time.Minute),
-		}
-		plan := &Plan{Options: Options{Kind: Failover, Accept: []status.Code{status.PartitionPadding}}}
-		f := checkFailover(o.findFillers(t.Context(), l.Cluster, time.Minute), plan)
-		require.Equal(t, readable, f.delayed(plan)["t"])
-		require.False(t, f.blocks(plan) || f.delayed(plan)["other"])
+		listed := l.Describe(t.Context(), []string{"t"}, time.Minute)
+		require.Equal(t, readable, FindFillers(t.Context(), l.Cluster, listed, []CutPartition{part})[p] != nil)
 
-		endings, failed := findEndings(t.Context(), l.Cluster, []cutPartition{part})
+		endings, failed := FindEndings(t.Context(), l.Cluster, []CutPartition{part})
 		require.Empty(t, failed)
 		part.Ending = endings[p]
-		require.Equal(t, readable, l.deleteFillers(t.Context(), &part, func(_, _ string) error { return nil }) != nil)
+		require.Equal(t, readable, l.DeleteFillers(t.Context(), &part, func(_, _ string) error { return nil }) != nil)
 		require.Contains(t, l.numbers(p), 2, "only the operator deletes records")
 		require.NoError(t, l.fake.DeleteRecords("t", 0, 1))
 	}
-	boundaries, failed := findBoundaries(t.Context(), l.Cluster, l.Cluster, []cutPartition{part})
+	boundaries, failed := FindBoundaries(t.Context(), l.Cluster, l.Cluster, []CutPartition{part})
 	require.Empty(t, failed)
 	require.True(t, boundaries[p].Inexact, "the stranded tail has a copied record")
 	require.EqualValues(t, 2, boundaries[p].Checkpoint.TargetOffset, "a failback does not copy that record back")

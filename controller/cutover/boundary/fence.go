@@ -1,4 +1,4 @@
-package cutover
+package boundary
 
 import (
 	"cmp"
@@ -10,8 +10,6 @@ import (
 	"slices"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -19,14 +17,14 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// checkpointStore is the part of the route's store that the fence needs.
-type checkpointStore interface {
+// CheckpointStore is the part of the route's store that the fence needs.
+type CheckpointStore interface {
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
 	BeginAll(ctx context.Context, all []offsets.BeginRequest) error
 }
 
-// fenced is the result of fence for one partition.
-type fenced struct {
+// Fenced is the result of fence for one partition.
+type Fenced struct {
 	// Checkpoint is the sealed checkpoint. Its SourceOffset is -1 if the partition had none, or was being padded.
 	Checkpoint offsets.Checkpoint
 	// Unfenced names the workers that can still write to the target partition, and Reason says why.
@@ -36,14 +34,14 @@ type fenced struct {
 	Err error
 }
 
-// fence makes sure that no worker writes to some partitions any more. parts maps source partitions to target partitions.
+// Fence makes sure that no worker writes to some partitions any more. parts maps source partitions to target partitions.
 // The function can be repeated, also by another leader.
 //
 // The seal keeps workers from starting. A worker that has started and has not confirmed its stop does not consult the
 // store before it sends, so the broker must reject it: fence appends an abort marker with that worker's producer ID. A
 // marker takes a target offset, so call fence after the workers have had time to stop.
-func fence(ctx context.Context, store checkpointStore, target *Cluster, parts map[route.Partition]route.Partition) map[route.Partition]fenced {
-	results, sealedBefore := seal(ctx, store, slices.Collect(maps.Keys(parts)))
+func Fence(ctx context.Context, store CheckpointStore, target *Cluster, parts map[route.Partition]route.Partition) map[route.Partition]Fenced {
+	results, sealedBefore := Seal(ctx, store, slices.Collect(maps.Keys(parts)))
 	needed := map[wire.Marker]route.Partition{} // a source partition that needs each marker
 	for p, r := range results {
 		for _, owner := range ownersOf(&r.Checkpoint) {
@@ -63,31 +61,31 @@ func fence(ctx context.Context, store checkpointStore, target *Cluster, parts ma
 		return from, sealedBefore[c.Partition]
 	})
 	var finished []offsets.BeginRequest
-	for p, r := range results {
-		old := r.Checkpoint
+	for partition, result := range results {
+		old := result.Checkpoint
 		remaining := offsets.Owners{}
 		for _, owner := range ownersOf(&old) {
-			records, markers := fencesFor(owner, parts[p])
+			records, markers := fencesFor(owner, parts[partition])
 			switch err := cmp.Or(failed[records], failed[markers]); {
 			case owner.ProducerID < 0:
-				r.Reason = "a broker cannot reject the records of at-least-once delivery"
+				result.Reason = "a broker cannot reject the records of at-least-once delivery"
 			case wire.MarkersRefused(err):
-				r.Reason = "cannot write the abort marker that fences a producer ID: " + err.Error()
+				result.Reason = "cannot write the abort marker that fences a producer ID: " + err.Error()
 			case err != nil:
-				r.Err = fmt.Errorf("fence producer ID %d in target partition %s: %w", owner.ProducerID, parts[p], err)
+				result.Err = fmt.Errorf("fence producer ID %d in target partition %s: %w", owner.ProducerID, parts[partition], err)
 				continue
 			default:
 				continue
 			}
-			r.Unfenced = append(r.Unfenced, owner.Worker)
+			result.Unfenced = append(result.Unfenced, owner.Worker)
 			remaining = remaining.With(owner)
 		}
-		r.Unfenced = slices.Compact(slices.Sorted(slices.Values(r.Unfenced)))
-		if r.Err == nil && remaining != old.Owners {
-			r.Checkpoint.Owners = remaining
-			finished = append(finished, offsets.BeginRequest{Old: &old, Next: r.Checkpoint})
+		result.Unfenced = slices.Compact(slices.Sorted(slices.Values(result.Unfenced)))
+		if result.Err == nil && remaining != old.Owners {
+			result.Checkpoint.Owners = remaining
+			finished = append(finished, offsets.BeginRequest{Old: &old, Next: result.Checkpoint})
 		}
-		results[p] = r
+		results[partition] = result
 	}
 	if len(finished) > 0 {
 		_ = store.BeginAll(ctx, finished) // if the fenced owners stay listed, the next call finds their markers in the log
@@ -122,20 +120,20 @@ func fencesFor(owner offsets.Owner, target route.Partition) (records, markers wi
 // sealAttempts limits how often seal retries the checkpoints that a running worker has just committed.
 const sealAttempts = 10
 
-// seal seals checkpoints. It also returns the partitions that may have been sealed by an earlier call.
-func seal(ctx context.Context, store checkpointStore, parts []route.Partition) (results map[route.Partition]fenced, before map[route.Partition]bool) {
-	results = map[route.Partition]fenced{}
+// Seal seals checkpoints. It also returns the partitions that may have been sealed by an earlier call.
+func Seal(ctx context.Context, store CheckpointStore, parts []route.Partition) (results map[route.Partition]Fenced, before map[route.Partition]bool) {
+	results = map[route.Partition]Fenced{}
 	before = map[route.Partition]bool{}
 	for attempt := 0; len(parts) > 0 && attempt < sealAttempts; attempt++ {
-		stored, unreadable := loadEach(ctx, store, parts)
+		stored, unreadable := LoadEach(ctx, store, parts)
 		var requests []offsets.BeginRequest
 		for _, p := range parts {
 			old, exists := stored[p]
 			switch err := unreadable[p]; {
 			case err != nil && !errors.Is(err, offsets.ErrMissing):
-				results[p] = fenced{Err: fmt.Errorf("load the checkpoint of %s: %w", p, err)}
+				results[p] = Fenced{Err: fmt.Errorf("load the checkpoint of %s: %w", p, err)}
 			case old.Sealed && !old.Foreign:
-				results[p] = fenced{Checkpoint: old}
+				results[p] = Fenced{Checkpoint: old}
 				before[p] = true
 			case exists:
 				requests = append(requests, offsets.BeginRequest{Old: &old, Next: old.Seal()})
@@ -150,23 +148,23 @@ func seal(ctx context.Context, store checkpointStore, parts []route.Partition) (
 		err := store.BeginAll(ctx, requests)
 		conflict, partly := errors.AsType[*offsets.ConflictError](err)
 		for i := range requests {
-			r := fenced{Checkpoint: requests[i].Next}
+			r := Fenced{Checkpoint: requests[i].Next}
 			if err != nil && !partly {
-				r = fenced{Err: fmt.Errorf("seal the checkpoints: %w", err)}
+				r = Fenced{Err: fmt.Errorf("seal the checkpoints: %w", err)}
 			}
 			results[requests[i].Next.Partition] = r
 		}
 		for i := 0; partly && i < len(conflict.Rejected); i++ {
 			p := conflict.Rejected[i].Checkpoint.Partition
 			parts = append(parts, p)
-			results[p] = fenced{Err: fmt.Errorf("seal the checkpoint of %s: %w: %s", p, offsets.ErrConflict, conflict.Rejected[i].Reason)}
+			results[p] = Fenced{Err: fmt.Errorf("seal the checkpoint of %s: %w: %s", p, offsets.ErrConflict, conflict.Rejected[i].Reason)}
 		}
 	}
 	return results, before
 }
 
-// loadEach loads checkpoints, and returns an error for each partition whose checkpoint cannot be read.
-func loadEach(ctx context.Context, store checkpointStore, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, map[route.Partition]error) {
+// LoadEach loads checkpoints, and returns an error for each partition whose checkpoint cannot be read.
+func LoadEach(ctx context.Context, store CheckpointStore, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, map[route.Partition]error) {
 	stored, err := store.Load(ctx, parts)
 	if err == nil {
 		return stored, nil
@@ -180,7 +178,7 @@ func loadEach(ctx context.Context, store checkpointStore, parts []route.Partitio
 		return stored, failed
 	}
 	for half := range slices.Chunk(parts, (len(parts)+1)/2) { // the error does not say which checkpoint is corrupt
-		some, errs := loadEach(ctx, store, half)
+		some, errs := LoadEach(ctx, store, half)
 		maps.Copy(stored, some)
 		maps.Copy(failed, errs)
 	}
@@ -203,7 +201,7 @@ func (c *Cluster) writeFences(ctx context.Context, markers []wire.Marker, repeat
 	var mu sync.Mutex
 	failed := map[wire.Marker]error{}
 	byLeader := map[int32][]wire.Marker{}
-	concurrently(markers, func(m wire.Marker) {
+	Concurrently(markers, func(m wire.Marker) {
 		log, err := logs.Log(m.Partition, false)
 		written := false
 		if from, search := repeated(m); err == nil && search {
@@ -219,7 +217,7 @@ func (c *Cluster) writeFences(ctx context.Context, markers []wire.Marker, repeat
 			byLeader[log.Leader()] = append(byLeader[log.Leader()], m)
 		}
 	})
-	concurrently(slices.Collect(maps.Keys(byLeader)), func(leader int32) {
+	Concurrently(slices.Collect(maps.Keys(byLeader)), func(leader int32) {
 		// The fences for records come first. A batch that is appended after a fence marker would get another offset.
 		slices.SortFunc(byLeader[leader], func(a, b wire.Marker) int { return cmp.Compare(a.CoordinatorEpoch, b.CoordinatorEpoch) })
 		errs := c.Client.WriteMarkers(ctx, leader, byLeader[leader])
@@ -230,19 +228,4 @@ func (c *Cluster) writeFences(ctx context.Context, markers []wire.Marker, repeat
 		}
 	})
 	return failed
-}
-
-// concurrentReads limits the logs that are read at the same time. Each read needs a connection.
-const concurrentReads = 32
-
-func concurrently[T any](items []T, do func(T)) {
-	var group errgroup.Group
-	group.SetLimit(concurrentReads)
-	for _, item := range items {
-		group.Go(func() error {
-			do(item)
-			return nil
-		})
-	}
-	_ = group.Wait() // no call returns an error
 }

@@ -1,4 +1,4 @@
-package cutover
+package boundary
 
 import (
 	"encoding/binary"
@@ -89,7 +89,7 @@ func (l *testLogs) mark(p route.Partition, id int64) error {
 }
 
 func (l *testLogs) end(p route.Partition) route.Offset {
-	log, err := l.open(l.t.Context(), p, false)
+	log, err := l.Open(l.t.Context(), p, false)
 	require.NoError(l.t, err)
 	return log.End
 }
@@ -128,7 +128,7 @@ func checkFence(t *testing.T, l *testLogs) {
 	require.NoError(t, err)
 
 	for range 2 {
-		results := fence(t.Context(), store, l.Cluster, parts)
+		results := Fence(t.Context(), store, l.Cluster, parts)
 		for p := range parts {
 			require.NoError(t, results[p].Err)
 			require.Empty(t, results[p].Unfenced)
@@ -144,7 +144,7 @@ func checkFence(t *testing.T, l *testLogs) {
 
 	l.Filled = true
 	require.NoError(t, l.mark(running, id))
-	require.NoError(t, fence(t.Context(), store, l.Cluster, parts)[running].Err)
+	require.NoError(t, Fence(t.Context(), store, l.Cluster, parts)[running].Err)
 	require.EqualValues(t, 4, l.end(running), "only the fence for the markers was missing")
 	if l.fake == nil { // kfake accepts every marker
 		require.ErrorIs(t, l.mark(running, id), kerr.InvalidProducerEpoch)
@@ -179,18 +179,18 @@ func TestFenceReportsEachPartitionOnItsOwn(t *testing.T) {
 	for n, err := range []*kerr.Error{kerr.NotEnoughReplicas, kerr.ClusterAuthorizationFailed} {
 		l.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Topic: "t", Partitions: []int32{int32(n)}, Err: err})
 	}
-	results := fence(t.Context(), store, l.Cluster, parts)
+	results := Fence(t.Context(), store, l.Cluster, parts)
 	require.ErrorIs(t, results[numbered(0)].Err, kerr.NotEnoughReplicas)
 	require.NoError(t, results[numbered(1)].Err)
 	require.Equal(t, []string{"w1"}, results[numbered(1)].Unfenced)
-	require.Equal(t, fenced{Checkpoint: results[numbered(2)].Checkpoint}, results[numbered(2)])
+	require.Equal(t, Fenced{Checkpoint: results[numbered(2)].Checkpoint}, results[numbered(2)])
 
-	for p, r := range fence(t.Context(), store, l.Cluster, parts) {
-		require.Equal(t, fenced{Checkpoint: r.Checkpoint}, r)
+	for p, r := range Fence(t.Context(), store, l.Cluster, parts) {
+		require.Equal(t, Fenced{Checkpoint: r.Checkpoint}, r)
 		require.EqualValues(t, 1, l.end(p))
 	}
 	store, parts = ownedStore(t, 1, -1)
-	require.Equal(t, []string{"w1"}, fence(t.Context(), store, l.Cluster, parts)[numbered(0)].Unfenced, "at-least-once delivery")
+	require.Equal(t, []string{"w1"}, Fence(t.Context(), store, l.Cluster, parts)[numbered(0)].Unfenced, "at-least-once delivery")
 }
 
 func TestFenceBatchesItsRequests(t *testing.T) {
@@ -200,15 +200,15 @@ func TestFenceBatchesItsRequests(t *testing.T) {
 	store, parts := ownedStore(t, n, 7)
 	requests := l.fake.Fault(kfake.Fault{Observe: true, Count: -1})
 	start := time.Now()
-	var cut []cutPartition
-	for p, r := range fence(t.Context(), store, l.Cluster, parts) {
+	var cut []CutPartition
+	for p, r := range Fence(t.Context(), store, l.Cluster, parts) {
 		require.NoError(t, r.Err)
-		cut = append(cut, cutPartition{Checkpoint: r.Checkpoint, Target: p})
+		cut = append(cut, CutPartition{Checkpoint: r.Checkpoint, Target: p})
 	}
 	require.Less(t, requests.Hits(), 20)
 	fenceTime := time.Since(start)
-	endings, failed := findEndings(t.Context(), l.Cluster, cut)
+	endings, failed := FindEndings(t.Context(), l.Cluster, cut)
 	require.Empty(t, failed)
-	require.Equal(t, ending{Next: 1}, endings[numbered(n-1)])
+	require.Equal(t, Ending{Next: 1}, endings[numbered(n-1)])
 	t.Log("fence: ", fenceTime, ", with the endings: ", time.Since(start))
 }

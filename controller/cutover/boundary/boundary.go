@@ -1,0 +1,506 @@
+package boundary
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Boundary is the pair of offsets up to which both logs hold the same records.
+type Boundary struct {
+	// Checkpoint is the sealed checkpoint, advanced or rewound to the boundary, with its offset map. The source's records
+	// from SourceOffset on are stranded. The target's records from TargetOffset on are missing on the source.
+	Checkpoint offsets.Checkpoint
+	// Inexact means that the other cluster may have some of those records.
+	Inexact bool
+	// Reason says why the boundary is inexact, or why it lies before the end of the mirrored records. It is empty otherwise.
+	Reason string
+}
+
+// ErrSourceReplaced is an error of findBoundaries that a retry cannot fix.
+var ErrSourceReplaced = errors.New("the source topic was deleted or recreated after the cutover")
+
+// FindBoundaries compares the logs of both clusters. Both results are by source partition. A partition without copies
+// and without lost records costs one small fetch from each cluster.
+//
+// Equal offsets prove nothing, because a source that has lost its newest records can grow again. The leader epoch shows
+// such a loss after an unclean election (KIP-320), but not after a restored disk, so the records are compared too. A log
+// only changes at its end, so one record that is equal on both sides proves the source records before it.
+func FindBoundaries(ctx context.Context, source, target *Cluster, parts []CutPartition) (map[route.Partition]Boundary, map[route.Partition]error) {
+	sources, targets := sidesOf(parts)
+	sourceLogs := logscan.OpenAll(ctx, source.Client, sources)
+	targetLogs := logscan.OpenAll(ctx, target.Client, targets)
+	defer sourceLogs.Close()
+	defer targetLogs.Close()
+	epochs := source.epochEnds(ctx, sourceLogs, parts)
+	return EachPartition(parts, func(part *CutPartition) (found Boundary, err error) {
+		checkpoint := &part.Checkpoint
+		compared := &comparison{CutPartition: part, filled: target.Filled}
+		compared.source.Log, err = sourceLogs.Log(checkpoint.Partition, source.ReadCommitted)
+		all, _ := sourceLogs.Log(checkpoint.Partition, false)
+		switch epoch := epochs[checkpoint.Partition]; {
+		case logscan.IsMissing(err), err == nil && checkpoint.SourceTopicID.Differs(compared.source.TopicID):
+			err = ErrSourceReplaced
+		case err != nil:
+		case epoch.Err != nil:
+			err = fmt.Errorf("find the end of leader epoch %d: %w", checkpoint.LeaderEpoch, epoch.Err)
+		case compared.source.End < min(all.End, checkpoint.SourceOffset):
+			err = fmt.Errorf("a transaction is open at offset %d, before the mirrored position", compared.source.End)
+		}
+		if err != nil {
+			return found, fmt.Errorf("source partition %s: %w", checkpoint.Partition, err)
+		}
+		if compared.target, err = targetLogs.Log(part.Target, false); err != nil && !logscan.IsMissing(err) {
+			return found, fmt.Errorf("target partition %s: %w", part.Target, err)
+		}
+		if source.Records != nil {
+			compared.source.Records = source.Records(checkpoint.Partition.Topic)
+		}
+		if logscan.IsMissing(err) {
+			compared.Ending = Ending{}
+			return compared.at(compared.source.Start, 0, offsets.MapBuilder{}, "", false), nil
+		} else if checkpoint.TargetTopicID.Differs(compared.target.TopicID) { // a recreated topic accepts the next batches of a running worker
+			compared.Ending = Ending{}
+			found = compared.at(compared.source.Start, 0, offsets.MapBuilder{}, "", false)
+			if found.Inexact, err = compared.overlap(ctx, compared.source.Start, found.Checkpoint.TargetOffset); found.Inexact {
+				found.Reason = "the recreated target topic has some of the source's records"
+			}
+			return found, err
+		}
+		if err = compared.recheckEnding(ctx); err != nil && !readDenied(err) {
+			return found, fmt.Errorf("target partition %s: %w", part.Target, err)
+		}
+		limit := min(checkpoint.SourceOffset, compared.source.End)
+		if epoch, known := epochs[checkpoint.Partition]; known && epoch.End >= 0 {
+			limit = min(limit, epoch.End)
+		}
+		if found, err = compared.findWithLaterCopies(ctx, limit); err != nil {
+			return found, fmt.Errorf("compare %s with target partition %s: %w", checkpoint.Partition, part.Target, err)
+		}
+		return found, nil
+	})
+}
+
+// epochEnds returns the end offsets of the checkpoints' leader epochs, where the brokers support leader epochs.
+func (c *Cluster) epochEnds(ctx context.Context, logs *logscan.Set, parts []CutPartition) map[route.Partition]wire.EpochEnd {
+	byLeader := map[int32][]wire.EpochQuery{}
+	ends := map[route.Partition]wire.EpochEnd{}
+	for i := range parts {
+		at := &parts[i].Checkpoint
+		if log, err := logs.Log(at.Partition, false); err == nil && at.LeaderEpoch >= 0 {
+			query := wire.EpochQuery{Partition: at.Partition, CurrentLeaderEpoch: -1, LeaderEpoch: at.LeaderEpoch}
+			byLeader[log.Leader()] = append(byLeader[log.Leader()], query)
+		}
+	}
+	var mu sync.Mutex
+	Concurrently(slices.Collect(maps.Keys(byLeader)), func(leader int32) {
+		found, err := c.Client.OffsetsForLeaderEpoch(ctx, leader, byLeader[leader])
+		mu.Lock()
+		defer mu.Unlock()
+		maps.Copy(ends, found)
+		for _, query := range byLeader[leader] {
+			if err != nil && !errors.Is(err, wire.ErrUnsupported) {
+				ends[query.Partition] = wire.EpochEnd{Err: err}
+			}
+		}
+	})
+	return ends
+}
+
+// comparison finds the boundary of one partition.
+type comparison struct {
+	*CutPartition
+
+	source logscan.Source
+	target logscan.Log
+	filled bool // see Cluster.Filled
+}
+
+const (
+	reasonLost      = "one of the logs has lost mirrored records"
+	reasonRemoved   = "compaction or retention has removed the records that would show where the copy ends"
+	reasonNoHistory = "the partition had no checkpoint, and both logs may have the same records"
+	reasonUnfenced  = "a worker that was not fenced may have written stranded records to the target after the cutover"
+	// maxCompared limits the source records that one comparison holds in memory.
+	maxCompared = 1 << 20
+)
+
+// recheckEnding corrects the ending if the target has lost its newest records since the cutover. Applications may have
+// written other records to those offsets, so the log end offset does not show the loss.
+func (s *comparison) recheckEnding(ctx context.Context) error {
+	ending := &s.Ending
+	log := s.target
+	lost := log.End < ending.End
+	log.Skipped = func(marker batch.Batch) {
+		lost = lost || ending.Last.Digest != 0 && marker.BaseOffset() == ending.Last.Offset
+	}
+	err := log.Each(ctx, ending.End-1, min(ending.Next, log.End), func(b batch.Batch) (bool, error) {
+		return true, batch.Each(b, func(r *batch.Record) error {
+			if r.Offset >= ending.End {
+				ending.Next = min(ending.Next, r.Offset)
+			} else if r.Offset == ending.Last.Offset && ending.Last.Digest != 0 && targetRecord(b, r) != ending.Last {
+				lost = true
+			}
+			return nil
+		})
+	})
+	ending.Next = min(ending.Next, log.End)
+	if lost {
+		ending.End = min(ending.End, log.End)
+		ending.Last = RecordID{}
+		ending.Next = ending.End
+	}
+	// A failback may start at any of the markers. If it starts at the log end offset of the source, the offsets stay identical,
+	// because the opposite direction fills the remaining markers like any other offset gap.
+	ending.Checkpoint = min(ending.Checkpoint, ending.Next)
+	if s.filled {
+		ending.Next = min(ending.Next, max(ending.End, ending.Checkpoint, log.Start, s.source.End))
+	}
+	return err
+}
+
+// overlap reports whether the two logs may have a common record from a pair of offsets on. Two copies of one log that overlap
+// have a common record near the start of one of them.
+func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset) (found bool, err error) {
+	originals, compared := map[uint64]int64{}, 0 // the timestamps, by digest
+	_, err = s.source.EachRecord(ctx, from, s.source.End, func(r *batch.Record) bool {
+		originals[r.Digest()] = r.Timestamp
+		return len(originals) < maxCompared
+	})
+	if err != nil || len(originals) == 0 {
+		return false, err
+	}
+	err = s.target.Each(ctx, targetFrom, s.target.End, func(b batch.Batch) (bool, error) {
+		err := batch.Each(b, func(r *batch.Record) error {
+			timestamp, equal := originals[r.Digest()]
+			found = found || equal && (b.AppendTime() || timestamp == r.Timestamp)
+			compared = compared + 1
+			return nil
+		})
+		return !found && compared < maxCompared, err
+	})
+	return found || max(len(originals), compared) >= maxCompared, err
+}
+
+// findWithLaterCopies is like find, but the boundary is inexact if both logs have a record after it. A failback would copy
+// that record to the source a second time. A worker that the fence could not stop can cause that, and so can a worker that has
+// continued after one of the logs had lost records.
+func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset) (Boundary, error) {
+	b, err := s.find(ctx, limit)
+	unfenced := len(s.Checkpoint.Owners.List()) > 0
+	at := &b.Checkpoint
+	if err == nil && !b.Inexact && (unfenced || at.TargetOffset < s.Ending.End) {
+		if b.Inexact, err = s.overlap(ctx, at.SourceOffset, at.TargetOffset); b.Inexact && unfenced {
+			b.Reason = reasonUnfenced
+		}
+	}
+	return b, err
+}
+
+// findWithoutOffsets is find for a checkpoint that has no offsets. Nothing was mirrored, unless a padding has copied records or
+// the checkpoint was lost.
+func (s *comparison) findWithoutOffsets(ctx context.Context) (b Boundary, err error) {
+	c := &s.Checkpoint
+	e := &s.Ending
+	b = s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
+	if c.Padding.Copies() && e.End > max(c.Padding.From, s.target.Start) {
+		b.Inexact = true
+		b.Reason = "the first copy of the compacted partition was incomplete, so all its source records count as stranded, " +
+			"although the target has some of them"
+	} else if !c.Padding.Active() && s.target.End > e.Next {
+		if b.Inexact, err = s.overlap(ctx, s.source.Start, b.Checkpoint.TargetOffset); b.Inexact {
+			b.Reason = reasonNoHistory
+		}
+	}
+	return b, err
+}
+
+// find returns the boundary. The source may have lost the records from the offset limit on.
+func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, err error) {
+	checkpoint := &s.Checkpoint
+	ending := &s.Ending
+	if checkpoint.SourceOffset < 0 {
+		return s.findWithoutOffsets(ctx)
+	}
+	copies := pairing{source: checkpoint.SourceOffset, target: ending.Checkpoint}
+	if limit == checkpoint.SourceOffset && ending.Copies > 0 {
+		if err = s.compare(ctx, &copies, s.source.End, ending.End, min(ending.Copies+1, maxCompared)); err != nil {
+			return Boundary{}, err
+		}
+	}
+	// A checkpoint that has passed no record, such as that of route.start, has nothing that the source could have lost.
+	unused := checkpoint.Map == offsets.Map{} && checkpoint.Sequence == 0 && !checkpoint.Opened && limit == checkpoint.SourceOffset
+	if len(copies.runs) == 0 && !unused {
+		if earlier, rewound, err := s.rewind(ctx, limit); rewound || err != nil {
+			return earlier, err
+		}
+	}
+	built := checkpoint.MapBuilder()
+	built.MoveTo(checkpoint.SourceOffset, ending.Checkpoint)
+	for _, r := range copies.runs {
+		if s.filled {
+			built.AddFilled(r.source, r.target, r.records)
+		} else {
+			built.Add(r.source, r.target, r.records)
+		}
+	}
+	switch unpaired := route.Offset(copies.unpaired); {
+	case copies.target >= ending.End:
+		return s.at(copies.source, ending.Next, built, "", false), nil
+	case copies.doubtful && copies.next < s.source.End:
+		return s.at(copies.source, copies.target, built, reasonRemoved, true), nil
+	case copies.sourceRemoved && copies.next-copies.source >= unpaired && !copies.stuck: // the source has removed the originals
+		built.MoveTo(copies.next, ending.End)
+		return s.at(copies.next, ending.Next, built, "", false), nil
+	case !checkpoint.Idempotent():
+		return s.at(copies.source, copies.target, built, "records without a producer ID follow the copy, and the source lacks them", true), nil
+	}
+	return s.at(copies.source, copies.target, built, reasonLost, false), nil
+}
+
+// firstComparable returns the source offset before which a record without a copy is no sign of a loss. The two logs of a
+// repartition topic are purged at different times, so they may have no common record. The leader epoch and the log end offset
+// are then the only evidence, unless the ending has saved the last copy.
+func (s *comparison) firstComparable() route.Offset {
+	if saved := s.Checkpoint.Opened && s.Ending.Last.Digest != 0; saved || !groups.IsRepartition(s.Target.Topic) {
+		return s.source.Start
+	}
+	return max(s.source.Start, s.originalOf(s.target.Start))
+}
+
+// rewind compares the records before the checkpoint, in ranges that move backward and grow, until one record is equal.
+// It reports false if the source has no record before the checkpoint that the target may lack.
+func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boundary, rewound bool, err error) {
+	checkpoint := &s.Checkpoint
+	translate := func(offset route.Offset) route.Offset {
+		return min(max(0, checkpoint.Translate(offset).Offset), s.Ending.Checkpoint)
+	}
+	pairs := pairing{source: limit, target: translate(limit)}
+	unproven := false
+	doubtful := false
+	start := s.firstComparable()
+	for to, size := limit, route.Offset(1); to > start && len(pairs.runs) == 0; size = min(8*size, maxCompared) {
+		from := max(start, to-size)
+		end := s.Ending.Checkpoint
+		if to < checkpoint.SourceOffset && checkpoint.Translate(to).Precision == offsets.Exact {
+			end = translate(to)
+		}
+		pairs = pairing{source: from, target: translate(from), before: true, loose: checkpoint.Translate(from).Precision != offsets.Exact}
+		if err = s.compare(ctx, &pairs, to, end, maxCompared); readDenied(err) && !checkpoint.Idempotent() {
+			return s.at(limit, translate(limit), checkpoint.MapBuilder(), "the records cannot be compared: "+err.Error(), true), true, nil
+		} else if err != nil {
+			return found, false, err
+		}
+		if pairs.next < to {
+			unproven = true
+			doubtful = doubtful || pairs.doubtful
+		}
+		to = from
+	}
+	switch {
+	case !unproven && limit == checkpoint.SourceOffset:
+		return found, false, nil
+	case !unproven && len(pairs.runs) == 0:
+		pairs.source, pairs.target = limit, translate(limit)
+	}
+	reason := reasonLost
+	switch {
+	case s.lostBeforeCheckpoint(): // the target is shorter, so the loss is certain
+	case doubtful:
+		reason = reasonRemoved
+	case unproven && len(pairs.runs) == 0: // a changed transform has the same effect as the loss of all records
+		reason = "no source record equals its copy on the target"
+		doubtful = true
+	}
+	return s.at(pairs.source, pairs.target, checkpoint.MapBuilder(), reason, doubtful), true, nil
+}
+
+// at returns the boundary at a pair of offsets. No mirrored record may lie between the end of the map and the pair.
+func (s *comparison) at(source, target route.Offset, built offsets.MapBuilder, reason string, inexact bool) Boundary {
+	checkpoint := s.Checkpoint
+	built.Add(source, target, 0)
+	built.Thin(offsets.MaxMapBytes)
+	if source != checkpoint.SourceOffset {
+		checkpoint.LeaderEpoch = -1
+	}
+	if source < checkpoint.SourceOffset {
+		checkpoint.SourceMarks = route.LogMarks{}
+	}
+	checkpoint.SourceOffset = source
+	checkpoint.TargetOffset = target
+	checkpoint.Sequence = 0
+	checkpoint.Padding = offsets.Padding{}
+	checkpoint.SourceTopicID = s.source.TopicID
+	checkpoint.TargetTopicID = s.target.TopicID
+	return Boundary{Checkpoint: checkpoint.WithMap(&built), Inexact: inexact, Reason: reason}
+}
+
+// pairing is the state of matching the records of two offset ranges, in order.
+type pairing struct {
+	source, target route.Offset // the offsets after the last pair; at first the starts of the ranges
+	before         bool         // the ranges precede the checkpoint
+	loose          bool         // the target range may start before the copy of the first source record
+
+	runs          []pairedRun
+	next          route.Offset // the first source record after the last pair, or the end of the range
+	unpaired      int64        // copies after the last pair that have no source record
+	removed       int64        // offsets after the last pair that the target has removed
+	stuck         bool         // a copy equals the next source record, but the source has lost a record before it
+	sourceRemoved bool         // compaction or retention has removed records from the source range
+	doubtful      bool         // the source record at next may have been mirrored
+
+	records  []RecordID       // of the source
+	paired   int              // the number of records up to the last pair
+	byDigest map[uint64][]int // indexes of records; built when the first record differs
+}
+
+// pairedRun is a series of pairs that have consecutive offsets in both logs.
+type pairedRun struct {
+	source, target route.Offset
+	records        int64
+}
+
+// omitted returns a function that reports whether the route has passed a source record without copying it. The absence of
+// such a record from the target is no sign of a loss. The offset map alone cannot tell it from a record that has replaced
+// a lost transaction marker.
+func (s *comparison) omitted() func(route.Offset) bool {
+	c := &s.Checkpoint
+	unmapped := slices.Collect(s.Checkpoint.Unmapped())
+	return func(offset route.Offset) bool {
+		gap := slices.IndexFunc(s.Gaps, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
+		inGap := gap >= 0
+		if inGap && s.filled && !s.Gaps[gap].Inexact && !s.Gaps[gap].TopicID.Differs(c.SourceTopicID) && s.Gaps[gap].Kind == offsets.GapSkipped {
+			return true // the map counts the marker in place of the record as a record
+		}
+		return (inGap || c.TwoWay()) && c.Translate(offset) == c.Translate(offset+1) || slices.ContainsFunc(unmapped, func(span offsets.Span) bool {
+			return span.Source <= offset && offset < span.SourceEnd && (inGap || span.Target == span.TargetEnd)
+		})
+	}
+}
+
+// compare pairs at most limit source records with the target's records, up to the given end offsets.
+func (s *comparison) compare(ctx context.Context, pairs *pairing, sourceEnd, targetEnd route.Offset, limit int64) (err error) {
+	checkpoint := &s.Checkpoint
+	last := s.Ending.Last
+	omitted := s.omitted()
+	vary := false // the timestamps help to identify a record
+	whole, err := s.source.EachRecord(ctx, pairs.source, sourceEnd, func(r *batch.Record) bool {
+		if !pairs.before || !omitted(r.Offset) {
+			pairs.records = append(pairs.records, RecordID{r.Offset, r.Digest(), r.Timestamp})
+			vary = vary || r.Timestamp != pairs.records[0].Timestamp || r.Timestamp != last.Timestamp
+		}
+		return int64(len(pairs.records)) < limit
+	})
+	pairs.next = sourceEnd
+	pairs.sourceRemoved = !whole
+	if err != nil || pairs.before && len(pairs.records) == 0 {
+		return err
+	}
+	// If the source has removed an original, a later record with the same content could be paired with its copy.
+	if !pairs.before && !whole && len(pairs.records) > 0 && (!vary || last.Timestamp < 0) {
+		pairs.next = pairs.records[0].Offset
+		pairs.doubtful = true
+		return nil
+	}
+	err = s.readTarget(ctx, pairs, targetEnd)
+	if pairs.paired < len(pairs.records) {
+		pairs.next = pairs.records[pairs.paired].Offset
+	}
+	// A purge removes only the start of a log. If the source has any record that was copied, it has the original of the last copy.
+	purged := last.Digest != 0 && groups.IsRepartition(s.Target.Topic)
+	pairs.doubtful = pairs.removed > 0 && !purged || pairs.paired == maxCompared || checkpoint.TwoWay()
+	return err
+}
+
+// readTarget offers the target's records to a pairing, and counts the offsets that the target has removed.
+func (s *comparison) readTarget(ctx context.Context, pairs *pairing, end route.Offset) error {
+	checkpoint := &s.Checkpoint
+	last := s.Ending.Last
+	log := s.target
+	next := pairs.target
+	reach := func(offset, after route.Offset) {
+		pairs.removed = pairs.removed + int64(max(0, offset-next))
+		next = max(next, after)
+	}
+	log.Skipped = func(marker batch.Batch) { reach(marker.BaseOffset(), marker.NextOffset()) }
+	saved := last.Digest != 0 && last.Offset >= next && last.Offset < end
+	readEnd := end
+	if saved {
+		readEnd = last.Offset
+	}
+	err := log.Each(ctx, next, readEnd, func(b batch.Batch) (bool, error) {
+		return true, batch.Each(b, func(r *batch.Record) error {
+			if r.Offset < next || r.Offset >= readEnd {
+				return nil
+			}
+			// Before the checkpoint, copies can also have an earlier producer ID.
+			reach(r.Offset, r.Offset+1)
+			if pairs.before || mayBeCopy(checkpoint, b) {
+				pairs.offer(targetRecord(b, r), b.ProducerID() == checkpoint.ProducerID)
+			}
+			return nil
+		})
+	})
+	if saved {
+		reach(last.Offset, end) // only markers follow the last record
+		pairs.offer(last, true)
+	}
+	reach(min(end, max(next, log.End)), end)
+	return err
+}
+
+// offer pairs a target record with the next equal source record. Records in between that only one log has must fit into
+// the offsets that the other log has removed. Otherwise a record that a producer sent again after the source had lost
+// it would prove the records before it.
+func (m *pairing) offer(copied RecordID, own bool) {
+	equal := func(i int) bool {
+		return m.records[i].Digest == copied.Digest && (copied.Timestamp < 0 || m.records[i].Timestamp == copied.Timestamp)
+	}
+	i := m.paired
+	if i == len(m.records) || !equal(i) {
+		if m.byDigest == nil {
+			m.byDigest = map[uint64][]int{}
+			for n := range m.records {
+				m.byDigest[m.records[n].Digest] = append(m.byDigest[m.records[n].Digest], n)
+			}
+		}
+		same := m.byDigest[copied.Digest]
+		split, _ := slices.BinarySearch(same, m.paired)
+		reachable, _ := slices.BinarySearch(same, m.paired+int(m.removed)+1)
+		n := slices.IndexFunc(same[split:reachable], equal)
+		if n < 0 {
+			if duplicate := split > 0 && equal(same[split-1]); own && !duplicate && !m.loose {
+				m.unpaired++
+			}
+			return
+		}
+		i = same[split+n]
+	}
+	original := m.records[i].Offset
+	m.stuck = m.stuck || int64(original-m.source) < m.unpaired+int64(i-m.paired)
+	if m.stuck {
+		return
+	}
+	// Compaction may have removed pairs from both logs, but no consumer can read them, so the map may omit them.
+	if n := len(m.runs) - 1; n >= 0 && original == m.source && copied.Offset == m.target {
+		m.runs[n].records++
+	} else {
+		m.runs = append(m.runs, pairedRun{original, copied.Offset, 1})
+	}
+	m.source = original + 1
+	m.target = copied.Offset + 1
+	m.paired = i + 1
+	m.unpaired = 0
+	m.removed = 0
+	m.loose = false
+}

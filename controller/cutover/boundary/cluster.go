@@ -1,0 +1,190 @@
+package boundary
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Cluster reads the logs of a Kafka cluster.
+type Cluster struct {
+	Name   string
+	Client *wire.Client
+	Groups *groups.Client
+	// ReadCommitted is true if the route omits aborted transactions.
+	ReadCommitted bool
+	// Filled is true if the workers fill the offset gaps of the source with abort markers (route.preserve_offsets). It is set
+	// only for the target.
+	Filled bool
+	// Records returns the filter and transform of a topic, or nil. It is set only for the source, and may be nil.
+	Records func(topic string) func(*batch.Record) (batch.Verdict, error)
+}
+
+// Logs holds the offsets of some topics of a cluster.
+type Logs struct {
+	Err       error // the cluster is unreachable
+	ClusterID string
+	Brokers   int // the number of live brokers
+	Topics    map[string]wire.TopicMetadata
+	Offsets   map[route.Partition]wire.LogOffsets
+}
+
+func (l *Logs) Of(p route.Partition) wire.LogOffsets {
+	if log, listed := l.Offsets[p]; listed {
+		return log
+	}
+	return wire.LogOffsets{Err: cmp.Or[error](l.Err, l.Topics[p.Topic].Err, kerr.UnknownTopicOrPartition)}
+}
+
+// Missing reports whether the cluster has responded that a partition does not exist.
+func (l *Logs) Missing(p route.Partition) bool {
+	_, listed := l.Offsets[p]
+	err := l.Topics[p.Topic].Err
+	return !listed && l.Err == nil && (err == nil || logscan.IsMissing(err))
+}
+
+// StateOf returns the state of a partition's log, for the comparison with a checkpoint.
+func (l *Logs) StateOf(p route.Partition) offsets.LogState {
+	log := l.Of(p)
+	return offsets.LogState{Missing: l.Missing(p), TopicID: l.Topics[p.Topic].ID, End: log.End, EndKnown: log.Err == nil}
+}
+
+// Recreated reports whether the cluster has responded that a topic with an ID no longer exists.
+func (l *Logs) Recreated(topic string, id route.TopicID) bool {
+	return l.Missing(route.Partition{Topic: topic}) || id.Differs(l.Topics[topic].ID)
+}
+
+// Offline returns the error of a partition that exists on a reachable cluster, but cannot be read.
+func (l *Logs) Offline(p route.Partition) error {
+	if l.Err == nil && !l.Missing(p) {
+		return l.Of(p).Err
+	}
+	return nil
+}
+
+// Partitions lists the partitions of a topic, in the order of their numbers.
+func (l *Logs) Partitions(topic string) []route.Partition {
+	all := make([]route.Partition, len(l.Topics[topic].Partitions))
+	for n := range all {
+		all[n] = route.Partition{Topic: topic, Partition: int32(n)}
+	}
+	return all
+}
+
+// Leaders returns the broker IDs of the leaders of all partitions.
+func (l *Logs) Leaders() map[route.Partition]int32 {
+	return (&wire.Metadata{Topics: l.Topics}).Leaders(slices.Collect(maps.Keys(l.Topics)))
+}
+
+// Empty reports whether a topic is missing, or has never had a record.
+func (l *Logs) Empty(topic string) bool {
+	return l.Missing(route.Partition{Topic: topic}) || len(l.Partitions(topic)) > 0 &&
+		!slices.ContainsFunc(l.Partitions(topic), func(p route.Partition) bool { return l.Of(p).Err != nil || l.Of(p).End > 0 })
+}
+
+// Describe lists the offsets of topics. Failures are part of the result.
+func (c *Cluster) Describe(ctx context.Context, topics []string, timeout time.Duration) *Logs {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	m, err := c.Client.Metadata(ctx, topics...) // without names, it returns all topics
+	if err != nil {
+		return &Logs{Err: err}
+	}
+	return &Logs{
+		ClusterID: m.ClusterID,
+		Brokers:   len(m.Brokers),
+		Topics:    m.Topics,
+		Offsets:   c.Client.LogOffsets(ctx, m.Leaders(topics)),
+	}
+}
+
+func (c *Cluster) Open(ctx context.Context, p route.Partition, committed bool) (logscan.Log, error) {
+	return logscan.Open(ctx, c.Client, p, committed)
+}
+
+// EndOfRecords returns the offset after the last record that a consumer can read, or could have read, between two offsets. It
+// returns from if the range has only transaction markers and aborted records.
+func (c *Cluster) EndOfRecords(ctx context.Context, logs *logscan.Set, p route.Partition, from, to route.Offset) (route.Offset, error) {
+	log, err := logs.Log(p, c.ReadCommitted)
+	if err != nil || log.End < to { // an open transaction may still commit
+		return to, err
+	}
+	source := logscan.Source{Log: log}
+	start := min(max(from, log.Start), to)
+	first, _, err := source.First(ctx, start, to)
+	if err != nil || first < 0 {
+		return start, err
+	}
+	last, err := source.Back(ctx, to, 1)
+	return max(first, last.First) + 1, err
+}
+
+// Members describes consumer groups, and names one that is rebalancing. It omits the groups that it may not describe.
+func (c *Cluster) Members(ctx context.Context, names []string) (_ map[string][]groups.Member, rebalancing string, _ error) {
+	if len(names) == 0 {
+		return nil, "", nil
+	}
+	listing, err := c.Groups.List(ctx)
+	maps.DeleteFunc(listing.Groups, func(name string, _ groups.Listed) bool {
+		_, found := slices.BinarySearch(names, name)
+		return !found
+	})
+	described, failed := c.Groups.Members(ctx, listing)
+	for name, listed := range listing.Groups {
+		if listed.Active() && listed.State != "Stable" {
+			rebalancing = name
+		} else if listed.State == "Empty" {
+			described[name] = nil
+		}
+	}
+	if err = cmp.Or(err, listing.Err, failed); err != nil && !readDenied(err) {
+		return described, rebalancing, fmt.Errorf("describe the consumer groups on %s: %w", c.Name, err)
+	}
+	return described, rebalancing, nil
+}
+
+// Producers returns the producer state of topics. It omits the partitions on brokers before Kafka 2.8.
+func (c *Cluster) Producers(ctx context.Context, topics []string) (map[route.Partition][]wire.ActiveProducer, error) {
+	m, err := c.Client.Metadata(ctx, topics...)
+	if err != nil {
+		return nil, err
+	}
+	all := map[route.Partition][]wire.ActiveProducer{}
+	for p, found := range c.Client.ActiveProducers(ctx, m.Leaders(topics)) {
+		if found.Err == nil {
+			all[p] = found.Active
+		} else if !errors.Is(found.Err, wire.ErrUnsupported) {
+			return nil, fmt.Errorf("describe the producers of %s on %s: %w", p, c.Name, found.Err)
+		}
+	}
+	return all, nil
+}
+
+// concurrentReads limits the logs that are read at the same time. Each read needs a connection.
+const concurrentReads = 32
+
+func Concurrently[T any](items []T, do func(T)) {
+	var group errgroup.Group
+	group.SetLimit(concurrentReads)
+	for _, item := range items {
+		group.Go(func() error {
+			do(item)
+			return nil
+		})
+	}
+	_ = group.Wait() // no call returns an error
+}

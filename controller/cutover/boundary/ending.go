@@ -1,0 +1,280 @@
+package boundary
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Ending describes where the mirrored records of a fenced partition end on the target. It is stored with the promotion.
+//
+//	records before the checkpoint │ copies, and Foreign ranges │ markers │ records of applications
+//	                              ▲ Checkpoint                 ▲ End     ▲ Next
+type Ending struct {
+	// Checkpoint is the target offset that corresponds to the checkpoint's source offset. The checkpoint's own target
+	// offset can be stale after a takeover. It lies between End and Next if it has passed markers that fill an offset gap.
+	Checkpoint route.Offset `json:"checkpoint"`
+	End        route.Offset `json:"end"`  // after the last mirrored record
+	Next       route.Offset `json:"next"` // after the markers that directly follow End
+	// Copies is the number of mirrored records after the checkpoint. With at-least-once delivery it is an upper bound,
+	// because every record without a producer ID counts.
+	Copies int64 `json:"copies,omitempty"`
+	// Foreign holds the records of other producers between Checkpoint and End. The last range may also have copies.
+	Foreign []route.Range `json:"-"`
+	// Gaps holds the known gaps for Foreign, and for such records before the checkpoint.
+	Gaps []offsets.Gap `json:"-"`
+	// Last identifies the record before End, so that it can be compared after compaction or retention has removed it. It
+	// is zero if there is no such record.
+	Last RecordID `json:"last,omitzero"`
+}
+
+// maxForeignRanges limits the known gaps that one partition adds.
+const maxForeignRanges = 16
+
+// RecordID identifies a record by its content.
+type RecordID struct {
+	Offset    route.Offset `json:"offset"`
+	Digest    uint64       `json:"digest,string"`
+	Timestamp int64        `json:"timestamp"` // in milliseconds; -1 if the target broker has replaced it
+}
+
+func targetRecord(b batch.Batch, r *batch.Record) RecordID {
+	if b.AppendTime() {
+		return RecordID{r.Offset, r.Digest(), -1}
+	}
+	return RecordID{r.Offset, r.Digest(), r.Timestamp}
+}
+
+// CutPartition is a fenced partition.
+type CutPartition struct {
+	Checkpoint offsets.Checkpoint // the sealed checkpoint
+	Target     route.Partition
+	Ending     Ending // the result of findEndings; only findBoundaries reads it
+	// Gaps holds the source's gaps that were known before the promotion, such as the stranded tails of earlier cutovers.
+	Gaps []offsets.Gap
+	// Returned is nil unless a failback or an undo has started the direction. Only findEndings reads it.
+	Returned *Returned
+}
+
+// FirstUnmirrored estimates the source offset at which the stranded tail starts, without reading the source. The true offset
+// is later if transaction markers lie between the copies, and earlier if the source has lost records.
+func (p *CutPartition) FirstUnmirrored() route.Offset {
+	switch c := &p.Checkpoint; {
+	case c.SourceOffset < 0:
+		return c.Padding.To
+	case p.lostBeforeCheckpoint():
+		return p.originalOf(p.Ending.End)
+	case c.Idempotent():
+		return c.SourceOffset + route.Offset(p.Ending.Copies)
+	default:
+		return c.SourceOffset
+	}
+}
+
+// lostBeforeCheckpoint reports whether the target has lost offsets that the checkpoint has passed.
+func (p *CutPartition) lostBeforeCheckpoint() bool {
+	return max(p.Ending.End, p.Ending.Checkpoint) < p.Checkpoint.TargetOffset
+}
+
+// originalOf returns the source offset that corresponds to a target offset, or an earlier one.
+func (p *CutPartition) originalOf(target route.Offset) route.Offset {
+	reversed := (&Boundary{Checkpoint: p.Checkpoint}).ReverseSeed(p.Target, 0, p.Checkpoint.SourceOffset)
+	return max(0, reversed.Translate(target).Offset)
+}
+
+// HasForeignRanges reports whether the offset map has other target offsets between the copies. start is the log start
+// offset of the target.
+func (p *CutPartition) HasForeignRanges(start route.Offset) bool {
+	return len(p.foreignGaps(&Ending{}, start)) > 0
+}
+
+// foreignGaps returns the records that applications have written to the target between mirrored records. A failback starts
+// after them, so the source never gets them. start is the log start offset of the target.
+func (p *CutPartition) foreignGaps(ending *Ending, start route.Offset) (gaps []offsets.Gap) {
+	c := &p.Checkpoint
+	if c.TwoWay() || !c.Idempotent() { // another route copies those records, or they may be duplicates
+		return nil
+	}
+	gaps = c.ForeignRanges(max(start, p.Returned.Start(c.TargetTopicID, c.Partition.Partition)))
+	for i, r := range ending.Foreign {
+		gaps = append(gaps, offsets.Gap{From: r.From, To: r.To, Inexact: i == maxForeignRanges-1})
+	}
+	for i := range gaps {
+		g := &gaps[i]
+		g.Kind = offsets.GapForeign
+		g.OnTarget = true
+		g.TopicID = c.TargetTopicID
+		g.Partition = p.Target.Partition
+		g.To = min(g.To, ending.End)
+	}
+	return gaps
+}
+
+// Returned marks a topic that this direction mirrors because of a failback or an undo.
+type Returned struct {
+	// Starts holds the target offsets at which this direction began to write, by partition. The offset map has no
+	// mirrored record for the markers and the known gaps before them.
+	Starts   map[int32]route.Offset `json:"starts,omitempty"`
+	TargetID route.TopicID          `json:"target_id,omitzero"` // the topic to which Starts refers
+}
+
+// Start returns the offset at which the direction began to write to a partition of a target topic, or 0. r may be nil.
+func (r *Returned) Start(topic route.TopicID, partition int32) route.Offset {
+	if r == nil || r.TargetID.Differs(topic) {
+		return 0
+	}
+	return r.Starts[partition]
+}
+
+// EachPartition calls find concurrently. Each source partition gets either a result or an error.
+func EachPartition[R any](parts []CutPartition, find func(*CutPartition) (R, error)) (map[route.Partition]R, map[route.Partition]error) {
+	var mu sync.Mutex
+	found := map[route.Partition]R{}
+	failed := map[route.Partition]error{}
+	Concurrently(parts, func(p CutPartition) {
+		result, err := find(&p)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			failed[p.Checkpoint.Partition] = err
+		} else {
+			found[p.Checkpoint.Partition] = result
+		}
+	})
+	return found, failed
+}
+
+func sidesOf(parts []CutPartition) (sources, targets []route.Partition) {
+	for i := range parts {
+		sources = append(sources, parts[i].Checkpoint.Partition)
+		targets = append(targets, parts[i].Target)
+	}
+	return sources, targets
+}
+
+// FindEndings reads the end of the mirrored records from the target. Call it directly after fence. Both results are by
+// source partition. The zero ending means that the target has none of the mirrored records.
+func FindEndings(ctx context.Context, target *Cluster, parts []CutPartition) (map[route.Partition]Ending, map[route.Partition]error) {
+	_, targets := sidesOf(parts)
+	logs := logscan.OpenAll(ctx, target.Client, targets)
+	defer logs.Close()
+	return EachPartition(parts, func(part *CutPartition) (Ending, error) {
+		log, err := logs.Log(part.Target, false)
+		if logscan.IsMissing(err) || err == nil && part.Checkpoint.TargetTopicID.Differs(log.TopicID) {
+			return Ending{}, nil
+		}
+		var ending Ending
+		if err == nil {
+			ending, err = readEnding(ctx, log, &part.Checkpoint, target.Filled)
+		}
+		// The offset map does not distinguish the records of applications from surplus markers.
+		ending.Gaps = slices.DeleteFunc(part.foreignGaps(&ending, log.Start), func(g offsets.Gap) (onlyMarkers bool) {
+			onlyMarkers = target.Filled
+			if onlyMarkers && err == nil {
+				err = log.Each(ctx, g.From, g.To, func(batch.Batch) (bool, error) {
+					onlyMarkers = false
+					return false, nil
+				})
+			}
+			return onlyMarkers
+		})
+		if err != nil && (part.Checkpoint.Idempotent() || !readDenied(err) || log.End == 0) { // at-least-once delivery needs no Read ACL
+			return ending, fmt.Errorf("read target partition %s: %w", part.Target, err)
+		}
+		return ending, nil
+	})
+}
+
+func readDenied(err error) bool { return errclass.Of(err) == errclass.Authorization }
+
+// mayBeCopy reports whether a target batch after a checkpoint can hold the source records that follow the checkpoint.
+func mayBeCopy(c *offsets.Checkpoint, b batch.Batch) bool {
+	return b.ProducerID() == c.ProducerID && (c.Idempotent() || !c.Clean && c.SourceOffset >= 0)
+}
+
+// recordsAfter returns the number of records from a checkpoint to the end of a batch of its producer epoch.
+func recordsAfter(c *offsets.Checkpoint, b batch.Batch) int64 {
+	return offsets.Ahead(c.Sequence, offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()+1))
+}
+
+func readEnding(ctx context.Context, log logscan.Log, checkpoint *offsets.Checkpoint, filled bool) (ending Ending, err error) {
+	known := checkpoint.MapBuilder()
+	_, from := known.End()
+	switch {
+	case checkpoint.Padding.Active():
+		from = max(checkpoint.Padding.From, log.Start)
+	case checkpoint.SourceOffset >= 0 && checkpoint.TargetOffset < 0 && !checkpoint.Idempotent(): // nothing else relates the two logs
+		from = log.End
+	}
+	from = min(from, log.End)
+	ending = Ending{Checkpoint: from, End: from, Next: from}
+	var foreign []route.Range
+	log.Skipped = func(marker batch.Batch) {
+		if marker.BaseOffset() == ending.Next {
+			ending.Next++
+		}
+	}
+	// The scan continues after the records of other producers, because a late worker may have written after them.
+	err = log.Each(ctx, from, log.End, func(fetched batch.Batch) (bool, error) {
+		filler := checkpoint.Padding.Active() && fetched.ProducerID() == checkpoint.Padding.ProducerID
+		n := len(foreign)
+		if !filler && !mayBeCopy(checkpoint, fetched) {
+			if n > 0 && (foreign[n-1].From >= ending.End || n == maxForeignRanges) {
+				foreign[n-1].To = fetched.NextOffset()
+			} else {
+				foreign = append(foreign, route.Range{From: max(from, fetched.BaseOffset()), To: fetched.NextOffset()})
+			}
+			return true, nil
+		}
+		ending.End = fetched.NextOffset()
+		ending.Next = fetched.NextOffset()
+		ending.Foreign = slices.Clone(foreign)
+		switch after := recordsAfter(checkpoint, fetched); {
+		case filler:
+			ending.Checkpoint = ending.End
+		case !checkpoint.Idempotent() || fetched.ProducerEpoch() != checkpoint.ProducerEpoch:
+			ending.Copies += int64(fetched.NextOffset() - max(from, fetched.BaseOffset()))
+		case after <= int64(fetched.LastOffsetDelta()): // the checkpoint has passed at least a part of this batch
+			ending.Copies = max(0, after)
+			ending.Checkpoint = ending.End - route.Offset(ending.Copies)
+		default:
+			ending.Copies = max(after, ending.Copies+int64(fetched.Records()))
+		}
+		return true, nil
+	})
+	log.Skipped = nil
+	if err != nil || checkpoint.SourceOffset < 0 {
+		return ending, err
+	}
+	return withLastRecord(ctx, log, checkpoint, ending, filled)
+}
+
+// withLastRecord completes an ending with the last record before it. With filled offset gaps, markers can follow that record.
+func withLastRecord(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, ending Ending, filled bool) (_ Ending, err error) {
+	if filled {
+		if ending.End, err = log.StartOfMarkers(ctx, ending.End); err != nil {
+			return ending, err
+		}
+	}
+	err = log.Each(ctx, ending.End-1, ending.End, func(b batch.Batch) (bool, error) {
+		// If the target has lost only markers, it has accepted the next batches at offsets before the checkpoint.
+		if after := recordsAfter(c, b); filled && after > 0 && b.ProducerID() == c.ProducerID && b.ProducerEpoch() == c.ProducerEpoch {
+			ending.Checkpoint = max(0, min(ending.Checkpoint, ending.End-route.Offset(after)))
+			ending.Copies = max(ending.Copies, after)
+		}
+		return false, batch.Each(b, func(r *batch.Record) error {
+			if r.Offset == ending.End-1 {
+				ending.Last = targetRecord(b, r)
+			}
+			return nil
+		})
+	})
+	return ending, err
+}

@@ -1,0 +1,54 @@
+package boundary
+
+import (
+	"strconv"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// ReverseSeed returns the first checkpoint of the opposite direction, for the target partition. targetStart is the log
+// start offset of that partition, and sourceEnd is the log end offset of the old source. The caller sets the producer ID.
+func (b *Boundary) ReverseSeed(target route.Partition, targetStart, sourceEnd route.Offset) offsets.Checkpoint {
+	c := &b.Checkpoint
+	built := c.ReversedMap(c.SourceOffset, c.TargetOffset)
+	seed := offsets.Checkpoint{
+		Partition:     target,
+		SourceOffset:  max(c.TargetOffset, targetStart),
+		TargetOffset:  sourceEnd,
+		ProducerID:    -1,
+		LeaderEpoch:   -1,
+		SourceTopicID: c.TargetTopicID,
+		TargetTopicID: c.SourceTopicID,
+		Fingerprint:   offsets.SeedFingerprint,
+		Clean:         true,
+	}
+	built.Add(seed.SourceOffset, seed.TargetOffset, 0) // the stranded tail has no mirrored record
+	return seed.WithMap(&built)
+}
+
+// UndoSeed returns the checkpoint at which the same direction resumes. targetEnd is the log end offset of the target
+// partition. The caller sets a new producer ID, because the old one may be fenced.
+func (b *Boundary) UndoSeed(targetEnd route.Offset) offsets.Checkpoint {
+	seed := b.Checkpoint
+	built := b.Checkpoint.MapBuilder()
+	built.Add(seed.SourceOffset, targetEnd, 0)
+	seed.TargetOffset = targetEnd
+	seed.ProducerID = -1
+	seed.ProducerEpoch = 0
+	seed.Fingerprint = offsets.SeedFingerprint
+	seed.Sealed = false
+	seed.Opened = false
+	seed.Clean = true
+	if n := b.Checkpoint.TargetPartition(); n != seed.Partition.Partition {
+		seed.Fingerprint += offsets.TargetMark + strconv.Itoa(int(n))
+	}
+	return seed.WithMap(&built)
+}
+
+// FullCopySeed returns the checkpoint with which a partition is copied from its log start offset, like a new partition.
+func FullCopySeed(p route.Partition) offsets.Checkpoint {
+	seed := offsets.NotStarted(p)
+	seed.Fingerprint = offsets.SeedFingerprint
+	return seed
+}
