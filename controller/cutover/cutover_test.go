@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,11 +13,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -50,13 +52,14 @@ func newCluster(t *testing.T, n, size int) *boundary.Cluster {
 	return &boundary.Cluster{ReadCommitted: true, Client: client}
 }
 
-// fakeRoute is the durable state of a route. It implements Store, Mirror and Opposite, and calls wrote after each write.
+// fakeRoute is the durable state of a route. It implements the interfaces of Deps, and calls wrote after each write.
 type fakeRoute struct {
 	*storetest.Dir
 
 	wrote    func()
 	assigned atomic.Bool
 	manager  *Manager
+	unmapped bool // the target topic is unknown
 }
 
 func (r *fakeRoute) write(ctx context.Context, do func() error) error {
@@ -83,9 +86,12 @@ func (r *fakeRoute) Resume(ctx context.Context, _ map[string]int32) error {
 	return r.write(ctx, func() error { r.assigned.Store(true); return nil })
 }
 
-func (r *fakeRoute) Topics(context.Context) (map[string]Topic, error) {
-	topics := map[string]Topic{"orders": {Target: "orders", Partitions: 1}}
-	maps.DeleteFunc(topics, func(string, Topic) bool { return !r.assigned.Load() })
+func (r *fakeRoute) Topics(context.Context) (map[string]observe.Topic, error) {
+	topics := map[string]observe.Topic{"orders": {Target: "orders", Partitions: 1}}
+	if r.unmapped {
+		topics["orders"] = observe.Topic{}
+	}
+	maps.DeleteFunc(topics, func(string, observe.Topic) bool { return !r.assigned.Load() })
 	return topics, nil
 }
 
@@ -95,35 +101,35 @@ func (*fakeRoute) Status(context.Context) (*status.Status, error) {
 	return &status.Status{Partitions: []status.Partition{p}}, nil
 }
 
-func (*fakeRoute) OnlyMarked(context.Context) (map[string]Topic, error) {
-	return map[string]Topic{}, nil
+func (*fakeRoute) LostPromotions(context.Context) (map[string]observe.Topic, error) {
+	return map[string]observe.Topic{}, nil
 }
 
-func (*fakeRoute) Marks(context.Context) (map[string]lineage.Promotion, error) {
+func (*fakeRoute) All(context.Context) (map[string]lineage.Promotion, error) {
 	return map[string]lineage.Promotion{}, nil
 }
 
-func (*fakeRoute) MarkedTopics(context.Context, bool) ([]string, error) { return nil, nil }
+func (*fakeRoute) SelectedPromoted(context.Context, bool) ([]string, error) { return nil, nil }
 
-func (*fakeRoute) Permit(string, string) error                       { return nil }
-func (*fakeRoute) Paused() bool                                      { return false }
-func (*fakeRoute) Others() Others                                    { return Others{} }
-func (*fakeRoute) Allows(map[string]Topic) error                     { return nil }
-func (*fakeRoute) Discover(context.Context) error                    { return nil }
-func (*fakeRoute) CommitCheckpoints(context.Context)                 {}
-func (*fakeRoute) Stopped(context.Context, []string) error           { return nil }
-func (*fakeRoute) MarkPromoted(context.Context) error                { return nil }
-func (*fakeRoute) DeleteLoopMarkers(context.Context, []string) error { return nil }
-func (*fakeRoute) Prepare(context.Context) error                     { return nil }
-func (*fakeRoute) Rebind(context.Context) error                      { return nil }
-func (*fakeRoute) RemoveReverse(context.Context) error               { return nil }
-func (*fakeRoute) SetShare(context.Context, route.Share) error       { return nil }
-func (*fakeRoute) Check(context.Context, map[string]Topic) error     { return nil }
-func (*fakeRoute) Select([]string) (map[string]string, error)        { return map[string]string{}, nil }
-func (*fakeRoute) Unmirrored() []string                              { return nil }
-func (*fakeRoute) Patterns() []string                                { return nil }
-func (*fakeRoute) Excluded(string) bool                              { return false }
-func (r *fakeRoute) Manager() (*Manager, bool)                       { return r.manager, true }
+func (*fakeRoute) Permit(string, string) error                           { return nil }
+func (*fakeRoute) Paused() bool                                          { return false }
+func (*fakeRoute) Others() Others                                        { return Others{} }
+func (*fakeRoute) Allows(map[string]observe.Topic) error                 { return nil }
+func (*fakeRoute) Discover(context.Context) error                        { return nil }
+func (*fakeRoute) CommitCheckpoints(context.Context)                     {}
+func (*fakeRoute) Stopped(context.Context, []string) error               { return nil }
+func (*fakeRoute) Record(context.Context) error                          { return nil }
+func (*fakeRoute) DeleteHops(context.Context, []string) error            { return nil }
+func (*fakeRoute) Prepare(context.Context) error                         { return nil }
+func (*fakeRoute) Rebind(context.Context) error                          { return nil }
+func (*fakeRoute) RemoveReverse(context.Context) error                   { return nil }
+func (*fakeRoute) SetShare(context.Context, route.Share) error           { return nil }
+func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error { return nil }
+func (*fakeRoute) Select([]string) (map[string]string, error)            { return map[string]string{}, nil }
+func (*fakeRoute) Unmirrored() []string                                  { return nil }
+func (*fakeRoute) Patterns() []string                                    { return nil }
+func (*fakeRoute) Excluded(string) bool                                  { return false }
+func (r *fakeRoute) Manager() (*Manager, bool)                           { return r.manager, true }
 
 // pair is a route that has mirrored the source offsets 2 to 4 to the target offsets 0 to 2, and its reverse direction.
 type pair struct {
@@ -165,13 +171,14 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	cfg.Poll = time.Millisecond
 	cfg.ReadTimeout = time.Minute
 	cfg.CreatesTopics = true
-	manage := func(direction route.Direction, r, other *fakeRoute, source, target *boundary.Cluster) {
+	manage := func(way route.Direction, r, other *fakeRoute, source, target *boundary.Cluster) {
 		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
 		r.manager = New(cfg, Deps{
 			PurgedOnTarget: new(groups.Client).Purged, // it sends no request without a repartition topic
 
 			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
-			Route: route.Route{Name: "a-b", Direction: direction}, Store: r, Mirror: r, Opposite: other, Source: source, Target: target,
+			Route: route.Route{Name: "a-b", Direction: way}, Store: r, Mirror: r, Selection: r, Assignment: r, Lineage: r,
+			Ignored: func() []status.Ignore { return nil }, Opposite: other, Source: source, Target: target,
 			SourceAdmin: p.sourceAdmin, TargetAdmin: p.targetAdmin, AddedHeaders: func(string) []batch.Header { return nil },
 		})
 	}
@@ -243,9 +250,14 @@ func (p *pair) run(o Options) Plan {
 	return plan
 }
 
-func (r *fakeRoute) changeRow(t *testing.T, key string, change func(row) row) {
+// changePromotion changes or adds the stored promotion of the topic orders.
+func changePromotion(t *testing.T, documents offsets.DocumentStore, change func(*history.Promotion)) {
 	t.Helper()
-	require.NoError(t, cutovers(r).Update(t.Context(), []string{key}, func(_ string, old row, _ bool) (row, bool) { return change(old), true }))
+	store := history.NewStore(documents, route.Route{}, func() bool { return true })
+	require.NoError(t, store.Load(t.Context()))
+	record := cmp.Or(store.State().Promoted["orders"], &history.Promotion{}).Clone()
+	change(record)
+	require.NoError(t, store.Put(t.Context(), history.Change{Promoted: map[string]*history.Promotion{"orders": record}}))
 }
 
 func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T) {
@@ -261,7 +273,7 @@ func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T)
 	require.False(t, survived)
 	p.reverse.wrote = func() {}
 	p.reverse.assigned.Store(false)
-	p.reverse.changeRow(t, keyPromoted+"orders", func(row) row { return row{Promoted: &promotion{Target: "orders", At: time.Now()}} })
+	changePromotion(t, p.reverse, func(record *history.Promotion) { *record = history.Promotion{Target: "orders", At: time.Now()} })
 	ctx, cancel := context.WithCancel(t.Context())
 	defer p.start(ctx).Wait()
 	defer cancel()
@@ -275,45 +287,11 @@ func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T)
 func TestFailoverRecordsAPromotionWhosePlanWasLost(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
-	p.forward.changeRow(t, keyPromoted+"orders", func(row) row {
-		return row{Promoted: &promotion{Target: "orders", Partitions: make([]cutoverOffsets, 1)}}
+	changePromotion(t, p.forward, func(record *history.Promotion) {
+		*record = history.Promotion{Target: "orders", Partitions: make([]history.Offsets, 1)}
 	})
 	p.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
 	p.run(Options{Kind: Failback})
-}
-
-func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
-	t.Parallel()
-	bills := route.Partition{Topic: "bills"}
-	for name, c := range map[string]struct {
-		billsErr  error
-		billsEnd  route.Offset
-		added     int // partitions that discovery has not found yet
-		remaining []string
-	}{
-		"drained": {remaining: nil},
-		"offline": {billsErr: kerr.LeaderNotAvailable, remaining: []string{"bills"}},
-		"lagging": {billsEnd: 1, remaining: []string{"bills", "orders"}},
-		"grown":   {added: 1, remaining: []string{"bills", "orders"}},
-	} {
-		a := &attempt{storedPlan: (&term{Manager: &Manager{}}).newPlan(&Request{Options: Options{Kind: Promote}})}
-		o := &observation{status: &status.Status{}, parts: []route.Partition{bills, orders()}, checkpoints: map[route.Partition]offsets.Checkpoint{}}
-		for _, p := range o.parts {
-			a.include(p.Topic, Topic{Target: p.Topic, Partitions: 1})
-			reported := status.UnknownPartition(p)
-			reported.State, o.checkpoints[p] = status.StateMirroring, offsets.Checkpoint{Partition: p}
-			o.status.Partitions = append(o.status.Partitions, reported)
-		}
-		o.topics = a.topics()
-		o.source = &boundary.Logs{Offsets: map[route.Partition]wire.LogOffsets{bills: {LogOffsets: route.LogOffsets{End: c.billsEnd}}, orders(): {}}}
-		o.source.Topics = map[string]wire.TopicMetadata{"bills": {Partitions: make([]wire.PartitionMetadata, 1+c.added)}}
-		o.target = &boundary.Logs{Offsets: map[route.Partition]wire.LogOffsets{bills: {Err: c.billsErr}, orders(): {}}}
-		a.findings = *checkPromote(o, &a.Plan)
-		if !a.blocks(&a.Plan) {
-			a.advance()
-		}
-		require.Equal(t, c.remaining, a.names(), name)
-	}
 }
 
 func TestPromotionsAreUnknownUntilTheyHaveBeenRead(t *testing.T) {
@@ -327,8 +305,7 @@ func TestPromotionsAreUnknownUntilTheyHaveBeenRead(t *testing.T) {
 func TestOppositeDirectionThatIsStartingIsNoLossOfLeadership(t *testing.T) {
 	t.Parallel()
 	starting := &fakeRoute{manager: New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry()})}
-	r := &run{term: &term{Manager: New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry(), Opposite: starting})}}
-	_, err := r.opposite(t.Context(), &attempt{storedPlan: &storedPlan{}})
+	_, err := prepareOpposite(t.Context(), &environment{Deps: Deps{Opposite: starting}}, nil)
 	require.Error(t, err)
 	require.NotErrorIs(t, err, route.ErrNotLeader)
 }
@@ -342,7 +319,8 @@ func TestRefusalsOfAFailoverReachTheVerdict(t *testing.T) {
 	leader := m.active()
 	require.NoError(t, leader.load(t.Context()))
 	blocked := func(target string) bool {
-		leader.watch.mirrored.Store(&map[string]Topic{"orders": {Target: target}})
+		forward.unmapped = target == ""
+		require.NoError(t, leader.env.own.listTopics(t.Context()))
 		leader.checkTargetID(t.Context())
 		_, ofRoute := m.Facts([]string{"orders"})
 		return status.Has(ofRoute, status.FailoverBlocked)
@@ -357,16 +335,16 @@ func TestRefusalsOfAFailoverReachTheVerdict(t *testing.T) {
 
 func TestMissingIsExactOnlyIfTheSourceWasRead(t *testing.T) {
 	t.Parallel()
-	measured := cutoverOffsets{Source: 5, End: 7, Measured: true}
-	lastKnown := cutoverOffsets{Source: 5, End: 5}
-	unknown := cutoverOffsets{Source: 5, End: -1}
-	for want, parts := range map[string][]cutoverOffsets{
+	measured := history.Offsets{Source: 5, End: 7, Measured: true}
+	lastKnown := history.Offsets{Source: 5, End: 5}
+	unknown := history.Offsets{Source: 5, End: -1}
+	for want, parts := range map[string][]history.Offsets{
 		"4 offsets":                    {measured, measured},
 		"unknown (at least 2 offsets)": {measured, unknown},
 		"unknown":                      {lastKnown},
 	} {
 		var totals Totals
-		totals.setPartitions(partitionsOf(map[string]*promotion{"orders": {Partitions: parts}}))
+		totals.setPartitions(partitionsOf(map[string]*history.Promotion{"orders": {Partitions: parts}}))
 		require.Equal(t, want, totals.MissingText())
 	}
 }
@@ -391,32 +369,16 @@ func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 		p.RecoveryPointSeconds = 0
 		p.Add(test.code, "")
 		var r Readiness
-		r.setForecast(&observation{
-			topics: map[string]Topic{"orders": {Target: test.topic, Partitions: 1}}, parts: []route.Partition{orders()},
-			status:      &status.Status{Partitions: []status.Partition{p}},
-			checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
-			source:      source.Describe(t.Context(), []string{"orders"}, time.Minute),
-			target:      test.target.Describe(t.Context(), []string{test.topic}, time.Minute),
+		r.setForecast(&observe.Observation{
+			Topics: map[string]observe.Topic{"orders": {Target: test.topic, Partitions: 1}}, Partitions: []route.Partition{orders()},
+			Status:      &status.Status{Partitions: []status.Partition{p}},
+			Checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
+			Source:      source.Describe(t.Context(), []string{"orders"}, time.Minute),
+			Target:      test.target.Describe(t.Context(), []string{test.topic}, time.Minute),
 		}, nil)
 		require.Equal(t, test.want, r.Totals.Missing, name)
 		require.EqualValues(t, test.want, r.RecoveryPointSeconds, name)
 	}
-}
-
-func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
-	t.Parallel()
-	blockers := func(reachedBy string, sourceErr error, accept ...status.Code) []Finding {
-		o := &observation{status: &status.Status{SourceReachedBy: reachedBy}, source: &boundary.Logs{Err: sourceErr}, target: &boundary.Logs{}}
-		plan := &Plan{Options: Options{Kind: Failover, Accept: accept}}
-		return checkFailover(o, plan).list(plan, waits, fails)
-	}
-	refused := blockers("b", context.DeadlineExceeded)
-	require.Len(t, refused, 1)
-	require.Equal(t, status.SourceReachable, refused[0].Code)
-	require.Empty(t, blockers("b", context.DeadlineExceeded, status.SourceReachable))
-	require.NotEmpty(t, blockers("b", context.DeadlineExceeded, status.RecordsMissing), "a code accepts only its own blocker")
-	require.Empty(t, blockers("", context.DeadlineExceeded))
-	require.Empty(t, blockers("b", errNotRead), "a failover that has started does not depend on the source")
 }
 
 func TestTheMarkerACLIsNoDifference(t *testing.T) {

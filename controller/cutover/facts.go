@@ -1,111 +1,89 @@
 package cutover
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Facts returns what the cutovers contribute to the status: the promoted partitions, sorted, and the other conditions.
-// assigned lists the topics of the assignment, sorted. A promoted topic that is still assigned is omitted, because its worker
-// reports it. So is a topic that the opposite direction reports. Facts does no I/O.
-func (m *Manager) Facts(assigned []string) (promoted []status.Partition, conditions []status.Condition) {
-	t := m.loadedTerm()
-	if t == nil {
-		return nil, []status.Condition{status.PromotionsUnknown.OfRoute("")}
+// facts implements Manager.Facts.
+func facts(current *leader, assigned []string) (promoted []status.Partition, conditions []status.Condition) {
+	env := current.env
+	both := env.directions()
+	own := both.own
+	for _, running := range own.plans.Running() {
+		conditions = append(conditions, status.CutoverInProgress.OfRoute(running.ID).From(running.Started))
 	}
-	s := t.state.Load()
-	for _, p := range s.running() {
-		conditions = append(conditions, status.CutoverInProgress.OfRoute(p.ID).From(p.Started))
-	}
-	if reason := t.failoverRefusal(s); reason != "" {
+	if reason := failoverRefusal(own, current.wrongTarget.Load()); reason != "" {
 		conditions = append(conditions, status.FailoverBlocked.OfRoute(reason))
 	}
-	conditions = slices.Concat(conditions, t.gapConditions(s), t.gatewayConditions())
-	all := s.promotions()
-	outcomes := []status.Condition{}
-	for i := range all {
-		if _, stopping := slices.BinarySearch(assigned, all[i].Topic); stopping {
+	conditions = slices.Concat(conditions, env.watcher.Conditions(own.State), env.inspector.Conditions())
+
+	var outcomes []status.Condition
+	for _, promotion := range listPromotions(own.State) {
+		if _, stopping := slices.BinarySearch(assigned, promotion.Topic); stopping {
 			continue
 		}
-		outcome := t.outcome(&all[i], s)
+		outcome := outcomeOf(&promotion, both, env.Route)
 		outcomes = append(outcomes, outcome)
 		if outcome.Code != status.FailedBack {
-			promoted = append(promoted, all[i].statuses(outcome)...)
+			promoted = append(promoted, promotion.statuses(outcome)...)
 		}
 	}
-	if len(assigned) > 0 {
-		return promoted, conditions
-	}
-	switch mirrored := t.watch.mirrored.Load(); {
-	case len(s.promoted) > 0 && t.mirrorsNothing(s): // the route as a whole has the outcome that needs the most attention
+
+	switch {
+	case len(assigned) > 0:
+	case len(own.Promoted) > 0 && own.mirrorsNothing(): // the route has the outcome that needs the most attention
 		for _, code := range []status.Code{status.FailedOver, status.FailedBack, status.Retired} {
 			if outcome, found := status.Find(outcomes, code); found {
 				return promoted, append(conditions, outcome)
 			}
 		}
-	case mirrored == nil || len(*mirrored) == 0:
+	case len(own.mirrored) == 0:
 		conditions = append(conditions, status.FailoverBlocked.OfRoute("the route mirrors no topic"))
 	}
 	return promoted, conditions
 }
 
-// gapConditions returns a condition for each topic and code that has a gap which is not accepted.
-func (t *term) gapConditions(s *state) (all []status.Condition) {
-	gaps := t.ownGaps(s)
-	for _, name := range slices.Sorted(maps.Keys(gaps)) {
-		first := len(all)
-		for i := range gaps[name] {
-			if g := &gaps[name][i]; g.Accepted.IsZero() && !status.Has(all[first:], codeOf(g)) {
-				message := fmt.Sprintf("partition %s-%d (%s)", name, g.Partition, describeGap(g, t.deps.Route.Source, t.deps.Route.Target))
-				all = append(all, codeOf(g).Of(status.ScopeTopic, name, message).From(g.At))
-			}
-		}
-		if one := s.promoted[name]; one != nil && one.written() > 0 && hasStranded(gaps[name]) {
-			all = append(all, status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, fmt.Sprintf("topic %s has %d more offsets", name, one.written())))
-		} else if t.standbyWritten(s, name) {
-			message := fmt.Sprintf("producers have written to topic %s on the standby %s", t.deps.TargetName(name), t.deps.Route.Target)
-			all = append(all, status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, message))
-		}
-	}
-	return all
-}
-
-// failoverRefusal returns a reason for which checkFailover would refuse and that no other condition shows, or "".
-func (t *term) failoverRefusal(s *state) string {
-	for name, topic := range *cmp.Or(t.watch.mirrored.Load(), &map[string]Topic{}) {
-		if topic.Target == "" && s.promoted[name] == nil {
+// failoverRefusal returns a reason for which check.SourceLost would refuse and that no other condition shows, or "".
+func failoverRefusal(own *snapshot, wrongTarget *string) string {
+	for name, topic := range own.mirrored {
+		if topic.Target == "" && own.Promoted[name] == nil {
 			return "the target topics are unknown; give the controller the topic mapping file"
 		}
 	}
-	if mismatch := t.watch.wrongTarget.Load(); mismatch != nil && (len(s.promoted) == 0 || !t.mirrorsNothing(s)) {
-		return *mismatch
+	if wrongTarget != nil && (len(own.Promoted) == 0 || !own.mirrorsNothing()) {
+		return *wrongTarget
 	}
 	return ""
 }
 
-// outcome returns what has become of a promoted topic, as a condition of the route.
-func (t *term) outcome(p *Promotion, s *state) status.Condition {
-	switch {
-	case p.Retired.IsZero() && s.rebuilt(p.Topic) != nil && t.dropped(p.Topic, s):
-		return status.FailedOver.OfRoute(fmt.Sprintf("the rebuild of topic %s has ended early, so it is mirrored in neither direction; "+
-			"run `%s --route %s`", p.Topic, RebuildCommand([]string{p.Topic}), t.deps.Route.ID().Name))
-	case p.Retired.IsZero() && t.dropped(p.Topic, s):
-		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but is mirrored in neither direction; if its clients use %s, run "+
-			"`causeway topics add %s --route %s`; if no client needs it, run `causeway cutovers retire --topics %[1]s --route %[5]s`",
-			p.Topic, t.deps.Route.Target, p.TargetTopic, t.deps.Route.ID().Name, t.deps.Route.ID().Name))
-	case t.handedOver(s.promoted[p.Topic]):
+// outcomeOf returns what has become of a promoted topic, as a condition of the route.
+func outcomeOf(promotion *Promotion, both directions, of route.Route) status.Condition {
+	name := promotion.Topic
+	here := cmdline.Scope{Topics: []string{name}, Route: of.ID().Name}
+	switch dropped := promotion.Retired.IsZero() && both.dropped(name); {
+	case dropped && both.own.Rebuilt(name) != nil:
+		return status.FailedOver.OfRoute(fmt.Sprintf("the rebuild of topic %s has ended early, so it is mirrored in "+
+			"neither direction; run `%s`", name, here.Line("failback --rebuild")))
+	case dropped:
+		opposite := cmdline.Scope{Route: of.ID().Name}
+		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but is mirrored in neither direction; "+
+			"if its clients use %s, run `%s`; if no client needs it, run `%s`",
+			name, of.Target, opposite.Line("topics add "+promotion.TargetTopic), here.Line("cutovers retire")))
+	case both.handedOver(both.own.Promoted[name]):
 		return status.FailedBack.OfRoute("")
-	case !p.Retired.IsZero():
-		return status.Retired.OfRoute("").From(p.Retired)
-	case p.FailedBack:
-		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but the state of that direction was not found; "+
-			"repair cluster %s, or run `%s` if it was replaced", p.Topic, t.deps.Route.Source, RebuildCommand([]string{p.Topic})))
+	case !promotion.Retired.IsZero():
+		return status.Retired.OfRoute("").From(promotion.Retired)
+	case promotion.FailedBack:
+		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but the state of that direction was not "+
+			"found; repair cluster %s, or run `%s` if it was replaced",
+			name, of.Source, cmdline.Scope{Topics: here.Topics}.Line("failback --rebuild")))
 	}
-	return status.FailedOver.OfRoute("cutover " + p.Plan).From(p.At)
+	return status.FailedOver.OfRoute("cutover " + promotion.Plan).From(promotion.At)
 }
 
 // statuses returns the status of the partitions of a promoted topic. Their lag is the stranded tail.

@@ -1,379 +1,232 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
-	"github.com/causeway-mirror/causeway/controller/metasync"
-	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/admin"
-	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Config configures a Manager. Start from DefaultConfig.
-type Config struct {
-	Timeout time.Duration // the default of Request.TimeoutSeconds
-	// Quiet is how long the source topics must not grow before their producers count as stopped.
-	Quiet time.Duration
-	// Poll is the minimum pause between two attempts at a step.
-	Poll time.Duration
-	// ReadTimeout limits one read of a cluster's log offsets. A cluster that takes longer counts as unreachable.
-	ReadTimeout time.Duration
-	// WatchInterval is the interval at which the old source of the promoted topics is checked for new records.
-	WatchInterval time.Duration
-	// StopTimeout is how long the workers may take to confirm that they have stopped, before they are fenced.
-	StopTimeout time.Duration
-	// AtLeastOnce is true if the route writes without a producer ID.
-	AtLeastOnce bool
-	// CreatesTopics is route.topics.create.
-	CreatesTopics bool
-	// AddsPartitions is true if a direction adds partitions to a target topic that has fewer than its source topic.
-	AddsPartitions bool
-	// SyncsConfigs is route.sync.configs.enabled.
-	SyncsConfigs bool
-	// Spills is true if workers may have spill files that they do not report, for example because they are down.
-	Spills bool
-	// ReadOnly is true if the API of this process cannot start a cutover. A stored plan is then not executed either.
-	ReadOnly bool
-}
-
-// DefaultConfig returns the defaults.
-func DefaultConfig() Config {
-	return Config{
-		Timeout:       5 * time.Minute,
-		Quiet:         2 * time.Second,
-		Poll:          100 * time.Millisecond,
-		ReadTimeout:   5 * time.Second,
-		WatchInterval: 5 * time.Second,
-		StopTimeout:   3 * time.Second,
-	}
-}
-
-// Topic describes a mirrored source topic.
-type Topic struct {
-	Target     string `json:"target"` // the name on the target; empty if it is not known yet
-	Partitions int32  `json:"partitions"`
-}
-
-// Mirror controls the route's workers. Its methods fail with route.ErrNotLeader after the term of leadership.
-type Mirror interface {
-	// Discover adds the topics and partitions that the source has gained. The verdict also reports a failure.
-	Discover(ctx context.Context) error
-	// Topics returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
-	Topics(ctx context.Context) (map[string]Topic, error)
-	// Unmirrored returns the source topics that the latest discovery would have added if the route had not been promoted.
-	Unmirrored() []string
-	// Excluded reports whether an operator or a cutover has excluded a source topic from discovery.
-	Excluded(topic string) bool
-	// Paused reports whether an operator has paused the whole direction.
-	Paused() bool
-	// Patterns returns route.topics.include.
-	Patterns() []string
-	// OnlyMarked returns the stopped topics that have checkpoints, and whose promotion only the loop markers show.
-	OnlyMarked(ctx context.Context) (map[string]Topic, error)
-	// Permit returns an error unless the configuration copies a source topic to a target topic, or would allow that.
-	Permit(topic, target string) error
-	// Status queries the workers, and returns the verdict.
-	Status(ctx context.Context) (*status.Status, error)
-	// CommitCheckpoints makes the workers store their checkpoints now.
-	CommitCheckpoints(ctx context.Context)
-	// Stop removes topics from the assignment and from discovery. It is idempotent.
-	Stop(ctx context.Context, topics []string) error
-	// Stopped returns an error while a worker may still write one of the topics.
-	Stopped(ctx context.Context, topics []string) error
-	// Resume undoes Stop. The argument holds the partition counts; with 0, discovery may add the topic. It is idempotent.
-	Resume(ctx context.Context, topics map[string]int32) error
-	// Rebind accepts the clusters that have replaced those of the route. It needs an empty assignment if there is one.
-	Rebind(ctx context.Context) error
-	// MarkPromoted lists all promoted topics in the route's loop markers on the target, which outlast the state.
-	MarkPromoted(ctx context.Context) error
-	// Marks returns the promotions that the loop markers list, by source topic.
-	Marks(ctx context.Context) (map[string]lineage.Promotion, error)
-	// MarkedTopics returns the route's source topics that are promoted according to its loop markers, or to those of all routes.
-	MarkedTopics(ctx context.Context, allRoutes bool) ([]string, error)
-	// DeleteLoopMarkers deletes the route's loop markers of the given target topics.
-	DeleteLoopMarkers(ctx context.Context, targets []string) error
-}
-
-// Store is the route's checkpoint store. offsets.Store implements it and documents the methods.
-type Store interface {
-	offsets.DocumentStore
-	offsets.RouteStore
-	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
-	BeginAll(ctx context.Context, all []offsets.BeginRequest) error
-}
-
-// GroupSyncer is the route's group sync. *groupsync.Syncer implements it and documents the methods.
-type GroupSyncer interface {
-	Status() (*groupsync.Status, error)
-	SyncNow(ctx context.Context, req groupsync.Request) (*groupsync.Status, error)
-}
-
-// ConfigSyncer is the route's config sync and ACL sync. *metasync.Syncer implements it and documents the methods.
-type ConfigSyncer interface {
-	Plan(ctx context.Context) metasync.Plan
-	Release(ctx context.Context, req metasync.Request) (metasync.Released, error)
-	Reclaim(ctx context.Context, topics []metasync.Topic) ([]metasync.Change, error)
-}
-
-// TopicAdmin manages the topics of a cluster. *admin.Client implements it and documents the methods.
-type TopicAdmin interface {
-	DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (map[string]admin.TopicSettings, map[string]error)
-	TryTopics(ctx context.Context, specs ...admin.TopicSpec) map[string]error
-	CreateTopic(ctx context.Context, spec admin.TopicSpec) error
-	DeleteTopic(ctx context.Context, topic string) error
-}
-
-// Inventory is the route's inventory of the source. The verdict includes its result.
-type Inventory interface {
-	Refresh(ctx context.Context) error
-	ReadAt() time.Time
-	// Uncovered returns the groups of the source topics that group sync does not cover, including those of Connect clusters,
-	// or why they are unknown.
-	Uncovered(topics []string) []status.Condition
-	// ConnectorsAhead returns the source connectors that must be rewound after a failover. It reads only the target.
-	ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) []status.Condition
-}
-
-// Opposite is the other direction of the route. A reverse direction exists only while a failback needs it.
-type Opposite interface {
-	// Allows returns why the configuration or another route keeps the direction from mirroring topics back. It maps source
-	// topics to target topics, and contacts no cluster.
-	Allows(topics map[string]Topic) error
-	// Check is like Allows, but also checks that the direction can be added. It changes nothing.
-	Check(ctx context.Context, topics map[string]Topic) error
-	// Others returns how the other routes of this process use the two clusters. It does no I/O.
-	Others() Others
-	// Select returns the source topic of each of the target topics that the route's patterns select. The name is empty if
-	// another route mirrors the topic.
-	Select(targets []string) (map[string]string, error)
-	// Prepare starts the direction, without topics. It is idempotent.
-	Prepare(ctx context.Context) error
-	// Manager returns the direction's manager, which is nil unless it runs in this process, and whether the direction exists.
-	Manager() (m *Manager, exists bool)
-	// SetShare stores which of the directions are listed. It is idempotent.
-	SetShare(ctx context.Context, share route.Share) error
-	// RemoveReverse removes the reverse direction, and keeps its checkpoints.
-	RemoveReverse(ctx context.Context) error
-}
-
-// Others describes the other routes of a process, as seen from one direction. It names them by their keys.
-type Others struct {
-	// Conflicts holds the target topics that cannot be mirrored back because of another route, with the reason.
-	Conflicts map[string]error
-	// Writers holds the target topics that another route also writes, with that route.
-	Writers map[string]route.ID
-	// SameSource lists the routes that mirror topics from the same source.
-	SameSource []route.ID
-	// Managers has an entry for each direction that uses one of the two clusters.
-	Managers []*Manager
-	// Unknown is why Conflicts and Writers may be incomplete, or nil.
-	Unknown error
-}
-
-// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs and Inventory may be nil.
-type Deps struct {
-	Log            hclog.Logger
-	Registerer     prometheus.Registerer
-	Events         *events.Log
-	Route          route.Route
-	Store          Store
-	Source, Target *boundary.Cluster
-	Mirror         Mirror
-	Groups         GroupSyncer
-	Configs        ConfigSyncer
-	Inventory      Inventory
-	Opposite       Opposite
-	// TargetName returns the name of a source topic on the target.
-	TargetName func(topic string) string
-	// PurgedOnTarget is groups.Client.Purged for the target.
-	PurgedOnTarget func(ctx context.Context, starts map[route.Partition]route.Offset) (map[route.Partition]bool, error)
-	// SyncsGroup reports whether group sync selects a group.
-	SyncsGroup func(group string) bool
-	// Ignored returns the entries of route.readiness.ignore.
-	Ignored func() []status.Ignore
-	// AddedHeaders returns the headers that the direction appends to the records of a source topic.
-	AddedHeaders func(topic string) []batch.Header
-	// SourceAdmin and TargetAdmin serve a rebuild, which deletes and creates topics on the source.
-	SourceAdmin, TargetAdmin TopicAdmin
-}
-
-// Manager runs the cutovers of one direction of a route. It is safe for concurrent use. Its methods fail with route.ErrNotLeader
-// unless this controller is the leader.
+// Manager runs the cutovers of one direction of a route. It is safe for concurrent use. Its methods fail with
+// route.ErrNotLeader unless this controller is the leader.
 type Manager struct {
-	cfg  Config
-	deps Deps
-	term atomic.Pointer[term] // the latest term; nil before the first
-}
-
-// term is the state of one term of leadership.
-type term struct {
-	*Manager
-
-	done     <-chan struct{}
-	loaded   chan struct{} // closed when state is set
-	wake     chan struct{} // signals a new plan
-	starting backoff.Mutex // a lock that allows one call of Start at a time
-	writing  sync.Mutex    // serializes the changes of state
-	state    atomic.Pointer[state]
-	watch    watch
-	gateways *gateways.Registry
-	scans    *scanner
-	attempts sync.Map // the context.CancelFunc of the latest attempt of each running plan, by ID
-
-	activeKnown atomic.Bool // checkActiveKnown has succeeded
+	cfg    Config
+	deps   Deps
+	latest atomic.Pointer[leader] // nil before the first term
 }
 
 // New returns a Manager. It does no I/O.
 func New(cfg Config, deps Deps) *Manager {
 	m := &Manager{cfg: cfg, deps: deps}
-	deps.Registerer.MustRegister(m.collector())
+	deps.Registerer.MustRegister(newCollector(deps.Route, m.loaded))
 	return m
 }
 
 // Lead starts a term of leadership, which ends with ctx. The returned function does the work of the term, and returns
 // when ctx has ended.
 func (m *Manager) Lead(ctx context.Context) func(context.Context) error {
-	t := &term{Manager: m, done: ctx.Done(), loaded: make(chan struct{}), wake: make(chan struct{}, 1)}
-	t.watch.wake = make(chan struct{}, 1)
-	t.watch.firstGateway = make(chan struct{}, 1)
-	t.gateways = gateways.New(m.deps.Store, m.deps.Route)
-	t.scans = newScanner(ctx, m.deps.Source, m.deps.Target)
-	m.term.Store(t)
-	return t.run
+	current := newLeader(ctx, m.cfg, m.deps, m.active)
+	m.latest.Store(current)
+	return current.run
 }
 
-// loadBackoff is the pause after the stored state could not be read.
-const loadBackoff = time.Second
-
-func (t *term) run(ctx context.Context) error {
-	for logged := false; ; logged = true {
-		err := t.load(ctx)
-		if err == nil {
-			break
-		}
-		if !logged && ctx.Err() == nil {
-			t.deps.Log.Warn("failed to read the promoted topics; retrying", "error", err, "backoff", loadBackoff)
-		}
-		if !backoff.Sleep(ctx, loadBackoff) {
-			return ctx.Err()
-		}
-	}
-	close(t.loaded)
-	defer t.scans.wait()
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	watching.Go(func() { t.limitHolds(ctx) })
-	watching.Go(func() { t.runWatcher(ctx) })
-	watching.Go(func() {
-		for more := true; more; more = backoff.SleepOrWake(ctx, t.cfg.WatchInterval, t.watch.firstGateway) {
-			t.checkClientBlockers(ctx)
-		}
-	})
-	watching.Go(func() { backoff.Every(ctx, t.cfg.WatchInterval, func() { t.checkTargetID(ctx) }) })
-	watching.Go(func() {
-		backoff.Every(ctx, standbyWatchFactor*t.cfg.WatchInterval, func() {
-			if err := t.checkStandby(ctx, false); err != nil {
-				t.deps.Log.Debug("failed to check the standby for records of applications; retrying", "error", err)
-			}
-		})
-	})
-	for started := map[string]bool{}; ; {
-		for _, plan := range t.state.Load().running() {
-			if !started[plan.ID] {
-				started[plan.ID] = true
-				watching.Go(func() { t.newRun(plan.ID).execute(ctx) })
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-t.wake:
-		}
-	}
-}
-
-// active returns the current term, or nil.
-func (m *Manager) active() *term {
-	t := m.term.Load()
-	if t == nil {
-		return nil
-	}
+func isClosed(signal <-chan struct{}) bool {
 	select {
-	case <-t.done:
-		return nil
+	case <-signal:
+		return true
 	default:
-		return t
+		return false
 	}
 }
 
-// loadedTerm returns the current term if its state has been read, or nil. m may be nil.
-func (m *Manager) loadedTerm() *term {
+// active returns the current term, or nil. m may be nil.
+func (m *Manager) active() *leader {
 	if m == nil {
 		return nil
 	}
-	if t := m.active(); t != nil && t.state.Load() != nil {
-		return t
+	if current := m.latest.Load(); current != nil && !isClosed(current.done) {
+		return current
+	}
+	return nil
+}
+
+// loaded is like active, but returns nil until the stored state has been read.
+func (m *Manager) loaded() *leader {
+	if current := m.active(); current != nil && isClosed(current.loaded) {
+		return current
 	}
 	return nil
 }
 
 // leading returns the current term, once its state has been read.
-func (m *Manager) leading(ctx context.Context) (*term, error) {
-	t := m.active()
-	if t == nil {
+func (m *Manager) leading(ctx context.Context) (*leader, error) {
+	current := m.active()
+	if current == nil {
 		return nil, route.ErrNotLeader
 	}
-	if t.state.Load() != nil {
-		return t, nil
+	if isClosed(current.loaded) {
+		return current, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.ReadTimeout)
 	defer cancel()
 	select {
-	case <-t.loaded:
-		return t, nil
-	case <-t.done:
+	case <-current.loaded:
+		return current, nil
+	case <-current.done:
 		return nil, route.ErrNotLeader
 	case <-ctx.Done():
 		return nil, fmt.Errorf("read the promoted topics from the checkpoint store: %w", ctx.Err())
 	}
 }
 
+// Start starts a cutover and returns its plan, without waiting for it. If the cutover is running or done already, Start
+// returns that plan. Errors: *finding.RefusedError and *route.InvalidError.
+func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
+	if err := req.validate(); err != nil {
+		return Plan{}, err
+	}
+	current, err := m.leading(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	return start(ctx, current, &req)
+}
+
+// Cancel ends a plan for the topics that are at a step that does not commit. It continues for the other topics. Errors:
+// *route.NotFoundError and *finding.RefusedError.
+func (m *Manager) Cancel(ctx context.Context, id string) (Plan, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	return current.cancel(ctx, id, "an operator canceled it")
+}
+
+// Plans lists the stored plans, oldest first, without their reports. After a failback, they include the plans of the
+// opposite direction.
+func (m *Manager) Plans(ctx context.Context) ([]Plan, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stored := current.plans.List().All()
+	all := make([]Plan, len(stored))
+	for i := range stored {
+		all[i] = describe(stored[i])
+		all[i].Report = Report{}
+	}
+	return all, nil
+}
+
+// Plan returns the progress and the report of a plan. It returns *route.NotFoundError for an unknown ID.
+func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	if current.plans.List().Get(id) == nil { // the route's name selects this direction before a failback has ended
+		opposite, _ := m.deps.Opposite.Manager()
+		current = cmp.Or(opposite.loaded(), current)
+	}
+	return current.report(ctx, id)
+}
+
+// Promotions lists the promoted topics, sorted. It does no I/O, and returns false until the leader has read them.
+func (m *Manager) Promotions() ([]Promotion, bool) {
+	if current := m.loaded(); current != nil {
+		return listPromotions(current.env.promotions.State()), true
+	}
+	return nil, false
+}
+
+// Readiness describes what a failover of the topics that match the patterns would leave behind. It changes nothing,
+// apart from running discovery and the inventory early, so that the verdict is current. It returns *route.InvalidError
+// for a pattern that is invalid or matches no topic.
+func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return Readiness{}, err
+	}
+	return readiness(ctx, current, patterns)
+}
+
+// Facts returns what the cutovers contribute to the status: the promoted partitions, sorted, and the other conditions.
+// assigned lists the topics of the assignment, sorted. A promoted topic that is still assigned is omitted, because its
+// worker reports it. So is a topic that the opposite direction reports. Facts does no I/O.
+func (m *Manager) Facts(assigned []string) (promoted []status.Partition, conditions []status.Condition) {
+	current := m.loaded()
+	if current == nil {
+		return nil, []status.Condition{status.PromotionsUnknown.OfRoute("")}
+	}
+	return facts(current, assigned)
+}
+
+// Gaps returns the service for the known gaps of the direction.
+func (m *Manager) Gaps() *gaps.Service {
+	return &gaps.Service{Leading: func(ctx context.Context) (*gaps.Watcher, error) {
+		current, err := m.leading(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return current.env.watcher, nil
+	}}
+}
+
+// Gateways returns the service for the gateways of the route.
+func (m *Manager) Gateways() *gateways.Service {
+	return &gateways.Service{
+		Route: m.deps.Route,
+		Store: m.deps.Store,
+		Poll:  m.cfg.Poll,
+		Leading: func(ctx context.Context) (*gateways.Direction, error) {
+			current, err := m.leading(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return current.env.own.gateways(), nil
+		},
+		Current: func() *gateways.Direction {
+			if current := m.loaded(); current != nil {
+				return current.env.own.gateways()
+			}
+			return nil
+		},
+	}
+}
+
 // GroupRules returns the effects of the cutovers on group sync.
 func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
-	t, err := m.leading(ctx)
+	current, err := m.leading(ctx)
 	if err != nil {
 		return groupsync.Cutovers{}, err
 	}
-	s := t.state.Load()
-	rules := groupsync.Cutovers{Ended: t.ended(s), Gaps: t.knownGaps()}
-	rules.Promoted = map[string]bool{}
-	rules.Settled = map[string]bool{}
-	rules.FailedBack = map[string]bool{}
-	for name, one := range s.promoted {
-		rules.Promoted[name], rules.Settled[name] = true, one.settled()
+	now := current.env.own.snapshot()
+	rules := groupsync.Cutovers{
+		Promoted:   map[string]bool{},
+		Settled:    map[string]bool{},
+		FailedBack: map[string]bool{},
+		Ended:      now.ended(),
+		Gaps:       now.gaps,
+		Returned: func(source route.Partition, target route.TopicID) route.Offset {
+			return now.Returned[source.Topic].Start(target, source.Partition)
+		},
 	}
-	for name := range s.returned {
+	for name, record := range now.Promoted {
+		rules.Promoted[name] = true
+		rules.Settled[name] = record.Settled()
+	}
+	for name := range now.Returned {
 		rules.FailedBack[name] = true
-	}
-	rules.Returned = func(source route.Partition, target route.TopicID) route.Offset {
-		return s.returned[source.Topic].Start(target, source.Partition)
 	}
 	return rules, nil
 }
@@ -390,63 +243,49 @@ type Activity struct {
 
 // Activity returns what the direction still does. It waits until the promoted topics have been read.
 func (m *Manager) Activity(ctx context.Context) (Activity, error) {
-	t, err := m.leading(ctx)
+	current, err := m.leading(ctx)
 	if err != nil {
 		return Activity{}, err
 	}
-	s := t.state.Load()
-	return Activity{Discovers: s.patterns == patternsHere, Ended: t.ended(s), Idle: t.idle(s)}, nil
+	now := current.env.own.snapshot()
+	return Activity{Discovers: now.Patterns == history.PatternsHere, Ended: now.ended(), Idle: now.idle()}, nil
 }
 
-// mirrorsNothing reports whether the direction is known to have only promoted topics, or none. An empty assignment does not
-// prove that, because it may lack topics until the source has responded.
-func (t *term) mirrorsNothing(s *state) bool {
-	mirrored := t.watch.mirrored.Load()
-	return mirrored != nil && !slices.ContainsFunc(slices.Collect(maps.Keys(*mirrored)), func(name string) bool { return s.promoted[name] == nil })
+// MirroredBack reports whether the opposite direction is known to mirror a target topic. It does no I/O.
+func (m *Manager) MirroredBack(target string) bool {
+	current := m.loaded()
+	return current != nil && current.env.directions().mirrorsBack(target)
 }
 
-func (t *term) ended(s *state) bool { return s.patterns != patternsHere && t.mirrorsNothing(s) }
-
-func (t *term) idle(s *state) bool { return t.ended(s) && len(s.unsettled()) == 0 }
-
-// collector computes the gauges when they are scraped. Only the leader exports them.
-func (m *Manager) collector() prometheus.CollectorFunc {
-	labels := prometheus.Labels{"route": m.deps.Route.ID().Name}
-	topic := []string{"topic"}
-	promoted := prometheus.NewDesc("causeway_promoted_topics", "Number of promoted topics, which the route mirrors in neither direction.", nil, labels)
-	running := prometheus.NewDesc("causeway_cutover_running", "1 while a cutover is running.", nil, labels)
-	stranded := prometheus.NewDesc("causeway_stranded_records",
-		"Source offsets of a promoted topic that were not mirrored. Absent if that is unknown.", topic, labels)
-	written := prometheus.NewDesc("causeway_source_written_after_cutover_records",
-		"Offsets by which a promoted topic has grown on the old source since the cutover.", topic, labels)
-	registered := prometheus.NewDesc("causeway_gateways", "Number of registered gateways, by state.", []string{"state"}, labels)
-	return func(out chan<- prometheus.Metric) {
-		t := m.loadedTerm()
-		if t == nil {
-			return
-		}
-		s := t.state.Load()
-		counts := map[string]float64{}
-		for _, g := range t.listGateways() {
-			counts[g.State]++
-		}
-		for _, state := range gateways.States() {
-			out <- prometheus.MustNewConstMetric(registered, prometheus.GaugeValue, counts[state], state)
-		}
-		all := slices.DeleteFunc(s.promotions(), func(p Promotion) bool { return p.FailedBack })
-		out <- prometheus.MustNewConstMetric(running, prometheus.GaugeValue, float64(min(1, len(s.running()))))
-		out <- prometheus.MustNewConstMetric(promoted, prometheus.GaugeValue, float64(len(all)))
-		for i := range all {
-			one := &all[i]
-			if !one.Retired.IsZero() {
-				continue
-			}
-			if one.Stranded >= 0 {
-				out <- prometheus.MustNewConstMetric(stranded, prometheus.GaugeValue, float64(one.Stranded), one.Topic)
-			}
-			if one.Stranded >= 0 || one.written > 0 {
-				out <- prometheus.MustNewConstMetric(written, prometheus.GaugeValue, float64(one.written), one.Topic)
-			}
-		}
+// OppositeHas reports whether the opposite direction is known to mirror a target topic, or to have promoted it last.
+// Only a cutover may then give the topic to this direction. It does no I/O.
+func (m *Manager) OppositeHas(target string) bool {
+	current := m.loaded()
+	if current == nil {
+		return false
 	}
+	both := current.env.directions()
+	return both.mirrorsBack(target) || both.promotedBack(target, time.Time{})
+}
+
+// RestoreDocuments adds the missing documents of a backup to the store, and reloads the cutovers that the term keeps in
+// memory. Documents are never deleted, so a row that was deleted after the backup, such as a promotion that has ended,
+// does not return. The lineage records outlast the state, so they decide about the promotions that they list.
+//
+// promoted reports whether a topic is promoted at the time of its call. It does no I/O.
+func (m *Manager) RestoreDocuments(
+	ctx context.Context, saved offsets.Documents,
+) (promoted func(topic string) bool, err error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return nil, err
+	}
+	marks, err := m.deps.Lineage.All(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the promoted topics from the lineage records on the target: %w", err)
+	}
+	if err = current.restore(ctx, maps.Clone(saved), marks); err != nil {
+		return nil, fmt.Errorf("restore the promotions and the other tables: %w", err)
+	}
+	return func(topic string) bool { return current.env.promotions.State().Promoted[topic] != nil }, nil
 }

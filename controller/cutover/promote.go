@@ -7,12 +7,16 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -21,482 +25,529 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// checkPromotion checks a promote or a failover before it starts, and sets the forecast.
-func (d *draft) checkPromotion(ctx context.Context) error {
-	a := d.plan
-	var reading sync.WaitGroup
-	defer reading.Wait()
-	if a.Kind == Promote && d.deps.Inventory != nil {
-		reading.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
+// promote is a planned cutover. The operator stops the applications, runs it, and starts them on the target. No record
+// stays on the source, and each group continues at its next record. switch.go has the variant for running clients.
+//
+// If the leader dies, the next leader repeats the current step. The comments say why that is safe.
+func promote() *procedure {
+	return &procedure{
+		Steps: []step{
+			// Waits until the source is idle and completely mirrored. It changes nothing. The next leader watches the
+			// source for a whole quiet period again.
+			drainStep(),
+			// Commits the translated offsets on the target, and checks that the source is still idle. Group sync does the
+			// same all the time, so a repetition is harmless. This is the last step that can time out or be canceled.
+			groupsStep(),
+			// Stores the promotions, and then stops the topics. If the leader dies in between, the workers continue until
+			// the next leader stops them. That leader keeps the stored promotions.
+			stopStep(),
+			// Fences the workers, and stores where their copies end. The next leader finds the sealed checkpoints and the
+			// markers of the fence, and reads the same endings.
+			recordStep(recordAndReport),
+			// Lets the applications write to the target. The next leader applies the configs and ACLs that still differ,
+			// and may emit the events a second time.
+			releaseStep(),
+		},
+		Select:       selector{Mirrored: true, Promoted: chooseForPromote},
+		Observe:      observeForPromote,
+		Preflight:    []stepFunc{checkMissingTopics, checkOtherGateways, checkUncovered(finding.Refuses)},
+		CheckRoutes:  checkWayBack,
+		Move:         gateways.Move{Drained: true},
+		WithGateways: promoteWithSwitch,
+		Texts:        []status.Procedure{status.InPromote},
+		Next:         (*advice).afterPromotion,
+	}
+}
+
+// promoteAndReverse is a promote, followed by a failback that makes the source the standby.
+func promoteAndReverse() *procedure {
+	return &procedure{
+		Steps: []step{
+			// Starts the opposite direction without topics. It comes first, so that its failure leaves nothing promoted.
+			prepareStep(),
+
+			// The steps of promote.
+			drainStep(),
+			groupsStep(),
+			stopStep(),
+			recordStep(recordAndReport),
+			releaseStep(),
+
+			// The last steps of failback. If the first one ends early, the result is that of a plain promote.
+			reverseOffsetsStep(),
+			startOppositeStep(),
+		},
+		Select:       selector{Mirrored: true, Promoted: chooseForReverse},
+		Observe:      observeForPromote,
+		Preflight:    []stepFunc{checkMissingTopics, checkOtherGateways, checkUncovered(finding.Refuses)},
+		CheckRoutes:  checkOpposite,
+		Move:         gateways.Move{Drained: true},
+		WithGateways: promoteAndReverseWithSwitch,
+		Reverses:     true,
+		Texts:        []status.Procedure{status.InReverse, status.InPromote},
+		Next:         (*advice).afterReverse,
+	}
+}
+
+// observeForPromote reads what the dry run needs.
+func observeForPromote(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	if env.Inventory != nil {
+		try.background.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
 			defer cancel()
-			_ = d.deps.Inventory.Refresh(ctx) // Uncovered reports a result that is too old
+			_ = env.Inventory.Refresh(ctx) // checkUncovered reports a result that is too old
 		})
 	}
-	o, err := d.observeCommitted(ctx, a)
-	if err = cmp.Or(err, d.readGaps(ctx)); err != nil {
-		return err
+	observed, err := observeWithForecast(ctx, env, try)
+	if err != nil || observed.Source.Err != nil || observed.Target.Err != nil {
+		return observed, err
 	}
-	o.gaps = d.knownGaps()
-	a.WithSource = o.source.Err == nil
-	a.setPartitions(o.promotions(&a.Plan))
-	if a.Reverse {
-		d.checkPartitionCounts(o)
-	}
-	if a.Kind == Failover {
-		a.findings = *checkFailover(o.findFillers(ctx, d.deps.Target, d.cfg.ReadTimeout), &a.Plan)
-	} else {
-		a.findings = *checkPromote(o, &a.Plan)
-		if !a.movesClients() { // the clients of gateways write until the hold
-			a.activity.check(new(findings), o, time.Now(), d.cfg.Quiet, false)
-			d.checkStalledTransactions(ctx, refuses, openTransactions(o))
-		} else if d.req.DryRun { // awaitReady waits for them
-			d.checkStalledTransactions(ctx, waits, openTransactions(o))
-		}
-		if missing, found := status.Find(o.status.Route.Conditions, status.TopicMissing); found {
-			d.notes.addCondition(rule{}, &missing)
-		}
-	}
-	if o.target.Err != nil || a.Kind == Promote && !a.WithSource { // the other findings would only be consequences
-		return nil
-	}
-	synced, err := d.syncNow(ctx, a.storedPlan)
-	if err != nil {
-		return err
-	}
-	d.checkOffsets(a, o, nil)
-	a.delayApplications(synced, o)
-	a.checkGroups(synced, o, a.Kind, d.recordEnds(ctx, a, o))
-	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
-	d.checkOtherGateways(ctx, o)
-	d.checkApplications(synced, o)
-	if a.movesClients() {
-		if a.Kind == Promote {
-			a.omitRunningClients()
-		}
-		if a.Kind == Promote && !d.req.DryRun {
-			d.notes.omit(status.OffsetMetadataDropped) // drainHeld reports it for the last commits
-		}
-		d.surveyClients(ctx, a, o, synced)
-	}
-	reading.Wait()
-	if d.deps.Inventory != nil {
-		d.notes.addUncovered(d.deps.Inventory.Uncovered(a.names()), a.Kind)
-	}
-	if d.req.DryRun {
-		d.checkConnectors(ctx, a, o.completeUntil())
-		ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
-		defer cancel()
-		if err := d.applyWithheld(ctx, a, metasync.Request{WithSource: a.WithSource, DryRun: true}); err != nil {
-			a.add(rule{
-				code:    status.SyncFailed,
-				summary: "the changes of topic configs and ACLs cannot be listed",
-			}, err.Error())
-		}
-	}
-	return nil
+	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	return observed.WithGroups(synced), err
 }
 
-// syncNow runs a round of group sync. It returns nil if group sync is off.
-func (t *term) syncNow(ctx context.Context, p *storedPlan) (synced *groupsync.Status, err error) {
-	if t.deps.Groups != nil {
-		synced, err = t.deps.Groups.SyncNow(ctx, groupsync.Request{WithoutSource: !p.WithSource})
-	}
-	return synced, err
-}
-
-// checkStalledTransactions adds the transactions that stay open for the quiet period. A producer that commits
-// regularly also has open transactions, and the promote waits for that producer to stop.
-func (d *draft) checkStalledTransactions(ctx context.Context, e effect, open map[route.Partition]route.Offset) {
-	for deadline := time.Now().Add(d.cfg.Quiet); len(open) > 0 && time.Now().Before(deadline) && backoff.Sleep(ctx, d.cfg.Poll); {
-		now := d.deps.Source.Describe(ctx, d.plan.names(), d.cfg.ReadTimeout)
-		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.Of(p).LastStable > stable })
-	}
-	for _, p := range slices.SortedFunc(maps.Keys(open), route.Partition.Compare) {
-		d.plan.addPartition(rule{code: status.OpenTransaction, effect: e}, p, fmt.Sprintf("from offset %d", open[p]))
-	}
-}
-
-// drain waits until the source has stopped growing and the stored checkpoints are at its end.
-func (r *run) drain(ctx context.Context, a *attempt) error {
-	_, err := r.checkDrained(ctx, a)
-	return err
-}
-
-func (r *run) checkDrained(ctx context.Context, a *attempt) (*observation, error) {
-	o, err := r.observeCommitted(ctx, a)
+// observeWithForecast observes the topics of a new plan, and sets the cutover offsets that they would have now.
+func observeWithForecast(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	observed, err := observeCommitted(ctx, env, try)
 	if err != nil {
 		return nil, err
 	}
-	f := checkPromote(o, &a.Plan)
-	if !a.activity.check(&a.findings, o, time.Now(), r.cfg.Quiet, false) {
-		err = errWatching
+	if err = env.gaps.Read(ctx); err != nil {
+		return nil, err
 	}
-	a.findings = append(a.findings, *f...) // the producers come first, because they are the cause of the other findings
-	return o, err
+	try.data.WithSource = observed.Source.Err == nil
+	try.data.setPartitions(observed.IfPromoted())
+	return observed.WithGaps(env.gaps.Known()), nil
 }
 
-// flush waits until the target has acknowledged the records that the workers had fetched at the first attempt. After the
-// deadline, unacknowledged records cause only a warning, because a failover must not fail.
-func (r *run) flush(ctx context.Context, a *attempt) error {
-	verdict, err := r.deps.Mirror.Status(ctx)
-	if err != nil {
-		return err
+func drainStep() step {
+	return step{
+		Name:        "drain",
+		Description: "Wait until the producers have stopped and {target} has every record",
+		IfStopped:   nothingChanged,
+		Observe:     observeCommitted,
+		Checks:      []stepFunc{pure(check.Drained), checkQuiet},
 	}
-	if r.fetched == nil {
-		r.fetched = map[route.Partition]route.Offset{}
-		for i := range verdict.Partitions {
-			r.fetched[verdict.Partitions[i].Source()] = verdict.Partitions[i].Position
-		}
-	}
-	unwritten := rule{
-		code:    status.Lagging,
-		effect:  delays,
-		summary: "workers hold records that {target} has not acknowledged",
-	}
-	paused := rule{
-		code:       status.PartitionPaused,
-		effect:     delays,
-		acceptable: true,
-		summary:    "paused partitions have records in spill files",
-		remedy:     "Resume them.",
-	}
-	if time.Now().After(a.Deadline) {
-		unwritten.effect, paused.effect = warns, warns
-	}
-	f := &a.findings
-	topics := a.topics()
-	for _, name := range a.names() {
-		for n := range topics[name].Partitions {
-			partition := route.Partition{Topic: name, Partition: n}
-			s := find(verdict, partition)
-			switch spilled := s.SpilledBytes > 0; {
-			case sending(s) && s.Acked < min(s.Position, r.fetched[partition]):
-				f.addPartition(unwritten, partition, "")
-			case sending(s) || s.Acked >= max(0, s.Position):
-			case s.State == status.StatePaused && spilled:
-				f.addPartition(paused, partition, "")
-			case spilled || r.cfg.Spills && s.State != status.StatePaused: // a partition cannot start without the source, so waiting is useless
-				f.addPartition(rule{
-					code:    status.RecordsMissing,
-					effect:  warns,
-					summary: "partitions are not running, so the records in their spill files were not written to the target",
-					remedy:  "Keep `worker.spill.dir`, because it may have the only copy of these records.",
-				}, partition, "")
-			}
-		}
-	}
-	return nil
 }
 
-// addNewTopics extends a plan by the selected topics that were created while it was waiting. The applications of these
-// topics move too, and the topics would otherwise be neither drained nor promoted.
-func (r *run) addNewTopics(ctx context.Context, a *attempt) error {
-	if a.Kind == Promote {
-		_ = r.discover(ctx)
-	}
-	mirrored, err := r.topics(ctx)
-	if err != nil {
-		return err
-	}
-	s := r.state.Load()
-	// The names of the request are included, so that each pattern still matches a topic.
-	names, err := match(a.Patterns, slices.Concat(a.Topics, slices.Collect(maps.Keys(s.promoted)), slices.Collect(maps.Keys(mirrored))))
-	for _, name := range names {
-		_, planned := a.Progress[name]
-		if !planned && s.promoted[name] == nil && !s.busy(name) {
-			a.include(name, mirrored[name])
-		}
-	}
-	return err
+func observeCommitted(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	return env.observer.Committed(ctx, try.topics())
 }
 
-// syncGroups runs the last round of group sync, and adds its result to the report.
-func (r *run) syncGroups(ctx context.Context, a *attempt) error {
-	if err := r.addNewTopics(ctx, a); err != nil {
-		return err
-	}
-	synced, err := r.syncNow(ctx, a.storedPlan)
-	if err != nil {
-		return err
-	}
-	var o *observation
-	if a.Kind == Promote { // a producer may have started again
-		o, err = r.checkDrained(ctx, a)
-	} else if o, err = r.observe(ctx, a.topics(), false); err == nil {
-		a.findings, r.complete = *checkFailover(o.findFillers(ctx, r.deps.Target, r.cfg.ReadTimeout), &a.Plan), o.completeUntil()
-	}
-	if err != nil || len(o.topics) == 0 {
-		return err
-	}
-	a.delayApplications(synced, o)
-	a.checkGroups(synced, o, a.Kind, r.recordEnds(ctx, a, o))
-	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
-	for name, topic := range o.topics {
-		a.include(name, topic)
-	}
-	return nil
-}
+// errWatching means that a step has not observed the source for long enough.
+const errWatching plan.ProgressError = "checking that the source topics have stopped growing"
 
-// promotePatterns ends discovery if a plan covers the whole route.
-func (t *term) promotePatterns(ctx context.Context, p *Plan) error {
-	return t.update(ctx, func(s *state) (rows map[string]row, _ error) {
-		if p.WholeRoute && s.patterns == patternsHere {
-			rows = map[string]row{keyRoute: {Patterns: patternsPromoted}}
-		}
-		return rows, nil
-	})
-}
-
-// stop marks the topics as promoted before it stops them, so that a stopped topic cannot be added again.
-func (r *run) stop(ctx context.Context, a *attempt) error {
-	if err := r.promotePatterns(ctx, &a.Plan); err != nil {
-		return err
-	}
-	promoted := r.state.Load().promoted
-	topics := a.topics()
-	maps.DeleteFunc(topics, func(name string, _ Topic) bool { return promoted[name] != nil })
-	if len(topics) > 0 {
-		o, err := r.observe(ctx, topics, false) // the last chance to get the source's log end offsets from the workers
-		if err != nil {
-			return err
-		}
-		rows := map[string]row{}
-		now := time.Now().UTC()
-		for name, one := range o.promotions(&a.Plan) {
-			one.At, rows[keyPromoted+name] = now, row{Promoted: one}
-		}
-		if err := r.put(ctx, rows); err != nil {
-			return err
-		}
-	}
-	return r.deps.Mirror.Stop(ctx, a.names())
-}
-
-// record fences the workers, and stores where the mirrored records end.
-func (r *run) record(ctx context.Context, a *attempt) error {
-	// A worker that confirms its stop needs no fence, which would take a target offset.
-	if remaining := time.Until(r.waiting[a.position].since.Add(r.cfg.StopTimeout)); remaining > 0 {
-		limited, cancel := context.WithTimeout(ctx, remaining)
-		defer cancel()
-		if err := r.deps.Mirror.Stopped(limited, a.names()); err != nil && limited.Err() == nil {
-			return err
-		}
-	}
-	topics, err := r.promotedTopics(a.topics())
-	if err != nil {
-		return err
-	}
-	o, err := r.observeLogs(ctx, topics, false)
-	if err != nil || !a.checkTarget(o) {
-		return err
-	}
-	parts, err := r.fenceWorkers(ctx, a, o)
-	if err != nil {
-		return err
-	}
-	if err = r.recordEndings(ctx, a, o, parts); err != nil || len(o.topics) == 0 {
-		return err
-	}
-	for i := range parts {
-		o.checkpoints[parts[i].Checkpoint.Partition] = parts[i].Checkpoint
-	}
-	limited, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
-	defer cancel()
-	if err := r.deps.Mirror.MarkPromoted(limited); err != nil { // a failover must not wait for a group coordinator
-		a.add(rule{code: status.PromotionNotMarked, effect: warns}, err.Error())
-	}
-	if a.movesClients() { // they do not wait for the comparison of the logs
+// checkQuiet waits until the source has not grown for the quiet period, and has no open transaction. The producers may
+// still run during the dry run, which therefore only refuses a transaction that does not end.
+func checkQuiet(ctx context.Context, env *environment, try *attempt) error {
+	observed := try.undelayed()
+	growing, conclusive := try.memory.growth.Track(observed, time.Now(), env.cfg.Quiet)
+	if !try.started() {
+		try.add(check.OpenTransactions(stalledTransactions(ctx, env, observed), finding.Refuses))
 		return nil
 	}
-	return r.reportOffsets(ctx, a, o)
-}
 
-// reportOffsets adds the cutover offsets of recorded topics to the report. With the source, it proves them first.
-func (r *run) reportOffsets(ctx context.Context, a *attempt, o *observation) (err error) {
-	m := &measurement{}
-	if a.WithSource { // the watcher repeats a failed measurement
-		if o, err = r.observeLogs(ctx, o.topics, true); err == nil {
-			m, err = r.measure(ctx, o, forReport)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	promoted := maps.Clone(r.state.Load().promoted)
-	maps.DeleteFunc(promoted, func(name string, _ *promotion) bool { return !o.selects(name) })
-	a.setPartitions(promoted)
-	o.gaps = r.knownGaps()
-	a.checkGaps(o, warns)
-	r.checkOffsets(a, o, m.boundaries)
-	for _, p := range partitionsOf(promoted) {
-		if p.Missing < 0 && (p.SourceEnd > p.SourceOffset || a.Kind == Promote) {
-			a.addPartition(rule{code: status.StrandedUnknown}, p.source(), fmt.Sprintf("from offset %d", p.SourceOffset))
-		}
+	// The producers come first, because they are the cause of the other findings.
+	try.found = append(check.Quiet(observed, growing), try.found...)
+	if !conclusive {
+		return errWatching
 	}
 	return nil
 }
 
-// promotedTopics returns topics with the partition counts of their promotions. Stored plans must not touch other topics.
-func (t *term) promotedTopics(topics map[string]Topic) (map[string]Topic, error) {
-	stored := t.state.Load().promoted
+// stalledTransactions returns the transactions that stay open for the quiet period. A producer that commits regularly
+// also has open transactions, but the last stable offset of its partitions advances.
+func stalledTransactions(
+	ctx context.Context, env *environment, observed *observe.Observation,
+) map[route.Partition]route.Offset {
+	open := observed.OpenTransactions()
+	deadline := time.Now().Add(env.cfg.Quiet)
+	for len(open) > 0 && time.Now().Before(deadline) && backoff.Sleep(ctx, env.cfg.Poll) {
+		now := env.observer.Source(ctx, observed.Names()...)
+		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.Of(p).LastStable > stable })
+	}
+	return open
+}
+
+func groupsStep() step {
+	return step{
+		Name:        "groups",
+		Description: "Sync the consumer groups a last time",
+		IfStopped:   nothingChanged,
+		Observe:     syncAndObserve,
+		Rechecks:    []stepFunc{pure(check.Drained), checkQuiet}, // a producer may have started again
+		Checks:      []stepFunc{checkGroups},
+		Do:          reportGroups,
+		Preview:     reportGroups,
+	}
+}
+
+// syncAndObserve reads the logs after the last round of group sync, so that the checks notice a write during that round.
+func syncAndObserve(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	if err := addNewTopics(ctx, env, try); err != nil {
+		return nil, err
+	}
+	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	if err != nil {
+		return nil, err
+	}
+	observed, err := observeCommitted(ctx, env, try)
+	if err != nil {
+		return nil, err
+	}
+	return observed.WithGroups(synced), nil
+}
+
+func checkGroups(ctx context.Context, env *environment, try *attempt) error {
+	try.add(check.WholeApplications(try.undelayed(), try.Pending, try.data.Accept))
+	observed := try.undelayed()
+	try.add(check.Groups(observed, env.observer.RecordEnds(ctx, observed)))
+	return nil
+}
+
+// reportGroups adds where the groups resume to the report, and updates the partition counts of the plan.
+func reportGroups(_ context.Context, _ *environment, try *attempt) error {
+	observed := try.undelayed()
+	try.data.addGroups(observe.GroupsIn(observed.Groups, observed.Selects, try.procedure.Move.Drained))
+	maps.Copy(try.data.Topics, observed.Topics)
+	return nil
+}
+
+func stopStep() step {
+	return step{
+		Name:        "stop",
+		Description: "Mark the topics as promoted, and stop mirroring them",
+		Commits:     true,
+		Do:          stopTopics,
+	}
+}
+
+// stopTopics stores the promotions before it stops the topics, so that a stopped topic cannot be added again.
+func stopTopics(ctx context.Context, env *environment, try *attempt) error {
+	if err := endDiscovery(ctx, env.promotions, try.data); err != nil {
+		return err
+	}
+
+	promoted := env.promotions.State().Promoted
+	topics := try.topics()
+	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return promoted[name] != nil })
+	if len(topics) > 0 {
+		// This is the last chance to get the source's log end offsets from the workers.
+		observed, err := env.observer.All(ctx, topics, observe.TargetOnly)
+		if err != nil {
+			return err
+		}
+		records := observed.IfPromoted()
+		now := time.Now().UTC()
+		for _, record := range records {
+			record.Kind = string(try.data.Kind)
+			record.Plan = try.Plan.ID
+			record.At = now
+		}
+		if err := env.promotions.Put(ctx, history.Change{Promoted: records}); err != nil {
+			return err
+		}
+	}
+	return env.Assignment.Stop(ctx, try.Names())
+}
+
+// recordStep returns the step for recordOffsets or recordAndReport.
+func recordStep(do stepFunc) step {
+	return step{
+		Name:        "record",
+		Description: "Fence the workers, and record the cutover offsets",
+		Commits:     true,
+		Observe:     observeStopped,
+		Rechecks:    []stepFunc{pure(check.Target)},
+		Do:          do,
+		Preview:     previewOffsets,
+	}
+}
+
+// observeStopped gives the workers time to confirm their stop. Such a worker needs no fence, which would take a target
+// offset.
+func observeStopped(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	if remaining := env.cfg.StopTimeout - time.Since(try.Since); remaining > 0 {
+		limited, cancel := context.WithTimeout(ctx, remaining)
+		defer cancel()
+		if err := env.Assignment.Stopped(limited, try.Names()); err != nil && limited.Err() == nil {
+			return nil, err
+		}
+	}
+
+	promoted := env.promotions.State().Promoted
+	topics := try.topics()
 	for name, topic := range topics {
-		if stored[name] == nil || stored[name].Target != topic.Target {
-			return nil, refusal(rule{code: status.NotPromoted}, name)
+		if promoted[name] == nil || promoted[name].Target != topic.Target { // a stored plan must not touch other topics
+			return nil, finding.Refusal(status.NotPromoted, name)
 		}
-		topics[name] = Topic{Target: topic.Target, Partitions: int32(len(stored[name].Partitions))}
+		topics[name] = observe.TopicOf(promoted[name])
 	}
-	return topics, nil
+	return env.observer.Logs(ctx, topics, observe.TargetOnly)
 }
 
-// cannotRecord is the rule for a partition that delays its topic in a step that must be finished.
-func cannotRecord() rule {
-	return rule{
-		code:    status.TargetPartitionOffline,
-		effect:  delays,
-		summary: "partitions cannot be read or fenced on {target}",
-		remedy:  "Repair {target}.",
+func recordAndReport(ctx context.Context, env *environment, try *attempt) error {
+	if err := recordOffsets(ctx, env, try); err != nil {
+		return err
 	}
+	return reportOffsets(ctx, env, try, try.undelayed())
 }
 
-// fenceWorkers fences the observed partitions. It delays the topics for which that fails, and omits them from the observation.
-func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (parts []boundary.CutPartition, err error) {
-	for _, p := range o.parts {
-		if err := o.target.Offline(o.targetOf(p)); err != nil {
-			a.addPartition(cannotRecord(), p, err.Error())
-		}
+// recordOffsets fences the workers, and stores where the mirrored records end. It needs only the target. A partition
+// that cannot be fenced or read delays only its own topic.
+func recordOffsets(ctx context.Context, env *environment, try *attempt) error {
+	try.add(check.TargetLeaders(try.observed))
+	parts, err := fenceWorkers(ctx, env, try)
+	if err != nil {
+		return err
 	}
-	o.omit(a.delayed(&a.Plan))
+	parts = withoutTopics(parts, try.delayed())
+	try.add(readEndings(ctx, env.Target, parts, env.Selection.Permit))
+	parts = withoutTopics(parts, try.delayed())
+
+	try.observed = try.undelayed().WithSealed(parts)
+	if len(try.observed.Topics) == 0 {
+		return nil
+	}
+	if err = storeEndings(ctx, env.promotions, env.gaps, try.observed.Names(), parts); err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	if err := env.Lineage.Record(ctx); err != nil { // a failover must not wait for a group coordinator
+		try.found.Add(finding.Warns.On(status.PromotionNotMarked), err.Error())
+	}
+	return nil
+}
+
+func withoutTopics(parts []boundary.CutPartition, topics map[string]bool) []boundary.CutPartition {
+	return slices.DeleteFunc(parts, func(p boundary.CutPartition) bool { return topics[p.Checkpoint.Partition.Topic] })
+}
+
+// fenceWorkers fences the partitions, and returns them with their sealed checkpoints.
+func fenceWorkers(ctx context.Context, env *environment, try *attempt) (parts []boundary.CutPartition, err error) {
+	observed := try.undelayed()
 	targets := map[route.Partition]route.Partition{}
-	for _, p := range o.parts {
-		if to := o.targetOf(p); t.deps.Mirror.Permit(p.Topic, to.Topic) == nil { // stored state must not fence the producers of other topics
+	for _, p := range observed.Partitions {
+		// Stored state must not fence the producers of other topics.
+		if to := observed.TargetOf(p); env.Selection.Permit(p.Topic, to.Topic) == nil {
 			targets[p] = to
 		}
 	}
-	results := boundary.Fence(ctx, t.deps.Store, t.deps.Target, targets)
-	unfenced := map[string]string{}
-	for _, p := range o.parts {
+	results := boundary.Fence(ctx, env.Store, env.Target, targets)
+
+	unfenced := map[string]string{} // the reasons, by worker
+	for _, p := range observed.Partitions {
+		part := observed.Cut(p)
 		result, permitted := results[p]
-		if !permitted || errors.Is(result.Err, offsets.ErrCorrupt) { // no retry can help, and no worker can start the partition
-			reason := cmp.Or(result.Err, route.ErrNotAllowed).Error()
-			result = boundary.Fenced{Checkpoint: o.checkpointOf(p), Unfenced: []string{"of partition " + p.String()}, Reason: reason}
-		} else if result.Err != nil {
-			a.addPartition(cannotRecord(), p, result.Err.Error())
+		if !permitted || errors.Is(result.Err, offsets.ErrCorrupt) {
+			// No retry can help, and no worker can start the partition.
+			unfenced["of partition "+p.String()] = cmp.Or(result.Err, route.ErrNotAllowed).Error()
+			parts = append(parts, part)
+			continue
+		}
+		if result.Err != nil {
+			try.found.AddPartition(finding.Delays.On(status.TargetPartitionOffline), p, result.Err.Error())
 		}
 		for _, worker := range result.Unfenced {
 			unfenced[worker] = result.Reason
 		}
-		parts = append(parts, boundary.CutPartition{
-			Checkpoint: result.Checkpoint,
-			Target:     o.targetOf(p),
-			Returned:   o.state.returned[p.Topic],
-		})
+		part.Checkpoint = result.Checkpoint
+		parts = append(parts, part)
 	}
+
 	if len(unfenced) > 0 { // the end of a worker's session is then the best evidence that it has stopped
-		if err = t.deps.Mirror.Stopped(ctx, a.names()); err != nil {
+		if err = env.Assignment.Stopped(ctx, try.Names()); err != nil {
 			return nil, err
 		}
 	}
 	for _, worker := range slices.Sorted(maps.Keys(unfenced)) {
-		a.add(rule{
-			code:    status.FenceUnavailable,
-			summary: "workers have not confirmed their stop and are not fenced, so they could still write to {target}",
-			remedy:  "Make sure that these processes have exited before applications write to {target}.",
-		}, "worker "+worker+" ("+unfenced[worker]+")")
+		try.found.Add(finding.Warns.On(status.FenceUnavailable), "worker "+worker+" ("+unfenced[worker]+")")
 	}
-	o.omit(a.delayed(&a.Plan))
-	return slices.DeleteFunc(parts, func(p boundary.CutPartition) bool { return !o.selects(p.Checkpoint.Partition.Topic) }), nil
+	return parts, nil
 }
 
-// recordEndings stores the endings of fenced partitions, and the gaps before them.
-func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, parts []boundary.CutPartition) error {
-	limited, cancel := context.WithTimeout(ctx, attemptTimeout*3/4) // a long search for fillers must not fail the other topics
+// readEndings sets the endings of fenced partitions, and deletes the fillers of an interrupted padding.
+func readEndings(
+	ctx context.Context, target *boundary.Cluster, parts []boundary.CutPartition, permit func(topic, target string) error,
+) (found finding.Set) {
+	// A long search for fillers must not fail the other topics.
+	ctx, cancel := context.WithTimeout(ctx, plan.AttemptTimeout*3/4)
 	defer cancel()
-	endings, failed := boundary.FindEndings(limited, t.deps.Target, parts)
+	endings, failed := boundary.FindEndings(ctx, target, parts)
+	for i := range parts {
+		parts[i].Ending = endings[parts[i].Checkpoint.Partition]
+	}
 	_, readable := boundary.EachPartition(parts, func(p *boundary.CutPartition) (struct{}, error) {
-		p.Ending = endings[p.Checkpoint.Partition]
-		return struct{}{}, t.deps.Target.DeleteFillers(limited, p, t.deps.Mirror.Permit)
+		return struct{}{}, target.DeleteFillers(ctx, p, permit)
 	})
-	for i := range parts {
-		part := &parts[i]
-		p := parts[i].Checkpoint.Partition
-		part.Ending = endings[p]
-		if failed[p] != nil {
-			a.addPartition(cannotRecord(), p, failed[p].Error())
-		} else if err := readable[p]; err != nil {
-			a.addPartition(readableFillers(part.Checkpoint.Padding), p, fmt.Sprintf("offset %d: %v", part.Ending.End, err))
+
+	for _, part := range parts {
+		if p := part.Checkpoint.Partition; failed[p] != nil {
+			found.AddPartition(finding.Delays.On(status.TargetPartitionOffline), p, failed[p].Error())
+		} else if readable[p] != nil {
+			found = append(found, check.ReadableFillers(p, part.Checkpoint.Padding, part.Ending.End, readable[p])...)
 		}
 	}
-	o.omit(a.delayed(&a.Plan))
-	s := t.state.Load()
-	rows := map[string]row{}
-	gaps := map[string][]offsets.Gap{}
-	for name := range o.topics {
-		one := s.promoted[name].clone()
-		one.Recorded, rows[keyPromoted+name] = true, row{Promoted: one}
+	return found
+}
+
+// storeEndings stores the gaps before the endings, and then the endings.
+func storeEndings(
+	ctx context.Context, store *history.Store, known *gaps.Table, topics []string, parts []boundary.CutPartition,
+) error {
+	records := map[string]*history.Promotion{}
+	for _, name := range topics {
+		records[name] = store.State().Promoted[name].Clone()
+		records[name].Recorded = true
 	}
-	for i := range parts {
-		part := &parts[i]
-		p := parts[i].Checkpoint.Partition
-		if !o.selects(p.Topic) {
-			continue
-		}
-		c := &rows[keyPromoted+p.Topic].Promoted.Partitions[p.Partition]
-		*c = cutoverOffsets{
+	foreign := map[string][]offsets.Gap{}
+	for _, part := range parts {
+		p := part.Checkpoint.Partition
+		cut := &records[p.Topic].Partitions[p.Partition]
+		*cut = history.Offsets{
 			Source:          part.FirstUnmirrored(),
 			Target:          part.Ending.Next,
-			End:             c.End,
-			Reported:        c.End,
+			End:             cut.End,
+			Reported:        cut.End,
 			TargetPartition: part.Target.Partition,
 			Ending:          part.Ending,
 		}
-		gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
+		foreign[p.Topic] = append(foreign[p.Topic], part.Ending.Gaps...)
 	}
-	if err := t.addGaps(ctx, gaps); err != nil {
+
+	if err := known.Add(ctx, foreign); err != nil {
 		return err
 	}
-	return t.put(ctx, rows)
+	return store.Put(ctx, history.Change{Promoted: records})
+}
+
+// reportOffsets adds the cutover offsets of recorded topics to the report. With the source, it proves them first.
+func reportOffsets(ctx context.Context, env *environment, try *attempt, observed *observe.Observation) (err error) {
+	if len(observed.Topics) == 0 {
+		return nil
+	}
+	var proven map[route.Partition]boundary.Boundary
+	if try.data.WithSource { // the watcher repeats the measurement of a partition that has failed
+		if observed, err = env.observer.Logs(ctx, observed.Topics, observe.BothClusters); err != nil {
+			return err
+		}
+		measured, err := env.finder.Measure(ctx, observed, gaps.ForReport)
+		if err != nil {
+			return err
+		}
+		proven = measured.Boundaries
+	}
+
+	promoted := env.promotions.State().Select(observed.Selects)
+	try.data.setPartitions(promoted)
+	try.add(check.Gaps(observed.WithGaps(env.gaps.Known()), finding.Warns))
+	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven})
+	try.add(check.UnknownTails(promoted, try.procedure.Move.Forced))
+	return nil
+}
+
+func previewOffsets(_ context.Context, _ *environment, try *attempt) error {
+	observed := try.undelayed()
+	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: observed.IfPromoted()})
+	return nil
+}
+
+// checkOffsets warns the applications that store offsets outside Kafka.
+func checkOffsets(try *attempt, measured *gaps.Measurement) {
+	try.add(check.IdenticalOffsets(measured))
+	if !try.procedure.Move.Drained {
+		try.add(check.StoredOffsets(measured))
+	}
+}
+
+func releaseStep() step {
+	return step{
+		Name:        "release",
+		Description: "Apply the topic configs and the ACLs that were withheld",
+		Commits:     true,
+		Do:          release,
+		Preview:     previewRelease,
+	}
 }
 
 // releaseAttempts limits the attempts of the release step, because its error may be permanent and may concern a topic
 // outside the plan.
 const releaseAttempts = 5
 
-func unapplied() rule {
-	return rule{
-		code:    status.ConfigDiffers,
-		summary: "topic configs or ACLs are not applied on {target}",
-		remedy:  "Apply them manually.",
-	}
-}
-
-// release applies the topic configs and ACLs that were withheld, and emits a topic_promoted event for each topic.
-func (r *run) release(ctx context.Context, a *attempt) error {
+// release applies the topic configs and ACLs that were withheld, and emits a topic_promoted event for each topic. It
+// follows the fence, so that the records of applications come after all mirrored records.
+func release(ctx context.Context, env *environment, try *attempt) error {
 	// The last attempt does not read the source, which may have been lost since the plan started.
-	last := r.waiting[a.position].attempts >= releaseAttempts-1
-	switch err := r.applyWithheld(ctx, a, metasync.Request{Cutover: a.ID, WithSource: a.WithSource && !last}); {
+	last := try.Failures >= releaseAttempts-1
+	err := applyWithheld(ctx, env, try, metasync.Request{Cutover: try.Plan.ID, WithSource: try.data.WithSource && !last})
+	switch {
 	case err != nil && !last:
 		return err
 	case err != nil:
-		a.add(unapplied(), err.Error())
-	case last && a.WithSource:
-		a.add(unapplied(), a.Steps[a.position].Detail)
+		try.found.Add(finding.Warns.On(status.ConfigDiffers), err.Error())
+	case last && try.data.WithSource:
+		try.found.Add(finding.Warns.On(status.ConfigDiffers), try.LastDetail())
 	}
-	if err := r.moveWithoutGateways(ctx, a); err != nil {
+	if err = moveWithoutGateways(ctx, env, try); err != nil {
 		return err
 	}
-	r.checkConnectors(ctx, a, r.complete)
-	topics := a.topics()
-	for i, name := range a.names() {
-		emitForTopic(r.deps.Events, i, events.Event{
+
+	for i, name := range try.Names() {
+		emitForTopic(env.Events, i, events.Event{
 			Type:     events.TopicPromoted,
 			Severity: events.Info,
 			Topic:    name,
-			Reason:   "cutover " + a.ID,
-			Message:  fmt.Sprintf("topic %s is no longer mirrored; applications may now write to topic %s on %s", name, topics[name].Target, a.Target),
+			Reason:   "cutover " + try.Plan.ID,
+			Message: fmt.Sprintf("topic %s is no longer mirrored; applications may now write to topic %s on %s",
+				name, try.data.Topics[name].Target, try.data.Target),
 		})
 	}
 	return nil
+}
+
+func previewRelease(ctx context.Context, env *environment, try *attempt) error {
+	if !try.request.DryRun { // the result cannot block the start
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	if err := applyWithheld(ctx, env, try, metasync.Request{WithSource: try.data.WithSource, DryRun: true}); err != nil {
+		try.found.Add(finding.Warns.On(status.SyncFailed), err.Error())
+	}
+	return nil
+}
+
+// applyWithheld calls ConfigSyncer.Release for the topics of a step, and adds the result to the plan.
+func applyWithheld(ctx context.Context, env *environment, try *attempt, req metasync.Request) error {
+	if env.Configs == nil {
+		return nil
+	}
+	req.WholeRoute = try.data.WholeRoute
+	for _, name := range try.Names() {
+		topic := try.data.Topics[name]
+		if err := env.Selection.Permit(name, topic.Target); err != nil {
+			try.found.Add(finding.Warns.On(status.ConfigDiffers), err.Error())
+			continue
+		}
+		req.Topics = append(req.Topics, metasync.Topic{Source: name, Target: topic.Target, Partitions: topic.Partitions})
+	}
+
+	released, err := env.Configs.Release(ctx, req) // the result also lists what has changed before an error
+	for i := range released.Changes {
+		try.data.Changes = append(try.data.Changes, differenceOf(&released.Changes[i]))
+	}
+	try.add(unapplied(status.ConfigDiffers, released.Unapplied))
+	try.add(check.Uncovered(released.Warnings, finding.Warns))
+	return err
+}
+
+func unapplied(code status.Code, changes []metasync.Change) (found finding.Set) {
+	for i := range changes {
+		found.Add(finding.Warns.On(code), changes[i].String()+" ("+changes[i].Reason+")")
+	}
+	return found
 }
 
 // maxStoredTopicEvents limits the events that one cutover stores, so that they do not displace the stored errors.
@@ -509,88 +560,4 @@ func emitForTopic(log *events.Log, index int, e events.Event) {
 	} else {
 		log.Emit(e)
 	}
-}
-
-// checkConnectors lists the source connectors that must be rewound after a failover. It covers all topics of the plan,
-// because the offsets and the records of a connector may be at different steps.
-func (t *term) checkConnectors(ctx context.Context, a *attempt, complete map[route.Partition]time.Time) {
-	if a.Kind != Failover || t.deps.Inventory == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
-	defer cancel()
-	times := map[route.Partition]time.Time{}
-	maps.Copy(times, complete)
-	var topics []metasync.Topic
-	for name, at := range a.Progress {
-		topics = append(topics, metasync.Topic{Source: name, Target: at.Target, Partitions: at.Partitions})
-	}
-	for _, c := range t.deps.Inventory.ConnectorsAhead(ctx, topics, times) { // one finding each, because a finding omits examples
-		a.addCondition(rule{summary: "source connector " + cmp.Or(strings.Join(c.Subjects, ""), "offsets") + " may be ahead of the mirrored records"}, &c)
-	}
-}
-
-// applyWithheld calls ConfigSyncer.Release for the topics of a step, and adds the result to the plan.
-func (t *term) applyWithheld(ctx context.Context, a *attempt, req metasync.Request) error {
-	if t.deps.Configs == nil {
-		return nil
-	}
-	topics := a.topics()
-	req.WholeRoute = a.WholeRoute
-	for _, name := range a.names() {
-		if err := t.deps.Mirror.Permit(name, topics[name].Target); err != nil {
-			a.add(unapplied(), err.Error())
-		} else {
-			req.Topics = append(req.Topics, metasync.Topic{
-				Source:     name,
-				Target:     topics[name].Target,
-				Partitions: topics[name].Partitions,
-			})
-		}
-	}
-	released, err := t.deps.Configs.Release(ctx, req)
-	for i := range released.Changes {
-		a.Changes = append(a.Changes, differenceOf(&released.Changes[i]))
-	}
-	a.addUnapplied(unapplied(), released.Unapplied)
-	for i := range released.Warnings {
-		a.addCondition(rule{}, &released.Warnings[i])
-	}
-	return err
-}
-
-func (f *findings) addUnapplied(r rule, changes []metasync.Change) {
-	for i := range changes {
-		f.add(r, changes[i].String()+" ("+changes[i].Reason+")")
-	}
-}
-
-// reclaim prepares the target topics of a direction that is about to mirror the given source topics again. Like the release
-// step, it continues with a warning after several errors.
-func (r *run) reclaim(ctx context.Context, a *attempt, direction *term, counts map[string]int32) error {
-	if direction.deps.Configs == nil {
-		return nil
-	}
-	var topics []metasync.Topic
-	for name := range counts {
-		if target := direction.deps.TargetName(name); target != "" && direction.deps.Mirror.Permit(name, target) == nil {
-			topics = append(topics, metasync.Topic{Source: name, Target: target, Rebuilt: a.Rebuild})
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
-	defer cancel()
-	blocked, err := direction.deps.Configs.Reclaim(ctx, topics)
-	if err != nil && r.waiting[a.position].attempts < releaseAttempts-1 {
-		return err
-	}
-	limits := rule{
-		code:    status.ConfigDiffers,
-		summary: "the timestamp configs of the new standby could not be reset, so it may reject mirrored records",
-		remedy:  "`causeway sync plan` shows the configs that need a change.",
-	}
-	a.addUnapplied(limits, blocked)
-	if err != nil {
-		a.add(limits, err.Error())
-	}
-	return nil
 }

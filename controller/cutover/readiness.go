@@ -6,95 +6,125 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Readiness describes what a failover of the topics that match the patterns would leave behind. It changes nothing, apart
-// from running discovery and the inventory early, so that the verdict is current. It returns
-// *route.InvalidError for a pattern that is invalid or matches no topic.
-func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, error) {
-	t, err := m.leading(ctx)
+// Readiness describes what a failover would leave behind if the source were lost now.
+type Readiness struct {
+	// Failover, FailoverPossible and Problems are copied from status.Route. They always cover the whole route.
+	Failover         status.Readiness `json:"failover"`
+	Ready            bool             `json:"ready"` // Failover is status.Ready
+	FailoverPossible bool             `json:"failover_possible"`
+	// Problems lists the conditions that limit Failover. Lag alone is not a problem.
+	Problems []status.Condition `json:"problems"`
+
+	At              time.Time `json:"at"`
+	SourceReachable bool      `json:"source_reachable"`
+	// InventoryReadAt is when the inventory was last read. It is zero if this leader has never read it.
+	InventoryReadAt time.Time `json:"inventory_read_at,omitzero"`
+	// RecoveryPointSeconds is the age of the oldest record that is not on the target, or -1 if it is unknown.
+	RecoveryPointSeconds float64 `json:"recovery_point_seconds"`
+	// RecoveryPointRecords is the number of offsets that are not on the target, or -1 if it is unknown.
+	RecoveryPointRecords int64 `json:"recovery_point_records"`
+
+	Totals         Totals `json:"totals"` // of the topics that are not promoted
+	PromotedTopics int    `json:"promoted_topics"`
+	GroupSync      bool   `json:"group_sync"` // whether group sync is on
+	// Groups lists the groups that would not resume exactly, without their partitions.
+	Groups []Group `json:"groups"`
+	// Differences lists the topic configs and ACLs that differ. It is nil if they could not be compared.
+	Differences []Difference `json:"differences"`
+}
+
+// readiness implements Manager.Readiness.
+func readiness(ctx context.Context, current *leader, patterns []string) (Readiness, error) {
+	env := current.env
+	selected, err := matchTopics(ctx, env, patterns, selector{Mirrored: true})
 	if err != nil {
 		return Readiness{}, err
 	}
-	selected, err := t.selectBy(ctx, patterns, Promote)
-	if err != nil {
-		return Readiness{}, err
-	}
-	topics := map[string]Topic{}
+	topics := map[string]observe.Topic{}
 	for _, name := range selected.names {
-		if selected.state.promoted[name] == nil {
+		if selected.both.own.Promoted[name] == nil {
 			topics[name] = selected.mirrored[name]
 		}
 	}
-	r := Readiness{PromotedTopics: len(selected.names) - len(topics), Totals: Totals{Topics: len(topics)}}
+	result := Readiness{PromotedTopics: len(selected.names) - len(topics), Totals: Totals{Topics: len(topics)}}
+
 	var checks sync.WaitGroup
 	defer checks.Wait()
-	limited, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
 	defer cancel()
-	checks.Go(func() { _ = t.discover(ctx) })
-	checks.Go(func() { t.checkTargetID(ctx) })
-	checks.Go(func() { t.checkClientBlockers(limited) })
-	if t.deps.Inventory != nil && len(topics) > 0 {
+	checks.Go(func() { _ = env.observer.Discover(ctx) })
+	checks.Go(func() { current.checkTargetID(ctx) })
+	checks.Go(func() { env.inspector.RefreshBlockers(limited) })
+	if env.Inventory != nil && len(topics) > 0 {
 		checks.Go(func() {
-			_ = t.deps.Inventory.Refresh(limited) // the verdict reports a failure
-			r.InventoryReadAt = t.deps.Inventory.ReadAt().UTC()
+			_ = env.Inventory.Refresh(limited) // the verdict reports a failure
+			result.InventoryReadAt = env.Inventory.ReadAt().UTC()
 		})
 	}
-	if t.deps.Configs != nil && len(topics) > 0 {
-		checks.Go(func() { r.Differences = differences(t.deps.Configs.Plan(limited), topics) })
+	if env.Configs != nil && len(topics) > 0 {
+		checks.Go(func() { result.Differences = differences(env.Configs.Plan(limited), topics) })
 	}
-	o, err := t.observe(ctx, topics, len(topics) > 0)
+
+	observed, err := env.observer.All(ctx, topics, observe.Clusters(len(topics) > 0))
 	if err != nil {
 		return Readiness{}, err
 	}
 	var synced *groupsync.Status
-	if t.deps.Groups != nil {
-		if synced, err = t.deps.Groups.Status(); err != nil {
+	if env.Groups != nil {
+		if synced, err = env.Groups.Status(); err != nil {
 			return Readiness{}, err
 		}
 	}
+
 	checks.Wait()
-	verdict, err := t.deps.Mirror.Status(ctx)
+	verdict, err := env.Mirror.Status(ctx)
 	if err != nil {
 		return Readiness{}, err
 	}
-	r.At = time.Now().UTC()
-	r.setVerdict(&verdict.Route)
-	r.setForecast(o, synced)
-	return r, nil
+	result.At = time.Now().UTC()
+	result.setVerdict(&verdict.Route)
+	result.setForecast(observed, synced)
+	return result, nil
 }
 
 func (r *Readiness) setVerdict(verdict *status.Route) {
 	r.Failover = verdict.Failover
 	r.Ready = verdict.Failover == status.Ready
 	r.FailoverPossible = verdict.FailoverPossible
-	r.Problems = slices.DeleteFunc(slices.Clone(verdict.Conditions), func(c status.Condition) bool { return c.Code.Entry().Failover == "" })
+	r.Problems = slices.DeleteFunc(slices.Clone(verdict.Conditions), func(c status.Condition) bool {
+		return c.Code.Entry().Failover == ""
+	})
 }
 
 // setForecast sets what a failover of the observed topics would leave behind. synced is nil if group sync is off.
-func (r *Readiness) setForecast(o *observation, synced *groupsync.Status) {
-	promoted := o.promotions(&Plan{})
-	reported := make([]status.Partition, len(o.parts))
-	for i, p := range o.parts {
-		reported[i] = *o.reported(p)
-		if o.targetLost(p) {
+func (r *Readiness) setForecast(observed *observe.Observation, synced *groupsync.Status) {
+	promoted := observed.IfPromoted()
+	reported := make([]status.Partition, len(observed.Partitions))
+	for i, p := range observed.Partitions {
+		reported[i] = *observed.Reported(p)
+		if observed.TargetLost(p) {
 			reported[i].RecoveryPointSeconds = -1
 		}
-		if c := &promoted[p.Topic].Partitions[p.Partition]; sending(&reported[i]) { // the stored checkpoint is a few seconds old
-			c.Source = max(c.Source, reported[i].Acked)
+		if observe.Sending(&reported[i]) { // the stored checkpoint is a few seconds old
+			cut := &promoted[p.Topic].Partitions[p.Partition]
+			cut.Source = max(cut.Source, reported[i].Acked)
 		}
 	}
 	r.Totals.setPartitions(partitionsOf(promoted))
 	r.RecoveryPointRecords = r.Totals.Missing
 	r.RecoveryPointSeconds = status.Sum(reported).RecoveryPointSeconds
-	r.SourceReachable = o.source.Err == nil || o.status.SourceReachedBy != ""
+	r.SourceReachable = observed.Source.Err == nil || observed.Status.SourceReachedBy != ""
+
 	r.GroupSync = synced != nil
 	r.Groups = []Group{}
 	var forecast Report
-	forecast.addGroups(groupsIn(synced, o.selects, o.source.Err == nil))
+	forecast.addGroups(observe.GroupsIn(synced, observed.Selects, observed.Source.Err == nil))
 	r.Totals.setGroups(forecast.Groups)
 	for _, g := range forecast.Groups {
 		g.Partitions = nil
@@ -105,8 +135,8 @@ func (r *Readiness) setForecast(o *observation, synced *groupsync.Status) {
 }
 
 // differences lists the changes of a sync plan that concern the topics. It returns nil if the plan is incomplete.
-func differences(plan metasync.Plan, topics map[string]Topic) []Difference {
-	if plan.Configs.Error != "" || plan.ACLs.Enabled && plan.ACLs.Error != "" {
+func differences(planned metasync.Plan, topics map[string]observe.Topic) []Difference {
+	if planned.Configs.Error != "" || planned.ACLs.Enabled && planned.ACLs.Error != "" {
 		return nil
 	}
 	targets := map[string]bool{"": true} // an ACL has no topic
@@ -114,10 +144,10 @@ func differences(plan metasync.Plan, topics map[string]Topic) []Difference {
 		targets[topic.Target] = true
 	}
 	all := []Difference{}
-	for i := range plan.Changes {
-		c := plan.Changes[i]
+	for i := range planned.Changes {
+		c := planned.Changes[i]
 		// The plan of a disabled sync is only a preview, and no cutover applies it.
-		if c.Kind == metasync.ACLs && !plan.ACLs.Enabled || c.Kind == metasync.Configs && !plan.Configs.Enabled {
+		if c.Kind == metasync.ACLs && !planned.ACLs.Enabled || c.Kind == metasync.Configs && !planned.Configs.Enabled {
 			c.Status = metasync.Skipped
 			c.Reason = "route.sync." + string(c.Kind) + ".enabled is false"
 		}

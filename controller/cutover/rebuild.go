@@ -1,398 +1,285 @@
 package cutover
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
-	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// This file has the step of a rebuild that deletes topics on the source, and creates them again. The workers of the opposite
-// direction could create them too, but they would use the settings of the other cluster.
-
-// definition is what a topic of the source consists of, apart from its records.
-type definition struct {
-	ID route.TopicID `json:"topic_id,omitzero"`
-	// Partitions is 0 until the settings are stored, or if the operator has accepted their loss. The rebuild then does not create
-	// the topic.
-	Partitions        int32             `json:"partitions,omitempty"`
-	ReplicationFactor int16             `json:"replication_factor,omitempty"`
-	Configs           map[string]string `json:"configs,omitempty"` // those that are set on the topic itself
-	// Record is what the opposite direction has stored about the topic. Config sync deletes it together with the topic.
-	Record topicconfig.Record `json:"record,omitzero"`
-	// Copies holds the target offsets of the copies that have allowed the deletion, by partition. It is empty before that.
-	Copies []route.Range `json:"copies,omitempty"`
-
-	effective map[string]string // Configs with the defaults of the brokers; it is not stored
+// rebuild is a failback that deletes the topics on the old source, and copies them again in full. It deletes only the
+// records that have a copy on the target, or that the plan lists (docs/adr/043-irreversible-changes.md).
+//
+// If the leader dies, the next leader repeats the current step. The comments say why that is safe.
+func rebuild() *procedure {
+	const mayBeDeleted = "the topics may be deleted on {source}, and may not be mirrored until you run " +
+		"`causeway failback --rebuild --topics TOPIC` again"
+	return &procedure{
+		Steps: []step{
+			// Starts the opposite direction without topics. The next leader finds that it exists.
+			prepareStep(),
+			// Waits until the source has stopped growing, because Kafka has no conditional deletion. It stores only what it
+			// measures.
+			{
+				Name:        "check",
+				Description: "Check that {source} is intact and is no longer written",
+				IfStopped:   nothingChanged,
+				Observe:     anySource(observeForFailback),
+				Checks:      []stepFunc{pure(check.Reachable), pure(check.Leaders), checkRebuild, reportTails},
+			},
+			// Compares a topic, stores its settings, deletes it, and creates it. Each attempt starts from what the clusters
+			// hold. The next leader compares a topic with records again, and creates a missing one from the stored settings.
+			// So does the next rebuild if this one ends early.
+			{
+				Name:        "delete",
+				Description: "Compare the topics, delete them on {source}, and create them again",
+				IfStopped:   mayBeDeleted,
+				Observe:     withOpposite(anySource(observePromoted)),
+				Rechecks:    []stepFunc{pure(check.Reachable)},
+				Do:          replaceTopics,
+				Preview:     previewDeletion,
+			},
+			// Gives the opposite direction checkpoints at the start of the logs. The topics are not assigned to it yet, so
+			// the next leader can replace them. The report keeps the stranded tails that were deleted.
+			{
+				Name:        "offsets",
+				Description: seedDescription,
+				IfStopped:   mayBeDeleted,
+				Observe:     withOpposite(anySource(observePromoted)),
+				Rechecks:    []stepFunc{pure(check.Reachable), pure(check.Leaders), checkRebuild},
+				Do:          seedIfEmpty,
+			},
+			// As in failback: stores the failback, and then assigns the topics. The next leader changes no checkpoint.
+			startOppositeStep(),
+		},
+		Select:           selector{Promoted: chooseForRebuild},
+		Observe:          anySource(observeForFailback),
+		CheckRoutes:      checkOpposite,
+		Reverses:         true,
+		AddsTargetTopics: true,
+		Texts:            []status.Procedure{status.InRebuild, status.InFailback},
+		Next:             (*advice).afterRebuild,
+	}
 }
 
-// rebuilt returns the definition of a topic whose rebuild has begun, or nil.
-func (s *state) rebuilt(topic string) *definition {
-	return cmp.Or(s.promoted[topic], &promotion{}).Rebuilt
+// anySource returns a function that accepts a new cluster in place of the source. A full copy needs no old offsets.
+func anySource(read observeFunc) observeFunc {
+	return func(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+		observed, err := read(ctx, env, try)
+		if err != nil {
+			return nil, err
+		}
+		return observed.WithReplacement(), nil
+	}
 }
 
-// hasInterruptedRebuild reports whether a rebuild has stopped a topic that was failed back, and has ended early.
-func (t *term) hasInterruptedRebuild() bool {
-	s := t.state.Load()
-	for name, one := range s.promoted {
-		if one.Rebuilt != nil && one.Retired.IsZero() && t.dropped(name, s) {
-			return true
+// checkRebuild checks that the topics can be copied in full, and that the source is idle.
+func checkRebuild(ctx context.Context, env *environment, try *attempt) error {
+	mirrored := mirroredBack(env.directions(), try.undelayed())
+	measured, err := env.finder.Measure(ctx, try.undelayed().Without(mirrored), gaps.ForSeeding)
+	if err != nil {
+		return err
+	}
+	conclusive := checkTailsQuiet(try, measured, env.cfg.Quiet)
+
+	reversal, found := check.Reversible(measured, env.own.snapshot().mirrored, true)
+	try.add(found)
+	for name := range mirrored {
+		reversal.InFull[name] = try.observed.Topics[name]
+	}
+	try.reversal = reversal
+	if err = checkReplaceable(ctx, env, try); err != nil {
+		return err
+	}
+	if !conclusive {
+		return errWatching
+	}
+	return nil
+}
+
+func reportTails(_ context.Context, _ *environment, try *attempt) error {
+	try.data.setPartitions(try.reversal.Promoted)
+	return nil
+}
+
+func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err error) {
+	opposite, _ := env.opposite()
+	known := check.RebuildFacts{CreatesTopics: env.cfg.CreatesTopics, OppositeKnown: opposite != nil}
+	if opposite != nil {
+		if known.Unreadable, err = recordForeignOnSource(ctx, env, opposite, try.reversal); err != nil {
+			return err
 		}
 	}
-	return false
-}
 
-func (d *definition) spec(topic string) admin.TopicSpec {
-	return admin.TopicSpec{
-		Name:              topic,
-		Partitions:        d.Partitions,
-		ReplicationFactor: d.ReplicationFactor,
-		Configs:           d.Configs,
+	both := env.directions()
+	known.AllPromoted = both.own.mirrorsNothing()
+	known.PromotedBack = map[string]bool{}
+	for name, topic := range try.reversal.InFull {
+		record := try.reversal.Promotions.Promoted[name]
+		known.PromotedBack[name] = record != nil && both.promotedBack(topic.Target, record.At)
 	}
+	try.add(check.Replaceable(try.reversal, known))
+	return nil
 }
 
-func (d *definition) String() string {
-	parts := []string{fmt.Sprintf("partitions=%d", d.Partitions), fmt.Sprintf("replication factor=%d", d.ReplicationFactor)}
-	for _, key := range slices.Sorted(maps.Keys(d.Configs)) {
-		parts = append(parts, key+"="+d.Configs[key])
-	}
-	return strings.Join(parts, " ")
-}
-
-// matches reports whether a topic has these settings. It may have more, because a cluster can add configs to each new topic.
-func (d *definition) matches(other *definition) bool {
-	for key, value := range d.Configs {
-		if !topicconfig.SameValue(value, other.Configs[key]) {
-			return false
+// recordForeignOnSource stores the records that applications have written to the source since a failback, as gaps of
+// the opposite direction. That direction may not have found them yet, and a rebuild lists them as stranded. It returns
+// the errors of single source partitions.
+func recordForeignOnSource(
+	ctx context.Context, env *environment, opposite direction, reversal *check.Reversal,
+) (map[route.Partition]error, error) {
+	both := env.directions()
+	back := map[route.Partition]route.Partition{}
+	for _, name := range reversal.TopicsToDelete() {
+		target := reversal.InFull[name].Target
+		record := reversal.Promotions.Promoted[name]
+		if record == nil || record.Failback == "" || both.promotedBack(target, record.At) {
+			continue
+		}
+		for _, p := range reversal.Source.Partitions(name) {
+			back[route.Partition{Topic: target, Partition: p.Partition}] = p
 		}
 	}
-	return other.Partitions == d.Partitions && other.ReplicationFactor >= d.ReplicationFactor
+
+	failed, err := opposite.recordForeign(ctx, env.Source, reversal.Source, back)
+	unreadable := map[route.Partition]error{}
+	for p, cause := range failed {
+		unreadable[back[p]] = cause
+	}
+	return unreadable, err
 }
 
-func (d *definition) describeChange(now *definition) string {
-	return fmt.Sprintf("it had %s, and now has %s", d, now)
+// previewDeletion checks that the topics can return with their settings and their records, and lists the records that
+// the rebuild would lose.
+func previewDeletion(ctx context.Context, env *environment, try *attempt) error {
+	definitions, found := try.memory.replacer.definitions(ctx, try.reversal, finding.Refuses)
+	try.add(found)
+	limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	settings, failed := env.TargetAdmin.DescribeTopicSettings(limited, nil, observe.TargetsOf(try.reversal.InFull)...)
+
+	expiredBefore := map[string]int64{}
+	for _, name := range try.reversal.TopicsToDelete() {
+		if !env.cfg.SyncsConfigs && definitions[name].ChangesTimestamps() {
+			try.notes.AddTopic(finding.Refuses.On(status.TimestampsNotKept).UnlessAccepted(), name, "")
+		}
+		target := try.reversal.InFull[name].Target
+		if failed[target] != nil {
+			detail := "its configs cannot be read: " + failed[target].Error()
+			try.notes.AddTopic(finding.Refuses.On(status.CopiesMayExpire).UnlessAccepted(), name, detail)
+			continue
+		}
+		own := definitions[name].EffectiveConfigs()
+		try.note(check.RebuiltConfigs(name, own, settings[target].Effective))
+		expiredBefore[name] = check.ExpiredBefore(own, settings[target].Effective, time.Now())
+	}
+	listUniqueRecords(ctx, env, try, expiredBefore)
+	return nil
 }
 
-// mayBeAutomatic reports whether a broker may have created the topic for a client (auto.create.topics.enable).
-func (d *definition) mayBeAutomatic() bool { return len(d.Configs) == 0 }
+// listUniqueRecords adds the records that only the source has to a new plan.
+func listUniqueRecords(ctx context.Context, env *environment, try *attempt, expiredBefore map[string]int64) {
+	purpose := copyscan.ForDeletion
+	if try.request.DryRun {
+		purpose = copyscan.ForDryRun
+	}
+	discard := try.request.Discard
+	if discard != nil { // more copies expire every moment, so the listing would never match the export
+		expiredBefore = nil
+	}
+	results, err := scanTopics(ctx, env, try, purpose, expiredBefore)
+	if err != nil {
+		try.found.Add(finding.Warns.On(status.ComparingRecords), err.Error())
+	}
+	delayed := try.delayed()
+	try.data.Compared = err == nil && len(delayed) == 0
 
-// changesTimestamps reports whether the topic would reject old records, or replace their timestamps.
-func (d *definition) changesTimestamps() bool {
-	for key, value := range d.Configs {
-		if topicconfig.ForTimestamps(key) && !topicconfig.KeepsTimestamps(key, value) {
-			return true
+	var ranges []copyscan.UniqueRange
+	for _, result := range results {
+		if !delayed[result.Source.Topic] {
+			ranges = append(ranges, result.Unique...)
 		}
 	}
-	return d.effective[topicconfig.TimestampType] == "LogAppendTime"
+	allowed := check.NewDiscarded(discard, strandedOnSource(env.directions(), try.reversal))
+	if discard != nil {
+		try.note(check.UnlistedRecords(ranges, allowed))
+		ranges = slices.DeleteFunc(slices.Clone(discard), func(r copyscan.UniqueRange) bool {
+			return !try.Plan.Active(r.Topic)
+		})
+	}
+	try.data.UniqueRecords = ranges
+	try.note(check.UniqueRecords(ranges, allowed))
 }
 
-// acceptDeleted accepts the gaps that the deleted topic had, in place. Their records were exported or accepted before the
-// deletion. d may be nil.
-func (d *definition) acceptDeleted(gaps []offsets.Gap) {
-	if d == nil || len(d.Copies) == 0 { // the rebuild has deleted nothing
-		return
+// strandedOnSource returns the gaps with the code stranded_records that the topics to delete have, by topic.
+func strandedOnSource(both directions, reversal *check.Reversal) map[string][]offsets.Gap {
+	stranded := map[string][]offsets.Gap{}
+	for _, name := range reversal.TopicsToDelete() {
+		stranded[name] = slices.DeleteFunc(both.gapsOf(name, reversal.InFull[name].Target), func(g offsets.Gap) bool {
+			return gaps.CodeOf(&g) != status.StrandedRecords || reversal.Source.Recreated(name, g.TopicID)
+		})
 	}
-	for i := range gaps {
-		g := &gaps[i]
-		if g.Kind != offsets.GapTruncated && !g.TopicID.Differs(d.ID) {
-			g.Accepted = cmp.Or(g.Accepted, time.Now().UTC())
-		}
-	}
+	return stranded
 }
 
-// lostCopies returns the gaps for the copies that the target has deleted since the deletion on the source, for example while
-// there was no leader. The opposite direction starts at the log start offset, so it would not notice them. d may be nil.
-func (d *definition) lostCopies(target *boundary.Logs, topic string) (gaps []offsets.Gap) {
-	if d == nil {
-		return nil
-	}
-	for n, copies := range d.Copies {
-		log := target.Of(route.Partition{Topic: topic, Partition: int32(n)})
-		if log.Err == nil && copies.From < min(log.Start, copies.To) {
-			gaps = append(gaps, offsets.Gap{
-				Kind:      offsets.GapTruncated,
-				OnTarget:  true,
-				TopicID:   target.Topics[topic].ID,
-				Partition: int32(n),
-				From:      copies.From,
-				To:        min(log.Start, copies.To),
-				At:        time.Now().UTC(),
+// scanTopics compares the topics to delete with the target. It returns a plan.ProgressError if that takes longer than
+// Config.ReadTimeout, and the next call continues the scan. A topic that cannot be read gets a finding that delays it.
+// expiredBefore holds the results of check.ExpiredBefore by topic, and may be nil.
+func scanTopics(
+	ctx context.Context, env *environment, try *attempt, purpose string, expiredBefore map[string]int64,
+) ([]copyscan.Result, error) {
+	stranded := strandedOnSource(env.directions(), try.reversal)
+	var inputs []copyscan.Input
+	for _, name := range try.reversal.TopicsToDelete() {
+		target := try.reversal.InFull[name].Target
+		for _, p := range try.reversal.Source.Partitions(name) {
+			elsewhere := func(g offsets.Gap) bool { return g.Partition != p.Partition }
+			inputs = append(inputs, copyscan.Input{
+				Source:        p,
+				Target:        route.Partition{Topic: target, Partition: p.Partition},
+				ExpiredBefore: expiredBefore[name],
+				AddedHeaders:  addedHeaders(env, name, target),
+				Stranded:      slices.DeleteFunc(slices.Clone(stranded[name]), elsewhere),
 			})
 		}
 	}
-	return gaps
-}
+	if len(inputs) == 0 {
+		return nil, nil
+	}
 
-// describeDefinitions reads the settings of topics that the source has. Each topic is in one of the two results.
-func (t *term) describeDefinitions(ctx context.Context, source *boundary.Logs, names []string) (map[string]*definition, map[string]error) {
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
 	defer cancel()
-	all, failed := t.deps.SourceAdmin.DescribeTopicSettings(ctx, nil, names...)
-
-	found := map[string]*definition{}
-	for name, settings := range all {
-		topic := source.Topics[name]
-		if len(topic.Partitions) == 0 {
-			failed[name] = fmt.Errorf("the partitions are unknown: %w", source.Of(route.Partition{Topic: name}).Err)
-			continue
-		}
-		if settings.HiddenOverride != "" {
-			failed[name] = fmt.Errorf("the broker does not return the value of the sensitive config %s", settings.HiddenOverride)
-			continue
-		}
-		found[name] = &definition{
-			ID:                topic.ID,
-			Partitions:        int32(len(topic.Partitions)),
-			ReplicationFactor: int16(topic.ReplicationFactor()),
-			Configs:           settings.Overrides,
-			effective:         settings.Effective,
+	results, err := env.scanner.Poll(ctx, purpose, inputs)
+	for _, result := range results {
+		if result.Err != nil {
+			try.found.AddPartition(finding.Delays.On(status.LogsNotCompared), result.Source, result.Err.Error())
 		}
 	}
-	return found, failed
+	return results, err
 }
 
-// settingsLost is the rule for a topic that cannot be created from its definition.
-func settingsLost(e effect) rule {
-	return rule{code: status.TopicSettingsLost, effect: e, acceptable: true}
-}
-
-// readDefinitions returns the definitions from which the topics to delete would be created again. If that is not possible for a
-// topic, it adds a finding with the given effect, and the definition has only an ID.
-func (t *term) readDefinitions(ctx context.Context, a *attempt, b *failback, e effect) map[string]*definition {
-	names := b.topicsToDelete()
-	found, failed := t.describeDefinitions(ctx, b.source, names)
-	for name, d := range found {
-		// After an interrupted rebuild, the stored definition may be the only copy of the topic's settings.
-		switch earlier := b.state.rebuilt(name); {
-		case earlier == nil || earlier.Partitions == 0:
-		case d.ID == earlier.ID && d.ID != route.TopicID{}: // the topic was not deleted
-		case d.mayBeAutomatic() || earlier.matches(d):
-			found[name] = earlier
-		default:
-			a.addTopic(settingsLost(e), name, earlier.describeChange(d))
-		}
+// addedHeaders returns the headers that the route appends to the records of a topic. Only its forward direction does
+// that.
+func addedHeaders(env *environment, name, target string) []batch.Header {
+	if env.Route.Direction == route.Forward {
+		return env.AddedHeaders(name)
 	}
-
-	var specs []admin.TopicSpec
-	for name, d := range found {
-		if d.Partitions > 0 {
-			specs = append(specs, d.spec(name))
-		}
+	if forward, _ := env.Opposite.Manager(); forward != nil {
+		return forward.deps.AddedHeaders(target)
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
-	defer cancel()
-	maps.Copy(failed, t.deps.SourceAdmin.TryTopics(ctx, specs...)) // the topics exist, so this checks little more than the ACLs
-
-	for _, name := range names {
-		err := failed[name]
-		if err == nil && int(found[name].ReplicationFactor) > b.source.Brokers {
-			err = fmt.Errorf("its replication factor is %d, but the number of live brokers is %d", found[name].ReplicationFactor, b.source.Brokers)
-		}
-		if err != nil {
-			a.addTopic(settingsLost(e), name, err.Error())
-			found[name] = &definition{ID: b.source.Topics[name].ID}
-		}
-	}
-	return found
-}
-
-// checkDefinitions checks that a new plan can create the topics again, and returns their definitions.
-func (d *draft) checkDefinitions(ctx context.Context, b *failback) map[string]*definition {
-	definitions := d.readDefinitions(ctx, d.plan, b, refuses)
-	for _, name := range b.topicsToDelete() {
-		if !d.cfg.SyncsConfigs && definitions[name].changesTimestamps() {
-			d.notes.addTopic(rule{
-				code:       status.ConfigDiffers,
-				effect:     refuses,
-				acceptable: true,
-				summary:    "topics on {source} would reject old records or replace their timestamps",
-				remedy:     "First enable `route.sync.configs`, which lifts these configs until the topics are promoted, or change them on {source}.",
-			}, name, "")
-		}
-	}
-	return definitions
-}
-
-// maxExpiryMargin is how long a copy must at least remain on the target, so that the rebuild can copy it back. The margin is a
-// quarter of the retention if that is shorter.
-const maxExpiryMargin = time.Hour
-
-// checkTargetConfigs warns of the topics whose records may not return to the source, because the target deletes them earlier
-// than the source would, or because the source rejects their size. For a topic with a shorter retention.ms on the target, it
-// returns the timestamp before which a copy expires too soon to count.
-func (d *draft) checkTargetConfigs(ctx context.Context, b *failback, definitions map[string]*definition) map[string]int64 {
-	ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
-	defer cancel()
-	settings, failed := d.deps.TargetAdmin.DescribeTopicSettings(ctx, nil, targetsOf(b.inFull)...)
-
-	deletesEarlier := rule{
-		code:    status.ConfigDiffers,
-		summary: "{target} has the only copy until the rebuild has caught up, and may delete records earlier than {source}",
-		remedy:  "If that can happen during the copy, raise these configs on {target} for that time.",
-	}
-	rejects := rule{
-		code:    status.ConfigDiffers,
-		summary: "{source} may reject large records that {target} has",
-		remedy:  "If a partition halts for that reason, raise the config on {source}.",
-	}
-	expiredBefore := map[string]int64{}
-	for _, name := range b.topicsToDelete() {
-		target := b.inFull[name].Target
-		if failed[target] != nil {
-			d.notes.addTopic(rule{
-				code:       status.ConfigDiffers,
-				effect:     refuses,
-				acceptable: true,
-				summary:    "it is unknown how long {target} keeps the copies",
-				remedy:     "Resolve the error.",
-			}, name, failed[target].Error())
-			continue
-		}
-		own := definitions[name].effectiveConfigs()
-		other := settings[target].Effective
-		for _, c := range topicconfig.Deleting(conflicts(own, other)) {
-			d.notes.addTopic(deletesEarlier, name, c.Key+"="+c.Value)
-		}
-		for _, c := range conflicts(other, own) {
-			if c.Key == topicconfig.MaxMessageBytes {
-				d.notes.addTopic(rejects, name, c.Key+"="+c.Value)
-			}
-		}
-
-		ownAge, ownExpires := topicconfig.TimeRetention(own)
-		otherAge, otherExpires := topicconfig.TimeRetention(other)
-		if otherExpires && (!ownExpires || otherAge < ownAge) {
-			margin := min(maxExpiryMargin, otherAge/4)
-			expiredBefore[name] = time.Now().Add(margin - otherAge).UnixMilli()
-		}
-	}
-	return expiredBefore
-}
-
-// effectiveConfigs returns the configs with the defaults of the brokers. A stored definition has only the topic's own.
-func (d *definition) effectiveConfigs() map[string]string {
-	return topicconfig.With(d.effective, d.Configs)
-}
-
-// conflicts lists the configs of one topic that put the records of another topic at risk.
-func conflicts(from, to map[string]string) []topicconfig.Conflict {
-	return topicconfig.Policy{}.Conflicts([]topicconfig.Source{{Partitions: 1, Configs: from}}, topicconfig.Target{Partitions: 1, Configs: to})
-}
-
-// replaceTopics deletes the topics of a rebuild on the source, and creates them again. A topic advances when it is empty and
-// has its own settings. Each attempt starts from what the clusters hold, so the next leader can continue at any point.
-func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
-	opposite, err := r.opposite(ctx, a)
-	if err != nil {
-		return err
-	}
-	o, err := r.observePromoted(ctx, a)
-	if err != nil {
-		return err
-	}
-	o.source = cmp.Or(o.replacement, o.source)
-	if !a.checkClusters(o, "Wait until it is back.") {
-		return nil
-	}
-
-	b := &failback{inFull: o.topics}
-	if b.measurement, err = r.measure(ctx, o, forGrowth); err != nil {
-		return err
-	}
-	if err = r.checkRebuild(ctx, a, b); err != nil {
-		return err
-	}
-	definitions := r.readDefinitions(ctx, a, b, delays)
-	o.omit(a.delayed(&a.Plan))
-	if a.blocks(&a.Plan) {
-		return nil
-	}
-
-	// The source must not grow during the comparison.
-	if err = r.stopOpposite(ctx, opposite, o); err != nil {
-		return err
-	}
-	names := slices.Collect(maps.Keys(o.topics))
-	stopped := r.deps.Source.Describe(ctx, names, r.cfg.ReadTimeout)
-	if slices.ContainsFunc(names, func(name string) bool { return stopped.Empty(name) != o.source.Empty(name) }) {
-		return errChanged // a worker has written its first records before it stopped
-	}
-	if err = r.createAgain(ctx, a, opposite, b); err != nil {
-		return err
-	}
-
-	// The empty topics advance first, because a blocker of another topic would end the plan for them too.
-	o.omit(a.delayed(&a.Plan))
-	remaining := b.topicsToDelete()
-	if len(remaining) < len(b.inFull) {
-		for _, name := range remaining {
-			a.addTopic(rule{
-				code:    status.ComparingRecords,
-				effect:  delays,
-				summary: "topics are compared next",
-				remedy:  "Wait.",
-			}, name, "")
-		}
-		return nil
-	}
-	return r.deleteCompared(ctx, a, opposite, b, definitions)
-}
-
-// stopOpposite stops the mirroring of the observed topics to the source.
-func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) error {
-	// If the plan ends early, the status must show that these topics are no longer mirrored.
-	err := r.update(ctx, func(s *state) (map[string]row, error) {
-		rows := map[string]row{}
-		for name := range o.topics {
-			if one := s.promoted[name]; one != nil && one.Failback != "" && one.Rebuilt == nil {
-				next := one.clone()
-				next.Rebuilt = &definition{ID: o.source.Topics[name].ID}
-				rows[keyPromoted+name] = row{Promoted: next}
-			}
-		}
-		return rows, nil
-	})
-	if err != nil {
-		return err
-	}
-
-	targets := targetsOf(o.topics)
-	if err := opposite.deps.Mirror.Stop(ctx, targets); err != nil {
-		return err
-	}
-	if err := r.deps.Mirror.Rebind(ctx); err != nil {
-		return err
-	}
-	if err := opposite.deps.Mirror.Rebind(ctx); err != nil {
-		return err
-	}
-	if err := opposite.deps.Mirror.Stopped(ctx, targets); err != nil {
-		return err
-	}
-
-	// Kafka forgets a fence together with the topic. The seal at least keeps a late worker from starting again.
-	var back []route.Partition
-	for _, target := range targets {
-		back = append(back, o.target.Partitions(target)...)
-	}
-	sealed, _ := boundary.Seal(ctx, opposite.deps.Store, back)
-	_, err = opposite.topics(ctx)
-	for p := range sealed {
-		err = cmp.Or(err, sealed[p].Err)
-	}
-	return err
+	return nil
 }
 
 var (
@@ -400,170 +287,176 @@ var (
 	errChanged   = errors.New("comparing the topics again, because one of them has changed during the comparison")
 )
 
-// deleteCompared compares the topics that have records, and deletes them. No other function deletes such a topic.
-func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b *failback, definitions map[string]*definition) error {
-	results, err := r.scanTopics(ctx, a, b, scanForDeletion, nil)
+// replaceTopics deletes the topics on the source, and creates them again. A topic advances when it is empty and has
+// its own settings.
+func replaceTopics(ctx context.Context, env *environment, try *attempt) error {
+	measured, err := env.finder.Measure(ctx, try.observed, gaps.ForGrowth)
 	if err != nil {
 		return err
 	}
-	allowed := r.discardedIn(b, a.UniqueRecords)
-	byTopic := map[string][]scanResult{}
-	for i := range results {
-		a.blockUnlisted(allowed, results[i].unique)
-		name := results[i].source.Topic
-		byTopic[name] = append(byTopic[name], results[i])
+	try.reversal = &check.Reversal{Measurement: measured, InFull: measured.Topics}
+	if err = checkReplaceable(ctx, env, try); err != nil {
+		return err
 	}
-	if a.blocks(&a.Plan) {
+	definitions, found := try.memory.replacer.definitions(ctx, try.reversal, finding.Delays)
+	try.add(found)
+	if try.blocked() {
 		return nil
 	}
 
-	b.omit(a.delayed(&a.Plan))
-	names := b.topicsToDelete()
-	if err = r.saveDefinitions(ctx, opposite, names, definitions, byTopic); err != nil {
+	// The source must not grow during the comparison.
+	try.reversal = try.reversal.Without(try.delayed())
+	if err = stopOpposite(ctx, env, try.opposite, try.reversal.Observation); err != nil {
 		return err
 	}
-	for _, name := range names {
-		if r.unchangedSince(ctx, byTopic[name]) {
-			r.replaceTopic(ctx, a, name, definitions[name])
-			err = cmp.Or(err, errReplacing)
-		} else {
-			err = errChanged
-		}
+	found, err = try.memory.replacer.finish(ctx, try.reversal, try.opposite.topicRecords(), try.accepts(status.TopicSettingsLost))
+	try.add(found)
+	if err != nil {
+		return err
 	}
-	return err
+
+	// The empty topics advance first, because a blocker of another topic would end the plan for them too.
+	try.reversal = try.reversal.Without(try.delayed())
+	if remaining := try.reversal.TopicsToDelete(); len(remaining) < len(try.reversal.InFull) {
+		for _, name := range remaining {
+			try.found.AddTopic(finding.Delays.On(status.ComparingRecords), name, "")
+		}
+		return nil
+	}
+	return deleteCompared(ctx, env, try, definitions)
 }
 
-// unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions are still valid.
-func (t *term) unchangedSince(ctx context.Context, results []scanResult) bool {
+// stopOpposite stops the mirroring of the observed topics to the source.
+func stopOpposite(ctx context.Context, env *environment, opposite direction, observed *observe.Observation) error {
+	// If the plan ends early, the status must show that these topics are no longer mirrored.
+	err := env.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
+		begun := map[string]*history.Promotion{}
+		for name, record := range state.Select(observed.Selects) {
+			if record.Failback != "" && record.Rebuilt == nil {
+				begun[name] = record.Clone()
+				begun[name].Rebuilt = &history.Definition{ID: observed.Source.Topics[name].ID}
+			}
+		}
+		return history.Change{Promoted: begun}, nil
+	})
+	if err != nil {
+		return err
+	}
+
+	targets := observe.TargetsOf(observed.Topics)
+	var parts []route.Partition
+	for _, target := range targets {
+		parts = append(parts, observed.Target.Partitions(target)...)
+	}
+	if err = opposite.stop(ctx, targets); err != nil {
+		return err
+	}
+	if err = env.Assignment.Rebind(ctx); err != nil {
+		return err
+	}
+	if err = opposite.seal(ctx, targets, parts); err != nil {
+		return err
+	}
+
+	stopped := env.observer.Source(ctx, observed.Names()...)
+	for name := range observed.Topics {
+		if stopped.Empty(name) != observed.Source.Empty(name) { // a worker has written its first records before it stopped
+			return errChanged
+		}
+	}
+	return nil
+}
+
+// deleteCompared compares the topics that have records, and deletes them. No other function deletes such a topic.
+func deleteCompared(
+	ctx context.Context, env *environment, try *attempt, definitions map[string]*history.Definition,
+) error {
+	results, err := scanTopics(ctx, env, try, copyscan.ForDeletion, nil)
+	if err != nil {
+		return err
+	}
+	allowed := check.NewDiscarded(try.data.UniqueRecords, strandedOnSource(env.directions(), try.reversal))
+	byTopic := map[string][]copyscan.Result{}
+	for _, result := range results {
+		try.add(check.UnlistedRecords(result.Unique, allowed))
+		byTopic[result.Source.Topic] = append(byTopic[result.Source.Topic], result)
+	}
+	if try.blocked() {
+		return nil
+	}
+
+	try.reversal = try.reversal.Without(try.delayed())
+	names := try.reversal.TopicsToDelete()
+	if len(names) == 0 {
+		return nil
+	}
+	if err = saveDefinitions(ctx, env.promotions, try, definitions, byTopic); err != nil {
+		return err
+	}
+	unfinished := errReplacing // the next attempt checks the result
+	for _, name := range names {
+		if unchangedSince(ctx, env.observer, byTopic[name]) {
+			try.add(try.memory.replacer.replace(ctx, name, definitions[name]))
+		} else {
+			unfinished = errChanged
+		}
+	}
+	return unfinished
+}
+
+// unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions are
+// still valid.
+func unchangedSince(ctx context.Context, observer *observe.Observer, results []copyscan.Result) bool {
 	if len(results) == 0 {
 		return false
 	}
-	name := results[0].source.Topic
-	target := t.deps.Target.Describe(ctx, []string{results[0].target.Topic}, t.cfg.ReadTimeout)
-	source := t.deps.Source.Describe(ctx, []string{name}, t.cfg.ReadTimeout)
+	name := results[0].Source.Topic
+	target := observer.Target(ctx, results[0].Target.Topic)
+	source := observer.Source(ctx, name)
 	for i := range results {
-		if !results[i].stillValid(source, target) {
+		if !results[i].StillValid(source, target) {
 			return false
 		}
 	}
 	return len(source.Partitions(name)) == len(results)
 }
 
-// saveDefinitions stores the definitions of some topics with their promotions.
-func (t *term) saveDefinitions(ctx context.Context, opposite *term, names []string, definitions map[string]*definition,
-	results map[string][]scanResult,
+// saveDefinitions stores the definitions of the topics to delete with their promotions.
+func saveDefinitions(ctx context.Context, store *history.Store, try *attempt,
+	definitions map[string]*history.Definition, results map[string][]copyscan.Result,
 ) error {
-	records, err := topicconfig.Records(opposite.deps.Store).Get(ctx, names)
+	names := try.reversal.TopicsToDelete()
+	records, err := try.opposite.topicRecords().Get(ctx, names)
 	if err != nil {
-		return fmt.Errorf("read which topics the route has created on %s: %w", t.deps.Route.Source, err)
+		return fmt.Errorf("read which topics the route has created on %s: %w", try.data.Source, err)
 	}
-	return t.update(ctx, func(s *state) (map[string]row, error) {
-		rows := map[string]row{}
+	return store.Update(ctx, func(state *history.State) (history.Change, error) {
+		changed := map[string]*history.Promotion{}
 		for _, name := range names {
-			if s.promoted[name] == nil {
-				return nil, refusal(rule{code: status.NotPromoted}, name)
+			if state.Promoted[name] == nil {
+				return history.Change{}, finding.Refusal(status.NotPromoted, name)
 			}
 			saved := *definitions[name]
-			if definitions[name] != s.rebuilt(name) { // otherwise it describes the topic that was deleted earlier
+			if definitions[name] != state.Rebuilt(name) { // otherwise it describes the topic that was deleted earlier
 				saved.Record = records[name]
-				for i := range results[name] {
-					saved.Copies = append(saved.Copies, results[name][i].copies)
+				for _, result := range results[name] {
+					saved.Copies = append(saved.Copies, result.Copies)
 				}
 			}
-			next := s.promoted[name].clone()
-			next.Rebuilt = &saved
-			rows[keyPromoted+name] = row{Promoted: next}
+			changed[name] = state.Promoted[name].Clone()
+			changed[name].Rebuilt = &saved
 		}
-		return rows, nil
+		return history.Change{Promoted: changed}, nil
 	})
 }
 
-// replaceTopic deletes a topic and creates it at once, which leaves little time for a client to cause an automatic creation.
-// The next attempt checks the result. A broker that is still deleting the topic responds that it exists.
-func (r *run) replaceTopic(ctx context.Context, a *attempt, name string, d *definition) {
-	if err := r.deps.SourceAdmin.DeleteTopic(ctx, name); err != nil {
-		a.addTopic(rule{
-			code:    status.TopicRebuilt,
-			effect:  delays,
-			summary: "{source} cannot delete topics",
-			remedy:  "Resolve the error.",
-		}, name, err.Error())
-		return
+// seedIfEmpty is seedOpposite, unless a producer has written to one of the new topics.
+func seedIfEmpty(ctx context.Context, env *environment, try *attempt) error {
+	for _, name := range try.reversal.Without(try.delayed()).TopicsToDelete() {
+		try.found.AddTopic(finding.Fails.On(status.WrittenDuringRebuild), name, "")
 	}
-	r.createTopic(ctx, a, name, d)
-}
-
-// creationGrace is how long a plan does not time out after it has first requested the creation of a topic. The comparison, or
-// a change of the leader, may have used up its timeout, and a new topic needs a moment until its partitions have leaders.
-const creationGrace = time.Minute
-
-// createTopic reports whether the source has accepted the request.
-func (r *run) createTopic(ctx context.Context, a *attempt, name string, d *definition) bool {
-	if _, requested := r.replaced[name]; !requested {
-		r.replaced[name] = 0
-		r.graceUntil = time.Now().Add(creationGrace)
+	if try.blocked() {
+		return nil
 	}
-	if d.Partitions == 0 {
-		return false
-	}
-	err := r.deps.SourceAdmin.CreateTopic(ctx, d.spec(name))
-	if err != nil {
-		a.addTopic(settingsLost(delays), name, fmt.Sprintf("%s: %v", d, err))
-	}
-	return err == nil
-}
-
-// maxReplacements limits how often a leader deletes an empty topic that has other settings than its definition.
-const maxReplacements = 3
-
-// createAgain finishes the topics that the rebuild has deleted. A client can have made a broker create such a topic with
-// the default settings. It is then replaced while it is empty, because no config changes a replication factor. A topic with
-// configs of its own is the work of an operator.
-func (r *run) createAgain(ctx context.Context, a *attempt, opposite *term, b *failback) (err error) {
-	var existing []string
-	for _, name := range slices.Sorted(maps.Keys(b.inFull)) {
-		saved := b.state.rebuilt(name)
-		switch {
-		case saved == nil || saved.Partitions == 0 || !b.source.Empty(name):
-		case !b.source.Missing(route.Partition{Topic: name}):
-			existing = append(existing, name)
-		case r.createTopic(ctx, a, name, saved):
-			err = errReplacing
-		}
-	}
-
-	found, failed := r.describeDefinitions(ctx, b.source, existing)
-	var created []string
-	for _, name := range existing {
-		saved := b.state.rebuilt(name)
-		switch {
-		case failed[name] != nil:
-			a.addTopic(settingsLost(delays), name, failed[name].Error())
-		case saved.matches(found[name]):
-			created = append(created, name)
-		case !found[name].mayBeAutomatic(), r.replaced[name] >= maxReplacements, slices.Contains(a.Accept, status.TopicSettingsLost):
-			a.addTopic(settingsLost(delays), name, saved.describeChange(found[name]))
-		default:
-			r.replaced[name]++
-			backoff.Sleep(ctx, r.cfg.Quiet) // a producer that has caused the creation is about to write
-			if r.deps.Source.Describe(ctx, []string{name}, r.cfg.ReadTimeout).Empty(name) {
-				r.replaceTopic(ctx, a, name, saved)
-			}
-			err = errReplacing
-		}
-	}
-
-	// Config sync changes only the topics that its direction has created, and recognizes them by their IDs.
-	stored := topicconfig.Records(opposite.deps.Store).Update(ctx, created, func(name string, _ topicconfig.Record, _ bool) (topicconfig.Record, bool) {
-		saved := b.state.rebuilt(name)
-		record := saved.Record
-		if record.Owns(saved.ID, saved.Configs) {
-			record.Created = found[name].ID
-		}
-		return record, true
-	})
-	if stored != nil {
-		return fmt.Errorf("store which topics the route has created on %s: %w", a.Source, stored)
-	}
-	return err
+	return seedOpposite(ctx, env, try)
 }

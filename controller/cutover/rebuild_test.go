@@ -14,6 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -111,11 +114,11 @@ func (a *oldSource) dryRun(req Request) Plan {
 	return plan
 }
 
-func rebuild(accepted ...status.Code) Request {
+func rebuildRequest(accepted ...status.Code) Request {
 	return Request{Options: Options{Kind: Failback, Rebuild: true, Accept: accepted}}
 }
 
-func codesOf(findings []Finding) (codes []status.Code) {
+func codesOf(findings []finding.Finding) (codes []status.Code) {
 	for i := range findings {
 		codes = append(codes, findings[i].Code)
 	}
@@ -127,16 +130,16 @@ func TestRebuildIsBlockedByEachKindOfUniqueRecordSeparately(t *testing.T) {
 	a := newPromotedPair(t)
 	a.produce(1)
 
-	plan := a.dryRun(rebuild())
+	plan := a.dryRun(rebuildRequest())
 	id := a.logs().Topics["orders"].ID
-	require.Equal(t, []UniqueRange{
+	require.Equal(t, []copyscan.UniqueRange{
 		{Topic: "orders", TopicID: id, From: 3, To: 5, Records: 2, Code: status.OnlyCopy},
 		{Topic: "orders", TopicID: id, From: 5, To: 6, Records: 1, Code: status.StrandedRecords},
 	}, plan.UniqueRecords)
 	require.Equal(t, []status.Code{status.OnlyCopy, status.StrandedRecords}, codesOf(plan.Blockers))
-	require.Equal(t, []status.Code{status.OnlyCopy}, codesOf(a.dryRun(rebuild(status.StrandedRecords, status.KnownGaps)).Blockers))
+	require.Equal(t, []status.Code{status.OnlyCopy}, codesOf(a.dryRun(rebuildRequest(status.StrandedRecords, status.KnownGaps)).Blockers))
 
-	exported := rebuild(status.StrandedRecords)
+	exported := rebuildRequest(status.StrandedRecords)
 	exported.Discard = plan.UniqueRecords
 	require.Empty(t, a.dryRun(exported).Blockers)
 	a.produce(1)
@@ -147,11 +150,11 @@ func TestRebuildDoesNotRelyOnCopiesThatAreAboutToExpire(t *testing.T) {
 	t.Parallel()
 	a := newPromotedPair(t)
 	a.onTarget = map[string]string{"cleanup.policy": "delete", "retention.ms": "86400000"}
-	listed := a.dryRun(rebuild()).UniqueRecords
+	listed := a.dryRun(rebuildRequest()).UniqueRecords
 	require.Len(t, listed, 1)
 	require.EqualValues(t, 5, listed[0].Records)
 
-	exported := rebuild()
+	exported := rebuildRequest()
 	exported.Discard = listed
 	plan, _ := a.pair.lead(exported)
 	require.Equal(t, Done, plan.State, plan.Reason)
@@ -166,7 +169,7 @@ func TestCopiesThatAreLostDuringARebuildBecomeAKnownGap(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, a.pair.b.Client.DeleteRecords(t.Context(), b.Leader(), map[route.Partition]route.Offset{orders(): 2}))
 	}
-	a.pair.run(rebuild(status.OnlyCopy).Options)
+	a.pair.run(rebuildRequest(status.OnlyCopy).Options)
 	gaps, err := offsets.Gaps(a.pair.reverse).Load(t.Context())
 	require.NoError(t, err)
 	require.Len(t, gaps["orders"], 1)
@@ -177,18 +180,15 @@ func TestCopiesThatAreLostDuringARebuildBecomeAKnownGap(t *testing.T) {
 func TestRebuildIsRefusedIfPartitionsWereMerged(t *testing.T) {
 	t.Parallel()
 	a := newPromotedPair(t)
-	a.pair.forward.changeRow(t, keyPromoted+"orders", func(r row) row {
-		r.Promoted.Partitions[1].TargetPartition = 0
-		return r
-	})
-	require.Equal(t, []status.Code{status.FailbackImpossible}, codesOf(a.dryRun(rebuild(status.OnlyCopy)).Blockers))
+	changePromotion(t, a.pair.forward, func(record *history.Promotion) { record.Partitions[1].TargetPartition = 0 })
+	require.Equal(t, []status.Code{status.FailbackImpossible}, codesOf(a.dryRun(rebuildRequest(status.OnlyCopy)).Blockers))
 }
 
 func TestRebuildKeepsATopicThatAnOperatorHasCreated(t *testing.T) {
 	t.Parallel()
 	a := newPromotedPair(t)
 	a.afterDelete = func() { a.pair.kill() }
-	req := rebuild(status.OnlyCopy)
+	req := rebuildRequest(status.OnlyCopy)
 	req.TimeoutSeconds = 0.001
 	_, survived := a.pair.lead(req)
 	require.False(t, survived)
@@ -197,7 +197,7 @@ func TestRebuildKeepsATopicThatAnOperatorHasCreated(t *testing.T) {
 
 	plan, _ := a.pair.lead(req)
 	require.Equal(t, []status.Code{status.TopicSettingsLost}, codesOf(plan.Blockers))
-	a.pair.run(rebuild(status.TopicSettingsLost).Options)
+	a.pair.run(rebuildRequest(status.TopicSettingsLost).Options)
 	require.Len(t, a.logs().Partitions("orders"), 6)
 }
 
@@ -211,7 +211,7 @@ func TestRebuildKeepsARecordThatIsWrittenAfterItsStart(t *testing.T) {
 			a.produce(1)
 		}
 	}
-	plan, _ := a.pair.lead(rebuild(status.OnlyCopy, status.StrandedRecords))
+	plan, _ := a.pair.lead(rebuildRequest(status.OnlyCopy, status.StrandedRecords))
 	require.Equal(t, Failed, plan.State)
 	require.EqualValues(t, 6, a.logs().Of(orders()).End)
 }
@@ -223,7 +223,7 @@ func TestRebuildDeletesNothingThatItCannotRead(t *testing.T) {
 		a.pair.forward.wrote = func() { // the first write stores the plan
 			a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: kerr.TopicAuthorizationFailed, Count: -1})
 		}
-		req := rebuild(status.OnlyCopy)
+		req := rebuildRequest(status.OnlyCopy)
 		req.TimeoutSeconds = 0.001
 		plan, _ := a.pair.lead(req)
 		require.Equal(t, TimedOut, plan.State, key.Name())
@@ -238,9 +238,9 @@ func TestRebuiltTopicHasItsOwnSettingsAfterEveryWrite(t *testing.T) {
 		a := newPromotedPair(t)
 		a.afterDelete = a.pair.forward.wrote
 		a.pair.writesLeft.Store(writes)
-		plan, survived := a.pair.lead(rebuild(status.OnlyCopy))
+		plan, survived := a.pair.lead(rebuildRequest(status.OnlyCopy))
 		if !survived {
-			plan, _ = a.pair.lead(rebuild(status.OnlyCopy))
+			plan, _ = a.pair.lead(rebuildRequest(status.OnlyCopy))
 		}
 		at := fmt.Sprintf("killed after write %d", writes)
 		require.Equal(t, Done, plan.State, "%s: %s", at, plan.Reason)
@@ -257,16 +257,16 @@ func TestRebuildReplacesATopicThatABrokerHasCreatedAutomatically(t *testing.T) {
 	for _, records := range []int{0, 1} {
 		a := newPromotedPair(t)
 		a.afterDelete = func() { a.pair.kill() }
-		_, survived := a.pair.lead(rebuild(status.OnlyCopy))
+		_, survived := a.pair.lead(rebuildRequest(status.OnlyCopy))
 		require.False(t, survived)
 		a.afterDelete = func() {}
 		require.NoError(t, a.CreateTopic(t.Context(), admin.TopicSpec{Name: "orders", Partitions: 1, ReplicationFactor: 1}))
 		a.produce(4 * records) // the target has three records like these
 
-		plan, _ := a.pair.lead(rebuild(status.OnlyCopy))
+		plan, _ := a.pair.lead(rebuildRequest(status.OnlyCopy))
 		if records > 0 {
 			require.Equal(t, Failed, plan.State)
-			plan, _ = a.pair.lead(rebuild(status.StrandedRecords))
+			plan, _ = a.pair.lead(rebuildRequest(status.StrandedRecords))
 		}
 		require.Equal(t, Done, plan.State, plan.Reason)
 		a.requireRebuilt(fmt.Sprint(records, " records"))
@@ -278,12 +278,12 @@ func TestRebuildCanBeRepeatedAndKeepsTheRecordsWrittenSinceAFailback(t *testing.
 	a := newPromotedPair(t)
 	a.pair.run(Options{Kind: Failback})
 	a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteTopics}, Err: kerr.TopicAuthorizationFailed, Count: -1})
-	req := rebuild(status.OnlyCopy)
+	req := rebuildRequest(status.OnlyCopy)
 	req.TimeoutSeconds = 0.001
 	for range 2 {
 		plan, _ := a.pair.lead(req)
 		require.Equal(t, TimedOut, plan.State)
-		require.Equal(t, []status.Code{status.TopicRebuilt}, codesOf(plan.Blockers))
+		require.Equal(t, []status.Code{status.TopicNotDeleted}, codesOf(plan.Blockers))
 	}
 	a.produce(1)
 	require.Equal(t, []status.Code{status.StrandedRecords}, codesOf(a.dryRun(req).Blockers))
@@ -297,59 +297,9 @@ func TestRebuiltTopicIsSyncedOnlyIfItWasBefore(t *testing.T) {
 		require.NoError(t, records.Update(t.Context(), []string{"orders"}, func(string, topicconfig.Record, bool) (topicconfig.Record, bool) {
 			return topicconfig.Record{Created: a.logs().Topics["orders"].ID}, created
 		}))
-		a.pair.run(rebuild(status.OnlyCopy).Options)
+		a.pair.run(rebuildRequest(status.OnlyCopy).Options)
 		stored, err := records.Load(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, created, stored["orders"].Owns(a.logs().Topics["orders"].ID, nil))
 	}
-}
-
-func TestScanContinuesAfterItsCallerHasGivenUp(t *testing.T) {
-	t.Parallel()
-	ctx, end := context.WithCancel(t.Context())
-	s := newScanner(ctx, newCluster(t, 5, 1), newCluster(t, 3, 1))
-	defer s.wait()
-	defer end()
-	inputs := []scanInput{{source: orders(), target: orders()}}
-
-	for range concurrentScans { // no scan can proceed
-		s.slots <- struct{}{}
-	}
-	impatient, cancel := context.WithCancel(ctx)
-	cancel()
-	_, err := s.poll(impatient, scanForDryRun, inputs)
-	require.True(t, isProgress(err))
-	<-s.slots
-
-	results, err := s.poll(ctx, scanForDryRun, inputs)
-	require.NoError(t, err)
-	require.Len(t, results[0].unique, 1)
-	require.Equal(t, route.Range{From: 0, To: 3}, results[0].copies)
-}
-
-func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
-	t.Parallel()
-	logsOf := func(id byte, start, end route.Offset) *boundary.Logs {
-		return &boundary.Logs{
-			Topics:  map[string]wire.TopicMetadata{"orders": {ID: route.TopicID{id}}},
-			Offsets: map[route.Partition]wire.LogOffsets{orders(): {LogOffsets: route.LogOffsets{Start: start, End: end}}},
-		}
-	}
-	r := scanResult{
-		scanInput: scanInput{source: orders(), target: orders()},
-		sourceID:  route.TopicID{1}, targetID: route.TopicID{2}, sourceEnd: 5, copies: route.Range{From: 10, To: 15},
-	}
-	require.True(t, r.stillValid(logsOf(1, 2, 5), logsOf(2, 10, 99)))
-	require.False(t, r.stillValid(logsOf(1, 0, 6), logsOf(2, 10, 99)), "the source has grown")
-	require.False(t, r.stillValid(logsOf(3, 0, 5), logsOf(2, 10, 99)), "the source topic was recreated")
-	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(2, 11, 99)), "retention has deleted a copy")
-	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(2, 10, 14)), "the target has lost a copy")
-	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(3, 10, 99)), "the target topic was recreated")
-	require.False(t, r.stillValid(logsOf(1, 0, 5), &boundary.Logs{Err: kerr.RequestTimedOut}), "the target is unreachable")
-}
-
-func TestTopicsFlagSelectsOnlyItsTopics(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, "--topics bills,orders", topicsFlag([]string{"orders", "bills", "orders"}))
-	require.Equal(t, `--topics 'a\.b'`, topicsFlag([]string{"a.b"}))
 }

@@ -4,43 +4,146 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// partitionsOf lists the partitions of promoted topics, sorted.
-func partitionsOf(promoted map[string]*promotion) []Partition {
-	var all []Partition
-	for _, name := range slices.Sorted(maps.Keys(promoted)) {
-		for n := range promoted[name].Partitions {
-			c := &promoted[name].Partitions[n]
-			p := Partition{
-				Topic:           name,
-				Partition:       int32(n),
-				TargetTopic:     promoted[name].Target,
-				TargetPartition: c.TargetPartition,
-				SourceOffset:    c.Source,
-				TargetOffset:    c.Target,
-				SourceEnd:       route.NoOffset,
-				Missing:         -1,
-			}
-			if c.End >= 0 {
-				p.SourceEnd = max(c.End, p.SourceOffset)
-			}
-			if c.Measured {
-				p.Missing = int64(p.SourceEnd - p.SourceOffset)
-			}
-			all = append(all, p)
-		}
-	}
-	return all
+// The types of the engine that are part of a Plan. Clients of the API use them without importing the engine.
+type (
+	// State is the state of a plan or of a step.
+	State = plan.State
+	// Step is the progress of one step.
+	Step = plan.StepStatus
+)
+
+// The states, which package plan describes.
+const (
+	Planned  = plan.Planned
+	Running  = plan.Running
+	Done     = plan.Done
+	TimedOut = plan.TimedOut
+	Failed   = plan.Failed
+	Canceled = plan.Canceled
+)
+
+// Plan is a cutover: first its plan, then its progress, and finally its report.
+type Plan struct {
+	ID string `json:"id"` // empty for a dry run
+
+	Options
+
+	State State `json:"state"`
+	// Reason explains why the plan is TimedOut, Failed or Canceled, and what it has changed.
+	Reason string `json:"reason"`
+	// Source and Target are the cluster names of the direction to which the request was sent. A Failback mirrors from
+	// Target to Source.
+	Source string `json:"source"`
+	Target string `json:"target"`
+	// WholeRoute is true if the plan also covers the topics that will match the route's patterns in the future.
+	WholeRoute bool `json:"whole_route"`
+	// Gateways lists the IDs of the gateways that were registered at the start, if the plan moves their clients.
+	Gateways []string `json:"gateways,omitempty"`
+	// Compared is true if all topics that a rebuild deletes were compared with the target before the plan started.
+	// Otherwise UniqueRecords may be incomplete.
+	Compared bool `json:"compared,omitempty"`
+
+	Started  time.Time `json:"started,omitzero"`
+	Deadline time.Time `json:"deadline,omitzero"` // for the steps that change nothing
+	Finished time.Time `json:"finished,omitzero"`
+
+	Topics    []string `json:"topics"`    // the source topics, sorted
+	Remaining []string `json:"remaining"` // the topics that have not finished all steps, sorted
+	Steps     []Step   `json:"steps"`
+	// Blockers are the reasons why the plan cannot start, what it is waiting for, or why it has ended early.
+	Blockers []finding.Finding `json:"blockers"`
+	// Warnings need the operator's attention, but do not stop the plan.
+	Warnings []finding.Finding `json:"warnings"`
+	Totals   Totals            `json:"totals"`
+	// Next is what the operator does next for the finished topics. It is empty until a topic has finished.
+	Next string `json:"next"`
+
+	Report
 }
 
-func (p *Partition) source() route.Partition {
-	return route.Partition{Topic: p.Topic, Partition: p.Partition}
+// Report holds the long lists of a plan. A dry run has a forecast, and a plan that has started has the results so far.
+// Lists of plans omit the report.
+type Report struct {
+	Partitions []Partition `json:"partitions,omitempty"` // sorted
+	Groups     []Group     `json:"groups,omitempty"`     // sorted
+	// Changes lists the ACLs and topic configs that a promotion changes on the target.
+	Changes []Difference `json:"changes,omitempty"`
+	// Clients lists the clients of the gateways, and what the cutover means for each.
+	Clients []clientswitch.Move `json:"clients,omitempty"`
+	// UniqueRecords lists the records that a rebuild deletes although the target has no copy of them, sorted. A plan that
+	// has started deletes no other such record.
+	UniqueRecords []copyscan.UniqueRange `json:"unique_records,omitempty"`
+}
+
+// addGroups adds where groups resume to a report, which may have the groups for other topics.
+func (r *Report) addGroups(added []groupsync.Group) {
+	all := map[string]Group{}
+	for _, group := range r.Groups {
+		all[group.Group] = group
+	}
+	for i := range added {
+		group := &added[i]
+		out := all[added[i].Group]
+		if slices.Index(groupsync.States(), group.State) > slices.Index(groupsync.States(), groupsync.State(out.State)) {
+			out.State = string(group.State)
+			out.Reason = group.Reason
+		}
+		out.Group = group.Group
+		out.Effect = out.Plus(group.Effect)
+		out.Partitions = slices.Clone(out.Partitions)
+		for j := range group.Partitions {
+			row := &group.Partitions[j]
+			out.Partitions = append(out.Partitions, GroupPartition{
+				Topic:        row.Topic,
+				Partition:    row.Partition,
+				SourceOffset: row.SourceOffset,
+				TargetOffset: row.TargetOffset,
+				State:        string(row.State),
+				Reason:       row.Reason,
+				Effect:       row.Effect,
+			})
+		}
+		slices.SortStableFunc(out.Partitions, func(a, b GroupPartition) int { return cmp.Compare(a.Topic, b.Topic) })
+		all[group.Group] = out
+	}
+	r.Groups = slices.SortedFunc(maps.Values(all), func(a, b Group) int { return cmp.Compare(a.Group, b.Group) })
+}
+
+// setPartitions replaces the partitions of some topics in a report.
+func (r *Report) setPartitions(promoted map[string]*history.Promotion) {
+	others := slices.DeleteFunc(slices.Clone(r.Partitions), func(p Partition) bool { return promoted[p.Topic] != nil })
+	r.Partitions = slices.Concat(others, partitionsOf(promoted))
+	slices.SortFunc(r.Partitions, func(a, b Partition) int { return a.source().Compare(b.source()) })
+}
+
+// Totals summarizes the partitions and groups of a plan.
+type Totals struct {
+	Topics      int `json:"topics"`
+	Partitions  int `json:"partitions"`
+	Groups      int `json:"groups"`
+	ExactGroups int `json:"exact_groups"`
+
+	groupsync.Effect // the total of all groups
+
+	// Missing is the sum of Partition.Missing, or -1 if that is unknown for any partition.
+	Missing int64 `json:"missing"`
+	// MissingAtLeast counts the offsets up to the last known log end offsets of the source.
+	MissingAtLeast int64 `json:"missing_at_least"`
+	// UnknownPartitions is the number of partitions whose Missing is unknown.
+	UnknownPartitions int `json:"unknown_partitions"`
 }
 
 func (t *Totals) setPartitions(parts []Partition) {
@@ -59,6 +162,18 @@ func (t *Totals) setPartitions(parts []Partition) {
 	}
 }
 
+func (t *Totals) setGroups(groups []Group) {
+	t.Groups = len(groups)
+	t.ExactGroups = 0
+	t.Effect = groupsync.Effect{}
+	for i := range groups {
+		t.Effect = t.Plus(groups[i].Effect)
+		if groups[i].State == string(groupsync.Exact) {
+			t.ExactGroups++
+		}
+	}
+}
+
 // MissingText describes Missing for an operator. An unknown amount never starts with a number.
 func (t *Totals) MissingText() string {
 	switch {
@@ -70,92 +185,119 @@ func (t *Totals) MissingText() string {
 	return "unknown"
 }
 
-func (t *Totals) setGroups(groups []Group) {
-	t.Groups, t.ExactGroups, t.Effect = len(groups), 0, groupsync.Effect{}
-	for i := range groups {
-		t.Effect = t.Plus(groups[i].Effect)
-		if groups[i].State == string(groupsync.Exact) {
-			t.ExactGroups++
-		}
-	}
+// Partition holds the cutover offsets of one source partition. Unknown numbers are -1.
+type Partition struct {
+	Topic           string `json:"topic"`
+	Partition       int32  `json:"partition"`
+	TargetTopic     string `json:"target_topic"`
+	TargetPartition int32  `json:"target_partition"`
+	// SourceOffset is the first source offset that was not mirrored. The stranded tail starts here.
+	SourceOffset route.Offset `json:"source_offset"`
+	// TargetOffset is the target offset after the last mirrored record. A failback starts here.
+	TargetOffset route.Offset `json:"target_offset"`
+	// SourceEnd is the last known log end offset of the source. For a Failback, the stranded tail ends here.
+	SourceEnd route.Offset `json:"source_end"`
+	// Missing is the number of offsets that are not on the target, including transaction markers and aborted records. It
+	// is unknown if the source could not be read, because the log may have grown beyond SourceEnd.
+	Missing int64 `json:"missing"`
 }
 
-// groupsIn returns the parts of the groups that concern some topics. synced is nil if group sync is off. If needsSource is
-// false, it is not a failure that the offsets are the last known ones.
-func groupsIn(synced *groupsync.Status, selected func(topic string) bool, needsSource bool) (all []groupsync.Group) {
-	for i := 0; synced != nil && i < len(synced.Groups); i++ {
-		if part, relevant := synced.Groups[i].In(selected); relevant {
-			if needsSource && part.Stale {
-				part.Result = synced.Groups[i].Result
-			}
-			all = append(all, part)
-		}
+func (p *Partition) source() route.Partition {
+	return route.Partition{Topic: p.Topic, Partition: p.Partition}
+}
+
+// partitionsOf lists the partitions of promoted topics, sorted.
+func partitionsOf(promoted map[string]*history.Promotion) (all []Partition) {
+	for p, cut := range history.Partitions(promoted) {
+		all = append(all, Partition{
+			Topic:           p.Topic,
+			Partition:       p.Partition,
+			TargetTopic:     promoted[p.Topic].Target,
+			TargetPartition: cut.TargetPartition,
+			SourceOffset:    cut.Source,
+			TargetOffset:    cut.Target,
+			SourceEnd:       cut.SourceEnd(),
+			Missing:         cut.Missing(),
+		})
 	}
 	return all
 }
 
-// addGroups adds where groups resume to a report, which may have the groups for other topics.
-func (r *Report) addGroups(added []groupsync.Group) {
-	all := map[string]Group{}
-	for _, g := range r.Groups {
-		all[g.Group] = g
-	}
-	for i := range added {
-		g := &added[i]
-		out := all[added[i].Group]
-		if slices.Index(groupsync.States(), g.State) > slices.Index(groupsync.States(), groupsync.State(out.State)) {
-			out.State = string(g.State)
-			out.Reason = g.Reason
-		}
-		out.Group, out.Effect, out.Partitions = g.Group, out.Plus(g.Effect), slices.Clone(out.Partitions)
-		for j := range g.Partitions {
-			row := &g.Partitions[j]
-			out.Partitions = append(out.Partitions, GroupPartition{
-				Topic:        row.Topic,
-				Partition:    row.Partition,
-				SourceOffset: row.SourceOffset,
-				TargetOffset: row.TargetOffset,
-				State:        string(row.State),
-				Reason:       row.Reason,
-				Effect:       row.Effect,
-			})
-		}
-		slices.SortStableFunc(out.Partitions, func(a, b GroupPartition) int { return cmp.Compare(a.Topic, b.Topic) })
-		all[g.Group] = out
-	}
-	r.Groups = slices.SortedFunc(maps.Values(all), func(a, b Group) int { return cmp.Compare(a.Group, b.Group) })
+// Group states where a consumer group resumes.
+type Group struct {
+	Group string `json:"group"`
+	// State is the worst state of the group'state partitions: exact, earlier, skipped or failed, as in group sync.
+	State  string `json:"state"`
+	Reason string `json:"reason"` // empty if State is exact
+
+	groupsync.Effect // the total of all partitions
+
+	Partitions []GroupPartition `json:"partitions,omitempty"`
 }
 
-// setPartitions replaces the partitions of some topics in a report.
-func (r *Report) setPartitions(promoted map[string]*promotion) {
-	others := slices.DeleteFunc(slices.Clone(r.Partitions), func(p Partition) bool { return promoted[p.Topic] != nil })
-	r.Partitions = slices.Concat(others, partitionsOf(promoted))
-	slices.SortFunc(r.Partitions, func(a, b Partition) int { return a.source().Compare(b.source()) })
+// GroupPartition states where a consumer group resumes in record partition. Unknown offsets are -1.
+type GroupPartition struct {
+	Topic        string       `json:"topic"` // the source topic
+	Partition    int32        `json:"partition"`
+	SourceOffset route.Offset `json:"source_offset"` // the last known committed offset on the source
+	TargetOffset route.Offset `json:"target_offset"` // the committed offset on the target
+	State        string       `json:"state"`
+	Reason       string       `json:"reason,omitempty"`
+
+	groupsync.Effect
+}
+
+// Difference is a topic config or an ACL that differs between the source and the target, or that a cutover changes.
+type Difference struct {
+	Kind        string `json:"kind"`   // configs or acls
+	Status      string `json:"status"` // as in the sync plan; withheld means that a cutover applies it
+	Description string `json:"description"`
+	Reason      string `json:"reason"`
 }
 
 func differenceOf(c *metasync.Change) Difference {
 	return Difference{Kind: string(c.Kind), Status: string(c.Status), Description: c.String(), Reason: c.Reason}
 }
 
-// promotions lists the promoted topics, sorted.
-func (s *state) promotions() []Promotion {
-	all := make([]Promotion, 0, len(s.promoted))
-	for _, name := range slices.Sorted(maps.Keys(s.promoted)) {
-		one := s.promoted[name]
+// Promotion describes a promoted topic.
+type Promotion struct {
+	Topic       string    `json:"topic"`
+	TargetTopic string    `json:"target_topic"`
+	Kind        Kind      `json:"kind"` // Promote or Failover
+	Plan        string    `json:"plan"` // the ID of the plan
+	At          time.Time `json:"at"`
+	// FailedBack is true if a failback has handed the topic to the opposite direction.
+	FailedBack bool `json:"failed_back"`
+	// Retired is when an operator declared the move final. It is zero otherwise.
+	Retired time.Time `json:"retired,omitzero"`
+	// Stranded is the number of source offsets after the cutover offsets, or -1 if the old source could not be read. It
+	// no longer changes after a failback or a retirement.
+	Stranded int64 `json:"stranded"`
+	// Partitions is sorted. SourceEnd and Missing describe the stranded tail.
+	Partitions []Partition `json:"partitions"`
+
+	written int64 // see history.Promotion.Written
+}
+
+// listPromotions lists the promoted topics, sorted.
+func listPromotions(state *history.State) []Promotion {
+	all := make([]Promotion, 0, len(state.Promoted))
+	for _, name := range slices.Sorted(maps.Keys(state.Promoted)) {
+		record := state.Promoted[name]
 		totals := Totals{}
-		parts := append([]Partition{}, partitionsOf(map[string]*promotion{name: one})...)
+		parts := append([]Partition{}, partitionsOf(map[string]*history.Promotion{name: record})...)
 		totals.setPartitions(parts)
 		all = append(all, Promotion{
 			Topic:       name,
-			TargetTopic: one.Target,
-			Kind:        one.Kind,
-			Plan:        one.Plan,
-			At:          one.At,
-			FailedBack:  one.Failback != "",
-			Retired:     one.Retired,
+			TargetTopic: record.Target,
+			Kind:        Kind(record.Kind),
+			Plan:        record.Plan,
+			At:          record.At,
+			FailedBack:  record.Failback != "",
+			Retired:     record.Retired,
 			Stranded:    totals.Missing,
 			Partitions:  parts,
-			written:     one.written(),
+			written:     record.Written(),
 		})
 	}
 	return all

@@ -6,31 +6,32 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/gateways"
-	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	t.Parallel()
-	saved, rows := offsets.Documents{}, map[string]row{
-		keyPlan + "1":          {Plan: &storedPlan{Plan: Plan{ID: "1", Options: Options{Kind: Retire}, Steps: []Step{{}}, State: Done}}},
-		keyPlan + "2":          {Plan: &storedPlan{Plan: Plan{ID: "2", Options: Options{Kind: Failback}, State: Running}}},
-		keyPromoted + "orders": {Promoted: &promotion{Target: "orders", Plan: "1"}},
-	}
-	for key, r := range rows {
-		require.NoError(t, cutovers(saved).Update(t.Context(), []string{key}, func(string, row, bool) (row, bool) { return r, true }))
-	}
+	saved := offsets.Documents{}
+	finished := plan.NewDone(planData{Options: Options{Kind: Retire}}, []string{"orders"})
+	finished.ID = "1"
+	running := plan.New(planData{Options: Options{Kind: Failback}}, []string{"orders"})
+	running.ID = "2"
+	running.State = Running
+	plans := plan.NewStore[planData](saved, hclog.NewNullLogger(), func() bool { return true })
+	require.NoError(t, plans.Put(t.Context(), finished))
+	require.NoError(t, plans.Put(t.Context(), running))
+	changePromotion(t, saved, func(record *history.Promotion) { *record = history.Promotion{Target: "orders", Plan: "1"} })
 	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	leader := &term{Manager: &Manager{deps: Deps{Store: store, Log: hclog.NewNullLogger()}}, gateways: gateways.New(store, route.Route{})}
-	leader.state.Store(&state{})
+	current := newLeader(t.Context(), DefaultConfig(), Deps{Store: store, Log: hclog.NewNullLogger()}, nil)
 
-	require.NoError(t, leader.restoreDocuments(t.Context(), saved, nil))
-	s := leader.state.Load()
-	require.Nil(t, s.running())
-	require.Contains(t, s.plans, "1")
-	require.Contains(t, s.promoted, "orders")
+	require.NoError(t, current.restore(t.Context(), saved, nil))
+	restored := current.env.own.snapshot()
+	require.Empty(t, restored.plans.Running())
+	require.NotNil(t, restored.plans.Get("1"))
+	require.Contains(t, restored.Promoted, "orders")
 }

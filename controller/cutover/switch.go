@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -24,576 +26,654 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// This file has the steps that move the clients of gateways (docs/adr/041-client-switch.md). The commit point is a write to the
-// registry, at the end of the last step that does not commit. A plan can end early only after the registry has aborted its hold.
+// A client switch is a promote, a failover or an undo that also moves the running clients of the route's gateways
+// (docs/adr/041-client-switch.md). It is a two-phase commit. The gateways first pause their clients, which is called
+// the hold; gateways.Registry.Hold explains its phases. The commit point is one write to the registry.
+//
+// Before that write, a timeout, a blocker or a cancellation aborts the hold, and the clients continue on their old
+// cluster. After it, the clients wait until a leader has finished the plan. The hold is stored with its deadline, so
+// the next leader continues it, or aborts it if it is overdue.
+
+// promoteWithSwitch moves the clients without losing or repeating a record.
+func promoteWithSwitch() *procedure {
+	return &procedure{
+		Steps: []step{
+			// Does everything slow while the clients still run. If the leader dies, the clients notice nothing.
+			beforeSwitch(readyStep()),
+			// The members release their partitions, and the open transactions finish. If the leader dies, the next one
+			// continues in the stored phase. A gateway that loses contact resumes by itself, and the plan then fails.
+			beforeSwitch(handOffStep()),
+			// Holds all requests, drains the mirror, syncs the groups, and COMMITS the switch. A gateway that has confirmed
+			// this phase waits for a leader. If the leader dies before the commit, the next one repeats the step or aborts.
+			// If it dies after the commit, the next one only runs AfterCommit.
+			beforeSwitch(drainHeldStep()),
+
+			// As in promote: stores the promotions, fences the workers, and grants the ACLs. The clients still wait, so the
+			// logs are compared later. The next leader repeats the step, and keeps what was stored.
+			stopStep(),
+			recordStep(recordOffsets),
+			releaseStep(),
+
+			// Directs the gateways to the target. The next leader sees the new generation, and only completes the report.
+			switchStep(),
+		},
+		Observe:     observeForPromote,
+		Preflight:   []stepFunc{checkMissingTopics, checkOtherGateways, checkUncovered(finding.Refuses), deferMetadata},
+		CheckRoutes: checkWayBack,
+		Move:        gateways.Move{Drained: true},
+		AfterCommit: reportCommittedDrain,
+		Texts:       []status.Procedure{status.InPromote},
+		Next:        (*advice).afterPromotion,
+	}
+}
+
+// promoteAndReverseWithSwitch also makes the source the standby.
+func promoteAndReverseWithSwitch() *procedure {
+	return &procedure{
+		Steps: []step{
+			// Starts the opposite direction without topics, while the clients still run.
+			beforeSwitch(prepareStep()),
+
+			// The steps of promoteWithSwitch.
+			beforeSwitch(readyStep()),
+			beforeSwitch(handOffStep()),
+			beforeSwitch(drainHeldStep()),
+			stopStep(),
+			recordStep(recordOffsets),
+			releaseStep(),
+			switchStep(),
+
+			// The last steps of failback. The clients run on the target, and do not depend on the leader any more.
+			reverseOffsetsStep(),
+			startOppositeStep(),
+		},
+		Observe:     observeForPromote,
+		Preflight:   []stepFunc{checkMissingTopics, checkOtherGateways, checkUncovered(finding.Refuses), deferMetadata},
+		CheckRoutes: checkOpposite,
+		Move:        gateways.Move{Drained: true},
+		AfterCommit: reportCommittedDrain,
+		Reverses:    true,
+		Texts:       []status.Procedure{status.InReverse, status.InPromote},
+		Next:        (*advice).afterReverse,
+	}
+}
+
+// failoverWithSwitch moves the clients without a hand-off, because their coordinators are lost.
+func failoverWithSwitch() *procedure {
+	return &procedure{
+		Steps: []step{
+			// As in failover. The gateways hold nothing yet, and the next leader repeats the step.
+			beforeSwitch(flushStep()),
+			beforeSwitch(lastKnownGroupsStep()),
+			// Holds all requests, so that no client writes to a source that returns, and COMMITS the switch. If the leader
+			// dies before the commit, the next one repeats the step or aborts. After the commit, it only runs AfterCommit.
+			beforeSwitch(disconnectStep()),
+
+			// As in failover, while the clients wait. The next leader repeats the step, and keeps what was stored.
+			stopStep(),
+			recordStep(recordOffsets),
+			releaseStoredStep(),
+
+			// Directs the gateways to the target. The next leader sees the new generation, and only completes the report.
+			switchStep(),
+		},
+		Observe:     observeForFailover,
+		Preflight:   []stepFunc{checkOtherGateways, checkUncovered(finding.Warns)},
+		CheckRoutes: checkOtherFailovers,
+		Move:        gateways.Move{Forced: true},
+		AfterCommit: addNewTopics,
+		Texts:       []status.Procedure{status.InFailover},
+		Next:        (*advice).afterPromotion,
+	}
+}
+
+// undoWithSwitch moves the clients back to the source, if they have written nothing to the target.
+func undoWithSwitch() *procedure {
+	return &procedure{
+		Steps: []step{
+			// As in promoteWithSwitch, on the target.
+			beforeSwitch(handOffStep()),
+			// Holds all requests, does the first step of undo, and COMMITS the switch. If the leader dies before the commit,
+			// the next one repeats the step or aborts. After the commit, it only runs AfterCommit.
+			beforeSwitch(undoHeldStep()),
+			// As in undo. It cannot be canceled even when it is overdue, because the clients wait for the next step.
+			{Name: "start", Description: "Resume mirroring from {source} to {target}", Commits: true, Do: resumeOwn},
+			// The next leader sees the new generation, and does not move the clients again.
+			{Name: "switch", Description: "Move the clients of the gateways to {source}", Commits: true, Do: switchClients},
+		},
+		Observe:     observePromoted,
+		Preflight:   []stepFunc{checkOtherGateways},
+		Move:        gateways.Move{Back: true},
+		AfterCommit: reportCommittedUndo,
+		Texts:       []status.Procedure{status.InUndo},
+		Next:        (*advice).afterUndo,
+	}
+}
+
+// beforeSwitch returns a step in which the switch can still be aborted. No topic passes it alone, because a gateway
+// moves with all topics.
+func beforeSwitch(s step) step {
+	s.BeforeSwitch = true
+	s.IfStopped = nothingChanged + ", and the clients of the gateways stay on their cluster"
+	return s
+}
 
 const (
-	holdPoll    = 10 * time.Millisecond  // replaces Config.Poll while clients wait
 	confirmWait = 250 * time.Millisecond // how long an attempt waits for the gateways before it reports them
 	catchUpTime = time.Second            // the highest lag with which a hold begins
-	// settleTime limits the waits that are not essential. It exceeds the default heartbeat intervals of both group protocols.
+	// settleTime limits the waits that are not essential. It exceeds the default heartbeat intervals of both group
+	// protocols.
 	settleTime = 7 * time.Second
 )
 
-func (p *Plan) movesClients() bool { return len(p.Gateways) > 0 }
-
-// steps returns the steps of the options, with the changes for a plan that moves clients.
-func (p *Plan) steps() []step {
-	all := p.Options.steps()
-	if !p.movesClients() {
-		return all
+func readyStep() step {
+	return step{
+		Name:        "ready",
+		Description: "Wait until the lag is low, and the gateways and the consumer groups are ready",
+		Observe:     observeRunning,
+		Checks:      []stepFunc{pure(check.Drained), checkRunningGroups, checkClientsAndBypass},
+		Do:          awaitReady,
+		Preview:     previewReady,
 	}
-	at := func(name string) int { return slices.IndexFunc(all, func(s step) bool { return s.name == name }) }
-	handOff := step{"handoff", "Make the group members release their partitions, and let open transactions finish", false, (*run).handOff}
-	switch p.Kind {
-	case Promote:
-		all = slices.Replace(all, at("drain"), at("stop"),
-			step{"ready", "Wait until the lag is low, and the gateways and the consumer groups are ready", false, (*run).awaitReady}, handOff,
-			step{"drain", "Hold all requests, wait until {target} has every record, and sync the consumer groups", false, (*run).drainHeld})
-	case Failover:
-		all = slices.Insert(all, at("stop"), step{"hold", "Disconnect the clients of the gateways from {source}", false, (*run).disconnect})
-	case Undo:
-		all[0].do = (*run).seedHeld
-		return slices.Concat([]step{handOff}, all, []step{{"switch", "Move the clients of the gateways to {source}", true, (*run).switchClients}})
-	default:
-		return nil
-	}
-	return slices.Insert(all, at("release")+1, step{"switch", "Move the clients of the gateways to {target}", true, (*run).switchClients})
 }
 
-// beforeSwitch reports whether a plan moves clients, and a step precedes all steps that commit.
-func (p *Plan) beforeSwitch(position int) bool {
-	return p.movesClients() && !slices.ContainsFunc(p.steps()[:position+1], func(s step) bool { return s.commits })
-}
-
-// blocks is like findings.blocks, but no topic advances alone before a switch.
-func (a *attempt) blocks(p *Plan) bool {
-	return a.findings.blocks(p) || p.beforeSwitch(a.position) && len(a.delayed(p)) > 0
-}
-
-// abortHold must succeed before a plan that has ended early is stored.
-func (t *term) abortHold(ctx context.Context, old, next *storedPlan) error {
-	if next.Outcome == "" || !slices.ContainsFunc(old.activeSteps(), old.beforeSwitch) {
-		return nil
+func observeRunning(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	if err := addNewTopics(ctx, env, try); err != nil {
+		return nil, err
 	}
-	err := t.gateways.Abort(ctx, old.Generation, gateways.Abort{
-		Plan:     old.ID,
-		Reason:   "the cutover has ended early",
-		TimedOut: next.Outcome == TimedOut,
+	observed, err := observeCommitted(ctx, env, try)
+	if err != nil || observed.Source.Err != nil || observed.Target.Err != nil {
+		return observed, err
+	}
+	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	return observed.WithGroups(synced), err
+}
+
+// checkRunningGroups checks the groups, and removes the findings that running clients cause and that a hold resolves.
+func checkRunningGroups(_ context.Context, _ *environment, try *attempt) error {
+	try.add(check.Groups(try.undelayed(), nil))
+	try.found = try.found.Without(status.Lagging, status.GroupActive, status.GroupRepeatsRecords)
+	if try.started() { // the step "drain" has the final warnings
+		try.found = slices.DeleteFunc(try.found, func(item finding.Item) bool { return item.Effect == finding.Warns })
+	}
+	return nil
+}
+
+// deferMetadata leaves a warning to the step "drain", which reports it for the last commits.
+func deferMetadata(_ context.Context, _ *environment, try *attempt) error {
+	if !try.request.DryRun {
+		try.notes = try.notes.Without(status.OffsetMetadataDropped)
+	}
+	return nil
+}
+
+// checkClientsAndBypass checks the clients with new surveys, and searches the source for clients without a gateway.
+func checkClientsAndBypass(ctx context.Context, env *environment, try *attempt) error {
+	// The writes are read before the surveys, which then list every producer that has used a gateway for them.
+	writes, err := env.inspector.RecentWrites(ctx, try.undelayed())
+	if err != nil {
+		try.found.Add(finding.Warns.On(status.GatewayBypassed), "the producers cannot all be listed: "+err.Error())
+	}
+	env.registry.RequestSurvey()
+	inspectClients(ctx, env, try)
+	try.add(gateways.CheckBypass(try.clients, writes))
+	return nil
+}
+
+// checkClients checks the clients. A running plan uses the surveys that it has requested last.
+func checkClients(ctx context.Context, env *environment, try *attempt) error {
+	if !try.started() {
+		env.registry.RequestSurvey()
+	}
+	inspectClients(ctx, env, try)
+	return nil
+}
+
+// inspectClients adds the blockers of a switch, and sets Report.Clients.
+func inspectClients(ctx context.Context, env *environment, try *attempt) {
+	effects := map[string]groupsync.Effect{}
+	for _, group := range try.data.Groups {
+		effects[group.Group] = group.Effect
+	}
+	try.clients = env.inspector.Clients(ctx, try.undelayed(), gateways.Cutover{
+		Move:     try.procedure.Move,
+		Target:   try.data.Target,
+		Accepted: try.data.Accept,
+		Moves:    try.Plan.Active,
+		Effects:  effects,
 	})
-	if err == nil {
-		var f findings
-		t.awaitResumed(ctx, &f, clientswitch.PollTimeout)
-		next.Warnings = append(slices.Clip(next.Warnings), f.list(&next.Plan, warns, warns)...)
-	}
-	return err
+	found, moves := gateways.CheckSwitch(try.clients)
+	try.add(found)
+	try.data.Clients = moves
 }
 
-// awaitResumed adds the gateways that do not confirm the end of a hold in time.
-func (t *term) awaitResumed(ctx context.Context, f *findings, timeout time.Duration) {
-	for _, id := range t.gateways.Await(ctx, timeout, func(v *gateways.View) bool { return len(v.MayStillHold()) == 0 }).MayStillHold() {
-		f.addSubject(rule{code: status.GatewayHolding}, status.ScopeResource, id, "")
-	}
-}
-
-// aborted returns the end of a plan whose hold was aborted. It keeps the blockers of the last attempt.
-func (p *storedPlan) aborted(position int, abort gateways.Abort) *storedPlan {
-	next := p.clone()
-	if abort.TimedOut {
-		next.end(position, TimedOut, strings.TrimSuffix(abort.Reason+": "+p.Steps[position].Detail, ": "))
-	} else {
-		next.end(position, Failed, abort.Reason)
-	}
-	next.setStates(time.Now())
-	return next
-}
-
-// sides returns the cluster that the clients of a plan leave, and the cluster to which they move.
-func (t *term) sides(kind Kind) (from, to *boundary.Cluster) {
-	if kind == Undo {
-		return t.deps.Target, t.deps.Source
-	}
-	return t.deps.Source, t.deps.Target
-}
-
-// awaitReady does everything that may be slow before the clients are held.
-func (r *run) awaitReady(ctx context.Context, a *attempt) error {
-	if err := r.addNewTopics(ctx, a); err != nil {
-		return err
-	}
-	o, err := r.observeCommitted(ctx, a)
-	if err != nil {
-		return err
-	}
-	a.findings = *checkPromote(o, &a.Plan)
-	if o.source.Err != nil || o.target.Err != nil {
-		return nil //nolint:nilerr // the findings have the cause
-	}
-	synced, err := r.syncNow(ctx, a.storedPlan)
-	if err != nil {
-		return err
-	}
-	a.checkGroups(synced, o, a.Kind, nil)
-	a.omitRunningClients()
-	a.findings = slices.DeleteFunc(a.findings, func(f finding) bool { return f.effect == warns }) // drainHeld has the final warnings
-	facts := r.surveyClients(ctx, a, o, synced)
-	if a.blocks(&a.Plan) {
-		return nil
-	}
-	if r.open == nil {
-		r.open = openTransactions(o)
+// awaitReady waits for everything that would make the hold longer. A broker creates its internal topics at the first
+// FindCoordinator request, which would otherwise come from a client that has just moved.
+func awaitReady(ctx context.Context, env *environment, try *attempt) error {
+	if try.memory.open == nil {
+		try.memory.open = try.observed.OpenTransactions()
 	}
 	transactional := ""
-	for i := range a.Clients {
-		transactional = cmp.Or(transactional, cmp.Or(a.Clients[i].TransactionalIDs...))
+	for _, client := range try.data.Clients {
+		transactional = cmp.Or(transactional, cmp.Or(client.TransactionalIDs...))
 	}
-	if err = r.deps.Target.Groups.CreateCoordinators(ctx, cmp.Or(facts.groups...), transactional); err != nil {
+	if err := env.Target.Groups.CreateCoordinators(ctx, cmp.Or(try.clients.Groups...), transactional); err != nil {
 		return err
 	}
-	if facts.rebalancing != "" && time.Since(r.waiting[a.position].since) < settleTime {
-		return fmt.Errorf("group %s is rebalancing", facts.rebalancing)
+	if group := try.clients.Rebalancing; group != "" && time.Since(try.Since) < settleTime {
+		return fmt.Errorf("group %s is rebalancing", group)
 	}
-	return r.checkLag(ctx, a)
+	return awaitLowLag(ctx, env, try)
 }
 
-// omitRunningClients removes the findings that running clients cause, and that a hold resolves.
-func (f *findings) omitRunningClients() {
-	f.omit(status.Lagging, status.GroupActive, status.GroupRepeatsRecords)
-}
-
-// checkLag adds the partitions that do not reach the current end of the source within catchUpTime. It also waits for the
-// transactions in r.open, because one that its producer has abandoned would pause all clients until the hold times out.
-func (r *run) checkLag(ctx context.Context, a *attempt) error {
-	source := r.deps.Source.Describe(ctx, a.names(), r.cfg.ReadTimeout)
-	for deadline := time.Now().Add(catchUpTime); ; backoff.Sleep(ctx, r.cfg.Poll) {
+// awaitLowLag adds the partitions that do not reach the current end of the source within catchUpTime. It also waits for
+// the transactions that were open at first, because an abandoned one would pause all clients until the hold times out.
+func awaitLowLag(ctx context.Context, env *environment, try *attempt) error {
+	source := env.observer.Source(ctx, try.Names()...)
+	if source.Err != nil {
+		return source.Err
+	}
+	deadline := time.Now().Add(catchUpTime)
+	for {
 		last := time.Now().After(deadline)
-		o, err := r.observeCommitted(ctx, a)
-		if err = cmp.Or(err, source.Err); err != nil {
+		observed, err := observeCommitted(ctx, env, try)
+		if err != nil {
 			return err
 		}
-		var behind findings
-		for _, p := range o.parts {
-			if first, open := r.open[p]; open && o.source.Of(p).LastStable == first {
-				behind.addPartition(rule{code: status.OpenTransaction, effect: waits}, p, fmt.Sprintf("from offset %d", first))
-			} else if o.checkpointOf(p).SourceOffset < source.Of(p).LastStable {
-				behind.addPartition(rule{code: status.Lagging, effect: waits}, p, "")
-			}
-		}
-		if len(behind) == 0 || last {
-			a.findings = append(a.findings, behind...)
+		if lagging := check.CaughtUp(observed, source, try.memory.open); len(lagging) == 0 || last {
+			try.add(lagging)
 			return nil
 		}
+		backoff.Sleep(ctx, env.cfg.Poll)
 	}
 }
 
-func (r *run) hold(ctx context.Context, a *attempt, phase clientswitch.Phase, finishing []clientswitch.Producer) error {
-	deadline := a.Deadline
-	if a.Kind == Failover { // its first step may last until the plan's deadline
-		deadline = time.Now().Add(gateways.HoldTimeout)
+func previewReady(ctx context.Context, env *environment, try *attempt) error {
+	if try.request.DryRun { // the result cannot block the start
+		try.add(check.OpenTransactions(stalledTransactions(ctx, env, try.undelayed()), finding.Waits))
 	}
-	return r.gateways.Hold(ctx, a.Generation, clientswitch.Hold{
-		Plan:      a.ID,
-		Phase:     phase,
-		Finishing: finishing,
-		Forced:    a.Kind == Failover,
-	}, deadline)
+	return nil
 }
 
-var errUnconfirmed = errors.New("the gateways have not confirmed the hold")
-
-// confirmed returns a view in which all gateways have confirmed the plan's hold. If the hold is in one of the earlier phases, it
-// first advances the hold to phase.
-func (r *run) confirmed(ctx context.Context, a *attempt, phase clientswitch.Phase, earlier ...clientswitch.Phase) (*gateways.View, error) {
-	if slices.Contains(earlier, r.gateways.View().Phase(a.ID)) {
-		if err := r.hold(ctx, a, phase, nil); err != nil {
-			return nil, err
-		}
+func handOffStep() step {
+	return step{
+		Name:        "handoff",
+		Description: "Make the group members release their partitions, and let open transactions finish",
+		Texts:       []status.Procedure{status.InHold},
+		Do:          handOff,
 	}
-	v := r.gateways.Await(ctx, confirmWait, func(v *gateways.View) bool { return len(v.Unconfirmed()) == 0 })
-	for _, id := range v.Unconfirmed() {
-		a.addSubject(rule{
-			code:    status.GatewayUnresponsive,
-			effect:  waits,
-			summary: "gateways have not confirmed the hold",
-			remedy:  "Check them with `causeway gateways list`.",
-		}, status.ScopeResource, id, "")
-	}
-	if len(v.Unconfirmed()) > 0 || v.Phase(a.ID) == "" {
-		return nil, errUnconfirmed
-	}
-	return v, nil
 }
 
 // handOff runs the phases HoldGroups and HoldTransactions.
-func (r *run) handOff(ctx context.Context, a *attempt) error {
-	from, _ := r.sides(a.Kind)
-	v, err := r.confirmed(ctx, a, clientswitch.HoldGroups, "")
+func handOff(ctx context.Context, env *environment, try *attempt) error {
+	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
+	view, err := advanceHold(ctx, env.registry, try, clientswitch.HoldGroups, "")
 	if err != nil {
 		return err
 	}
-	if v.Hold.Phase == clientswitch.HoldGroups {
-		if err = r.awaitMembers(ctx, a, from); err != nil || a.blocks(&a.Plan) {
+	if view.Hold.Phase == clientswitch.HoldGroups {
+		if err = awaitMembers(ctx, env, try, from); err != nil || try.blocked() {
 			return err
 		}
-		if v, err = r.confirmed(ctx, a, clientswitch.HoldTransactions, clientswitch.HoldGroups); err != nil {
+		view, err = advanceHold(ctx, env.registry, try, clientswitch.HoldTransactions, clientswitch.HoldGroups)
+		if err != nil {
 			return err
 		}
 	}
-	producers, err := from.Producers(ctx, a.names())
+
+	producers, err := from.Producers(ctx, try.Names())
 	if err != nil {
 		return err
 	}
-	open := map[clientswitch.Producer]bool{}
-	unfinished := rule{
-		code:   status.OpenTransaction,
-		effect: waits,
-		remedy: "Let its producer commit or abort it, or restart the producer.",
-	}
-	for _, p := range slices.SortedFunc(maps.Keys(producers), route.Partition.Compare) {
-		for _, one := range producers[p] {
-			if one.InTransaction {
-				open[clientswitch.Producer{ID: one.ID, Epoch: one.Epoch}] = true
-				a.addPartition(unfinished, p, fmt.Sprintf("producer ID %d", one.ID))
-			}
-		}
-	}
-	_, reported := v.InHold()
-	for _, one := range reported {
-		open[one.Producer] = true
-		a.add(unfinished, "transactional ID "+one.TransactionalID)
-	}
+	found, finishing := gateways.CheckTransactions(view, producers)
+	try.add(found)
 	// A listed producer may begin another transaction, so only a confirmed empty list proves that none is open.
-	if len(open)+len(v.Hold.Finishing) == 0 {
+	if len(finishing)+len(view.Hold.Finishing) == 0 {
 		return nil
 	}
-	finishing := slices.SortedFunc(maps.Keys(open), func(a, b clientswitch.Producer) int {
-		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Epoch, b.Epoch))
-	})
-	if !slices.Equal(finishing, v.Hold.Finishing) {
-		err = r.hold(ctx, a, clientswitch.HoldTransactions, finishing)
+	if !slices.Equal(finishing, view.Hold.Finishing) {
+		if err = hold(ctx, env.registry, try, clientswitch.HoldTransactions, finishing); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, errUnconfirmed)
+	return errUnconfirmed
 }
 
-// awaitMembers adds the group members that have not released their partitions. The coordinators know the members that a
-// restarted gateway has not seen yet, and they no longer list the members that have expired.
-func (r *run) awaitMembers(ctx context.Context, a *attempt, from *boundary.Cluster) error {
-	v := r.gateways.Await(ctx, r.cfg.Poll, func(v *gateways.View) bool {
+// awaitMembers adds the group members that have not released their partitions. The coordinators know the members that
+// a restarted gateway has not seen yet, and they no longer list the members that have expired.
+func awaitMembers(ctx context.Context, env *environment, try *attempt, from *boundary.Cluster) error {
+	view := env.registry.Await(ctx, env.cfg.Poll, func(v *gateways.View) bool {
 		reported, _ := v.InHold()
-		return len(unreleased(reported, nil)) == 0
+		return len(gateways.Unreleased(reported, nil)) == 0
 	})
-	reported, _ := v.InHold()
-	described, _, err := from.Members(ctx, groupsInUse(append(v.Clients(), clientswitch.Client{Members: reported}), r.lastSync(), a.active))
-	for _, m := range unreleased(reported, described) {
-		a.addSubject(rule{
-			code:       status.GroupActive,
-			effect:     waits,
-			acceptable: time.Since(r.waiting[a.position].since) > settleTime,
-			summary:    "group members have not released their partitions",
-			remedy:     "Check that they use a gateway, and that they poll.",
-		}, status.ScopeGroup, m.Group, "member "+m.ID)
+	reported, _ := view.InHold()
+	clients := append(view.Clients(), clientswitch.Client{Members: reported})
+	described, _, err := from.Members(ctx, gateways.GroupsInUse(clients, env.lastSync(), try.Plan.Active))
+
+	rule := finding.Waits.On(status.GroupKeepsPartitions)
+	rule.Acceptable = time.Since(try.Since) > settleTime
+	for _, member := range gateways.Unreleased(reported, described) {
+		try.found.AddGroup(rule, member.Group, "member "+member.ID)
 	}
 	return err
 }
 
-// holdAll returns a view in which all gateways hold all requests. It requests new surveys, except in a failover, where
-// the connection test of the source would take seconds.
-func (r *run) holdAll(ctx context.Context, a *attempt) (*gateways.View, error) {
-	v, err := r.confirmed(ctx, a, clientswitch.HoldAll, "", clientswitch.HoldTransactions)
-	if err == nil && a.Kind != Failover && !r.surveyed {
-		r.surveyed = true
-		r.gateways.RequestSurvey()
+func hold(
+	ctx context.Context, registry *gateways.Registry, try *attempt, phase clientswitch.Phase, finishing []clientswitch.Producer,
+) error {
+	next := clientswitch.Hold{Plan: try.Plan.ID, Phase: phase, Finishing: finishing, Forced: try.procedure.Move.Forced}
+	deadline := try.Plan.Deadline
+	if next.Forced { // the first step of a failover may last until the plan's deadline
+		deadline = time.Now().Add(gateways.HoldTimeout)
 	}
-	return v, err
+	return registry.Hold(ctx, try.data.Generation, next, deadline)
 }
 
-// drainHeld drains the mirror and syncs the groups under HoldAll, and commits the switch.
-func (r *run) drainHeld(ctx context.Context, a *attempt) error {
-	v, err := r.holdAll(ctx, a)
-	if err == nil {
-		err = r.addNewTopics(ctx, a)
-	}
-	if err != nil {
-		return err
-	}
-	o, err := r.observeCommitted(ctx, a)
-	if err != nil {
-		return err
-	}
-	a.findings = *checkPromote(o, &a.Plan)
-	defer func() {
-		for i := range a.findings {
-			if a.findings[i].code == status.Lagging { // the catalogue recommends a longer timeout
-				a.findings[i].remedy = "A hold has a fixed time limit, so retry when the mirror has less load."
-			}
+var errUnconfirmed = errors.New("the gateways have not confirmed that they have paused their clients")
+
+// advanceHold returns a view in which all gateways have confirmed the plan's hold. If the hold is in one of the earlier
+// phases, it first advances the hold to phase.
+func advanceHold(
+	ctx context.Context, registry *gateways.Registry, try *attempt, phase clientswitch.Phase, earlier ...clientswitch.Phase,
+) (*gateways.View, error) {
+	if slices.Contains(earlier, registry.View().Phase(try.Plan.ID)) {
+		if err := hold(ctx, registry, try, phase, nil); err != nil {
+			return nil, err
 		}
-	}()
-	if err = r.checkLogEnds(ctx, a, o); err != nil || a.blocks(&a.Plan) {
+	}
+	view := registry.Await(ctx, confirmWait, func(v *gateways.View) bool { return len(v.Unconfirmed()) == 0 })
+	unconfirmed := view.Unconfirmed()
+	try.found.AddResources(finding.Waits.On(status.GatewayUnresponsive), unconfirmed, "it has not paused its clients")
+	if len(unconfirmed) > 0 || view.Phase(try.Plan.ID) == "" {
+		return nil, errUnconfirmed
+	}
+	return view, nil
+}
+
+// holdAll sets attempt.held when all gateways hold all requests. It requests new surveys, except in a forced move,
+// where the connection test of the source would take seconds.
+func holdAll(ctx context.Context, registry *gateways.Registry, try *attempt) (err error) {
+	try.held, err = advanceHold(ctx, registry, try, clientswitch.HoldAll, "", clientswitch.HoldTransactions)
+	if err != nil {
 		return err
 	}
-	var producers map[route.Partition][]wire.ActiveProducer
+	if !try.procedure.Move.Forced && !try.memory.surveyed {
+		try.memory.surveyed = true
+		registry.RequestSurvey()
+	}
+	return nil
+}
+
+func drainHeldStep() step {
+	return step{
+		Name:        "drain",
+		Description: "Hold all requests, wait until {target} has every record, and sync the consumer groups",
+		Texts:       []status.Procedure{status.InHold, status.InPromote},
+		Observe:     holdAndObserve,
+		Rechecks:    []stepFunc{pure(check.Drained), checkLogEnds},
+		Do:          commitDrained,
+		Preview:     reportGroups,
+	}
+}
+
+func holdAndObserve(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	if err := holdAll(ctx, env.registry, try); err != nil {
+		return nil, err
+	}
+	if err := addNewTopics(ctx, env, try); err != nil {
+		return nil, err
+	}
+	return observeCommitted(ctx, env, try)
+}
+
+// checkLogEnds checks that the source ends at the observed offsets, and has got no record during HoldAll. It reads the
+// log end offsets, because a batch with acks=1 is acknowledged before the high watermark passes it. The mirror cannot
+// fetch such a batch yet, so the source would look drained, and the switch would lose an acknowledged record.
+func checkLogEnds(ctx context.Context, env *environment, try *attempt) error {
+	observed := try.undelayed()
+	ends, err := env.Source.Client.ListOffsets(ctx, observed.Source.Leaders(), wire.AtLogEnd, false)
+	grown := map[route.Partition]logscan.Range{}
+	for _, partition := range observed.Partitions {
+		end := ends[partition]
+		log := observed.Source.Of(partition)
+		if cause := cmp.Or(err, log.Err, end.Err); cause != nil {
+			return fmt.Errorf("read the log end offset of %s on %s: %w", partition, try.data.Source, cause)
+		}
+		if first, known := try.memory.heldEnds[partition]; !known {
+			try.memory.heldEnds[partition] = end.Offset
+		} else if log.End > first {
+			grown[partition] = logscan.Range{From: first, To: log.End}
+		}
+		if log.LastStable >= log.End && end.Offset != log.End {
+			detail := fmt.Sprintf("the log end offset is %d", end.Offset)
+			try.found.AddPartition(finding.Waits.On(status.Lagging), partition, detail)
+		}
+	}
+	try.add(check.OpenTransactions(observed.OpenTransactions(), finding.Waits))
+
+	first, err := logscan.FirstRecords(ctx, env.Source.Client, grown) // a late transaction marker is harmless
+	for _, p := range observed.Partitions {
+		if first[p].Found {
+			detail := fmt.Sprintf("offset %d was written while the gateways paused their clients", first[p].Offset)
+			try.found.AddPartition(finding.Fails.On(status.GatewayBypassed), p, detail)
+		}
+	}
+	return err
+}
+
+// commitDrained syncs the groups of a drained source, and commits the switch.
+func commitDrained(ctx context.Context, env *environment, try *attempt) error {
+	var input gateways.SwitchInput
 	var synced *groupsync.Status
 	var reading errgroup.Group
 	reading.Go(func() (err error) {
-		producers, err = r.deps.Source.Producers(ctx, a.names())
+		input.Producers, err = env.Source.Producers(ctx, try.Names())
 		return err
 	})
 	reading.Go(func() (err error) {
-		synced, err = r.syncStable(ctx, a, v)
+		synced, err = syncStable(ctx, env, try)
 		return err
 	})
-	if err = reading.Wait(); err != nil {
+	if err := reading.Wait(); err != nil {
 		return err
 	}
-	a.checkGroups(synced, o, a.Kind, nil)
-	a.omit(status.GroupActive) // the released members
-	a.addGroups(groupsIn(synced, o.selects, true))
-	for _, g := range groupsIn(synced, o.selects, true) {
-		if c, found := status.Find(g.ApplicationConditions(), status.OffsetMetadataDropped); found && !status.Ignored(r.deps.Ignored(), c) {
-			a.addCondition(rule{}, &c)
-		}
+
+	try.observed = try.observed.WithGroups(synced)
+	try.add(check.Groups(try.observed, nil).Without(status.GroupActive)) // the members have released their partitions
+	try.add(check.OffsetMetadata(try.observed, env.Ignored()))
+	if err := reportGroups(ctx, env, try); err != nil {
+		return err
 	}
-	a.checkClients(r.readClients(ctx, a, o, synced))
-	for name, topic := range o.topics {
-		a.include(name, topic)
-	}
+	inspectClients(ctx, env, try)
+
 	// The sequence numbers describe mirrored batches only if the logs have not grown in the meantime.
-	if err = r.checkLogEnds(ctx, a, o); err != nil || a.blocks(&a.Plan) {
+	if err := checkLogEnds(ctx, env, try); err != nil || try.blocked() {
 		return err
 	}
-	return r.gateways.Commit(ctx, v, nextSwitch(r.gateways.View(), o, &a.Plan, producers, time.Now()))
+	input.Now = time.Now()
+	return env.registry.Commit(ctx, try.held, gateways.NextSwitch(env.registry.View(), try.observed, input))
 }
 
-// syncStable syncs the groups, unless the marker of a transaction with offsets has not reached its group coordinator yet.
-func (r *run) syncStable(ctx context.Context, a *attempt, v *gateways.View) (*groupsync.Status, error) {
-	if err := r.deps.Source.Groups.CheckStable(ctx, groupsInUse(v.Clients(), r.lastSync(), a.active)); err != nil {
+// syncStable syncs the groups, unless the marker of a transaction with offsets has not reached its group coordinator
+// yet. EndTxn is acknowledged before the markers are written, and OffsetFetch returns the older offset until then
+// (KIP-447). The group would process the records of that transaction again on the target.
+func syncStable(ctx context.Context, env *environment, try *attempt) (*groupsync.Status, error) {
+	inUse := gateways.GroupsInUse(try.held.Clients(), env.lastSync(), try.Plan.Active)
+	if err := env.Source.Groups.CheckStable(ctx, inUse); err != nil {
 		return nil, err
 	}
-	return r.syncNow(ctx, a.storedPlan)
+	return env.syncGroups(ctx, try.data.WithSource)
 }
 
-// lastSync returns the result of the latest round of group sync, or nil.
-func (t *term) lastSync() (synced *groupsync.Status) {
-	if t.deps.Groups != nil {
-		synced, _ = t.deps.Groups.Status() // it fails only outside the term
-	}
-	return synced
+func reportCommittedDrain(ctx context.Context, env *environment, try *attempt) error {
+	try.data.addGroups(observe.GroupsIn(env.lastSync(), try.Plan.Active, false))
+	return addNewTopics(ctx, env, try)
 }
 
-// checkLogEnds checks that the source ends at the observed offsets, and has got no record during HoldAll. It reads the log end
-// offsets, because a batch with acks=1 is acknowledged before the high watermark passes it.
-func (r *run) checkLogEnds(ctx context.Context, a *attempt, o *observation) error {
-	ends, err := r.deps.Source.Client.ListOffsets(ctx, o.source.Leaders(), wire.AtLogEnd, false)
-	grown := map[route.Partition]logscan.Range{}
-	for _, p := range o.parts {
-		end := ends[p]
-		log := o.source.Of(p)
-		if err = cmp.Or(err, log.Err, end.Err); err != nil {
-			return fmt.Errorf("read the log end offset of %s on %s: %w", p, a.Source, err)
-		}
-		if first, known := r.heldEnds[p]; !known {
-			r.heldEnds[p] = end.Offset
-		} else if log.End > first {
-			grown[p] = logscan.Range{From: first, To: log.End}
-		}
-		if log.LastStable < log.End {
-			a.addPartition(rule{code: status.OpenTransaction, effect: waits}, p, fmt.Sprintf("from offset %d", log.LastStable))
-		} else if end.Offset != log.End {
-			a.addPartition(rule{code: status.Lagging, effect: waits}, p, fmt.Sprintf("the log end offset is %d", end.Offset))
-		}
+func disconnectStep() step {
+	return step{
+		Name:        "hold",
+		Description: "Disconnect the clients of the gateways from {source}",
+		Observe:     observeTarget,
+		Checks:      []stepFunc{checkClients},
+		Do:          disconnect,
 	}
-	first, err := logscan.FirstRecords(ctx, r.deps.Source.Client, grown) // a late transaction marker is harmless
-	for _, p := range o.parts {
-		if first[p].Found {
-			a.addPartition(rule{code: status.GatewayBypassed, effect: fails}, p, fmt.Sprintf("offset %d was written during the hold", first[p].Offset))
-		}
-	}
-	return err
 }
 
-// disconnect commits the switch of a failover.
-func (r *run) disconnect(ctx context.Context, a *attempt) error {
-	o, err := r.observeLogs(ctx, a.topics(), false)
-	if err != nil {
-		return err
-	}
-	a.checkClients(r.readClients(ctx, a, o, nil))
-	if a.blocks(&a.Plan) {
-		return nil
-	}
-	v, err := r.holdAll(ctx, a)
-	if err != nil {
-		return err
-	}
-	return r.gateways.Commit(ctx, v, nil)
+func observeTarget(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	return env.observer.Logs(ctx, try.topics(), observe.TargetOnly)
 }
 
-// seedHeld is seedOwn under HoldAll. It commits the switch of an undo.
-func (r *run) seedHeld(ctx context.Context, a *attempt) error {
-	v, err := r.holdAll(ctx, a)
-	if err != nil {
+// disconnect commits the switch without its offsets, which are known only after the fence.
+func disconnect(ctx context.Context, env *environment, try *attempt) error {
+	if err := holdAll(ctx, env.registry, try); err != nil {
 		return err
 	}
-	o, err := r.observePromoted(ctx, a)
-	if err != nil {
-		return err
+	return env.registry.Commit(ctx, try.held, nil)
+}
+
+func undoHeldStep() step {
+	return step{
+		Name:        "offsets",
+		Description: "Check that no application has written to {target}, and set the checkpoints",
+		Observe:     holdAndObservePromoted,
+		Checks:      []stepFunc{pure(check.Reachable), pure(check.Leaders), checkResumable, checkUnwritten, checkClients},
+		Do:          commitUndo,
 	}
-	ends, _ := r.deps.Target.Client.ListOffsets(ctx, o.target.Leaders(), wire.AtLogEnd, false) // each entry has its own error
+}
+
+func holdAndObservePromoted(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	if err := holdAll(ctx, env.registry, try); err != nil {
+		return nil, err
+	}
+	env.registry.AwaitSurvey(ctx) // now, so that checkClients does not wait between the observation and the commit
+	observed, err := observePromoted(ctx, env, try)
+	if err != nil {
+		return nil, err
+	}
+
+	// The checks would not see a batch with acks=1 that is acknowledged, but is beyond the high watermark.
+	ends, _ := env.Target.Client.ListOffsets(ctx, observed.Target.Leaders(), wire.AtLogEnd, false) // see each entry
 	for p, end := range ends {
-		if end.Err != nil || end.Offset != o.target.Of(p).End { // checkUndo would not see an acknowledged batch with acks=1
-			return fmt.Errorf("waiting until partition %s is replicated on %s", p, a.Target)
+		if end.Err != nil || end.Offset != observed.Target.Of(p).End {
+			return nil, fmt.Errorf("waiting until partition %s is replicated on %s", p, try.data.Target)
 		}
 	}
-	a.checkClients(r.readClients(ctx, a, o, nil))
-	if err = r.seedOwn(ctx, a); err != nil || a.blocks(&a.Plan) {
+	return observed, nil
+}
+
+func commitUndo(ctx context.Context, env *environment, try *attempt) error {
+	if err := seedOwn(ctx, env, try); err != nil {
 		return err
 	}
-	return r.gateways.Commit(ctx, v, nextSwitch(v, o, &a.Plan, nil, time.Now()))
+	return env.registry.Commit(ctx, try.held, nextSwitch(try.held, try.observed, try))
 }
 
-// resumeCommitted replaces a step whose switch is committed, but whose result was not stored.
-func (r *run) resumeCommitted(ctx context.Context, a *attempt) error {
-	if a.Kind == Undo {
-		promoted := maps.Clone(r.state.Load().promoted)
-		maps.DeleteFunc(promoted, func(name string, _ *promotion) bool { return !a.active(name) })
-		a.setPartitions(promoted)
-		return nil
-	}
-	if a.Kind == Promote {
-		a.addGroups(groupsIn(r.lastSync(), a.active, false))
-	}
-	return r.addNewTopics(ctx, a)
+func reportCommittedUndo(_ context.Context, env *environment, try *attempt) error {
+	try.data.setPartitions(env.promotions.State().Select(try.Plan.Active))
+	return nil
 }
 
-// switchClients ends the hold with the next generation, and completes the report.
-func (r *run) switchClients(ctx context.Context, a *attempt) error {
-	if r.gateways.View().Generation == a.Generation {
+func switchStep() step {
+	return step{
+		Name:        "switch",
+		Description: "Move the clients of the gateways to {target}",
+		Commits:     true,
+		Do:          switchAndReport,
+	}
+}
+
+func switchAndReport(ctx context.Context, env *environment, try *attempt) error {
+	if err := switchClients(ctx, env, try); err != nil {
+		return err
+	}
+	observed, err := observeTarget(ctx, env, try)
+	if err != nil {
+		return err
+	}
+	return reportOffsets(ctx, env, try, observed)
+}
+
+// switchClients ends the hold with the next generation.
+func switchClients(ctx context.Context, env *environment, try *attempt) error {
+	if env.registry.View().Generation == try.data.Generation {
 		// One offline partition must not hold all clients for hours. After a drain, its worker has nothing left to write.
-		optional := a.Kind == Promote || slices.Contains(a.Accept, status.TargetPartitionOffline)
-		if len(a.topics()) < len(a.Progress) && (!optional || time.Since(r.waiting[a.position].since) < settleTime) {
+		optional := try.procedure.Move.Drained || try.accepts(status.TargetPartitionOffline)
+		complete := len(try.Names()) == len(try.Plan.Topics)
+		if !complete && (!optional || time.Since(try.Since) < settleTime) {
 			return errors.New("waiting for the other topics, because the clients move with all topics")
 		}
-		if err := r.move(ctx, a); err != nil {
+		if err := moveGateways(ctx, env, try); err != nil {
 			return err
 		}
-		from, to := r.sides(a.Kind)
-		r.deps.Events.EmitStored(events.Event{
+		from, to := try.procedure.Move.Sides(env.Source, env.Target)
+		env.Events.EmitStored(events.Event{
 			Type:     events.ClientsSwitched,
 			Severity: events.Info,
-			Reason:   "cutover " + a.ID,
-			Message:  fmt.Sprintf("the gateways %s move their clients from %s to %s", strings.Join(a.Gateways, ", "), from.Name, to.Name),
+			Reason:   "cutover " + try.Plan.ID,
+			Message: fmt.Sprintf("the gateways %s move their clients from %s to %s",
+				strings.Join(try.data.Gateways, ", "), from.Name, to.Name),
 		})
 	}
-	r.awaitResumed(ctx, &a.findings, r.cfg.StopTimeout)
-	if a.Kind == Undo {
-		return nil
-	}
-	o, err := r.observeLogs(ctx, a.topics(), false)
-	if err != nil {
-		return err
-	}
-	return r.reportOffsets(ctx, a, o)
+	try.add(awaitResumed(ctx, env.registry, env.cfg.StopTimeout))
+	return nil
 }
 
-func (r *run) move(ctx context.Context, a *attempt) error {
-	v := r.gateways.View()
-	return r.gateways.Move(ctx, v, func() (*gateways.Switch, error) {
-		topics := map[string]Topic{}
-		for name, one := range r.state.Load().promoted {
-			topics[name] = Topic{Target: one.Target, Partitions: int32(len(one.Partitions))}
+// awaitResumed warns of the gateways that do not confirm the end of a hold in time.
+func awaitResumed(ctx context.Context, registry *gateways.Registry, timeout time.Duration) (found finding.Set) {
+	view := registry.Await(ctx, timeout, func(v *gateways.View) bool { return len(v.MayStillHold()) == 0 })
+	found.AddResources(finding.Warns.On(status.GatewayHolding), view.MayStillHold(), "")
+	return found
+}
+
+func moveGateways(ctx context.Context, env *environment, try *attempt) error {
+	view := env.registry.View()
+	return env.registry.Move(ctx, view, func() (_ *gateways.Switch, err error) {
+		topics := map[string]observe.Topic{} // all that are active on the new cluster
+		for name, record := range env.promotions.State().Promoted {
+			topics[name] = observe.TopicOf(record)
 		}
-		if a.Kind == Undo {
-			topics = maps.Clone(*r.watch.mirrored.Load())
+		if try.procedure.Move.Back {
+			if topics, err = env.observer.Topics(ctx); err != nil {
+				return nil, err
+			}
 		}
-		o, err := r.observeLogs(ctx, topics, false)
+		observed, err := env.observer.Logs(ctx, topics, observe.TargetOnly)
 		if err != nil {
 			return nil, err
 		}
-		return nextSwitch(v, o, &a.Plan, nil, time.Now()), o.target.Err
+		return nextSwitch(view, observed, try), observed.Target.Err
 	})
 }
 
+// nextSwitch describes a switch without a drain.
+func nextSwitch(view *gateways.View, observed *observe.Observation, try *attempt) *gateways.Switch {
+	starts := map[route.Partition]route.Offset{}
+	for _, p := range try.data.Partitions {
+		starts[p.source()] = p.SourceOffset
+	}
+	input := gateways.SwitchInput{Back: try.procedure.Move.Back, CutoverOffsets: starts, Now: time.Now()}
+	return gateways.NextSwitch(view, observed, input)
+}
+
 // moveWithoutGateways stores the active cluster after a plan without gateways, for the gateways that start later.
-func (r *run) moveWithoutGateways(ctx context.Context, a *attempt) error {
-	v := r.gateways.View()
-	if a.movesClients() || len(v.Instances) > 0 || !v.Owned() || v.Moved() != (a.Kind == Undo) {
+func moveWithoutGateways(ctx context.Context, env *environment, try *attempt) error {
+	view := env.registry.View()
+	back := try.procedure.Move.Back
+	if try.data.movesClients() || len(view.Instances) > 0 || !view.Owned() || view.Moved() != back {
 		return nil
 	}
-	_, err := r.topics(ctx)
-	if s := r.state.Load(); err != nil || a.Kind == Undo && len(s.unsettled()) > 0 || a.Kind != Undo && !r.mirrorsNothing(s) {
+	if err := env.own.listTopics(ctx); err != nil {
 		return err
 	}
-	return r.move(ctx, a)
-}
 
-// nextSwitch describes the observed topics for the next generation. producers is the state of the drained source, or nil.
-func nextSwitch(v *gateways.View, o *observation, plan *Plan, producers map[route.Partition][]wire.ActiveProducer, now time.Time) *gateways.Switch {
-	next := &gateways.Switch{Topics: map[string]clientswitch.MovedTopic{}}
-	previous := cmp.Or(v.Switch, &gateways.Switch{})
-	listed := producerIDs(v.Clients())
-	complete := now.Sub(v.ObservedSince()) > clientswitch.ClientMemory
-	running := func(one wire.ActiveProducer) bool { // a broker remembers every short-lived producer for a day
-		return listed[one.ID] || !complete || now.Sub(time.UnixMilli(one.LastTimestamp)) < clientswitch.RetryWindow
+	own := env.own.snapshot()
+	allMoved := own.mirrorsNothing()
+	if back {
+		allMoved = len(own.Unsettled()) == 0
 	}
-	undone := map[route.Partition]route.Offset{} // a consumer that has passed a fence marker must not skip a stranded record
-	for i := range plan.Partitions {
-		undone[plan.Partitions[i].source()] = plan.Partitions[i].SourceOffset
+	if !allMoved {
+		return nil
 	}
-	for _, p := range o.parts {
-		if o.topics[p.Topic].Target != p.Topic {
-			continue
-		}
-		c := o.checkpointOf(p)
-		topic := next.Topics[p.Topic]
-		before := previous.Topics[p.Topic]
-		from := cmp.Or(o.source.Topics[p.Topic].ID, c.SourceTopicID)
-		to := o.target.Topics[p.Topic].ID
-		end := route.NoOffset
-		if offset, known := undone[p]; plan.Kind == Undo {
-			from, to = to, from
-			if known {
-				end = offset
-			}
-		} else if log := o.target.Of(p); log.Err == nil {
-			end = log.End
-		}
-		if before.ID.Differs(from) { // the topic was recreated, and the clients know its real ID
-			before = clientswitch.MovedTopic{}
-		}
-		topic.PublicID = cmp.Or(topic.PublicID, before.PublicID, from)
-		topic.ID = cmp.Or(topic.ID, to)
-		topic.Offsets = append(topic.Offsets, end)
-		if now.Sub(v.SwitchedAt) >= clientswitch.RetryWindow {
-			before.Sequences = nil
-		}
-		if active, known := producers[p]; known || plan.Kind == Undo {
-			topic.Sequences = append(topic.Sequences, lastSequences(p.Partition, v.Generation, active, before.Sequences, running)...)
-		}
-		next.Topics[p.Topic] = topic
-		if c.ProducerID >= 0 && plan.Kind != Undo && !slices.Contains(next.MirrorIDs, c.ProducerID) {
-			next.MirrorIDs = append(next.MirrorIDs, c.ProducerID)
-		}
-	}
-	return next
-}
-
-// lastSequences returns the sequence numbers of a partition's running producers. A producer that has not written in this
-// generation keeps its entry, because it may still retry a batch from before the previous switch.
-func lastSequences(partition, generation int32, active []wire.ActiveProducer, previous []clientswitch.Sequence,
-	running func(wire.ActiveProducer) bool,
-) (all []clientswitch.Sequence) {
-	written := map[int64]bool{}
-	for _, one := range active {
-		known := clientswitch.Producer{ID: clientswitch.MapProducerID(one.ID, generation), Epoch: one.Epoch}
-		written[known.ID] = true
-		if running(one) && one.LastSequence >= 0 {
-			all = append(all, clientswitch.Sequence{Producer: known, Partition: partition, Last: one.LastSequence})
-		}
-	}
-	for _, s := range previous {
-		if s.Partition == partition && !written[s.ID] {
-			all = append(all, s)
-		}
-	}
-	return all
+	return moveGateways(ctx, env, try)
 }

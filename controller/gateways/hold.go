@@ -36,6 +36,19 @@ func (v *View) Decided(plan string, generation int32) bool {
 }
 
 // Hold begins or changes a hold. The hold ends at the deadline or earlier, unless it is committed.
+//
+// During a hold, the gateways delay requests instead of rejecting them, so a client only sees a slow broker. Without it,
+// one gateway could forward a write to the old cluster after the mirror has stopped, while another one already uses
+// the new cluster. Holding everything at once is not enough either, so a planned switch has three phases:
+//
+//  1. HoldGroups. A consumer has processed records beyond its committed offset, and would process them again on the new
+//     cluster. It commits when a rebalance revokes its partitions, so its commits and its writes must still pass.
+//  2. HoldTransactions. The state of a transaction is in its coordinator, and cannot move (KIP-98). An open transaction
+//     also keeps the last stable offset back, so the mirror could not drain. The open ones finish, and no new one begins.
+//  3. HoldAll. The logs and the committed offsets no longer change, so the mirror can copy the rest.
+//
+// In the first two phases, a gateway that loses the leader resumes by itself, because the switch cannot be committed
+// without its confirmation of HoldAll. After that confirmation, it must wait for the result.
 func (r *Registry) Hold(ctx context.Context, generation int32, hold clientswitch.Hold, deadline time.Time) error {
 	return r.update(ctx, func(view *View) error {
 		limits := []time.Time{deadline, view.now.Add(HoldTimeout)}
@@ -54,12 +67,13 @@ func (r *Registry) Hold(ctx context.Context, generation int32, hold clientswitch
 		}
 		view.Hold = &hold
 		view.Deadline = slices.MinFunc(limits, time.Time.Compare).UTC()
-		view.Revision = view.Revision + 1
+		view.Revision++
 		return nil
 	})
 }
 
-// Abort ends the hold of a plan, and keeps the plan from holding again. It returns ErrCommitted if it is too late for that.
+// Abort ends the hold of a plan, and keeps the plan from holding again. It returns ErrCommitted if it is too late for
+// that.
 func (r *Registry) Abort(ctx context.Context, generation int32, abort Abort) error {
 	return r.update(ctx, func(v *View) error {
 		switch {
@@ -70,7 +84,7 @@ func (r *Registry) Abort(ctx context.Context, generation int32, abort Abort) err
 		case v.Phase(abort.Plan) != "":
 			v.Hold = nil
 			v.Deadline = time.Time{}
-			v.Revision = v.Revision + 1
+			v.Revision++
 		}
 		v.Aborted = abort
 		return nil
@@ -102,8 +116,8 @@ func (r *Registry) save(ctx context.Context, generation int32, s *Switch) (offse
 	return r.switches.Save(ctx, blobPrefix(generation)+rand.Text(), s)
 }
 
-// Commit is the commit point of a switch. checked is the view in which all gateways had confirmed HoldAll before the caller read
-// the logs. If next is nil, Move gets the Switch later.
+// Commit is the commit point of a switch. checked is the view in which all gateways had confirmed HoldAll before the
+// caller read the logs. If next is nil, Move gets the Switch later.
 func (r *Registry) Commit(ctx context.Context, checked *View, next *Switch) error {
 	blob, err := r.save(ctx, checked.Generation+1, next)
 	if err != nil {
@@ -123,18 +137,18 @@ func (r *Registry) Commit(ctx context.Context, checked *View, next *Switch) erro
 	})
 }
 
-// Move directs the gateways to the other cluster. It needs a committed hold, unless no gateway is registered. It calls build if
-// Commit had no Switch.
+// Move directs the gateways to the other cluster. It needs a committed hold, unless no gateway is registered. It calls
+// build if Commit had no Switch.
 func (r *Registry) Move(ctx context.Context, from *View, build func() (*Switch, error)) error {
 	// Clients may outlive their last gateway. If there has never been a gateway, nothing needs to be rewritten for them.
 	used := from.Used()
 	blob := from.Next
 	if used && blob.Chunks == 0 {
 		next, err := build()
-		if err == nil {
-			blob, err = r.save(ctx, from.Generation+1, next)
-		}
 		if err != nil {
+			return err
+		}
+		if blob, err = r.save(ctx, from.Generation+1, next); err != nil {
 			return err
 		}
 	}
@@ -143,14 +157,16 @@ func (r *Registry) Move(ctx context.Context, from *View, build func() (*Switch, 
 			return errors.New("the gateways have changed during the switch")
 		}
 		v.OnTarget = !v.OnTarget
-		v.Revision = v.Revision + 1
+		v.Revision++
 		v.Hold = nil
 		v.Deadline = time.Time{}
 		v.Committed = false
 		v.Current = blob
 		v.Next = offsets.Blob{}
 		if used {
-			v.Generation, v.SwitchedAt, v.EpochShift = v.Generation+1, v.now.UTC(), clientswitch.NextEpochShift(v.EpochShift, v.HighestEpoch)
+			v.Generation = v.Generation + 1
+			v.SwitchedAt = v.now.UTC()
+			v.EpochShift = clientswitch.NextEpochShift(v.EpochShift, v.HighestEpoch)
 		}
 		return nil
 	})

@@ -37,7 +37,8 @@ type Record struct {
 	Committed bool               `json:"committed,omitempty"`
 	Aborted   Abort              `json:"aborted,omitzero"` // the latest plan that may no longer hold
 
-	// Released is a random ID that is set while the opposite direction owns the gateways. That direction stores it as Adopted.
+	// Released is a random ID that is set while the opposite direction owns the gateways. That direction stores it as
+	// Adopted.
 	Released string `json:"released,omitempty"`
 	Adopted  string `json:"adopted,omitempty"`
 }
@@ -170,7 +171,8 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 			v.HighestEpoch = max(v.HighestEpoch, cmp.Or(v.contacts[instance], &contact{}).HighestEpoch)
 		}
 		v.remove(func(instance string, _ Registration) bool { return v.superseded(instance) })
-		stored, rejected = old, change(v)
+		stored = old
+		rejected = change(v)
 		if rejected == nil {
 			v.updateRegistrations()
 			stored = v.Record
@@ -192,7 +194,9 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 		if v.Version != stored.Version {
 			v.directedAt = time.Now()
 		}
-		v.Record, v.Switch, v.since = stored, current, cmp.Or(v.since, time.Now())
+		v.Record = stored
+		v.Switch = current
+		v.since = cmp.Or(v.since, time.Now())
 	})
 	if errors.Is(rejected, errUnchanged) {
 		return nil
@@ -249,9 +253,9 @@ func (r *Registry) Register(ctx context.Context, report *clientswitch.Report) er
 	})
 }
 
-// recoverFrom reads the record, which another leader may have changed. If the record is older than the report, the state was lost,
-// for example with a standby that was replaced. The gateway then restores it, provided that both name the same active cluster.
-// A gateway that has confirmed a hold cannot do that, because it may have missed a switch.
+// recoverFrom reads the record, which another leader may have changed. If the record is older than the report, the
+// state was lost, for example with a standby that was replaced. The gateway then restores it, provided that both name
+// the same active cluster. A gateway that has confirmed a hold cannot do that, because it may have missed a switch.
 func (r *Registry) recoverFrom(ctx context.Context, report *clientswitch.Report) error {
 	return r.update(ctx, func(v *View) (err error) {
 		switch s := report.Switch; {
@@ -321,8 +325,8 @@ func (r *Registry) Remove(ctx context.Context, id string) error {
 	})
 }
 
-// HandOver makes the opposite direction the owner of the gateways. It is idempotent. Neither direction registers a gateway
-// between its two writes, so no registration is lost.
+// HandOver makes the opposite direction the owner of the gateways. It is idempotent. Neither direction registers a
+// gateway between its two writes, so no registration is lost.
 func (r *Registry) HandOver(ctx context.Context, to *Registry, wanted func(*View) bool) error {
 	err := r.update(ctx, func(v *View) error {
 		if !v.Owned() || !wanted(v) {

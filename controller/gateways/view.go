@@ -82,8 +82,8 @@ func (v *View) silent(instance string) bool {
 	return v.now.Sub(cmp.Or(v.contacts[instance], &contact{at: v.since}).at) >= ResponseTimeout
 }
 
-// registration returns the stored registration of an instance, with the changes that follow from the hold and the reports. The
-// next leader could not derive them.
+// registration returns the stored registration of an instance, with the changes that follow from the hold and the
+// reports. The next leader could not derive them.
 func (v *View) registration(instance string) Registration {
 	r := v.Instances[instance]
 	c := cmp.Or(v.contacts[instance], &contact{})
@@ -96,8 +96,8 @@ func (v *View) registration(instance string) Registration {
 	return r
 }
 
-// superseded reports whether an instance has ended with a restart of its gateway. An instance with a shared ID may only have
-// lost its connection.
+// superseded reports whether an instance has ended with a restart of its gateway. An instance with a shared ID may only
+// have lost its connection.
 func (v *View) superseded(instance string) bool {
 	if !v.silent(instance) || v.registration(instance).SharedID {
 		return false
@@ -116,7 +116,8 @@ func (v *View) ahead(r *clientswitch.Report) bool {
 	return r.Applied != nil && (r.Applied.Compare(v.Version) > 0 || r.Applied.Generation == v.Generation && r.OnTarget != v.OnTarget)
 }
 
-// instances returns the instances that a switch needs, sorted by ID. The contact of an instance without a report has no time.
+// instances returns the instances that a switch needs, sorted by ID. The contact of an instance without a report has no
+// time.
 func (v *View) instances() (all []*contact) {
 	for instance, r := range v.Instances {
 		if !v.superseded(instance) {
@@ -128,7 +129,9 @@ func (v *View) instances() (all []*contact) {
 			all = append(all, c)
 		}
 	}
-	slices.SortFunc(all, func(a, b *contact) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Instance, b.Instance)) })
+	slices.SortFunc(all, func(a, b *contact) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Instance, b.Instance))
+	})
 	return all
 }
 
@@ -197,7 +200,8 @@ func (v *View) Unverified() []string {
 // reconnectTime exceeds the default reconnect.backoff.max.ms of librdkafka, which is 10 seconds.
 const reconnectTime = 15 * time.Second
 
-// MayLackClients lists the gateways whose surveys may lack running clients. A survey has only the clients that reach a broker.
+// MayLackClients lists the gateways whose surveys may lack running clients. A survey has only the clients that reach a
+// broker.
 func (v *View) MayLackClients() []string {
 	return v.where(func(c *contact) bool {
 		s := v.survey(c)
@@ -254,8 +258,10 @@ func merge(merged, b clientswitch.Client) clientswitch.Client {
 	merged.SASL = merged.SASL || b.SASL
 	merged.Software = cmp.Or(merged.Software, b.Software)
 	merged.NoAcks = merged.NoAcks || b.NoAcks
-	merged.Produces, merged.Consumes = union(merged.Produces, b.Produces), union(merged.Consumes, b.Consumes)
-	merged.TransactionalIDs, merged.Commits = union(merged.TransactionalIDs, b.TransactionalIDs), union(merged.Commits, b.Commits)
+	merged.Produces = union(merged.Produces, b.Produces)
+	merged.Consumes = union(merged.Consumes, b.Consumes)
+	merged.TransactionalIDs = union(merged.TransactionalIDs, b.TransactionalIDs)
+	merged.Commits = union(merged.Commits, b.Commits)
 	for _, m := range b.Members {
 		if !slices.Contains(merged.Members, m) {
 			merged.Members = append(slices.Clip(merged.Members), m)
@@ -272,7 +278,8 @@ const lostState = "the gateway follows a directive that the route's state lacks;
 	"change it back; otherwise run `causeway restore FILE` with a backup from after the last cutover; only if the route's configured " +
 	"source has all records, you can instead stop all gateways, delete their --state, and restart them and their clients, which then use that source"
 
-// problems returns the reasons why an instance cannot take part in a switch. An unreachable active cluster is not such a reason.
+// problems returns the reasons why an instance cannot take part in a switch. An unreachable active cluster is not such
+// a reason.
 func (v *View) problems(c *contact) (all []string) {
 	switch {
 	case v.silent(c.Instance):
@@ -309,7 +316,9 @@ func (v *View) List(route string) []clientswitch.Gateway {
 		gateway.LastSeen = instance.at.UTC()
 		gateway.State = Starting
 		if instance.Applied != nil {
-			gateway.State, gateway.Cluster, gateway.Generation = Forwarding, v.cluster(instance.OnTarget).Name, instance.Applied.Generation
+			gateway.State = Forwarding
+			gateway.Cluster = v.cluster(instance.OnTarget).Name
+			gateway.Generation = instance.Applied.Generation
 		}
 		if slices.Contains(unresponsive, instance.ID) {
 			gateway.State = Unresponsive

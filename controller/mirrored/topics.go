@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/reports"
@@ -182,7 +182,7 @@ func (t *Topics) ForGroupSync(names []string, promoted map[string]bool) map[stri
 }
 
 // ForCutover returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
-func (t *Topics) ForCutover(ctx context.Context) (map[string]cutover.Topic, error) {
+func (t *Topics) ForCutover(ctx context.Context) (map[string]observe.Topic, error) {
 	term, err := t.deps.Term()
 	if err != nil {
 		return nil, err
@@ -206,17 +206,17 @@ func (t *Topics) ForCutover(ctx context.Context) (map[string]cutover.Topic, erro
 	}
 
 	known := t.deps.Workers.Polled()
-	topics := make(map[string]cutover.Topic, len(counts))
+	topics := make(map[string]observe.Topic, len(counts))
 	for name, n := range counts {
 		target := cmp.Or(known.TargetName(name), t.TargetName(name))
-		topics[name] = cutover.Topic{Target: target, Partitions: n}
+		topics[name] = observe.Topic{Target: target, Partitions: n}
 	}
 	return topics, nil
 }
 
 // LostPromotions returns the stopped topics that have checkpoints, and whose promotion only the lineage records show.
-func (t *Topics) LostPromotions(ctx context.Context) (map[string]cutover.Topic, error) {
-	topics := map[string]cutover.Topic{}
+func (t *Topics) LostPromotions(ctx context.Context) (map[string]observe.Topic, error) {
+	topics := map[string]observe.Topic{}
 	term, err := t.deps.Term()
 	if err != nil || len(term.Promotions.OnlyInLineage()) == 0 {
 		return topics, err
@@ -230,7 +230,7 @@ func (t *Topics) LostPromotions(ctx context.Context) (map[string]cutover.Topic, 
 	// partition.
 	for _, p := range slices.SortedFunc(slices.Values(stored.Partitions), route.Partition.Compare) {
 		if term.Promotions.OnlyInLineage()[p.Topic] && p.Partition == topics[p.Topic].Partitions {
-			topics[p.Topic] = cutover.Topic{Target: t.TargetName(p.Topic), Partitions: p.Partition + 1}
+			topics[p.Topic] = observe.Topic{Target: t.TargetName(p.Topic), Partitions: p.Partition + 1}
 		}
 	}
 	return topics, nil

@@ -74,7 +74,7 @@ func (c *CatchUp) onlyPromoted(ctx context.Context, topic string) (bool, error) 
 	if !c.hasPromoted(func(p cutover.Promotion) bool { return !p.FailedBack && (topic == "" || p.Topic == topic) }) {
 		return false, nil
 	}
-	if err := c.Cutovers.CheckSource(ctx); err != nil || topic != "" {
+	if err := c.Cutovers.Gaps().CheckSource(ctx); err != nil || topic != "" {
 		return true, err
 	}
 	notPromoted := func(p status.Partition) bool { return !p.Promoted() }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -118,7 +119,7 @@ func (o *Opposite) Others() cutover.Others {
 
 // Allows implements cutover.Opposite. The topics come from stored state, so they must not make Causeway write to a
 // topic of the source that the file does not connect with the route.
-func (o *Opposite) Allows(topics map[string]cutover.Topic) error {
+func (o *Opposite) Allows(topics map[string]observe.Topic) error {
 	rules, err := o.rules()
 	if err != nil {
 		return err
@@ -144,7 +145,7 @@ func (o *Opposite) Allows(topics map[string]cutover.Topic) error {
 }
 
 // Check implements cutover.Opposite.
-func (o *Opposite) Check(ctx context.Context, topics map[string]cutover.Topic) error {
+func (o *Opposite) Check(ctx context.Context, topics map[string]observe.Topic) error {
 	if err := o.Allows(topics); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -23,7 +26,7 @@ import (
 type fakeCutovers struct{ err error }
 
 func samplePlan() cutover.Plan {
-	now, findings := time.Now(), []cutover.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records")}}
+	now, findings := time.Now(), []finding.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records"), Effect: finding.Waits}}
 	return cutover.Plan{
 		ID: "p1", State: cutover.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{}, Gateways: []string{"g"},
 		Options: cutover.Options{Kind: cutover.Failback, Accept: []status.Code{status.Lagging}, Reverse: true, Rebuild: true},
@@ -55,7 +58,7 @@ func (f fakeCutovers) RemoveGateway(context.Context, string) error { return f.er
 
 func (f fakeCutovers) CheckSource(context.Context) error { return f.err }
 
-func (f fakeCutovers) AcceptGaps(context.Context, []cutover.Gap) error { return f.err }
+func (f fakeCutovers) AcceptGaps(context.Context, []gaps.Gap) error { return f.err }
 
 func (f fakeCutovers) Cancel(context.Context, string) (cutover.Plan, error) {
 	return samplePlan(), f.err
@@ -73,9 +76,9 @@ func (fakeCutovers) Promotions() ([]cutover.Promotion, bool) {
 	return []cutover.Promotion{{Kind: cutover.Promote, Retired: time.Now(), Partitions: samplePlan().Partitions}}, true
 }
 
-func (f fakeCutovers) Gaps(context.Context) ([]cutover.Gap, error) {
+func (f fakeCutovers) Gaps(context.Context) ([]gaps.Gap, error) {
 	g := offsets.Gap{Kind: offsets.GapStranded, OnTarget: true, TopicID: route.TopicID{1}, From: 5, To: 9, Inexact: true, At: time.Now(), Accepted: time.Now()}
-	return []cutover.Gap{{Gap: g, Code: status.KnownGaps, Topic: "orders", Cluster: "b", ClusterTopic: "orders"}}, f.err
+	return []gaps.Gap{{Gap: g, Code: status.KnownGaps, Topic: "orders", Cluster: "b", ClusterTopic: "orders"}}, f.err
 }
 
 func (f fakeCutovers) Readiness(context.Context, []string) (cutover.Readiness, error) {
@@ -83,18 +86,20 @@ func (f fakeCutovers) Readiness(context.Context, []string) (cutover.Readiness, e
 	return cutover.Readiness{Failover: status.NotReady, Problems: []status.Condition{p.Warnings[0].Condition}, Groups: p.Groups, Differences: []cutover.Difference{{Kind: "acls"}}}, f.err
 }
 
-func (f fakeCutovers) GapRecords(context.Context, cutover.Gap) (boundary.GapPage, error) {
+func (f fakeCutovers) GapRecords(context.Context, gaps.Gap) (boundary.GapPage, error) {
 	return boundary.GapPage{Next: -1, Records: []boundary.GapRecord{{Value: []byte("v"), Headers: []boundary.Header{{Key: "k"}}}}}, f.err
 }
 
 func TestRefusedCutoverHasTheCodeOfItsFirstBlocker(t *testing.T) {
 	t.Parallel()
-	refused := &cutover.RefusedError{Blockers: []cutover.Finding{{Condition: status.PartitionHalted.OfRoute("a")}, {Condition: status.OpenTransaction.OfRoute("b")}}}
+	refused := &finding.RefusedError{Blockers: []finding.Finding{{Condition: status.PartitionHalted.OfRoute("a")}, {Condition: status.OpenTransaction.OfRoute("b")}}}
 	w := httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/cutovers", strings.NewReader(`{"kind":"promote"}`))
 	serverOf(t, "controller", leader{fakeAdmin{err: refused}}, unchanged).ServeHTTP(w, r)
 	require.Equal(t, http.StatusConflict, w.Code)
-	require.JSONEq(t, fmt.Sprintf(`{"code":"partition_halted","message":%q}`, refused.Error()), w.Body.String())
+	blockers, err := json.Marshal(refused.Blockers)
+	require.NoError(t, err)
+	require.JSONEq(t, fmt.Sprintf(`{"code":"partition_halted","message":%q,"blockers":%s}`, refused.Error(), blockers), w.Body.String())
 }
 
 // countingCutovers counts the measurements of the source.

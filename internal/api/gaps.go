@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -37,7 +37,7 @@ func gapOperations() []operation {
 			pool:     poolScans,
 			requires: requireCutovers,
 			timeout:  cutoverTimeout,
-			handler:  respondsJSON(http.StatusOK, jsonBody[cutover.Gap], newKnownGaps, knownGaps.records),
+			handler:  respondsJSON(http.StatusOK, jsonBody[gaps.Gap], newKnownGaps, knownGaps.records),
 		},
 	}
 }
@@ -45,14 +45,14 @@ func gapOperations() []operation {
 // Gaps lists, accepts and reads the known gaps of a route.
 type Gaps interface {
 	CheckSource(ctx context.Context) error
-	Gaps(ctx context.Context) ([]cutover.Gap, error)
-	AcceptGaps(ctx context.Context, listed []cutover.Gap) error
-	GapRecords(ctx context.Context, g cutover.Gap) (boundary.GapPage, error)
+	Gaps(ctx context.Context) ([]gaps.Gap, error)
+	AcceptGaps(ctx context.Context, listed []gaps.Gap) error
+	GapRecords(ctx context.Context, g gaps.Gap) (boundary.GapPage, error)
 }
 
 // AcceptGaps is the request to accept known gaps, and its response.
 type AcceptGaps struct {
-	Gaps []cutover.Gap `json:"gaps"` // as they were listed
+	Gaps []gaps.Gap `json:"gaps"` // as they were listed
 }
 
 // knownGaps serves the known gaps of a route.
@@ -60,12 +60,12 @@ type knownGaps struct{ gaps Gaps }
 
 func newKnownGaps(ex *exchange) knownGaps { return knownGaps{gaps: ex.route.deps.Gaps} }
 
-func gapLister() lister[cutover.Gap] {
-	return lister[cutover.Gap]{
-		key: func(g *cutover.Gap) string {
+func gapLister() lister[gaps.Gap] {
+	return lister[gaps.Gap]{
+		key: func(g *gaps.Gap) string {
 			return fmt.Sprintf("%s/%010d/%019d/%s/%s/%s", g.Topic, g.Partition, g.From, g.Cluster, g.Kind, g.TopicID)
 		},
-		text: func(g *cutover.Gap) []string { return []string{g.Topic, g.ClusterTopic, g.Cluster, string(g.Kind)} },
+		text: func(g *gaps.Gap) []string { return []string{g.Topic, g.ClusterTopic, g.Cluster, string(g.Kind)} },
 	}
 }
 
@@ -78,15 +78,15 @@ func parseGapsInput(p *parser) gapsInput {
 	return gapsInput{page: gapLister().parsePage(p), isFirstPage: !p.query.Has("after")}
 }
 
-func (h knownGaps) list(ctx context.Context, input gapsInput) (List[cutover.Gap], error) {
+func (h knownGaps) list(ctx context.Context, input gapsInput) (List[gaps.Gap], error) {
 	if input.isFirstPage { // the later pages belong to the same measurement
 		if err := h.gaps.CheckSource(ctx); err != nil {
-			return List[cutover.Gap]{}, err
+			return List[gaps.Gap]{}, err
 		}
 	}
 	all, err := h.gaps.Gaps(ctx)
 	if err != nil {
-		return List[cutover.Gap]{}, err
+		return List[gaps.Gap]{}, err
 	}
 	return gapLister().list(all, input.page)
 }
@@ -103,6 +103,6 @@ func (h knownGaps) accept(ctx context.Context, input AcceptGaps) (AcceptGaps, er
 	return input, h.gaps.AcceptGaps(ctx, input.Gaps)
 }
 
-func (h knownGaps) records(ctx context.Context, gap cutover.Gap) (boundary.GapPage, error) {
+func (h knownGaps) records(ctx context.Context, gap gaps.Gap) (boundary.GapPage, error) {
 	return h.gaps.GapRecords(ctx, gap)
 }

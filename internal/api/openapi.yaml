@@ -1240,6 +1240,7 @@ components:
       properties:
         code: {type: string, description: A machine-readable error code., example: not_found}
         message: {type: string, description: A human-readable message.}
+        blockers: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}, description: Why a cutover was refused. Absent for other errors.}
     TranslationList:
       type: object
       required: [items, next]
@@ -1864,7 +1865,7 @@ components:
     CutoverFinding:
       type: object
       description: A condition that blocks a cutover or needs attention. docs/reference/runbook.md lists the codes.
-      required: [code, severity, scope, message, acceptable]
+      required: [code, severity, scope, message, effect, acceptable]
       properties:
         code: {type: string}
         severity: {type: string, enum: [info, warning, error]}
@@ -1874,6 +1875,7 @@ components:
         summary: {type: string}
         message: {type: string, description: 'The first subjects, with their details.'}
         remedy: {type: string, description: Absent if the request has accepted the blocker.}
+        effect: {type: string, enum: [warns, delays, waits, refuses, fails], description: 'With delays, only the topics of the finding wait. With waits, all topics at the step wait. With refuses or fails, the cutover does not start, and fails also ends a running one. An accepted blocker warns.'}
         acceptable: {type: boolean, description: True if accept can turn the blocker into a warning.}
     CutoverTotals:
       type: object

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -15,6 +15,8 @@ import (
 type ErrorResponse struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
+	// Blockers lists why a cutover was refused. Code is then that of the first blocker.
+	Blockers []finding.Finding `json:"blockers,omitempty"`
 }
 
 // responseError is an error that chooses its own HTTP status and error code.
@@ -55,8 +57,12 @@ func writeFailure(w http.ResponseWriter, err error) {
 		writeError(w, failure.status, failure.code, failure.message)
 		return
 	}
-	if refused, ok := errors.AsType[*cutover.RefusedError](err); ok {
-		writeError(w, http.StatusConflict, string(refused.Blockers[0].Code), refused.Error())
+	if refused, ok := errors.AsType[*finding.RefusedError](err); ok {
+		respond(w, http.StatusConflict, ErrorResponse{
+			Code:     string(refused.Blockers[0].Code),
+			Message:  refused.Error(),
+			Blockers: refused.Blockers,
+		})
 		return
 	}
 

@@ -135,7 +135,7 @@ func (e *routeEditor) Remove(ctx context.Context, id route.ID) error {
 func (e *routeEditor) checkNoGateways(ctx context.Context, directions []route.ID) error {
 	for _, id := range directions {
 		if c, running := e.directory.Controller(id); running && c != nil && c.Cutovers() != nil {
-			if ids, err := c.Cutovers().StoredGateways(ctx); err != nil && !errors.Is(err, offsets.ErrCorrupt) {
+			if ids, err := c.Cutovers().Gateways().StoredIDs(ctx); err != nil && !errors.Is(err, offsets.ErrCorrupt) {
 				return err
 			} else if len(ids) > 0 {
 				return fmt.Errorf("%w: the gateways %q follow route %s; "+

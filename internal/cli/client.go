@@ -69,7 +69,9 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 			return withExitCode(cmd.Context(), err)
 		}
 		defer c.Close()
-		if err = run(cmd.Context(), c, args); err != nil && c.Route != "" {
+		err = run(cmd.Context(), c, args)
+		err = showRefusal(cmd.ErrOrStderr(), c.Route, err)
+		if err != nil && c.Route != "" {
 			err = routeError{err, c.Route}
 		}
 		return withExitCode(cmd.Context(), err)

@@ -18,6 +18,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -162,7 +165,7 @@ func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
 		}
 		if c.request.DryRun {
 			_, err = c.exportStranded(ctx, mirror, &r.Plan)
-			return errors.Join(r.refusal(c.out), err, c.report(&r))
+			return errors.Join(r.refusal(c.out, c.stderr, c.route), err, c.report(&r))
 		}
 		if shown, err = c.prepare(ctx, mirror, &r.Plan); err != nil {
 			return err
@@ -289,7 +292,9 @@ func (c *cutoverCommand) hasWork(ctx context.Context, mirror *client.Client) (cu
 	if client.IsNotFound(err) && mirror.RouteID().Direction == route.Reverse { // the direction was removed after it was listed
 		return plan, false, nil
 	}
-	return plan, len(plan.Topics) > 0 && !hasFinding(plan.Blockers, status.NotPromoted, status.RouteConflict), err
+	inapplicable := hasFinding(plan.Blockers, status.NotPromoted, status.RouteConflict, status.OppositeStateMissing,
+		status.AlreadyMirroredBack, status.StandbyOfOtherRoute, status.TopicNotAllowed)
+	return plan, len(plan.Topics) > 0 && !inapplicable, err
 }
 
 func hasStatus(err error, code int) bool {
@@ -297,8 +302,8 @@ func hasStatus(err error, code int) bool {
 	return ok && rejected.Status == code
 }
 
-func hasFinding(findings []cutover.Finding, codes ...status.Code) bool {
-	return slices.ContainsFunc(findings, func(f cutover.Finding) bool { return slices.Contains(codes, f.Code) })
+func hasFinding(findings []finding.Finding, codes ...status.Code) bool {
+	return slices.ContainsFunc(findings, func(f finding.Finding) bool { return slices.Contains(codes, f.Code) })
 }
 
 // dryRunOfAll omits the routes that have ended, and those that have none of the selected topics.
@@ -326,7 +331,7 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 		found.rows(t, sections(func(t *table, r *cutoverReport) { r.rows(t) }))
 	})}
 	for i := range found.items {
-		if err := found.items[i].item.refusal(c.out); err != nil {
+		if err := found.items[i].item.refusal(c.out, c.stderr, found.items[i].id.Name); err != nil {
 			errs = append(errs, fmt.Errorf("route %s: %w", found.items[i].route, routeError{err, found.items[i].id.Name}))
 		}
 	}
@@ -334,21 +339,22 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 }
 
 // forecast returns the result of a dry run.
-func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (r cutoverReport, err error) {
-	r.Plan, err = c.completeDryRun(ctx, mirror)
-	if err == nil && c.request.DryRun && r.Kind == cutover.Failover && r.State == cutover.Planned {
-		r.Readiness = new(cutover.Readiness)
-		*r.Readiness, err = mirror.Readiness(ctx, c.request.Topics)
+func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (report cutoverReport, err error) {
+	report.Plan, err = c.completeDryRun(ctx, mirror)
+	if err == nil && c.request.DryRun && report.Kind == cutover.Failover && report.State == cutover.Planned {
+		report.Readiness = new(cutover.Readiness)
+		*report.Readiness, err = mirror.Readiness(ctx, c.request.Topics)
 	}
-	r.Blockers = slices.DeleteFunc(r.Blockers, func(f cutover.Finding) bool {
+	report.Blockers = slices.DeleteFunc(report.Blockers, func(f finding.Finding) bool {
 		resolved := f.Acceptable && c.acceptsExported(f.Code)
 		if resolved {
+			f.Effect = finding.Warns
 			f.Remedy = "The command saves them to " + c.exportFile + " first."
-			r.Warnings = append(r.Warnings, f)
+			report.Warnings = append(report.Warnings, f)
 		}
 		return resolved
 	})
-	return r, err
+	return report, err
 }
 
 // completeDryRun repeats a dry run until the server has compared the records of a rebuild. Each request waits for a while.
@@ -356,7 +362,7 @@ func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Clie
 	progress := stepProgress{w: c.stderr}
 	for {
 		plan, err := c.start(ctx, mirror, true)
-		comparing := slices.IndexFunc(plan.Warnings, func(f cutover.Finding) bool { return f.Code == status.ComparingRecords })
+		comparing := slices.IndexFunc(plan.Warnings, func(f finding.Finding) bool { return f.Code == status.ComparingRecords })
 		if err != nil || comparing < 0 {
 			return plan, err
 		}
@@ -381,7 +387,8 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 	planned := plan.State == cutover.Planned
 	if planned && len(plan.Blockers) > 0 {
 		_, err = c.exportStranded(ctx, mirror, plan)
-		return false, errors.Join(findingErrors(plan.Blockers), err)
+		printFindings(c.stderr, c.route, "blocker", plan.Blockers)
+		return false, errors.Join(refusedBecause(plan.Blockers), err)
 	}
 	// The request for a plan that is running or done can still accept gaps, or end discovery.
 	shown = !c.yes
@@ -405,16 +412,17 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 	}
 	if plan.Rebuild && planned {
 		// No blocker is left, so each listed record is exported or accepted. An empty list also excludes later records.
-		c.request.Discard = append([]cutover.UniqueRange{}, plan.UniqueRecords...)
+		c.request.Discard = append([]copyscan.UniqueRange{}, plan.UniqueRecords...)
 	}
-	return shown, acceptGaps(ctx, mirror, slices.DeleteFunc(exported, func(g routed[cutover.Gap]) bool { return !c.acceptsExported(g.item.Code) }))
+	return shown, acceptGaps(ctx, mirror, slices.DeleteFunc(exported, func(g routed[gaps.Gap]) bool { return !c.acceptsExported(g.item.Code) }))
 }
 
 // exportStranded exports the gaps that the source of a plan has in its topics, and returns them. It does nothing without
 // --export-stranded. It also writes no file if the plan is refused before the source is read, because an empty file would
 // claim that no record is stranded. For a rebuild, it exports the unique records instead, and returns no gaps.
-func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Client, plan *cutover.Plan) ([]routed[cutover.Gap], error) {
-	if c.exportFile == "" || len(plan.Topics) == 0 || hasFinding(plan.Blockers, status.SourceUnreachable) {
+func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Client, plan *cutover.Plan) ([]routed[gaps.Gap], error) {
+	unread := hasFinding(plan.Blockers, status.SourceUnreachable, status.SourceReplaced)
+	if c.exportFile == "" || len(plan.Topics) == 0 || unread {
 		return nil, nil
 	}
 	if c.request.Rebuild {
@@ -434,12 +442,12 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 			tails[route.Partition{Topic: p.Topic, Partition: p.Partition}] = p.SourceOffset
 		}
 	}
-	gaps, err := readGaps(ctx, mirror, directions, func(g *cutover.Gap) bool {
+	knownGaps, err := readGaps(ctx, mirror, directions, func(g *gaps.Gap) bool {
 		// The tail of this cutover is included although it is accepted, so that a repeated command writes the same file.
 		start, known := tails[route.Partition{Topic: g.ClusterTopic, Partition: g.Partition}]
 		tail := g.Kind == offsets.GapStranded && known && g.To > start
 		// The tail of a topic that no longer exists is never read.
-		lost := g.To < 0 && slices.ContainsFunc(plan.Warnings, func(f cutover.Finding) bool {
+		lost := g.To < 0 && slices.ContainsFunc(plan.Warnings, func(f finding.Finding) bool {
 			return f.Code == status.TopicMissing && slices.Contains(f.Subjects, g.ClusterTopic)
 		})
 		return g.Cluster == plan.Source && slices.Contains(plan.Topics, g.ClusterTopic) && (g.Accepted.IsZero() || tail) && !lost
@@ -447,7 +455,7 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 	if err != nil {
 		return nil, err
 	}
-	return exportGaps(ctx, mirror, gaps, c.exportFile, c.stderr)
+	return exportGaps(ctx, mirror, knownGaps, c.exportFile, c.stderr)
 }
 
 // prompt asks for the confirmation of a command.
@@ -580,15 +588,6 @@ func (c *cutoverCommand) report(r *cutoverReport) error {
 			err = program.ReplaceFile(c.reportFile, append(text, '\n'))
 		}
 		errs = append(errs, writeError("--report", c.reportFile, err))
-	}
-	return errors.Join(errs...)
-}
-
-// findingErrors returns one error for each finding.
-func findingErrors(findings []cutover.Finding) error {
-	var errs []error
-	for _, f := range findings {
-		errs = append(errs, fmt.Errorf("%s (%s)", f, f.Code))
 	}
 	return errors.Join(errs...)
 }

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -25,26 +27,52 @@ type cutoverReport struct {
 
 // refusal returns why the cutover of a dry run would not succeed, or nil. The readiness view is meant for a source that is
 // still up, so that alone is no reason.
-func (r *cutoverReport) refusal(out output) error {
-	blockers := slices.DeleteFunc(slices.Clone(r.Blockers), func(f cutover.Finding) bool { return f.Code == status.SourceReachable })
+func (r *cutoverReport) refusal(out output, stderr io.Writer, selector string) error {
+	blockers := slices.DeleteFunc(slices.Clone(r.Blockers), func(f finding.Finding) bool { return f.Code == status.SourceReachable })
 	switch {
 	case r.State != cutover.Planned:
-	case len(blockers) > 0 && out == "table": // the table lists the blockers
-		return fmt.Errorf("the %s would be refused because of %s", r.Kind, human.Plural(len(blockers), "blocker"))
 	case len(blockers) > 0:
-		return errors.Join(fmt.Errorf("the %s would be refused", r.Kind), findingErrors(blockers))
-	case r.Rebuild && !r.Compared && !slices.ContainsFunc(r.Warnings, r.delays):
+		if out != "table" { // a table lists the blockers itself
+			printFindings(stderr, selector, "blocker", blockers)
+		}
+		return fmt.Errorf("the %s would be refused because of %s", r.Kind, human.Plural(len(blockers), "blocker"))
+	case r.Rebuild && !r.Compared && !slices.ContainsFunc(r.Warnings, waitsForLeader):
 		return errors.New("the rebuild would wait for the topics that could not be compared")
-	case slices.ContainsFunc(r.Warnings, r.delays):
+	case slices.ContainsFunc(r.Warnings, waitsForLeader):
 		return fmt.Errorf("the %s would wait for the topics that have a partition without a leader", r.Kind)
 	}
 	return nil
 }
 
-// delays reports whether a warning keeps its topics waiting. A failover does not need the source.
-func (r *cutoverReport) delays(f cutover.Finding) bool {
-	offline := f.Code == status.TargetPartitionOffline || f.Code == status.SourcePartitionOffline && r.Kind != cutover.Failover
-	return offline && (!f.Acceptable || !slices.Contains(r.Accept, f.Code))
+// waitsForLeader reports whether a partition without a leader keeps its topic waiting.
+func waitsForLeader(f finding.Finding) bool {
+	offline := f.Code == status.SourcePartitionOffline || f.Code == status.TargetPartitionOffline
+	return offline && f.Effect == finding.Delays
+}
+
+// showRefusal prints the blockers of an error response, and returns a short error in its place. It returns any other
+// error as it is.
+func showRefusal(stderr io.Writer, selector string, err error) error {
+	rejected, ok := err.(*client.Error) //nolint:errorlint // a wrapped error has more to say than its blockers
+	if !ok || len(rejected.Blockers) == 0 {
+		return err
+	}
+	printFindings(stderr, selector, "blocker", rejected.Blockers)
+	return refusedBecause(rejected.Blockers)
+}
+
+func refusedBecause(blockers []finding.Finding) error {
+	return fmt.Errorf("the command was refused because of %s", human.Plural(len(blockers), "blocker"))
+}
+
+// printFindings prints findings as a dry run does.
+func printFindings(stderr io.Writer, selector, label string, findings []finding.Finding) {
+	out := newTable(stderr)
+	out.route = selector
+	for i := range findings {
+		conditionRows(out, label, &findings[i].Condition)
+	}
+	_ = out.flush() // a failed write to stderr cannot be reported
 }
 
 // rows prints the long tables first, so that the result stays visible on a terminal.
@@ -77,7 +105,7 @@ func (r *cutoverReport) rows(out *table) {
 
 // warningsAndProblems lists an item of the inventory only as a problem of the readiness, although the plan also warns of
 // it. The text of the warning is kept, because it names more subjects.
-func (r *cutoverReport) warningsAndProblems() (warnings []cutover.Finding, problems []status.Condition) {
+func (r *cutoverReport) warningsAndProblems() (warnings []finding.Finding, problems []status.Condition) {
 	if r.Readiness != nil {
 		problems = slices.Clone(r.Readiness.Problems)
 	}
@@ -277,7 +305,7 @@ func readinessRows(out *table, readiness *cutover.Readiness, problems []status.C
 	}
 }
 
-func findingRows(t *table, label string, findings []cutover.Finding) {
+func findingRows(t *table, label string, findings []finding.Finding) {
 	if len(findings) > 0 {
 		t.row("")
 	}

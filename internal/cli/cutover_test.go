@@ -21,6 +21,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
@@ -31,13 +34,15 @@ import (
 
 // fakeCutovers serves one plan, which has finished at the first successful poll.
 type fakeCutovers struct {
+	refuses bool // the start fails with the blockers
+
 	result   cutover.State
 	change   func(direction string, p *cutover.Plan) // changes each plan; may be nil
-	blockers []cutover.Finding
+	blockers []finding.Finding
 	routes   string             // the list of routes, as JSON; the default is one route
 	removed  string             // a direction that does not know the plan after its start
 	lost     string             // a direction that has no leader
-	gaps     []cutover.Gap      // the default is a stranded tail of two records
+	gaps     []gaps.Gap         // the default is a stranded tail of two records
 	deleted  int64              // offsets of the stranded tail
 	polls    []http.HandlerFunc // the responses to the first polls
 	noLeader int                // the number of requests that are rejected before a leader accepts one
@@ -46,11 +51,11 @@ type fakeCutovers struct {
 	options   cutover.Options
 	started   []cutover.Request // without dry runs
 	direction string            // of the last request in started
-	accepted  []cutover.Gap
+	accepted  []gaps.Gap
 }
 
-func strandedGap(topic string, to route.Offset) cutover.Gap {
-	return cutover.Gap{
+func strandedGap(topic string, to route.Offset) gaps.Gap {
+	return gaps.Gap{
 		Gap: offsets.Gap{Kind: offsets.GapStranded, From: 40, To: to}, Topic: topic, Cluster: "a", ClusterTopic: topic, Code: status.StrandedRecords,
 	}
 }
@@ -94,6 +99,10 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		if request.DryRun {
 			return f.plan(r, cutover.Planned)
 		}
+		if f.refuses {
+			w.WriteHeader(http.StatusConflict)
+			return api.ErrorResponse{Code: string(f.blockers[0].Code), Message: finding.Messages(f.blockers), Blockers: f.blockers}
+		}
 		f.started, f.direction = append(f.started, request), direction
 		return f.plan(r, cutover.Running)
 	})
@@ -123,9 +132,9 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 	handle("GET /api/v1/readiness", func(http.ResponseWriter, *http.Request) any { return cutover.Readiness{RecoveryPointRecords: 1234} })
 	handle("GET /api/v1/gaps", func(http.ResponseWriter, *http.Request) any {
 		if f.gaps == nil {
-			return api.List[cutover.Gap]{Items: []cutover.Gap{strandedGap("orders", 42)}}
+			return api.List[gaps.Gap]{Items: []gaps.Gap{strandedGap("orders", 42)}}
 		}
-		return api.List[cutover.Gap]{Items: f.gaps}
+		return api.List[gaps.Gap]{Items: f.gaps}
 	})
 	handle("POST /api/v1/gaps/accept", func(_ http.ResponseWriter, r *http.Request) any {
 		var request api.AcceptGaps
@@ -134,7 +143,7 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		return request
 	})
 	handle("POST /api/v1/gaps/records", func(_ http.ResponseWriter, r *http.Request) any {
-		var g cutover.Gap
+		var g gaps.Gap
 		_ = json.NewDecoder(r.Body).Decode(&g)
 		if g.From == 40 {
 			return boundary.GapPage{Records: []boundary.GapRecord{{Offset: 40}}, Next: 41, Deleted: f.deleted}
@@ -206,7 +215,7 @@ func TestCutoverChoosesTheDirectionThatHasWork(t *testing.T) {
 	} {
 		f := &fakeCutovers{result: cutover.Done, routes: `{"routes":[` + row.listed + `]}`, lost: row.lost, change: func(direction string, p *cutover.Plan) {
 			if code := row.blocked[direction]; code != "" {
-				p.Blockers = []cutover.Finding{{Condition: code.OfRoute("")}}
+				p.Blockers = []finding.Finding{{Condition: code.OfRoute("")}}
 			}
 		}}
 		code, _, stderr := f.run(t, row.command+" --yes")
@@ -239,7 +248,9 @@ func TestDryRunFailsIfAnOfflinePartitionWouldDelayATopic(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]int{"failover --dry-run": exitFailure, "failover --dry-run --accept target_partition_offline": exitOK} {
 		f := &fakeCutovers{change: func(_ string, p *cutover.Plan) {
-			p.Warnings = []cutover.Finding{{Condition: status.TargetPartitionOffline.OfRoute(""), Acceptable: true}}
+			var found finding.Set
+			found.Add(finding.Delays.On(status.TargetPartitionOffline).UnlessAccepted(), "")
+			p.Warnings = found.List(finding.Context{Accepted: p.Accept}, finding.Warns, finding.Waits)
 		}}
 		code, _, stderr := f.run(t, line)
 		require.Equal(t, want, code, stderr)
@@ -248,9 +259,9 @@ func TestDryRunFailsIfAnOfflinePartitionWouldDelayATopic(t *testing.T) {
 
 func TestFailoverDryRunFailsOnlyForABlockerOtherThanAReachableSource(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{blockers: []cutover.Finding{{Condition: status.SourceReachable.OfRoute(""), Acceptable: true}}}
+	f := &fakeCutovers{blockers: []finding.Finding{{Condition: status.SourceReachable.OfRoute(""), Acceptable: true}}}
 	exits(t, exitOK, "failover --dry-run --api", f.serve(t))
-	f.blockers = append(f.blockers, cutover.Finding{Condition: status.TargetUnreachable.OfRoute("")})
+	f.blockers = append(f.blockers, finding.Finding{Condition: status.TargetUnreachable.OfRoute("")})
 	require.Contains(t, exits(t, exitFailure, "failover --dry-run --api", f.serve(t)), status.TargetUnreachable)
 	require.Empty(t, f.requests())
 }
@@ -343,7 +354,7 @@ func TestExportOfStrandedRecordsIsNeverSilentlyIncomplete(t *testing.T) {
 		code, _, _ := command(t.Context(), "failback", "--dry-run", "--export-stranded", file, "--api", f.serve(t))
 		return code
 	}
-	require.Equal(t, exitFailure, export(&fakeCutovers{blockers: []cutover.Finding{{Condition: status.SourceUnreachable.OfRoute("")}}}))
+	require.Equal(t, exitFailure, export(&fakeCutovers{blockers: []finding.Finding{{Condition: status.SourceUnreachable.OfRoute("")}}}))
 	require.NoFileExists(t, file)
 
 	require.Equal(t, exitOK, export(&fakeCutovers{}))
@@ -360,9 +371,9 @@ func TestExportOfStrandedRecordsIsNeverSilentlyIncomplete(t *testing.T) {
 
 func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 	t.Parallel()
-	gaps := []cutover.Gap{strandedGap("orders", 42), strandedGap("other", 42)}
-	for flags, accepted := range map[string][]cutover.Gap{"": nil, "--accept stranded_records": gaps[:1]} {
-		f := &fakeCutovers{result: cutover.Done, gaps: gaps}
+	knownGaps := []gaps.Gap{strandedGap("orders", 42), strandedGap("other", 42)}
+	for flags, accepted := range map[string][]gaps.Gap{"": nil, "--accept stranded_records": knownGaps[:1]} {
+		f := &fakeCutovers{result: cutover.Done, gaps: knownGaps}
 		file := filepath.Join(t.TempDir(), "stranded.jsonl")
 		code, _, stderr := f.run(t, "failback --yes --export-stranded "+file+" "+flags)
 		require.Equal(t, exitOK, code, stderr)
@@ -374,10 +385,10 @@ func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 
 func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
 	t.Parallel()
-	onlyCopy := []cutover.Finding{{Condition: status.OnlyCopy.OfRoute(""), Acceptable: true}}
-	recreated := []cutover.Finding{{Condition: status.TopicRecreated.OfRoute("")}}
+	onlyCopy := []finding.Finding{{Condition: status.OnlyCopy.OfRoute(""), Acceptable: true}}
+	recreated := []finding.Finding{{Condition: status.TopicRecreated.OfRoute("")}}
 	for name, row := range map[string]struct {
-		blockers     []cutover.Finding
+		blockers     []finding.Finding
 		listed       int64 // the range has two records
 		slow, failed bool  // the comparison
 		starts, file bool
@@ -388,11 +399,11 @@ func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
 		"incomplete export": {blockers: onlyCopy, listed: 3, file: true},
 		"other blocker":     {blockers: recreated, listed: 2, file: true},
 	} {
-		unique := []cutover.UniqueRange{{Topic: "orders", From: 40, To: 42, Records: row.listed, Code: status.OnlyCopy}}
+		unique := []copyscan.UniqueRange{{Topic: "orders", From: 40, To: 42, Records: row.listed, Code: status.OnlyCopy}}
 		f := &fakeCutovers{result: cutover.Done, blockers: row.blockers, deleted: 7} // compaction has removed offsets
 		f.change = func(_ string, p *cutover.Plan) {
 			if row.slow {
-				p.Warnings = []cutover.Finding{{Condition: status.ComparingRecords.OfRoute("")}}
+				p.Warnings = []finding.Finding{{Condition: status.ComparingRecords.OfRoute("")}}
 				row.slow = false
 				return
 			}
@@ -418,7 +429,7 @@ func TestGapsCommandsSelectGapsAndRejectAnUnknownEnd(t *testing.T) {
 	old := strandedGap("old", 42)
 	truncated := strandedGap("orders", 42)
 	accepted.Accepted, old.Accepted, truncated.Kind = time.Now(), time.Now(), offsets.GapTruncated
-	f := &fakeCutovers{gaps: []cutover.Gap{strandedGap("orders", 42), truncated, accepted, old, strandedGap("lost", route.NoOffset)}}
+	f := &fakeCutovers{gaps: []gaps.Gap{strandedGap("orders", 42), truncated, accepted, old, strandedGap("lost", route.NoOffset)}}
 	for flags, want := range map[string]struct{ code, records int }{
 		"--topics orders": {exitOK, 2}, "--topics orders --all": {exitOK, 4}, "": {exitFailure, 2},
 	} {
@@ -446,14 +457,14 @@ func TestGapsCommandsSelectGapsAndRejectAnUnknownEnd(t *testing.T) {
 func TestDryRunPrintsAFindingOnce(t *testing.T) {
 	t.Parallel()
 	group := status.GroupNotSelected.Of(status.ScopeGroup, "audit", "")
-	found := []cutover.Finding{{Condition: group}}
+	found := []finding.Finding{{Condition: group}}
 	for _, r := range []cutoverReport{
 		{cutover.Plan{State: cutover.Planned, Warnings: found}, &cutover.Readiness{Problems: []status.Condition{group}}},
 		{cutover.Plan{State: cutover.Planned, Blockers: found}, nil},
 	} {
 		var shown strings.Builder
 		require.NoError(t, new(output("table")).print(&shown, r, r.rows))
-		fmt.Fprintln(&shown, r.refusal("table"))
+		fmt.Fprintln(&shown, r.refusal("table", io.Discard, ""))
 		require.Equal(t, 1, strings.Count(shown.String(), string(group.Code)), shown.String())
 	}
 }
@@ -474,8 +485,8 @@ func TestCutoverOutput(t *testing.T) {
 		tr.flags = []string{"--api", f.serve(t)}
 		tr.run(lines...)
 	}
-	blocker := func(c status.Condition) []cutover.Finding {
-		return []cutover.Finding{{Condition: c, Acceptable: true}}
+	blocker := func(c status.Condition) []finding.Finding {
+		return []finding.Finding{{Condition: c, Acceptable: true}}
 	}
 
 	withClients := &fakeCutovers{result: cutover.Done, change: func(_ string, p *cutover.Plan) {
@@ -492,4 +503,9 @@ func TestCutoverOutput(t *testing.T) {
 	timedOut.change = func(_ string, p *cutover.Plan) { p.Reason = "the reason of the plan" }
 	run(timedOut, "promote --yes")
 	run(&fakeCutovers{result: cutover.Done, noLeader: 2}, "failover --yes") // the reason for the wait is printed once
+
+	var found finding.Set
+	found.AddGroup(finding.Fails.On(status.GroupNotHandedOff).UnlessAccepted(), "queue", "")
+	found.Add(finding.Refuses.On(status.NotPromoted), "")
+	run(&fakeCutovers{refuses: true, blockers: found.List(finding.Context{}, finding.Refuses, finding.Fails)}, "promote", "promote --yes")
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -31,42 +33,42 @@ type gapSelection struct {
 	accepted bool // the accepted gaps are included
 }
 
-func (s *gapSelection) selects(g *cutover.Gap) bool {
+func (s *gapSelection) selects(g *gaps.Gap) bool {
 	return (s.accepted || g.Accepted.IsZero()) && (s.topics.selects(g.Topic) || s.topics.selects(g.ClusterTopic))
 }
 
 // read returns the selected gaps of one route.
-func (s *gapSelection) read(ctx context.Context, c *client.Client) ([]routed[cutover.Gap], error) {
+func (s *gapSelection) read(ctx context.Context, c *client.Client) ([]routed[gaps.Gap], error) {
 	list, err := selectedRoutes(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	gaps, err := readGaps(ctx, c, directionsOf(&list), func(*cutover.Gap) bool { return true })
+	knownGaps, err := readGaps(ctx, c, directionsOf(&list), func(*gaps.Gap) bool { return true })
 	if err == nil {
-		err = s.checkPatterns(ctx, c, gaps)
+		err = s.checkPatterns(ctx, c, knownGaps)
 	}
-	return slices.DeleteFunc(gaps, func(g routed[cutover.Gap]) bool { return !s.selects(&g.item) }), err
+	return slices.DeleteFunc(knownGaps, func(g routed[gaps.Gap]) bool { return !s.selects(&g.item) }), err
 }
 
 // checkPatterns rejects a mistyped pattern, because an empty result would suggest that the topic has no gaps.
-func (s *gapSelection) checkPatterns(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap]) error {
+func (s *gapSelection) checkPatterns(ctx context.Context, c *client.Client, knownGaps []routed[gaps.Gap]) error {
 	var topics []string
-	for i := range gaps {
-		topics = append(topics, gaps[i].item.Topic, gaps[i].item.ClusterTopic)
+	for i := range knownGaps {
+		topics = append(topics, knownGaps[i].item.Topic, knownGaps[i].item.ClusterTopic)
 	}
 	return s.topics.requireKnown(ctx, c, topics, "topics", "promotions")
 }
 
 // readGaps returns the selected gaps of some directions, each with its direction.
 func readGaps(
-	ctx context.Context, c *client.Client, directions []route.ID, selected func(*cutover.Gap) bool,
-) (all []routed[cutover.Gap], err error) {
+	ctx context.Context, c *client.Client, directions []route.ID, selected func(*gaps.Gap) bool,
+) (all []routed[gaps.Gap], err error) {
 	for _, direction := range directions {
-		gaps, err := c.ForDirection(direction).Gaps(ctx)
+		knownGaps, err := c.ForDirection(direction).Gaps(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("failed to list the known gaps: %w", err)
 		}
-		all = append(all, withRoute(routed[cutover.Gap]{id: direction}, slices.DeleteFunc(gaps, func(g cutover.Gap) bool {
+		all = append(all, withRoute(routed[gaps.Gap]{id: direction}, slices.DeleteFunc(knownGaps, func(g gaps.Gap) bool {
 			return !selected(&g)
 		}))...)
 	}
@@ -75,25 +77,25 @@ func readGaps(
 
 func newGaps(stderr io.Writer) *cobra.Command {
 	s := gapSelection{accepted: true}
-	list := routeQuery[cutover.Gap]{
+	list := routeQuery[gaps.Gap]{
 		use:   "list",
 		short: "List the known gaps, including the accepted ones",
 		table: gapRows,
 		flags: s.topics.flag,
 		check: s.checkPatterns,
-		get: func(ctx context.Context, c *client.Client, _ []string) ([]cutover.Gap, error) {
-			gaps, err := c.Gaps(ctx)
-			return slices.DeleteFunc(gaps, func(g cutover.Gap) bool { return !s.selects(&g) }), err
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]gaps.Gap, error) {
+			knownGaps, err := c.Gaps(ctx)
+			return slices.DeleteFunc(knownGaps, func(g gaps.Gap) bool { return !s.selects(&g) }), err
 		},
 	}
 	return group("gaps", "List, export and accept the ranges of records that only one cluster has",
 		list.command(), newGapsExport(stderr), newGapsAccept(stderr))
 }
 
-func gapRows(out *table, gaps []routed[cutover.Gap]) {
+func gapRows(out *table, knownGaps []routed[gaps.Gap]) {
 	out.row("ROUTE", "CLUSTER", "PARTITION", "KIND", "FIRST", "LAST", "OFFSETS", "ACCEPTED")
-	for i := range gaps {
-		g := &gaps[i].item
+	for i := range knownGaps {
+		g := &knownGaps[i].item
 		last := "unknown"
 		count := "unknown"
 		accepted := "no"
@@ -107,11 +109,11 @@ func gapRows(out *table, gaps []routed[cutover.Gap]) {
 		if !g.Accepted.IsZero() {
 			accepted = g.Accepted.Local().Format(time.DateTime)
 		}
-		out.row(gaps[i].route, g.Cluster, gapPartition(g), string(g.Kind), human.Count(g.From), last, count, accepted)
+		out.row(knownGaps[i].route, g.Cluster, gapPartition(g), string(g.Kind), human.Count(g.From), last, count, accepted)
 	}
 }
 
-func gapPartition(g *cutover.Gap) string { return fmt.Sprintf("%s-%d", g.ClusterTopic, g.Partition) }
+func gapPartition(g *gaps.Gap) string { return fmt.Sprintf("%s-%d", g.ClusterTopic, g.Partition) }
 
 func newGapsExport(stderr io.Writer) *cobra.Command {
 	var s gapSelection
@@ -126,15 +128,15 @@ func newGapsExport(stderr io.Writer) *cobra.Command {
 			if err := checkWritable("FILE", args[0]); err != nil {
 				return "", err
 			}
-			gaps, err := s.read(ctx, c)
+			knownGaps, err := s.read(ctx, c)
 			if err != nil {
 				return "", err
 			}
-			gaps, err = exportGaps(ctx, c, gaps, args[0], stderr)
+			knownGaps, err = exportGaps(ctx, c, knownGaps, args[0], stderr)
 			if err != nil {
 				return "", err
 			}
-			return human.Plural(len(gaps), "gap") + " exported", nil
+			return human.Plural(len(knownGaps), "gap") + " exported", nil
 		},
 	}.command()
 }
@@ -150,34 +152,35 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 			confirm.register(cmd)
 		},
 		do: func(ctx context.Context, apiClient *client.Client, _ []string) (string, error) {
-			gaps, err := s.read(ctx, apiClient)
-			count := human.Plural(len(gaps), "gap")
-			if err != nil || len(gaps) == 0 {
+			knownGaps, err := s.read(ctx, apiClient)
+			count := human.Plural(len(knownGaps), "gap")
+			if err != nil || len(knownGaps) == 0 {
 				return count + " accepted", err
 			}
 			t := newTable(stderr)
-			routeResults[cutover.Gap]{items: gaps}.rows(t, gapRows)
+			routeResults[gaps.Gap]{items: knownGaps}.rows(t, gapRows)
 			_ = t.flush() // a failed write to stderr cannot be reported
-			if err = unknownEnds(gaps); err != nil {
+			if err = unknownEnds(knownGaps); err != nil {
 				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, "+
 					"run `causeway cutovers retire`. "+
-					"If it was replaced, run `%s`", err, cutover.RebuildCommand(topicsWithUnknownEnds(gaps)))
+					"If it was replaced, run `%s`",
+					err, cmdline.Scope{Topics: topicsWithUnknownEnds(knownGaps)}.Line("failback --rebuild"))
 			}
 			if !confirm.yes {
 				if err = confirm.ask(ctx, stderr, "Accept "+count+"?"); err != nil {
 					return "", err
 				}
 			}
-			return count + " accepted", acceptGaps(ctx, apiClient, gaps)
+			return count + " accepted", acceptGaps(ctx, apiClient, knownGaps)
 		},
 	}.command()
 }
 
 // unknownEnds returns an error if the end of a gap is unknown.
-func unknownEnds(gaps []routed[cutover.Gap]) error {
+func unknownEnds(knownGaps []routed[gaps.Gap]) error {
 	var names []string
-	for i := range gaps {
-		if g := &gaps[i].item; g.To < 0 {
+	for i := range knownGaps {
+		if g := &knownGaps[i].item; g.To < 0 {
 			names = append(names, gapPartition(g)+" on "+g.Cluster)
 		}
 	}
@@ -187,9 +190,9 @@ func unknownEnds(gaps []routed[cutover.Gap]) error {
 	return fmt.Errorf("the end of the stranded tail cannot be read for %s", firstNames(names))
 }
 
-func topicsWithUnknownEnds(gaps []routed[cutover.Gap]) (topics []string) {
-	for i := range gaps {
-		if g := &gaps[i].item; g.To < 0 {
+func topicsWithUnknownEnds(knownGaps []routed[gaps.Gap]) (topics []string) {
+	for i := range knownGaps {
+		if g := &knownGaps[i].item; g.To < 0 {
 			topics = append(topics, g.ClusterTopic)
 		}
 	}
@@ -197,10 +200,10 @@ func topicsWithUnknownEnds(gaps []routed[cutover.Gap]) (topics []string) {
 }
 
 // acceptGaps accepts exactly the given ranges, although a stranded tail may have grown since they were listed.
-func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap]) error {
-	byDirection := map[route.ID][]cutover.Gap{}
-	for i := range gaps {
-		if g := &gaps[i]; g.item.Accepted.IsZero() {
+func acceptGaps(ctx context.Context, c *client.Client, knownGaps []routed[gaps.Gap]) error {
+	byDirection := map[route.ID][]gaps.Gap{}
+	for i := range knownGaps {
+		if g := &knownGaps[i]; g.item.Accepted.IsZero() {
 			byDirection[g.id] = append(byDirection[g.id], g.item)
 		}
 	}
@@ -215,9 +218,9 @@ func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap
 // exportGaps writes the records of gaps to a file, with one JSON object for each record. It returns the gaps
 // that the file covers.
 func exportGaps(
-	ctx context.Context, apiClient *client.Client, gaps []routed[cutover.Gap], path string, messages io.Writer,
-) ([]routed[cutover.Gap], error) {
-	gaps = slices.DeleteFunc(gaps, func(one routed[cutover.Gap]) bool {
+	ctx context.Context, apiClient *client.Client, knownGaps []routed[gaps.Gap], path string, messages io.Writer,
+) ([]routed[gaps.Gap], error) {
+	knownGaps = slices.DeleteFunc(knownGaps, func(one routed[gaps.Gap]) bool {
 		g := &one.item
 		if g.Kind == offsets.GapTruncated {
 			fmt.Fprintf(messages,
@@ -228,17 +231,17 @@ func exportGaps(
 	})
 
 	check := func(_, deleted int64) error {
-		incomplete := unknownEnds(gaps)
+		incomplete := unknownEnds(knownGaps)
 		if deleted > 0 {
 			incomplete = errors.Join(incomplete,
 				fmt.Errorf("the cluster has already deleted %s of the gaps", human.Plural(deleted, "offset")))
 		}
 		return incomplete
 	}
-	if err := (recordExport{gaps, check}).write(ctx, apiClient, path, messages); err != nil {
+	if err := (recordExport{knownGaps, check}).write(ctx, apiClient, path, messages); err != nil {
 		return nil, err
 	}
-	return gaps, nil
+	return knownGaps, nil
 }
 
 // exportUniqueRecords writes the records that the dry run of a rebuild has listed to a file, like exportGaps.
@@ -256,21 +259,21 @@ func exportUniqueRecords(
 	case !plan.Compared && len(plan.Blockers) > 0: // the caller reports them
 		return nil
 	case !plan.Compared:
-		return fmt.Errorf("%s was not written, because some topics could not be compared: %w",
-			path, findingErrors(plan.Warnings))
+		printFindings(messages, "", "warning", plan.Warnings)
+		return fmt.Errorf("%s was not written, because some topics could not be compared", path)
 	}
 
-	var ranges []routed[cutover.Gap]
+	var ranges []routed[gaps.Gap]
 	for i := range plan.UniqueRecords {
 		r := &plan.UniqueRecords[i]
-		gap := cutover.Gap{
+		gap := gaps.Gap{
 			Gap:          r.Gap(),
 			Topic:        r.Topic,
 			Cluster:      plan.Source,
 			ClusterTopic: r.Topic,
 			Code:         status.StrandedRecords,
 		}
-		ranges = append(ranges, routed[cutover.Gap]{id: apiClient.RouteID(), item: gap})
+		ranges = append(ranges, routed[gaps.Gap]{id: apiClient.RouteID(), item: gap})
 	}
 
 	// The ranges come from the present logs, so offsets without a record are no loss. A compacted topic has many of them.
@@ -298,7 +301,7 @@ func countUnique(plan *cutover.Plan) (records int64) {
 
 // recordExport is the content of an export file.
 type recordExport struct {
-	gaps []routed[cutover.Gap]
+	gaps []routed[gaps.Gap]
 	// check gets the results of copyGaps, and returns why the export is incomplete.
 	check func(records, deleted int64) error
 }
@@ -368,7 +371,7 @@ func eachLine(path string, do func(line []byte)) error {
 
 // copyGaps returns the number of written records, and the number of offsets that the clusters no longer have.
 func copyGaps(
-	ctx context.Context, apiClient *client.Client, gaps []routed[cutover.Gap], to *json.Encoder,
+	ctx context.Context, apiClient *client.Client, knownGaps []routed[gaps.Gap], to *json.Encoder,
 ) (records, deleted int64, err error) {
 	write := func(page boundary.GapPage) error {
 		records += int64(len(page.Records))
@@ -381,9 +384,9 @@ func copyGaps(
 		return nil
 	}
 
-	for i := range gaps {
-		if g := &gaps[i].item; g.To >= 0 {
-			if err = apiClient.ForDirection(gaps[i].id).GapRecords(ctx, *g, write); err != nil {
+	for i := range knownGaps {
+		if g := &knownGaps[i].item; g.To >= 0 {
+			if err = apiClient.ForDirection(knownGaps[i].id).GapRecords(ctx, *g, write); err != nil {
 				return records, deleted, fmt.Errorf("partition %s on %s: %w", gapPartition(g), g.Cluster, err)
 			}
 		}

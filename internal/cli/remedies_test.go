@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -13,7 +14,7 @@ import (
 func TestCommandsInRemediesHaveTheirRequiredArguments(t *testing.T) {
 	t.Parallel()
 	for _, e := range status.Catalogue() {
-		for _, line := range mentionedLines(e.Remedy + e.Details) {
+		for _, line := range mentionedLines(e.Remedy + e.Details + fmt.Sprint(e.In)) {
 			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
 		}
 		for _, line := range mentionedLines(inRoute(e.Remedy, "east")) {

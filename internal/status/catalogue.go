@@ -1,8 +1,10 @@
 package status
 
 import (
+	"cmp"
 	_ "embed"
 	"slices"
+	"strings"
 	"sync"
 
 	"go.yaml.in/yaml/v3"
@@ -52,8 +54,51 @@ type Entry struct {
 	Explains []Code `json:"explains,omitempty" yaml:"explains"`
 	// Errors lists the error names, of Kafka or of Causeway, that halt a partition with this code.
 	Errors []string `json:"errors,omitempty" yaml:"errors"`
+	// In words the same risk for a procedure in which Summary or Remedy would mislead. For example, the remedy for an
+	// unreachable source is a failover, but not if the operator has asked for a failback.
+	In map[Procedure]Text `json:"-" yaml:"in"`
 
-	rank int // the position in the catalogue; a lower rank is more important
+	rank     int  // the position in the catalogue; a lower rank is more important
+	template Text // Summary and Remedy with their placeholders
+}
+
+// Procedure is a key of Entry.In.
+type Procedure string
+
+// The procedures for which the catalogue can have texts.
+const (
+	InCutover  Procedure = "cutover" // all of the following
+	InPromote  Procedure = "promote"
+	InReverse  Procedure = "reverse" // promote --reverse
+	InFailover Procedure = "failover"
+	InFailback Procedure = "failback"
+	InRebuild  Procedure = "rebuild"
+	InUndo     Procedure = "undo"
+	InHold     Procedure = "hold" // the gateways have paused their clients
+	InCancel   Procedure = "cancel"
+)
+
+// Text is a summary and a remedy. They may have the placeholders that catalogue.yaml describes.
+type Text struct {
+	Summary string `yaml:"summary"`
+	Remedy  string `yaml:"remedy"`
+}
+
+// General returns the text for a reader who has no particular cutover in mind.
+func (t Text) General() Text {
+	names := strings.NewReplacer("{source}", "the source", "{target}", "the target", "{name}", "NAME")
+	return Text{Summary: names.Replace(t.Summary), Remedy: names.Replace(t.Remedy)}
+}
+
+// TextIn returns the text for a cutover. Each part comes from the first of the procedures that has it, or else from
+// InCutover, or else from the entry itself.
+func (e *Entry) TextIn(procedures ...Procedure) Text {
+	text := e.template
+	for _, procedure := range slices.Backward(append(slices.Clip(procedures), InCutover)) {
+		text.Summary = cmp.Or(e.In[procedure].Summary, text.Summary)
+		text.Remedy = cmp.Or(e.In[procedure].Remedy, text.Remedy)
+	}
+	return text
 }
 
 //go:embed catalogue.yaml
@@ -67,7 +112,13 @@ var catalogue = sync.OnceValues(func() ([]Entry, map[Code]*Entry) {
 	}
 	byCode := make(map[Code]*Entry, len(entries))
 	for i := range entries {
-		entries[i].rank, byCode[entries[i].Code] = i, &entries[i]
+		entry := &entries[i]
+		entry.rank = i
+		entry.template = Text{Summary: entry.Summary, Remedy: entry.Remedy}
+		general := entry.template.General()
+		entry.Summary = general.Summary
+		entry.Remedy = general.Remedy
+		byCode[entry.Code] = entry
 	}
 	return entries, byCode
 })
@@ -90,7 +141,8 @@ func (c Code) Entry() *Entry {
 
 // CodeOfError returns the code whose entry lists an error name, such as MESSAGE_TOO_LARGE, or else the fallback.
 func CodeOfError(name string, fallback Code) Code {
-	for i, entries := 0, Catalogue(); i < len(entries); i++ {
+	entries := Catalogue()
+	for i := range entries {
 		if slices.Contains(entries[i].Errors, name) {
 			return entries[i].Code
 		}

@@ -1,5 +1,8 @@
 # The catalogue of condition codes. Entry in catalogue.go explains the fields. The order is that of importance: a cause comes
 # before its consequences, and the first warning or error of a route is its headline.
+#
+# Each code stands for one risk. A cutover replaces {source} and {target} with the names of the clusters, and {name} with
+# the route or the connector that a finding is about. It also completes `--topics TOPIC` and `--route ROUTE`.
 
 # The route in one process.
 - code: route_failed
@@ -51,6 +54,9 @@
   explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
     partition_not_started, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
     nothing_mirrored, group_sync_failed, sync_failed]
+  in:
+    cutover:
+      summary: "{target} is unreachable"
 - code: source_unreachable
   severity: error
   summary: source unreachable
@@ -66,6 +72,15 @@
   failover: ready with limits
   explains: [source_broker_unreachable, source_partition_offline, source_failing, discovery_failed, nothing_mirrored,
     group_sync_failed, sync_failed]
+  in:
+    cutover:
+      summary: "{source} is unreachable"
+    failback:
+      remedy: >-
+        A failback writes to {source}, so wait until it is back. If it is lost for good, run `causeway cutovers retire`.
+    undo:
+      remedy: >-
+        An undo compares both logs, so wait until {source} is back.
 - code: state_unavailable
   severity: error
   summary: cannot read or write the stored state
@@ -96,6 +111,15 @@
   state: degraded
   records: true
   failover: not ready
+  in:
+    cutover:
+      summary: partitions have no leader on {source}
+    failback:
+      remedy: >-
+        Repair {source}.
+    undo:
+      remedy: >-
+        Repair {source}.
 - code: target_partition_offline
   severity: error
   summary: target partitions have no leader
@@ -103,6 +127,11 @@
     Repair the target cluster. Mirroring resumes by itself.
   state: degraded
   failover: not ready
+  in:
+    cutover:
+      summary: partitions are unavailable on {target}
+      remedy: >-
+        Repair {target}.
 - code: source_broker_unreachable
   severity: error
   summary: a source broker is unreachable
@@ -205,6 +234,15 @@
     `causeway gaps list` shows their offsets.
   records: true
   failover: not ready
+  in:
+    cutover:
+      summary: "{source} has records that {target} lacks"
+    rebuild:
+      summary: the rebuild deletes stranded records that only {source} has
+      remedy: >-
+        Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`. If such records appear
+        after an export, stop the producers on {source}, and export to a new file. If {target} is deleting or compacting
+        the copies, raise its retention or `min.compaction.lag.ms` for the time of the rebuild.
 - code: known_gaps
   severity: info
   summary: one cluster has or had records that the other lacks
@@ -391,6 +429,11 @@
   state: halted
   records: true
   failover: not ready
+  in:
+    cutover:
+      summary: topics were failed back, so they belong to the direction from {target} to {source}
+      remedy: >-
+        Repeat the command with `--route ROUTE`.
 - code: topic_not_allowed
   severity: error
   summary: halted, because the configuration does not allow the topic
@@ -403,6 +446,11 @@
   state: halted
   records: true
   failover: not ready
+  in:
+    cutover:
+      summary: the configuration no longer allows mirroring the topics
+      remedy: >-
+        Correct the configuration, or select the other topics with `--topics`.
 - code: configuration_invalid
   severity: error
   summary: halted, because the configuration does not fit the topic
@@ -415,10 +463,13 @@
   severity: error
   summary: halted, because of an error
   remedy: >-
-    Correct the error in the message. `causeway partitions list --filter halted` shows each partition.
+    Fix the cause that the message names. `causeway partitions list --filter halted` shows each partition.
   state: halted
   records: true
   failover: not ready
+  in:
+    cutover:
+      summary: partitions are halted
 
 # Records that are not being copied.
 - code: leader_outdated
@@ -457,11 +508,16 @@
   records: true
   failover: not ready
   explains: [nothing_mirrored]
+  in:
+    failback:
+      summary: "{target} lacks topics, so they are not copied"
+      remedy: >-
+        None. The records on {source} are kept.
 - code: discovery_failed
   severity: warning
   summary: topic discovery fails
   remedy: >-
-    Correct the error in the message. New topics and partitions are not mirrored until then.
+    Fix the cause that the message names. New topics and partitions are not mirrored until then.
   state: degraded
   records: true
   failover: not ready
@@ -548,6 +604,9 @@
   records: true
   failover: not ready
   explains: [partition_paused]
+  in:
+    promote:
+      summary: the route is paused, and has records that are not mirrored
 - code: partition_paused
   severity: warning
   summary: partitions are paused
@@ -555,6 +614,9 @@
     Run `causeway topics resume TOPIC` or `causeway partitions resume --topic TOPIC --partition N`.
   state: paused
   failover: not ready
+  in:
+    promote:
+      summary: paused partitions have records that are not mirrored
 - code: configuration_differs
   severity: warning
   summary: the processes have different configurations
@@ -629,6 +691,9 @@
   records: true
   failover: not ready
   explains: [nothing_mirrored]
+  in:
+    failback:
+      summary: the topics that were created on {target} are unknown
 - code: promotions_unknown
   severity: warning
   summary: the promoted topics have not been read
@@ -643,6 +708,11 @@
   remedy: >-
     Give every process the same routes, or repair the stored state, as the message says.
   failover: not ready
+  in:
+    cutover:
+      summary: the topics of another route are unknown
+      remedy: >-
+        Wait.
 - code: nothing_mirrored
   severity: warning
   summary: no partition is mirrored
@@ -670,6 +740,10 @@
   state: padding
   records: true
   failover: not ready
+  in:
+    promote:
+      remedy: >-
+        `causeway status` shows the progress.
 - code: partition_draining
   severity: warning
   summary: partitions are stopping, to move or to restart
@@ -728,6 +802,9 @@
     change, grant the missing ACL, allow the value on the target, or make the change manually. If a config should
     differ, add it to `route.sync.configs.overrides` or `route.sync.configs.exclude`.
   failover: ready with limits
+  in:
+    cutover:
+      summary: the changes of topic configs and ACLs cannot be listed
 - code: state_foreign_record
   severity: warning
   summary: another program writes to the state topic
@@ -769,6 +846,11 @@
   remedy: >-
     Follow the message. `causeway failover --dry-run` lists all blockers.
   failover: not ready
+  in:
+    failover:
+      summary: the target topics are unknown
+      remedy: >-
+        Give the controller the topic mapping file.
 - code: gateway_holding
   severity: warning
   summary: gateways have not confirmed the end of a hold, so their clients may still wait
@@ -787,6 +869,9 @@
     A cutover that accepts this blocker removes the gateway. A removed gateway that still runs, or that starts from its old
     state without the API, forwards writes to the old cluster.
   failover: not ready
+  in:
+    cutover:
+      summary: gateways do not respond to the leader, so their clients cannot be moved
 - code: gateway_misconfigured
   severity: info
   summary: gateways cannot move their clients to the standby
@@ -808,6 +893,11 @@
     Wait for it, or end it with `causeway cutovers cancel ID`.
   details: >-
     `causeway cutovers describe ID` shows what it waits for.
+  in:
+    cancel:
+      summary: the cutover has made changes, so it cannot be canceled
+      remedy: >-
+        Let it finish. `causeway cutovers undo` ends a promotion.
 
 # Items of the inventory that a failover would not cover. They do not make a route unhealthy.
 - code: inventory_incomplete
@@ -834,6 +924,11 @@
     See the [remedies](../guides/consumer-groups.md#states).
   failover: not ready
   ignorable: true
+  in:
+    cutover:
+      summary: consumer groups cannot be synced
+      remedy: >-
+        `causeway groups describe GROUP` shows the cause.
 - code: group_skips_records
   severity: info
   summary: consumer groups would skip records on the target
@@ -908,6 +1003,22 @@
     --partition N --offset OFFSET`.
   failover: not ready
   ignorable: true
+  in:
+    cutover:
+      summary: the offsets of records differ between {source} and {target}
+      remedy: >-
+        Applications that store offsets outside Kafka must translate them with `causeway offsets translate --topic TOPIC
+        --partition N --offset OFFSET`. Of the clients of gateways, only group members can move safely.
+        `route.preserve_offsets` keeps the offsets identical.
+    failback:
+      remedy: >-
+        Group sync translates the offsets. `causeway failback --rebuild --topics TOPIC --route ROUTE` makes them
+        identical again. If this failback restores the configured direction, run that command in its place, or after the
+        next promotion.
+    undo:
+      remedy: >-
+        Group sync translates the offsets. Of the clients of gateways, only group members can move safely. To keep
+        identical offsets, run `causeway failback` and `causeway promote --reverse` instead.
 - code: outputs_unknown
   severity: info
   summary: the output topics of applications are not known, so a failover may lose their results
@@ -976,6 +1087,11 @@
     Such a worker can later append old records to a promoted topic. At-least-once delivery has no fence.
   failover: ready with limits
   ignorable: true
+  in:
+    cutover:
+      summary: workers have not confirmed their stop and are not fenced, so they could still write to {target}
+      remedy: >-
+        Make sure that these processes have exited before applications write to {target}.
 - code: config_differs
   severity: info
   summary: topic configs differ
@@ -986,6 +1102,11 @@
     `causeway sync plan` shows why a cutover cannot set them.
   failover: ready with limits
   ignorable: true
+  in:
+    cutover:
+      summary: topic configs or ACLs are not applied on {target}
+      remedy: >-
+        Apply them manually.
 - code: prefix_not_released
   severity: info
   summary: applications cannot create topics under the prefix of an ACL after the cutover
@@ -1020,7 +1141,7 @@
 # Blockers and warnings that only the plan of a cutover has. A plan also uses some of the codes above.
 - code: source_still_written
   severity: warning
-  summary: producers are still writing to the source
+  summary: producers still write to {source}
   remedy: >-
     Stop the producers of these partitions.
 - code: lagging
@@ -1029,45 +1150,94 @@
   remedy: >-
     Wait until the mirror has caught up. If a promotion times out, allow more time, such as `causeway promote --timeout
     30m`.
+  in:
+    failover:
+      summary: workers hold records that {target} has not acknowledged
+    hold:
+      remedy: >-
+        The gateways pause their clients only for a fixed time, so retry when the mirror has less load.
 - code: open_transaction
   severity: warning
   summary: source partitions have an open transaction
   remedy: >-
     Let its producer commit or abort it, or wait for `transaction.timeout.ms`. A transaction that stays open longer is
     hanging, which can happen after a broker failure. End it with `kafka-transactions.sh abort` (KIP-664).
+  in:
+    hold:
+      remedy: >-
+        Let its producer commit or abort it, or restart the producer.
 - code: source_reachable
   severity: warning
   summary: the source is reachable
   remedy: >-
-    Use `causeway promote`, which leaves no record on the source.
+    Use `causeway promote`, which leaves no record on the source. If only a worker reaches the source, first repair the
+    leader's connection, or stop the leader so that another process leads.
 - code: topic_recreated
   severity: error
   summary: topics were deleted or recreated, so their recorded offsets are invalid
   remedy: >-
     Copy such a topic again in full: with `causeway partitions reset --topic TOPIC --partition N --to POSITION` before a
     cutover, and with `causeway failback --rebuild --topics TOPIC` after it. `causeway topics remove TOPIC` gives it up.
+  in:
+    failback:
+      remedy: >-
+        Copy them in full with `causeway failback --rebuild --topics TOPIC`.
+    undo:
+      remedy: >-
+        Run `causeway failback --rebuild --topics TOPIC` or `causeway cutovers retire --topics TOPIC` for them.
 - code: log_truncated
   severity: error
   summary: logs end before their recorded offsets
   remedy: >-
     A cluster has lost records. Before a cutover, repair the partition with `causeway partitions reset --topic TOPIC
     --partition N --to POSITION`.
+  in:
+    failback:
+      summary: "{target} has deleted records that {source} lacks"
+      remedy: >-
+        They cannot be copied.
 - code: not_promoted
   severity: error
   summary: topics are not promoted
   remedy: >-
     Run `causeway promote` or `causeway failover` first, or select only promoted topics.
+  in:
+    rebuild:
+      remedy: >-
+        If {source} was replaced, run `causeway failover` first. Otherwise select only promoted topics.
 - code: failback_impossible
   severity: error
-  summary: the topics cannot be mirrored back
+  summary: the topics cannot be mirrored from {target} to {source}
   remedy: >-
-    Copy such a topic in full, with a new route (`causeway routes add NAME --source CLUSTER --target CLUSTER --topics
-    TOPIC`).
+    Resolve the cause, or select the other topics with `--topics`.
+  in:
+    promote:
+      summary: a failback to {source} would be refused
+      remedy: >-
+        If {source} is to become the standby, resolve the cause before the failback.
+    failover:
+      summary: a failback to {source} would be refused
+      remedy: >-
+        If {source} is to become the standby, resolve the cause before the failback.
+    reverse:
+      summary: the topics cannot be mirrored from {target} to {source}
+      remedy: >-
+        Resolve the cause, or select the other topics with `--topics`. To move the clients without a standby, omit
+        `--reverse`.
+    failback:
+      remedy: >-
+        Resolve the cause, or select the other topics with `--topics`. Instead of a failback, `causeway cutovers undo`
+        resumes mirroring to {target}, and `causeway cutovers retire` makes the move final.
 - code: already_done
   severity: warning
   summary: topics are skipped, because this cutover is already done for them
   remedy: >-
     None. `causeway cutovers list` shows the earlier cutover.
+  in:
+    reverse:
+      summary: topics are promoted already
+      remedy: >-
+        Run `causeway failback` for them.
 - code: group_active_on_source
   severity: warning
   summary: consumer groups are still reading the source
@@ -1075,9 +1245,9 @@
     Stop the consumers or let them catch up. Otherwise they read some records again on the target.
 - code: gateway_bypassed
   severity: warning
-  summary: producers write to the source without a gateway, so they would not move
+  summary: producers may write to {source} without a gateway, and would then not move
   remedy: >-
-    Connect them to a gateway, or stop them. A write counts for one minute.
+    Make sure that all producers use a gateway, or stop them. A write counts for one minute.
   details: >-
     The check uses record timestamps, and cannot distinguish two producers without idempotence.
 - code: topic_not_moved
@@ -1094,7 +1264,8 @@
   severity: warning
   summary: the cutover has only some of the topics of applications that read and write
   remedy: >-
-    Add the other topics to `--topics`. An application that moves without them writes to topics that are still mirrored.
+    Add the other topics to `--topics`, or resolve the finding that delays them. An application that moves without them
+    writes to topics that are still mirrored.
 - code: connector_ahead
   severity: warning
   summary: source connectors have stored offsets after records that may not have been mirrored
@@ -1103,6 +1274,9 @@
     start the workers, send the listed request, and resume the connector. The connector repeats some records.
   details: >-
     See [Move applications](../guides/applications.md#rewind-source-connectors-after-a-failover).
+  in:
+    cutover:
+      summary: source connector {name} may be ahead of the mirrored records
 - code: group_sync_off
   severity: warning
   summary: consumer group sync is off, so no group gets offsets on the target
@@ -1138,7 +1312,7 @@
     Run `causeway backup` now. If the message names an ACL, grant it. The leader retries every ten minutes.
 - code: target_written
   severity: error
-  summary: applications have written to the target, so the promotion cannot be undone
+  summary: applications have written to {target}, so the promotion cannot be undone
   remedy: >-
     Run `causeway failback`, which keeps those records, and then `causeway promote --reverse`.
 - code: cutover_offsets_inexact
@@ -1151,6 +1325,11 @@
   summary: topics that match the route's patterns exist only on the target, so the failback copies them in full
   remedy: >-
     None. To leave such a topic alone, add it to `route.topics.exclude` first.
+  in:
+    undo:
+      summary: topics that match the route's patterns exist only on {target}
+      remedy: >-
+        If applications have created them since the cutover, run `causeway failback`, which copies them.
 - code: stored_offsets_ahead
   severity: warning
   summary: offsets that applications have stored outside Kafka may be ahead of the mirrored records
@@ -1164,10 +1343,12 @@
     None. The rebuild creates the topics again, with their own partitions, replication factor and configs.
 - code: only_copy
   severity: error
-  summary: the rebuild would delete records of which the other cluster has no copy
+  summary: the rebuild deletes records that {target} lacks or is about to delete
   remedy: >-
-    Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`. A failback without `--rebuild`
-    keeps them.
+    Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`. If such records appear
+    after an export, stop the producers on {source}, and export to a new file. If {target} is deleting or compacting the
+    copies, raise its retention or `min.compaction.lag.ms` for the time of the rebuild. A failback without `--rebuild`
+    keeps the records.
   details: >-
     The rebuild compares the key, value, headers and timestamp of every record. Typical causes are `route.start`, a filter, and a
     shorter retention or compaction on the other cluster. A copy that a shorter `retention.ms` is about to delete does not count.
@@ -1176,7 +1357,7 @@
   severity: warning
   summary: the records of the two clusters are still being compared
   remedy: >-
-    Repeat the dry run to see the result. The comparison reads the topics on both clusters in full.
+    Wait, or repeat the dry run to see the result. The comparison reads the topics on both clusters in full.
 - code: topic_settings_lost
   severity: error
   summary: the rebuild cannot create topics again with their own settings
@@ -1192,6 +1373,185 @@
   summary: the target may lack records
   remedy: >-
     Resolve the cause. After a cutover, `causeway gaps export FILE` saves the records.
+
+# Findings of a failover, a failback, an undo or a rebuild.
+- code: source_replaced
+  severity: error
+  summary: another cluster is at the address of {source}
+  remedy: >-
+    Correct its address. If {source} was replaced, `causeway failback --rebuild --topics TOPIC` copies the topics to the
+    new cluster.
+- code: other_route_not_moved
+  severity: warning
+  summary: route {name} also mirrors from {source}, and is not part of this failover
+  remedy: >-
+    To move its clients too, run `causeway failover --route ROUTE`.
+- code: spill_not_written
+  severity: warning
+  summary: partitions are not running, so the records in their spill files are not written to {target}
+  remedy: >-
+    Resume the paused partitions. Otherwise keep `worker.spill.dir`, because it may have the only copy of these records.
+- code: fillers_readable
+  severity: warning
+  summary: "{target} has filler records that consumers can read"
+  remedy: >-
+    Save the records that you need from these partitions on {target}, add `delete` to the topic's `cleanup.policy`
+    temporarily with `retention.ms=-1`, and delete the records before the given offset with `kafka-delete-records.sh`.
+- code: fillers_between_records
+  severity: warning
+  summary: an incomplete copy on {target} has filler records, or could not be searched for them
+  remedy: >-
+    If {source} is reachable, wait until the padding has ended. Otherwise, to keep the records, make the log cleaner
+    remove the tombstones of the key `causeway.filler`: set `min.compaction.lag.ms=0`, `max.compaction.lag.ms=1000` and
+    `delete.retention.ms=0` on the topic on {target}, which removes its other tombstones too. Produce a record with an
+    unused key to each of these partitions every 30 seconds until this check passes. Then restore the configs. Delete
+    the copy only if that fails. Save the records that you need from these partitions on {target}, add `delete` to the
+    topic's `cleanup.policy` temporarily with `retention.ms=-1`, and delete the records before the given offset with
+    `kafka-delete-records.sh`.
+- code: logs_not_compared
+  severity: warning
+  summary: the logs of {source} and {target} cannot be compared
+  remedy: >-
+    Fix the cause that the message names.
+- code: cutover_offsets_rewound
+  severity: error
+  summary: a cluster has lost mirrored records, so the cutover offsets are earlier than recorded
+  remedy: >-
+    None. The records after these offsets are copied, or are listed by `causeway gaps list`.
+- code: already_mirrored_back
+  severity: error
+  summary: the route mirrors the topics from {target} to {source} already
+  remedy: >-
+    `causeway failback --rebuild --topics TOPIC` replaces that copy.
+- code: opposite_state_missing
+  severity: error
+  summary: topics were failed back, but the state of the direction from {target} to {source} was not found
+  remedy: >-
+    That direction keeps its state on {source}, so repair that cluster. If it was replaced, run `causeway failback
+    --rebuild --topics TOPIC`.
+- code: topic_on_both_clusters
+  severity: warning
+  summary: both clusters have topics that were never mirrored, so the route leaves them out
+  remedy: >-
+    To mirror such a topic, delete it on {source}, and run `causeway topics add TOPIC`.
+- code: partitions_missing
+  severity: warning
+  summary: topics need more partitions on {source}, and the route does not add any
+  remedy: >-
+    Add them. Otherwise the topics halt, or share partitions if `route.topics.partition_mismatch` is `modulo`.
+- code: markers_rejected
+  severity: warning
+  summary: >-
+    {source} rejects abort markers, so the offsets will differ after a fence or another offset without a record
+  remedy: >-
+    Grant the mirror `ClusterAction` on {source} first.
+- code: timestamps_not_kept
+  severity: warning
+  summary: topics on the new standby may reject old records, or replace their timestamps
+  remedy: >-
+    Change their timestamp configs, or set `route.sync.configs.enabled`, which lifts these configs until the topics are
+    promoted. `causeway sync plan` shows the configs that need a change.
+- code: standby_of_other_route
+  severity: error
+  summary: route {name} has made {target} the standby of the topics
+  remedy: >-
+    First move their clients back to {target} with `causeway promote --reverse --route ROUTE`.
+- code: shared_target_written
+  severity: error
+  summary: route {name} or applications have written to {target}
+  remedy: >-
+    Make sure that no application has written there, because its records would stay only on {target}.
+- code: stranded_unrecoverable
+  severity: warning
+  summary: the records that {source} had not mirrored are lost
+  remedy: >-
+    None. Their topic no longer exists.
+- code: copies_may_expire
+  severity: warning
+  summary: "{target} has the only copy until the rebuild has caught up, and may delete records earlier than {source}"
+  remedy: >-
+    If that can happen during the copy, raise these configs on {target} for that time. If the configs cannot be read,
+    fix the cause that the message names.
+- code: size_limit_lower
+  severity: warning
+  summary: "{source} may reject large records that {target} has"
+  remedy: >-
+    If a partition halts for that reason, raise the config on {source}.
+- code: topic_not_deleted
+  severity: warning
+  summary: "{source} cannot delete topics"
+  remedy: >-
+    Fix the cause that the message names.
+- code: written_during_rebuild
+  severity: error
+  summary: producers have written to {source} since the topics were deleted
+  remedy: >-
+    Stop them, and run `causeway failback --rebuild --topics TOPIC`.
+
+# Findings about the clients of gateways.
+- code: group_bypasses_gateway
+  severity: warning
+  summary: group members on {source} are not connected to a gateway
+  remedy: >-
+    Connect them to a gateway, or stop them. A member that has crashed expires after its session timeout. A member that
+    stays also causes the blocker `group_keeps_partitions` while the other clients are paused.
+- code: group_keeps_partitions
+  severity: warning
+  summary: group members have not released their partitions
+  remedy: >-
+    Check that they use a gateway, and that they poll.
+- code: group_not_handed_off
+  severity: warning
+  summary: share groups and streams groups (KIP-1071) are not handed off
+  remedy: >-
+    Stop their members during the cutover.
+- code: group_protocol_unsupported
+  severity: warning
+  summary: the standby lacks the group protocol of KIP-848
+  remedy: >-
+    Upgrade it to Kafka 4.0, or restart the members with `group.protocol=classic`.
+- code: group_active_on_target
+  severity: warning
+  summary: consumer groups have members on {target}
+  remedy: >-
+    Stop those members. The members from before the previous switch expire after their session timeout.
+- code: consumer_outside_group
+  severity: warning
+  summary: consumers outside a group read topics with different offsets, so they would skip or repeat records
+  remedy: >-
+    Stop them, and start them after the cutover at the offsets from `causeway offsets translate --topic TOPIC
+    --partition N --offset OFFSET`.
+- code: producer_without_acks
+  severity: warning
+  summary: producers with acks=0 lose the records that they send while the gateways pause their clients
+  remedy: >-
+    Stop them, or set acks=all.
+- code: topic_used_by_gateway
+  severity: warning
+  summary: clients of gateways use the topics, and they move only with all topics
+  remedy: >-
+    Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback` first.
+- code: topic_used_by_other_gateway
+  severity: warning
+  summary: clients use the topics through the gateways of route {name}, which do not move
+  remedy: >-
+    Stop these clients, or connect them to a gateway of this route.
+- code: gateway_clients_unknown
+  severity: warning
+  summary: gateways that do not move may have unknown clients that use the topics
+  remedy: >-
+    A gateway does not know all its clients just after a start, a switch or a lost connection. Retry in 15 seconds, or
+    make sure that no client of these gateways uses the topics. To move the gateways of this route, omit `--topics`.
+- code: gateway_unverified
+  severity: warning
+  summary: gateways cannot read the cluster ID of the standby, because it requires SASL
+  remedy: >-
+    Check their `--upstream` and `--target-upstream`.
+- code: gateway_id_shared
+  severity: warning
+  summary: several gateways have the same ID, so their restarts cannot be recognized
+  remedy: >-
+    Give each gateway its own host name or `--listen` port.
 
 # Facts that need no action.
 - code: retired

@@ -31,6 +31,11 @@ func TestEveryCodeHasASummaryAndARemedy(t *testing.T) {
 			!slices.Contains([]Readiness{"", ReadyWithLimits, NotReady}, e.Failover) {
 			t.Errorf("the entry of %s is incomplete: %+v", e.Code, e)
 		}
+		for procedure := range e.In {
+			if procedureNames[procedure] == "" {
+				t.Errorf("%s has a text for the unknown procedure %s", e.Code, procedure)
+			}
+		}
 		for _, consequence := range e.Explains {
 			if consequence.Entry().Code != consequence {
 				t.Errorf("%s explains the unknown code %s", e.Code, consequence)

@@ -73,6 +73,46 @@ const (
 	ExtraAccess          Code = "extra_access"
 )
 
+// Findings of a failover, a failback, an undo or a rebuild.
+const (
+	SourceReplaced        Code = "source_replaced"
+	OtherRouteNotMoved    Code = "other_route_not_moved"
+	SpillNotWritten       Code = "spill_not_written"
+	FillersReadable       Code = "fillers_readable"
+	FillersBetweenRecords Code = "fillers_between_records"
+	LogsNotCompared       Code = "logs_not_compared"
+	CutoverRewound        Code = "cutover_offsets_rewound"
+	AlreadyMirroredBack   Code = "already_mirrored_back"
+	OppositeStateMissing  Code = "opposite_state_missing"
+	TopicOnBothClusters   Code = "topic_on_both_clusters"
+	PartitionsMissing     Code = "partitions_missing"
+	MarkersRejected       Code = "markers_rejected"
+	TimestampsNotKept     Code = "timestamps_not_kept"
+	StandbyOfOtherRoute   Code = "standby_of_other_route"
+	SharedTargetWritten   Code = "shared_target_written"
+	StrandedUnrecoverable Code = "stranded_unrecoverable"
+	CopiesMayExpire       Code = "copies_may_expire"
+	SizeLimitLower        Code = "size_limit_lower"
+	TopicNotDeleted       Code = "topic_not_deleted"
+	WrittenDuringRebuild  Code = "written_during_rebuild"
+)
+
+// Findings about the clients of gateways.
+const (
+	GroupBypassesGateway     Code = "group_bypasses_gateway"
+	GroupKeepsPartitions     Code = "group_keeps_partitions"
+	GroupNotHandedOff        Code = "group_not_handed_off"
+	GroupProtocolUnsupported Code = "group_protocol_unsupported"
+	GroupActiveOnTarget      Code = "group_active_on_target"
+	ConsumerOutsideGroup     Code = "consumer_outside_group"
+	ProducerWithoutAcks      Code = "producer_without_acks"
+	TopicUsedByGateway       Code = "topic_used_by_gateway"
+	TopicUsedByOtherGateway  Code = "topic_used_by_other_gateway"
+	GatewayClientsUnknown    Code = "gateway_clients_unknown"
+	GatewayUnverified        Code = "gateway_unverified"
+	GatewayIDShared          Code = "gateway_id_shared"
+)
+
 // Halted partitions.
 const (
 	ACLMissing           Code = "acl_missing"

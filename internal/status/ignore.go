@@ -21,7 +21,8 @@ func ParseIgnore(text string) (Ignore, error) {
 	name, pattern, limited := strings.Cut(text, ":")
 	pattern = strings.TrimSpace(pattern)
 	var ignorable []string
-	for i, entries := 0, Catalogue(); i < len(entries); i++ {
+	entries := Catalogue()
+	for i := range entries {
 		if entries[i].Ignorable {
 			ignorable = append(ignorable, string(entries[i].Code))
 		}

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -39,7 +40,7 @@ func TestRemediesNameConfigKeysThatExist(t *testing.T) {
 	reference := readFile(t, "../../docs/reference/configuration.md")
 	key := regexp.MustCompile("`((?:route|routes|clusters|worker|controller|coordination|offsets|server)\\.[a-z_.]+)[`:]")
 	for _, e := range Catalogue() {
-		for _, m := range key.FindAllStringSubmatch(e.Remedy+e.Details, -1) {
+		for _, m := range key.FindAllStringSubmatch(e.Remedy+e.Details+fmt.Sprint(e.In), -1) {
 			listed := strings.Contains(reference, "\n| `"+m[1]+"` |")
 			require.True(t, listed, "%s names the unknown config key %s", e.Code, m[1])
 		}
@@ -53,6 +54,18 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
+var procedureNames = map[Procedure]string{
+	InCutover:  "a cutover",
+	InPromote:  "a promote",
+	InReverse:  "a promote that reverses the route",
+	InFailover: "a failover",
+	InFailback: "a failback",
+	InRebuild:  "a rebuild",
+	InUndo:     "an undo",
+	InHold:     "a client switch",
+	InCancel:   "a cancellation",
+}
+
 // section returns the runbook entry of a code. It has no table, because the web UI cannot show one.
 func section(e *Entry) string {
 	severity := strings.ToUpper(string(e.Severity[:1])) + string(e.Severity[1:])
@@ -60,6 +73,13 @@ func section(e *Entry) string {
 	text := "\n### " + string(e.Code) + "\n" + paragraph(fmt.Sprintf("**%s:** %s.", severity, e.Summary)) + paragraph(remedy)
 	if e.Details != "" {
 		text += paragraph(e.Details)
+	}
+	for _, procedure := range slices.Sorted(maps.Keys(e.In)) {
+		if e.In[procedure].Remedy != "" {
+			in := e.TextIn(procedure).General()
+			remedy = strings.Replace(in.Remedy, "None.", "Do nothing.", 1)
+			text += paragraph(fmt.Sprintf("**In %s:** %s. %s", procedureNames[procedure], in.Summary, remedy))
+		}
 	}
 	return text
 }

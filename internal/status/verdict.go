@@ -105,10 +105,13 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	}
 	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(facts.Ignore, c) })
 	r := &result.Route
-	r.Conditions, r.Totals = Group(withoutConsequences(all, ofWholeRoute(all)), now), Sum(result.Partitions)
+	r.Conditions = Group(withoutConsequences(all, ofWholeRoute(all)), now)
+	r.Totals = Sum(result.Partitions)
 	result.setVerdict()
 	if now.After(facts.CompleteAt) {
-		r.LagRecords, r.LagSeconds, r.RecoveryPointSeconds = -1, -1, facts.partialRecoveryPoint(result, now)
+		r.LagRecords = -1
+		r.LagSeconds = -1
+		r.RecoveryPointSeconds = facts.partialRecoveryPoint(result, now)
 	}
 	_, blocked := result.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
@@ -403,12 +406,14 @@ func (s *Status) setVerdict() {
 	}
 	whole := ofWholeRoute(verdict.Conditions)
 	if i := slices.IndexFunc(whole, promotesRoute); i >= 0 {
-		if verdict.Promoted = true; verdict.Healthy { // retired or failed back
+		verdict.Promoted = true
+		if verdict.Healthy { // retired or failed back
 			verdict.Failover = ""
 			s.setHeadline(&whole[i])
 		}
 	}
-	verdict.Partial, verdict.Paused = Has(verdict.Conditions, PartialView) || Has(verdict.Conditions, WorkerView), Has(verdict.Conditions, RoutePaused)
+	verdict.Partial = Has(verdict.Conditions, PartialView) || Has(verdict.Conditions, WorkerView)
+	verdict.Paused = Has(verdict.Conditions, RoutePaused)
 	if Has(whole, SourceUnreachable) {
 		verdict.Unreachable = "source"
 	} else if Has(whole, TargetUnreachable) {
@@ -419,7 +424,10 @@ func (s *Status) setVerdict() {
 // setHeadline makes a condition the headline. A condition of some partitions or of some workers only degrades the route.
 func (s *Status) setHeadline(c *Condition) {
 	r := &s.Route
-	r.State, r.Summary, r.Reason, r.Remedy = c.Code.Entry().State, c.Summary, c.String(), c.Remedy
+	r.State = c.Code.Entry().State
+	r.Summary = c.Summary
+	r.Reason = c.String()
+	r.Remedy = c.Remedy
 	whole := c.Scope == ScopeRoute && Has(s.dataPath, c.Code) || r.Partitions[r.State] == len(s.Partitions)
 	if r.State == "" || !whole && r.State != StateStarting {
 		r.State = StateDegraded

@@ -277,7 +277,7 @@ func TestRebuildFillsAReplacedSourceAndTheClientsMoveBack(t *testing.T) {
 		w.replace(w.a)
 		written = append(written, w.b.transact("orders")...)
 		read := w.b.consume("orders", 8)
-		m.refused(status.SourceUnreachable, cutover.Failback)
+		m.refused(status.SourceReplaced, cutover.Failback)
 		m.complete(request{Kind: cutover.Failback, Rebuild: true})
 		w.a.AwaitValues("orders", written)
 		m.promoteAndReverse()

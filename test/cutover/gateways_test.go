@@ -240,7 +240,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 			require.Equal(t, blockers, codes(plan.Blockers))
 			require.Equal(t, outcome, plan.Clients[0].Outcome)
 		}
-		orders, forced := []string{"orders"}, accepting(cutover.Failover, status.SourceReachable, status.OffsetsDiffer)
+		orders, forced := []string{"orders"}, accepting(cutover.Failover, status.SourceReachable, status.OffsetsDiffer, status.ConsumerOutsideGroup)
 		check(clientswitch.Client{Produces: []string{"deleted", route.TopicID(w.a.fake.TopicInfo("orders").TopicID).String()}}, request{}, "continues")
 		check(clientswitch.Client{Produces: orders}, forced, "may_repeat")
 		for software, outcome := range map[string]string{
@@ -254,9 +254,9 @@ func TestBlockersOfASwitch(t *testing.T) {
 		check(clientswitch.Client{Consumes: []string{"renamed"}}, request{}, "blocks", status.TopicNotMoved)
 		check(clientswitch.Client{Consumes: orders, Members: member("other", "classic")}, request{}, "blocks", status.GroupNotSelected)
 		check(clientswitch.Client{Consumes: orders, Members: member("ignored", "classic")}, request{}, "may_repeat")
-		check(clientswitch.Client{Members: member(group, "share")}, request{}, "blocks", status.GroupActive)
+		check(clientswitch.Client{Members: member(group, "share")}, request{}, "blocks", status.GroupNotHandedOff)
 		check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "rejoins")
-		m.refused(status.TopicNotMoved, cutover.Promote, "orders")
+		m.refused(status.TopicUsedByGateway, cutover.Promote, "orders")
 
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { // the client has lost its connections
 			r.Survey.Clients = []clientswitch.Client{{Produces: []string{"unmirrored"}}}
@@ -297,7 +297,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 		accepted := accepting(cutover.Promote, status.OffsetsDiffer)
 		check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, request{}, "rejoins", status.OffsetsDiffer)
 		check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, accepted, "rejoins")
-		check(clientswitch.Client{Consumes: orders}, accepted, "blocks", status.OffsetsDiffer)
+		check(clientswitch.Client{Consumes: orders}, accepted, "blocks", status.ConsumerOutsideGroup)
 		check(clientswitch.Client{Consumes: orders}, forced, "needs_restart")
 	})
 }
@@ -355,7 +355,7 @@ func TestSwitchWaitsForMembersTransactionsAndTheNextLeader(t *testing.T) {
 			r.Members = []clientswitch.Member{{Group: "workers", ID: "m"}}
 		})
 		plan := m.begin(accepting(cutover.Promote, status.OffsetsDiffer))
-		m.awaitBlocker(plan, status.GroupActive)
+		m.awaitBlocker(plan, status.GroupKeepsPartitions)
 		_, end := w.a.begin("orders", 2)
 		twin := m.gateway("one")
 		twin.holds(clientswitch.HoldGroups)
@@ -451,7 +451,7 @@ func TestPromoteFindsClientsOfAnotherRoute(t *testing.T) {
 		one.caughtUp()
 		two.caughtUp()
 		two.gateway("g").serves(clientswitch.Client{Produces: []string{"orders"}})
-		one.refused(status.TopicNotMoved, cutover.Promote)
+		one.refused(status.TopicUsedByOtherGateway, cutover.Promote)
 		two.complete(accepting(cutover.Promote, status.TopicNotMoved))
 		one.do(cutover.Promote) // the client is on the target now
 	})
@@ -520,7 +520,7 @@ func TestMemberThatKeepsItsPartitionsMayRepeat(t *testing.T) {
 				r.Survey.Clients = append(r.Survey.Clients, clientswitch.Client{ClientID: member.ID, Connections: 1, Members: r.Members[i : i+1]})
 			}
 		})
-		clients := m.complete(accepting(cutover.Promote, status.GroupActive)).Clients
+		clients := m.complete(accepting(cutover.Promote, status.GroupKeepsPartitions)).Clients
 		require.Equal(t, []string{"rejoins", "may_repeat"}, []string{clients[0].Outcome, clients[1].Outcome})
 	})
 }
@@ -530,6 +530,6 @@ func TestStandbyWithoutTheGroupProtocolBlocksASwitch(t *testing.T) {
 		w.b = w.newSite("b", kfake.MaxVersions(kversion.V3_4_0()))
 		m, g := w.withGateway()
 		g.serves(clientswitch.Client{Members: []clientswitch.Member{{Group: group, ID: "m", Protocol: clientswitch.ProtocolConsumer}}})
-		m.refused(status.GroupActive, cutover.Promote)
+		m.refused(status.GroupProtocolUnsupported, cutover.Promote)
 	})
 }

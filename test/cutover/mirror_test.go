@@ -18,6 +18,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -326,7 +328,7 @@ func (p *process) refuses(code status.Code, req request) {
 	})
 }
 
-func codes(findings []cutover.Finding) (all []status.Code) {
+func codes(findings []finding.Finding) (all []status.Code) {
 	for _, f := range findings {
 		all = append(all, f.Code)
 	}
@@ -391,8 +393,8 @@ func (p *process) stranded(topic string) (values []string) {
 	p.t.Helper()
 	testkit.Await(p.t, func() error {
 		values = nil
-		gaps, err := p.Gaps(p.ctx())
-		for _, g := range slices.DeleteFunc(gaps, func(g cutover.Gap) bool { return g.Topic != topic }) {
+		knownGaps, err := p.Gaps(p.ctx())
+		for _, g := range slices.DeleteFunc(knownGaps, func(g gaps.Gap) bool { return g.Topic != topic }) {
 			err = errors.Join(err, p.GapRecords(p.ctx(), g, func(page boundary.GapPage) error {
 				for _, r := range page.Records {
 					values = append(values, string(r.Value))
@@ -405,11 +407,11 @@ func (p *process) stranded(topic string) (values []string) {
 	return values
 }
 
-func (p *process) gaps() []cutover.Gap {
+func (p *process) gaps() []gaps.Gap {
 	p.t.Helper()
-	gaps, err := p.Gaps(p.ctx())
+	knownGaps, err := p.Gaps(p.ctx())
 	require.NoError(p.t, err)
-	return gaps
+	return knownGaps
 }
 
 // awaitProblems waits until exactly the given conditions limit the readiness for a failover. Without any, the route is ready.

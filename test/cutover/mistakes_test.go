@@ -89,7 +89,7 @@ func TestFailoverReportsUnsentSpillFilesAndAMissingFence(t *testing.T) {
 		w.a.lose()
 		w.b.restore()
 		w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
-		require.Subset(t, codes(w.run().do(cutover.Failover).Warnings), []status.Code{status.RecordsMissing, status.FenceUnavailable})
+		require.Subset(t, codes(w.run().do(cutover.Failover).Warnings), []status.Code{status.SpillNotWritten, status.FenceUnavailable})
 	})
 }
 

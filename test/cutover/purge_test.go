@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -59,7 +61,7 @@ func (w *world) requireNoLoss(m *process) {
 }
 
 // requireOnlyStateWarning checks the warnings of a promote. The offsets differ, so the state directories are not valid.
-func requireOnlyStateWarning(t *testing.T, warnings []cutover.Finding) {
+func requireOnlyStateWarning(t *testing.T, warnings []finding.Finding) {
 	t.Helper()
 	require.Equal(t, []status.Code{status.StreamsStateInvalid}, codes(warnings))
 }
@@ -162,9 +164,9 @@ func readBeforeDeletion() map[string]int {
 	return map[string]int{repartition: 4, subscribers: 3, "orders": 4, "other-count-repartition": 4}
 }
 
-func topicsOf(gaps []cutover.Gap) (topics []string) {
-	for i := range gaps {
-		topics = append(topics, gaps[i].Topic)
+func topicsOf(knownGaps []gaps.Gap) (topics []string) {
+	for i := range knownGaps {
+		topics = append(topics, knownGaps[i].Topic)
 	}
 	return topics
 }

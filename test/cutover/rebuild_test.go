@@ -61,7 +61,7 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "unique.jsonl")
 		var plan cutover.Plan
 		require.NoError(t, json.Unmarshal(m.succeed("failback", "--rebuild", "--export-stranded", file, "--yes", "-o", "json"), &plan))
-		require.Subset(t, codes(plan.Warnings), []status.Code{status.TopicRebuilt, status.PartitionsAdded, status.ConfigDiffers})
+		require.Subset(t, codes(plan.Warnings), []status.Code{status.TopicRebuilt, status.PartitionsAdded, status.CopiesMayExpire})
 		require.Len(t, plan.UniqueRecords, 2)
 		lines, err := os.ReadFile(file)
 		require.NoError(t, err)

@@ -419,11 +419,13 @@ func (w *world) resetTo(t *topic, r remedy) bool {
 
 // The codes of the blockers and warnings that announce a loss of records, of a group's position, or of access.
 var (
-	recordBlockers = regexp.MustCompile(`records_missing|log_truncated|recreated|halted|lost|diverged`)
+	recordBlockers = regexp.MustCompile(`records_missing|spill_not_written|producer_without_acks|log_truncated|rewound|recreated|halted|lost|diverged`)
 	gapBlockers    = regexp.MustCompile(`stranded_records|known_gaps|log_truncated`)
 	groupBlockers  = regexp.MustCompile(`^group_`)
 	accessBlockers = regexp.MustCompile(`^acl_|^access_`)
-	offsetBlockers = regexp.MustCompile(`^offsets_differ$`)
+	offsetBlockers = regexp.MustCompile(`^(offsets_differ|consumer_outside_group)$`)
+	// The operator never accepts these, because the clients of the gateways would lose a topic.
+	topicBlockers = regexp.MustCompile(`^(topic_not_moved|topic_used_by_\w+|gateway_clients_unknown)$`)
 
 	unresponsiveBlocker = regexp.MustCompile(`^gateway_unresponsive$`)
 )
@@ -433,7 +435,6 @@ const (
 	onlyCopy        = "only_copy"
 	sourceReachable = "source_reachable"
 	stillWritten    = "source_still_written"
-	topicNotMoved   = "topic_not_moved" // the operator never accepts it, because the clients would lose a topic
 )
 
 type condition struct {
@@ -556,7 +557,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 				result.inexact = topicName.FindAllString(strings.Join(b.Subjects, " "), -1)
 			}
 		}
-		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable || b.Code == topicNotMoved }) {
+		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable || topicBlockers.MatchString(b.Code) }) {
 			result.acceptable = result.codes
 		}
 		result.stopped = strings.Contains(out.text, "may not be mirrored until")

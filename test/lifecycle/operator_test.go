@@ -65,7 +65,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	check := w.expectBlockers(kind, s)
 	result = w.attempt(kind, s, nil, synced)
 	check(result)
-	if slices.Contains(result.codes, topicNotMoved) && w.alignPartitions() {
+	if slices.ContainsFunc(result.codes, topicBlockers.MatchString) && w.alignPartitions() {
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
 	}
@@ -334,7 +334,7 @@ func (w *world) learnCutovers() {
 	}
 	// An undo of the last promoted topic also resumes the discovery.
 	future := w.topics[2]
-	givenUp := slices.ContainsFunc(finished, func(c cutover) bool { return c.kind == undo && c.warnsOf("target_written", future) })
+	givenUp := slices.ContainsFunc(finished, func(c cutover) bool { return c.kind == undo && c.warnsOf("topic_created_on_target", future) })
 	if future.phase == promoted && (givenUp || !future.on[future.active].exists()) && !future.on[future.active.other].exists() &&
 		!slices.ContainsFunc(w.topics[:2], func(t *topic) bool { return t.phase == promoted && t.route == future.route }) {
 		for _, e := range w.unmirrored(future) {
@@ -382,7 +382,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	t.undrained = t.undrained || c.kind == failover || c.disturbed
 	explained := c.kind == undo || t.had("stranded") || t.undrained && t.transactional
 	t.shifted = t.shifted && c.kind != rebuild || explained && c.warnsOf("offsets_differ", t)
-	t.removed = t.removed || c.warnsOf("route_conflict", t) // the route leaves it out
+	t.removed = t.removed || c.warnsOf("topic_on_both_clusters", t) // the route leaves it out
 }
 
 // forgetPurged lets the groups skip the records that the active cluster has deleted. A rebuild starts a new copy of what that

@@ -104,10 +104,10 @@ func TestRefusalsWithTwoRoutesIntoOneTopicNameAWayOut(t *testing.T) {
 		d.requireCopy("orders", d.b, d.c)
 		undo := d.named(d.refused("failback --route ac --yes"), "cutovers undo") + " --yes"
 		refusal := d.refused(undo)
-		require.Contains(t, refusal, "--accept target_written")
+		require.Contains(t, refusal, "--accept shared_target_written")
 		require.NotContains(t, refusal, "causeway failback")
 
-		d.run(undo + " --accept target_written")
+		d.run(undo + " --accept shared_target_written")
 		d.requireCopy("orders", d.a, d.c)
 		d.run("wait")
 		require.Equal(t, 3, d.c.count("orders"))

@@ -68,14 +68,17 @@ func (f forgery) putRows(table string, rows map[string]string) {
 	}
 }
 
-// putPlanTopic stores the only topic of the plan x, with its position.
-func (f forgery) putPlanTopic(topic, target string, step int) {
+// putPlan stores the running plan x, whose only topic is at the first of the given steps.
+func (f forgery) putPlan(kind, topic, target string, steps ...string) {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
-	_, err := fmt.Fprintf(w, `{"progress":{%q:{"target":%q,"partitions":2,"step":%d}}}`, topic, target, step)
+	_, err := fmt.Fprintf(w, `{"progress":{%q:{"step":%q}},"data":{"kind":%q,"topics":{%[1]q:{"target":%[4]q,"partitions":2}}}}`,
+		topic, steps[0], kind, target)
 	require.NoError(f.t, err)
 	require.NoError(f.t, w.Close())
 	f.putRows("cutover-reports", map[string]string{"x/topics/0": strconv.Quote(base64.StdEncoding.EncodeToString(packed.Bytes()))})
+	f.putRows("cutover-plans", map[string]string{"x": `{"id":"x","state":"running","details":"topics","chunks":1,"steps":[{"name":"` +
+		strings.Join(steps, `"},{"name":"`) + `"}]}`})
 }
 
 const forgedAssignment = `{"version":1,"partitions":2,"origin":"manual","assigned":{"w":{"ONLINE":[0,1]}}}`
@@ -147,10 +150,9 @@ func TestForgedFailbackDoesNotWriteToTheSource(t *testing.T) {
 	}, func(t *testing.T, d *deployment, row row) {
 		const promotion = `{"promoted":{"target":%q,"kind":"promote","recorded":true,"partitions":[{"p":0},{"p":1}]}}`
 		f := newForgery(d, "")
-		f.putPlanTopic(row.topic, row.target, row.step)
+		f.putPlan("failback", row.topic, row.target, []string{"prepare", "check", "offsets", "start"}[row.step:]...)
 		f.putRows("cutovers", map[string]string{
 			"promoted/" + row.topic: fmt.Sprintf(promotion, row.target),
-			"plan/x":                `{"plan":{"id":"x","kind":"failback","state":"running","steps":[{},{},{},{}],"details":"topics","chunks":1}}`,
 		})
 		f.restart(row.file)
 
@@ -165,9 +167,7 @@ func TestForgedFailoverCreatesNoACLForAnotherTopic(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		f := newForgery(d, "")
 		f.putRows("source-acls", map[string]string{`2 false "evil" "User:eve" "*" 3 false`: "{}"})
-		f.putPlanTopic("orders", "evil", 4)
-		f.putRows("cutovers", map[string]string{"plan/x": `{"plan":{"id":"x","kind":"failover","state":"running",
-			"details":"topics","chunks":1,"steps":[{},{},{},{},{"state":"running"}]}}`})
+		f.putPlan("failover", "orders", "evil", "release")
 		f.restart("route: {sync: {acls: {enabled: true}}}")
 		d.awaitOutput(`"done"`, "cutovers describe x -o json")
 		d.awaitOutput(`"orders"`, "cutovers describe x -o json") // the forged plan was understood
@@ -187,7 +187,7 @@ func TestForgedFailoverCreatesNoACLForAnotherTopic(t *testing.T) {
 func TestMalformedPlanDoesNotEndTheProcess(t *testing.T) {
 	simulate(t, func(_ *testing.T, d *deployment) {
 		f := newForgery(d, "")
-		f.putRows("cutovers", map[string]string{"plan/x": `{"plan":{"id":"x","kind":"failover","state":"running"}}`})
+		f.putRows("cutover-plans", map[string]string{"x": `{"id":"x","data":{"kind":"failover"},"state":"running"}`})
 		f.restart("")
 		d.run("wait", "promote --yes")
 	})

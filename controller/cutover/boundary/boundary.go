@@ -23,20 +23,27 @@ type Boundary struct {
 	Checkpoint offsets.Checkpoint
 	// Inexact means that the other cluster may have some of those records.
 	Inexact bool
-	// Reason says why the boundary is inexact, or why it lies before the end of the mirrored records. It is empty otherwise.
+	// Reason says why the boundary is inexact, or why it lies before the end of the mirrored records. It is empty
+	// otherwise.
 	Reason string
 }
 
-// ErrSourceReplaced is an error of findBoundaries that a retry cannot fix.
+// ErrSourceReplaced is an error of FindBoundaries that a retry cannot fix.
 var ErrSourceReplaced = errors.New("the source topic was deleted or recreated after the cutover")
 
 // FindBoundaries compares the logs of both clusters. Both results are by source partition. A partition without copies
 // and without lost records costs one small fetch from each cluster.
 //
+// For example, the mirror has copied the offsets up to 99 when the source loses power. It returns with the offsets up to
+// 89, and a producer that has missed the failover appends 20 records. The boundary is then at 90, not at 100. With the
+// checkpoint's offsets, ten records of each cluster would be neither copied nor reported.
+//
 // Equal offsets prove nothing, because a source that has lost its newest records can grow again. The leader epoch shows
 // such a loss after an unclean election (KIP-320), but not after a restored disk, so the records are compared too. A log
 // only changes at its end, so one record that is equal on both sides proves the source records before it.
-func FindBoundaries(ctx context.Context, source, target *Cluster, parts []CutPartition) (map[route.Partition]Boundary, map[route.Partition]error) {
+func FindBoundaries(
+	ctx context.Context, source, target *Cluster, parts []CutPartition,
+) (map[route.Partition]Boundary, map[route.Partition]error) {
 	sources, targets := sidesOf(parts)
 	sourceLogs := logscan.OpenAll(ctx, source.Client, sources)
 	targetLogs := logscan.OpenAll(ctx, target.Client, targets)
@@ -69,7 +76,8 @@ func FindBoundaries(ctx context.Context, source, target *Cluster, parts []CutPar
 		if logscan.IsMissing(err) {
 			compared.Ending = Ending{}
 			return compared.at(compared.source.Start, 0, offsets.MapBuilder{}, "", false), nil
-		} else if checkpoint.TargetTopicID.Differs(compared.target.TopicID) { // a recreated topic accepts the next batches of a running worker
+		} else if checkpoint.TargetTopicID.Differs(compared.target.TopicID) {
+			// A recreated topic accepts the next batches of a running worker.
 			compared.Ending = Ending{}
 			found = compared.at(compared.source.Start, 0, offsets.MapBuilder{}, "", false)
 			if found.Inexact, err = compared.overlap(ctx, compared.source.Start, found.Checkpoint.TargetOffset); found.Inexact {
@@ -92,7 +100,9 @@ func FindBoundaries(ctx context.Context, source, target *Cluster, parts []CutPar
 }
 
 // epochEnds returns the end offsets of the checkpoints' leader epochs, where the brokers support leader epochs.
-func (c *Cluster) epochEnds(ctx context.Context, logs *logscan.Set, parts []CutPartition) map[route.Partition]wire.EpochEnd {
+func (c *Cluster) epochEnds(
+	ctx context.Context, logs *logscan.Set, parts []CutPartition,
+) map[route.Partition]wire.EpochEnd {
 	byLeader := map[int32][]wire.EpochQuery{}
 	ends := map[route.Partition]wire.EpochEnd{}
 	for i := range parts {
@@ -160,8 +170,8 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 		ending.Last = RecordID{}
 		ending.Next = ending.End
 	}
-	// A failback may start at any of the markers. If it starts at the log end offset of the source, the offsets stay identical,
-	// because the opposite direction fills the remaining markers like any other offset gap.
+	// A failback may start at any of the markers. If it starts at the log end offset of the source, the offsets stay
+	// identical, because the opposite direction fills the remaining markers like any other offset gap.
 	ending.Checkpoint = min(ending.Checkpoint, ending.Next)
 	if s.filled {
 		ending.Next = min(ending.Next, max(ending.End, ending.Checkpoint, log.Start, s.source.End))
@@ -169,8 +179,8 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 	return err
 }
 
-// overlap reports whether the two logs may have a common record from a pair of offsets on. Two copies of one log that overlap
-// have a common record near the start of one of them.
+// overlap reports whether the two logs may have a common record from a pair of offsets on. Two copies of one log that
+// overlap have a common record near the start of one of them.
 func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset) (found bool, err error) {
 	originals, compared := map[uint64]int64{}, 0 // the timestamps, by digest
 	_, err = s.source.EachRecord(ctx, from, s.source.End, func(r *batch.Record) bool {
@@ -192,9 +202,9 @@ func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset)
 	return found || max(len(originals), compared) >= maxCompared, err
 }
 
-// findWithLaterCopies is like find, but the boundary is inexact if both logs have a record after it. A failback would copy
-// that record to the source a second time. A worker that the fence could not stop can cause that, and so can a worker that has
-// continued after one of the logs had lost records.
+// findWithLaterCopies is like find, but the boundary is inexact if both logs have a record after it. A failback would
+// copy that record to the source a second time. A worker that the fence could not stop can cause that, and so can a
+// worker that has continued after one of the logs had lost records.
 func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset) (Boundary, error) {
 	b, err := s.find(ctx, limit)
 	unfenced := len(s.Checkpoint.Owners.List()) > 0
@@ -207,8 +217,8 @@ func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset
 	return b, err
 }
 
-// findWithoutOffsets is find for a checkpoint that has no offsets. Nothing was mirrored, unless a padding has copied records or
-// the checkpoint was lost.
+// findWithoutOffsets is find for a checkpoint that has no offsets. Nothing was mirrored, unless a padding has copied
+// records or the checkpoint was lost.
 func (s *comparison) findWithoutOffsets(ctx context.Context) (b Boundary, err error) {
 	c := &s.Checkpoint
 	e := &s.Ending
@@ -263,14 +273,15 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, 
 		built.MoveTo(copies.next, ending.End)
 		return s.at(copies.next, ending.Next, built, "", false), nil
 	case !checkpoint.Idempotent():
-		return s.at(copies.source, copies.target, built, "records without a producer ID follow the copy, and the source lacks them", true), nil
+		return s.at(copies.source, copies.target, built,
+			"records without a producer ID follow the copy, and the source lacks them", true), nil
 	}
 	return s.at(copies.source, copies.target, built, reasonLost, false), nil
 }
 
 // firstComparable returns the source offset before which a record without a copy is no sign of a loss. The two logs of a
-// repartition topic are purged at different times, so they may have no common record. The leader epoch and the log end offset
-// are then the only evidence, unless the ending has saved the last copy.
+// repartition topic are purged at different times, so they may have no common record. The leader epoch and the log end
+// offset are then the only evidence, unless the ending has saved the last copy.
 func (s *comparison) firstComparable() route.Offset {
 	if saved := s.Checkpoint.Opened && s.Ending.Last.Digest != 0; saved || !groups.IsRepartition(s.Target.Topic) {
 		return s.source.Start
@@ -289,15 +300,18 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 	unproven := false
 	doubtful := false
 	start := s.firstComparable()
-	for to, size := limit, route.Offset(1); to > start && len(pairs.runs) == 0; size = min(8*size, maxCompared) {
+	size := route.Offset(1)
+	for to := limit; to > start && len(pairs.runs) == 0; size = min(8*size, maxCompared) {
 		from := max(start, to-size)
 		end := s.Ending.Checkpoint
 		if to < checkpoint.SourceOffset && checkpoint.Translate(to).Precision == offsets.Exact {
 			end = translate(to)
 		}
-		pairs = pairing{source: from, target: translate(from), before: true, loose: checkpoint.Translate(from).Precision != offsets.Exact}
+		loose := checkpoint.Translate(from).Precision != offsets.Exact
+		pairs = pairing{source: from, target: translate(from), before: true, loose: loose}
 		if err = s.compare(ctx, &pairs, to, end, maxCompared); readDenied(err) && !checkpoint.Idempotent() {
-			return s.at(limit, translate(limit), checkpoint.MapBuilder(), "the records cannot be compared: "+err.Error(), true), true, nil
+			return s.at(limit, translate(limit), checkpoint.MapBuilder(),
+				"the records cannot be compared: "+err.Error(), true), true, nil
 		} else if err != nil {
 			return found, false, err
 		}
@@ -311,7 +325,8 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 	case !unproven && limit == checkpoint.SourceOffset:
 		return found, false, nil
 	case !unproven && len(pairs.runs) == 0:
-		pairs.source, pairs.target = limit, translate(limit)
+		pairs.source = limit
+		pairs.target = translate(limit)
 	}
 	reason := reasonLost
 	switch {
@@ -370,26 +385,32 @@ type pairedRun struct {
 	records        int64
 }
 
-// omitted returns a function that reports whether the route has passed a source record without copying it. The absence of
-// such a record from the target is no sign of a loss. The offset map alone cannot tell it from a record that has replaced
-// a lost transaction marker.
+// omitted returns a function that reports whether the route has passed a source record without copying it. The absence
+// of such a record from the target is no sign of a loss. The offset map alone cannot tell it from a record that has
+// replaced a lost transaction marker.
 func (s *comparison) omitted() func(route.Offset) bool {
 	c := &s.Checkpoint
 	unmapped := slices.Collect(s.Checkpoint.Unmapped())
 	return func(offset route.Offset) bool {
 		gap := slices.IndexFunc(s.Gaps, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
 		inGap := gap >= 0
-		if inGap && s.filled && !s.Gaps[gap].Inexact && !s.Gaps[gap].TopicID.Differs(c.SourceTopicID) && s.Gaps[gap].Kind == offsets.GapSkipped {
+		skipped := inGap && s.Gaps[gap].Kind == offsets.GapSkipped && !s.Gaps[gap].Inexact
+		if skipped && s.filled && !s.Gaps[gap].TopicID.Differs(c.SourceTopicID) {
 			return true // the map counts the marker in place of the record as a record
 		}
-		return (inGap || c.TwoWay()) && c.Translate(offset) == c.Translate(offset+1) || slices.ContainsFunc(unmapped, func(span offsets.Span) bool {
+		if (inGap || c.TwoWay()) && c.Translate(offset) == c.Translate(offset+1) {
+			return true
+		}
+		return slices.ContainsFunc(unmapped, func(span offsets.Span) bool {
 			return span.Source <= offset && offset < span.SourceEnd && (inGap || span.Target == span.TargetEnd)
 		})
 	}
 }
 
 // compare pairs at most limit source records with the target's records, up to the given end offsets.
-func (s *comparison) compare(ctx context.Context, pairs *pairing, sourceEnd, targetEnd route.Offset, limit int64) (err error) {
+func (s *comparison) compare(
+	ctx context.Context, pairs *pairing, sourceEnd, targetEnd route.Offset, limit int64,
+) (err error) {
 	checkpoint := &s.Checkpoint
 	last := s.Ending.Last
 	omitted := s.omitted()
@@ -416,7 +437,8 @@ func (s *comparison) compare(ctx context.Context, pairs *pairing, sourceEnd, tar
 	if pairs.paired < len(pairs.records) {
 		pairs.next = pairs.records[pairs.paired].Offset
 	}
-	// A purge removes only the start of a log. If the source has any record that was copied, it has the original of the last copy.
+	// A purge removes only the start of a log. If the source has any record that was copied, it has the original of the
+	// last copy.
 	purged := last.Digest != 0 && groups.IsRepartition(s.Target.Topic)
 	pairs.doubtful = pairs.removed > 0 && !purged || pairs.paired == maxCompared || checkpoint.TwoWay()
 	return err

@@ -27,8 +27,8 @@ type Cluster struct {
 	Groups *groups.Client
 	// ReadCommitted is true if the route omits aborted transactions.
 	ReadCommitted bool
-	// Filled is true if the workers fill the offset gaps of the source with abort markers (route.preserve_offsets). It is set
-	// only for the target.
+	// Filled is true if the workers fill the offset gaps of the source with abort markers (route.preserve_offsets). It is
+	// set only for the target.
 	Filled bool
 	// Records returns the filter and transform of a topic, or nil. It is set only for the source, and may be nil.
 	Records func(topic string) func(*batch.Record) (batch.Verdict, error)
@@ -43,6 +43,7 @@ type Logs struct {
 	Offsets   map[route.Partition]wire.LogOffsets
 }
 
+// Of returns the offsets of a partition, or why they are unknown.
 func (l *Logs) Of(p route.Partition) wire.LogOffsets {
 	if log, listed := l.Offsets[p]; listed {
 		return log
@@ -69,6 +70,7 @@ func (l *Logs) Recreated(topic string, id route.TopicID) bool {
 }
 
 // Offline returns the error of a partition that exists on a reachable cluster, but cannot be read.
+// Of returns the offsets of a partition, or why they are unknown.
 func (l *Logs) Offline(p route.Partition) error {
 	if l.Err == nil && !l.Missing(p) {
 		return l.Of(p).Err
@@ -93,7 +95,9 @@ func (l *Logs) Leaders() map[route.Partition]int32 {
 // Empty reports whether a topic is missing, or has never had a record.
 func (l *Logs) Empty(topic string) bool {
 	return l.Missing(route.Partition{Topic: topic}) || len(l.Partitions(topic)) > 0 &&
-		!slices.ContainsFunc(l.Partitions(topic), func(p route.Partition) bool { return l.Of(p).Err != nil || l.Of(p).End > 0 })
+		!slices.ContainsFunc(l.Partitions(topic), func(p route.Partition) bool {
+			return l.Of(p).Err != nil || l.Of(p).End > 0
+		})
 }
 
 // Describe lists the offsets of topics. Failures are part of the result.
@@ -112,13 +116,16 @@ func (c *Cluster) Describe(ctx context.Context, topics []string, timeout time.Du
 	}
 }
 
+// Open opens a partition for reading. With committed, it reads like a consumer with read_committed.
 func (c *Cluster) Open(ctx context.Context, p route.Partition, committed bool) (logscan.Log, error) {
 	return logscan.Open(ctx, c.Client, p, committed)
 }
 
-// EndOfRecords returns the offset after the last record that a consumer can read, or could have read, between two offsets. It
-// returns from if the range has only transaction markers and aborted records.
-func (c *Cluster) EndOfRecords(ctx context.Context, logs *logscan.Set, p route.Partition, from, to route.Offset) (route.Offset, error) {
+// EndOfRecords returns the offset after the last record that a consumer can read, or could have read, between two
+// offsets. It returns from if the range has only transaction markers and aborted records.
+func (c *Cluster) EndOfRecords(
+	ctx context.Context, logs *logscan.Set, p route.Partition, from, to route.Offset,
+) (route.Offset, error) {
 	log, err := logs.Log(p, c.ReadCommitted)
 	if err != nil || log.End < to { // an open transaction may still commit
 		return to, err
@@ -134,7 +141,9 @@ func (c *Cluster) EndOfRecords(ctx context.Context, logs *logscan.Set, p route.P
 }
 
 // Members describes consumer groups, and names one that is rebalancing. It omits the groups that it may not describe.
-func (c *Cluster) Members(ctx context.Context, names []string) (_ map[string][]groups.Member, rebalancing string, _ error) {
+func (c *Cluster) Members(
+	ctx context.Context, names []string,
+) (_ map[string][]groups.Member, rebalancing string, _ error) {
 	if len(names) == 0 {
 		return nil, "", nil
 	}
@@ -177,6 +186,7 @@ func (c *Cluster) Producers(ctx context.Context, topics []string) (map[route.Par
 // concurrentReads limits the logs that are read at the same time. Each read needs a connection.
 const concurrentReads = 32
 
+// Concurrently calls do for each item, with a limited number of calls at a time.
 func Concurrently[T any](items []T, do func(T)) {
 	var group errgroup.Group
 	group.SetLimit(concurrentReads)

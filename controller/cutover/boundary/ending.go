@@ -56,15 +56,15 @@ func targetRecord(b batch.Batch, r *batch.Record) RecordID {
 type CutPartition struct {
 	Checkpoint offsets.Checkpoint // the sealed checkpoint
 	Target     route.Partition
-	Ending     Ending // the result of findEndings; only findBoundaries reads it
+	Ending     Ending // the result of FindEndings; only FindBoundaries reads it
 	// Gaps holds the source's gaps that were known before the promotion, such as the stranded tails of earlier cutovers.
 	Gaps []offsets.Gap
-	// Returned is nil unless a failback or an undo has started the direction. Only findEndings reads it.
+	// Returned is nil unless a failback or an undo has started the direction. Only FindEndings reads it.
 	Returned *Returned
 }
 
-// FirstUnmirrored estimates the source offset at which the stranded tail starts, without reading the source. The true offset
-// is later if transaction markers lie between the copies, and earlier if the source has lost records.
+// FirstUnmirrored estimates the source offset at which the stranded tail starts, without reading the source. The true
+// offset is later if transaction markers lie between the copies, and earlier if the source has lost records.
 func (p *CutPartition) FirstUnmirrored() route.Offset {
 	switch c := &p.Checkpoint; {
 	case c.SourceOffset < 0:
@@ -95,8 +95,8 @@ func (p *CutPartition) HasForeignRanges(start route.Offset) bool {
 	return len(p.foreignGaps(&Ending{}, start)) > 0
 }
 
-// foreignGaps returns the records that applications have written to the target between mirrored records. A failback starts
-// after them, so the source never gets them. start is the log start offset of the target.
+// foreignGaps returns the records that applications have written to the target between mirrored records. A failback
+// starts after them, so the source never gets them. start is the log start offset of the target.
 func (p *CutPartition) foreignGaps(ending *Ending, start route.Offset) (gaps []offsets.Gap) {
 	c := &p.Checkpoint
 	if c.TwoWay() || !c.Idempotent() { // another route copies those records, or they may be duplicates
@@ -134,7 +134,9 @@ func (r *Returned) Start(topic route.TopicID, partition int32) route.Offset {
 }
 
 // EachPartition calls find concurrently. Each source partition gets either a result or an error.
-func EachPartition[R any](parts []CutPartition, find func(*CutPartition) (R, error)) (map[route.Partition]R, map[route.Partition]error) {
+func EachPartition[R any](
+	parts []CutPartition, find func(*CutPartition) (R, error),
+) (map[route.Partition]R, map[route.Partition]error) {
 	var mu sync.Mutex
 	found := map[route.Partition]R{}
 	failed := map[route.Partition]error{}
@@ -159,9 +161,16 @@ func sidesOf(parts []CutPartition) (sources, targets []route.Partition) {
 	return sources, targets
 }
 
-// FindEndings reads the end of the mirrored records from the target. Call it directly after fence. Both results are by
+// FindEndings reads the end of the mirrored records from the target. Call it directly after Fence. Both results are by
 // source partition. The zero ending means that the target has none of the mirrored records.
-func FindEndings(ctx context.Context, target *Cluster, parts []CutPartition) (map[route.Partition]Ending, map[route.Partition]error) {
+//
+// A worker that crashes leaves acknowledged batches after its checkpoint. Normally the next worker reconciles them, but
+// no worker starts without the source. Each batch has its producer ID and its first sequence number (KIP-98), and the
+// checkpoint has the next sequence number. The log therefore shows which batches are copies, and how many records they
+// have. The log end offset cannot replace that, because an application that has moved early may have written too.
+func FindEndings(
+	ctx context.Context, target *Cluster, parts []CutPartition,
+) (map[route.Partition]Ending, map[route.Partition]error) {
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, target.Client, targets)
 	defer logs.Close()
@@ -185,7 +194,8 @@ func FindEndings(ctx context.Context, target *Cluster, parts []CutPartition) (ma
 			}
 			return onlyMarkers
 		})
-		if err != nil && (part.Checkpoint.Idempotent() || !readDenied(err) || log.End == 0) { // at-least-once delivery needs no Read ACL
+		// At-least-once delivery needs no Read ACL.
+		if err != nil && (part.Checkpoint.Idempotent() || !readDenied(err) || log.End == 0) {
 			return ending, fmt.Errorf("read target partition %s: %w", part.Target, err)
 		}
 		return ending, nil
@@ -204,7 +214,9 @@ func recordsAfter(c *offsets.Checkpoint, b batch.Batch) int64 {
 	return offsets.Ahead(c.Sequence, offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()+1))
 }
 
-func readEnding(ctx context.Context, log logscan.Log, checkpoint *offsets.Checkpoint, filled bool) (ending Ending, err error) {
+func readEnding(
+	ctx context.Context, log logscan.Log, checkpoint *offsets.Checkpoint, filled bool,
+) (ending Ending, err error) {
 	known := checkpoint.MapBuilder()
 	_, from := known.End()
 	switch {
@@ -256,8 +268,11 @@ func readEnding(ctx context.Context, log logscan.Log, checkpoint *offsets.Checkp
 	return withLastRecord(ctx, log, checkpoint, ending, filled)
 }
 
-// withLastRecord completes an ending with the last record before it. With filled offset gaps, markers can follow that record.
-func withLastRecord(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, ending Ending, filled bool) (_ Ending, err error) {
+// withLastRecord completes an ending with the last record before it. With filled offset gaps, markers can follow that
+// record.
+func withLastRecord(
+	ctx context.Context, log logscan.Log, c *offsets.Checkpoint, ending Ending, filled bool,
+) (_ Ending, err error) {
 	if filled {
 		if ending.End, err = log.StartOfMarkers(ctx, ending.End); err != nil {
 			return ending, err
@@ -265,7 +280,8 @@ func withLastRecord(ctx context.Context, log logscan.Log, c *offsets.Checkpoint,
 	}
 	err = log.Each(ctx, ending.End-1, ending.End, func(b batch.Batch) (bool, error) {
 		// If the target has lost only markers, it has accepted the next batches at offsets before the checkpoint.
-		if after := recordsAfter(c, b); filled && after > 0 && b.ProducerID() == c.ProducerID && b.ProducerEpoch() == c.ProducerEpoch {
+		after := recordsAfter(c, b)
+		if filled && after > 0 && b.ProducerID() == c.ProducerID && b.ProducerEpoch() == c.ProducerEpoch {
 			ending.Checkpoint = max(0, min(ending.Checkpoint, ending.End-route.Offset(after)))
 			ending.Copies = max(ending.Copies, after)
 		}

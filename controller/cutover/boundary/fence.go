@@ -23,24 +23,36 @@ type CheckpointStore interface {
 	BeginAll(ctx context.Context, all []offsets.BeginRequest) error
 }
 
-// Fenced is the result of fence for one partition.
+// Fenced is the result of Fence for one partition.
 type Fenced struct {
 	// Checkpoint is the sealed checkpoint. Its SourceOffset is -1 if the partition had none, or was being padded.
 	Checkpoint offsets.Checkpoint
 	// Unfenced names the workers that can still write to the target partition, and Reason says why.
 	Unfenced []string
 	Reason   string
-	// Err means that the partition is not fenced yet. The caller must call fence again.
+	// Err means that the partition is not fenced yet. The caller must call Fence again.
 	Err error
 }
 
 // Fence makes sure that no worker writes to some partitions any more. parts maps source partitions to target partitions.
 // The function can be repeated, also by another leader.
 //
-// The seal keeps workers from starting. A worker that has started and has not confirmed its stop does not consult the
-// store before it sends, so the broker must reject it: fence appends an abort marker with that worker's producer ID. A
-// marker takes a target offset, so call fence after the workers have had time to stop.
-func Fence(ctx context.Context, store CheckpointStore, target *Cluster, parts map[route.Partition]route.Partition) map[route.Partition]Fenced {
+// A worker can be frozen or cut off with batches in memory, and wake up after the applications have moved. Its old
+// records would then follow newer ones. In a compacted topic they would replace newer values, and a failback would copy
+// them to the source a second time. No timeout excludes that, so the fence has two parts:
+//
+//   - The seal of the checkpoint keeps any worker from starting the partition.
+//   - A worker that has started does not consult the store before it sends, so the broker must reject it. A partition
+//     leader keeps the latest epoch of each producer ID, and rejects a batch of an older epoch with
+//     INVALID_PRODUCER_EPOCH (KIP-98). A transaction marker raises that epoch even if no transaction is open. Fence
+//     therefore appends an abort marker with the worker's producer ID and the highest epoch. It uses WriteTxnMarkers,
+//     like the tool that aborts hanging transactions (KIP-664). Consumers never see a marker.
+//
+// InitProducerId cannot fence the worker, because an idempotent producer has no transaction coordinator. A marker takes
+// a target offset, so call Fence after the workers have had time to confirm their stop. Such a worker needs no marker.
+func Fence(
+	ctx context.Context, store CheckpointStore, target *Cluster, parts map[route.Partition]route.Partition,
+) map[route.Partition]Fenced {
 	results, sealedBefore := Seal(ctx, store, slices.Collect(maps.Keys(parts)))
 	needed := map[wire.Marker]route.Partition{} // a source partition that needs each marker
 	for p, r := range results {
@@ -72,7 +84,8 @@ func Fence(ctx context.Context, store CheckpointStore, target *Cluster, parts ma
 			case wire.MarkersRefused(err):
 				result.Reason = "cannot write the abort marker that fences a producer ID: " + err.Error()
 			case err != nil:
-				result.Err = fmt.Errorf("fence producer ID %d in target partition %s: %w", owner.ProducerID, parts[partition], err)
+				result.Err = fmt.Errorf("fence producer ID %d in target partition %s: %w",
+					owner.ProducerID, parts[partition], err)
 				continue
 			default:
 				continue
@@ -107,7 +120,8 @@ func ownersOf(c *offsets.Checkpoint) []offsets.Owner {
 	return owners
 }
 
-// fencesFor returns the fence for an owner's records, and the fence for the markers with which the owner fills offset gaps.
+// fencesFor returns the fence for an owner's records, and the fence for the markers with which the owner fills offset
+// gaps.
 func fencesFor(owner offsets.Owner, target route.Partition) (records, markers wire.Marker) {
 	target.Partition = owner.Partition
 	records = wire.Marker{Partition: target, ProducerID: owner.ProducerID, ProducerEpoch: wire.FenceEpoch}
@@ -121,7 +135,9 @@ func fencesFor(owner offsets.Owner, target route.Partition) (records, markers wi
 const sealAttempts = 10
 
 // Seal seals checkpoints. It also returns the partitions that may have been sealed by an earlier call.
-func Seal(ctx context.Context, store CheckpointStore, parts []route.Partition) (results map[route.Partition]Fenced, before map[route.Partition]bool) {
+func Seal(
+	ctx context.Context, store CheckpointStore, parts []route.Partition,
+) (results map[route.Partition]Fenced, before map[route.Partition]bool) {
 	results = map[route.Partition]Fenced{}
 	before = map[route.Partition]bool{}
 	for attempt := 0; len(parts) > 0 && attempt < sealAttempts; attempt++ {
@@ -157,14 +173,17 @@ func Seal(ctx context.Context, store CheckpointStore, parts []route.Partition) (
 		for i := 0; partly && i < len(conflict.Rejected); i++ {
 			p := conflict.Rejected[i].Checkpoint.Partition
 			parts = append(parts, p)
-			results[p] = Fenced{Err: fmt.Errorf("seal the checkpoint of %s: %w: %s", p, offsets.ErrConflict, conflict.Rejected[i].Reason)}
+			results[p] = Fenced{Err: fmt.Errorf("seal the checkpoint of %s: %w: %s",
+				p, offsets.ErrConflict, conflict.Rejected[i].Reason)}
 		}
 	}
 	return results, before
 }
 
 // LoadEach loads checkpoints, and returns an error for each partition whose checkpoint cannot be read.
-func LoadEach(ctx context.Context, store CheckpointStore, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, map[route.Partition]error) {
+func LoadEach(
+	ctx context.Context, store CheckpointStore, parts []route.Partition,
+) (map[route.Partition]offsets.Checkpoint, map[route.Partition]error) {
 	stored, err := store.Load(ctx, parts)
 	if err == nil {
 		return stored, nil
@@ -188,7 +207,9 @@ func LoadEach(ctx context.Context, store CheckpointStore, parts []route.Partitio
 // writeFences appends fence markers, and returns the error of each marker that has failed. If repeated reports that an
 // earlier call may have written a marker, the log is searched for it from the returned offset on. DescribeProducers
 // cannot replace that search, because it also shows a marker that is not replicated.
-func (c *Cluster) writeFences(ctx context.Context, markers []wire.Marker, repeated func(wire.Marker) (route.Offset, bool)) map[wire.Marker]error {
+func (c *Cluster) writeFences(
+	ctx context.Context, markers []wire.Marker, repeated func(wire.Marker) (route.Offset, bool),
+) map[wire.Marker]error {
 	if len(markers) == 0 {
 		return nil
 	}
@@ -219,7 +240,9 @@ func (c *Cluster) writeFences(ctx context.Context, markers []wire.Marker, repeat
 	})
 	Concurrently(slices.Collect(maps.Keys(byLeader)), func(leader int32) {
 		// The fences for records come first. A batch that is appended after a fence marker would get another offset.
-		slices.SortFunc(byLeader[leader], func(a, b wire.Marker) int { return cmp.Compare(a.CoordinatorEpoch, b.CoordinatorEpoch) })
+		slices.SortFunc(byLeader[leader], func(a, b wire.Marker) int {
+			return cmp.Compare(a.CoordinatorEpoch, b.CoordinatorEpoch)
+		})
 		errs := c.Client.WriteMarkers(ctx, leader, byLeader[leader])
 		mu.Lock()
 		defer mu.Unlock()

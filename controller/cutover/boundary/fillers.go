@@ -29,7 +29,7 @@ func FindFillers(ctx context.Context, target *Cluster, listed *Logs, parts []Cut
 }
 
 // DeleteFillers deletes the records of an interrupted padding, which consumers of the promoted topic would read. The
-// partition comes from stored state, so permit (Mirror.Permit) must allow its topic.
+// partition comes from stored state, so permit must allow its topic.
 func (c *Cluster) DeleteFillers(ctx context.Context, part *CutPartition, permit func(topic, target string) error) error {
 	padding := part.Checkpoint.Padding
 	if !padding.Active() || part.Ending.End <= padding.From {
@@ -42,8 +42,8 @@ func (c *Cluster) DeleteFillers(ctx context.Context, part *CutPartition, permit 
 		return err
 	}
 
-	// The checkpoint may be older than the log, for example after a restore. The ending then includes copied records, which
-	// the lost source may no longer have. Only the log shows which batches are fillers.
+	// The checkpoint may be older than the log, for example after a restore. The ending then includes copied records,
+	// which the lost source may no longer have. Only the log shows which batches are fillers.
 	fillersEnd := log.Start
 	sawRecord := false
 	err = log.Each(ctx, log.Start, part.Ending.End, func(b batch.Batch) (bool, error) {

@@ -51,7 +51,9 @@ const (
 
 // ReadGap returns the first page of the committed records between two offsets. The page also counts the offsets whose
 // records the cluster no longer has, so that an incomplete export can fail.
-func (c *Cluster) ReadGap(ctx context.Context, partition route.Partition, id route.TopicID, from, to route.Offset) (GapPage, error) {
+func (c *Cluster) ReadGap(
+	ctx context.Context, partition route.Partition, id route.TopicID, from, to route.Offset,
+) (GapPage, error) {
 	page := GapPage{Records: []GapRecord{}, Next: route.NoOffset}
 	log, err := c.Open(ctx, partition, c.ReadCommitted)
 	if logscan.IsMissing(err) || err == nil && id.Differs(log.TopicID) {

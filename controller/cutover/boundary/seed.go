@@ -8,7 +8,8 @@ import (
 )
 
 // ReverseSeed returns the first checkpoint of the opposite direction, for the target partition. targetStart is the log
-// start offset of that partition, and sourceEnd is the log end offset of the old source. The caller sets the producer ID.
+// start offset of that partition, and sourceEnd is the log end offset of the old source. The caller sets the producer
+// ID.
 func (b *Boundary) ReverseSeed(target route.Partition, targetStart, sourceEnd route.Offset) offsets.Checkpoint {
 	c := &b.Checkpoint
 	built := c.ReversedMap(c.SourceOffset, c.TargetOffset)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -236,8 +237,8 @@ func (c *Client) Promotions(ctx context.Context) ([]cutover.Promotion, error) {
 }
 
 // Gaps lists the known gaps.
-func (c *Client) Gaps(ctx context.Context) ([]cutover.Gap, error) {
-	return All[cutover.Gap](ctx, c, "/api/v1/gaps", nil)
+func (c *Client) Gaps(ctx context.Context) ([]gaps.Gap, error) {
+	return All[gaps.Gap](ctx, c, "/api/v1/gaps", nil)
 }
 
 // Readiness describes what a failover would leave behind. topics holds patterns; none means the whole route.
@@ -247,9 +248,9 @@ func (c *Client) Readiness(ctx context.Context, topics []string) (r cutover.Read
 }
 
 // AcceptGaps accepts gaps that Gaps has returned.
-func (c *Client) AcceptGaps(ctx context.Context, gaps []cutover.Gap) error {
+func (c *Client) AcceptGaps(ctx context.Context, knownGaps []gaps.Gap) error {
 	const perRequest = 100 // the server limits the size of a request
-	for some := range slices.Chunk(gaps, perRequest) {
+	for some := range slices.Chunk(knownGaps, perRequest) {
 		if err := c.Send(ctx, http.MethodPost, "/api/v1/gaps/accept", api.AcceptGaps{Gaps: some}, nil); err != nil {
 			return err
 		}
@@ -258,7 +259,7 @@ func (c *Client) AcceptGaps(ctx context.Context, gaps []cutover.Gap) error {
 }
 
 // GapRecords calls each with every page of the records of a gap that Gaps has returned, in order.
-func (c *Client) GapRecords(ctx context.Context, g cutover.Gap, each func(boundary.GapPage) error) error {
+func (c *Client) GapRecords(ctx context.Context, g gaps.Gap, each func(boundary.GapPage) error) error {
 	for {
 		var page boundary.GapPage
 		if err := c.Send(ctx, http.MethodPost, "/api/v1/gaps/records", g, &page); err != nil {

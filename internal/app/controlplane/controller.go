@@ -325,8 +325,8 @@ func (c *Controller) API() api.RouteDeps {
 	// A nil pointer in an interface would not compare equal to nil.
 	if c.cutovers != nil {
 		deps.Cutovers = c.cutovers
-		deps.Gaps = c.cutovers
-		deps.Gateways = c.cutovers
+		deps.Gaps = c.cutovers.Gaps()
+		deps.Gateways = c.cutovers.Gateways()
 	}
 	if c.groups != nil {
 		deps.Groups = c.groups

@@ -9,12 +9,13 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
 	"github.com/causeway-mirror/causeway/controller/promotions"
 	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/controller/topology"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -39,7 +40,7 @@ type cutoverEffects struct {
 
 // promoted implements controller.Deps.Promoted.
 func (e cutoverEffects) promoted(ctx context.Context, topics []string) (map[string]bool, error) {
-	promoted, err := cutover.Promoted(ctx, e.store, e.route, topics)
+	promoted, err := history.Promoted(ctx, e.store, e.route, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +77,7 @@ func uncompactedOn(source *clients.Set) func(context.Context, []string) map[stri
 	}
 }
 
-// cutoverMirror implements cutover.Mirror.
+// cutoverMirror implements observe.Mirror, cutover.Selection and cutover.Assignment.
 type cutoverMirror struct {
 	term     controller.CurrentTerm
 	topics   *mirrored.Topics
@@ -88,13 +89,13 @@ type cutoverMirror struct {
 	status   func() *status.Status
 }
 
-// Permit implements cutover.Mirror.
+// Permit implements cutover.Selection.
 func (m *cutoverMirror) Permit(topic, target string) error {
 	// Both checks run, so that the operator sees both reasons. Neither has a side effect.
 	return errors.Join(m.topics.CheckMapping(topic, target), m.permit(topic, target))
 }
 
-// Discover implements cutover.Mirror.
+// Discover implements observe.Mirror.
 func (m *cutoverMirror) Discover(ctx context.Context) error {
 	term, err := m.term()
 	if err != nil {
@@ -103,12 +104,12 @@ func (m *cutoverMirror) Discover(ctx context.Context) error {
 	return term.Discoverer.Refresh(ctx)
 }
 
-// Topics implements cutover.Mirror.
-func (m *cutoverMirror) Topics(ctx context.Context) (map[string]cutover.Topic, error) {
+// Topics implements observe.Mirror.
+func (m *cutoverMirror) Topics(ctx context.Context) (map[string]observe.Topic, error) {
 	return m.topics.ForCutover(ctx)
 }
 
-// Unmirrored implements cutover.Mirror.
+// Unmirrored implements cutover.Selection.
 func (m *cutoverMirror) Unmirrored() []string {
 	if term, err := m.term(); err == nil {
 		return term.Selection.Unmirrored()
@@ -116,22 +117,22 @@ func (m *cutoverMirror) Unmirrored() []string {
 	return nil
 }
 
-// Excluded implements cutover.Mirror.
+// Excluded implements cutover.Selection.
 func (m *cutoverMirror) Excluded(topic string) bool {
 	term, err := m.term()
 	return err != nil || term.State().Excluded[topic]
 }
 
-// Paused implements cutover.Mirror.
+// Paused implements cutover.Assignment.
 func (m *cutoverMirror) Paused() bool {
 	term, err := m.term()
 	return err == nil && term.State().Paused(route.AllTopics)
 }
 
-// Patterns implements cutover.Mirror.
+// Patterns implements cutover.Selection.
 func (m *cutoverMirror) Patterns() []string { return m.include() }
 
-// Rebind implements cutover.Mirror.
+// Rebind implements cutover.Assignment.
 func (m *cutoverMirror) Rebind(ctx context.Context) error { return m.rebinder.Rebind(ctx) }
 
 // poll queries the workers. A worker that does not respond is not an error, because the reports show that.
@@ -144,7 +145,7 @@ func (m *cutoverMirror) poll(ctx context.Context) error {
 	return err
 }
 
-// Status implements cutover.Mirror.
+// Status implements observe.Mirror.
 func (m *cutoverMirror) Status(ctx context.Context) (*status.Status, error) {
 	if err := m.poll(ctx); err != nil {
 		return nil, err
@@ -152,14 +153,14 @@ func (m *cutoverMirror) Status(ctx context.Context) (*status.Status, error) {
 	return m.status(), nil
 }
 
-// CommitCheckpoints implements cutover.Mirror.
+// CommitCheckpoints implements observe.Mirror.
 func (m *cutoverMirror) CommitCheckpoints(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reports.RequestTimeout)
 	defer cancel()
 	m.workers.CommitCheckpoints(ctx)
 }
 
-// Stop implements cutover.Mirror.
+// Stop implements cutover.Assignment.
 func (m *cutoverMirror) Stop(ctx context.Context, topics []string) error {
 	term, err := m.term()
 	if err != nil {
@@ -168,7 +169,7 @@ func (m *cutoverMirror) Stop(ctx context.Context, topics []string) error {
 	return term.Promotions.StopTopics(ctx, topics)
 }
 
-// Stopped implements cutover.Mirror.
+// Stopped implements cutover.Assignment.
 func (m *cutoverMirror) Stopped(ctx context.Context, topics []string) error {
 	if err := m.poll(ctx); err != nil {
 		return err
@@ -176,7 +177,7 @@ func (m *cutoverMirror) Stopped(ctx context.Context, topics []string) error {
 	return m.topics.CheckStopped(topics)
 }
 
-// Resume implements cutover.Mirror.
+// Resume implements cutover.Assignment.
 func (m *cutoverMirror) Resume(ctx context.Context, topics map[string]int32) error {
 	term, err := m.term()
 	if err != nil {
@@ -188,27 +189,7 @@ func (m *cutoverMirror) Resume(ctx context.Context, topics map[string]int32) err
 	return term.Promotions.ResumeTopics(ctx, topics)
 }
 
-// OnlyMarked implements cutover.Mirror.
-func (m *cutoverMirror) OnlyMarked(ctx context.Context) (map[string]cutover.Topic, error) {
+// LostPromotions implements cutover.Selection.
+func (m *cutoverMirror) LostPromotions(ctx context.Context) (map[string]observe.Topic, error) {
 	return m.topics.LostPromotions(ctx)
-}
-
-// MarkPromoted implements cutover.Mirror.
-func (m *cutoverMirror) MarkPromoted(ctx context.Context) error {
-	return m.lineage.Record(ctx)
-}
-
-// Marks implements cutover.Mirror.
-func (m *cutoverMirror) Marks(ctx context.Context) (map[string]lineage.Promotion, error) {
-	return m.lineage.All(ctx)
-}
-
-// MarkedTopics implements cutover.Mirror.
-func (m *cutoverMirror) MarkedTopics(ctx context.Context, allRoutes bool) ([]string, error) {
-	return m.lineage.SelectedPromoted(ctx, allRoutes)
-}
-
-// DeleteLoopMarkers implements cutover.Mirror.
-func (m *cutoverMirror) DeleteLoopMarkers(ctx context.Context, targets []string) error {
-	return m.lineage.DeleteHops(ctx, targets)
 }

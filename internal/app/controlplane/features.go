@@ -192,6 +192,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		return mappingOf(c.deps.Handler, topic).Records
 	}
 	name := c.file.RouteName()
+	adapter := c.newCutoverMirror()
 	deps := cutover.Deps{
 		Log:        c.deps.Log.Named("cutover"),
 		Registerer: c.deps.Registry,
@@ -211,7 +212,10 @@ func (c *Controller) newCutovers() *cutover.Manager {
 			Filled:        c.file.PreserveOffsets,
 		},
 		Inventory:      c.inventory,
-		Mirror:         c.newCutoverMirror(),
+		Mirror:         adapter,
+		Selection:      adapter,
+		Assignment:     adapter,
+		Lineage:        adapter.lineage,
 		Opposite:       c.newOpposite(),
 		Ignored:        c.reloaded.ignoredItems,
 		TargetName:     c.topics.TargetName,

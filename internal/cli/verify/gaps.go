@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -19,7 +19,7 @@ type gap struct {
 
 // gapsOf returns the known gaps of a partition of this cluster, sorted by offset, and adds them to the result. A gap
 // whose end is unknown ends at end. Gaps of a deleted topic with the same name are ignored.
-func (s *side) gapsOf(known []cutover.Gap, p route.Partition, end int64, found *Result) (gaps []gap) {
+func (s *side) gapsOf(known []gaps.Gap, p route.Partition, end int64, found *Result) (knownGaps []gap) {
 	id := s.ids[p.Topic]
 	for _, g := range known {
 		// The topic ID identifies the cluster even if the flags give it another name than the mirror does.
@@ -32,10 +32,10 @@ func (s *side) gapsOf(known []cutover.Gap, p route.Partition, end int64, found *
 		if g.To == route.NoOffset {
 			to = end
 		}
-		gaps = append(gaps, gap{int64(g.From), to, g.Inexact})
+		knownGaps = append(knownGaps, gap{int64(g.From), to, g.Inexact})
 	}
-	slices.SortFunc(gaps, func(a, b gap) int { return cmp.Compare(a.from, b.from) })
-	return gaps
+	slices.SortFunc(knownGaps, func(a, b gap) int { return cmp.Compare(a.from, b.from) })
+	return knownGaps
 }
 
 func (v *verification) promotionOf(sourceTopic string) Promotion {
@@ -52,13 +52,13 @@ func (v *verification) applyHistory(source, target *side, partitions *pair, foun
 	standby := partitions.target
 	from := partitions.targetFrom
 	end := &partitions.targetEnd
-	gaps := &partitions.targetGaps
+	knownGaps := &partitions.targetGaps
 	latest := v.promotionOf(partitions.source.Topic)
 	if latest.Reversed {
 		standby = partitions.source
 		from = partitions.sourceFrom
 		end = &partitions.sourceEnd
-		gaps = &partitions.sourceGaps
+		knownGaps = &partitions.sourceGaps
 	}
 
 	switch ends := latest.Offsets; {
@@ -67,7 +67,7 @@ func (v *verification) applyHistory(source, target *side, partitions *pair, foun
 	case partitions.retention.compacted:
 		// Compaction deletes mirrored records that applications have replaced, so such a log cannot be cut.
 		cutover := int64(ends[standby.Partition])
-		*gaps = append(slices.DeleteFunc(*gaps, func(g gap) bool {
+		*knownGaps = append(slices.DeleteFunc(*knownGaps, func(g gap) bool {
 			return g.from > cutover
 		}), gap{from: cutover, to: noEnd})
 	default:

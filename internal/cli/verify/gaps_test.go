@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -38,9 +38,9 @@ func runWith(t *testing.T, clusters [2]*kfake.Cluster, topic string, cfg Config)
 	return found
 }
 
-func gapOn(side int, topic string, from, to int, inexact bool) cutover.Gap {
+func gapOn(side int, topic string, from, to int, inexact bool) gaps.Gap {
 	g := offsets.Gap{From: route.Offset(from), To: route.Offset(to), Inexact: inexact}
-	return cutover.Gap{Gap: g, Cluster: clusterNames[side], ClusterTopic: topic}
+	return gaps.Gap{Gap: g, Cluster: clusterNames[side], ClusterTopic: topic}
 }
 
 // generated is a record of a generated log.
@@ -169,7 +169,7 @@ func TestVerifyAfterCutovers(t *testing.T) {
 			active = 1
 		}
 		if row.tail != none {
-			cfg.Gaps = []cutover.Gap{gapOn(active, topic, row.tail, int(route.NoOffset), false)}
+			cfg.Gaps = []gaps.Gap{gapOn(active, topic, row.tail, int(route.NoOffset), false)}
 			cfg.Gaps[0].TopicID = row.topicID
 		}
 		found := runWith(t, clusters, topic, cfg)

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -52,7 +52,7 @@ type Config struct {
 	Reversed bool
 	// Promotions replaces Reversed for the topics that have had a cutover. Its keys are the source topics of File.
 	Promotions map[string]Promotion
-	Gaps       []cutover.Gap // the known gaps of the route
+	Gaps       []gaps.Gap // the known gaps of the route
 	// GapsUnknown is the reason why Gaps could not be read, or "".
 	GapsUnknown string
 }
@@ -89,7 +89,7 @@ type Result struct {
 	// BeforeStart lists the source offsets that were not compared, because they precede the start of the comparison.
 	BeforeStart []Range `json:"before_start,omitempty"`
 	// Gaps lists the known gaps of the compared partitions. Their records are not differences.
-	Gaps []cutover.Gap `json:"known_gaps,omitempty"`
+	Gaps []gaps.Gap `json:"known_gaps,omitempty"`
 	// Unchecked counts the records of inexact gaps for which no copy was confirmed. In a compacted partition, it counts
 	// the differing keys whose latest record is in a gap or follows a cutover.
 	Unchecked int64 `json:"unchecked,omitempty"`

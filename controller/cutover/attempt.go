@@ -1,0 +1,100 @@
+package cutover
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// attempt is one attempt at a step, or the dry run of a plan.
+type attempt struct {
+	*plan.Attempt[planData]
+
+	data      *planData // of Attempt.Plan
+	procedure *procedure
+	memory    *memory
+	found     finding.Set
+
+	// What step.Observe and the checks have read, for the functions that follow them.
+	observed *observe.Observation
+	opposite direction
+	measured *gaps.Measurement
+	reversal *check.Reversal
+	deleted  map[string][]offsets.Gap // the first result of check.Seeds
+	clients  *gateways.Clients
+	held     *gateways.View // in which all gateways have confirmed HoldAll
+
+	// Only the dry run has these fields.
+	request    *Request
+	notes      finding.Set // the findings that no step repeats, whose warnings the plan therefore keeps
+	background sync.WaitGroup
+}
+
+// memory is what one leader remembers between the attempts of a plan. The next leader starts with an empty one.
+type memory struct {
+	growth *observe.Growth
+
+	fetched  map[route.Partition]route.Offset // the positions of the workers at the first attempt of flush
+	complete map[route.Partition]time.Time    // the recovery points of a failover, from before the workers were stopped
+
+	open     map[route.Partition]route.Offset // the open transactions when a switch was first ready otherwise
+	surveyed bool                             // the surveys were requested during HoldAll
+	heldEnds map[route.Partition]route.Offset // the first log end offsets of the source during HoldAll
+
+	replacer *topicReplacer
+}
+
+func newMemory(env *environment, data *planData) *memory {
+	return &memory{
+		growth:   cmp.Or(data.growth, &observe.Growth{}),
+		heldEnds: map[route.Partition]route.Offset{},
+		replacer: &topicReplacer{cfg: env.cfg, admin: env.SourceAdmin, source: env.Source, replaced: map[string]int{}},
+	}
+}
+
+func newAttempt(at *plan.Attempt[planData], remembered *memory) *attempt {
+	return &attempt{Attempt: at, data: &at.Plan.Data, procedure: at.Plan.Data.procedure(), memory: remembered}
+}
+
+// started is false in the dry run.
+func (a *attempt) started() bool { return a.request == nil }
+
+// topics returns the topics that are at the step.
+func (a *attempt) topics() map[string]observe.Topic {
+	topics := map[string]observe.Topic{}
+	for _, name := range a.Names() {
+		topics[name] = a.data.Topics[name]
+	}
+	return topics
+}
+
+// addTopic adds a topic to the step, or changes its description.
+func (a *attempt) addTopic(name string, topic observe.Topic) {
+	a.Include(name)
+	a.data.Topics[name] = topic
+}
+
+func (a *attempt) add(found finding.Set)  { a.found = append(a.found, found...) }
+func (a *attempt) note(found finding.Set) { a.notes = append(a.notes, found...) }
+
+func (a *attempt) accepts(code status.Code) bool { return slices.Contains(a.data.Accept, code) }
+
+// blocked reports whether the findings so far keep all topics at the step.
+func (a *attempt) blocked() bool { return a.Step.Blocked(a.found, a.data.Accept) }
+
+// delayed returns the topics that the findings so far delay.
+func (a *attempt) delayed() map[string]bool { return a.found.Delayed(a.data.Accept) }
+
+// undelayed returns the observation of the other topics.
+func (a *attempt) undelayed() *observe.Observation { return a.observed.Without(a.delayed()) }

@@ -1,0 +1,100 @@
+package check
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// SourceLost checks that the source is unreachable and that the target is reachable, and warns of missing records.
+func SourceLost(observed *observe.Observation, accepted []status.Code) (found finding.Set) {
+	reachable := finding.Refuses.On(status.SourceReachable).UnlessAccepted()
+	worker := observed.Status.SourceReachedBy
+	if err := observed.Source.Err; err == nil {
+		found.Add(reachable, "")
+	} else if worker != "" && !errors.Is(err, observe.ErrNotRead) {
+		found.Add(reachable, "worker "+worker+" reaches it, but the leader does not")
+	}
+	found = append(found, Target(observed)...)
+	for _, name := range observed.Names() {
+		if observed.Topics[name].Target == "" {
+			found.AddTopic(finding.Refuses.On(status.FailoverBlocked), name, "")
+		}
+	}
+	found = append(found, TargetLeaders(observed).UnlessAccepted()...)
+
+	// A failover deletes the fillers before the first record itself. It never deletes those of a compacted partition,
+	// because the records between them may have no other copy.
+	for _, p := range observed.Without(found.Delayed(accepted)).Partitions {
+		if padding := observed.CheckpointOf(p).Padding; padding.Active() && observed.Fillers[p] != nil {
+			end := observed.Target.Of(observed.TargetOf(p)).End
+			found = append(found, ReadableFillers(p, padding, end, observed.Fillers[p])...)
+		}
+	}
+
+	others := observed.Without(found.Delayed(accepted))
+	return slices.Concat(found, missingRecords(others), Gaps(others, finding.Warns))
+}
+
+// ReadableFillers delays a partition whose fillers before an offset the cutover cannot delete. The finding cannot be
+// accepted, because consumers would take the fillers for records.
+func ReadableFillers(p route.Partition, padding offsets.Padding, end route.Offset, cause error) (found finding.Set) {
+	code := status.FillersReadable
+	if padding.Copies() {
+		code = status.FillersBetweenRecords
+	}
+	found.AddPartition(finding.Delays.On(code), p, fmt.Sprintf("offset %d: %v", end, cause))
+	return found
+}
+
+// missingRecords warns of the partitions for which the target may lack more records than the lag shows.
+func missingRecords(observed *observe.Observation) (found finding.Set) {
+	for _, partition := range observed.Partitions {
+		warn := func(code status.Code, detail string) { found.AddPartition(finding.Warns.On(code), partition, detail) }
+		_, started := observed.Started(partition)
+		reported := observed.Reported(partition)
+		switch changed, detail := logChange(observed, partition); {
+		case reported.Halt() != nil:
+			warn(status.PartitionHalted, reported.Reason)
+		case changed != "":
+			warn(changed, detail)
+		case reported.State == status.StatePaused:
+			warn(status.PartitionPaused, "")
+		case observe.Sending(reported) && riskOf(reported) != "":
+			warn(status.RecordsMissing, riskOf(reported))
+		case observed.CheckpointOf(partition).Padding.Copies():
+			warn(status.RecordsMissing,
+				"the first copy is incomplete; the failover reads all of it, and delays the topic if it has filler records")
+		case !started:
+			warn(status.PartitionNotStarted, "no checkpoint, so all its records may be missing")
+		}
+	}
+	return found
+}
+
+// Flushed checks that the target has acknowledged the records that the worker of a partition has fetched before an
+// offset. A finding that waiting can resolve has the given effect. maySpill is true if a worker can have spill files
+// that it does not report.
+func Flushed(
+	reported *status.Partition, fetched route.Offset, effect finding.Effect, maySpill bool,
+) (found finding.Set) {
+	p := reported.Source()
+	spilled := reported.SpilledBytes > 0
+	paused := reported.State == status.StatePaused
+	switch sending := observe.Sending(reported); {
+	case sending && reported.Acked < min(reported.Position, fetched):
+		found.AddPartition(effect.On(status.Lagging), p, "")
+	case sending || reported.Acked >= max(0, reported.Position):
+	case paused && spilled:
+		found.AddPartition(effect.On(status.SpillNotWritten).UnlessAccepted(), p, "paused")
+	case spilled || maySpill && !paused: // a partition cannot start without the source, so waiting is useless
+		found.AddPartition(finding.Warns.On(status.SpillNotWritten), p, "")
+	}
+	return found
+}

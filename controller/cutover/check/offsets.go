@@ -1,0 +1,102 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Boundaries checks that the cutover offsets of the observed partitions are proven.
+func Boundaries(measured *gaps.Measurement) (found finding.Set) {
+	for _, p := range measured.Partitions {
+		switch at, compared := measured.Boundaries[p]; {
+		case !compared:
+			cause := cmp.Or(measured.Failed[p], boundary.ErrSourceReplaced)
+			found.AddPartition(finding.Delays.On(status.LogsNotCompared), p, cause.Error())
+		case at.Inexact:
+			found.AddPartition(finding.Fails.On(status.CutoverInexact).UnlessAccepted(), p, at.Reason)
+		case at.Reason != "":
+			found.AddPartition(finding.Warns.On(status.CutoverRewound), p,
+				fmt.Sprintf("offset %d on {source}, and %d on {target}", at.Checkpoint.SourceOffset, at.Checkpoint.TargetOffset))
+		}
+	}
+	return found
+}
+
+// UnknownTails warns of the promoted partitions whose source could not be read. With onlyIfLagging, it omits those
+// whose last known log end offset was mirrored.
+func UnknownTails(promoted map[string]*history.Promotion, onlyIfLagging bool) (found finding.Set) {
+	for p, cut := range history.Partitions(promoted) {
+		if cut.Missing() < 0 && (!onlyIfLagging || cut.SourceEnd() > cut.Source) {
+			found.AddPartition(finding.Warns.On(status.StrandedUnknown), p, fmt.Sprintf("from offset %d", cut.Source))
+		}
+	}
+	return found
+}
+
+// IdenticalOffsets warns of the promoted partitions for which an offset that an application has stored outside Kafka
+// refers to another record on the target. It finds nothing without route.preserve_offsets.
+func IdenticalOffsets(measured *gaps.Measurement) (found finding.Set) {
+	if !measured.Filled {
+		return nil
+	}
+	for p := range history.Partitions(measured.Promoted) {
+		checkpoint := finalCheckpoint(measured, p)
+		shorter := checkpoint.TargetOffset < checkpoint.SourceOffset
+		if shifts := Shifts(&checkpoint, measured.Source.Of(p).Start, shorter); shifts != "" {
+			found.AddPartition(finding.Warns.On(status.OffsetsDiffer), p, shifts)
+		}
+	}
+	return found
+}
+
+// StoredOffsets warns of the promoted partitions for which an offset that an application has stored outside Kafka may
+// be after the mirrored records. It finds nothing without route.preserve_offsets.
+func StoredOffsets(measured *gaps.Measurement) (found finding.Set) {
+	if !measured.Filled {
+		return nil
+	}
+	for p, cut := range history.Partitions(measured.Promoted) {
+		if cut.Missing() != 0 { // only the source can prove the offsets of the copies after the checkpoint
+			valid := max(0, min(finalCheckpoint(measured, p).SourceOffset, cut.Source))
+			found.AddPartition(finding.Warns.On(status.StoredOffsetsAhead), p, fmt.Sprintf("offset %d", valid))
+		}
+	}
+	return found
+}
+
+// finalCheckpoint returns the checkpoint at the boundary if the logs were compared, and otherwise the stored one.
+func finalCheckpoint(measured *gaps.Measurement, p route.Partition) offsets.Checkpoint {
+	if at, compared := measured.Boundaries[p]; compared {
+		return at.Checkpoint
+	}
+	return measured.CheckpointOf(p)
+}
+
+// seedShifts is Shifts for mirroring that continues from a seed. A worker fills a log that is too short, but it cannot
+// shorten a log. start is the log start offset of the partition that is copied.
+func seedShifts(seed *offsets.Checkpoint, start route.Offset) string {
+	missing := seed.SourceOffset - seed.TargetOffset
+	return Shifts(seed, start, missing < 0 || missing > offsets.MaxMarkers)
+}
+
+// Shifts describes the records from the source offset start on that may have other offsets on the target, or returns
+// "". atEnd is true if the difference between the checkpoint's own offsets counts too.
+func Shifts(checkpoint *offsets.Checkpoint, start route.Offset, atEnd bool) string {
+	var details []string
+	if shifts := checkpoint.Shifted(start); len(shifts) > 0 {
+		details = append(details, route.DescribeShifts(shifts))
+	}
+	if atEnd {
+		details = append(details, fmt.Sprintf("offset %d becomes %d", checkpoint.SourceOffset, checkpoint.TargetOffset))
+	}
+	return strings.Join(details, "; ")
+}

@@ -1,0 +1,86 @@
+package check
+
+import (
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// Drained checks that the target has every record of the source.
+func Drained(observed *observe.Observation) finding.Set {
+	if found := Reachable(observed); len(found) > 0 {
+		return found
+	}
+	found := Leaders(observed)
+	for _, p := range observed.Without(found.Delayed(nil)).Partitions {
+		if observed.CheckpointOf(p).Padding.Active() {
+			found.AddPartition(finding.Delays.On(status.PartitionPadding), p, observed.Reported(p).Reason)
+		}
+	}
+
+	others := observed.Without(found.Delayed(nil))
+	for _, name := range others.Names() {
+		existing := len(others.Source.Topics[name].Partitions)
+		if mirrored := int(others.Topics[name].Partitions); mirrored < existing {
+			detail := fmt.Sprintf("%d of %d partitions are mirrored", mirrored, existing)
+			found.AddTopic(finding.Waits.On(status.PartitionNotStarted), name, detail)
+		}
+	}
+	for _, p := range others.Partitions {
+		if rule, detail := obstacle(others, p); rule.Code != "" {
+			found.AddPartition(rule, p, detail)
+		}
+	}
+	return append(found, Gaps(others, finding.Fails)...)
+}
+
+// obstacle returns why a partition is not drained, or a rule without a code.
+func obstacle(observed *observe.Observation, p route.Partition) (finding.Rule, string) {
+	reported := observed.Reported(p)
+	checkpoint, started := observed.Started(p)
+	lag := observed.Source.Of(p).End - checkpoint.SourceOffset
+	changed, detail := logChange(observed, p)
+	paused := reported.State == status.StatePaused
+	keepsOffsets := reported.Offsets != "" && reported.Offsets != status.AlignmentDifferent
+	unfilled := checkpoint.SourceOffset - checkpoint.TargetOffset
+
+	switch {
+	case reported.Halt() != nil:
+		return finding.Fails.On(status.PartitionHalted), reported.Reason
+	case changed != "":
+		return finding.Fails.On(changed), detail
+	case paused && (!started || lag > 0):
+		if observed.Status.Route.Paused {
+			return finding.Refuses.On(status.RoutePaused), ""
+		}
+		return finding.Refuses.On(status.PartitionPaused), ""
+	case !started || !observe.Sending(reported) && !paused:
+		return finding.Waits.On(status.PartitionNotStarted), reported.Reason
+	case lag > 0:
+		return finding.Waits.On(status.Lagging), fmt.Sprintf("%d records", lag)
+	case unfilled > 0 && keepsOffsets && !paused: // markers are filling a hole
+		return finding.Waits.On(status.Lagging), fmt.Sprintf("%d offsets without records", unfilled)
+	case riskOf(reported) != "":
+		return finding.Waits.On(status.RecordsMissing).UnlessAccepted(), riskOf(reported)
+	}
+	return finding.Rule{}, ""
+}
+
+// CaughtUp waits until the checkpoints have reached an earlier state of the source, and the transactions with the last
+// stable offsets in open have ended.
+func CaughtUp(
+	observed *observe.Observation, earlier *boundary.Logs, open map[route.Partition]route.Offset,
+) (found finding.Set) {
+	for _, p := range observed.Partitions {
+		if first, listed := open[p]; listed && observed.Source.Of(p).LastStable == first {
+			found.AddPartition(finding.Waits.On(status.OpenTransaction), p, fmt.Sprintf("from offset %d", first))
+		} else if observed.CheckpointOf(p).SourceOffset < earlier.Of(p).LastStable {
+			found.AddPartition(finding.Waits.On(status.Lagging), p, "")
+		}
+	}
+	return found
+}

@@ -1,0 +1,72 @@
+package check
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// Resumable checks that a direction can continue at its cutover offsets. writers holds the target topics that another
+// route also writes, with the ID of that route.
+func Resumable(measured *gaps.Measurement, writers map[string]route.ID) (found finding.Set) {
+	for _, name := range measured.Names() {
+		if id := writers[measured.Topics[name].Target]; id.Direction == route.Reverse { // no client would read the copies
+			found.AddTopic(finding.Fails.On(status.StandbyOfOtherRoute).AboutRoute(id), name, "")
+		}
+		if measured.Promoted[name] == nil || measured.SourceRecreated(name) {
+			found.AddTopic(finding.Fails.On(status.TopicRecreated), name, "on {source}")
+		}
+	}
+	for _, p := range measured.Partitions {
+		if !measured.Filled || !hasCopies(measured, p) {
+			continue
+		}
+		at := measured.Boundaries[p]
+		seed := at.UndoSeed(measured.Target.Of(measured.TargetOf(p)).End)
+		if shifts := seedShifts(&seed, measured.Source.Of(p).Start); shifts != "" {
+			found.AddPartition(finding.Warns.On(status.OffsetsDiffer), p, shifts)
+		}
+	}
+	return found
+}
+
+// hasCopies reports whether the target still has the topic to which a partition was mirrored.
+func hasCopies(measured *gaps.Measurement, p route.Partition) bool {
+	record := measured.Promoted[p.Topic]
+	return record != nil && !measured.Target.Recreated(measured.TargetOf(p).Topic, record.TargetID)
+}
+
+// AfterCopies returns the offsets of the target partitions that follow the mirrored records. They may be only markers.
+func AfterCopies(measured *gaps.Measurement) map[route.Partition]logscan.Range {
+	ranges := map[route.Partition]logscan.Range{}
+	for _, topic := range measured.Topics {
+		for _, p := range measured.Target.Partitions(topic.Target) {
+			ranges[p] = logscan.Range{To: measured.Target.Of(p).End}
+		}
+	}
+	for _, p := range measured.Partitions {
+		if hasCopies(measured, p) {
+			cut := &measured.Promoted[p.Topic].Partitions[p.Partition]
+			to := measured.TargetOf(p)
+			ranges[to] = logscan.Range{From: max(ranges[to].From, cut.Target, cut.Ending.End), To: ranges[to].To}
+		}
+	}
+	maps.DeleteFunc(ranges, func(_ route.Partition, r logscan.Range) bool { return r.From >= r.To })
+	return ranges
+}
+
+// TargetWritten reports the first record after the copies in a target partition. If another route also writes the
+// topic, the record need not come from an application, and a failback is refused.
+func TargetWritten(p route.Partition, first route.Offset, writers map[string]route.ID) (found finding.Set) {
+	rule := finding.Fails.On(status.TargetWritten)
+	if id := writers[p.Topic]; id.Name != "" {
+		rule = finding.Fails.On(status.SharedTargetWritten).AboutRoute(id).UnlessAccepted()
+	}
+	found.AddPartition(rule, p, fmt.Sprintf("from offset %d", first))
+	return found
+}

@@ -1,0 +1,72 @@
+package cmdline
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// The placeholders that a command in the catalogue may have.
+const (
+	topicsPlaceholder = " --topics TOPIC"
+	routePlaceholder  = "--route ROUTE"
+)
+
+// Scope is what a command applies to. Each field is optional.
+type Scope struct {
+	Topics   []string // the names of source topics
+	Patterns []string // regular expressions, in place of Topics
+	Route    string   // the value of --route
+}
+
+// Line returns the command line for a subcommand with its arguments, such as "failback --rebuild".
+func (s Scope) Line(subcommand string) string {
+	line := "causeway " + subcommand
+	if len(s.Topics) > 0 {
+		line += topicsPlaceholder
+	}
+	line += " " + routePlaceholder
+	if len(s.Patterns) > 0 {
+		line += " --topics '" + strings.Join(s.Patterns, ",") + "'"
+	}
+	return s.fill(line)
+}
+
+var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
+
+// Complete replaces the placeholders of the commands that a text has in backquotes.
+func (s Scope) Complete(text string) string {
+	if n := len(s.names()); n > status.MaxSubjects && strings.Contains(text, topicsPlaceholder) {
+		text = strings.TrimSuffix(text, ".") + fmt.Sprintf(". The command names the first %d of %d topics.", status.MaxSubjects, n)
+	}
+	return quotedCommand.ReplaceAllStringFunc(text, s.fill)
+}
+
+// fill replaces the placeholders of one command. Without topics, their placeholder stays, because the command would
+// otherwise apply to the whole route. A rebuild would then also delete the healthy topics.
+func (s Scope) fill(line string) string {
+	if s.Route == "" {
+		line = strings.Replace(line, " "+routePlaceholder, "", 1)
+	} else {
+		line = strings.Replace(line, routePlaceholder, "--route "+s.Route, 1)
+	}
+	if len(s.Topics) == 0 {
+		return line
+	}
+	return strings.Replace(line, topicsPlaceholder, s.topicsFlag(), 1)
+}
+
+// topicsFlag returns the flag that selects exactly the topics, or the first status.MaxSubjects of them.
+func (s Scope) topicsFlag() string {
+	names := s.names()
+	list := strings.Join(names[:min(len(names), status.MaxSubjects)], ",")
+	if pattern := regexp.QuoteMeta(list); pattern != list { // a dot would also match the names of other topics
+		return " --topics '" + pattern + "'"
+	}
+	return " --topics " + list
+}
+
+func (s Scope) names() []string { return slices.Compact(slices.Sorted(slices.Values(s.Topics))) }

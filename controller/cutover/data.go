@@ -1,0 +1,123 @@
+package cutover
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+)
+
+// storedPlan is a plan as the engine keeps it.
+type storedPlan = plan.Plan[planData]
+
+// planData is what the steps store in a plan. Plan describes the fields that have no comment here.
+type planData struct {
+	Options
+
+	Source     string   `json:"source"`
+	Target     string   `json:"target"`
+	WholeRoute bool     `json:"whole_route"`
+	Gateways   []string `json:"gateways,omitempty"`
+	Compared   bool     `json:"compared,omitempty"`
+	Totals     Totals   `json:"totals"`
+	Next       string   `json:"next"`
+	// Patterns is Request.Topics.
+	Patterns []string `json:"patterns,omitempty"`
+	// WithSource is true if the source was reachable when the plan started.
+	WithSource bool `json:"with_source"`
+	// Generation is that of the gateways before the plan moves their clients.
+	Generation int32 `json:"generation,omitempty"`
+	// Topics has an entry for each topic of the plan, by its name on the source.
+	Topics map[string]observe.Topic `json:"topics,omitempty"`
+
+	Report
+
+	// growth starts with the dry run, so that the first step need not wait for a whole quiet period. It is not stored.
+	growth *observe.Growth
+}
+
+func (d planData) movesClients() bool { return len(d.Gateways) > 0 }
+
+// procedure returns the procedure of the plan. It has no steps if this release does not know it.
+func (d planData) procedure() *procedure {
+	plain := procedureFor(d.Options)
+	switch {
+	case !d.movesClients():
+		return plain
+	case plain.WithGateways != nil:
+		return plain.WithGateways()
+	}
+	return &procedure{}
+}
+
+// Steps implements plan.Data.
+func (d planData) Steps() (steps []plan.Step) {
+	names := strings.NewReplacer("{source}", d.Source, "{target}", d.Target)
+	for _, s := range d.procedure().Steps {
+		steps = append(steps, plan.Step{
+			Name:              s.Name,
+			Description:       names.Replace(s.Description),
+			Commits:           s.Commits,
+			CancelWhenOverdue: s.CancelWhenOverdue,
+			Together:          s.BeforeSwitch,
+			IfStopped:         s.IfStopped,
+		})
+	}
+	return steps
+}
+
+// Context implements plan.Data.
+func (d planData) Context() finding.Context {
+	return finding.Context{Source: d.Source, Target: d.Target, Accepted: d.Accept, Procedures: d.procedure().Texts}
+}
+
+// Clone implements plan.Data. Steps replace the other lists instead of changing them.
+func (d planData) Clone() planData {
+	d.Topics = maps.Collect(maps.All(d.Topics))
+	d.Changes = slices.Clip(d.Changes)
+	return d
+}
+
+// Summarized implements plan.Data.
+func (d planData) Summarized() planData {
+	d.Totals.Topics = len(d.Topics)
+	d.Totals.setPartitions(d.Partitions)
+	d.Totals.setGroups(d.Groups)
+	return d
+}
+
+// Brief implements plan.Data.
+func (d planData) Brief() planData {
+	d.Topics = nil
+	d.Report = Report{}
+	return d
+}
+
+// describe returns a plan as the API shows it.
+func describe(stored *storedPlan) Plan {
+	return Plan{
+		ID:         stored.ID,
+		Options:    stored.Data.Options,
+		State:      stored.State,
+		Reason:     stored.Reason,
+		Source:     stored.Data.Source,
+		Target:     stored.Data.Target,
+		WholeRoute: stored.Data.WholeRoute,
+		Gateways:   stored.Data.Gateways,
+		Compared:   stored.Data.Compared,
+		Started:    stored.Started,
+		Deadline:   stored.Deadline,
+		Finished:   stored.Finished,
+		Topics:     stored.Topics,
+		Remaining:  stored.Remaining,
+		Steps:      stored.Steps,
+		Blockers:   stored.Blockers,
+		Warnings:   stored.Warnings,
+		Totals:     stored.Data.Totals,
+		Next:       stored.Data.Next,
+		Report:     stored.Data.Report,
+	}
+}

@@ -1,0 +1,206 @@
+package cutover
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/lineage"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Config configures a Manager. Start from DefaultConfig.
+type Config struct {
+	Timeout time.Duration // the default of Request.TimeoutSeconds
+	// Quiet is how long the source topics must not grow before their producers count as stopped.
+	Quiet time.Duration
+	// Poll is the minimum pause between two attempts at a step.
+	Poll time.Duration
+	// ReadTimeout limits one read of a cluster's log offsets. A cluster that takes longer counts as unreachable.
+	ReadTimeout time.Duration
+	// WatchInterval is the interval at which the old source of the promoted topics is checked for new records.
+	WatchInterval time.Duration
+	// StopTimeout is how long the workers may take to confirm that they have stopped, before they are fenced.
+	StopTimeout time.Duration
+	// AtLeastOnce is true if the route writes without a producer ID.
+	AtLeastOnce bool
+	// CreatesTopics is route.topics.create.
+	CreatesTopics bool
+	// AddsPartitions is true if a direction adds partitions to a target topic that has fewer than its source topic.
+	AddsPartitions bool
+	// SyncsConfigs is route.sync.configs.enabled.
+	SyncsConfigs bool
+	// Spills is true if workers may have spill files that they do not report, for example because they are down.
+	Spills bool
+	// ReadOnly is true if the API of this process cannot start a cutover. A stored plan is then not executed either.
+	ReadOnly bool
+}
+
+// DefaultConfig returns the defaults.
+func DefaultConfig() Config {
+	return Config{
+		Timeout:       5 * time.Minute,
+		Quiet:         2 * time.Second,
+		Poll:          100 * time.Millisecond,
+		ReadTimeout:   5 * time.Second,
+		WatchInterval: 5 * time.Second,
+		StopTimeout:   3 * time.Second,
+	}
+}
+
+// Selection tells which topics belong to the direction.
+type Selection interface {
+	gaps.Selection
+	// Excluded reports whether an operator or a cutover has excluded a source topic from discovery.
+	Excluded(topic string) bool
+	// Patterns returns route.topics.include.
+	Patterns() []string
+	// LostPromotions returns the stopped topics that have checkpoints, and whose promotion only the lineage records show.
+	LostPromotions(ctx context.Context) (map[string]observe.Topic, error)
+}
+
+// Assignment stops and resumes topics. Its methods fail with route.ErrNotLeader after the term of leadership.
+type Assignment interface {
+	// Stop removes topics from the assignment and from discovery. It is idempotent.
+	Stop(ctx context.Context, topics []string) error
+	// Stopped returns an error while a worker may still write one of the topics.
+	Stopped(ctx context.Context, topics []string) error
+	// Resume undoes Stop. The argument holds the partition counts; with 0, discovery may add the topic. It is idempotent.
+	Resume(ctx context.Context, topics map[string]int32) error
+	// Rebind accepts the clusters that have replaced those of the route. It needs an empty assignment if there is one.
+	Rebind(ctx context.Context) error
+	// Paused reports whether an operator has paused the whole direction.
+	Paused() bool
+}
+
+// Lineage keeps a copy of the promotions in the route's lineage records on the target, which outlast the state.
+type Lineage interface {
+	// Record lists all promoted topics in the records.
+	Record(ctx context.Context) error
+	// All returns the promotions that the records list, by source topic.
+	All(ctx context.Context) (map[string]lineage.Promotion, error)
+	// SelectedPromoted returns the route's source topics that are promoted according to its records, or to those of all
+	// routes.
+	SelectedPromoted(ctx context.Context, allRoutes bool) ([]string, error)
+	// DeleteHops removes the route from the records of target topics. They still list the promotions.
+	DeleteHops(ctx context.Context, targets []string) error
+}
+
+// Store is the route's checkpoint store. offsets.Store implements it and documents the methods.
+type Store interface {
+	offsets.DocumentStore
+	offsets.RouteStore
+	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+	BeginAll(ctx context.Context, all []offsets.BeginRequest) error
+}
+
+// GroupSyncer is the route's group sync. *groupsync.Syncer implements it and documents the methods.
+type GroupSyncer interface {
+	Status() (*groupsync.Status, error)
+	SyncNow(ctx context.Context, req groupsync.Request) (*groupsync.Status, error)
+}
+
+// ConfigSyncer is the route's config sync and ACL sync. *metasync.Syncer implements it and documents the methods.
+type ConfigSyncer interface {
+	Plan(ctx context.Context) metasync.Plan
+	Release(ctx context.Context, req metasync.Request) (metasync.Released, error)
+	Reclaim(ctx context.Context, topics []metasync.Topic) ([]metasync.Change, error)
+}
+
+// TopicAdmin manages the topics of a cluster. *admin.Client implements it and documents the methods.
+type TopicAdmin interface {
+	DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (map[string]admin.TopicSettings, map[string]error)
+	TryTopics(ctx context.Context, specs ...admin.TopicSpec) map[string]error
+	CreateTopic(ctx context.Context, spec admin.TopicSpec) error
+	DeleteTopic(ctx context.Context, topic string) error
+}
+
+// Inventory is the route's inventory of the source. The verdict includes its result.
+type Inventory interface {
+	Refresh(ctx context.Context) error
+	ReadAt() time.Time
+	// Uncovered returns the groups of the source topics that group sync does not cover, including those of Connect
+	// clusters, or why they are unknown.
+	Uncovered(topics []string) []status.Condition
+	// ConnectorsAhead returns the source connectors that must be rewound after a failover. It reads only the target.
+	ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) []status.Condition
+}
+
+// Opposite is the other direction of the route. A reverse direction exists only while a failback needs it.
+type Opposite interface {
+	// Allows returns why the configuration or another route keeps the direction from mirroring topics back. It maps source
+	// topics to target topics, and contacts no cluster.
+	Allows(topics map[string]observe.Topic) error
+	// Check is like Allows, but also checks that the direction can be added. It changes nothing.
+	Check(ctx context.Context, topics map[string]observe.Topic) error
+	// Others returns how the other routes of this process use the two clusters. It does no I/O.
+	Others() Others
+	// Select returns the source topic of each of the target topics that the route's patterns select. The name is empty if
+	// another route mirrors the topic.
+	Select(targets []string) (map[string]string, error)
+	// Prepare starts the direction, without topics. It is idempotent.
+	Prepare(ctx context.Context) error
+	// Manager returns the direction's manager, which is nil unless it runs in this process, and whether the direction
+	// exists.
+	Manager() (m *Manager, exists bool)
+	// SetShare stores which of the directions are listed. It is idempotent.
+	SetShare(ctx context.Context, share route.Share) error
+	// RemoveReverse removes the reverse direction, and keeps its checkpoints.
+	RemoveReverse(ctx context.Context) error
+}
+
+// Others describes the other routes of a process, as seen from one direction.
+type Others struct {
+	// Conflicts holds the target topics that cannot be mirrored back because of another route, with the reason.
+	Conflicts map[string]error
+	// Writers holds the target topics that another route also writes, with that route.
+	Writers map[string]route.ID
+	// SameSource lists the routes that mirror topics from the same source.
+	SameSource []route.ID
+	// Managers has an entry for each direction that uses one of the two clusters.
+	Managers []*Manager
+	// Unknown is why Conflicts and Writers may be incomplete, or nil.
+	Unknown error
+}
+
+// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs and Inventory may be nil.
+type Deps struct {
+	Log            hclog.Logger
+	Registerer     prometheus.Registerer
+	Events         *events.Log
+	Route          route.Route
+	Store          Store
+	Source, Target *boundary.Cluster
+	Mirror         observe.Mirror
+	Selection      Selection
+	Assignment     Assignment
+	Lineage        Lineage
+	Groups         GroupSyncer
+	Configs        ConfigSyncer
+	Inventory      Inventory
+	Opposite       Opposite
+	// TargetName returns the name of a source topic on the target.
+	TargetName func(topic string) string
+	// PurgedOnTarget is groups.Client.Purged for the target.
+	PurgedOnTarget func(ctx context.Context, starts map[route.Partition]route.Offset) (map[route.Partition]bool, error)
+	// SyncsGroup reports whether group sync selects a group.
+	SyncsGroup func(group string) bool
+	// Ignored returns the entries of route.readiness.ignore.
+	Ignored func() []status.Ignore
+	// AddedHeaders returns the headers that the direction appends to the records of a source topic.
+	AddedHeaders func(topic string) []batch.Header
+	// SourceAdmin and TargetAdmin serve a rebuild, which deletes and creates topics on the source.
+	SourceAdmin, TargetAdmin TopicAdmin
+}

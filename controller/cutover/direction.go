@@ -1,0 +1,236 @@
+package cutover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// direction is all that a cutover can do with the opposite direction. An undo applies the same operations to its own
+// direction. The arguments have the names of that direction's source topics.
+//
+// One process normally leads both directions of a route (docs/adr/037-state-on-the-target.md), so a failback calls
+// these methods directly. A promote and a failover never need the opposite direction, whose state is on their source.
+type direction interface {
+	snapshot() *snapshot
+	gateways() *gateways.Direction
+	// listTopics updates snapshot.mirrored.
+	listTopics(ctx context.Context) error
+
+	// A failback and an undo call these methods, in this order.
+	stop(ctx context.Context, topics []string) error
+	seed(ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap) error
+	reclaim(ctx context.Context, topics []string, rebuilt bool) ([]metasync.Change, error)
+	resume(ctx context.Context, partitionCounts map[string]int32) error
+	startDiscovery(ctx context.Context) error
+	refreshVerdict(ctx context.Context)
+	importPlans(ctx context.Context, plans []*storedPlan) error
+
+	// Only a rebuild calls these.
+	seal(ctx context.Context, topics []string, parts []route.Partition) error
+	recordForeign(
+		ctx context.Context, target *boundary.Cluster, listed *boundary.Logs, parts map[route.Partition]route.Partition,
+	) (map[route.Partition]error, error)
+	topicRecords() offsets.Table[topicconfig.Record]
+}
+
+// localDirection is a direction that this process leads.
+type localDirection struct {
+	env       *environment
+	plans     *plan.Store[planData]
+	admission *gateways.Direction
+}
+
+func (d *localDirection) snapshot() *snapshot {
+	now := &snapshot{
+		excluded: func(topic string) bool { return d.env.Selection.Excluded(topic) },
+		paused:   func() bool { return d.env.Assignment.Paused() },
+	}
+	// The plans must not change in between. A topic could otherwise appear as neither promoted nor part of a plan.
+	for now.plans != d.plans.List() {
+		now.plans = d.plans.List()
+		now.State = d.env.promotions.State()
+	}
+	now.gaps = d.env.gaps.Known() // after the promotions, because a gap is stored before them
+	now.mirrored, now.mirroredKnown = d.env.observer.LastTopics()
+	return now
+}
+
+func (d *localDirection) gateways() *gateways.Direction { return d.admission }
+
+func (d *localDirection) listTopics(ctx context.Context) error {
+	_, err := d.env.observer.Topics(ctx)
+	return err
+}
+
+func (d *localDirection) stop(ctx context.Context, topics []string) error {
+	return d.env.Assignment.Stop(ctx, topics)
+}
+
+// seed replaces the checkpoints of stopped topics. inherited is nil unless the topics come from the opposite direction.
+// It then replaces their gaps, and the caller must have verified both cluster IDs.
+func (d *localDirection) seed(
+	ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap,
+) error {
+	if inherited != nil {
+		// A cluster may have been replaced since this direction last ran.
+		if err := d.env.Assignment.Rebind(ctx); err != nil {
+			return err
+		}
+		replace := func(topic string, _ []offsets.Gap) []offsets.Gap { return inherited[topic] }
+		if err := d.env.gaps.Change(ctx, slices.Sorted(maps.Keys(inherited)), replace); err != nil {
+			return err
+		}
+	}
+	if err := d.storeCheckpoints(ctx, seeds); err != nil {
+		return err
+	}
+
+	returned := map[string]*boundary.Returned{}
+	for _, seed := range seeds {
+		topic := cmp.Or(returned[seed.Partition.Topic], &boundary.Returned{Starts: map[int32]route.Offset{}})
+		topic.Starts[seed.Partition.Partition] = seed.TargetOffset
+		topic.TargetID = cmp.Or(topic.TargetID, seed.TargetTopicID)
+		returned[seed.Partition.Topic] = topic
+	}
+	return d.env.promotions.Put(ctx, history.Change{Returned: returned})
+}
+
+// storeCheckpoints gives the seeds a new producer ID, because the target may still have the producer state or the fence
+// from the last time that this direction mirrored the topics.
+func (d *localDirection) storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint) (err error) {
+	id := int64(-1)
+	if !d.env.cfg.AtLeastOnce {
+		if id, _, err = d.env.Target.Client.InitProducerID(ctx); err != nil {
+			return fmt.Errorf("allocate a producer ID on %s: %w", d.env.Route.Target, err)
+		}
+	}
+	parts := make([]route.Partition, len(seeds))
+	for i := range seeds {
+		parts[i] = seeds[i].Partition
+	}
+
+	stored, unreadable := boundary.LoadEach(ctx, d.env.Store, parts)
+	requests := make([]offsets.BeginRequest, len(seeds))
+	for i, p := range parts {
+		err = unreadable[p]
+		if err != nil && !errors.Is(err, offsets.ErrMissing) {
+			return fmt.Errorf("read the checkpoint of %s: %w", p, err)
+		}
+		requests[i] = offsets.BeginRequest{Next: seeds[i], ReplacesMissing: err != nil}
+		if seeds[i].SourceOffset >= 0 {
+			requests[i].Next.ProducerID = id
+		}
+		if old, exists := stored[p]; exists {
+			requests[i].Old = &old
+		}
+	}
+	if err = d.env.Store.BeginAll(ctx, requests); err != nil {
+		return fmt.Errorf("store the checkpoints for mirroring to %s: %w", d.env.Route.Target, err)
+	}
+	return nil
+}
+
+// reclaim prepares the target topics for mirrored records, and returns the changes that are blocked.
+func (d *localDirection) reclaim(ctx context.Context, names []string, rebuilt bool) ([]metasync.Change, error) {
+	if d.env.Configs == nil {
+		return nil, nil
+	}
+	var topics []metasync.Topic
+	for _, name := range names {
+		if target := d.env.TargetName(name); target != "" && d.env.Selection.Permit(name, target) == nil {
+			topics = append(topics, metasync.Topic{Source: name, Target: target, Rebuilt: rebuilt})
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
+	defer cancel()
+	return d.env.Configs.Reclaim(ctx, topics)
+}
+
+// resume ends the promotions of topics, and mirrors them from the checkpoints that seed has stored.
+func (d *localDirection) resume(ctx context.Context, partitionCounts map[string]int32) error {
+	ended := map[string]*history.Promotion{}
+	for name := range partitionCounts {
+		ended[name] = nil
+	}
+	if err := d.env.promotions.Put(ctx, history.Change{Promoted: ended}); err != nil {
+		return err
+	}
+	if err := d.env.Assignment.Resume(ctx, partitionCounts); err != nil {
+		return err
+	}
+	return d.listTopics(ctx)
+}
+
+func (d *localDirection) startDiscovery(ctx context.Context) error {
+	return d.env.promotions.Put(ctx, history.Change{Patterns: history.PatternsHere})
+}
+
+// refreshVerdict repeats the checks whose latest results lack the topics that have just been resumed. The verdict
+// reports a failure of these checks.
+func (d *localDirection) refreshVerdict(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
+	defer cancel()
+	_ = d.env.Mirror.Discover(ctx)
+	if d.env.Groups != nil {
+		_, _ = d.env.Groups.SyncNow(ctx, groupsync.Request{})
+	}
+	if d.env.Inventory != nil {
+		_ = d.env.Inventory.Refresh(ctx)
+	}
+	d.env.inspector.RefreshBlockers(ctx)
+}
+
+func (d *localDirection) importPlans(ctx context.Context, plans []*storedPlan) error {
+	return d.plans.Put(ctx, plans...)
+}
+
+// seal fails until the workers have stopped some topics, and then seals their checkpoints. A fence would be useless,
+// because Kafka forgets it together with a deleted topic. The seal at least keeps a late worker from starting again.
+func (d *localDirection) seal(ctx context.Context, topics []string, parts []route.Partition) error {
+	if err := d.env.Assignment.Rebind(ctx); err != nil {
+		return err
+	}
+	if err := d.env.Assignment.Stopped(ctx, topics); err != nil {
+		return err
+	}
+	sealed, _ := boundary.Seal(ctx, d.env.Store, parts)
+	if err := d.listTopics(ctx); err != nil {
+		return err
+	}
+	for _, result := range sealed {
+		if result.Err != nil {
+			return result.Err
+		}
+	}
+	return nil
+}
+
+// recordForeign stores the gaps that gaps.Finder.FindForeign finds, and returns the errors of single partitions.
+func (d *localDirection) recordForeign(
+	ctx context.Context, target *boundary.Cluster, listed *boundary.Logs, parts map[route.Partition]route.Partition,
+) (map[route.Partition]error, error) {
+	found, failed, err := d.env.finder.FindForeign(ctx, target, listed, parts)
+	if err != nil {
+		return nil, err
+	}
+	return failed, d.env.gaps.Add(ctx, found)
+}
+
+// topicRecords returns what config sync has stored about the target topics.
+func (d *localDirection) topicRecords() offsets.Table[topicconfig.Record] {
+	return topicconfig.Records(d.env.Store)
+}

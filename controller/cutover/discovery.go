@@ -1,0 +1,193 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// This file handles the topics that are created during and after a cutover. At most one direction discovers topics,
+// because each would otherwise copy the topics that the other one has created
+// (docs/adr/039-one-route-with-a-history.md).
+
+// addNewTopics extends a promotion by the selected topics that were created while it was waiting. The applications of
+// these topics move too, and the topics would otherwise be neither drained nor promoted.
+func addNewTopics(ctx context.Context, env *environment, try *attempt) error {
+	if !try.procedure.Move.Forced {
+		_ = env.observer.Discover(ctx)
+	}
+	mirrored, err := env.observer.Topics(ctx)
+	if err != nil {
+		return err
+	}
+
+	own := env.own.snapshot()
+	// The names of the request are included, so that each pattern still matches a topic.
+	known := slices.Concat(try.Plan.Topics, slices.Collect(maps.Keys(own.Promoted)), slices.Collect(maps.Keys(mirrored)))
+	names, err := match(try.data.Patterns, known)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if !try.Plan.Includes(name) && own.Promoted[name] == nil && !own.plans.Busy(name) {
+			try.addTopic(name, mirrored[name])
+		}
+	}
+	return nil
+}
+
+// endDiscovery ends discovery if a plan covers the whole route.
+func endDiscovery(ctx context.Context, store *history.Store, data *planData) error {
+	return store.Update(ctx, func(state *history.State) (change history.Change, _ error) {
+		if data.WholeRoute && state.Patterns == history.PatternsHere {
+			change.Patterns = history.PatternsPromoted
+		}
+		return change, nil
+	})
+}
+
+// addTopicsSincePromotion extends a failback that ends the promotion of a whole route by the topics that were created
+// since, on either cluster.
+func addTopicsSincePromotion(ctx context.Context, env *environment, try *attempt) error {
+	if try.started() { // selectTopics has done it for the dry run
+		if err := env.watcher.FindUnmirrored(ctx); err != nil {
+			return err
+		}
+	}
+	if err := env.own.listTopics(ctx); err != nil {
+		return err
+	}
+
+	both := env.directions()
+	selectsAll := try.data.WholeRoute || len(try.data.Patterns) == 0
+	whole := true
+	for _, name := range both.own.Unsettled() {
+		switch record := both.own.Promoted[name]; {
+		case try.Plan.Includes(name):
+		case selectsAll && record.Recorded && !both.own.plans.Busy(name):
+			try.addTopic(name, observe.Topic{Target: record.Target})
+		default:
+			whole = false
+		}
+	}
+	if !whole || !both.holdsPatterns() {
+		return nil
+	}
+	if both.own.mirrorsNothing() { // otherwise the cutover has ended early, and discovery stays in this direction
+		try.data.WholeRoute = true
+	}
+
+	found, err := targetTopics(ctx, env, both.own.State)
+	if err != nil { // a later check describes an unreachable cluster
+		try.found.Add(finding.Waits.On(status.TopicsUnknown), err.Error())
+		return nil
+	}
+	for name, topic := range found.created {
+		if !try.Plan.Includes(name) {
+			try.addTopic(name, topic)
+		}
+	}
+	for _, name := range found.clashing {
+		try.found.AddTopic(finding.Warns.On(status.TopicOnBothClusters), name, "")
+	}
+	return nil
+}
+
+// unpromoted holds the target topics that the route's patterns select, and that the direction has not promoted.
+type unpromoted struct {
+	created map[string]observe.Topic // applications have created them on the target; by source topic
+	// others must stay where they are, because an operator has removed them from the route, another route mirrors them,
+	// or the source has another topic with that name. clashing lists those topics of the source, sorted.
+	others, clashing []string
+}
+
+// targetTopics lists the topics of the target, and classifies those that are not promoted.
+func targetTopics(ctx context.Context, env *environment, state *history.State) (found unpromoted, err error) {
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	sources, err := selectedOnTarget(ctx, env)
+	if err != nil {
+		return found, err
+	}
+	mirrored, err := env.observer.Topics(ctx)
+	if err != nil {
+		return found, err
+	}
+
+	both := env.directions()
+	found.created = map[string]observe.Topic{}
+	for target, name := range sources {
+		switch record := state.Promoted[name]; {
+		case both.mirrorsBack(target), record != nil && (record.Retired.IsZero() || record.Failback != ""):
+		case name == "" || record != nil || env.Selection.Excluded(name):
+			found.others = append(found.others, target)
+		case mirrored[name].Target != "": // a cutover of the whole route has ended before it reached this topic
+		default:
+			found.created[name] = observe.Topic{Target: target}
+		}
+	}
+	if len(found.created) == 0 {
+		return found, nil
+	}
+
+	names := slices.Sorted(maps.Keys(found.created))
+	source := env.observer.Source(ctx, names...)
+	for _, name := range names {
+		if !source.Empty(name) {
+			found.others = append(found.others, found.created[name].Target)
+			found.clashing = append(found.clashing, name)
+			delete(found.created, name)
+		}
+	}
+	return found, source.Err
+}
+
+// selectedOnTarget returns the result of Opposite.Select for all topics of the target.
+func selectedOnTarget(ctx context.Context, env *environment) (map[string]string, error) {
+	metadata, err := env.Target.Client.Metadata(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the topics of %s: %w", env.Route.Target, err)
+	}
+	names := slices.Collect(maps.Keys(metadata.Topics))
+	// The opposite direction's promotion of a topic must also end if the topic has been deleted since.
+	if opposite := env.directions().opposite; opposite != nil {
+		for name, record := range opposite.Promoted {
+			if record.Failback != "" {
+				names = append(names, name)
+			}
+		}
+	}
+	return env.Opposite.Select(names)
+}
+
+// handOverDiscovery lets one direction discover topics again, if a failback has ended the last promotion of a route
+// that was promoted as a whole.
+func handOverDiscovery(ctx context.Context, env *environment, opposite direction) error {
+	both := env.directions()
+	if len(both.own.Unsettled()) > 0 || !both.holdsPatterns() {
+		return nil
+	}
+	if !both.own.mirrorsNothing() {
+		return env.own.startDiscovery(ctx)
+	}
+
+	found, err := targetTopics(ctx, env, both.own.State)
+	if err != nil {
+		return err
+	}
+	if len(found.others) > 0 {
+		if err = opposite.stop(ctx, found.others); err != nil {
+			return err
+		}
+	}
+	if err = opposite.startDiscovery(ctx); err != nil {
+		return err
+	}
+	return env.promotions.Put(ctx, history.Change{Patterns: history.PatternsOpposite})
+}

@@ -1,0 +1,176 @@
+package cutover
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// failover moves the topics after the source is lost. No step needs the source. The records that were not mirrored
+// stay there, and become a known gap when the source returns. switch.go has the variant for running clients.
+//
+// If the leader dies, the next leader repeats the current step. The comments say why that is safe.
+func failover() *procedure {
+	return &procedure{
+		Steps: []step{
+			// Waits until the workers have written what they have fetched. It changes nothing. The next leader waits for
+			// what they hold at that time, until the same deadline.
+			flushStep(),
+			// Commits the last known offsets on the target. Group sync does the same all the time, so a repetition is
+			// harmless. This is the last step that can time out or be canceled.
+			lastKnownGroupsStep(),
+			// Stores the promotions, and then stops the topics. If the leader dies in between, the workers continue until
+			// the next leader stops them. That leader keeps the stored promotions.
+			stopStep(),
+			// Fences the workers, because one that is cut off together with the source can return with batches in memory.
+			// It then stores where the copies end. The next leader finds the sealed checkpoints and the markers of the
+			// fence, and reads the same endings.
+			recordStep(recordAndReport),
+			// Applies the configs and ACLs that were stored while the source was up, and lists the connectors to rewind.
+			// The next leader applies what still differs. It does not know the recovery points from before the stop.
+			releaseStoredStep(),
+		},
+		Select:  selector{Mirrored: true, Promoted: chooseForFailover, WithoutSource: true, ReplacesAny: true},
+		Observe: observeForFailover,
+		// A failover cannot change what the source has, so the items that it does not cover only warn.
+		Preflight:    []stepFunc{checkOtherGateways, checkUncovered(finding.Warns)},
+		CheckRoutes:  checkOtherFailovers,
+		Move:         gateways.Move{Forced: true},
+		WithGateways: failoverWithSwitch,
+		Texts:        []status.Procedure{status.InFailover},
+		Next:         (*advice).afterPromotion,
+	}
+}
+
+// observeForFailover reads what the dry run needs. Unlike the steps, it tries to reach the source.
+func observeForFailover(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	observed, err := observeWithForecast(ctx, env, try)
+	if err != nil || observed.Target.Err != nil {
+		return observed, err
+	}
+	observed = env.observer.WithFillers(ctx, observed)
+	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	return observed.WithGroups(synced), err
+}
+
+func flushStep() step {
+	return step{
+		Name:        "drain",
+		Description: "Write the records that are in memory or spilled to {target}",
+		IfStopped:   nothingChanged,
+		Do:          flush,
+	}
+}
+
+// flush waits until the target has acknowledged the records that the workers had fetched at the first attempt. After
+// the deadline, unacknowledged records cause only a warning, because a failover must not fail.
+func flush(ctx context.Context, env *environment, try *attempt) error {
+	verdict, err := env.observer.Workers(ctx)
+	if err != nil {
+		return err
+	}
+	if try.memory.fetched == nil {
+		try.memory.fetched = map[route.Partition]route.Offset{}
+		for i := range verdict.Partitions {
+			try.memory.fetched[verdict.Partitions[i].Source()] = verdict.Partitions[i].Position
+		}
+	}
+
+	effect := finding.Delays
+	if time.Now().After(try.Plan.Deadline) {
+		effect = finding.Warns
+	}
+	for _, name := range try.Names() {
+		for n := range try.data.Topics[name].Partitions {
+			p := route.Partition{Topic: name, Partition: n}
+			try.add(check.Flushed(observe.StatusOf(verdict, p), try.memory.fetched[p], effect, env.cfg.Spills))
+		}
+	}
+	return nil
+}
+
+func lastKnownGroupsStep() step {
+	return step{
+		Name:        "groups",
+		Description: "Sync the consumer groups from their last known commits",
+		IfStopped:   nothingChanged,
+		Observe:     syncAndObserveTarget,
+		Checks:      []stepFunc{checkSourceLost, pure(check.LastKnownGroups)},
+		Do:          reportGroups,
+		Preview:     reportGroups,
+	}
+}
+
+func syncAndObserveTarget(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	if err := addNewTopics(ctx, env, try); err != nil {
+		return nil, err
+	}
+	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	if err != nil {
+		return nil, err
+	}
+	observed, err := env.observer.All(ctx, try.topics(), observe.TargetOnly)
+	if err != nil {
+		return nil, err
+	}
+	return env.observer.WithFillers(ctx, observed.WithGroups(synced)), nil
+}
+
+// checkSourceLost also keeps the recovery points, which the workers no longer report after the next step.
+func checkSourceLost(_ context.Context, _ *environment, try *attempt) error {
+	try.add(check.SourceLost(try.observed, try.data.Accept))
+	try.memory.complete = try.undelayed().CompleteUntil()
+	return nil
+}
+
+func releaseStoredStep() step {
+	return step{
+		Name:        "release",
+		Description: "Apply the topic configs and the ACLs that were withheld",
+		Commits:     true,
+		Do: func(ctx context.Context, env *environment, try *attempt) error {
+			if err := release(ctx, env, try); err != nil {
+				return err
+			}
+			listConnectors(ctx, env, try)
+			return nil
+		},
+		Preview: func(ctx context.Context, env *environment, try *attempt) error {
+			if try.request.DryRun {
+				listConnectors(ctx, env, try)
+			}
+			return previewRelease(ctx, env, try)
+		},
+	}
+}
+
+// listConnectors lists the source connectors that must be rewound. It covers all topics of the plan, because the
+// offsets and the records of a connector may be at different steps.
+func listConnectors(ctx context.Context, env *environment, try *attempt) {
+	if env.Inventory == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	var topics []metasync.Topic
+	for name, topic := range try.data.Topics {
+		topics = append(topics, metasync.Topic{Source: name, Target: topic.Target, Partitions: topic.Partitions})
+	}
+
+	complete := maps.Collect(maps.All(try.memory.complete))
+	for _, ahead := range env.Inventory.ConnectorsAhead(ctx, topics, complete) {
+		rule := finding.Warns.On(ahead.Code)
+		rule.Name = cmp.Or(strings.Join(ahead.Subjects, ""), "offsets") // one finding each, so that no message is omitted
+		try.found.AddCondition(rule, &ahead)
+	}
+}

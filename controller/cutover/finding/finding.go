@@ -1,0 +1,130 @@
+package finding
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// Finding is a blocker or a warning of a plan. Its message names the first subjects, with their details.
+type Finding struct {
+	status.Condition
+
+	// Effect is what the finding does to its plan. An accepted blocker warns.
+	Effect Effect `json:"effect"`
+	// Acceptable is true if accepting the code turns this blocker into a warning.
+	Acceptable bool `json:"acceptable"`
+}
+
+// String returns the summary, the message and the remedy.
+func (f Finding) String() string { return strings.TrimSpace(f.Condition.String() + ". " + f.Remedy) }
+
+// Messages returns the texts of findings as one line.
+func Messages(all []Finding) string {
+	texts := make([]string, len(all))
+	for i := range all {
+		texts[i] = all[i].String()
+	}
+	return strings.Join(texts, " ")
+}
+
+// Context is what the effects and the texts of findings depend on.
+type Context struct {
+	Source, Target string // the names of the clusters
+	Accepted       []status.Code
+	// Procedures selects the texts of the catalogue; see status.Entry.TextIn.
+	Procedures []status.Procedure
+}
+
+// Fill replaces the placeholders {source} and {target} of a text, and completes its commands.
+func (c Context) Fill(text string, scope cmdline.Scope) string {
+	return scope.Complete(c.withClusters(text))
+}
+
+func (c Context) withClusters(text string) string {
+	return strings.NewReplacer("{source}", "cluster "+c.Source, "{target}", "cluster "+c.Target).Replace(text)
+}
+
+// maxExamples is the number of subjects that a message names.
+const maxExamples = 10
+
+// describe combines the items of one rule.
+func (c Context) describe(rule Rule, items []Item) Finding {
+	found := Finding{Condition: rule.Code.OfRoute(""), Effect: rule.EffectWith(c.Accepted), Acceptable: rule.Acceptable}
+	scope := cmdline.Scope{Route: rule.Route}
+	var examples []string
+	for _, item := range items {
+		scope.Topics = append(scope.Topics, item.Topics...)
+		example := cmp.Or(item.Subject, item.Detail)
+		if item.Subject != "" {
+			found.Scope = item.Scope
+			found.Count++
+			if found.Count <= status.MaxSubjects {
+				found.Subjects = append(found.Subjects, item.Subject)
+			}
+			if item.Detail != "" {
+				example += " (" + item.Detail + ")"
+			}
+		}
+		if example != "" && len(examples) < maxExamples {
+			examples = append(examples, example)
+		}
+	}
+	found.Message = c.withClusters(strings.Join(examples, ", "))
+	if found.Count > maxExamples {
+		found.Message += fmt.Sprintf(" and %d more", found.Count-maxExamples)
+	}
+
+	text := rule.Code.Entry().TextIn(c.Procedures...)
+	found.Summary = strings.ReplaceAll(c.withClusters(text.Summary), "{name}", rule.Name)
+	if accepted := found.Effect != rule.Effect; accepted || rule.Resolved {
+		return found
+	}
+	found.Remedy = c.Fill(text.Remedy, scope)
+	if rule.Acceptable {
+		found.Remedy += " To continue anyway, add `--accept " + string(rule.Code) + "`."
+	}
+	return found
+}
+
+// merge adds a finding, or combines it with one that has the same texts. For example, both the inventory and the
+// clients of a gateway can reveal a group that is not synced, and their rules differ only in the effect.
+func merge(all []Finding, next Finding) []Finding {
+	at := slices.IndexFunc(all, func(known Finding) bool {
+		sameTexts := known.Summary == next.Summary && known.Remedy == next.Remedy
+		return sameTexts && known.Code == next.Code && known.Scope == next.Scope && known.Acceptable == next.Acceptable
+	})
+	if at < 0 {
+		return append(all, next)
+	}
+
+	known := &all[at]
+	added := slices.DeleteFunc(slices.Clone(next.Subjects), func(s string) bool {
+		return slices.Contains(known.Subjects, s)
+	})
+	known.Count += next.Count - len(next.Subjects) + len(added)
+	known.Subjects = slices.Concat(known.Subjects, added[:min(len(added), status.MaxSubjects-len(known.Subjects))])
+	known.Message = strings.Trim(known.Message+"; "+next.Message, "; ")
+	if next.Effect.AtLeast(known.Effect) {
+		known.Effect = next.Effect
+	}
+	return all
+}
+
+// RefusedError means that a request to start or cancel a cutover, or to read a gap, was rejected.
+type RefusedError struct {
+	Blockers []Finding // at least one
+}
+
+func (e *RefusedError) Error() string { return Messages(e.Blockers) }
+
+// Refusal returns a *RefusedError with one blocker. The texts of the code must not name a cluster.
+func Refusal(code status.Code, detail string, in ...status.Procedure) error {
+	var found Set
+	found.Add(Refuses.On(code), detail)
+	return &RefusedError{found.List(Context{Procedures: in}, Refuses, Fails)}
+}

@@ -1,0 +1,122 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Definition is what a topic of the source consists of, apart from its records.
+type Definition struct {
+	ID route.TopicID `json:"topic_id,omitzero"`
+	// Partitions is 0 until the settings are stored, or if the operator has accepted their loss. The rebuild then does
+	// not create the topic.
+	Partitions        int32             `json:"partitions,omitempty"`
+	ReplicationFactor int16             `json:"replication_factor,omitempty"`
+	Configs           map[string]string `json:"configs,omitempty"` // those that are set on the topic itself
+	// Record is what the opposite direction has stored about the topic. Config sync deletes it together with the topic.
+	Record topicconfig.Record `json:"record,omitzero"`
+	// Copies holds the target offsets of the copies that have allowed the deletion, by partition. It is empty before that.
+	Copies []route.Range `json:"copies,omitempty"`
+
+	Effective map[string]string `json:"-"` // Configs with the defaults of the brokers; it is not stored
+}
+
+// Spec returns the request that creates the topic.
+func (d *Definition) Spec(topic string) admin.TopicSpec {
+	return admin.TopicSpec{
+		Name:              topic,
+		Partitions:        d.Partitions,
+		ReplicationFactor: d.ReplicationFactor,
+		Configs:           d.Configs,
+	}
+}
+
+func (d *Definition) String() string {
+	parts := []string{fmt.Sprintf("partitions=%d", d.Partitions), fmt.Sprintf("replication factor=%d", d.ReplicationFactor)}
+	for _, key := range slices.Sorted(maps.Keys(d.Configs)) {
+		parts = append(parts, key+"="+d.Configs[key])
+	}
+	return strings.Join(parts, " ")
+}
+
+// Matches reports whether a topic has these settings. It may have more, because a cluster can add configs to each new
+// topic.
+func (d *Definition) Matches(other *Definition) bool {
+	for key, value := range d.Configs {
+		if !topicconfig.SameValue(value, other.Configs[key]) {
+			return false
+		}
+	}
+	return other.Partitions == d.Partitions && other.ReplicationFactor >= d.ReplicationFactor
+}
+
+// DescribeChange compares these settings with the present ones.
+func (d *Definition) DescribeChange(now *Definition) string {
+	return fmt.Sprintf("it had %s, and now has %s", d, now)
+}
+
+// MayBeAutomatic reports whether a broker may have created the topic for a client (auto.create.topics.enable).
+func (d *Definition) MayBeAutomatic() bool { return len(d.Configs) == 0 }
+
+// ChangesTimestamps reports whether the topic would reject old records, or replace their timestamps.
+func (d *Definition) ChangesTimestamps() bool {
+	for key, value := range d.Configs {
+		if topicconfig.ForTimestamps(key) && !topicconfig.KeepsTimestamps(key, value) {
+			return true
+		}
+	}
+	return d.Effective[topicconfig.TimestampType] == "LogAppendTime"
+}
+
+// EffectiveConfigs returns the configs with the defaults of the brokers. A stored definition has only the topic's own.
+func (d *Definition) EffectiveConfigs() map[string]string {
+	return topicconfig.With(d.Effective, d.Configs)
+}
+
+// AcceptDeleted accepts the gaps that the deleted topic had, in place. Their records were exported or accepted before
+// the deletion. d may be nil.
+func (d *Definition) AcceptDeleted(gaps []offsets.Gap) {
+	if d == nil || len(d.Copies) == 0 { // the rebuild has deleted nothing
+		return
+	}
+	for i := range gaps {
+		g := &gaps[i]
+		if g.Kind != offsets.GapTruncated && !g.TopicID.Differs(d.ID) {
+			g.Accepted = cmp.Or(g.Accepted, time.Now().UTC())
+		}
+	}
+}
+
+// LostCopies returns the gaps for the copies that the target has deleted since the deletion on the source, for example
+// while there was no leader. The opposite direction starts at the log start offset, so it would not notice them. d may
+// be nil.
+func (d *Definition) LostCopies(target *boundary.Logs, topic string) (gaps []offsets.Gap) {
+	if d == nil {
+		return nil
+	}
+	for n, copies := range d.Copies {
+		log := target.Of(route.Partition{Topic: topic, Partition: int32(n)})
+		if log.Err == nil && copies.From < min(log.Start, copies.To) {
+			gaps = append(gaps, offsets.Gap{
+				Kind:      offsets.GapTruncated,
+				OnTarget:  true,
+				TopicID:   target.Topics[topic].ID,
+				Partition: int32(n),
+				From:      copies.From,
+				To:        min(log.Start, copies.To),
+				At:        time.Now().UTC(),
+			})
+		}
+	}
+	return gaps
+}

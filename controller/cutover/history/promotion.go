@@ -1,0 +1,139 @@
+package history
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Promotion is the stored state of a promoted topic.
+type Promotion struct {
+	Target     string        `json:"target"`
+	Kind       string        `json:"kind"`
+	Plan       string        `json:"plan"`
+	At         time.Time     `json:"at"`
+	SourceID   route.TopicID `json:"source_topic_id"`
+	TargetID   route.TopicID `json:"target_topic_id"`
+	Recorded   bool          `json:"recorded"`           // the workers are fenced, so each partition has its ending
+	Failback   string        `json:"failback,omitempty"` // the ID of the plan that has handed the topic to the opposite direction
+	Retired    time.Time     `json:"retired,omitzero"`
+	Partitions []Offsets     `json:"partitions"` // by number
+	// Rebuilt is stored before a rebuild stops or deletes the topic on the source, and is removed when the topic is
+	// failed back. It is not part of the plan, because another plan has to create the topic if this one ends early.
+	Rebuilt *Definition `json:"rebuilt,omitempty"`
+}
+
+// Clone returns a copy whose fields and partitions may be changed.
+func (p *Promotion) Clone() *Promotion {
+	next := *p
+	next.Partitions = slices.Clone(p.Partitions)
+	return &next
+}
+
+// MergesPartitions reports whether a partition was mirrored to a target partition with another number.
+func (p *Promotion) MergesPartitions() bool {
+	for n := range p.Partitions {
+		if p.Partitions[n].TargetPartition != int32(n) {
+			return true
+		}
+	}
+	return false
+}
+
+// Settled reports whether an operator has failed the topic back or retired it. The source is then no longer watched.
+func (p *Promotion) Settled() bool { return p.Failback != "" || !p.Retired.IsZero() }
+
+// Written returns the number of source offsets that the report of the cutover does not list, or 0 if the topic is
+// settled.
+func (p *Promotion) Written() (n int64) {
+	for i := 0; i < len(p.Partitions) && !p.Settled(); i++ {
+		cut := &p.Partitions[i]
+		n += int64(max(0, cut.End-max(cut.Reported, cut.Source)))
+	}
+	return n
+}
+
+// UnknownTails returns a gap without an end for each partition whose source could not be read at the latest attempt.
+// These gaps are stored only if the source is given up.
+func (p *Promotion) UnknownTails() (gaps []offsets.Gap) {
+	for n := range p.Partitions {
+		if cut := &p.Partitions[n]; !cut.Measured {
+			gap := offsets.Gap{
+				Kind:      offsets.GapStranded,
+				TopicID:   p.SourceID,
+				Partition: int32(n),
+				From:      cut.Source,
+				To:        route.NoOffset,
+				At:        p.At,
+			}
+			gap.Inexact = !cut.Proven
+			if cut.Proven {
+				gap.From = max(cut.Source, cut.End)
+			}
+			gaps = append(gaps, gap)
+		}
+	}
+	return gaps
+}
+
+// AbandonedTails returns the unknown tails of the partitions whose source has not been read since the cutover, as
+// accepted gaps.
+func (p *Promotion) AbandonedTails() []offsets.Gap {
+	gaps := slices.DeleteFunc(p.UnknownTails(), func(gap offsets.Gap) bool { return p.Partitions[gap.Partition].Proven })
+	for i := range gaps {
+		gaps[i].Accepted = time.Now().UTC()
+	}
+	return gaps
+}
+
+// Offsets holds the cutover offsets of a partition. The JSON names are short, because a topic must fit into one row.
+type Offsets struct {
+	// Source and Target are the boundary if Proven is true. Until the source has been read, they follow from Ending, and
+	// the boundary is before them if the source has lost records.
+	Source route.Offset `json:"s"`
+	Target route.Offset `json:"t"`
+	Proven bool         `json:"v,omitempty"`
+	// End is the last known log end offset of the source, and Reported is that offset in the report of the cutover. They
+	// are -1 if unknown.
+	End      route.Offset `json:"e"`
+	Reported route.Offset `json:"r"`
+	// Measured is true if the latest attempt to read End has succeeded. Otherwise End shows only the minimum of what is
+	// missing.
+	Measured        bool            `json:"m,omitempty"`
+	TargetPartition int32           `json:"p"`
+	Ending          boundary.Ending `json:"x,omitzero"`
+}
+
+// SourceEnd returns the last known log end offset of the source, or -1.
+func (o *Offsets) SourceEnd() route.Offset {
+	if o.End < 0 {
+		return route.NoOffset
+	}
+	return max(o.End, o.Source)
+}
+
+// Missing returns the number of source offsets that are not on the target, or -1 if the source could not be read.
+func (o *Offsets) Missing() int64 {
+	if !o.Measured {
+		return -1
+	}
+	return int64(o.SourceEnd() - o.Source)
+}
+
+// Partitions returns the source partitions of some promoted topics in order, with their cutover offsets.
+func Partitions(promoted map[string]*Promotion) iter.Seq2[route.Partition, *Offsets] {
+	return func(yield func(route.Partition, *Offsets) bool) {
+		for _, name := range slices.Sorted(maps.Keys(promoted)) {
+			for n := range promoted[name].Partitions {
+				if !yield(route.Partition{Topic: name, Partition: int32(n)}, &promoted[name].Partitions[n]) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,339 @@
+package cutover
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/lineage"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// leader is one term of leadership of a direction. It builds the components, and runs their loops.
+type leader struct {
+	env    *environment
+	plans  *plan.Store[planData]
+	engine *plan.Engine[planData]
+
+	done      <-chan struct{}
+	loaded    chan struct{} // closed when the stored state has been read
+	planEnded chan struct{}
+	starting  backoff.Mutex // allows one start of a plan at a time
+	// wrongTarget is the latest result of check.TargetMismatch, or nil.
+	wrongTarget atomic.Pointer[string]
+}
+
+// newLeader returns a term that ends with ctx. active returns the term that may store changes. It does no I/O.
+func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader) *leader {
+	env := &environment{Deps: deps, cfg: cfg}
+	created := &leader{env: env, done: ctx.Done(), loaded: make(chan struct{}), planEnded: make(chan struct{}, 1)}
+	leading := func() bool { return active() == created }
+
+	created.plans = plan.NewStore[planData](deps.Store, deps.Log, leading)
+	created.engine = plan.NewEngine(cfg.Poll, deps.Log, created.plans, &driver{env, created.plans, created.planEnded})
+	env.promotions = history.NewStore(deps.Store, deps.Route, leading)
+	env.gaps = gaps.NewTable(deps.Store)
+	env.scanner = copyscan.NewScanner(ctx, deps.Source, deps.Target)
+	env.observer = observe.New(cfg.ReadTimeout, observe.Deps{
+		Mirror:     deps.Mirror,
+		Store:      deps.Store,
+		Source:     deps.Source,
+		Target:     deps.Target,
+		Promotions: env.promotions.State,
+		Gaps:       env.gaps.Known,
+	})
+
+	env.finder = &gaps.Finder{
+		Source:       deps.Source,
+		Target:       deps.Target,
+		Checkpoints:  deps.Store,
+		Promotions:   env.promotions,
+		Table:        env.gaps,
+		MirroredBack: func(target string) bool { return env.directions().mirrorsBack(target) },
+	}
+	env.watcher = gaps.NewWatcher(cfg.Poll, gaps.Deps{
+		Route:           deps.Route,
+		Events:          deps.Events,
+		Observer:        env.observer,
+		Finder:          env.finder,
+		Selection:       deps.Selection,
+		TargetName:      deps.TargetName,
+		Busy:            func(topic string) bool { return created.plans.List().Busy(topic) },
+		HandedOver:      func(record *history.Promotion) bool { return env.directions().handedOver(record) },
+		ListedByRebuild: env.scanner.HasListed,
+	})
+
+	env.registry = gateways.New(deps.Store, deps.Route)
+	env.inspector = &gateways.Inspector{
+		Registry:    env.registry,
+		Observer:    env.observer,
+		Source:      deps.Source,
+		Target:      deps.Target,
+		ReadTimeout: cfg.ReadTimeout,
+		SyncsGroup:  deps.SyncsGroup,
+		Ignored:     deps.Ignored,
+	}
+	env.own = &localDirection{env: env, plans: created.plans, admission: &gateways.Direction{
+		Registry:     env.registry,
+		Route:        deps.Route,
+		Store:        deps.Store,
+		Cutovers:     gatewayCutovers{env},
+		Starting:     &created.starting,
+		FirstGateway: make(chan struct{}, 1),
+	}}
+	return created
+}
+
+// loadBackoff is the pause after the stored state could not be read.
+const loadBackoff = time.Second
+
+// standbyWatchFactor is the interval of checkStandby, as a multiple of Config.WatchInterval. That check never ends.
+const standbyWatchFactor = 3
+
+// run does the work of the term, until ctx ends.
+func (l *leader) run(ctx context.Context) error {
+	env := l.env
+	for logged := false; ; logged = true {
+		err := l.load(ctx)
+		if err == nil {
+			break
+		}
+		if !logged && ctx.Err() == nil {
+			env.Log.Warn("failed to read the promoted topics; retrying", "error", err, "backoff", loadBackoff)
+		}
+		if !backoff.Sleep(ctx, loadBackoff) {
+			return ctx.Err()
+		}
+	}
+
+	defer env.scanner.Wait()
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	interval := env.cfg.WatchInterval
+	loops.Go(func() { l.limitHolds(ctx) })
+	loops.Go(func() { repeat(ctx, interval, l.planEnded, l.checkPromoted) })
+	loops.Go(func() { repeat(ctx, interval, env.own.gateways().FirstGateway, env.inspector.RefreshBlockers) })
+	loops.Go(func() { backoff.Every(ctx, interval, func() { l.checkTargetID(ctx) }) })
+	loops.Go(func() { backoff.Every(ctx, standbyWatchFactor*interval, func() { l.checkStandby(ctx) }) })
+	return l.engine.Run(ctx)
+}
+
+// repeat calls do now, and then after each pause or signal, until ctx ends.
+func repeat(ctx context.Context, pause time.Duration, wake chan struct{}, do func(context.Context)) {
+	do(ctx)
+	for backoff.SleepOrWake(ctx, pause, wake) {
+		do(ctx)
+	}
+}
+
+// load reads the stored state, in the opposite order of a step's writes.
+func (l *leader) load(ctx context.Context) error {
+	if err := l.plans.Load(ctx); err != nil {
+		return err
+	}
+	if err := l.env.promotions.Load(ctx); err != nil {
+		return err
+	}
+	if err := l.env.gaps.Read(ctx); err != nil {
+		return err
+	}
+	if err := l.env.registry.Load(ctx); err != nil {
+		return err
+	}
+
+	stored := l.env.own.snapshot()
+	hasHistory := len(stored.plans.All())+len(stored.Promoted)+len(stored.Returned) > 0
+	if hasHistory || stored.Patterns != history.PatternsHere || l.env.Route.Direction == route.Reverse {
+		// The first status and the first group sync need the topics. checkPromoted repeats a failed call.
+		_ = l.env.own.listTopics(ctx)
+	}
+	close(l.loaded)
+	return nil
+}
+
+// checkPromoted updates what the status shows about the promoted topics.
+func (l *leader) checkPromoted(ctx context.Context) {
+	// The parts are independent, so all run even if one fails.
+	parts := []func(context.Context) error{l.env.own.listTopics, l.env.gaps.Read, l.tidyDirections, l.env.watcher.CheckSource}
+	for _, part := range parts {
+		if err := part(ctx); err != nil {
+			l.env.Log.Debug("failed to check the promoted topics; retrying", "error", err)
+		}
+	}
+	l.env.watcher.ReportWrites()
+}
+
+func (l *leader) checkStandby(ctx context.Context) {
+	if err := l.env.watcher.CheckStandby(ctx, false); err != nil {
+		l.env.Log.Debug("failed to check the standby for records of applications; retrying", "error", err)
+	}
+}
+
+// checkTargetID keeps the result of check.TargetMismatch for the status. After an error, which the status reports with
+// another condition, the previous result stays.
+func (l *leader) checkTargetID(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, l.env.cfg.ReadTimeout)
+	defer cancel()
+	if stored, err := l.env.Store.Route(ctx); err == nil {
+		l.env.registry.SetClusterIDs(&stored)
+		if m, err := l.env.Target.Client.Brokers(ctx); err == nil {
+			l.wrongTarget.Store(new(check.TargetMismatch(stored, m.ClusterID)))
+		}
+	}
+}
+
+// limitHolds aborts each hold that is overdue, until ctx ends. It does not depend on the plan, whose attempt may hang.
+func (l *leader) limitHolds(ctx context.Context) {
+	for logged := ""; backoff.Sleep(ctx, l.env.cfg.Poll); {
+		v := l.env.registry.Await(ctx, time.Hour, func(v *gateways.View) bool { return v.Hold != nil })
+		abort := v.Overdue()
+		if abort == nil {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, l.env.cfg.ReadTimeout)
+		err := l.env.registry.Abort(limited, v.Generation, *abort)
+		if err != nil && abort.Plan != logged {
+			logged = abort.Plan
+			l.env.Log.Warn("failed to end the hold of the gateways, so their clients still wait; retrying",
+				"plan", abort.Plan, "error", err)
+		}
+		cancel()
+		l.engine.Interrupt(abort.Plan)
+	}
+}
+
+// tidyDirections updates the listing after changes other than a failback. It also removes a reverse direction that has
+// returned all topics, so that a round trip leaves the deployment as it was.
+func (l *leader) tidyDirections(ctx context.Context) error {
+	env := l.env
+	reverse, _ := env.opposite()
+	if reverse == nil || env.Route.Direction == route.Reverse || env.cfg.ReadOnly {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	own := env.own.snapshot()
+	back := reverse.snapshot()
+	if len(own.plans.Running())+len(back.plans.Running()) > 0 {
+		return nil
+	}
+	failedBack := own.Select(func(name string) bool { return own.Promoted[name].Failback != "" })
+	if len(failedBack) > 0 || !back.idle() {
+		return updateShare(ctx, env, reverse)
+	}
+
+	if err := l.starting.Lock(ctx); err != nil { // no failback may start during the removal
+		return err
+	}
+	defer l.starting.Unlock()
+	if now := env.own.snapshot(); now.State != own.State || now.plans != own.plans {
+		return nil
+	}
+	if !env.registry.View().Owned() { // the last topics have left the reverse direction without a failback
+		always := func(*gateways.View) bool { return true }
+		if err := reverse.gateways().Registry.HandOver(ctx, env.registry, always); err != nil {
+			return err
+		}
+	}
+	return env.Opposite.RemoveReverse(ctx)
+}
+
+func (l *leader) cancel(ctx context.Context, id, reason string) (Plan, error) {
+	canceled, err := l.engine.Cancel(ctx, id, reason)
+	if errors.Is(err, plan.ErrCommitted) {
+		return Plan{}, finding.Refusal(status.CutoverInProgress, id, status.InCancel)
+	}
+	if err != nil {
+		return Plan{}, err
+	}
+	return describe(canceled), nil
+}
+
+// report returns a plan with its report.
+func (l *leader) report(ctx context.Context, id string) (Plan, error) {
+	stored := l.plans.List().Get(id)
+	if stored == nil {
+		return Plan{}, &route.NotFoundError{What: "cutover", Name: id}
+	}
+	complete, err := l.plans.Complete(ctx, stored)
+	return describe(complete), err
+}
+
+// restore stores the missing documents of a backup, and reloads the state. It omits a plan that was running during the
+// backup. That plan has probably ended since, and a failback that ran again would move the checkpoints of the opposite
+// direction back.
+func (l *leader) restore(ctx context.Context, documents offsets.Documents, listed map[string]lineage.Promotion) error {
+	if err := plan.OmitRunning[planData](ctx, documents); err != nil {
+		return err
+	}
+	err := l.env.promotions.Restore(ctx, documents, listed, func() error {
+		var writes errgroup.Group
+		for name, text := range documents {
+			writes.Go(func() error {
+				if err := l.env.Store.SwapDocument(ctx, name, nil, text); !errors.Is(err, offsets.ErrConflict) {
+					return err
+				}
+				return nil
+			})
+		}
+		return writes.Wait()
+	})
+	if err != nil {
+		return err
+	}
+
+	// The documents are stored, so each component must read them even if another one fails.
+	plansErr := l.plans.Reload(ctx)
+	gapsErr := l.env.gaps.Read(ctx)
+	gatewaysErr := l.env.registry.Load(ctx)
+	return errors.Join(plansErr, gapsErr, gatewaysErr)
+}
+
+// gatewayCutovers implements gateways.Cutovers.
+type gatewayCutovers struct{ env *environment }
+
+// Opposite implements gateways.Cutovers.
+func (c gatewayCutovers) Opposite() (other *gateways.Direction, exists bool) {
+	opposite, exists := c.env.opposite()
+	if opposite == nil {
+		return nil, exists
+	}
+	return opposite.gateways(), exists
+}
+
+// HasPlans implements gateways.Cutovers.
+func (c gatewayCutovers) HasPlans() bool { return len(c.env.own.snapshot().plans.All()) > 0 }
+
+// WithoutGateways implements gateways.Cutovers.
+func (c gatewayCutovers) WithoutGateways() string {
+	for _, running := range c.env.own.snapshot().plans.Running() {
+		used := running.Data.procedure()
+		if used.WithGateways != nil && (used.Move.Back || !c.env.registry.View().Moved()) {
+			return running.ID
+		}
+	}
+	return ""
+}
+
+// LostPromotions implements gateways.Cutovers.
+func (c gatewayCutovers) LostPromotions(ctx context.Context, allRoutes bool) ([]string, error) {
+	listed, err := c.env.Lineage.SelectedPromoted(ctx, allRoutes)
+	stored := c.env.promotions.State().Promoted
+	return slices.DeleteFunc(listed, func(name string) bool { return stored[name] != nil }), err
+}

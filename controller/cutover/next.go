@@ -1,0 +1,105 @@
+package cutover
+
+import (
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// advice is what Plan.Next depends on.
+type advice struct {
+	source, target string
+	id             route.ID // of the direction that has the topics after the plan
+	scope          cmdline.Scope
+	switched       bool // the plan has moved the clients of gateways
+	hasGateways    bool
+	paused         bool // the direction that has the topics is paused
+	stranded       bool // the topics have stranded records that are not accepted
+}
+
+// nextStep returns Plan.Next.
+func nextStep(env *environment, data *planData) string {
+	both := env.directions()
+	used := data.procedure()
+	next := &advice{
+		source:      data.Source,
+		target:      data.Target,
+		id:          env.Route.ID(),
+		switched:    data.movesClients(),
+		hasGateways: len(env.registry.View().Instances) > 0,
+		paused:      both.own.paused(),
+	}
+	if used.Reverses {
+		next.id = next.id.Opposite()
+		next.paused = both.opposite != nil && both.opposite.paused()
+	}
+
+	renamed := false // the patterns then select other names in the opposite direction
+	for name, topic := range data.Topics {
+		renamed = renamed || used.Reverses && topic.Target != name
+		next.stranded = next.stranded || gaps.HasStranded(both.own.gaps[name])
+	}
+	next.scope.Route = next.id.Name
+	if !data.WholeRoute && !renamed {
+		next.scope.Patterns = data.Patterns
+	}
+	return used.Next(next)
+}
+
+// clients returns the sentence about the cluster that the clients use.
+func (a *advice) clients(verb, cluster string) string {
+	if a.switched {
+		return "The clients of the gateways now use " + cluster + "."
+	}
+	return verb + " the clients on " + cluster + "."
+}
+
+func (a *advice) resumeRoute() string {
+	resume := cmdline.Scope{}.Line("routes resume " + a.id.Name)
+	return " The route is paused, so new records have no second copy until you run `" + resume + "`."
+}
+
+func (a *advice) afterPromotion() string {
+	return a.clients("Start", a.target) + " New records have no second copy until you run `" + a.scope.Line("failback") + "`."
+}
+
+func (a *advice) afterReverse() string {
+	if a.paused {
+		return a.clients("Run", a.target) + a.resumeRoute()
+	}
+	return a.clients("Start", a.target) + " Cluster " + a.source + " is now their standby."
+}
+
+func (a *advice) afterFailback() string {
+	if a.stranded && !a.paused {
+		return fmt.Sprintf("Save the records that only %s has with `%s`, and then run `%s`.",
+			a.source, a.scope.Line("gaps export FILE"), a.scope.Line("gaps accept"))
+	}
+	return a.afterRebuild()
+}
+
+func (a *advice) afterRebuild() string {
+	switch moveBack := a.scope.Line("promote --reverse"); {
+	case a.paused:
+		return a.clients("Run", a.target) + a.resumeRoute()
+	case a.id.Direction == route.Forward:
+		return fmt.Sprintf("Nothing more is needed. The route mirrors from %s to %s again.", a.target, a.source)
+	case a.hasGateways:
+		return fmt.Sprintf("To move the clients back to %s, run `%s`.", a.source, moveBack)
+	default:
+		return fmt.Sprintf("To move the clients back to %s, stop them and run `%s`.", a.source, moveBack)
+	}
+}
+
+func (a *advice) afterUndo() string {
+	if a.paused {
+		return a.clients("Keep", a.source) + a.resumeRoute()
+	}
+	return a.clients("Keep", a.source) + " Cluster " + a.target + " is their standby again."
+}
+
+func (a *advice) afterRetire() string {
+	return "Nothing more is needed. The topics are no longer checked on " + a.source + "."
+}

@@ -1,0 +1,237 @@
+package observe
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Topic describes a mirrored source topic.
+type Topic struct {
+	Target     string `json:"target"` // the name on the target; empty if it is not known yet
+	Partitions int32  `json:"partitions"`
+}
+
+// TopicOf describes a promoted topic.
+func TopicOf(record *history.Promotion) Topic {
+	return Topic{Target: record.Target, Partitions: int32(len(record.Partitions))}
+}
+
+// TargetsOf returns the known target topics, sorted.
+func TargetsOf(topics map[string]Topic) (targets []string) {
+	for _, topic := range topics {
+		if topic.Target != "" {
+			targets = append(targets, topic.Target)
+		}
+	}
+	slices.Sort(targets)
+	return slices.Compact(targets)
+}
+
+// Observation is a snapshot of some topics: their status on the workers, their checkpoints, and their log offsets.
+type Observation struct {
+	Topics      map[string]Topic
+	Partitions  []route.Partition // of the source, sorted
+	Status      *status.Status
+	StatusAt    time.Time // before the status was read
+	Checkpoints map[route.Partition]offsets.Checkpoint
+	Route       offsets.Route
+	Promotions  *history.State // from before the logs were read
+	Gaps        map[string][]offsets.Gap
+
+	Source, Target *boundary.Logs
+	// Replacement is set if another cluster is at the source's address. The source then counts as unreachable.
+	Replacement *boundary.Logs
+	Filled      bool // see boundary.Cluster
+	// Fillers has an error for each unfinished copy that may have filler records. Only Observer.WithFillers sets it.
+	Fillers map[route.Partition]error
+	// Groups is the result of a round of group sync. It is nil if group sync is off. Only WithGroups sets it.
+	Groups *groupsync.Status
+}
+
+// Without returns the observation of the other topics.
+func (o *Observation) Without(topics map[string]bool) *Observation {
+	next := *o
+	next.Topics = maps.Clone(o.Topics)
+	maps.DeleteFunc(next.Topics, func(name string, _ Topic) bool { return topics[name] })
+	next.Partitions = slices.DeleteFunc(slices.Clone(o.Partitions), func(p route.Partition) bool { return topics[p.Topic] })
+	return &next
+}
+
+// WithStatus returns a copy that has a status of the workers.
+func (o *Observation) WithStatus(verdict *status.Status, at time.Time) *Observation {
+	next := *o
+	next.Status = verdict
+	next.StatusAt = at
+	return &next
+}
+
+// WithGroups returns a copy that has a result of group sync.
+func (o *Observation) WithGroups(synced *groupsync.Status) *Observation {
+	next := *o
+	next.Groups = synced
+	return &next
+}
+
+// WithGaps returns a copy that has newer known gaps.
+func (o *Observation) WithGaps(known map[string][]offsets.Gap) *Observation {
+	next := *o
+	next.Gaps = known
+	return &next
+}
+
+// WithSealed returns a copy that has the checkpoints of fenced partitions.
+func (o *Observation) WithSealed(parts []boundary.CutPartition) *Observation {
+	next := *o
+	next.Checkpoints = maps.Collect(maps.All(o.Checkpoints))
+	for i := range parts {
+		next.Checkpoints[parts[i].Checkpoint.Partition] = parts[i].Checkpoint
+	}
+	return &next
+}
+
+// WithReplacement returns a copy in which the cluster at the source's address is the source, whatever its ID.
+func (o *Observation) WithReplacement() *Observation {
+	next := *o
+	next.Source = cmp.Or(o.Replacement, o.Source)
+	return &next
+}
+
+// Names returns the source topics, sorted.
+func (o *Observation) Names() []string { return slices.Sorted(maps.Keys(o.Topics)) }
+
+// Selects reports whether a source topic is observed.
+func (o *Observation) Selects(topic string) bool {
+	_, selected := o.Topics[topic]
+	return selected
+}
+
+// Reported returns the status of a partition.
+func (o *Observation) Reported(p route.Partition) *status.Partition { return StatusOf(o.Status, p) }
+
+// CompleteUntil returns the recovery points that are known, as times.
+func (o *Observation) CompleteUntil() map[route.Partition]time.Time {
+	times := map[route.Partition]time.Time{}
+	for _, p := range o.Partitions {
+		if seconds := o.Reported(p).RecoveryPointSeconds; seconds >= 0 {
+			times[p] = o.StatusAt.Add(-time.Duration(seconds * float64(time.Second)))
+		}
+	}
+	return times
+}
+
+// Started returns the checkpoint of a partition, and whether it has a source offset.
+func (o *Observation) Started(p route.Partition) (offsets.Checkpoint, bool) {
+	c, stored := o.Checkpoints[p]
+	return c, stored && c.SourceOffset >= 0
+}
+
+// CheckpointOf returns the checkpoint of a partition, which has no offsets if none is stored or readable.
+func (o *Observation) CheckpointOf(p route.Partition) offsets.Checkpoint {
+	if c, stored := o.Checkpoints[p]; stored {
+		return c
+	}
+	return offsets.NotStarted(p)
+}
+
+// TargetOf returns the target partition of a source partition.
+func (o *Observation) TargetOf(p route.Partition) route.Partition {
+	target := route.Partition{Topic: o.Topics[p.Topic].Target, Partition: p.Partition}
+	if c, ok := o.Started(p); ok {
+		target.Partition = c.TargetPartition()
+	}
+	return target
+}
+
+// TargetLost reports whether the target may lack records before the checkpoint of a partition. It also reads the
+// target's offsets, because the worker may have stopped, or may not have noticed the loss yet.
+func (o *Observation) TargetLost(p route.Partition) bool {
+	c, started := o.Started(p)
+	fit := c.Fit(offsets.LogState{}, o.Target.StateOf(o.TargetOf(p))) // a change of the source loses no copied record
+	return o.Reported(p).TargetLost() || started && fit.Target != offsets.LogUnchanged
+}
+
+// Cut describes a partition for package boundary.
+func (o *Observation) Cut(p route.Partition) boundary.CutPartition {
+	return boundary.CutPartition{
+		Checkpoint: o.CheckpointOf(p),
+		Target:     o.TargetOf(p),
+		Returned:   o.Promotions.Returned[p.Topic],
+	}
+}
+
+// OpenTransactions returns the last stable offsets of the source partitions that have an open transaction.
+func (o *Observation) OpenTransactions() map[route.Partition]route.Offset {
+	open := map[route.Partition]route.Offset{}
+	for _, p := range o.Partitions {
+		if log := o.Source.Of(p); log.Err == nil && log.LastStable < log.End {
+			open[p] = log.LastStable
+		}
+	}
+	return open
+}
+
+// IfPromoted returns the records that would be stored if the topics were promoted now, without their plan.
+func (o *Observation) IfPromoted() map[string]*history.Promotion {
+	all := make(map[string]*history.Promotion, len(o.Topics))
+	for name, topic := range o.Topics {
+		all[name] = &history.Promotion{Target: topic.Target}
+	}
+	for _, p := range o.Partitions {
+		record := all[p.Topic]
+		record.Partitions = append(record.Partitions, o.cutoverOffsets(p))
+		record.SourceID = cmp.Or(record.SourceID, o.Checkpoints[p].SourceTopicID)
+		record.TargetID = cmp.Or(record.TargetID, o.Checkpoints[p].TargetTopicID)
+	}
+	return all
+}
+
+// cutoverOffsets returns the cutover offsets that follow from the checkpoint of a partition.
+func (o *Observation) cutoverOffsets(p route.Partition) history.Offsets {
+	cut := history.Offsets{End: o.Reported(p).SourceEnd, TargetPartition: o.TargetOf(p).Partition}
+	if checkpoint, started := o.Started(p); started {
+		cut.Source = checkpoint.SourceOffset
+		cut.Target = checkpoint.TargetOffset
+	}
+	if log := o.Source.Of(p); log.Err == nil {
+		cut.End = log.End
+		cut.Measured = !o.TargetLost(p)
+	}
+	return cut
+}
+
+// StatusOf returns the status of a partition. Everything is unknown for a partition that is not part of the assignment.
+func StatusOf(s *status.Status, p route.Partition) *status.Partition {
+	if found := (&status.Report{Partitions: s.Partitions}).Find(p); found != nil {
+		return found
+	}
+	return new(status.UnknownPartition(p))
+}
+
+// Sending reports whether a worker has started a partition, and sends the records that it holds. A partition that is
+// degraded, for example by an outage of the source, still does that.
+func Sending(p *status.Partition) bool {
+	return p.State == status.StateMirroring || p.State == status.StateDegraded && p.Acked >= 0
+}
+
+// GroupsIn returns the parts of the groups that concern some topics. synced is nil if group sync is off. If needsSource
+// is false, it is not a failure that the offsets are the last known ones.
+func GroupsIn(synced *groupsync.Status, selected func(topic string) bool, needsSource bool) (all []groupsync.Group) {
+	for i := 0; synced != nil && i < len(synced.Groups); i++ {
+		if part, relevant := synced.Groups[i].In(selected); relevant {
+			if needsSource && part.Stale {
+				part.Result = synced.Groups[i].Result
+			}
+			all = append(all, part)
+		}
+	}
+	return all
+}

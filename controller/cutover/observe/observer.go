@@ -1,0 +1,215 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Mirror reports on the workers of a direction. Its methods fail with route.ErrNotLeader after the term of leadership.
+type Mirror interface {
+	// Discover adds the topics and partitions that the source has gained. The verdict also reports a failure.
+	Discover(ctx context.Context) error
+	// Topics returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
+	Topics(ctx context.Context) (map[string]Topic, error)
+	// Status queries the workers, and returns the verdict.
+	Status(ctx context.Context) (*status.Status, error)
+	// CommitCheckpoints makes the workers store their checkpoints now.
+	CommitCheckpoints(ctx context.Context)
+}
+
+// Store is the part of the route's checkpoint store that an Observer reads.
+type Store interface {
+	boundary.CheckpointStore
+	Route(ctx context.Context) (offsets.Route, error)
+}
+
+// Deps are the dependencies of an Observer.
+type Deps struct {
+	Mirror         Mirror
+	Store          Store
+	Source, Target *boundary.Cluster
+	Promotions     func() *history.State
+	Gaps           func() map[string][]offsets.Gap
+}
+
+// Observer observes one direction of a route. It is safe for concurrent use.
+type Observer struct {
+	timeout time.Duration
+	deps    Deps
+
+	listing  sync.Mutex // keeps an older list from replacing a newer one
+	mirrored atomic.Pointer[map[string]Topic]
+}
+
+// New returns an Observer. A cluster that does not respond within the timeout counts as unreachable.
+func New(timeout time.Duration, deps Deps) *Observer { return &Observer{timeout: timeout, deps: deps} }
+
+// Discover looks for new topics on the source. Most callers ignore the error, because their checks report an
+// unreachable source.
+func (o *Observer) Discover(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	return o.deps.Mirror.Discover(ctx)
+}
+
+// Topics lists the mirrored topics, and keeps the result for LastTopics. The caller must not change the result.
+func (o *Observer) Topics(ctx context.Context) (map[string]Topic, error) {
+	o.listing.Lock()
+	defer o.listing.Unlock()
+	mirrored, err := o.deps.Mirror.Topics(ctx)
+	if err == nil {
+		o.mirrored.Store(&mirrored)
+	}
+	return mirrored, err
+}
+
+// LastTopics returns the latest result of Topics, and whether there is one. It does no I/O.
+func (o *Observer) LastTopics() (map[string]Topic, bool) {
+	if mirrored := o.mirrored.Load(); mirrored != nil {
+		return *mirrored, true
+	}
+	return nil, false
+}
+
+// Workers queries only the workers.
+func (o *Observer) Workers(ctx context.Context) (*status.Status, error) {
+	return o.deps.Mirror.Status(ctx)
+}
+
+// Clusters selects the clusters that an observation reads.
+type Clusters bool
+
+// The values of Clusters.
+const (
+	TargetOnly   Clusters = false
+	BothClusters Clusters = true
+)
+
+// ErrNotRead is the error of the source in an observation with TargetOnly.
+var ErrNotRead = errors.New("the source cluster was unreachable when the failover started")
+
+// All reads the workers, the checkpoints and the clusters, in that order. A checkpoint beyond a log end offset is
+// therefore never the result of a race.
+func (o *Observer) All(ctx context.Context, topics map[string]Topic, clusters Clusters) (*Observation, error) {
+	start := time.Now()
+	verdict, err := o.Workers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	topics = maps.Clone(topics)
+	for name, topic := range topics { // a topic may have grown since the plan started
+		topics[name] = Topic{Target: topic.Target, Partitions: max(topic.Partitions, int32(len(verdict.Of(name))))}
+	}
+
+	observed, err := o.Logs(ctx, topics, clusters)
+	if err != nil {
+		return nil, err
+	}
+	return observed.WithStatus(verdict, start), nil
+}
+
+// Committed is like All for both clusters, but first makes the workers store their checkpoints.
+func (o *Observer) Committed(ctx context.Context, topics map[string]Topic) (*Observation, error) {
+	o.deps.Mirror.CommitCheckpoints(ctx)
+	return o.All(ctx, topics, BothClusters)
+}
+
+// Logs is like All, but does not query the workers.
+func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters Clusters) (*Observation, error) {
+	observed := &Observation{
+		Topics:     topics,
+		Status:     &status.Status{},
+		Source:     &boundary.Logs{Err: ErrNotRead},
+		Filled:     o.deps.Target.Filled,
+		Promotions: o.deps.Promotions(),
+		Gaps:       o.deps.Gaps(),
+	}
+	names := observed.Names()
+	for _, name := range names {
+		for n := range topics[name].Partitions {
+			observed.Partitions = append(observed.Partitions, route.Partition{Topic: name, Partition: n})
+		}
+	}
+
+	checkpoints, unreadable := boundary.LoadEach(ctx, o.deps.Store, observed.Partitions)
+	for _, err := range unreadable {
+		// A corrupt checkpoint must not prevent the failover of the other partitions.
+		if !errors.Is(err, offsets.ErrCorrupt) {
+			return nil, fmt.Errorf("read the checkpoints: %w", err)
+		}
+	}
+	stored, err := o.deps.Store.Route(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the route's state: %w", err)
+	}
+	observed.Checkpoints = checkpoints
+	observed.Route = stored
+
+	var reading sync.WaitGroup
+	if clusters == BothClusters {
+		reading.Go(func() { observed.Source = o.Source(ctx, names...) })
+	}
+	observed.Target = o.Target(ctx, TargetsOf(topics)...)
+	reading.Wait()
+
+	if id := observed.Source.ClusterID; coordination.IsReplaced(stored.SourceCluster, id) {
+		observed.Replacement = observed.Source
+		observed.Source = &boundary.Logs{
+			Err: fmt.Errorf("its cluster ID is %s, but the route has copied from cluster %s", id, stored.SourceCluster),
+		}
+	}
+	return observed, ctx.Err()
+}
+
+// Source reads only the offsets of source topics.
+func (o *Observer) Source(ctx context.Context, topics ...string) *boundary.Logs {
+	return o.deps.Source.Describe(ctx, topics, o.timeout)
+}
+
+// Target reads only the offsets of target topics.
+func (o *Observer) Target(ctx context.Context, topics ...string) *boundary.Logs {
+	return o.deps.Target.Describe(ctx, topics, o.timeout)
+}
+
+// WithFillers returns a copy of an observation that has Fillers.
+func (o *Observer) WithFillers(ctx context.Context, observed *Observation) *Observation {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	var parts []boundary.CutPartition
+	for _, p := range observed.Partitions {
+		parts = append(parts, observed.Cut(p))
+	}
+	next := *observed
+	next.Fillers = boundary.FindFillers(ctx, o.deps.Target, observed.Target, parts)
+	return &next
+}
+
+// RecordEnds reads where the mirrored records end if markers fill the holes of the source. The checkpoints do not show
+// that, because they count filled offsets as records. The result omits the partitions that cannot be read.
+func (o *Observer) RecordEnds(ctx context.Context, observed *Observation) map[route.Partition]boundary.Ending {
+	if !observed.Filled || len(observed.Partitions) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	var parts []boundary.CutPartition
+	for _, p := range observed.Partitions {
+		if _, started := observed.Started(p); started {
+			parts = append(parts, observed.Cut(p))
+		}
+	}
+	ends, _ := boundary.FindEndings(ctx, o.deps.Target, parts)
+	return ends
+}

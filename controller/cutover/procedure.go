@@ -1,0 +1,159 @@
+package cutover
+
+import (
+	"context"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// procedureFor returns the procedure for a route without gateways. It has no steps for an unknown kind.
+func procedureFor(options Options) *procedure {
+	switch options.Kind {
+	case Promote:
+		if options.Reverse {
+			return promoteAndReverse()
+		}
+		return promote()
+	case Failover:
+		return failover()
+	case Failback:
+		if options.Rebuild {
+			return rebuild()
+		}
+		return failback()
+	case Undo:
+		return undo()
+	case Retire:
+		return retire()
+	}
+	return &procedure{}
+}
+
+// procedure describes one kind of cutover.
+type procedure struct {
+	Steps []step
+
+	// Select decides which topics a request applies to. The variants for gateways do not need it.
+	Select selector
+	// Observe reads the clusters for the dry run. The checks of all steps then get that observation.
+	Observe observeFunc
+	// Preflight lists the checks of the request that no step repeats. The dry run runs them after those of the steps.
+	Preflight []stepFunc
+	// CheckRoutes checks the configuration and the other routes. It runs last, even if a cluster is unreachable.
+	CheckRoutes func(context.Context, *environment, *attempt)
+	// KeepsForecast is true if the result of the dry run is the report, because no step repeats the checks.
+	KeepsForecast bool
+
+	// Move describes how the applications move. It is zero if they stay on their cluster.
+	Move gateways.Move
+	// WithGateways returns the variant that moves the clients of gateways.
+	WithGateways func() *procedure
+	// AfterCommit runs in place of a step whose switch is committed, but whose result was not stored.
+	AfterCommit stepFunc
+
+	// Reverses is true if the opposite direction mirrors the topics afterwards.
+	Reverses bool
+	// AddsTargetTopics is true if a plan for some topics can also have topics that were created on the target.
+	AddsTargetTopics bool
+
+	// Texts selects the catalogue's texts for the findings.
+	Texts []status.Procedure
+	// Next returns Plan.Next.
+	Next func(*advice) string
+}
+
+// step is one idempotent step. An attempt observes, checks and acts. Each of its functions is optional.
+type step struct {
+	// plan.Step describes these fields. The texts may have the placeholders {source} and {target}.
+	Name, Description, IfStopped string
+	Commits, CancelWhenOverdue   bool
+	// BeforeSwitch is true if the plan moves the clients of gateways, and that switch can still be aborted.
+	BeforeSwitch bool
+	// Texts replaces procedure.Texts.
+	Texts []status.Procedure
+
+	// Observe reads what the checks need.
+	Observe observeFunc
+	// Rechecks run before Checks. The dry run omits them, because they repeat the checks of an earlier step, or need
+	// its changes.
+	Rechecks []stepFunc
+	// Checks run in each attempt and in the dry run. They change no topic.
+	Checks []stepFunc
+	// Do acts, unless a finding blocks the step. It must leave out the topics that a finding delays.
+	Do stepFunc
+	// Preview runs in the dry run, in place of Do, and reports what Do would do.
+	Preview stepFunc
+}
+
+type (
+	observeFunc func(context.Context, *environment, *attempt) (*observe.Observation, error)
+	stepFunc    func(context.Context, *environment, *attempt) error
+)
+
+// nothingChanged is step.IfStopped for the steps before the first one that commits.
+const nothingChanged = "nothing was changed"
+
+// step returns the step with a name, or the zero value.
+func (p *procedure) step(name string) step {
+	if i := slices.IndexFunc(p.Steps, func(s step) bool { return s.Name == name }); i >= 0 {
+		return p.Steps[i]
+	}
+	return step{}
+}
+
+// run makes one attempt at the step.
+func (s step) run(ctx context.Context, env *environment, try *attempt) (err error) {
+	if s.Observe != nil {
+		if try.observed, err = s.Observe(ctx, env, try); err != nil {
+			return err
+		}
+	}
+	for _, next := range slices.Concat(s.Rechecks, s.Checks) {
+		if err = next(ctx, env, try); err != nil || check.Unreachable(try.found) {
+			return err
+		}
+	}
+	if s.Do == nil || try.blocked() {
+		return nil
+	}
+	return s.Do(ctx, env, try)
+}
+
+// dryRun runs the checks and the previews of all steps on one observation. It also precedes the start of each plan.
+func (p *procedure) dryRun(ctx context.Context, env *environment, try *attempt) (err error) {
+	defer try.background.Wait()
+	if try.observed, err = p.Observe(ctx, env, try); err != nil {
+		return err
+	}
+
+	var all []stepFunc
+	for _, s := range p.Steps {
+		all = append(all, s.Checks...)
+		if s.Preview != nil {
+			all = append(all, s.Preview)
+		}
+	}
+	for _, next := range append(all, p.Preflight...) {
+		if err = next(ctx, env, try); err != nil && !plan.IsProgress(err) {
+			return err
+		}
+		if check.Unreachable(try.found) { // the other findings would only be consequences
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// pure returns a check that applies a function to the observation of the topics that are not delayed.
+func pure(decide func(*observe.Observation) finding.Set) stepFunc {
+	return func(_ context.Context, _ *environment, try *attempt) error {
+		try.add(decide(try.undelayed()))
+		return nil
+	}
+}

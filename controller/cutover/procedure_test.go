@@ -1,0 +1,42 @@
+package cutover
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Stored plans refer to these names. A step may be inserted, but none may be renamed or removed after a release.
+func TestStepsOfTheProcedures(t *testing.T) {
+	t.Parallel()
+	for used, want := range map[*procedure]string{
+		promote():                     "drain groups stop! record! release!",
+		promoteAndReverse():           "prepare drain groups stop! record! release! offsets start!",
+		failover():                    "drain groups stop! record! release!",
+		failback():                    "prepare check offsets start!",
+		rebuild():                     "prepare check delete offsets start!",
+		undo():                        "offsets start!",
+		retire():                      "retire!",
+		promoteWithSwitch():           "ready handoff drain stop! record! release! switch!",
+		promoteAndReverseWithSwitch(): "prepare ready handoff drain stop! record! release! switch! offsets start!",
+		failoverWithSwitch():          "drain groups hold stop! record! release! switch!",
+		undoWithSwitch():              "handoff offsets start! switch!",
+	} {
+		missing := strings.Fields(want) // an exclamation mark means that the step commits
+		seen := map[string]bool{}
+		committed := false
+		for _, s := range used.Steps {
+			require.False(t, seen[s.Name], "%s: two steps have the name %s", want, s.Name)
+			seen[s.Name] = true
+			committed = committed || s.Commits
+			require.Equal(t, !s.Commits || s.CancelWhenOverdue, s.IfStopped != "", "%s: IfStopped of %s", want, s.Name)
+			require.Equal(t, used.AfterCommit != nil && !committed, s.BeforeSwitch, "%s: BeforeSwitch of %s", want, s.Name)
+			if len(missing) > 0 && strings.TrimSuffix(missing[0], "!") == s.Name {
+				require.Equal(t, strings.HasSuffix(missing[0], "!"), s.Commits, "%s: %s", want, s.Name)
+				missing = missing[1:]
+			}
+		}
+		require.Empty(t, missing, want)
+	}
+}

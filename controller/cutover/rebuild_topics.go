@@ -1,0 +1,199 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// creationGrace is how long a plan does not time out after it has first requested the creation of a topic. The
+// comparison, or a change of the leader, may have used up its timeout, and a new topic needs a moment until its
+// partitions have leaders.
+const creationGrace = time.Minute
+
+// maxReplacements limits how often a leader deletes an empty topic that has other settings than its definition.
+const maxReplacements = 3
+
+// topicReplacer deletes the topics of one rebuild on the source, and creates them again. The workers of the opposite
+// direction could create them too, but they would use the settings of the other cluster.
+type topicReplacer struct {
+	cfg    Config
+	admin  TopicAdmin
+	source *boundary.Cluster
+
+	replaced   map[string]int // has the topics whose creation was requested, with the number of replacements by finish
+	graceUntil time.Time      // the plan does not time out earlier
+}
+
+// settingsLost is the rule for a topic that cannot be created from its definition.
+func settingsLost(effect finding.Effect) finding.Rule {
+	return effect.On(status.TopicSettingsLost).UnlessAccepted()
+}
+
+// describe reads the settings of topics that the source has. Each topic is in one of the two results.
+func (r *topicReplacer) describe(
+	ctx context.Context, source *boundary.Logs, names []string,
+) (map[string]*history.Definition, map[string]error) {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	defer cancel()
+	all, failed := r.admin.DescribeTopicSettings(ctx, nil, names...)
+
+	found := map[string]*history.Definition{}
+	for name, settings := range all {
+		topic := source.Topics[name]
+		if len(topic.Partitions) == 0 {
+			failed[name] = fmt.Errorf("the partitions are unknown: %w", source.Of(route.Partition{Topic: name}).Err)
+			continue
+		}
+		if settings.HiddenOverride != "" {
+			failed[name] = fmt.Errorf("the broker does not return the value of the sensitive config %s", settings.HiddenOverride)
+			continue
+		}
+		found[name] = &history.Definition{
+			ID:                topic.ID,
+			Partitions:        int32(len(topic.Partitions)),
+			ReplicationFactor: int16(topic.ReplicationFactor()),
+			Configs:           settings.Overrides,
+			Effective:         settings.Effective,
+		}
+	}
+	return found, failed
+}
+
+// definitions returns the definitions from which the topics to delete would be created again. If that is not possible
+// for a topic, it returns a finding with the given effect, and the definition has only an ID.
+func (r *topicReplacer) definitions(
+	ctx context.Context, reversal *check.Reversal, effect finding.Effect,
+) (map[string]*history.Definition, finding.Set) {
+	var problems finding.Set
+	names := reversal.TopicsToDelete()
+	found, failed := r.describe(ctx, reversal.Source, names)
+	for name, d := range found {
+		// After an interrupted rebuild, the stored definition may be the only copy of the topic's settings.
+		switch earlier := reversal.Promotions.Rebuilt(name); {
+		case earlier == nil || earlier.Partitions == 0:
+		case d.ID == earlier.ID && d.ID != route.TopicID{}: // the topic was not deleted
+		case d.MayBeAutomatic() || earlier.Matches(d):
+			found[name] = earlier
+		default:
+			problems.AddTopic(settingsLost(effect), name, earlier.DescribeChange(d))
+		}
+	}
+
+	var specs []admin.TopicSpec
+	for name, d := range found {
+		if d.Partitions > 0 {
+			specs = append(specs, d.Spec(name))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	defer cancel()
+	maps.Copy(failed, r.admin.TryTopics(ctx, specs...)) // the topics exist, so this checks little more than the ACLs
+
+	for _, name := range names {
+		err := failed[name]
+		if err == nil && int(found[name].ReplicationFactor) > reversal.Source.Brokers {
+			err = fmt.Errorf("its replication factor is %d, but the number of live brokers is %d",
+				found[name].ReplicationFactor, reversal.Source.Brokers)
+		}
+		if err != nil {
+			problems.AddTopic(settingsLost(effect), name, err.Error())
+			found[name] = &history.Definition{ID: reversal.Source.Topics[name].ID}
+		}
+	}
+	return found, problems
+}
+
+// replace deletes a topic and creates it at once, which leaves little time for a client to cause an automatic creation.
+// The next attempt checks the result. A broker that is still deleting the topic responds that it exists.
+func (r *topicReplacer) replace(ctx context.Context, name string, definition *history.Definition) (found finding.Set) {
+	if err := r.admin.DeleteTopic(ctx, name); err != nil {
+		found.AddTopic(finding.Delays.On(status.TopicNotDeleted), name, err.Error())
+		return found
+	}
+	return r.create(ctx, name, definition)
+}
+
+// create returns a finding if the source rejects the request.
+func (r *topicReplacer) create(ctx context.Context, name string, definition *history.Definition) (found finding.Set) {
+	if _, requested := r.replaced[name]; !requested {
+		r.replaced[name] = 0
+		r.graceUntil = time.Now().Add(creationGrace)
+	}
+	if definition.Partitions == 0 {
+		return nil
+	}
+	if err := r.admin.CreateTopic(ctx, definition.Spec(name)); err != nil {
+		found.AddTopic(settingsLost(finding.Delays), name, fmt.Sprintf("%s: %v", definition, err))
+	}
+	return found
+}
+
+// finish completes the topics that the rebuild has deleted. A client can have made a broker create such a topic with
+// the default settings. It is then replaced while it is empty, because no config changes a replication factor. A topic
+// with configs of its own is the work of an operator. finish returns errReplacing if it has sent a request.
+func (r *topicReplacer) finish(
+	ctx context.Context, reversal *check.Reversal, records offsets.Table[topicconfig.Record], lossAccepted bool,
+) (found finding.Set, unfinished error) {
+	var existing []string
+	for _, name := range slices.Sorted(maps.Keys(reversal.InFull)) {
+		switch saved := reversal.Promotions.Rebuilt(name); {
+		case saved == nil || saved.Partitions == 0 || !reversal.Source.Empty(name):
+		case !reversal.Source.Missing(route.Partition{Topic: name}):
+			existing = append(existing, name)
+		default:
+			rejected := r.create(ctx, name, saved)
+			found = append(found, rejected...)
+			if len(rejected) == 0 {
+				unfinished = errReplacing
+			}
+		}
+	}
+
+	present, failed := r.describe(ctx, reversal.Source, existing)
+	var created []string
+	for _, name := range existing {
+		switch saved := reversal.Promotions.Rebuilt(name); {
+		case failed[name] != nil:
+			found.AddTopic(settingsLost(finding.Delays), name, failed[name].Error())
+		case saved.Matches(present[name]):
+			created = append(created, name)
+		case !present[name].MayBeAutomatic(), r.replaced[name] >= maxReplacements, lossAccepted:
+			found.AddTopic(settingsLost(finding.Delays), name, saved.DescribeChange(present[name]))
+		default:
+			r.replaced[name]++
+			backoff.Sleep(ctx, r.cfg.Quiet) // a producer that has caused the creation is about to write
+			if r.source.Describe(ctx, []string{name}, r.cfg.ReadTimeout).Empty(name) {
+				found = append(found, r.replace(ctx, name, saved)...)
+			}
+			unfinished = errReplacing
+		}
+	}
+
+	// Config sync changes only the topics that its direction has created, and recognizes them by their IDs.
+	err := records.Update(ctx, created, func(name string, _ topicconfig.Record, _ bool) (topicconfig.Record, bool) {
+		saved := reversal.Promotions.Rebuilt(name)
+		record := saved.Record
+		if record.Owns(saved.ID, saved.Configs) {
+			record.Created = present[name].ID
+		}
+		return record, true
+	})
+	if err != nil {
+		return found, fmt.Errorf("store which topics the route has created on %s: %w", r.source.Name, err)
+	}
+	return found, unfinished
+}

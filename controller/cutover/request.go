@@ -1,0 +1,97 @@
+package cutover
+
+import (
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// Kind is the kind of a cutover.
+type Kind string
+
+// The kinds of cutovers.
+const (
+	// Promote is a planned cutover. Both clusters are up, and no record is left on the source.
+	Promote Kind = "promote"
+	// Failover is a cutover without the source.
+	Failover Kind = "failover"
+	// Failback mirrors promoted topics in the opposite direction.
+	Failback Kind = "failback"
+	// Undo ends a promotion and resumes mirroring, if no application has written to the target.
+	Undo Kind = "undo"
+	// Retire declares the move of promoted topics final, and accepts their known gaps. Their old source is then no longer
+	// watched, and they no longer make the route unhealthy. A later Failback or Undo ends the retirement.
+	Retire Kind = "retire"
+)
+
+// Options are the parts of a Request that its Plan repeats.
+type Options struct {
+	Kind Kind `json:"kind"`
+	// Accept lists the codes of blockers that become warnings. It applies only to the blockers that are marked as
+	// acceptable. The codes stranded_records and known_gaps also accept the gaps that are known when the plan starts.
+	Accept []status.Code `json:"accept,omitempty"`
+	// Reverse adds a failback to a Promote, so that the source becomes the standby.
+	Reverse bool `json:"reverse,omitempty"`
+	// Rebuild makes a Failback delete the topics on the source, and copy them again in full.
+	Rebuild bool `json:"rebuild,omitempty"`
+}
+
+// Request asks for a cutover.
+type Request struct {
+	Options
+
+	// Topics holds regular expressions that match whole source topic names. Each must match a topic. Without
+	// patterns, the request covers the whole route.
+	Topics []string `json:"topics,omitempty"`
+	// Discard lists the records that a rebuild may delete, for example because the client has exported them. The entries
+	// are from Report.UniqueRecords of a dry run. Unless it is nil, Accept covers no other record.
+	Discard []copyscan.UniqueRange `json:"discard,omitzero"`
+	// TimeoutSeconds limits the steps that change nothing; 0 means Config.Timeout.
+	TimeoutSeconds float64 `json:"timeout_seconds,omitempty"`
+	// DryRun returns the plan and changes no topic. It may find and store known gaps.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// maxTimeout limits Request.TimeoutSeconds.
+const maxTimeout = 24 * time.Hour
+
+func (r *Request) validate() error {
+	unknown := slices.IndexFunc(r.Accept, func(c status.Code) bool { return c.Entry().Code != c })
+	switch {
+	case len(procedureFor(r.Options).Steps) == 0:
+		return &route.InvalidError{
+			Key:    "kind",
+			Value:  r.Kind,
+			Reason: "must be promote, failover, failback, undo or retire",
+		}
+	case r.TimeoutSeconds < 0 || r.TimeoutSeconds > maxTimeout.Seconds():
+		return &route.InvalidError{Key: "timeout_seconds", Value: r.TimeoutSeconds, Reason: "must be from 0 to 86400"}
+	case r.Reverse && r.Kind != Promote:
+		return &route.InvalidError{Key: "reverse", Value: r.Reverse, Reason: "applies only to a promote"}
+	case r.Rebuild && r.Kind != Failback:
+		return &route.InvalidError{Key: "rebuild", Value: r.Rebuild, Reason: "applies only to a failback"}
+	case len(r.Discard) > 0 && !r.Rebuild:
+		return &route.InvalidError{
+			Key:    "discard",
+			Value:  human.Plural(len(r.Discard), "range"),
+			Reason: "applies only to a rebuild",
+		}
+	case slices.ContainsFunc(r.Discard, func(u copyscan.UniqueRange) bool { return !u.Valid() }):
+		return &route.InvalidError{
+			Key:    "discard",
+			Value:  human.Plural(len(r.Discard), "range"),
+			Reason: "must be unique_records of a dry run",
+		}
+	case unknown >= 0:
+		return &route.InvalidError{
+			Key:    "accept",
+			Value:  r.Accept[unknown],
+			Reason: "is not the code of a blocker; a dry run lists the codes",
+		}
+	}
+	return nil
+}

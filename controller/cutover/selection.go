@@ -1,0 +1,322 @@
+package cutover
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// This file decides which topics a request applies to, and whether the request repeats an earlier one.
+
+// selector is the part of a procedure that selects the topics.
+type selector struct {
+	// Mirrored is true if the procedure applies to mirrored topics. Otherwise it applies only to promoted topics.
+	Mirrored bool
+	// Promoted decides about a topic that is promoted.
+	Promoted func(both directions, name string, record *history.Promotion) choice
+	// WithoutSource skips discovery. The procedure then also selects the topics whose promotion only the lineage records
+	// show, because it can record that promotion again from the checkpoints.
+	WithoutSource bool
+	// ReplacesAny is true if the request replaces a waiting plan of any kind, and not only of its own kind.
+	ReplacesAny bool
+	// EndsPromotion is true if the procedure deletes the promotions, which otherwise lead a repetition to the plan.
+	EndsPromotion bool
+	// NotInPromotion is true if the promotions do not name the procedure's plan.
+	NotInPromotion bool
+}
+
+// choice is what a request does with a promoted topic.
+type choice int8
+
+const (
+	includeTopic choice = iota
+	alreadyDone         // the request is a repetition
+	tooLate             // the request needs a topic that is not promoted
+	// wrongDirection means that the topic was failed back. An operator moves applications after a cutover that is done,
+	// so an earlier report must not be the response if the opposite direction has changed since.
+	wrongDirection
+)
+
+func chooseForPromote(_ directions, _ string, record *history.Promotion) choice {
+	if record.Failback != "" {
+		return wrongDirection
+	}
+	return alreadyDone
+}
+
+func chooseForReverse(_ directions, _ string, record *history.Promotion) choice {
+	if record.Failback != "" {
+		return wrongDirection
+	}
+	return tooLate
+}
+
+func chooseForFailover(both directions, name string, record *history.Promotion) choice {
+	if !record.Recorded && !both.own.plans.Busy(name) { // its plan was lost, for example with a restored backup
+		return includeTopic
+	}
+	return chooseForPromote(both, name, record)
+}
+
+func chooseForFailback(both directions, _ string, record *history.Promotion) choice {
+	switch {
+	case record.Failback == "":
+		return includeTopic
+	case both.mirrorsBack(record.Target):
+		return alreadyDone
+	}
+	return wrongDirection
+}
+
+func chooseForRebuild(both directions, _ string, record *history.Promotion) choice {
+	// A rebuild that has ended early leaves the topic stopped in the opposite direction.
+	stillStandby := both.opposite != nil && !both.promotedBack(record.Target, record.At)
+	if record.Failback == "" || !both.oppositeExists || stillStandby {
+		return includeTopic
+	}
+	return wrongDirection
+}
+
+func chooseForUndo(_ directions, _ string, record *history.Promotion) choice {
+	if record.Failback != "" {
+		return wrongDirection
+	}
+	return includeTopic
+}
+
+func chooseForRetire(both directions, name string, record *history.Promotion) choice {
+	switch {
+	case both.handedOver(record) && !both.dropped(name):
+		return wrongDirection
+	case !record.Retired.IsZero():
+		return alreadyDone
+	}
+	return includeTopic
+}
+
+// selected is the result of selectTopics.
+type selected struct {
+	names    []string // the mirrored and promoted topics that match, sorted
+	mirrored map[string]observe.Topic
+	both     directions
+
+	topics     map[string]observe.Topic      // those of the new plan
+	finished   map[string]*history.Promotion // those for which the cutover is done
+	wholeRoute bool
+	found      finding.Set
+}
+
+// selectTopics returns the topics of a request.
+func selectTopics(ctx context.Context, env *environment, patterns []string, by selector) (*selected, error) {
+	switch {
+	case by.WithoutSource:
+	case env.promotions.State().Patterns == history.PatternsPromoted:
+		if err := env.watcher.FindUnmirrored(ctx); err != nil {
+			return nil, err
+		}
+	default:
+		_ = env.observer.Discover(ctx)
+	}
+
+	chosen, err := matchTopics(ctx, env, patterns, by)
+	if err != nil {
+		return nil, err
+	}
+	returned := chosen.classify(by)
+	switch nothing := len(chosen.topics)+len(chosen.finished)+len(chosen.found) == 0; {
+	case len(returned) > 0 && (nothing || len(patterns) > 0):
+		rule := finding.Refuses.On(status.OppositeStateMissing)
+		if chosen.both.oppositeExists {
+			rule = finding.Refuses.On(status.RouteConflict).AboutRoute(env.Route.ID().Opposite())
+		}
+		for _, name := range returned {
+			chosen.found.AddTopic(rule, name, "")
+		}
+	case nothing && by.Mirrored:
+		chosen.found.Add(finding.Refuses.On(status.NothingMirrored), "")
+	case nothing:
+		chosen.found.Add(finding.Refuses.On(status.NotPromoted), "this route has no promoted topic")
+	}
+	chosen.wholeRoute = by.Mirrored && chosen.coversRoute(patterns, env.Selection.Patterns())
+	return chosen, nil
+}
+
+// matchTopics matches patterns. Without patterns it selects all topics to which the procedure can apply.
+func matchTopics(ctx context.Context, env *environment, patterns []string, by selector) (*selected, error) {
+	mirrored, err := env.observer.Topics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if by.WithoutSource {
+		all, err := env.Selection.LostPromotions(ctx)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, mirrored)
+		mirrored = all
+	}
+
+	both := env.directions()
+	names := slices.Collect(maps.Keys(both.own.Promoted))
+	if by.Mirrored || len(patterns) > 0 {
+		names = slices.AppendSeq(names, maps.Keys(mirrored))
+	}
+	if names, err = match(patterns, names); err != nil {
+		return nil, err
+	}
+	return &selected{names: names, mirrored: mirrored, both: both}, nil
+}
+
+// match returns the sorted names that the patterns select. A pattern that selects nothing is probably a typo, and the
+// topics that it was meant for would stay on the source.
+func match(patterns, names []string) ([]string, error) {
+	if len(patterns) == 0 {
+		return slices.Compact(slices.Sorted(slices.Values(names))), nil
+	}
+	var selected []string
+	for _, pattern := range patterns {
+		re, err := selection.Compile(pattern)
+		if err != nil {
+			return nil, &route.InvalidError{Key: "topics", Value: pattern, Reason: err.Error()}
+		}
+		found := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !re.MatchString(name) })
+		if len(found) == 0 {
+			return nil, &route.InvalidError{
+				Key:    "topics",
+				Value:  pattern,
+				Reason: "matches no mirrored or promoted topic of this route",
+			}
+		}
+		selected = append(selected, found...)
+	}
+	return match(nil, selected)
+}
+
+// classify decides about each topic that matches, and returns those that belong to the opposite direction.
+func (s *selected) classify(by selector) (returned []string) {
+	s.topics = map[string]observe.Topic{}
+	s.finished = map[string]*history.Promotion{}
+	for _, name := range s.names {
+		record := s.both.own.Promoted[name]
+		if record == nil {
+			if by.Mirrored {
+				s.topics[name] = s.mirrored[name]
+			} else {
+				s.found.AddTopic(finding.Refuses.On(status.NotPromoted), name, "")
+			}
+			continue
+		}
+		switch by.Promoted(s.both, name, record) {
+		case includeTopic:
+			s.topics[name] = observe.TopicOf(record)
+		case alreadyDone:
+			s.finished[name] = record
+			s.found.AddTopic(finding.Warns.On(status.AlreadyDone), name, "")
+		case tooLate:
+			s.found.AddTopic(finding.Refuses.On(status.AlreadyDone), name, "")
+		case wrongDirection:
+			returned = append(returned, name)
+		}
+	}
+	return returned
+}
+
+func (s *selected) includes(name string) bool {
+	_, included := s.topics[name]
+	return included
+}
+
+// stillMirrored returns the topics that the direction would mirror after a promotion of the selected ones.
+func (s *selected) stillMirrored() []string {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(s.mirrored)), func(name string) bool {
+		return s.includes(name) || s.both.own.Promoted[name] != nil
+	})
+}
+
+// coversRoute reports whether a promotion applies to all topics that the route's patterns can select.
+func (s *selected) coversRoute(requested, ofRoute []string) bool {
+	if len(requested) == 0 || slices.Contains(requested, ".*") {
+		return true
+	}
+	return len(s.stillMirrored()) == 0 && !slices.ContainsFunc(ofRoute, func(pattern string) bool {
+		return !slices.Contains(requested, pattern) && len(selection.Literals([]string{pattern})) == 0
+	})
+}
+
+// repeated returns a running plan that the request repeats, or nil. A plan that leaves no promotion is also repeated
+// if it is the latest plan.
+func (s *selected) repeated(req *Request, by selector) *storedPlan {
+	if all := s.both.own.plans.All(); by.EndsPromotion && len(all) > 0 && len(s.topics) == 0 {
+		latest := all[len(all)-1]
+		if latest.Data.Kind == req.Kind && latest.Outcome == "" && slices.Equal(latest.Data.Patterns, req.Topics) {
+			return latest
+		}
+	}
+	for _, running := range s.both.own.plans.Running() {
+		options := running.Data.Options
+		same := options.Kind == req.Kind && options.Reverse == req.Reverse && options.Rebuild == req.Rebuild
+		acceptsMore := slices.ContainsFunc(req.Accept, func(c status.Code) bool {
+			return !slices.Contains(options.Accept, c)
+		})
+		selectsMore := slices.ContainsFunc(s.names, func(name string) bool {
+			return s.includes(name) && !running.Active(name)
+		})
+		if same && !acceptsMore && !selectsMore && slices.ContainsFunc(s.names, running.Active) {
+			return running
+		}
+	}
+	return nil
+}
+
+// overlapping checks the running plans that have topics of the request, and returns the IDs of those that the request
+// replaces. The source may be lost while another plan is waiting, and an operator may decide to accept a blocker.
+func (s *selected) overlapping(req *Request, by selector) (replaced []string, found finding.Set) {
+	for _, running := range s.both.own.plans.Running() {
+		// A failover is done for a promoted topic, unless an undo is about to mirror the topic again.
+		endsPromotion := procedureFor(running.Data.Options).Select.EndsPromotion
+		steps := map[string]bool{} // at which the shared topics are
+		for _, name := range s.names {
+			if running.Active(name) && (s.includes(name) || endsPromotion) {
+				steps[running.Progress[name].Step] = true
+			}
+		}
+		committed := slices.ContainsFunc(running.ActiveSteps(), func(name string) bool {
+			return steps[name] && running.Step(name).Commits
+		})
+
+		switch {
+		case len(steps) == 0:
+		case !committed && (by.ReplacesAny || req.Kind == running.Data.Kind):
+			replaced = append(replaced, running.ID)
+		default:
+			found.Add(finding.Refuses.On(status.CutoverInProgress), running.ID)
+		}
+	}
+	return replaced, found
+}
+
+// earlierPlan returns the plan that has done the cutover, or is finishing it. It returns nil if several plans have done
+// it, or if the plan was deleted.
+func (s *selected) earlierPlan(by selector) *storedPlan {
+	if by.NotInPromotion {
+		return nil
+	}
+	ids := map[string]bool{}
+	for _, record := range s.finished {
+		ids[cmp.Or(record.Failback, record.Plan)] = true
+	}
+	for _, earlier := range s.both.own.plans.All() {
+		if ids[earlier.ID] && (earlier.State == Running || earlier.State == Done && len(ids) == 1) {
+			return earlier
+		}
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package cutover
+
+import (
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// snapshot is the state of one direction at one moment. It must not be changed.
+type snapshot struct {
+	*history.State
+
+	plans         *plan.List[planData]
+	gaps          map[string][]offsets.Gap
+	mirrored      map[string]observe.Topic // as of the latest listing
+	mirroredKnown bool
+
+	// These functions read the current settings, without I/O.
+	excluded func(topic string) bool
+	paused   func() bool
+}
+
+// mirrorsNothing reports whether the direction is known to have only promoted topics, or none. An empty assignment does
+// not prove that, because it may lack topics until the source has responded.
+func (s *snapshot) mirrorsNothing() bool {
+	for name := range s.mirrored {
+		if s.Promoted[name] == nil {
+			return false
+		}
+	}
+	return s.mirroredKnown
+}
+
+// ended and idle are the fields of Activity.
+func (s *snapshot) ended() bool { return s.Patterns != history.PatternsHere && s.mirrorsNothing() }
+func (s *snapshot) idle() bool  { return s.ended() && len(s.Unsettled()) == 0 }
+
+// directions is the state of both directions of a route, as seen from one of them.
+type directions struct {
+	own            *snapshot
+	opposite       *snapshot // nil unless this process leads that direction
+	oppositeExists bool
+}
+
+// swapped returns the view of the opposite direction, which must not be nil.
+func (d directions) swapped() directions {
+	return directions{own: d.opposite, opposite: d.own, oppositeExists: true}
+}
+
+// handedOver reports whether a topic was failed back to a direction that exists, and whose status therefore covers it.
+func (d directions) handedOver(record *history.Promotion) bool {
+	return record != nil && record.Failback != "" && d.oppositeExists
+}
+
+// dropped reports whether the opposite direction has stopped a topic that was failed back, without promoting it. An
+// operator, a rebuild that ended early, or the restore of an old backup can cause that.
+func (d directions) dropped(name string) bool {
+	record := d.own.Promoted[name]
+	if d.opposite == nil || record.Failback == "" || d.own.plans.Busy(name) || d.opposite.plans.Busy(record.Target) {
+		return false
+	}
+	back := d.opposite.Promoted[record.Target]
+	return (back == nil || back.Failback != "") && d.opposite.excluded(record.Target)
+}
+
+// mirrorsBack reports whether the opposite direction is known to mirror a target topic.
+func (d directions) mirrorsBack(target string) bool {
+	if d.opposite == nil {
+		return false
+	}
+	_, mirrored := d.opposite.mirrored[target]
+	return mirrored && d.opposite.Promoted[target] == nil
+}
+
+// promotedBack reports whether the opposite direction has promoted a target topic after a time, so that applications
+// use the source again.
+func (d directions) promotedBack(target string, since time.Time) bool {
+	if d.opposite == nil {
+		return false
+	}
+	record := d.opposite.Promoted[target]
+	return record != nil && record.Failback == "" && record.At.After(since)
+}
+
+// holdsPatterns reports whether neither direction discovers topics, and this direction's next failback must change that.
+func (d directions) holdsPatterns() bool {
+	if d.own.Patterns == history.PatternsOpposite {
+		return d.opposite == nil || d.opposite.Patterns == history.PatternsOpposite
+	}
+	return d.own.Patterns == history.PatternsPromoted
+}
+
+// needsListing reports whether the direction has work to do, or has a topic that an interrupted rebuild has stopped.
+func (d directions) needsListing() bool {
+	for name, record := range d.own.Promoted {
+		if record.Rebuilt != nil && record.Retired.IsZero() && d.dropped(name) {
+			return true
+		}
+	}
+	return !d.own.idle()
+}
+
+// gapsOf returns a copy of the gaps of a topic. The opposite direction has them after a failback, unless its state was
+// lost.
+func (d directions) gapsOf(name, target string) []offsets.Gap {
+	record := d.own.Promoted[name]
+	if record != nil && record.Failback != "" && d.opposite != nil && len(d.opposite.gaps[target]) > 0 {
+		return gaps.Flipped(d.opposite.gaps[target])
+	}
+	return slices.Clone(d.own.gaps[name])
+}

@@ -1,0 +1,161 @@
+package gaps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Finder reads the logs of one direction to find gaps. It is safe for concurrent use.
+type Finder struct {
+	Source, Target *boundary.Cluster
+	Checkpoints    boundary.CheckpointStore
+	Promotions     *history.Store
+	Table          *Table
+	// MirroredBack reports whether the opposite direction is known to mirror a target topic.
+	MirroredBack func(target string) bool
+}
+
+// Measure compares the logs of promoted topics, and stores their cutover offsets and the stranded records as known
+// gaps. It is the only function that does so.
+func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why Purpose) (*Measurement, error) {
+	measured := &Measurement{
+		Observation: observed.Without(nil), // a copy, to which prepare adds partitions
+		Promoted:    map[string]*history.Promotion{},
+		Failed:      map[route.Partition]error{},
+	}
+	var unproven []boundary.CutPartition
+	for name := range observed.Topics {
+		if record := observed.Promotions.Promoted[name]; record != nil && record.Recorded && record.Failback == "" {
+			measured.Promoted[name] = record.Clone()
+			unproven = append(unproven, measured.prepare(name, why)...)
+		}
+	}
+	slices.SortFunc(measured.Partitions, route.Partition.Compare)
+
+	if len(unproven) > 0 {
+		measured.Boundaries, measured.Failed = boundary.FindBoundaries(ctx, f.Source, f.Target, unproven)
+	}
+	tails := f.findTails(ctx, measured, why)
+	if err := f.store(ctx, measured, tails, why); err != nil {
+		return nil, err
+	}
+	measured.Gaps = f.Table.Known()
+	return measured, ctx.Err()
+}
+
+func (f *Finder) store(ctx context.Context, measured *Measurement, tails map[string][]offsets.Gap, why Purpose) error {
+	return f.Promotions.Update(ctx, func(state *history.State) (history.Change, error) {
+		changed := map[string]*history.Promotion{}
+		for name, record := range measured.Promoted {
+			now := state.Promoted[name]
+			// After a failback or an undo, the source's records are no longer stranded, so an older measurement is invalid.
+			if now == nil || now.Plan != record.Plan || now.Failback != "" || !now.Retired.Equal(record.Retired) {
+				delete(tails, name)
+				continue
+			}
+			superseded := why == ForGrowth && now != measured.Promotions.Promoted[name]
+			if !superseded && !reflect.DeepEqual(now, record) {
+				changed[name] = record
+			}
+		}
+		// The gaps are stored first, so that a record never has an offset whose gap is missing.
+		return history.Change{Promoted: changed}, f.Table.Add(ctx, tails)
+	})
+}
+
+// findTails applies the boundaries to the promotions, and returns the stranded tails that are new or have grown.
+func (f *Finder) findTails(ctx context.Context, measured *Measurement, why Purpose) map[string][]offsets.Gap {
+	ranges := map[route.Partition]offsets.Gap{}
+	for name, record := range measured.Promoted {
+		for _, p := range measured.Source.Partitions(name) {
+			if !measured.SourceRecreated(name) {
+				ranges[p] = measured.applyBoundary(p, why)
+				continue
+			}
+			// Only the opposite direction can have given the new topic records that the target has.
+			log := measured.Source.Of(p)
+			ranges[p] = offsets.Gap{From: log.Start, To: log.End, Inexact: f.MirroredBack(record.Target)}
+		}
+	}
+	maps.DeleteFunc(ranges, func(_ route.Partition, g offsets.Gap) bool { return g.From >= g.To })
+	tails := map[string][]offsets.Gap{}
+	if len(ranges) == 0 {
+		return tails
+	}
+
+	parts := slices.Collect(maps.Keys(ranges))
+	logs := logscan.OpenAll(ctx, f.Source.Client, parts)
+	defer logs.Close()
+	var mu sync.Mutex
+	boundary.Concurrently(parts, func(p route.Partition) {
+		tail := ranges[p]
+		tail.Kind = offsets.GapStranded
+		tail.TopicID = measured.Source.Topics[p.Topic].ID
+		tail.Partition = p.Partition
+		// After an error, the gap may include markers.
+		if end, err := f.Source.EndOfRecords(ctx, logs, p, tail.From, tail.To); err == nil {
+			tail.To = end
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		tails[p.Topic] = append(tails[p.Topic], tail)
+	})
+	return tails
+}
+
+// FindForeign returns the records of applications in some target partitions, as gaps by source topic. parts maps source
+// partitions to target partitions, and listed has their offsets. The errors of single partitions are by source
+// partition.
+func (f *Finder) FindForeign(
+	ctx context.Context, target *boundary.Cluster, listed *boundary.Logs, parts map[route.Partition]route.Partition,
+) (gaps map[string][]offsets.Gap, failed map[route.Partition]error, err error) {
+	gaps = map[string][]offsets.Gap{}
+	if len(parts) == 0 {
+		return gaps, nil, nil
+	}
+	// The checkpoints are newer than the listed offsets, so they have the producer IDs of all copies before those offsets.
+	stored, unreadable := boundary.LoadEach(ctx, f.Checkpoints, slices.Collect(maps.Keys(parts)))
+	var cut []boundary.CutPartition
+	for p, to := range parts {
+		if err := unreadable[p]; err != nil && !errors.Is(err, offsets.ErrCorrupt) {
+			return nil, nil, fmt.Errorf("read the checkpoint of %s: %w", p, err)
+		}
+		c, exists := stored[p]
+		if !exists { // no record is then known to be a copy
+			c = offsets.NotStarted(p)
+		}
+		cut = append(cut, boundary.CutPartition{Checkpoint: c, Target: to, Returned: f.Promotions.State().Returned[p.Topic]})
+	}
+
+	endings, failed := boundary.FindEndings(ctx, target, cut)
+	for i := range cut {
+		part := &cut[i]
+		p := cut[i].Checkpoint.Partition
+		log := listed.Of(part.Target)
+		part.Ending = endings[p]
+		if failed[p] == nil && log.Err == nil {
+			gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
+			gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the records after the last copy
+				Kind:      offsets.GapForeign,
+				OnTarget:  true,
+				TopicID:   listed.Topics[part.Target.Topic].ID,
+				Partition: p.Partition,
+				From:      max(log.Start, part.Ending.Next),
+				To:        log.End,
+			})
+		}
+	}
+	return gaps, failed, nil
+}

@@ -1,0 +1,74 @@
+package gaps
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Gap is a known gap, with the names that identify its log after any number of changes of direction.
+type Gap struct {
+	offsets.Gap
+
+	Topic        string `json:"topic"`         // the source topic of the route's present direction
+	Cluster      string `json:"cluster"`       // the name of the cluster that has or had the records
+	ClusterTopic string `json:"cluster_topic"` // the name of the topic on that cluster
+	// Code is the condition that the gap causes until it is accepted: stranded_records or known_gaps.
+	Code status.Code `json:"code"`
+}
+
+// CodeOf returns the condition that a gap causes until it is accepted.
+func CodeOf(g *offsets.Gap) status.Code {
+	if !g.OnTarget && (g.Kind == offsets.GapStranded || g.Kind == offsets.GapForeign) {
+		return status.StrandedRecords
+	}
+	return status.KnownGaps
+}
+
+// HasStranded reports whether a gap has the code stranded_records, and is not accepted.
+func HasStranded(gaps []offsets.Gap) bool {
+	return slices.ContainsFunc(gaps, func(g offsets.Gap) bool {
+		return g.Accepted.IsZero() && CodeOf(&g) == status.StrandedRecords
+	})
+}
+
+// Describe returns a text such as "stranded: offsets 10 to 19 on a".
+func Describe(g *offsets.Gap, source, target string) string {
+	if g.OnTarget {
+		source = target
+	}
+	if g.Inexact {
+		source += "; the other cluster may have some of these records"
+	}
+	return fmt.Sprintf("%s: offsets %d to %d on %s", g.Kind, g.From, g.To-1, source)
+}
+
+// Flipped returns gaps as the opposite direction sees them.
+func Flipped(gaps []offsets.Gap) []offsets.Gap {
+	gaps = slices.Clone(gaps)
+	for i := range gaps {
+		gaps[i].OnTarget = !gaps[i].OnTarget
+	}
+	return gaps
+}
+
+// WithoutCopied removes the source offsets that a direction copies if it starts at a seed. An example is the records
+// that producers wrote to a standby after the last mirrored record, before that standby was promoted. It works in
+// place.
+func WithoutCopied(gaps []offsets.Gap, seed *offsets.Checkpoint) []offsets.Gap {
+	for i := range gaps {
+		if g := &gaps[i]; !g.OnTarget && g.Partition == seed.Partition.Partition && !g.TopicID.Differs(seed.SourceTopicID) {
+			g.To = min(g.To, max(g.From, seed.SourceOffset))
+		}
+	}
+	return slices.DeleteFunc(gaps, func(g offsets.Gap) bool { return g.From == g.To })
+}
+
+// Contains reports whether a stored gap has all offsets of a gap that a client has listed. A stranded tail can grow in
+// between.
+func Contains(stored *offsets.Gap, listed *Gap) bool {
+	return stored.OnTarget == listed.OnTarget && stored.Partition == listed.Partition && stored.TopicID == listed.TopicID &&
+		stored.From <= listed.From && listed.From < listed.To && listed.To <= stored.To
+}

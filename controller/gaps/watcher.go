@@ -1,0 +1,281 @@
+package gaps
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Selection tells which topics belong to a direction.
+type Selection interface {
+	// Unmirrored returns the source topics that the latest discovery would have added if the route had not been promoted.
+	Unmirrored() []string
+	// Permit returns an error unless the configuration copies a source topic to a target topic, or would allow that.
+	Permit(topic, target string) error
+}
+
+// Deps are the dependencies of a Watcher.
+type Deps struct {
+	Route     route.Route
+	Events    *events.Log
+	Observer  *observe.Observer
+	Finder    *Finder
+	Selection Selection
+	// TargetName returns the name of a source topic on the target.
+	TargetName func(topic string) string
+	// Busy reports whether a running cutover has work to do for a topic.
+	Busy func(topic string) bool
+	// HandedOver reports whether the opposite direction has the gaps of a topic. The record may be nil.
+	HandedOver func(*history.Promotion) bool
+	// ListedByRebuild reports whether the latest dry run of a rebuild has listed all offsets of a range.
+	ListedByRebuild func(*Gap) bool
+}
+
+// Watcher watches the clusters that applications have left, during one term of leadership. Its methods are safe for
+// concurrent use, except ReportWrites.
+type Watcher struct {
+	poll       time.Duration
+	deps       Deps
+	table      *Table
+	promotions *history.Store
+	reported   map[string]report // by plan and topic
+}
+
+// report describes the latest source_written_after_cutover event of a topic.
+type report struct {
+	at      time.Time
+	written int64
+}
+
+// NewWatcher returns a Watcher. poll is the pause before it retries discovery.
+func NewWatcher(poll time.Duration, deps Deps) *Watcher {
+	return &Watcher{
+		poll:       poll,
+		deps:       deps,
+		table:      deps.Finder.Table,
+		promotions: deps.Finder.Promotions,
+		reported:   map[string]report{},
+	}
+}
+
+// CheckSource measures the promoted topics. It skips those that were failed back, because the opposite direction
+// writes to them and runs CheckStandby.
+func (w *Watcher) CheckSource(ctx context.Context) error {
+	if err := w.promoteUnmirrored(ctx); err != nil {
+		return err
+	}
+	topics := map[string]observe.Topic{}
+	for name, record := range w.promotions.State().Promoted {
+		if record.Recorded && !record.Settled() {
+			topics[name] = observe.TopicOf(record)
+		}
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+
+	observed, err := w.deps.Observer.Logs(ctx, topics, observe.BothClusters)
+	if err != nil {
+		return err
+	}
+	_, err = w.deps.Finder.Measure(ctx, observed, ForGrowth)
+	return err
+}
+
+// reportInterval is the minimum time between two source_written_after_cutover events of a topic.
+const reportInterval = 10 * time.Minute
+
+// ReportWrites emits an event for each promoted topic that has grown on the source since its previous event.
+func (w *Watcher) ReportWrites() {
+	for name, record := range w.promotions.State().Promoted {
+		last := w.reported[record.Plan+name]
+		written := record.Written()
+		if written <= last.written || time.Since(last.at) < reportInterval || !HasStranded(w.table.Known()[name]) {
+			continue
+		}
+		w.reported[record.Plan+name] = report{time.Now(), written}
+		w.deps.Events.Emit(events.Event{
+			Type:     events.SourceWrittenAfterCutover,
+			Severity: events.Error,
+			Topic:    name,
+			Reason:   "cutover " + record.Plan,
+			Message: fmt.Sprintf("promoted topic %s has grown by %d offsets on cluster %s since the cutover; "+
+				"these records are not mirrored, so move their producers to %s",
+				name, written, w.deps.Route.Source, w.deps.Route.Target),
+		})
+	}
+}
+
+// rediscoveryTimeout limits the wait for discovery after an outage of the source. It exceeds the longest reconnect
+// backoff.
+const rediscoveryTimeout = 20 * time.Second
+
+// FindUnmirrored promotes the source topics that were created after a cutover of the whole route. If they stay unknown
+// although the source can be read, it fails, because a list of the stranded records would look complete.
+func (w *Watcher) FindUnmirrored(ctx context.Context) error {
+	deadline := time.Now().Add(rediscoveryTimeout)
+	for w.promotions.State().Patterns == history.PatternsPromoted {
+		failure := w.deps.Observer.Discover(ctx)
+		if failure == nil {
+			return w.promoteUnmirrored(ctx)
+		}
+		observed, err := w.deps.Observer.Logs(ctx, nil, observe.BothClusters)
+		if err != nil || observed.Source.Err != nil { // the callers report an unreachable source
+			return err
+		}
+		if time.Now().After(deadline) || !backoff.Sleep(ctx, w.poll) {
+			return fmt.Errorf("list the topics of %s: %w", w.deps.Route.Source, failure)
+		}
+	}
+	return nil
+}
+
+// promoteUnmirrored adds a promotion for each source topic that a cutover of the whole route covers, but that the
+// mirror had not seen. All its records are stranded.
+func (w *Watcher) promoteUnmirrored(ctx context.Context) error {
+	names := w.deps.Selection.Unmirrored()
+	if len(names) == 0 {
+		return nil
+	}
+	return w.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
+		latest := &history.Promotion{}
+		for _, name := range state.Unsettled() {
+			if state.Promoted[name].Plan > latest.Plan {
+				latest = state.Promoted[name]
+			}
+		}
+		if state.Patterns != history.PatternsPromoted || latest.Plan == "" {
+			return history.Change{}, nil
+		}
+
+		added := map[string]*history.Promotion{}
+		for _, name := range names {
+			if target := w.deps.TargetName(name); target != "" && state.Promoted[name] == nil {
+				added[name] = &history.Promotion{
+					Target:     target,
+					Kind:       latest.Kind,
+					Plan:       latest.Plan,
+					At:         latest.At,
+					Recorded:   true,
+					Partitions: []history.Offsets{{End: -1, Reported: -1}},
+				}
+			}
+		}
+		return history.Change{Promoted: added}, nil
+	})
+}
+
+// CheckStandby stores the records that applications have written to the target since a failback or an undo, as known
+// gaps. Unless all is set, it does not read a topic that has such a gap already, because that topic may keep growing.
+//
+// A producer that has missed the cutover writes to the standby. A worker notices that only when it writes to the same
+// partition, which it never does if all producers have missed the cutover.
+func (w *Watcher) CheckStandby(ctx context.Context, all bool) error {
+	before := w.promotions.State()
+	mirrored, _ := w.deps.Observer.LastTopics()
+	topics := map[string]observe.Topic{}
+	for name := range before.Returned {
+		isStandby := mirrored[name].Target != "" && before.Promoted[name] == nil && !w.deps.Busy(name)
+		if isStandby && (all || !w.standbyWritten(before, name)) {
+			topics[name] = mirrored[name]
+		}
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+
+	observed, err := w.deps.Observer.Logs(ctx, topics, observe.TargetOnly)
+	if err != nil {
+		return err
+	}
+	// The workers are read after the logs, so that they have seen the acknowledgements of their own records.
+	verdict, err := w.deps.Observer.Workers(ctx)
+	if err != nil {
+		return err
+	}
+	suspects := mayHaveForeign(observed.WithStatus(verdict, time.Now()))
+	// The next check repeats the read of a partition that has failed.
+	found, _, err := w.deps.Finder.FindForeign(ctx, w.deps.Finder.Target, observed.Target, suspects)
+	if err != nil {
+		return err
+	}
+
+	return w.promotions.Update(ctx, func(now *history.State) (history.Change, error) {
+		for name := range topics {
+			if now.Promoted[name] != nil || now.Returned[name] != before.Returned[name] {
+				delete(found, name) // a cutover has moved the applications in the meantime
+			}
+		}
+		return history.Change{}, w.table.Add(ctx, found)
+	})
+}
+
+// mayHaveForeign returns the target partitions that have other offsets after or between the copies, by source partition.
+func mayHaveForeign(observed *observe.Observation) map[route.Partition]route.Partition {
+	suspects := map[route.Partition]route.Partition{}
+	for _, p := range observed.Partitions {
+		checkpoint, started := observed.Started(p)
+		part := observed.Cut(p)
+		log := observed.Target.Of(part.Target)
+		reported := observed.Reported(p)
+		copiesKnown := started && checkpoint.Idempotent() && !checkpoint.TwoWay()
+		if !copiesKnown || log.Err != nil || !observe.Sending(reported) || observed.TargetLost(p) {
+			continue
+		}
+		if log.End > reported.TargetEnd && reported.TargetEnd >= 0 || part.HasForeignRanges(log.Start) {
+			suspects[p] = part.Target
+		}
+	}
+	return suspects
+}
+
+// standbyWritten reports whether a topic has a gap that CheckStandby has found, and that is not accepted.
+func (w *Watcher) standbyWritten(state *history.State, name string) bool {
+	since := state.Returned[name]
+	if since == nil || state.Promoted[name] != nil {
+		return false
+	}
+	return slices.ContainsFunc(w.table.Known()[name], func(g offsets.Gap) bool {
+		return g.OnTarget && g.Kind == offsets.GapForeign && g.Accepted.IsZero() && g.To > since.Start(g.TopicID, g.Partition)
+	})
+}
+
+// own returns the gaps for which this direction is responsible. A failback hands those of a topic to the opposite one.
+func (w *Watcher) own(state *history.State) map[string][]offsets.Gap {
+	known := maps.Clone(w.table.Known())
+	maps.DeleteFunc(known, func(name string, _ []offsets.Gap) bool { return w.deps.HandedOver(state.Promoted[name]) })
+	return known
+}
+
+// Conditions returns a condition for each topic and code that has a gap which is not accepted. It does no I/O.
+func (w *Watcher) Conditions(state *history.State) (all []status.Condition) {
+	known := w.own(state)
+	names := w.deps.Route
+	for _, name := range slices.Sorted(maps.Keys(known)) {
+		first := len(all)
+		for _, gap := range known[name] {
+			if gap.Accepted.IsZero() && !status.Has(all[first:], CodeOf(&gap)) {
+				message := fmt.Sprintf("partition %s-%d (%s)", name, gap.Partition, Describe(&gap, names.Source, names.Target))
+				all = append(all, CodeOf(&gap).Of(status.ScopeTopic, name, message).From(gap.At))
+			}
+		}
+		if record := state.Promoted[name]; record != nil && record.Written() > 0 && HasStranded(known[name]) {
+			message := fmt.Sprintf("topic %s has %d more offsets", name, record.Written())
+			all = append(all, status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, message))
+		} else if w.standbyWritten(state, name) {
+			message := fmt.Sprintf("producers have written to topic %s on the standby %s", w.deps.TargetName(name), names.Target)
+			all = append(all, status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, message))
+		}
+	}
+	return all
+}

@@ -1,0 +1,54 @@
+package gateways
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
+	t.Parallel()
+	orders := route.Partition{Topic: "orders"}
+	blockers := func(move Move, accepted ...status.Code) (codes []status.Code) {
+		observed := &observe.Observation{
+			Topics: map[string]observe.Topic{"orders": {Target: "orders", Partitions: 1}}, Partitions: []route.Partition{orders},
+			Checkpoints: map[route.Partition]offsets.Checkpoint{orders: {Partition: orders, SourceOffset: 5, TargetOffset: 3}},
+			Source:      &boundary.Logs{}, Target: &boundary.Logs{},
+		}
+		clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: accepted, Moves: observed.Selects})
+		clients.classicOnly = true
+		clients.members = map[string][]groups.Member{"direct": {{ID: "1"}}}
+		clients.list = []clientswitch.Client{{ClientID: "member", Connections: 1, Members: []clientswitch.Member{
+			{Group: "queue", Protocol: clientswitch.ProtocolShare}, {Group: "new", Protocol: clientswitch.ProtocolConsumer},
+		}}}
+		if move.Forced {
+			clients.list = append(clients.list, clientswitch.Client{ClientID: "assigned", Consumes: []string{"orders"}})
+		}
+		found, _ := CheckSwitch(clients)
+		found = append(found, CheckBypass(clients, nil)...)
+		for _, blocker := range found.List(finding.Context{Accepted: accepted}, finding.Delays, finding.Fails) {
+			codes = append(codes, blocker.Code)
+		}
+		return codes
+	}
+
+	for move, risks := range map[Move][]status.Code{
+		{Drained: true}: {status.OffsetsDiffer, status.GroupNotHandedOff, status.GroupProtocolUnsupported, status.GroupBypassesGateway},
+		{Forced: true}:  {status.OffsetsDiffer, status.ConsumerOutsideGroup, status.GroupBypassesGateway},
+	} {
+		require.Equal(t, risks, blockers(move, status.GroupActive, status.GroupKeepsPartitions))
+		for i, accepted := range risks {
+			require.Equal(t, slices.Concat(risks[:i], risks[i+1:]), blockers(move, accepted), accepted)
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package gateways
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// Move describes how a procedure moves clients. The outcomes for the clients follow from it.
+type Move struct {
+	// Drained is true if the new cluster gets every record and every committed offset before the clients move.
+	Drained bool
+	// Forced is true if the old cluster may be lost. It is not read, and the clients are disconnected without a hand-off.
+	Forced bool
+	// Back is true if the clients move from the direction's target to its source.
+	Back bool
+}
+
+// Sides returns the cluster that the clients leave, and the cluster to which they move.
+func (m Move) Sides(source, target *boundary.Cluster) (from, to *boundary.Cluster) {
+	if m.Back {
+		return target, source
+	}
+	return source, target
+}
+
+// Cutover is what the checks of the clients need to know about a plan.
+type Cutover struct {
+	Move
+
+	Target   string // the name of the cluster
+	Accepted []status.Code
+	// Moves reports whether a topic moves with the plan.
+	Moves func(topic string) bool
+	// Effects holds the result of the last round of group sync, by group.
+	Effects map[string]groupsync.Effect
+}
+
+// Clients is everything that the outcomes for the clients of gateways depend on. It is never changed.
+type Clients struct {
+	// Groups is the result of GroupsInUse.
+	Groups []string
+	// Rebalancing names one of these groups that is not stable, or is empty.
+	Rebalancing string
+
+	cutover  Cutover
+	observed *observe.Observation
+	view     *View
+	list     []clientswitch.Client
+	unsynced []string // the groups that group sync does not select
+	ignored  []status.Ignore
+	deleted  map[string]bool // the topics in use that do not exist
+	// classicOnly is true if the new cluster lacks the APIs of KIP-848.
+	classicOnly bool
+
+	// The members according to the group coordinators. They are not read for a forced move.
+	members    map[string][]groups.Member
+	membersErr error
+}
+
+// surveyedClients returns the facts that need no further request.
+func surveyedClients(view *View, observed *observe.Observation, cutover Cutover) *Clients {
+	list := withTopicNames(view.Clients(), observed, cutover.Move)
+	return &Clients{cutover: cutover, observed: observed, view: view, list: list}
+}
+
+// surveyed reports whether a member ID belongs to a known client.
+func (c *Clients) surveyed(id string) bool {
+	return slices.ContainsFunc(c.list, func(client clientswitch.Client) bool {
+		return slices.ContainsFunc(client.Members, func(m clientswitch.Member) bool { return m.ID == id })
+	})
+}
+
+// keepsPartitions reports whether the gateways hold the clients, and none of them has seen a member release its
+// partitions.
+func (c *Clients) keepsPartitions(member clientswitch.Member) bool {
+	reported, _ := c.view.InHold()
+	return c.view.Hold != nil && !slices.ContainsFunc(reported, func(m clientswitch.Member) bool {
+		return m.Released && m.Group == member.Group && m.ID == member.ID
+	})
+}
+
+// lacksCommit reports whether group sync gives a group the log start offset of a partition, because it knows no
+// position there.
+func (c *Clients) lacksCommit(group string) bool {
+	g, _ := cmp.Or(c.observed.Groups, &groupsync.Status{}).Group(group)
+	return slices.ContainsFunc(g.Partitions, func(row groupsync.Partition) bool {
+		log := c.observed.Source.Of(route.Partition{Topic: row.Topic, Partition: row.Partition})
+		return row.SourceOffset < 0 && log.End > log.Start
+	})
+}
+
+// GroupsInUse returns the groups of some clients, and the synced groups that read the selected topics, sorted.
+func GroupsInUse(
+	clients []clientswitch.Client, synced *groupsync.Status, selected func(topic string) bool,
+) (names []string) {
+	for i := range clients {
+		names = append(names, clients[i].Commits...)
+		for _, m := range clients[i].Members {
+			names = append(names, m.Group)
+		}
+	}
+	for _, g := range observe.GroupsIn(synced, selected, false) {
+		names = append(names, g.Group)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+func producerIDs(clients []clientswitch.Client) map[int64]bool {
+	ids := map[int64]bool{}
+	for i := range clients {
+		for _, id := range clients[i].ProducerIDs {
+			ids[id] = true
+		}
+	}
+	return ids
+}
+
+// Unreleased returns the members that no gateway has reported as released. The description of a group decides who is a
+// member.
+func Unreleased(reported []clientswitch.Member, described map[string][]groups.Member) (all []clientswitch.Member) {
+	released := map[[2]string]bool{}
+	for _, m := range reported {
+		_, known := described[m.Group]
+		if m.Released {
+			released[[2]string{m.Group, m.ID}] = true
+		} else if !known {
+			all = append(all, m)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(described)) {
+		for _, m := range described[group] {
+			all = append(all, clientswitch.Member{Group: group, ID: m.ID})
+		}
+	}
+	return slices.DeleteFunc(all, func(m clientswitch.Member) bool { return released[[2]string{m.Group, m.ID}] })
+}
+
+// withTopicNames replaces the IDs of the observed topics in the lists of some clients.
+func withTopicNames(clients []clientswitch.Client, observed *observe.Observation, move Move) []clientswitch.Client {
+	names := map[string]string{}
+	for _, p := range observed.Partitions {
+		target := observed.Topics[p.Topic].Target
+		if move.Back {
+			names[observed.Target.Topics[target].ID.String()] = target
+		} else {
+			names[cmp.Or(observed.Source.Topics[p.Topic].ID, observed.CheckpointOf(p).SourceTopicID).String()] = p.Topic
+		}
+	}
+	named := func(topics []string) (all []string) {
+		for _, topic := range topics {
+			all = append(all, cmp.Or(names[topic], topic))
+		}
+		return slices.Compact(slices.Sorted(slices.Values(all)))
+	}
+	for i := range clients {
+		clients[i].Produces = named(clients[i].Produces)
+		clients[i].Consumes = named(clients[i].Consumes)
+	}
+	return clients
+}
+
+func topicsInUse(c *clientswitch.Client) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Produces, c.Consumes))))
+}
+
+func clientName(c *clientswitch.Client) string {
+	name := "client " + c.ClientID + " on " + c.Host
+	if c.Connections == 0 {
+		name += ", which was connected in the last 5 minutes"
+	}
+	return name
+}

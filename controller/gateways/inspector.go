@@ -1,0 +1,243 @@
+package gateways
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// Inspector reads what the checks need to know about the clients of a direction's gateways. It also keeps the blockers
+// of a failover for the status. It is safe for concurrent use.
+type Inspector struct {
+	Registry       *Registry
+	Observer       *observe.Observer
+	Source, Target *boundary.Cluster
+	ReadTimeout    time.Duration
+	// SyncsGroup reports whether group sync selects a group.
+	SyncsGroup func(group string) bool
+	// Ignored returns the entries of route.readiness.ignore.
+	Ignored func() []status.Ignore
+
+	checking backoff.Mutex            // keeps an older result from replacing a newer one
+	blockers atomic.Pointer[[]string] // the latest result of RefreshBlockers, or nil
+}
+
+// Clients waits for the requested surveys, and reads what the clusters know about their clients.
+func (in *Inspector) Clients(ctx context.Context, observed *observe.Observation, cutover Cutover) *Clients {
+	clients := surveyedClients(in.Registry.AwaitSurvey(ctx), observed, cutover)
+	clients.Groups = GroupsInUse(clients.list, observed.Groups, cutover.Moves)
+	clients.unsynced = slices.DeleteFunc(slices.Clone(clients.Groups), in.SyncsGroup)
+	clients.ignored = in.Ignored()
+
+	ctx, cancel := context.WithTimeout(ctx, in.ReadTimeout)
+	defer cancel()
+	from, to := cutover.Sides(in.Source, in.Target)
+	_, err := to.Client.Request(ctx, -1, kmsg.NewPtrConsumerGroupDescribeRequest())
+	clients.classicOnly = errors.Is(err, wire.ErrUnsupported)
+	if cutover.Forced {
+		return clients
+	}
+
+	clients.members, clients.Rebalancing, clients.membersErr = from.Members(ctx, clients.Groups)
+	var others []string
+	for i := range clients.list {
+		others = append(others, slices.DeleteFunc(topicsInUse(&clients.list[i]), cutover.Moves)...)
+	}
+	clients.deleted = deletedTopics(ctx, from.Client, others)
+	return clients
+}
+
+// deletedTopics returns those of some topic names or IDs that are known not to exist. A survey lists a deleted topic
+// until the connection is closed.
+func deletedTopics(ctx context.Context, client *wire.Client, topics []string) map[string]bool {
+	if len(topics) == 0 {
+		return nil
+	}
+	metadata, err := client.Metadata(ctx)
+	if err != nil {
+		return nil
+	}
+	hidden, err := client.HiddenTopics(ctx, topics...)
+	if err != nil {
+		return nil
+	}
+
+	deleted := map[string]bool{}
+	for _, name := range topics {
+		deleted[name] = hidden[name] == nil
+	}
+	for name, topic := range metadata.Topics {
+		delete(deleted, name)
+		delete(deleted, topic.ID.String())
+	}
+	return deleted
+}
+
+const (
+	bypassWindow  = time.Minute // how long a write counts as recent
+	bypassOffsets = 100         // the number of offsets that RecentWrites reads at the end of a partition
+)
+
+// writer is a producer ID in a topic. All producers without idempotence have the ID -1.
+type writer struct {
+	topic string
+	id    int64
+}
+
+// write is the latest write of a writer. Its time is that of the records.
+type write struct {
+	partition route.Partition
+	at        time.Time
+}
+
+// Writes holds the latest write of each producer to each topic.
+type Writes map[writer]write
+
+// RecentWrites returns the producers that have recently written to the source. The producer state lacks the producers
+// without idempotence, and its timestamps also change with transaction markers, so those producers are read from the
+// logs.
+func (in *Inspector) RecentWrites(ctx context.Context, observed *observe.Observation) (Writes, error) {
+	ctx, cancel := context.WithTimeout(ctx, in.ReadTimeout)
+	defer cancel()
+	source := in.Source
+	names := observed.Names()
+	since := time.Now().Add(-bypassWindow)
+	writes := Writes{}
+	last := cmp.Or(in.Registry.View().Switch, &Switch{})
+	var mu sync.Mutex
+	add := func(partition route.Partition, id, timestamp int64) {
+		mu.Lock()
+		defer mu.Unlock()
+		at := time.UnixMilli(timestamp)
+		latest := at.After(cmp.Or(writes[writer{partition.Topic, id}].at, since))
+		if latest && !at.After(time.Now()) && !slices.Contains(last.MirrorIDs, id) {
+			writes[writer{partition.Topic, id}] = write{partition, at}
+		}
+	}
+
+	producers, err := source.Producers(ctx, names)
+	if err == nil && len(producers) == 0 {
+		err = errors.New("the brokers lack DescribeProducers (Kafka 2.8), so a retried batch can also be stored twice")
+	}
+	recent, _ := source.Client.ListOffsets(ctx, observed.Source.Leaders(), since.UnixMilli(), false) // each entry has its own error
+	logs := logscan.OpenAll(ctx, source.Client, observed.Partitions)
+	defer logs.Close()
+	boundary.Concurrently(observed.Partitions, func(partition route.Partition) {
+		for _, one := range producers[partition] {
+			if one.LastSequence >= 0 && one.CoordinatorEpoch < 0 {
+				add(partition, one.ID, one.LastTimestamp)
+			}
+		}
+		log, failed := logs.Log(partition, false)
+		from := max(recent[partition].Offset, log.End-bypassOffsets)
+		if mirrored := last.Topics[partition.Topic].Offsets; int(partition.Partition) < len(mirrored) {
+			from = max(from, mirrored[partition.Partition])
+		}
+		if failed == nil && recent[partition].Offset >= 0 {
+			failed = log.Each(ctx, from, log.End, func(b batch.Batch) (bool, error) {
+				add(partition, b.ProducerID(), b.MaxTimestamp())
+				return true, nil
+			})
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		err = cmp.Or(err, failed, recent[partition].Err) // the other partitions are read despite an error
+	})
+	return writes, err
+}
+
+// blockersTimeout limits the observation of RefreshBlockers.
+const blockersTimeout = 2 * time.Minute
+
+// RefreshBlockers runs the checks of a failover for the clients of the gateways, and keeps the blockers for Conditions.
+func (in *Inspector) RefreshBlockers(ctx context.Context) {
+	if in.checking.Lock(ctx) != nil {
+		return
+	}
+	defer in.checking.Unlock()
+	view := in.Registry.View()
+	if !view.OnSource() {
+		in.blockers.Store(nil)
+		return
+	}
+	if view.Hold != nil { // the reads would delay the switch
+		return
+	}
+
+	reasons, err := in.failoverBlockers(ctx)
+	if err != nil {
+		reasons = []string{"the clients of the gateways cannot be checked: " + err.Error()}
+	}
+	if ctx.Err() == nil {
+		in.blockers.Store(&reasons)
+	}
+}
+
+func (in *Inspector) failoverBlockers(ctx context.Context) (reasons []string, err error) {
+	mirrored, err := in.Observer.Topics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	view := in.Registry.AwaitSurvey(ctx)
+	ctx, cancel := context.WithTimeout(ctx, blockersTimeout)
+	defer cancel()
+	observed, err := in.Observer.Logs(ctx, mirrored, observe.TargetOnly)
+	if err != nil {
+		return nil, err
+	}
+
+	failover := Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: observed.Selects}
+	found, _ := outcomes(surveyedClients(view, observed, failover))
+	names := finding.Context{Source: in.Source.Name, Target: in.Target.Name}
+	for _, blocker := range found.List(names, finding.Refuses, finding.Fails) {
+		if !status.Ignored(in.Ignored(), blocker.Condition) {
+			reasons = append(reasons, fmt.Sprintf("%s: %s (%s)", blocker.Summary, blocker.Message, blocker.Code))
+		}
+	}
+	return reasons, nil
+}
+
+// Conditions returns what the gateways contribute to the status. It does no I/O.
+func (in *Inspector) Conditions() (all []status.Condition) {
+	view := in.Registry.View()
+	if view.Owned() {
+		all = problemConditions(view)
+	}
+	if view.Hold != nil {
+		all = append(all, status.ClientsHeld.OfRoute(fmt.Sprintf("cutover %s, phase %s", view.Hold.Plan, view.Hold.Phase)))
+	}
+	if view.DirectiveAge() >= ResponseTimeout {
+		for _, id := range view.MayStillHold() {
+			all = append(all, status.GatewayHolding.Of(status.ScopeResource, id, ""))
+		}
+	}
+	if !view.OnSource() {
+		return all
+	}
+
+	reasons := in.blockers.Load()
+	if reasons == nil {
+		return append(all, status.FailoverBlocked.OfRoute("the clients of the gateways have not been checked yet"))
+	}
+	for _, reason := range *reasons {
+		all = append(all, status.FailoverBlocked.OfRoute(reason))
+	}
+	return all
+}

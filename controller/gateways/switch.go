@@ -1,0 +1,104 @@
+package gateways
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// SwitchInput is what NextSwitch needs apart from the observation.
+type SwitchInput struct {
+	Back bool // see Move
+	// CutoverOffsets holds the source offsets at which the clients continue if they move back. A consumer that has passed
+	// the marker of a fence must not skip a stranded record.
+	CutoverOffsets map[route.Partition]route.Offset
+	// Producers is the producer state of the drained source, or nil.
+	Producers map[route.Partition][]wire.ActiveProducer
+	Now       time.Time
+}
+
+// NextSwitch describes the observed topics for the next generation.
+//
+// A client keeps what it has learned from the old cluster. It knows the topic IDs (KIP-516), so the gateways continue to
+// show them. An idempotent producer retries a batch whose response was lost. The new cluster has that batch under the
+// mirror's producer ID, and would store it again, so the gateways need the last sequence numbers of the old cluster.
+func NextSwitch(view *View, observed *observe.Observation, input SwitchInput) *Switch {
+	next := &Switch{Topics: map[string]clientswitch.MovedTopic{}}
+	previous := cmp.Or(view.Switch, &Switch{})
+	listed := producerIDs(view.Clients())
+	complete := input.Now.Sub(view.ObservedSince()) > clientswitch.ClientMemory
+	running := func(one wire.ActiveProducer) bool { // a broker remembers every short-lived producer for a day
+		return listed[one.ID] || !complete || input.Now.Sub(time.UnixMilli(one.LastTimestamp)) < clientswitch.RetryWindow
+	}
+
+	for _, partition := range observed.Partitions {
+		name := partition.Topic
+		if observed.Topics[name].Target != name {
+			continue
+		}
+		checkpoint := observed.CheckpointOf(partition)
+		from := cmp.Or(observed.Source.Topics[name].ID, checkpoint.SourceTopicID)
+		to := observed.Target.Topics[name].ID
+		if input.Back {
+			from, to = to, from
+		}
+		before := previous.Topics[name]
+		if before.ID.Differs(from) { // the topic was recreated, and the clients know its real ID
+			before = clientswitch.MovedTopic{}
+		}
+		if input.Now.Sub(view.SwitchedAt) >= clientswitch.RetryWindow {
+			before.Sequences = nil
+		}
+
+		topic := next.Topics[name]
+		topic.PublicID = cmp.Or(topic.PublicID, before.PublicID, from)
+		topic.ID = cmp.Or(topic.ID, to)
+		topic.Offsets = append(topic.Offsets, input.firstOffset(observed, partition))
+		if active, known := input.Producers[partition]; known || input.Back {
+			sequences := lastSequences(partition.Partition, view.Generation, active, before.Sequences, running)
+			topic.Sequences = append(topic.Sequences, sequences...)
+		}
+		next.Topics[name] = topic
+		if id := checkpoint.ProducerID; id >= 0 && !input.Back && !slices.Contains(next.MirrorIDs, id) {
+			next.MirrorIDs = append(next.MirrorIDs, id)
+		}
+	}
+	return next
+}
+
+// firstOffset returns the offset at which the next generation begins on the new cluster, or -1.
+func (in SwitchInput) firstOffset(observed *observe.Observation, p route.Partition) route.Offset {
+	if offset, known := in.CutoverOffsets[p]; in.Back && known {
+		return offset
+	}
+	if log := observed.Target.Of(p); !in.Back && log.Err == nil {
+		return log.End
+	}
+	return route.NoOffset
+}
+
+// lastSequences returns the sequence numbers of a partition's running producers. A producer that has not written in this
+// generation keeps its entry, because it may still retry a batch from before the previous switch.
+func lastSequences(partition, generation int32, active []wire.ActiveProducer, previous []clientswitch.Sequence,
+	running func(wire.ActiveProducer) bool,
+) (all []clientswitch.Sequence) {
+	written := map[int64]bool{}
+	for _, one := range active {
+		known := clientswitch.Producer{ID: clientswitch.MapProducerID(one.ID, generation), Epoch: one.Epoch}
+		written[known.ID] = true
+		if running(one) && one.LastSequence >= 0 {
+			all = append(all, clientswitch.Sequence{Producer: known, Partition: partition, Last: one.LastSequence})
+		}
+	}
+	for _, s := range previous {
+		if s.Partition == partition && !written[s.ID] {
+			all = append(all, s)
+		}
+	}
+	return all
+}
