@@ -226,7 +226,7 @@ func partitionsOf(promoted map[string]*history.Promotion) (all []Partition) {
 // Group states where a consumer group resumes.
 type Group struct {
 	Group string `json:"group"`
-	// State is the worst state of the group'state partitions: exact, earlier, skipped or failed, as in group sync.
+	// State is the worst state of the group's partitions: exact, earlier, skipped or failed, as in group sync.
 	State  string `json:"state"`
 	Reason string `json:"reason"` // empty if State is exact
 
@@ -235,7 +235,7 @@ type Group struct {
 	Partitions []GroupPartition `json:"partitions,omitempty"`
 }
 
-// GroupPartition states where a consumer group resumes in record partition. Unknown offsets are -1.
+// GroupPartition states where a consumer group resumes in one partition. Unknown offsets are -1.
 type GroupPartition struct {
 	Topic        string       `json:"topic"` // the source topic
 	Partition    int32        `json:"partition"`

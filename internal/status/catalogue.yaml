@@ -1011,6 +1011,8 @@
         --partition N --offset OFFSET`. Of the clients of gateways, only group members can move safely.
         `route.preserve_offsets` keeps the offsets identical.
     failback:
+      # A plan replaces a warning with a later one that has the same summary. `promote --reverse` must keep both.
+      summary: records get different offsets on {source} and {target}
       remedy: >-
         Group sync translates the offsets. `causeway failback --rebuild --topics TOPIC --route ROUTE` makes them
         identical again. If this failback restores the configured direction, run that command in its place, or after the
@@ -1228,6 +1230,9 @@
       remedy: >-
         Resolve the cause, or select the other topics with `--topics`. Instead of a failback, `causeway cutovers undo`
         resumes mirroring to {target}, and `causeway cutovers retire` makes the move final.
+    rebuild:
+      remedy: >-
+        Resolve the cause, or select the other topics with `--topics`.
 - code: already_done
   severity: warning
   summary: topics are skipped, because this cutover is already done for them
