@@ -1,5 +1,6 @@
-// Command layers checks the imports of the product's packages against the table of layers in ARCHITECTURE.md. A package
-// may import the packages of its own row and of rows with a lower layer number. Run it from the repository root.
+// Command layers checks the imports of the product's packages against the table of layers in the documentation. A
+// package may import the packages of its own row and of rows with a lower layer number. Run it from the
+// repository root.
 package main
 
 import (
@@ -16,14 +17,17 @@ import (
 
 const module = "github.com/causeway-mirror/causeway/"
 
-// row is one row of the table of layers in ARCHITECTURE.md.
+// tablePath is the document that has the table of layers.
+const tablePath = "docs/development/packages.md"
+
+// row is one row of the table of layers.
 type row struct {
 	layer int
 	name  string
 }
 
 func main() {
-	document, err := os.ReadFile("ARCHITECTURE.md")
+	document, err := os.ReadFile(tablePath)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -40,7 +44,7 @@ func main() {
 	}
 }
 
-// parse reads the table of layers in ARCHITECTURE.md and maps each directory to its table row.
+// parse reads the table of layers and maps each directory to its table row.
 func parse(document string) map[string]row {
 	table := map[string]row{}
 	directory := regexp.MustCompile("`([^`]+)`")
@@ -71,7 +75,7 @@ func check(table map[string]row, imports string) (problems []string) {
 		pkg := strings.TrimPrefix(fields[0], module)
 		from, ok := rowOf(pkg)
 		if !ok {
-			problems = append(problems, pkg+" is missing from the table of layers in ARCHITECTURE.md")
+			problems = append(problems, pkg+" is missing from the table of layers in "+tablePath)
 			continue
 		}
 		for _, imported := range fields[1:] {
@@ -86,7 +90,7 @@ func check(table map[string]row, imports string) (problems []string) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(unused)) {
-		problems = append(problems, name+" is in the table of layers in ARCHITECTURE.md, but has no package")
+		problems = append(problems, name+" is in the table of layers in "+tablePath+", but has no package")
 	}
 	return problems
 }
