@@ -30,7 +30,7 @@ func newBackups(ctrl *Controller, term *Term) *backup.Service {
 		Events:              ctrl.deps.Events,
 		Leader:              leader,
 		Cluster:             term.cluster,
-		LostPromotionReason: reasonOnlyInLineage,
+		LostPromotionReason: term.Promotions.reasonOnlyInLineage(),
 		Owners:              ctrl.deps.Owners,
 		Checkpoints:         ctrl.deps.Checkpoints,
 		Target:              ctrl.deps.Target,
@@ -98,9 +98,9 @@ func (l *backupLeader) StopLostPromotions(ctx context.Context) error {
 func (l *backupLeader) SkipReason(topic, origin string, promoted bool) string {
 	switch {
 	case promoted:
-		return ReasonPromoted
+		return l.guard.reasonPromoted()
 	case l.guard.onlyInLineage(topic):
-		return reasonOnlyInLineage
+		return l.guard.reasonOnlyInLineage()
 	}
 	return l.config.Load().stopReason(topic, origin)
 }

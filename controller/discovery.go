@@ -297,7 +297,7 @@ func (d *Discoverer) withoutPromoted(
 	report.promoted = promoted
 	for _, name := range names {
 		if report.excluded[name] != "" && d.guard.onlyInLineage(name) {
-			report.excluded[name] = reasonOnlyInLineage
+			report.excluded[name] = d.guard.reasonOnlyInLineage()
 		}
 	}
 	for name := range promoted {

@@ -16,17 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// ReasonPromoted is the reason why a promoted topic is not mirrored.
-const ReasonPromoted = "it was promoted, so applications now write to the target; " +
-	"`causeway failback` mirrors it in the opposite direction, and `causeway cutovers undo` resumes it"
-
-// reasonOnlyInLineage is the reason why a topic is not mirrored whose promotion only the lineage records show.
-const reasonOnlyInLineage = "the route's lineage record on the target shows that it was promoted, " +
-	"but the state lacks that promotion; " +
-	"undo a rename of the route, restore a later backup with `causeway restore`, " +
-	"or run `causeway failover --accept source_reachable --topics TOPIC` " +
-	"if the topic still has checkpoints; otherwise " + ExcludeRemedy
-
 // ExcludeRemedy is the last resort for a lost promotion. Both directions of a route share their exclude patterns.
 const ExcludeRemedy = "add the topic to route.topics.exclude, " +
 	"or if it was failed back, add the clusters of that direction to runtime_routes.allow"
@@ -50,6 +39,7 @@ func (l promotedLookup) among(ctx context.Context, topics []string) (map[string]
 // A promoted topic is removed from the assignment and excluded from discovery, like a topic that an operator has
 // removed. Deps.Promoted keeps an operator, a restored backup or a lost exclusion from adding the topic again.
 type PromotionGuard struct {
+	routeName   string
 	events      *events.Log
 	cluster     coordination.Cluster
 	config      *atomic.Pointer[Discovery]
@@ -171,7 +161,7 @@ func (g *PromotionGuard) checkLineage(ctx context.Context) error {
 				Type:     events.TopicDeselected,
 				Severity: events.Warning,
 				Topic:    name,
-				Reason:   reasonOnlyInLineage,
+				Reason:   g.reasonOnlyInLineage(),
 				Message:  "topic " + name + " is not mirrored",
 			})
 		}
@@ -187,11 +177,26 @@ func (g *PromotionGuard) rejectPromoted(ctx context.Context, topic string) error
 	promoted, err := g.promoted.among(ctx, []string{topic})
 	switch {
 	case promoted[topic]:
-		return &route.InvalidError{Key: "topic", Value: topic, Reason: ReasonPromoted}
+		return &route.InvalidError{Key: "topic", Value: topic, Reason: g.reasonPromoted()}
 	case g.onlyInLineage(topic):
-		return &route.InvalidError{Key: "topic", Value: topic, Reason: reasonOnlyInLineage}
+		return &route.InvalidError{Key: "topic", Value: topic, Reason: g.reasonOnlyInLineage()}
 	case g.cluster.State().Excluded[topic]:
 		return err
 	}
 	return nil // an unreachable store does not delay a topic that was never stopped
+}
+
+// reasonPromoted returns the reason why a promoted topic is not mirrored.
+func (g *PromotionGuard) reasonPromoted() string {
+	return "it was promoted, so applications now write to the target; " +
+		route.CommandLine(g.routeName, "failback") + " mirrors it in the opposite direction, and " +
+		route.CommandLine(g.routeName, "cutovers undo") + " resumes it"
+}
+
+// reasonOnlyInLineage returns the reason why a topic is not mirrored whose promotion only the lineage records show.
+func (g *PromotionGuard) reasonOnlyInLineage() string {
+	return "the route's lineage record on the target shows that it was promoted, but the state lacks that promotion; " +
+		"undo a rename of the route, restore a later backup with `causeway restore`, or run " +
+		route.CommandLine(g.routeName, "failover --accept source_reachable --topics TOPIC") +
+		" if the topic still has checkpoints; otherwise " + ExcludeRemedy
 }

@@ -106,7 +106,7 @@ func (s *Selection) check(ctx context.Context, source map[string]int32, found *d
 			report(name, fmt.Sprintf("has %d partitions on the source, but only %d are mirrored",
 				source[name], topic.Partitions), "expand the topic")
 		case !mirrored && s.guard.onlyInLineage(name) && discovery.unselected(name) == "":
-			report(name, "is not mirrored: "+reasonOnlyInLineage, "")
+			report(name, "is not mirrored: "+s.guard.reasonOnlyInLineage(), "")
 		case mirrored || excluded[name] == "" || state.Excluded[name]:
 		case discovery.SameCluster && copies[name] != nil: // the route's own target topics are skipped on purpose
 		case len(discovery.Lists.Include) > 0 && discovery.SkipReason(name) == "":

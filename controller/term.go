@@ -130,6 +130,7 @@ func (t *Term) buildSelection(ctrl *Controller) {
 		promoted:    deps.Promoted,
 	}
 	t.Promotions = &PromotionGuard{
+		routeName:   deps.Route.ID().Name,
 		events:      deps.Events,
 		cluster:     t.cluster,
 		config:      &ctrl.discovery,

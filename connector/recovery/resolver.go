@@ -233,10 +233,12 @@ func (a *attempt) checkSeal(p *Partition) error {
 		return nil
 	}
 	a.deps.Padder.Stop(p.Source)
+	sealed := fmt.Errorf("%w; %s or %s ends the promotion", offsets.ErrSealed,
+		route.CommandLine(a.cfg.Route, "cutovers undo"), route.CommandLine(a.cfg.Route, "failback"))
 	if request := p.Reset.Swap(nil); request != nil {
-		request.Result <- offsets.ErrSealed
+		request.Result <- sealed
 	}
-	return offsets.ErrSealed
+	return sealed
 }
 
 // excludeFailed calls try for each partition. If try returns an error, the partition is removed from a.parts and

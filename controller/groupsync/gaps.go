@@ -93,24 +93,27 @@ func (r *round) findGaps(source route.Partition, partition *sourcePartition) (fo
 	return found
 }
 
-const reasonTargetGap = "the target has records in a known gap that the group has not read, so the group starts there and repeats " +
-	"the records after them; if no group needs those records, run `causeway gaps accept`"
+func reasonTargetGap(routeName string) string {
+	return "the target has records in a known gap that the group has not read, so the group starts there and repeats " +
+		"the records after them; if no group needs those records, run " + route.CommandLine(routeName, "gaps accept")
+}
 
 // stopAtTargetGap lowers a translation to the first record of a gap on the target that the group has not read.
-func stopAtTargetGap(t offsets.Translation, partition *sourcePartition, s *situation) offsets.Translation {
+func (p *plan) stopAtTargetGap(t offsets.Translation, partition *sourcePartition, s *situation) offsets.Translation {
 	read := max(partition.targetLog.Start, s.current)
 	if s.force && s.written == nil && s.current > t.Offset { // the operator has declared that this offset is wrong
 		read = partition.targetLog.Start
 	}
 	if first, n := partition.gaps.onTarget.within(read, t.Offset); n != 0 {
-		return offsets.Translation{Offset: first, Precision: offsets.Earlier, Reason: reasonTargetGap}
+		return offsets.Translation{Offset: first, Precision: offsets.Earlier, Reason: reasonTargetGap(p.routeName())}
 	}
 	return t
 }
 
 // describeSourceGap returns the result for a group that has not read the gaps on the source from the offset first on.
-func describeSourceGap(source route.Partition, first route.Offset) Result {
+func (p *plan) describeSourceGap(source route.Partition, first route.Offset) Result {
 	return resultOf(RecordsNotMirrored,
 		fmt.Sprintf("source partition %s has a known gap at offset %d that the group has not read; "+
-			"let the group read it on the source, or run `causeway gaps accept` if no group needs those records", source, first))
+			"let the group read it on the source, or run %s if no group needs those records",
+			source, first, route.CommandLine(p.routeName(), "gaps accept")))
 }

@@ -218,7 +218,7 @@ func TestRowsMatchWhatTheGroupWouldRead(t *testing.T) {
 			action.do(m)
 		}
 	}
-	for _, result := range []string{string(Exact), string(RecordsNotMirrored), string(RecordsDeleted), string(TargetOffsetWins), reasonTargetGap} {
+	for _, result := range []string{string(Exact), string(RecordsNotMirrored), string(RecordsDeleted), string(TargetOffsetWins), reasonTargetGap(route.DefaultName)} {
 		require.Greater(t, seen[result], 50, "the generator rarely reaches: %s", result)
 	}
 }

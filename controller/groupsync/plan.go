@@ -11,13 +11,20 @@ import (
 )
 
 const (
-	reasonActive     = "the group has members on the target"
-	reasonTargetWins = "a consumer or an operator has committed this offset on the target; " +
-		"it is kept until the group moves past it on the source, or until you run `causeway groups sync GROUP --force --topics TOPIC`"
-	reasonStale      = "the source offset is the last known one, and the group may have read further since then"
-	reasonOtherRoute = "another route syncs this group to the same target partition; exclude the group from one of the routes, " +
-		"or run `causeway groups sync GROUP --force` if the other route no longer exists"
+	reasonActive = "the group has members on the target"
+	reasonStale  = "the source offset is the last known one, and the group may have read further since then"
 )
+
+func reasonTargetWins(routeName string) string {
+	return "a consumer or an operator has committed this offset on the target; " +
+		"it is kept until the group moves past it on the source, or until you run " +
+		route.CommandLine(routeName, "groups sync GROUP --force --topics TOPIC")
+}
+
+func reasonOtherRoute(routeName string) string {
+	return "another route syncs this group to the same target partition; exclude the group from one of the routes, " +
+		"or run " + route.CommandLine(routeName, "groups sync GROUP --force") + " if the other route no longer exists"
+}
 
 // plan holds the outcome of a round for one group.
 type plan struct {
@@ -34,6 +41,8 @@ type plan struct {
 	commits     groups.Offsets
 	syncRecords syncRecords // the sync records of the commits
 }
+
+func (p *plan) routeName() string { return p.deps.Route.ID().Name }
 
 // plan decides about all offsets of a group.
 func (r *round) plan(name string) *plan {
@@ -114,7 +123,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 
 	partition := p.partition(sources[0])
 	position := stopAtOppositeRecords(p.holdForFormerSources(lowest(all), &facts), partition, &facts)
-	translation := p.stopAtResults(stopAtTargetGap(position, partition, &facts), sources, &facts)
+	translation := p.stopAtResults(p.stopAtTargetGap(position, partition, &facts), sources, &facts)
 	log := partition.targetLog
 	facts.want.offset = min(max(translation.Offset, log.Start), log.End)
 	facts.want.exact = translation.Precision == offsets.Exact
@@ -147,8 +156,8 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	case result.State != "":
 	case d.problem != "":
 		result = resultOf(d.problem, map[Problem]string{
-			TargetOffsetWins: reasonTargetWins,
-			OtherRoute:       reasonOtherRoute,
+			TargetOffsetWins: reasonTargetWins(p.routeName()),
+			OtherRoute:       reasonOtherRoute(p.routeName()),
 		}[d.problem])
 	default:
 		offset = d.result.offset

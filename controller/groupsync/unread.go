@@ -97,7 +97,7 @@ func (p *plan) missingRecords(source route.Partition, t offsets.Translation, was
 	}
 	if first, n := partition.gaps.onSource.within(max(offset, start), end); n != 0 {
 		skips = sum(skips, n)
-		result = describeSourceGap(source, first)
+		result = p.describeSourceGap(source, first)
 	}
 	return skips, result
 }

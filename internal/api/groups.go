@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func groupOperations() []operation {
@@ -82,11 +83,12 @@ func groupLister() lister[groupsync.Group] {
 
 // consumerGroups serves the results of group sync.
 type consumerGroups struct {
-	syncer GroupSyncer // nil if group sync is off
+	syncer    GroupSyncer // nil if group sync is off
+	routeName string
 }
 
 func newConsumerGroups(ex *exchange) consumerGroups {
-	return consumerGroups{syncer: ex.route.deps.Groups}
+	return consumerGroups{syncer: ex.route.deps.Groups, routeName: ex.route.deps.Identity.Route.ID().Name}
 }
 
 func (h consumerGroups) list(_ context.Context, wanted page) (GroupList, error) {
@@ -128,7 +130,7 @@ func (h consumerGroups) get(_ context.Context, name string) (groupsync.Group, er
 	if err != nil {
 		return groupsync.Group{}, err
 	}
-	return findGroup(latest, name)
+	return h.find(latest, name)
 }
 
 type groupSyncInput struct {
@@ -155,11 +157,11 @@ func (h consumerGroups) sync(ctx context.Context, input groupSyncInput) (groupsy
 	if err != nil {
 		return groupsync.Group{}, err
 	}
-	return findGroup(latest, input.group)
+	return h.find(latest, input.group)
 }
 
-// findGroup returns the status of a group, or the reason why it has none.
-func findGroup(latest *groupsync.Status, name string) (groupsync.Group, error) {
+// find returns the status of a group, or the reason why it has none.
+func (h consumerGroups) find(latest *groupsync.Status, name string) (groupsync.Group, error) {
 	group, found := latest.Group(name)
 	switch {
 	case found:
@@ -171,7 +173,7 @@ func findGroup(latest *groupsync.Status, name string) (groupsync.Group, error) {
 	}
 	return group, notFoundf("consumer group %q is not synced: route.sync.groups does not select it, "+
 		"it has no committed offsets on the source, the principal may not describe it, "+
-		"or its topics are promoted (`causeway groups sync GROUP --force` syncs those)", name)
+		"or its topics are promoted (%s syncs those)", name, route.CommandLine(h.routeName, "groups sync GROUP --force"))
 }
 
 // directionsOfGroup returns the directions that sync the group in the path of the request.

@@ -139,7 +139,7 @@ func (e *routeEditor) checkNoGateways(ctx context.Context, directions []route.ID
 				return err
 			} else if len(ids) > 0 {
 				return fmt.Errorf("%w: the gateways %q follow route %s; "+
-					"stop them, and run `causeway gateways remove ID` for those that stay listed",
+					"stop them, and run `causeway gateways remove ID --route %[3]s` for those that stay listed",
 					route.ErrExists, ids, id.Name)
 			}
 		}

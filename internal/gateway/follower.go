@@ -114,7 +114,8 @@ func (f *follower) load(ctx context.Context, address string) error {
 	}
 	if f.state.Directive != nil && f.state.ID != f.cfg.ID {
 		f.log.Warn("--state belongs to a gateway with another host name or port, so this gateway needs the API to start; "+
-			"if it replaces that gateway, run `causeway gateways remove "+f.state.ID+"`", "id", f.cfg.ID)
+			"if it replaces that gateway, run "+route.CommandLine(f.state.Directive.Route, "gateways remove "+f.state.ID),
+			"id", f.cfg.ID)
 		f.state.Directive = nil
 	}
 	f.state.ID = f.cfg.ID

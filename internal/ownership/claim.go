@@ -307,7 +307,7 @@ func (h *handover) run(ctx context.Context) error {
 		case r.Promoted && !h.claims[topic].failback:
 			h.reject(topic, status.RouteConflict.Haltf("route %s has promoted topic %s, "+
 				"so applications write to target topic %s; only "+
-				"a route called %[1]s can run `causeway failback`, so undo a rename; "+
+				"a route called %[1]s can run `causeway failback --route %[1]s`, so undo a rename; "+
 				"otherwise add the topic to route.topics.exclude of "+
 				"route %[4]s, or delete the target topic to copy it again",
 				nameOf(h.from), topic, r.Target, nameOf(h.Route)))

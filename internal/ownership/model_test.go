@@ -347,7 +347,7 @@ func TestOnlyAFailbackTakesOverAPromotedTopic(t *testing.T) {
 	require.NoError(t, err)
 	w.workers, *w.routes["a"] = nil, modelRoute{}
 	_, err = w.start(t.Context(), "b", 0)
-	requireConflict(t, err, "`causeway failback`")
+	requireConflict(t, err, "`causeway failback --route ")
 
 	seed := offsets.Checkpoint{Partition: k.at.Partition, SourceOffset: 99, ProducerID: 77, LeaderEpoch: -1}
 	require.NoError(t, kvstore.New(w, "b").Begin(t.Context(), nil, seed))

@@ -24,22 +24,23 @@ func Policies() map[string][]string {
 // CopyAgainHint is the advice for a target topic that was recreated or has lost records. topic is the source topic.
 func CopyAgainHint(routeName, topic string) string {
 	return "to copy the missing records again, run " +
-		command(routeName, "partitions reset --topic "+topic+" --to target")
+		CommandLine(routeName, "partitions reset --topic "+topic+" --to target")
 }
 
 // ResetCommand returns the command that resets a source partition, for an error message. to is the value of --to.
 func ResetCommand(routeName string, p Partition, to string) string {
-	return command(routeName, fmt.Sprintf("partitions reset --topic %s --partition %d --to %s", p.Topic, p.Partition, to))
+	return CommandLine(routeName, fmt.Sprintf("partitions reset --topic %s --partition %d --to %s", p.Topic, p.Partition, to))
 }
 
 // RemoveTopicCommand returns the command that removes a topic from a route, for an error message.
 func RemoveTopicCommand(routeName, topic string) string {
-	return "`causeway topics remove " + topic + " --route " + routeName + "`"
+	return CommandLine(routeName, "topics remove "+topic)
 }
 
-// command returns a command line in backquotes. It names the route, because a deployment may have several.
-func command(routeName, args string) string {
-	if routeName != "" && routeName != DefaultName {
+// CommandLine returns a command in backquotes, for a message. It names the route unless the name is empty, because a
+// deployment may have several. A command that only reads needs no route.
+func CommandLine(routeName, args string) string {
+	if routeName != "" {
 		args += " --route " + routeName
 	}
 	return "`causeway " + args + "`"

@@ -103,7 +103,8 @@ func (l *Log) truncated() error {
 	return fmt.Errorf("%w: %s has lost its latest records, for example in an unclean leader election; "+
 		"restart all processes, and "+
 		"repeat the commands that ran shortly before, such as pause; repeat a promote or a failover with "+
-		"`causeway failover --accept source_reachable --topics TOPIC` (see %s)", kv.ErrDamaged, l, repairGuide)
+		"`causeway failover --accept source_reachable --topics TOPIC --route ROUTE` (see %s)",
+		kv.ErrDamaged, l, repairGuide)
 }
 
 // prepare creates the state topic if it is missing, and checks that it can hold state safely.

@@ -123,8 +123,8 @@ func (c *candidate) findLostCheckpoint(ctx context.Context, copied []string) err
 			assigned = append(assigned, p)
 		} else if !c.current.Excluded[p.Topic] {
 			return fmt.Errorf("the route's lineage record on the target lists topic %s, but the state does not; %s; "+
-				"otherwise run `causeway topics add %[1]s`, or add the topic to route.topics.exclude",
-				p.Topic, lostStateRemedy)
+				"otherwise run %s, or add the topic to route.topics.exclude",
+				p.Topic, lostStateRemedy, route.CommandLine(c.deps.Route.ID().Name, "topics add "+p.Topic))
 		}
 	}
 
