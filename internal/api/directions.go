@@ -127,8 +127,19 @@ func (p directionPair) having(path string) (directions []*HostedRoute, err error
 // withTopic returns the direction that has a source topic: the one that mirrors it, or else the one that has promoted
 // it, or else the one to which it could be added.
 func (p directionPair) withTopic(name string) (*HostedRoute, error) {
-	var promotedBy *HostedRoute
-	var unknown error
+	mirroredBy, promotedBy, err := p.findTopic(name)
+	if direction := cmp.Or(mirroredBy, promotedBy); direction != nil {
+		return direction, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p.accepting(name)
+}
+
+// findTopic returns the direction that mirrors a source topic, or else the one that lists it as promoted. unknown is
+// the error of a direction that may mirror the topic.
+func (p directionPair) findTopic(name string) (mirroredBy, promotedBy *HostedRoute, unknown error) {
 	for _, direction := range p.both() {
 		var topic Topic
 		found, err := p.get(direction, "/api/v1/topics/"+url.PathEscape(name), &topic)
@@ -137,19 +148,17 @@ func (p directionPair) withTopic(name string) (*HostedRoute, error) {
 			unknown = err
 		case !found:
 		case topic.States[status.StatePromoted]+topic.States[status.StateRetired] == 0:
-			return direction, nil
+			return direction, nil, nil
 		default:
 			promotedBy = direction
 		}
 	}
-	if promotedBy != nil {
-		return promotedBy, nil
-	}
-	if unknown != nil {
-		return nil, unknown
-	}
+	return nil, promotedBy, unknown
+}
 
-	// A failback has given the topic to the reverse direction, even if an operator has removed it there since.
+// accepting returns the direction to which a topic can be added. That is the reverse direction if a failback has given
+// it the topic, even if an operator has removed the topic there since.
+func (p directionPair) accepting(name string) (*HostedRoute, error) {
 	var promotions List[cutover.Promotion]
 	query := url.Values{"filter": {name}, "limit": {"100000"}}
 	if _, err := p.get(p.first, "/api/v1/promotions?"+query.Encode(), &promotions); err != nil {

@@ -74,10 +74,19 @@ func parseNewTopic(p *parser) newTopic {
 func toDirectionOfNewTopic(pair directionPair) error {
 	var body newTopic
 	err := peekBody(pair.ex.request, pair.ex.op, func(r io.Reader) error { return decode(r, &body) })
-	if err == nil && body.Topic != "" {
-		return pair.serveForTopic(body.Topic)
+	if err != nil || body.Topic == "" {
+		return toEitherDirection(pair) // the handler rejects the body
 	}
-	return toEitherDirection(pair) // the handler rejects the body
+
+	// A promotion is ignored. The forward direction lists a topic as promoted after the reverse one has dropped it.
+	direction, _, _ := pair.findTopic(body.Topic) // accepting needs only the forward direction, and reports its error
+	if direction == nil {
+		if direction, err = pair.accepting(body.Topic); err != nil {
+			return err
+		}
+	}
+	pair.serve(direction)
+	return nil
 }
 
 func (h topicEditor) add(ctx context.Context, input newTopic) (newTopic, error) {

@@ -207,7 +207,7 @@ func TestFailbackIsBlockedByDeletedRecordsUnlessTheyWerePurged(t *testing.T) {
 		w.a.AwaitValues(repartition, left[repartition])
 		require.Empty(t, m.in(route.Reverse).gaps())
 
-		m.complete(accepting(cutover.Failback, status.LogTruncated))
+		m.in(route.Forward).complete(accepting(cutover.Failback, status.LogTruncated))
 		w.a.AwaitValues("orders", left["orders"])
 		require.Equal(t, lost, topicsOf(m.in(route.Reverse).gaps()))
 	})
