@@ -159,7 +159,7 @@ func TestDeletedTopicIsMissingOnlyIfAnOperatorHasNamedIt(t *testing.T) {
 		pass(time.Second)
 		r.source.set(func() { r.source.counts, r.source.hidden = map[string]int32{}, map[string]error{"masked": errFake} })
 		require.NoError(t, term.Discoverer.Refresh(t.Context()))
-		found := status.Group(topicConditions(term), time.Now())
+		found := status.Group(topicConditions(term), "", time.Now())
 		missing, _ := status.Find(found, status.TopicMissing)
 		deleted, _ := status.Find(found, status.SourceTopicDeleted)
 		require.ElementsMatch(t, []string{"named", "masked", "manual"}, missing.Subjects)

@@ -17,6 +17,7 @@ type storedPlan = plan.Plan[planData]
 type planData struct {
 	Options
 
+	Route      string   `json:"route,omitempty"` // the name, for the commands of remedies
 	Source     string   `json:"source"`
 	Target     string   `json:"target"`
 	WholeRoute bool     `json:"whole_route"`
@@ -71,7 +72,13 @@ func (d planData) Steps() (steps []plan.Step) {
 
 // Context implements plan.Data.
 func (d planData) Context() finding.Context {
-	return finding.Context{Source: d.Source, Target: d.Target, Accepted: d.Accept, Procedures: d.procedure().Texts}
+	return finding.Context{
+		Route:      d.Route,
+		Source:     d.Source,
+		Target:     d.Target,
+		Accepted:   d.Accept,
+		Procedures: d.procedure().Texts,
+	}
 }
 
 // Clone implements plan.Data. Steps replace the other lists instead of changing them.

@@ -81,7 +81,7 @@ func outcomeOf(promotion *Promotion, both directions, of route.Route) status.Con
 	case promotion.FailedBack:
 		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but the state of that direction was not "+
 			"found; repair cluster %s, or run `%s` if it was replaced",
-			name, of.Source, cmdline.Scope{Topics: here.Topics}.Line("failback --rebuild")))
+			name, of.Source, here.Line("failback --rebuild")))
 	}
 	return status.FailedOver.OfRoute("cutover " + promotion.Plan).From(promotion.At)
 }

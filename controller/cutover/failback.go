@@ -69,7 +69,7 @@ func reverseOffsetsStep() step {
 	return step{
 		Name:        "offsets",
 		Description: seedDescription,
-		IfStopped:   "the topics are promoted, and are not mirrored until you run `causeway failback`",
+		IfStopped:   "the topics are promoted, and are not mirrored until you run `causeway failback --route ROUTE`",
 		Texts:       []status.Procedure{status.InFailback},
 		Observe:     withOpposite(observeForFailback),
 		Rechecks:    failbackChecks(),
@@ -144,7 +144,7 @@ func observePromoted(ctx context.Context, env *environment, try *attempt) (*obse
 		case record == nil && mayBeCreated:
 			topics[name] = observe.Topic{Target: topic.Target}
 		case record == nil || record.Target != topic.Target || !record.Recorded:
-			return nil, finding.Refusal(status.NotPromoted, name)
+			return nil, finding.Refusal(try.data.Route, status.NotPromoted, name)
 		default:
 			topics[name] = observe.TopicOf(record)
 		}
@@ -252,7 +252,8 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 
 // neitherDirection is step.IfStopped for a step that starts mirroring. An operator can cancel such a step when it is
 // overdue, because it would otherwise wait for ever for a cluster that is lost.
-const neitherDirection = "the topics may be mirrored in neither direction; `causeway topics add` starts such a topic"
+const neitherDirection = "the topics may be mirrored in neither direction; " +
+	"`causeway topics add TOPIC --route ROUTE` starts such a topic"
 
 func startOppositeStep() step {
 	return step{
@@ -309,7 +310,7 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 	failedBack := map[string]*history.Promotion{}
 	for name, topic := range try.topics() {
 		if state.Promoted[name] == nil && state.Patterns == history.PatternsHere {
-			return finding.Refusal(status.NotPromoted, name)
+			return finding.Refusal(try.data.Route, status.NotPromoted, name)
 		}
 		record := cmp.Or(state.Promoted[name], &history.Promotion{
 			Target:   topic.Target,

@@ -257,7 +257,7 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 func (l *leader) cancel(ctx context.Context, id, reason string) (Plan, error) {
 	canceled, err := l.engine.Cancel(ctx, id, reason)
 	if errors.Is(err, plan.ErrCommitted) {
-		return Plan{}, finding.Refusal(status.CutoverInProgress, id, status.InCancel)
+		return Plan{}, finding.Refusal(l.env.Route.ID().Name, status.CutoverInProgress, id, status.InCancel)
 	}
 	if err != nil {
 		return Plan{}, err

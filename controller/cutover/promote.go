@@ -279,7 +279,7 @@ func observeStopped(ctx context.Context, env *environment, try *attempt) (*obser
 	topics := try.topics()
 	for name, topic := range topics {
 		if promoted[name] == nil || promoted[name].Target != topic.Target { // a stored plan must not touch other topics
-			return nil, finding.Refusal(status.NotPromoted, name)
+			return nil, finding.Refusal(try.data.Route, status.NotPromoted, name)
 		}
 		topics[name] = observe.TopicOf(promoted[name])
 	}

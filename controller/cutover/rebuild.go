@@ -25,7 +25,7 @@ import (
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe.
 func rebuild() *procedure {
 	const mayBeDeleted = "the topics may be deleted on {source}, and may not be mirrored until you run " +
-		"`causeway failback --rebuild --topics TOPIC` again"
+		"`causeway failback --rebuild --topics TOPIC --route ROUTE` again"
 	return &procedure{
 		Steps: []step{
 			// Starts the opposite direction without topics. The next leader finds that it exists.
@@ -434,7 +434,7 @@ func saveDefinitions(ctx context.Context, store *history.Store, try *attempt,
 		changed := map[string]*history.Promotion{}
 		for _, name := range names {
 			if state.Promoted[name] == nil {
-				return history.Change{}, finding.Refusal(status.NotPromoted, name)
+				return history.Change{}, finding.Refusal(try.data.Route, status.NotPromoted, name)
 			}
 			saved := *definitions[name]
 			if definitions[name] != state.Rebuilt(name) { // otherwise it describes the topic that was deleted earlier

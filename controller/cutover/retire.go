@@ -62,7 +62,7 @@ func retireTopics(ctx context.Context, env *environment, try *attempt) error {
 	tails := map[string][]offsets.Gap{}
 	for _, name := range try.Names() {
 		if promoted[name] == nil {
-			return finding.Refusal(status.NotPromoted, name)
+			return finding.Refusal(try.data.Route, status.NotPromoted, name)
 		}
 		record := promoted[name].Clone()
 		record.Retired = cmp.Or(record.Retired, time.Now().UTC())

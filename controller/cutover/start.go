@@ -45,6 +45,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 		notes:    slices.Concat(chosen.found, conflicts),
 		data: planData{
 			Options:    req.Options,
+			Route:      env.Route.ID().Name,
 			Source:     env.Route.Source,
 			Target:     env.Route.Target,
 			WholeRoute: chosen.wholeRoute,

@@ -132,7 +132,7 @@ func (s *Service) GapRecords(ctx context.Context, gap Gap) (boundary.GapPage, er
 	}
 	page, err := cluster.ReadGap(ctx, p, gap.TopicID, gap.From, gap.To)
 	if _, open := errors.AsType[boundary.OpenTransactionError](err); open {
-		return page, finding.Refusal(status.OpenTransaction, err.Error())
+		return page, finding.Refusal("", status.OpenTransaction, err.Error()) // the remedy needs no route
 	}
 	return page, err
 }

@@ -64,7 +64,7 @@ func (d *Direction) register(ctx context.Context, report *clientswitch.Report) e
 		}
 		defer d.Starting.Unlock()
 		if id := d.Cutovers.WithoutGateways(); id != "" {
-			cancel := cmdline.Scope{}.Line("cutovers cancel " + id)
+			cancel := cmdline.Scope{Route: d.Route.ID().Name}.Line("cutovers cancel " + id)
 			return fmt.Errorf("cutover %s has started without gateways; wait for it, or run `%s`", id, cancel)
 		}
 	}

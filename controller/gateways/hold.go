@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -60,7 +61,8 @@ func (r *Registry) Hold(ctx context.Context, generation int32, hold clientswitch
 		case phase != "":
 			limits = append(limits, view.Deadline)
 		case view.Hold != nil && !hold.Forced: // a failover can finish a committed switch whose plan was lost
-			return fmt.Errorf("cutover %s holds the clients; if it is not running, run `causeway failover`", view.Hold.Plan)
+			return fmt.Errorf("cutover %s holds the clients; if it is not running, run %s",
+				view.Hold.Plan, route.CommandLine(r.name, "failover"))
 		}
 		if hold.Phase == clientswitch.HoldAll {
 			limits = append(limits, view.now.Add(HoldAllTimeout))

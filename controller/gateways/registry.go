@@ -249,7 +249,7 @@ func (r *Registry) Register(ctx context.Context, report *clientswitch.Report) er
 		return nil
 	}
 	return r.update(ctx, func(v *View) error {
-		return v.register(&cmp.Or(v.contacts[report.Instance], &contact{Report: *report}).Report)
+		return v.register(r.name, &cmp.Or(v.contacts[report.Instance], &contact{Report: *report}).Report)
 	})
 }
 
@@ -275,7 +275,7 @@ func (r *Registry) recoverFrom(ctx context.Context, report *clientswitch.Report)
 	})
 }
 
-func (v *View) register(report *clientswitch.Report) error {
+func (v *View) register(routeName string, report *clientswitch.Report) error {
 	switch ahead := v.where(func(c *contact) bool { return v.ahead(&c.Report) && !v.silent(c.Instance) }); {
 	case !v.Owned():
 		return ErrNotOwned
@@ -287,7 +287,8 @@ func (v *View) register(report *clientswitch.Report) error {
 	case len(ahead) > 0:
 		return fmt.Errorf("gateway %s: %s", ahead[0], lostState)
 	case len(v.Instances) >= maxInstances && v.Instances[report.Instance].ID == "":
-		return fmt.Errorf("the route has %d gateways; run `causeway gateways remove ID` for those that are stopped", maxInstances)
+		return fmt.Errorf("the route has %d gateways; run %s for those that are stopped",
+			maxInstances, route.CommandLine(routeName, "gateways remove ID"))
 	}
 	if v.Instances[report.Instance].ID == "" {
 		v.Instances[report.Instance] = Registration{ID: report.ID, Address: report.Address}

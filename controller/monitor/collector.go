@@ -41,11 +41,12 @@ type Backend interface {
 
 // Deps are the dependencies of a Collector.
 type Deps struct {
-	ID       string // the ID of this process
-	Term     controller.CurrentTerm
-	Leader   *LeaderWatch
-	Workers  *reports.Poller
-	Progress *Progress
+	RouteName string
+	ID        string // the ID of this process
+	Term      controller.CurrentTerm
+	Leader    *LeaderWatch
+	Workers   *reports.Poller
+	Progress  *Progress
 	// TargetName returns a topic's name on the target, or "" if only the workers know it.
 	TargetName func(topic string) string
 	// Ignored returns the entries of route.readiness.ignore.
@@ -109,11 +110,12 @@ func (c *Collector) Status() *status.Status {
 	known := c.deps.Workers.Current()
 	now := time.Now()
 	facts := status.Facts{
-		Self:    c.deps.ID,
-		Process: status.Observed(now, c.processConditions()...),
-		Reports: map[string]*status.Report{},
-		Source:  reachability(c.deps.Source, now),
-		Target:  reachability(c.deps.Target, now),
+		RouteName: c.deps.RouteName,
+		Self:      c.deps.ID,
+		Process:   status.Observed(now, c.processConditions()...),
+		Reports:   map[string]*status.Report{},
+		Source:    reachability(c.deps.Source, now),
+		Target:    reachability(c.deps.Target, now),
 	}
 	if term, err := c.deps.Term(); err == nil {
 		c.addLeaderFacts(&facts, term, known, now)

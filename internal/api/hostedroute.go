@@ -72,7 +72,7 @@ func (h *HostedRoute) StoppedStatus() status.Route {
 		}
 		cause = code.OfRoute(strings.ReplaceAll(h.Err.Error(), "\n", "; "))
 	}
-	r := status.OfStopped(cause, time.Now()).Route
+	r := status.OfStopped(h.Name, cause, time.Now()).Route
 	r.Name = h.Name
 	return r
 }

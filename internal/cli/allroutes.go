@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -94,34 +92,6 @@ func addUnlistedDirections(list *api.RouteList) {
 		}
 	}
 }
-
-// routeCommand matches the commands in a message that apply to one route.
-var routeCommand = regexp.MustCompile("`causeway (promote|failover|failback|cutovers|gaps|gateways|topics|partitions|groups|offsets|routes resume NAME)[^`]*`")
-
-// inRoute makes the commands in a message select a route, so that an operator can paste them. It does nothing if the
-// selector is empty.
-func inRoute(text, selector string) string {
-	return routeCommand.ReplaceAllStringFunc(text, func(command string) string {
-		switch {
-		case selector == "" || strings.Contains(command, "--route "):
-			return command
-		case strings.HasSuffix(command, "resume NAME`"):
-			return strings.Replace(command, "NAME", selector, 1)
-		}
-		return strings.TrimSuffix(command, "`") + " --route " + selector + "`"
-	})
-}
-
-// routeError applies inRoute to the message of an error.
-type routeError struct {
-	error
-
-	selector string
-}
-
-func (e routeError) Error() string { return inRoute(e.error.Error(), e.selector) }
-
-func (e routeError) Unwrap() error { return e.error }
 
 // incomplete returns an error if the deployment may have routes that the list lacks. The error is retriable.
 func incomplete(list *api.RouteList) error {
@@ -335,7 +305,6 @@ func sections[T any](rows func(t *table, item *T)) func(t *table, items []routed
 				t.row("")
 			}
 			if !t.oneRoute {
-				t.route = items[i].id.Name
 				t.row("Route " + items[i].route)
 			}
 			rows(t, &items[i].item)

@@ -70,10 +70,7 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 		}
 		defer c.Close()
 		err = run(cmd.Context(), c, args)
-		err = showRefusal(cmd.ErrOrStderr(), c.Route, err)
-		if err != nil && c.Route != "" {
-			err = routeError{err, c.Route}
-		}
+		err = showRefusal(cmd.ErrOrStderr(), err)
 		return withExitCode(cmd.Context(), err)
 	}
 }
@@ -188,10 +185,8 @@ func (q query[T]) command() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err = out.print(stdout, value, func(t *table) {
-				t.route = c.Route
-				q.table(t, value)
-			}); err != nil || q.verdict == nil {
+			err = out.print(stdout, value, func(t *table) { q.table(t, value) })
+			if err != nil || q.verdict == nil {
 				return err
 			}
 			return q.verdict(value)

@@ -54,7 +54,6 @@ type cutoverCommand struct {
 	timeout    time.Duration
 	reportFile string
 	exportFile string
-	route      string // the value of --route
 	out        output
 	stdout     io.Writer
 	stderr     io.Writer
@@ -68,7 +67,6 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 		if err := command.parse(); err != nil {
 			return err
 		}
-		command.route = mirror.Route
 		return command.run(ctx, mirror)
 	})
 	command.out.flag(cmd)
@@ -165,7 +163,7 @@ func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
 		}
 		if c.request.DryRun {
 			_, err = c.exportStranded(ctx, mirror, &r.Plan)
-			return errors.Join(r.refusal(c.out, c.stderr, c.route), err, c.report(&r))
+			return errors.Join(r.refusal(c.out, c.stderr), err, c.report(&r))
 		}
 		if shown, err = c.prepare(ctx, mirror, &r.Plan); err != nil {
 			return err
@@ -331,8 +329,8 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 		found.rows(t, sections(func(t *table, r *cutoverReport) { r.rows(t) }))
 	})}
 	for i := range found.items {
-		if err := found.items[i].item.refusal(c.out, c.stderr, found.items[i].id.Name); err != nil {
-			errs = append(errs, fmt.Errorf("route %s: %w", found.items[i].route, routeError{err, found.items[i].id.Name}))
+		if err := found.items[i].item.refusal(c.out, c.stderr); err != nil {
+			errs = append(errs, fmt.Errorf("route %s: %w", found.items[i].route, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -387,7 +385,7 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 	planned := plan.State == cutover.Planned
 	if planned && len(plan.Blockers) > 0 {
 		_, err = c.exportStranded(ctx, mirror, plan)
-		printFindings(c.stderr, c.route, "blocker", plan.Blockers)
+		printFindings(c.stderr, "blocker", plan.Blockers)
 		return false, errors.Join(refusedBecause(plan.Blockers), err)
 	}
 	// The request for a plan that is running or done can still accept gaps, or end discovery.
@@ -495,7 +493,6 @@ func (p *prompt) ask(ctx context.Context, stderr io.Writer, question string) err
 
 func (c *cutoverCommand) showPlan(plan *cutover.Plan) {
 	t := newTable(c.stderr)
-	t.route = c.route
 	moveRows(t, plan.Clients)
 	planSummary(t, plan)
 	planSteps(t, plan)
@@ -526,7 +523,7 @@ func retryUnavailable[T any](ctx context.Context, stderr io.Writer, send func() 
 
 // follow prints the progress of a plan until it has finished or is overdue, and returns its report.
 func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, started *cutover.Plan) (cutover.Plan, error) {
-	progress := stepProgress{w: c.stderr, route: c.route}
+	progress := stepProgress{w: c.stderr}
 	progress.show(started, time.Now())
 	for responded := time.Now(); backoff.Sleep(ctx, cutoverPoll); {
 		overdue := !started.Deadline.IsZero() && time.Since(started.Deadline) > deadlineGracePeriod
@@ -578,10 +575,7 @@ func readProgress(ctx context.Context, mirror *client.Client, id string, overdue
 
 // report prints the report and saves it if that was requested.
 func (c *cutoverCommand) report(r *cutoverReport) error {
-	errs := []error{c.out.print(c.stdout, r, func(t *table) {
-		t.route = c.route
-		r.rows(t)
-	})}
+	errs := []error{c.out.print(c.stdout, r, r.rows)}
 	if c.reportFile != "" {
 		text, err := json.MarshalIndent(r, "", "  ")
 		if err == nil {

@@ -27,13 +27,13 @@ type cutoverReport struct {
 
 // refusal returns why the cutover of a dry run would not succeed, or nil. The readiness view is meant for a source that is
 // still up, so that alone is no reason.
-func (r *cutoverReport) refusal(out output, stderr io.Writer, selector string) error {
+func (r *cutoverReport) refusal(out output, stderr io.Writer) error {
 	blockers := slices.DeleteFunc(slices.Clone(r.Blockers), func(f finding.Finding) bool { return f.Code == status.SourceReachable })
 	switch {
 	case r.State != cutover.Planned:
 	case len(blockers) > 0:
 		if out != "table" { // a table lists the blockers itself
-			printFindings(stderr, selector, "blocker", blockers)
+			printFindings(stderr, "blocker", blockers)
 		}
 		return fmt.Errorf("the %s would be refused because of %s", r.Kind, human.Plural(len(blockers), "blocker"))
 	case r.Rebuild && !r.Compared && !slices.ContainsFunc(r.Warnings, waitsForLeader):
@@ -52,12 +52,12 @@ func waitsForLeader(f finding.Finding) bool {
 
 // showRefusal prints the blockers of an error response, and returns a short error in its place. It returns any other
 // error as it is.
-func showRefusal(stderr io.Writer, selector string, err error) error {
+func showRefusal(stderr io.Writer, err error) error {
 	rejected, ok := err.(*client.Error) //nolint:errorlint // a wrapped error has more to say than its blockers
 	if !ok || len(rejected.Blockers) == 0 {
 		return err
 	}
-	printFindings(stderr, selector, "blocker", rejected.Blockers)
+	printFindings(stderr, "blocker", rejected.Blockers)
 	return refusedBecause(rejected.Blockers)
 }
 
@@ -66,9 +66,8 @@ func refusedBecause(blockers []finding.Finding) error {
 }
 
 // printFindings prints findings as a dry run does.
-func printFindings(stderr io.Writer, selector, label string, findings []finding.Finding) {
+func printFindings(stderr io.Writer, label string, findings []finding.Finding) {
 	out := newTable(stderr)
-	out.route = selector
 	for i := range findings {
 		conditionRows(out, label, &findings[i].Condition)
 	}
@@ -348,9 +347,8 @@ func withDetail(text, detail string) string {
 // stepProgress prints one line for each finished step, and what the running step is waiting for.
 type stepProgress struct {
 	w        io.Writer
-	route    string // see inRoute
-	finished int    // the number of steps that were printed as done
-	topics   int    // the number of topics that were printed as finished
+	finished int // the number of steps that were printed as done
+	topics   int // the number of topics that were printed as finished
 	lastNote string
 	notedAt  time.Time
 }
@@ -378,6 +376,6 @@ func (s *stepProgress) note(line string, now time.Time) {
 	if line != s.lastNote && now.Sub(s.notedAt) >= progressPlain {
 		s.lastNote = line
 		s.notedAt = now
-		fmt.Fprintln(s.w, inRoute(line, s.route))
+		fmt.Fprintln(s.w, line)
 	}
 }

@@ -464,7 +464,7 @@ func TestDryRunPrintsAFindingOnce(t *testing.T) {
 	} {
 		var shown strings.Builder
 		require.NoError(t, new(output("table")).print(&shown, r, r.rows))
-		fmt.Fprintln(&shown, r.refusal("table", io.Discard, ""))
+		fmt.Fprintln(&shown, r.refusal("table", io.Discard))
 		require.Equal(t, 1, strings.Count(shown.String(), string(group.Code)), shown.String())
 	}
 }

@@ -162,9 +162,10 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 			_ = t.flush() // a failed write to stderr cannot be reported
 			if err = unknownEnds(knownGaps); err != nil {
 				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, "+
-					"run `causeway cutovers retire`. "+
+					"run %s. "+
 					"If it was replaced, run `%s`",
-					err, cmdline.Scope{Topics: topicsWithUnknownEnds(knownGaps)}.Line("failback --rebuild"))
+					err, route.CommandLine(apiClient.Route, "cutovers retire"),
+					cmdline.Scope{Topics: topicsWithUnknownEnds(knownGaps), Route: apiClient.Route}.Line("failback --rebuild"))
 			}
 			if !confirm.yes {
 				if err = confirm.ask(ctx, stderr, "Accept "+count+"?"); err != nil {
@@ -259,7 +260,7 @@ func exportUniqueRecords(
 	case !plan.Compared && len(plan.Blockers) > 0: // the caller reports them
 		return nil
 	case !plan.Compared:
-		printFindings(messages, "", "warning", plan.Warnings)
+		printFindings(messages, "warning", plan.Warnings)
 		return fmt.Errorf("%s was not written, because some topics could not be compared", path)
 	}
 

@@ -243,7 +243,6 @@ type table struct {
 	colors   bool
 	optional []string // headings of the columns that are dropped, in this order, if the terminal is too narrow
 	oneRoute bool     // the column ROUTE is dropped
-	route    string   // selects the route in the commands that the next rows mention; see inRoute
 	blocks   []block
 }
 
@@ -261,7 +260,7 @@ func (t *table) drop(heading string) { t.blocks[len(t.blocks)-1].drop(heading) }
 func (t *table) row(cells ...string) {
 	shown := make([]string, len(cells))
 	for i, cell := range cells {
-		shown[i] = strings.ReplaceAll(inRoute(cell, t.route), "\n", "; ") // keep a multi-line error in one row
+		shown[i] = strings.ReplaceAll(cell, "\n", "; ") // keep a multi-line error in one row
 	}
 	if last := len(t.blocks) - 1; last >= 0 && len(t.blocks[last][0]) == len(shown) {
 		t.blocks[last] = append(t.blocks[last], shown)

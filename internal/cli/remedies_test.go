@@ -17,7 +17,7 @@ func TestCommandsInRemediesHaveTheirRequiredArguments(t *testing.T) {
 		for _, line := range mentionedLines(e.Remedy + e.Details + fmt.Sprint(e.In)) {
 			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
 		}
-		for _, line := range mentionedLines(inRoute(e.Remedy, "east")) {
+		for _, line := range mentionedLines(status.FillRoute(e.Remedy, "east")) {
 			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
 		}
 	}

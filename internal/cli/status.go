@@ -98,18 +98,12 @@ func statusRows(out *table, view *statusView) {
 	for _, healthy := range []bool{false, true} {
 		for i := range view.Routes {
 			if view.Routes[i].Status.Route.Healthy == healthy {
-				if len(view.Routes) > 1 {
-					out.route = view.Routes[i].Name
-				}
 				verdictRows(out, &view.Routes[i])
 				out.row("")
 			}
 		}
 	}
 
-	if len(view.Routes) > 1 {
-		out.route = "" // the events belong to different routes
-	}
 	if len(view.Routes) > 0 {
 		process := &view.Routes[0].Status
 		out.row("process",
@@ -203,9 +197,9 @@ func readinessText(r *status.Route) string {
 	switch {
 	case r.Unreachable == "":
 	case r.FailoverPossible:
-		text += "; `causeway failover` would succeed now"
+		text += "; " + route.CommandLine(r.Name, "failover") + " would succeed now"
 	default:
-		text += "; `causeway failover` would fail now"
+		text += "; " + route.CommandLine(r.Name, "failover") + " would fail now"
 	}
 	return text
 }

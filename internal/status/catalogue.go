@@ -90,6 +90,14 @@ func (t Text) General() Text {
 	return Text{Summary: names.Replace(t.Summary), Remedy: names.Replace(t.Remedy)}
 }
 
+// FillRoute replaces the placeholder ROUTE in a remedy of the catalogue. Without a name, the commands omit --route.
+func FillRoute(remedy, name string) string {
+	if name == "" {
+		return strings.ReplaceAll(remedy, " --route ROUTE", "")
+	}
+	return strings.ReplaceAll(remedy, " ROUTE", " "+name)
+}
+
 // TextIn returns the text for a cutover. Each part comes from the first of the procedures that has it, or else from
 // InCutover, or else from the entry itself.
 func (e *Entry) TextIn(procedures ...Procedure) Text {

@@ -2,7 +2,10 @@
 # before its consequences, and the first warning or error of a route is its headline.
 #
 # Each code stands for one risk. A cutover replaces {source} and {target} with the names of the clusters, and {name} with
-# the route or the connector that a finding is about. It also completes `--topics TOPIC` and `--route ROUTE`.
+# the route or the connector that a finding is about. It also completes `--topics TOPIC`.
+#
+# In a remedy, ROUTE stands for the name of the route. A command that changes something must have it, because a
+# deployment may have several routes.
 
 # The route in one process.
 - code: route_failed
@@ -63,7 +66,7 @@
   remedy: >-
     Restore the source cluster or the connection to it, or correct its address and credentials. Mirroring resumes by
     itself. If the source is lost, or was replaced by a cluster with another ID, run `causeway failover --dry-run` and
-    then `causeway failover`.
+    then `causeway failover --route ROUTE`.
   details: >-
     The recovery point shows how much a [failover](../guides/disaster-recovery.md#fail-over) could lose. If the summary
     names processes, only those cannot reach the source. Repair their connection, or stop them.
@@ -77,7 +80,8 @@
       summary: "{source} is unreachable"
     failback:
       remedy: >-
-        A failback writes to {source}, so wait until it is back. If it is lost for good, run `causeway cutovers retire`.
+        A failback writes to {source}, so wait until it is back. If it is lost for good, run
+        `causeway cutovers retire --route ROUTE`.
     undo:
       remedy: >-
         An undo compares both logs, so wait until {source} is back.
@@ -107,7 +111,8 @@
   severity: error
   summary: source partitions have no leader
   remedy: >-
-    Repair the source cluster. If it cannot be repaired, run `causeway failover --accept source_reachable`.
+    Repair the source cluster. If it cannot be repaired, run
+    `causeway failover --accept source_reachable --route ROUTE`.
   state: degraded
   records: true
   failover: not ready
@@ -137,7 +142,7 @@
   summary: a source broker is unreachable
   remedy: >-
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
-    If the source cannot be repaired, run `causeway failover --accept source_reachable`.
+    If the source cannot be repaired, run `causeway failover --accept source_reachable --route ROUTE`.
   state: degraded
   failover: not ready
 - code: target_broker_unreachable
@@ -207,8 +212,8 @@
   severity: error
   summary: the old source has more records than the cutover reported
   remedy: >-
-    These records are not mirrored. If producers still write to the old source, move them to the other cluster. Save
-    the records with `causeway gaps export FILE`, and then run `causeway gaps accept`.
+    These records are not mirrored. If producers still write to the old source, move them to the other cluster. Save the
+    records with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`.
   details: >-
     Revoke the producers' Write ACL on the old source. After a failback or an undo, the condition applies to the
     standby, but is not reported with at-least-once delivery or `loops: drop`.
@@ -219,9 +224,9 @@
   severity: warning
   summary: failed over, not replicated
   remedy: >-
-    The target now has the only copy of new records. To copy them to the old source, run `causeway failback` while that
-    cluster is reachable. If the clients have not moved, run `causeway cutovers undo`. If the move is final, run
-    `causeway cutovers retire`.
+    The target now has the only copy of new records. To copy them to the old source, run
+    `causeway failback --route ROUTE` while that cluster is reachable. If the clients have not moved, run
+    `causeway cutovers undo --route ROUTE`. If the move is final, run `causeway cutovers retire --route ROUTE`.
   state: promoted
   failover: not ready
   explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
@@ -229,7 +234,7 @@
   severity: warning
   summary: the source has records that are never mirrored
   remedy: >-
-    Save them with `causeway gaps export FILE`, and then run `causeway gaps accept`.
+    Save them with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`.
   details: >-
     `causeway gaps list` shows their offsets.
   records: true
@@ -240,15 +245,15 @@
     rebuild:
       summary: the rebuild deletes stranded records that only {source} has
       remedy: >-
-        Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`. If such records appear
-        after an export, stop the producers on {source}, and export to a new file. If {target} is deleting or compacting
-        the copies, raise its retention or `min.compaction.lag.ms` for the time of the rebuild.
+        Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such
+        records appear after an export, stop the producers on {source}, and export to a new file. If {target} is
+        deleting or compacting the copies, raise its retention or `min.compaction.lag.ms` for the time of the rebuild.
 - code: known_gaps
   severity: info
   summary: one cluster has or had records that the other lacks
   remedy: >-
-    `causeway gaps list` shows them. Save those that still exist with `causeway gaps export FILE`, and then run
-    `causeway gaps accept`.
+    `causeway gaps list` shows them. Save those that still exist with `causeway gaps export FILE --route ROUTE`, and
+    then run `causeway gaps accept --route ROUTE`.
   details: >-
     Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
   failover: not ready
@@ -257,7 +262,7 @@
   severity: info
   summary: the old source cannot be read, so it may have records that the target lacks
   remedy: >-
-    When the old source is reachable, save these records with `causeway gaps export FILE`.
+    When the old source is reachable, save these records with `causeway gaps export FILE --route ROUTE`.
   records: true
   failover: not ready
 
@@ -303,8 +308,8 @@
   severity: error
   summary: halted, because a source batch cannot be read
   remedy: >-
-    Repair the source partition, or skip the batch with `causeway partitions reset --topic TOPIC --partition N --to
-    POSITION`.
+    Repair the source partition, or skip the batch with
+    `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE`.
   state: halted
   records: true
   failover: not ready
@@ -322,8 +327,8 @@
   severity: error
   summary: halted, because the source log has diverged
   remedy: >-
-    The source lost records that were already copied. Choose the offset at which to continue with `causeway partitions
-    reset --topic TOPIC --partition N --to POSITION`.
+    The source lost records that were already copied. Choose the offset at which to continue with
+    `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE`.
   details: >-
     First compare the clusters with `causeway verify`.
   state: halted
@@ -334,8 +339,8 @@
   severity: error
   summary: halted, because the source topic was deleted or recreated
   remedy: >-
-    Copy the new topic with `causeway partitions reset --topic TOPIC --partition N --to earliest`, or remove the topic
-    from the route with `causeway topics remove TOPIC`.
+    Copy the new topic with `causeway partitions reset --topic TOPIC --partition N --to earliest --route ROUTE`, or
+    remove the topic from the route with `causeway topics remove TOPIC --route ROUTE`.
   state: halted
   records: true
   failover: not ready
@@ -344,7 +349,7 @@
   severity: error
   summary: halted, because the target has lost records
   remedy: >-
-    Copy the records again with `causeway partitions reset --topic TOPIC --to target`.
+    Copy the records again with `causeway partitions reset --topic TOPIC --to target --route ROUTE`.
   details: >-
     First find out what happened. The target topic was recreated, there was an unclean leader election, or the bootstrap
     address now points to another cluster. In the last case, correct the address instead. Read [Copying lost records
@@ -394,7 +399,8 @@
   severity: error
   summary: halted, because the checkpoint cannot be used
   remedy: >-
-    Follow the message. `causeway partitions reset --topic TOPIC --partition N --to POSITION` replaces the checkpoint.
+    Follow the message. `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE` replaces the
+    checkpoint.
   state: halted
   records: true
   failover: not ready
@@ -433,13 +439,13 @@
     cutover:
       summary: topics were failed back, so they belong to the direction from {target} to {source}
       remedy: >-
-        Repeat the command with `--route ROUTE`.
+        Select the topics of only one direction with `--topics`.
 - code: topic_not_allowed
   severity: error
   summary: halted, because the configuration does not allow the topic
   remedy: >-
     If you want the topic, change the key that the message names in the file of every process, and send SIGHUP.
-    Otherwise remove it with `causeway topics remove TOPIC`.
+    Otherwise remove it with `causeway topics remove TOPIC --route ROUTE`.
   details: >-
     The stored assignment has a topic that the file of its worker does not allow. Either the files differ or have
     changed, or another client has written to the state.
@@ -534,8 +540,9 @@
   severity: error
   summary: the target has deleted all copied records of partitions, but the source retains some
   remedy: >-
-    Find out what deleted the records. Copy them again with `causeway partitions reset --topic TOPIC --partition N --to
-    earliest`, or accept the loss with `--to latest` while the partition has no lag.
+    Find out what deleted the records. Copy them again with
+    `causeway partitions reset --topic TOPIC --partition N --to earliest --route ROUTE`, or accept the loss with
+    `--to latest` while the partition has no lag.
   details: >-
     The cause is a DeleteRecords request, or a retention on the target that is shorter than the source's. Declare an
     intended retention in `route.sync.configs.overrides`. Mirroring continues. The condition also ends when the records
@@ -590,8 +597,8 @@
   severity: warning
   summary: the source topic was deleted
   remedy: >-
-    Remove the topic from the route with `causeway topics remove TOPIC`. Or add it to `route.topics.exclude`, delete its
-    name from `route.topics.include`, and reload the configuration.
+    Remove the topic from the route with `causeway topics remove TOPIC --route ROUTE`. Or add it to
+    `route.topics.exclude`, delete its name from `route.topics.include`, and reload the configuration.
   state: stopped
   records: true
   failover: not ready
@@ -599,7 +606,7 @@
   severity: warning
   summary: paused by an operator
   remedy: >-
-    Run `causeway routes resume NAME`. Records that the source deletes during the pause are never copied.
+    Run `causeway routes resume ROUTE`. Records that the source deletes during the pause are never copied.
   state: paused
   records: true
   failover: not ready
@@ -611,7 +618,8 @@
   severity: warning
   summary: partitions are paused
   remedy: >-
-    Run `causeway topics resume TOPIC` or `causeway partitions resume --topic TOPIC --partition N`.
+    Run `causeway topics resume TOPIC --route ROUTE` or
+    `causeway partitions resume --topic TOPIC --partition N --route ROUTE`.
   state: paused
   failover: not ready
   in:
@@ -717,8 +725,8 @@
   severity: warning
   summary: no partition is mirrored
   remedy: >-
-    Select topics with `--topics` or `causeway topics add TOPIC`. `causeway topics list --excluded` shows why a topic is
-    skipped.
+    Select topics with `--topics` or `causeway topics add TOPIC --route ROUTE`. `causeway topics list --excluded` shows
+    why a topic is skipped.
   details: >-
     A pattern must match the whole name of a topic.
   records: true
@@ -855,16 +863,16 @@
   severity: warning
   summary: gateways have not confirmed the end of a hold, so their clients may still wait
   remedy: >-
-    Repair the gateway's connection to the API, or restart it with the URLs of all processes in `--api`. If it is stopped
-    permanently, delete its `--state`, and run `causeway gateways remove ID`.
+    Repair the gateway's connection to the API, or restart it with the URLs of all processes in `--api`. If it is
+    stopped permanently, delete its `--state`, and run `causeway gateways remove ID --route ROUTE`.
   failover: not ready
 - code: gateway_unresponsive
   severity: info
   summary: gateways do not report to the leader, so their clients cannot be moved
   remedy: >-
-    Start the gateway, or repair its connection to the API. Otherwise make sure that it is stopped, delete its `--state`,
-    and run `causeway gateways remove ID`. If you continue without a gateway that still runs, the new cluster lacks the
-    records that the gateway forwards.
+    Start the gateway, or repair its connection to the API. Otherwise make sure that it is stopped, delete its
+    `--state`, and run `causeway gateways remove ID --route ROUTE`. If you continue without a gateway that still runs,
+    the new cluster lacks the records that the gateway forwards.
   details: >-
     A cutover that accepts this blocker removes the gateway. A removed gateway that still runs, or that starts from its old
     state without the API, forwards writes to the old cluster.
@@ -876,28 +884,29 @@
   severity: info
   summary: gateways cannot move their clients to the standby
   remedy: >-
-    Follow the message. `--upstream` must lead to the route's configured source, and `--target-upstream` to its target. To
-    continue without a gateway, stop it and run `causeway gateways remove ID`.
+    Follow the message. `--upstream` must lead to the route's configured source, and `--target-upstream` to its target.
+    To continue without a gateway, stop it and run `causeway gateways remove ID --route ROUTE`.
   failover: not ready
 - code: clients_held
   severity: info
   summary: the gateways hold requests of their clients for a cutover
   remedy: >-
-    Wait. `causeway cutovers list` shows the cutover, and `causeway cutovers cancel ID` ends it before its commit point.
+    Wait. `causeway cutovers list` shows the cutover, and `causeway cutovers cancel ID --route ROUTE` ends it before its
+    commit point.
   details: >-
     A hold ends only while a leader can write the state.
 - code: cutover_in_progress
   severity: info
   summary: a cutover is running
   remedy: >-
-    Wait for it, or end it with `causeway cutovers cancel ID`.
+    Wait for it, or end it with `causeway cutovers cancel ID --route ROUTE`.
   details: >-
     `causeway cutovers describe ID` shows what it waits for.
   in:
     cancel:
       summary: the cutover has made changes, so it cannot be canceled
       remedy: >-
-        Let it finish. `causeway cutovers undo` ends a promotion.
+        Let it finish. `causeway cutovers undo --route ROUTE` ends a promotion.
 
 # Items of the inventory that a failover would not cover. They do not make a route unhealthy.
 - code: inventory_incomplete
@@ -934,7 +943,8 @@
   summary: consumer groups would skip records on the target
   remedy: >-
     `causeway groups describe GROUP` shows the cause. Replace an offset that another client has committed on the target
-    with `causeway groups sync GROUP --force --topics TOPIC`. Let the group read a known gap, or run `causeway gaps accept`.
+    with `causeway groups sync GROUP --force --topics TOPIC --route ROUTE`. Let the group read a known gap, or run
+    `causeway gaps accept --route ROUTE`.
   details: >-
     If the group has moved to the target, promote its topics, or add it to `route.sync.groups.exclude` and add
     `group_not_selected:GROUP` to `route.readiness.ignore`. With `copy_of_target`, select the group in both
@@ -1020,7 +1030,7 @@
     undo:
       remedy: >-
         Group sync translates the offsets. Of the clients of gateways, only group members can move safely. To keep
-        identical offsets, run `causeway failback` and `causeway promote --reverse` instead.
+        identical offsets, run `causeway failback --route ROUTE` and `causeway promote --reverse --route ROUTE` instead.
 - code: outputs_unknown
   severity: info
   summary: the output topics of applications are not known, so a failover may lose their results
@@ -1150,8 +1160,8 @@
   severity: warning
   summary: partitions are lagging
   remedy: >-
-    Wait until the mirror has caught up. If a promotion times out, allow more time, such as `causeway promote --timeout
-    30m`.
+    Wait until the mirror has caught up. If a promotion times out, allow more time, such as
+    `causeway promote --timeout 30m --route ROUTE`.
   in:
     failover:
       summary: workers hold records that {target} has not acknowledged
@@ -1172,27 +1182,30 @@
   severity: warning
   summary: the source is reachable
   remedy: >-
-    Use `causeway promote`, which leaves no record on the source. If only a worker reaches the source, first repair the
-    leader's connection, or stop the leader so that another process leads.
+    Use `causeway promote --route ROUTE`, which leaves no record on the source. If only a worker reaches the source,
+    first repair the leader's connection, or stop the leader so that another process leads.
 - code: topic_recreated
   severity: error
   summary: topics were deleted or recreated, so their recorded offsets are invalid
   remedy: >-
-    Copy such a topic again in full: with `causeway partitions reset --topic TOPIC --partition N --to POSITION` before a
-    cutover, and with `causeway failback --rebuild --topics TOPIC` after it. `causeway topics remove TOPIC` gives it up.
+    Copy such a topic again in full: with
+    `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE` before a cutover, and with
+    `causeway failback --rebuild --topics TOPIC --route ROUTE` after it. `causeway topics remove TOPIC --route ROUTE`
+    gives it up.
   in:
     failback:
       remedy: >-
-        Copy them in full with `causeway failback --rebuild --topics TOPIC`.
+        Copy them in full with `causeway failback --rebuild --topics TOPIC --route ROUTE`.
     undo:
       remedy: >-
-        Run `causeway failback --rebuild --topics TOPIC` or `causeway cutovers retire --topics TOPIC` for them.
+        Run `causeway failback --rebuild --topics TOPIC --route ROUTE` or
+        `causeway cutovers retire --topics TOPIC --route ROUTE` for them.
 - code: log_truncated
   severity: error
   summary: logs end before their recorded offsets
   remedy: >-
-    A cluster has lost records. Before a cutover, repair the partition with `causeway partitions reset --topic TOPIC
-    --partition N --to POSITION`.
+    A cluster has lost records. Before a cutover, repair the partition with
+    `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE`.
   in:
     failback:
       summary: "{target} has deleted records that {source} lacks"
@@ -1202,11 +1215,11 @@
   severity: error
   summary: topics are not promoted
   remedy: >-
-    Run `causeway promote` or `causeway failover` first, or select only promoted topics.
+    Run `causeway promote --route ROUTE` or `causeway failover --route ROUTE` first, or select only promoted topics.
   in:
     rebuild:
       remedy: >-
-        If {source} was replaced, run `causeway failover` first. Otherwise select only promoted topics.
+        If {source} was replaced, run `causeway failover --route ROUTE` first. Otherwise select only promoted topics.
 - code: failback_impossible
   severity: error
   summary: the topics cannot be mirrored from {target} to {source}
@@ -1228,8 +1241,9 @@
         `--reverse`.
     failback:
       remedy: >-
-        Resolve the cause, or select the other topics with `--topics`. Instead of a failback, `causeway cutovers undo`
-        resumes mirroring to {target}, and `causeway cutovers retire` makes the move final.
+        Resolve the cause, or select the other topics with `--topics`. Instead of a failback,
+        `causeway cutovers undo --route ROUTE` resumes mirroring to {target}, and
+        `causeway cutovers retire --route ROUTE` makes the move final.
     rebuild:
       remedy: >-
         Resolve the cause, or select the other topics with `--topics`.
@@ -1242,7 +1256,7 @@
     reverse:
       summary: topics are promoted already
       remedy: >-
-        Run `causeway failback` for them.
+        Run `causeway failback --route ROUTE` for them.
 - code: group_active_on_source
   severity: warning
   summary: consumer groups are still reading the source
@@ -1319,12 +1333,13 @@
   severity: error
   summary: applications have written to {target}, so the promotion cannot be undone
   remedy: >-
-    Run `causeway failback`, which keeps those records, and then `causeway promote --reverse`.
+    Run `causeway failback --route ROUTE`, which keeps those records, and then
+    `causeway promote --reverse --route ROUTE`.
 - code: cutover_offsets_inexact
   severity: error
   summary: the logs no longer show where the mirrored records end, so some records may be copied a second time
   remedy: >-
-    `causeway failback --rebuild --topics TOPIC` copies the topics in full, without duplicates.
+    `causeway failback --rebuild --topics TOPIC --route ROUTE` copies the topics in full, without duplicates.
 - code: topic_created_on_target
   severity: warning
   summary: topics that match the route's patterns exist only on the target, so the failback copies them in full
@@ -1334,7 +1349,7 @@
     undo:
       summary: topics that match the route's patterns exist only on {target}
       remedy: >-
-        If applications have created them since the cutover, run `causeway failback`, which copies them.
+        If applications have created them since the cutover, run `causeway failback --route ROUTE`, which copies them.
 - code: stored_offsets_ahead
   severity: warning
   summary: offsets that applications have stored outside Kafka may be ahead of the mirrored records
@@ -1350,10 +1365,10 @@
   severity: error
   summary: the rebuild deletes records that {target} lacks or is about to delete
   remedy: >-
-    Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`. If such records appear
-    after an export, stop the producers on {source}, and export to a new file. If {target} is deleting or compacting the
-    copies, raise its retention or `min.compaction.lag.ms` for the time of the rebuild. A failback without `--rebuild`
-    keeps the records.
+    Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such
+    records appear after an export, stop the producers on {source}, and export to a new file. If {target} is deleting or
+    compacting the copies, raise its retention or `min.compaction.lag.ms` for the time of the rebuild. A failback
+    without `--rebuild` keeps the records.
   details: >-
     The rebuild compares the key, value, headers and timestamp of every record. Typical causes are `route.start`, a filter, and a
     shorter retention or compaction on the other cluster. A copy that a shorter `retention.ms` is about to delete does not count.
@@ -1377,15 +1392,15 @@
   severity: warning
   summary: the target may lack records
   remedy: >-
-    Resolve the cause. After a cutover, `causeway gaps export FILE` saves the records.
+    Resolve the cause. After a cutover, `causeway gaps export FILE --route ROUTE` saves the records.
 
 # Findings of a failover, a failback, an undo or a rebuild.
 - code: source_replaced
   severity: error
   summary: another cluster is at the address of {source}
   remedy: >-
-    Correct its address. If {source} was replaced, `causeway failback --rebuild --topics TOPIC` copies the topics to the
-    new cluster.
+    Correct its address. If {source} was replaced, `causeway failback --rebuild --topics TOPIC --route ROUTE` copies the
+    topics to the new cluster.
 - code: other_route_not_moved
   severity: warning
   summary: route {name} also mirrors from {source}, and is not part of this failover
@@ -1427,18 +1442,18 @@
   severity: error
   summary: the route mirrors the topics from {target} to {source} already
   remedy: >-
-    `causeway failback --rebuild --topics TOPIC` replaces that copy.
+    `causeway failback --rebuild --topics TOPIC --route ROUTE` replaces that copy.
 - code: opposite_state_missing
   severity: error
   summary: topics were failed back, but the state of the direction from {target} to {source} was not found
   remedy: >-
-    That direction keeps its state on {source}, so repair that cluster. If it was replaced, run `causeway failback
-    --rebuild --topics TOPIC`.
+    That direction keeps its state on {source}, so repair that cluster. If it was replaced, run
+    `causeway failback --rebuild --topics TOPIC --route ROUTE`.
 - code: topic_on_both_clusters
   severity: warning
   summary: both clusters have topics that were never mirrored, so the route leaves them out
   remedy: >-
-    To mirror such a topic, delete it on {source}, and run `causeway topics add TOPIC`.
+    To mirror such a topic, delete it on {source}, and run `causeway topics add TOPIC --route ROUTE`.
 - code: partitions_missing
   severity: warning
   summary: topics need more partitions on {source}, and the route does not add any
@@ -1491,7 +1506,7 @@
   severity: error
   summary: producers have written to {source} since the topics were deleted
   remedy: >-
-    Stop them, and run `causeway failback --rebuild --topics TOPIC`.
+    Stop them, and run `causeway failback --rebuild --topics TOPIC --route ROUTE`.
 
 # Findings about the clients of gateways.
 - code: group_bypasses_gateway
@@ -1535,7 +1550,7 @@
   severity: warning
   summary: clients of gateways use the topics, and they move only with all topics
   remedy: >-
-    Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback` first.
+    Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback --route ROUTE` first.
 - code: topic_used_by_other_gateway
   severity: warning
   summary: clients use the topics through the gateways of route {name}, which do not move
@@ -1619,7 +1634,7 @@
   severity: info
   summary: a rate limit slows down partitions
   remedy: >-
-    Change the limit with `causeway topics limit TOPIC --bytes-per-second RATE` if the lag is too high.
+    Change the limit with `causeway topics limit TOPIC --bytes-per-second RATE --route ROUTE` if the lag is too high.
 - code: records_skipped
   severity: info
   summary: records were skipped

@@ -5,6 +5,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
@@ -55,5 +56,22 @@ func TestAnUnknownCodeIsAnError(t *testing.T) {
 	f.Reports["a"].Conditions = []Condition{{Code: "from_a_newer_release", Severity: Info, Scope: ScopeRoute}}
 	if r := Evaluate(f, now).Route; r.Healthy || r.CaughtUp || r.Failover != NotReady {
 		t.Fatalf("%+v", r)
+	}
+}
+
+func TestRemediesNameTheRouteInCommandsThatChangeIt(t *testing.T) {
+	t.Parallel()
+	command := regexp.MustCompile("`causeway (promote|fail|cutovers|gaps|gateways|topics|partitions|groups|routes resume)[^`]*`")
+	complete := regexp.MustCompile(" (list|describe|--dry-run|east)\\b")
+	for _, entry := range Catalogue() {
+		remedies := []string{Group([]Condition{entry.Code.OfRoute("")}, "east", now)[0].Remedy}
+		for _, text := range entry.In {
+			remedies = append(remedies, FillRoute(text.Remedy, "east"))
+		}
+		for _, line := range command.FindAllString(strings.Join(remedies, " "), -1) {
+			if !complete.MatchString(line) {
+				t.Errorf("%s: %s lacks --route ROUTE", entry.Code, line)
+			}
+		}
 	}
 }

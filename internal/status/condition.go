@@ -103,8 +103,8 @@ func Has(conditions []Condition, code Code) bool {
 }
 
 // Group combines the conditions that have the same code and scope, and sorts the result by importance. A combined
-// condition has the earliest start time, and the message of the first condition.
-func Group(conditions []Condition, now time.Time) []Condition {
+// condition has the earliest start time, and the message of the first condition. routeName is for the remedies.
+func Group(conditions []Condition, routeName string, now time.Time) []Condition {
 	grouped := []Condition{}
 	for i := range conditions {
 		c := &conditions[i]
@@ -120,7 +120,7 @@ func Group(conditions []Condition, now time.Time) []Condition {
 		c := &grouped[i]
 		e := grouped[i].Code.Entry()
 		c.Summary = c.summary(now)
-		c.Remedy = e.Remedy
+		c.Remedy = FillRoute(e.Remedy, routeName)
 		c.Failover = e.Failover
 	}
 	return grouped

@@ -8,6 +8,8 @@ import (
 
 // Facts is what one process knows about a route. The zero value means that it knows nothing.
 type Facts struct {
+	// RouteName completes the commands of the remedies.
+	RouteName string
 	// Self is the ID of the process, which is also the key of its own worker's report.
 	Self string
 	// Process holds what the process knows at first hand, such as the health of the coordination backend.

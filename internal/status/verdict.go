@@ -105,7 +105,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	}
 	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(facts.Ignore, c) })
 	r := &result.Route
-	r.Conditions = Group(withoutConsequences(all, ofWholeRoute(all)), now)
+	r.Conditions = Group(withoutConsequences(all, ofWholeRoute(all)), facts.RouteName, now)
 	r.Totals = Sum(result.Partitions)
 	result.setVerdict()
 	if now.After(facts.CompleteAt) {
@@ -155,10 +155,11 @@ func (f *Facts) workerConditions(id string, now time.Time) (conditions []Conditi
 
 // OfWorker returns the status of the partitions of one worker, for a process that cannot see the rest of the route. The
 // report must be new.
-func OfWorker(id string, report *Report, now time.Time) *Status {
+func OfWorker(routeName, id string, report *Report, now time.Time) *Status {
 	good := Observed(now) // the report has the conditions of the clusters, and the rest is for the leader to check
 	report.ValidUntil = now
 	return Evaluate(&Facts{
+		RouteName:  routeName,
 		Process:    Observed(now, WorkerView.OfRoute("")),
 		Source:     good,
 		Target:     good,
@@ -173,8 +174,8 @@ func OfWorker(id string, report *Report, now time.Time) *Status {
 }
 
 // OfStopped returns the status of a route about which nothing is known but why it does not run.
-func OfStopped(cause Condition, now time.Time) *Status {
-	return Evaluate(&Facts{Process: Observed(now, cause), CompleteAt: now}, now)
+func OfStopped(routeName string, cause Condition, now time.Time) *Status {
+	return Evaluate(&Facts{RouteName: routeName, Process: Observed(now, cause), CompleteAt: now}, now)
 }
 
 // blocksFailover reports whether the failover command cannot succeed while a condition of the controller holds. The
@@ -462,7 +463,7 @@ func (s *Status) Obstacle(topic string) (obstacle Condition, found bool) {
 			relevant = append(relevant, PartitionUnknown.OfPartition(p.Source(), "its lag has not been measured"))
 		}
 	}
-	relevant = Group(relevant, time.Time{})
+	relevant = Group(relevant, "", time.Time{})
 	if c := first(withoutConsequences(relevant, withoutSubjects(relevant)), concernsRecords); c != nil {
 		return *c, true
 	}

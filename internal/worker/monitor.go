@@ -47,7 +47,7 @@ func announce(log *events.Log, wasDegraded bool, conditions []status.Condition) 
 	degraded = len(outages) > 0
 	switch {
 	case degraded && !wasDegraded:
-		cause := status.Group(outages, time.Time{})[0]
+		cause := status.Group(outages, "", time.Time{})[0]
 		log.Emit(events.Event{
 			Type:     events.RouteDegraded,
 			Severity: events.Error,

@@ -69,7 +69,9 @@ func (w *Worker) conditions(now time.Time) []status.Condition {
 }
 
 // Status implements api.Mirror for a process that sees only the partitions of this worker.
-func (w *Worker) Status() *status.Status { return status.OfWorker(w.deps.ID, w.Report(), time.Now()) }
+func (w *Worker) Status() *status.Status {
+	return status.OfWorker(w.settings.Load().RouteName().ID().Name, w.deps.ID, w.Report(), time.Now())
+}
 
 // Excluded implements api.Mirror.
 func (w *Worker) Excluded() []status.Excluded { return w.data.Status.Excluded() }

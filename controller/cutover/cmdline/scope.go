@@ -28,11 +28,11 @@ func (s Scope) Line(subcommand string) string {
 	if len(s.Topics) > 0 {
 		line += topicsPlaceholder
 	}
-	line += " " + routePlaceholder
+	line = s.fill(line + " " + routePlaceholder)
 	if len(s.Patterns) > 0 {
 		line += " --topics '" + strings.Join(s.Patterns, ",") + "'"
 	}
-	return s.fill(line)
+	return line
 }
 
 var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
@@ -48,11 +48,7 @@ func (s Scope) Complete(text string) string {
 // fill replaces the placeholders of one command. Without topics, their placeholder stays, because the command would
 // otherwise apply to the whole route. A rebuild would then also delete the healthy topics.
 func (s Scope) fill(line string) string {
-	if s.Route == "" {
-		line = strings.Replace(line, " "+routePlaceholder, "", 1)
-	} else {
-		line = strings.Replace(line, routePlaceholder, "--route "+s.Route, 1)
-	}
+	line = status.FillRoute(line, s.Route)
 	if len(s.Topics) == 0 {
 		return line
 	}

@@ -34,6 +34,7 @@ func Messages(all []Finding) string {
 
 // Context is what the effects and the texts of findings depend on.
 type Context struct {
+	Route          string // the name of the route, for commands whose scope names no other
 	Source, Target string // the names of the clusters
 	Accepted       []status.Code
 	// Procedures selects the texts of the catalogue; see status.Entry.TextIn.
@@ -42,6 +43,7 @@ type Context struct {
 
 // Fill replaces the placeholders {source} and {target} of a text, and completes its commands.
 func (c Context) Fill(text string, scope cmdline.Scope) string {
+	scope.Route = cmp.Or(scope.Route, c.Route)
 	return scope.Complete(c.withClusters(text))
 }
 
@@ -123,8 +125,8 @@ type RefusedError struct {
 func (e *RefusedError) Error() string { return Messages(e.Blockers) }
 
 // Refusal returns a *RefusedError with one blocker. The texts of the code must not name a cluster.
-func Refusal(code status.Code, detail string, in ...status.Procedure) error {
+func Refusal(routeName string, code status.Code, detail string, in ...status.Procedure) error {
 	var found Set
 	found.Add(Refuses.On(code), detail)
-	return &RefusedError{found.List(Context{Procedures: in}, Refuses, Fails)}
+	return &RefusedError{found.List(Context{Route: routeName, Procedures: in}, Refuses, Fails)}
 }

@@ -263,6 +263,7 @@ func (c *Controller) newMonitor() *monitor.Collector {
 	})
 
 	return monitor.NewCollector(monitor.Deps{
+		RouteName:      c.file.RouteName().ID().Name,
 		ID:             c.deps.ID,
 		Term:           c.Term,
 		Leader:         c.LeaderWatch,
