@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -89,10 +90,20 @@ func (p directionPair) get(direction *HostedRoute, path string, into any) (found
 	return err == nil, err
 }
 
-// repeat serves a copy of the request in one direction, and returns the response. The request must have no body.
+// repeat serves a copy of the request in one direction, and returns the response.
 func (p directionPair) repeat(ctx context.Context, direction *HostedRoute) *recordedResponse {
 	p.ex.isCommand = false // each direction emits its own event
-	return p.subrequest(direction, p.ex.request.Clone(ctx))
+	r := p.ex.request.Clone(ctx)
+	if !p.ex.op.handler.inputs.hasBody {
+		return p.subrequest(direction, r)
+	}
+
+	// The copy must not share a reader with the original, because a transport may still read it after the response.
+	r.Body = peekBody(p.ex.request, p.ex.op, func(body io.Reader) io.ReadCloser {
+		text, _ := io.ReadAll(body) // the handler rejects truncated JSON
+		return io.NopCloser(bytes.NewReader(text))
+	})
+	return p.subrequest(direction, r)
 }
 
 func (p directionPair) subrequest(direction *HostedRoute, r *http.Request) *recordedResponse {
@@ -103,10 +114,11 @@ func (p directionPair) subrequest(direction *HostedRoute, r *http.Request) *reco
 	sub.isCommand = isWrite(r.Method) && sub.op.audit == auditCommand
 
 	p.ex.extendDeadline(sub.blockingTime() + forwardTimeout)
+	body := captureBody(sub.request)
 	server.dispatchTo(sub, direction)
 	response.code = sub.response.status()
 	if sub.isCommand && response.succeeded() {
-		server.audit.emitCommand(sub, "")
+		server.audit.emitCommand(sub, loggable(string(body.read)))
 	}
 	return response
 }

@@ -29,9 +29,15 @@ func (a directionAdmin) record() error {
 	return nil
 }
 
-func (a directionAdmin) PauseRoute(context.Context, bool) error               { return a.record() }
-func (a directionAdmin) PauseTopic(context.Context, string, bool) error       { return a.record() }
-func (a directionAdmin) AddFromSource(context.Context, string) (int32, error) { return 1, a.record() }
+func (a directionAdmin) PauseRoute(context.Context, bool) error         { return a.record() }
+func (a directionAdmin) PauseTopic(context.Context, string, bool) error { return a.record() }
+
+func (a directionAdmin) AddFromSource(_ context.Context, topic string) (int32, error) {
+	if topic == "only-on-b" && a.direction == route.Forward {
+		return 0, route.ErrAbsent
+	}
+	return 1, a.record()
+}
 
 // failedBackCutovers has given the topic "removed" to the opposite direction.
 type failedBackCutovers struct{ fakeCutovers }
@@ -100,6 +106,7 @@ func TestServerResolvesTheDirection(t *testing.T) {
 		{"POST topics/orders/pause?route=default", "", 202, "reverse", ""},
 		{"POST topics", `{"topic":"removed"}`, 201, "reverse", ""},
 		{"POST topics", `{"topic":"new"}`, 201, "forward", ""},
+		{"POST topics", `{"topic":"only-on-b"}`, 201, "reverse", ""},
 		{"POST topics", `{`, 422, "", ""},
 		{"POST routes/default/pause", "", 200, "forward reverse", ""},
 		{"POST routes/default/resume", "{}", 200, "forward reverse", ""},
@@ -123,6 +130,25 @@ func TestServerResolvesTheDirection(t *testing.T) {
 			require.Equal(t, row.code, w.Code, "%s: %s", row.request, w.Body)
 			require.Contains(t, w.Body.String(), row.has, row.request)
 			require.Equal(t, row.applied, leading.applied(), row.request)
+		}
+	}
+}
+
+func TestRemovedTopicReturnsToTheDirectionOfItsFailback(t *testing.T) {
+	t.Parallel()
+	for _, reverseIsListed := range []bool{true, false} {
+		s := newSplitRoute(t, nil)
+		routesOf(s.Server).hosted[route.Reverse].Listed = reverseIsListed
+		promoted := partition("removed", 0, 0)
+		promoted.Add(status.FailedOver, "")
+		s.mirrors[route.Forward].partitions = append(s.mirrors[route.Forward].partitions, promoted)
+
+		for topic, direction := range map[string]string{"removed": "reverse", "new": "forward"} {
+			w := httptest.NewRecorder()
+			body := strings.NewReader(`{"topic":"` + topic + `"}`)
+			s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/topics", body))
+			require.Equal(t, http.StatusCreated, w.Code, w.Body)
+			require.Equal(t, direction, s.applied(), "topic %s, reverse is listed: %t", topic, reverseIsListed)
 		}
 	}
 }

@@ -77,6 +77,9 @@ func TestEveryOperationRejectsAnIllegalTopicName(t *testing.T) {
 			if o.node["operationId"] == "removeTopic" { // another tool may have stored such a topic
 				want = http.StatusNoContent
 			}
+			if o.path == "/api/v1/wait" { // `causeway wait` also sends patterns
+				want = http.StatusNotFound
+			}
 			require.Equal(t, want, code, "%s %s with %s: %s", o.method, o.path, name, body)
 		}
 	}

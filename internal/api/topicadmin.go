@@ -13,11 +13,12 @@ import (
 func topicAdminOperations() []operation {
 	return []operation{
 		{
-			pattern:    "POST /api/v1/topics",
-			scope:      scopeAdmin,
-			access:     accessOperator,
-			directions: toDirectionOfNewTopic,
-			handler:    respondsJSON(http.StatusCreated, parseNewTopic, newTopicEditor, topicEditor.add),
+			pattern:          "POST /api/v1/topics",
+			scope:            scopeAdmin,
+			access:           accessOperator,
+			directions:       toDirectionOfNewTopic,
+			includesUnlisted: true, // the removal of its last topic hides a direction
+			handler:          respondsJSON(http.StatusCreated, parseNewTopic, newTopicEditor, topicEditor.add),
 		},
 		{
 			// The name is not validated. Another tool may have stored an illegal name, which must be removable.
@@ -78,14 +79,26 @@ func toDirectionOfNewTopic(pair directionPair) error {
 		return toEitherDirection(pair) // the handler rejects the body
 	}
 
-	// A promotion is ignored. The forward direction lists a topic as promoted after the reverse one has dropped it.
-	direction, _, _ := pair.findTopic(body.Topic) // accepting needs only the forward direction, and reports its error
-	if direction == nil {
-		if direction, err = pair.accepting(body.Topic); err != nil {
-			return err
+	if pair.second.Listed {
+		// A promotion is ignored. The forward direction lists a topic as promoted after the reverse one has dropped it.
+		// The error is ignored too: accepting needs only the first direction, and reports its error.
+		if mirroredBy, _, _ := pair.findTopic(body.Topic); mirroredBy != nil {
+			pair.serve(mirroredBy)
+			return nil
 		}
 	}
-	pair.serve(direction)
+	direction, err := pair.accepting(body.Topic)
+	if err != nil {
+		return err
+	}
+
+	ctx := pair.ex.request.Context()
+	response := pair.repeat(ctx, direction)
+	absentFromFirstSource := direction == pair.first && response.code == http.StatusNotFound
+	if absentFromFirstSource && pair.second.Listed { // clients may have created the topic on the other cluster
+		response = pair.repeat(ctx, pair.second)
+	}
+	response.writeTo(pair.ex.response)
 	return nil
 }
 
