@@ -246,23 +246,23 @@ func (v *View) Clients() []clientswitch.Client {
 	})
 }
 
-func merge(merged, b clientswitch.Client) clientswitch.Client {
-	if merged.Connections < b.Connections {
-		merged, b = b, merged
+func merge(merged, other clientswitch.Client) clientswitch.Client {
+	if merged.Connections < other.Connections {
+		merged, other = other, merged
 	}
-	merged.ProducerIDs = union(merged.ProducerIDs, b.ProducerIDs)
-	if merged.Connections > 0 && b.Connections == 0 {
+	merged.ProducerIDs = union(merged.ProducerIDs, other.ProducerIDs)
+	if merged.Connections > 0 && other.Connections == 0 {
 		return merged // as in a survey, closed connections count only if none is open
 	}
-	merged.Connections = merged.Connections + b.Connections
-	merged.SASL = merged.SASL || b.SASL
-	merged.Software = cmp.Or(merged.Software, b.Software)
-	merged.NoAcks = merged.NoAcks || b.NoAcks
-	merged.Produces = union(merged.Produces, b.Produces)
-	merged.Consumes = union(merged.Consumes, b.Consumes)
-	merged.TransactionalIDs = union(merged.TransactionalIDs, b.TransactionalIDs)
-	merged.Commits = union(merged.Commits, b.Commits)
-	for _, m := range b.Members {
+	merged.Connections = merged.Connections + other.Connections
+	merged.SASL = merged.SASL || other.SASL
+	merged.Software = cmp.Or(merged.Software, other.Software)
+	merged.NoAcks = merged.NoAcks || other.NoAcks
+	merged.Produces = union(merged.Produces, other.Produces)
+	merged.Consumes = union(merged.Consumes, other.Consumes)
+	merged.TransactionalIDs = union(merged.TransactionalIDs, other.TransactionalIDs)
+	merged.Commits = union(merged.Commits, other.Commits)
+	for _, m := range other.Members {
 		if !slices.Contains(merged.Members, m) {
 			merged.Members = append(slices.Clip(merged.Members), m)
 		}
