@@ -52,6 +52,8 @@ type memory struct {
 	surveyed bool                             // the surveys were requested during HoldAll
 	heldEnds map[route.Partition]route.Offset // the first log end offsets of the source during HoldAll
 
+	releaseErrors []error // of the attempts that count towards releaseAttempts
+
 	replacer *topicReplacer
 }
 

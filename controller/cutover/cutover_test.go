@@ -139,7 +139,8 @@ type pair struct {
 	writesLeft       atomic.Int64 // the leader is killed when this reaches 0
 	kill             func()
 
-	sourceAdmin, targetAdmin TopicAdmin // only a rebuild needs them
+	sourceAdmin, targetAdmin TopicAdmin   // only a rebuild needs them
+	configs                  ConfigSyncer // may be nil
 }
 
 func newPair(t *testing.T, a, b *boundary.Cluster) *pair {
@@ -179,6 +180,7 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
 			Route: route.Route{Name: "a-b", Direction: way}, Store: r, Mirror: r, Selection: r, Assignment: r, Lineage: r,
 			Ignored: func() []status.Ignore { return nil }, Opposite: other, Source: source, Target: target,
+			Configs:     p.configs,
 			SourceAdmin: p.sourceAdmin, TargetAdmin: p.targetAdmin, AddedHeaders: func(string) []batch.Header { return nil },
 		})
 	}

@@ -102,6 +102,9 @@ func observeForPromote(ctx context.Context, env *environment, try *attempt) (*ob
 	if err != nil || observed.Source.Err != nil || observed.Target.Err != nil {
 		return observed, err
 	}
+	if !try.data.movesClients() { // the time of the group sync then counts towards the quiet period
+		try.memory.growth.Track(observed, time.Now(), env.cfg.Quiet)
+	}
 	synced, err := env.syncGroups(ctx, try.data.WithSource)
 	return observed.WithGroups(synced), err
 }
@@ -141,12 +144,12 @@ const errWatching plan.ProgressError = "checking that the source topics have sto
 // still run during the dry run, which therefore only refuses a transaction that does not end.
 func checkQuiet(ctx context.Context, env *environment, try *attempt) error {
 	observed := try.undelayed()
-	growing, conclusive := try.memory.growth.Track(observed, time.Now(), env.cfg.Quiet)
 	if !try.started() {
 		try.add(check.OpenTransactions(stalledTransactions(ctx, env, observed), finding.Refuses))
 		return nil
 	}
 
+	growing, conclusive := try.memory.growth.Track(observed, time.Now(), env.cfg.Quiet)
 	// The producers come first, because they are the cause of the other findings.
 	try.found = append(check.Quiet(observed, growing), try.found...)
 	if !conclusive {
@@ -479,18 +482,10 @@ const releaseAttempts = 5
 // release applies the topic configs and ACLs that were withheld, and emits a topic_promoted event for each topic. It
 // follows the fence, so that the records of applications come after all mirrored records.
 func release(ctx context.Context, env *environment, try *attempt) error {
-	// The last attempt does not read the source, which may have been lost since the plan started.
-	last := try.Failures >= releaseAttempts-1
-	err := applyWithheld(ctx, env, try, metasync.Request{Cutover: try.Plan.ID, WithSource: try.data.WithSource && !last})
-	switch {
-	case err != nil && !last:
+	if err := attemptRelease(ctx, env, try); err != nil {
 		return err
-	case err != nil:
-		try.found.Add(finding.Warns.On(status.ConfigDiffers), err.Error())
-	case last && try.data.WithSource:
-		try.found.Add(finding.Warns.On(status.ConfigDiffers), try.LastDetail())
 	}
-	if err = moveWithoutGateways(ctx, env, try); err != nil {
+	if err := moveWithoutGateways(ctx, env, try); err != nil {
 		return err
 	}
 
@@ -503,6 +498,33 @@ func release(ctx context.Context, env *environment, try *attempt) error {
 			Message: fmt.Sprintf("topic %s is no longer mirrored; applications may now write to topic %s on %s",
 				name, try.data.Topics[name].Target, try.data.Target),
 		})
+	}
+	return nil
+}
+
+// attemptRelease calls applyWithheld, and turns the error of the last attempt into a warning.
+//
+// An attempt does not count if the store is unavailable. The plan cannot advance without the store anyway, and it would
+// otherwise finish without the write ACLs as soon as the store returns.
+func attemptRelease(ctx context.Context, env *environment, try *attempt) error {
+	if try.Failures == 0 { // the topics that reach the step later get their own attempts
+		try.memory.releaseErrors = nil
+	}
+	earlier := try.memory.releaseErrors
+	last := len(earlier) >= releaseAttempts-1
+
+	// The last attempt does not read the source, which may have been lost since the plan started.
+	err := applyWithheld(ctx, env, try, metasync.Request{Cutover: try.Plan.ID, WithSource: try.data.WithSource && !last})
+	switch {
+	case errors.Is(err, offsets.ErrUnavailable):
+		return err
+	case err != nil && !last:
+		try.memory.releaseErrors = append(try.memory.releaseErrors, err)
+		return err
+	case err != nil:
+		try.found.Add(finding.Warns.On(status.ConfigDiffers), err.Error())
+	case last && try.data.WithSource:
+		try.found.Add(finding.Warns.On(status.ConfigDiffers), earlier[len(earlier)-1].Error())
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package metasync
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -72,10 +73,14 @@ func (s *Syncer) readSource(ctx context.Context, topics []string) *sourceACLs {
 
 	source.forward, err = releaseTable(s.deps.Forward).Get(ctx, topics)
 	if err != nil {
-		source.err = fmt.Errorf("read which ACLs the source had before its topics were promoted: %w", err)
+		source.err = fmt.Errorf("read which ACLs the source had before its topics were promoted: %w", forwardError(err))
 	}
 	return source
 }
+
+// forwardError keeps only the text of an error of Deps.Forward. That store is on the source, and may be lost for ever.
+// A cutover would wait for it without a limit if the error matched offsets.ErrUnavailable.
+func forwardError(err error) error { return errors.New(err.Error()) }
 
 // history has the source's current and recently deleted ACLs, so that a Release needs no source.
 type history struct {

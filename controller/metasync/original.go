@@ -53,7 +53,7 @@ func (s *Syncer) forwardRecords(ctx context.Context, sources []string) (map[stri
 	}
 	records, err := topicconfig.Records(s.deps.Forward).Get(ctx, sources)
 	if err != nil {
-		return nil, fmt.Errorf("read which topic configs the forward direction has set: %w", err)
+		return nil, fmt.Errorf("read which topic configs the forward direction has set: %w", forwardError(err))
 	}
 	return records, nil
 }

@@ -59,6 +59,7 @@ func (result *Released) add(changes []Change, dryRun bool) {
 // Release hands topics to the applications: it applies the changes that were Withheld. A dry run computes the same
 // result, except that it cannot know which ACLs the target will reject. Release is idempotent, and does not wait for a
 // round that is reading the source. With an error, the result may be incomplete, and a retry may succeed.
+// offsets.ErrUnavailable always refers to Deps.Store, and means that the caller must retry.
 func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()

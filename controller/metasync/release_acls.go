@@ -91,17 +91,18 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 // the history and release.At, a retry would plan from other source ACLs, and could delete an ACL that is in use.
 // Without release.Own, a failback would copy the standby's own ACLs to a cluster that has never granted that access.
 //
-// A full table is the exception. No retry can store the rows, and a failover must not end without writers. The ACLs
-// are then changed, and the error is still returned.
+// That applies only while the store is unavailable, because the cutover then retries without a limit. Any other error,
+// such as a full table, may be permanent, and a failover must not end without writers. The ACLs are then changed, and
+// the error is still returned.
 func (r *releaseRound) apply(ctx context.Context) error {
 	historyErr := r.storeHistory(ctx)
-	if historyErr != nil && !errors.Is(historyErr, offsets.ErrTableFull) {
+	if errors.Is(historyErr, offsets.ErrUnavailable) {
 		return historyErr
 	}
 
 	promoted := slices.DeleteFunc(slices.Clone(r.now.topics), func(m *mirrored) bool { return !m.promoted() })
 	releasesErr := r.storeReleases(ctx, promoted, r.rows)
-	if releasesErr != nil && !errors.Is(releasesErr, offsets.ErrTableFull) {
+	if errors.Is(releasesErr, offsets.ErrUnavailable) {
 		return releasesErr
 	}
 

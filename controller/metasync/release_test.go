@@ -79,6 +79,8 @@ func TestReleaseGrantsNothingBeforeItIsStored(t *testing.T) {
 		"history":                {spanTable(nil).Name, offsets.ErrUnavailable, reader},
 		"release":                {releaseTable(nil).Name, offsets.ErrUnavailable, reader},
 		"a retry cannot succeed": {releaseTable(nil).Name, offsets.ErrTableFull, both},
+		"damaged history":        {spanTable(nil).Name, offsets.ErrCorrupt, both},
+		"rejected release":       {releaseTable(nil).Name, offsets.ErrRejected, both},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -100,6 +102,22 @@ func TestReleaseGrantsNothingBeforeItIsStored(t *testing.T) {
 			f.requireTargetACLs(both)
 		})
 	}
+}
+
+// lostStore is a store whose cluster is down.
+type lostStore struct{ Store }
+
+func (lostStore) Document(context.Context, string) ([]byte, error) {
+	return nil, offsets.ErrUnavailable
+}
+
+func TestLostStateOnTheSourceIsNoOutageOfTheOwnStore(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.deps.Forward = lostStore{}
+	_, err := f.Release(t.Context(), Request{Cutover: "1", Topics: f.deps.Topics(), WithSource: true})
+	require.ErrorContains(t, err, offsets.ErrUnavailable.Error())
+	require.NotErrorIs(t, err, offsets.ErrUnavailable)
 }
 
 func codes(released Released) (all []status.Code) {

@@ -177,7 +177,7 @@ func (p *Plan[D]) ActiveSteps() (names []string) {
 }
 
 // Step returns the definition of one of the plan's steps. No step of a plan that this release cannot run commits, so
-// that such a plan never prevents another one.
+// that such a plan can always be canceled.
 func (p *Plan[D]) Step(name string) Step {
 	steps := p.Data.Steps()
 	i := slices.IndexFunc(steps, func(s Step) bool { return s.Name == name })
