@@ -350,11 +350,12 @@ func fenceWorkers(ctx context.Context, env *environment, try *attempt) (parts []
 			parts = append(parts, part)
 			continue
 		}
-		if result.Err != nil {
-			try.found.AddPartition(finding.Delays.On(status.TargetPartitionOffline), p, result.Err.Error())
-		}
 		for _, worker := range result.Unfenced {
 			unfenced[worker] = result.Reason
+		}
+		if result.Err != nil { // the result may have no checkpoint
+			try.found.AddPartition(finding.Delays.On(status.TargetPartitionOffline), p, result.Err.Error())
+			continue
 		}
 		part.Checkpoint = result.Checkpoint
 		parts = append(parts, part)

@@ -1,0 +1,55 @@
+package cutover
+
+import (
+	"context"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// readOnlyCheckpoints is a store that cannot seal a checkpoint.
+type readOnlyCheckpoints struct{ Store }
+
+func (readOnlyCheckpoints) BeginAll(context.Context, []offsets.BeginRequest) error {
+	return offsets.ErrUnavailable
+}
+
+// Regression test: the empty checkpoint of a failed seal was recorded with the other topics, and the leader panicked.
+func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	target := newCluster(t, 3, 1)
+	forward := newPair(t, target, target).forward
+	sealed, _ := boundary.Seal(ctx, forward, []route.Partition{orders()})
+	require.NoError(t, sealed[orders()].Err)
+
+	manager := New(DefaultConfig(), Deps{
+		Registerer: prometheus.NewRegistry(), Store: readOnlyCheckpoints{forward}, Target: target,
+		Selection: forward, Assignment: forward, Lineage: forward,
+	})
+	manager.Lead(ctx)
+	env := manager.active().env
+	require.NoError(t, env.gaps.Read(ctx))
+	names := []string{"bills", "orders"}
+	data := planData{Options: Options{Kind: Promote}, Topics: map[string]observe.Topic{}}
+	promoted := map[string]*history.Promotion{}
+	for _, name := range names {
+		promoted[name] = &history.Promotion{Target: name, Partitions: make([]history.Offsets, 1)}
+		data.Topics[name] = observe.TopicOf(promoted[name])
+	}
+	require.NoError(t, env.promotions.Put(ctx, history.Change{Promoted: promoted}))
+
+	try := newAttempt(&plan.Attempt[planData]{Plan: plan.New(data, names), Step: data.Steps()[0]}, nil)
+	require.NoError(t, recordStep(recordOffsets).run(ctx, env, try))
+	require.Equal(t, map[string]bool{"bills": true}, try.delayed())
+	require.True(t, env.promotions.State().Promoted["orders"].Recorded)
+	require.False(t, env.promotions.State().Promoted["bills"].Recorded)
+}
