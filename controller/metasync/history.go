@@ -93,25 +93,25 @@ type history struct {
 }
 
 // readHistory returns the stored history. If source is not nil, the result includes the changes since the last round.
-func (s *Syncer) readHistory(ctx context.Context, now *snapshot, source *sourceACLs) (h history, err error) {
-	h = history{now: s.clock().UTC(), spans: map[admin.Binding]span{}, changed: map[string]admin.Binding{}}
+func (s *Syncer) readHistory(ctx context.Context, now *snapshot, source *sourceACLs) (known history, err error) {
+	known = history{now: s.clock().UTC(), spans: map[admin.Binding]span{}, changed: map[string]admin.Binding{}}
 	if s.deps.Store != nil {
-		if err = h.load(ctx, s.deps.Store); err != nil {
-			return h, fmt.Errorf("read the stored ACLs of the source: %w", err)
+		if err = known.load(ctx, s.deps.Store); err != nil {
+			return known, fmt.Errorf("read the stored ACLs of the source: %w", err)
 		}
 		if source == nil && s.deps.Forward != nil {
-			h.forward, err = forwardTable(s.deps.Store).Get(ctx, now.sourceNames())
+			known.forward, err = forwardTable(s.deps.Store).Get(ctx, now.sourceNames())
 			if err != nil {
-				return h, fmt.Errorf("read the stored ACLs of the source: %w", err)
+				return known, fmt.Errorf("read the stored ACLs of the source: %w", err)
 			}
 		}
 	}
 
 	if source != nil {
-		h.forward = source.forward
-		h.observe(source.all)
+		known.forward = source.forward
+		known.observe(source.all)
 	}
-	return h, nil
+	return known, nil
 }
 
 func (h *history) load(ctx context.Context, store Store) error {
@@ -169,24 +169,24 @@ func (r *aclRound) storeHistory(ctx context.Context) error {
 	if r.source == nil {
 		return nil
 	}
-	h := &r.history
+	known := &r.history
 	table := spanTable(r.deps.Store)
-	err := table.Update(ctx, slices.Collect(maps.Keys(h.changed)), func(key string, _ span, _ bool) (span, bool) {
-		s, keep := h.spans[h.changed[key]]
+	err := table.Update(ctx, slices.Collect(maps.Keys(known.changed)), func(key string, _ span, _ bool) (span, bool) {
+		s, keep := known.spans[known.changed[key]]
 		return s, keep
 	})
 	if err != nil {
 		return fmt.Errorf("store the ACLs of the source: %w", err)
 	}
 
-	if !h.complete {
+	if !known.complete {
 		err = table.Update(ctx, []string{complete}, func(string, span, bool) (span, bool) { return span{}, true })
 		if err != nil {
 			return fmt.Errorf("store the ACLs of the source: %w", err)
 		}
 	}
 	if r.in.reverse {
-		err = setRows(ctx, forwardTable(r.deps.Store), r.now.sourceNames(), h.forward)
+		err = setRows(ctx, forwardTable(r.deps.Store), r.now.sourceNames(), known.forward)
 		if err != nil {
 			return fmt.Errorf("store the ACLs of the source: %w", err)
 		}

@@ -39,13 +39,13 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(c.in.origins)), func(name string) bool {
 		return c.topicClients[name] != nil
 	})
-	for b, span := range c.history.spans {
-		prefix, isPattern := b.Prefix()
-		ofMirror := b.Principal == c.in.principal || b.Principal == mirror
-		if !isPattern || b.Deny || b.Resource != kmsg.ACLResourceTypeTopic || ofMirror {
+	for binding, span := range c.history.spans {
+		prefix, isPattern := binding.Prefix()
+		ofMirror := binding.Principal == c.in.principal || binding.Principal == mirror
+		if !isPattern || binding.Deny || binding.Resource != kmsg.ACLResourceTypeTopic || ofMirror {
 			continue
 		}
-		candidate := prefixedACL{Binding: b, earlier: !c.originals[b]}
+		candidate := prefixedACL{Binding: binding, earlier: !c.originals[binding]}
 		if c.prefixes[prefix] != "" {
 			candidate.Name = c.prefixes[prefix]
 			candidate.Prefixed = true
@@ -56,7 +56,7 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 		foreign := slices.IndexFunc(topics, func(name string) bool {
 			return candidate.Matches(name) && !target.Covers(literalOn(candidate.Binding, name))
 		})
-		denied := slices.IndexFunc(denies, func(d admin.Binding) bool { return overlap(d, b) && restricts(d, b) })
+		denied := slices.IndexFunc(denies, func(d admin.Binding) bool { return overlap(d, binding) && restricts(d, binding) })
 		stillMirrored := slices.ContainsFunc(others, func(t Topic) bool { return candidate.Matches(t.Target) })
 
 		switch {

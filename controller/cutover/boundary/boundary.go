@@ -171,7 +171,7 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 		ending.Next = ending.End
 	}
 	// A failback may start at any of the markers. If it starts at the log end offset of the source, the offsets stay
-	// identical, because the opposite direction fills the remaining markers like any other offset gap.
+	// identical, because the opposite direction fills the remaining markers like any other hole.
 	ending.Checkpoint = min(ending.Checkpoint, ending.Next)
 	if s.filled {
 		ending.Next = min(ending.Next, max(ending.End, ending.Checkpoint, log.Start, s.source.End))

@@ -27,7 +27,7 @@ type Cluster struct {
 	Groups *groups.Client
 	// ReadCommitted is true if the route omits aborted transactions.
 	ReadCommitted bool
-	// Filled is true if the workers fill the offset gaps of the source with abort markers (route.preserve_offsets). It is
+	// Filled is true if the workers fill the holes of the source with abort markers (route.preserve_offsets). It is
 	// set only for the target.
 	Filled bool
 	// Records returns the filter and transform of a topic, or nil. It is set only for the source, and may be nil.

@@ -19,7 +19,7 @@ import (
 //	                              ▲ Checkpoint                 ▲ End     ▲ Next
 type Ending struct {
 	// Checkpoint is the target offset that corresponds to the checkpoint's source offset. The checkpoint's own target
-	// offset can be stale after a takeover. It lies between End and Next if it has passed markers that fill an offset gap.
+	// offset can be stale after a takeover. It lies between End and Next if it has passed markers that fill a hole.
 	Checkpoint route.Offset `json:"checkpoint"`
 	End        route.Offset `json:"end"`  // after the last mirrored record
 	Next       route.Offset `json:"next"` // after the markers that directly follow End
@@ -268,7 +268,7 @@ func readEnding(
 	return withLastRecord(ctx, log, checkpoint, ending, filled)
 }
 
-// withLastRecord completes an ending with the last record before it. With filled offset gaps, markers can follow that
+// withLastRecord completes an ending with the last record before it. With filled holes, markers can follow that
 // record.
 func withLastRecord(
 	ctx context.Context, log logscan.Log, c *offsets.Checkpoint, ending Ending, filled bool,

@@ -81,7 +81,7 @@ func (l *testLogs) send(p route.Partition, by batch.Producer, records ...testRec
 	return l.Client.Write(l.t.Context(), leaders[p], p, raw)
 }
 
-// mark appends a marker as a worker does that fills an offset gap.
+// mark appends a marker as a worker does that fills a hole.
 func (l *testLogs) mark(p route.Partition, id int64) error {
 	leaders, _, err := l.Client.FindLeaders(l.t.Context(), []route.Partition{p})
 	require.NoError(l.t, err)

@@ -79,10 +79,10 @@ func (c *httpClient) CommitCheckpoints(ctx context.Context) {
 }
 
 // Translate implements reports.Client.
-func (c *httpClient) Translate(ctx context.Context, p route.Partition, offset route.Offset) (route.Translation, error) {
+func (c *httpClient) Translate(ctx context.Context, partition route.Partition, offset route.Offset) (route.Translation, error) {
 	query := url.Values{
-		"topic":     {p.Topic},
-		"partition": {strconv.Itoa(int(p.Partition))},
+		"topic":     {partition.Topic},
+		"partition": {strconv.Itoa(int(partition.Partition))},
 		"offset":    {strconv.FormatInt(int64(offset), 10)},
 	}
 	var list struct{ Items [1]route.Translation }
@@ -96,8 +96,8 @@ func (c *httpClient) Translate(ctx context.Context, p route.Partition, offset ro
 	if err != nil {
 		return translated, err
 	}
-	if translated.Topic != p.Topic {
-		return translated, fmt.Errorf("the worker's response has no translated offset for %s", p)
+	if translated.Topic != partition.Topic {
+		return translated, fmt.Errorf("the worker's response has no translated offset for %s", partition)
 	}
 	return translated, nil
 }
