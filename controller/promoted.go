@@ -197,6 +197,6 @@ func (g *PromotionGuard) reasonPromoted() string {
 func (g *PromotionGuard) reasonOnlyInLineage() string {
 	return "the route's lineage record on the target shows that it was promoted, but the state lacks that promotion; " +
 		"undo a rename of the route, restore a later backup with `causeway restore`, or run " +
-		route.CommandLine(g.routeName, "failover --accept source_reachable --topics TOPIC") +
+		route.CommandLine(g.routeName, "failover --to CLUSTER --accept source_reachable --topics TOPIC") +
 		" if the topic still has checkpoints; otherwise " + ExcludeRemedy
 }

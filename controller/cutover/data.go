@@ -27,6 +27,8 @@ type planData struct {
 	Next       string   `json:"next"`
 	// Patterns is Request.Topics.
 	Patterns []string `json:"patterns,omitempty"`
+	// Skipped lists the selected topics for which the cutover was done before this plan, sorted.
+	Skipped []string `json:"skipped,omitempty"`
 	// WithSource is true if the source was reachable when the plan started.
 	WithSource bool `json:"with_source"`
 	// Generation is that of the gateways before the plan moves their clients.
@@ -99,6 +101,7 @@ func (d planData) Summarized() planData {
 // Brief implements plan.Data.
 func (d planData) Brief() planData {
 	d.Topics = nil
+	d.Skipped = nil
 	d.Report = Report{}
 	return d
 }
@@ -118,6 +121,7 @@ func describe(stored *storedPlan) Plan {
 		Started:    stored.Started,
 		Deadline:   stored.Deadline,
 		Finished:   stored.Finished,
+		Patterns:   stored.Data.Patterns,
 		Topics:     stored.Topics,
 		Remaining:  stored.Remaining,
 		Steps:      stored.Steps,

@@ -168,7 +168,7 @@ type Others struct {
 	// Writers holds the target topics that another route also writes, with that route.
 	Writers map[string]route.ID
 	// SameSource lists the routes that mirror topics from the same source.
-	SameSource []route.ID
+	SameSource []route.Route
 	// Managers has an entry for each direction that uses one of the two clusters.
 	Managers []*Manager
 	// Unknown is why Conflicts and Writers may be incomplete, or nil.

@@ -70,6 +70,8 @@ func addTopicsSincePromotion(ctx context.Context, env *environment, try *attempt
 	for _, name := range both.own.Unsettled() {
 		switch record := both.own.Promoted[name]; {
 		case try.Plan.Includes(name):
+		case try.data.Reverse && slices.Contains(try.data.Skipped, name): // it may have stranded records
+			whole = false
 		case selectsAll && record.Recorded && !both.own.plans.Busy(name):
 			try.addTopic(name, observe.Topic{Target: record.Target})
 		default:

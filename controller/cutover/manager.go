@@ -92,8 +92,11 @@ func (m *Manager) leading(ctx context.Context) (*leader, error) {
 // Start starts a cutover and returns its plan, without waiting for it. If the cutover is running or done already, Start
 // returns that plan. Errors: *finding.RefusedError and *route.InvalidError.
 func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
-	if err := req.validate(); err != nil {
+	if err := req.Validate(); err != nil {
 		return Plan{}, err
+	}
+	if target := m.deps.Route.Target; req.To != "" && req.To != target {
+		return Plan{}, &route.InvalidError{Key: "to", Value: req.To, Reason: "must be " + target + " in this direction"}
 	}
 	current, err := m.leading(ctx)
 	if err != nil {
@@ -105,7 +108,7 @@ func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 // Cancel ends a plan for the topics that are at a step that does not commit. It continues for the other topics. Errors:
 // *route.NotFoundError and *finding.RefusedError.
 func (m *Manager) Cancel(ctx context.Context, id string) (Plan, error) {
-	current, err := m.leading(ctx)
+	current, err := m.holderOf(ctx, id)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -130,15 +133,34 @@ func (m *Manager) Plans(ctx context.Context) ([]Plan, error) {
 
 // Plan returns the progress and the report of a plan. It returns *route.NotFoundError for an unknown ID.
 func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
-	current, err := m.leading(ctx)
+	current, err := m.holderOf(ctx, id)
 	if err != nil {
 		return Plan{}, err
 	}
-	if current.plans.List().Get(id) == nil { // the route's name selects this direction before a failback has ended
-		opposite, _ := m.deps.Opposite.Manager()
-		current = cmp.Or(opposite.loaded(), current)
-	}
 	return current.report(ctx, id)
+}
+
+// holderOf returns the term that has a plan. The route's name selects this direction before the failback of the
+// opposite direction has ended.
+func (m *Manager) holderOf(ctx context.Context, id string) (*leader, error) {
+	current, err := m.leading(ctx)
+	if err != nil || current.plans.List().Get(id) != nil {
+		return current, err
+	}
+	opposite, _ := m.deps.Opposite.Manager()
+	return cmp.Or(opposite.loaded(), current), nil
+}
+
+// Placement lists the mirrored and the promoted topics. It does not contact the source.
+func (m *Manager) Placement(ctx context.Context) (Placement, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return Placement{}, err
+	}
+	if err = current.env.own.listTopics(ctx); err != nil {
+		return Placement{}, err
+	}
+	return placementOf(current.env.own.snapshot(), m.deps.Route.Source), nil
 }
 
 // Promotions lists the promoted topics, sorted. It does no I/O, and returns false until the leader has read them.

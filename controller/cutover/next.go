@@ -81,7 +81,7 @@ func (a *advice) afterFailback() string {
 }
 
 func (a *advice) afterRebuild() string {
-	switch moveBack := a.scope.Line("promote --reverse"); {
+	switch moveBack := a.scope.Line("promote --reverse --to " + a.source); {
 	case a.paused:
 		return a.clients("Run", a.target) + a.resumeRoute()
 	case a.id.Direction == route.Forward:

@@ -83,8 +83,10 @@ func checkOtherFailovers(ctx context.Context, env *environment, try *attempt) {
 	if try.data.WithSource {
 		return
 	}
-	for _, id := range env.Opposite.Others().SameSource {
-		try.notes.Add(finding.Warns.On(status.OtherRouteNotMoved).AboutRoute(id), "")
+	for _, other := range env.Opposite.Others().SameSource {
+		rule := finding.Warns.On(status.OtherRouteNotMoved).AboutRoute(other.ID())
+		rule.To = other.Target
+		try.notes.Add(rule, "")
 	}
 }
 

@@ -77,7 +77,7 @@ func promoteAndReverse() *procedure {
 			reverseOffsetsStep(),
 			startOppositeStep(),
 		},
-		Select:       selector{Mirrored: true, Promoted: chooseForReverse},
+		Select:       selector{Mirrored: true, Promoted: chooseForPromote},
 		Observe:      observeForPromote,
 		Preflight:    []stepFunc{checkMissingTopics, checkOtherGateways, checkUncovered(finding.Refuses)},
 		CheckRoutes:  checkOpposite,

@@ -42,12 +42,17 @@ type Plan struct {
 	Options
 
 	State State `json:"state"`
+	// Unchanged is true in the response to a request that changes nothing, because its topics are in the requested state.
+	// The other fields may be those of the earlier plan.
+	Unchanged bool `json:"unchanged,omitempty"`
 	// Reason explains why the plan is TimedOut, Failed or Canceled, and what it has changed.
 	Reason string `json:"reason"`
-	// Source and Target are the cluster names of the direction to which the request was sent. A Failback mirrors from
+	// Source and Target are the cluster names of the direction that runs the plan. A Failback mirrors from
 	// Target to Source.
 	Source string `json:"source"`
 	Target string `json:"target"`
+	// Patterns selects the topics of the request by their names on Source.
+	Patterns []string `json:"patterns,omitempty"`
 	// WholeRoute is true if the plan also covers the topics that will match the route's patterns in the future.
 	WholeRoute bool `json:"whole_route"`
 	// Gateways lists the IDs of the gateways that were registered at the start, if the plan moves their clients.

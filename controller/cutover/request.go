@@ -28,9 +28,14 @@ const (
 	Retire Kind = "retire"
 )
 
+// HasDestination reports whether a cutover of this kind takes Options.To.
+func (k Kind) HasDestination() bool { return k == Promote || k == Failover }
+
 // Options are the parts of a Request that its Plan repeats.
 type Options struct {
 	Kind Kind `json:"kind"`
+	// To is the name of the cluster that the clients use after a Promote or a Failover. Package destination resolves it.
+	To string `json:"to,omitempty"`
 	// Accept lists the codes of blockers that become warnings. It applies only to the blockers that are marked as
 	// acceptable. The codes stranded_records and known_gaps also accept the gaps that are known when the plan starts.
 	Accept []status.Code `json:"accept,omitempty"`
@@ -54,12 +59,16 @@ type Request struct {
 	TimeoutSeconds float64 `json:"timeout_seconds,omitempty"`
 	// DryRun returns the plan and changes no topic. It may find and store known gaps.
 	DryRun bool `json:"dry_run,omitempty"`
+	// ResolveOnly lets a dry run end when its destination is known, without reading the clusters. A client that has no
+	// destination can thereby get one that is safe to retry with.
+	ResolveOnly bool `json:"resolve_only,omitempty"`
 }
 
 // maxTimeout limits Request.TimeoutSeconds.
 const maxTimeout = 24 * time.Hour
 
-func (r *Request) validate() error {
+// Validate returns a *route.InvalidError if the request is invalid for every route.
+func (r *Request) Validate() error {
 	unknown := slices.IndexFunc(r.Accept, func(c status.Code) bool { return c.Entry().Code != c })
 	switch {
 	case len(procedureFor(r.Options).Steps) == 0:
@@ -70,6 +79,10 @@ func (r *Request) validate() error {
 		}
 	case r.TimeoutSeconds < 0 || r.TimeoutSeconds > maxTimeout.Seconds():
 		return &route.InvalidError{Key: "timeout_seconds", Value: r.TimeoutSeconds, Reason: "must be from 0 to 86400"}
+	case r.To != "" && !r.Kind.HasDestination():
+		return &route.InvalidError{Key: "to", Value: r.To, Reason: "applies only to a promote or a failover"}
+	case r.ResolveOnly && !r.DryRun:
+		return &route.InvalidError{Key: "resolve_only", Value: r.ResolveOnly, Reason: "applies only to a dry run"}
 	case r.Reverse && r.Kind != Promote:
 		return &route.InvalidError{Key: "reverse", Value: r.Reverse, Reason: "applies only to a promote"}
 	case r.Rebuild && r.Kind != Failback:

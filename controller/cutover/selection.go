@@ -39,7 +39,6 @@ type choice int8
 const (
 	includeTopic choice = iota
 	alreadyDone         // the request is a repetition
-	tooLate             // the request needs a topic that is not promoted
 	// wrongDirection means that the topic was failed back. An operator moves applications after a cutover that is done,
 	// so an earlier report must not be the response if the opposite direction has changed since.
 	wrongDirection
@@ -50,13 +49,6 @@ func chooseForPromote(_ directions, _ string, record *history.Promotion) choice 
 		return wrongDirection
 	}
 	return alreadyDone
-}
-
-func chooseForReverse(_ directions, _ string, record *history.Promotion) choice {
-	if record.Failback != "" {
-		return wrongDirection
-	}
-	return tooLate
 }
 
 func chooseForFailover(both directions, name string, record *history.Promotion) choice {
@@ -131,8 +123,9 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 		return nil, err
 	}
 	returned := chosen.classify(by)
+	leavesReturned := by.Mirrored && chosen.both.oppositeExists // package destination has decided about those topics
 	switch nothing := len(chosen.topics)+len(chosen.finished)+len(chosen.found) == 0; {
-	case len(returned) > 0 && (nothing || len(patterns) > 0):
+	case len(returned) > 0 && (nothing || len(patterns) > 0 && !leavesReturned):
 		rule := finding.Refuses.On(status.OppositeStateMissing)
 		if chosen.both.oppositeExists {
 			rule = finding.Refuses.On(status.RouteConflict).AboutRoute(env.Route.ID().Opposite())
@@ -189,15 +182,16 @@ func match(patterns, names []string) ([]string, error) {
 		}
 		found := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !re.MatchString(name) })
 		if len(found) == 0 {
-			return nil, &route.InvalidError{
-				Key:    "topics",
-				Value:  pattern,
-				Reason: "matches no mirrored or promoted topic of this route",
-			}
+			return nil, NoMatchError(pattern)
 		}
 		selected = append(selected, found...)
 	}
 	return match(nil, selected)
+}
+
+// NoMatchError returns the *route.InvalidError for a pattern of a request that selects no topic.
+func NoMatchError(pattern string) error {
+	return &route.InvalidError{Key: "topics", Value: pattern, Reason: "matches no mirrored or promoted topic of this route"}
 }
 
 // classify decides about each topic that matches, and returns those that belong to the opposite direction.
@@ -220,8 +214,6 @@ func (s *selected) classify(by selector) (returned []string) {
 		case alreadyDone:
 			s.finished[name] = record
 			s.found.AddTopic(finding.Warns.On(status.AlreadyDone), name, "")
-		case tooLate:
-			s.found.AddTopic(finding.Refuses.On(status.AlreadyDone), name, "")
 		case wrongDirection:
 			returned = append(returned, name)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gaps"
@@ -50,6 +51,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 			Target:     env.Route.Target,
 			WholeRoute: chosen.wholeRoute,
 			Patterns:   req.Topics,
+			Skipped:    slices.Sorted(maps.Keys(chosen.finished)),
 			Topics:     maps.Clone(chosen.topics),
 			growth:     &observe.Growth{},
 		},
@@ -87,6 +89,8 @@ type draft struct {
 // stored promotions.
 func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, err error) {
 	env := d.leader.env
+	endsDiscovery := d.data.WholeRoute && env.promotions.State().Patterns == history.PatternsHere
+	changes := endsDiscovery || len(d.replaced) > 0 || d.acceptsGaps()
 	if !d.req.DryRun { // the request can still accept gaps, or end discovery
 		if err = d.cancelReplaced(ctx); err != nil {
 			return Plan{}, err
@@ -100,22 +104,33 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	}
 
 	names := slices.Sorted(maps.Keys(d.chosen.finished))
-	var written finding.Set
+	var warnings finding.Set
+	texts := d.data.Context()
+	if d.req.DryRun {
+		for _, id := range d.replaced { // an undo is moving the topics away
+			warnings.Add(finding.Warns.On(status.CutoverInProgress), id+", which this request would cancel")
+		}
+	}
 	for _, name := range names {
 		record := d.chosen.finished[name]
 		d.data.Topics[name] = observe.TopicOf(record)
+		if d.req.Reverse && !d.chosen.both.own.plans.Busy(name) { // the text says that the topic is not mirrored back
+			warnings.AddTopic(finding.Warns.On(status.AlreadyDone), name, "")
+		}
 		if n := record.Written(); n > 0 {
-			written.AddTopic(finding.Warns.On(status.SourceWrittenAfterCutover), name, human.Plural(n, "offset"))
+			warnings.AddTopic(finding.Warns.On(status.SourceWrittenAfterCutover), name, human.Plural(n, "offset"))
 		}
 	}
 	if earlier != nil {
 		report, err = d.leader.report(ctx, earlier.ID)
 	} else {
+		d.data.Reverse = false
 		d.data.setPartitions(d.chosen.finished)
 		d.data.Next = nextStep(env, &d.data)
 		report = describe(plan.NewDone(d.data, names))
 	}
-	report.Warnings = append(slices.Clip(report.Warnings), written.List(d.data.Context(), finding.Warns, finding.Warns)...)
+	report.Warnings = append(slices.Clip(report.Warnings), warnings.List(texts, finding.Warns, finding.Warns)...)
+	report.Unchanged = report.State == Done && !changes
 	return report, err
 }
 
@@ -231,14 +246,17 @@ func (d *draft) cancelReplaced(ctx context.Context) error {
 	return nil
 }
 
+func (d *draft) acceptsGaps() bool {
+	return slices.Contains(d.req.Accept, status.StrandedRecords) || slices.Contains(d.req.Accept, status.KnownGaps)
+}
+
 // acceptGaps accepts those gaps of some topics whose codes the request accepts.
 func (d *draft) acceptGaps(ctx context.Context, topics []string) error {
-	accepted := d.req.Accept
-	if !slices.Contains(accepted, status.StrandedRecords) && !slices.Contains(accepted, status.KnownGaps) {
+	if !d.acceptsGaps() {
 		return nil
 	}
 	return d.leader.env.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {
-		return slices.Contains(accepted, gaps.CodeOf(g))
+		return slices.Contains(d.req.Accept, gaps.CodeOf(g))
 	})
 }
 

@@ -62,7 +62,7 @@ func (r *Registry) Hold(ctx context.Context, generation int32, hold clientswitch
 			limits = append(limits, view.Deadline)
 		case view.Hold != nil && !hold.Forced: // a failover can finish a committed switch whose plan was lost
 			return fmt.Errorf("cutover %s holds the clients; if it is not running, run %s",
-				view.Hold.Plan, route.CommandLine(r.name, "failover"))
+				view.Hold.Plan, route.CommandLine(r.name, "failover --to CLUSTER"))
 		}
 		if hold.Phase == clientswitch.HoldAll {
 			limits = append(limits, view.now.Add(HoldAllTimeout))

@@ -47,6 +47,8 @@ type Deps struct {
 	Leader    *LeaderWatch
 	Workers   *reports.Poller
 	Progress  *Progress
+	// SourceCluster and TargetCluster are the names of the clusters.
+	SourceCluster, TargetCluster string
 	// TargetName returns a topic's name on the target, or "" if only the workers know it.
 	TargetName func(topic string) string
 	// Ignored returns the entries of route.readiness.ignore.
@@ -110,12 +112,14 @@ func (c *Collector) Status() *status.Status {
 	known := c.deps.Workers.Current()
 	now := time.Now()
 	facts := status.Facts{
-		RouteName: c.deps.RouteName,
-		Self:      c.deps.ID,
-		Process:   status.Observed(now, c.processConditions()...),
-		Reports:   map[string]*status.Report{},
-		Source:    reachability(c.deps.Source, now),
-		Target:    reachability(c.deps.Target, now),
+		RouteName:  c.deps.RouteName,
+		SourceName: c.deps.SourceCluster,
+		TargetName: c.deps.TargetCluster,
+		Self:       c.deps.ID,
+		Process:    status.Observed(now, c.processConditions()...),
+		Reports:    map[string]*status.Report{},
+		Source:     reachability(c.deps.Source, now),
+		Target:     reachability(c.deps.Target, now),
 	}
 	if term, err := c.deps.Term(); err == nil {
 		c.addLeaderFacts(&facts, term, known, now)

@@ -94,13 +94,13 @@ func (o *Opposite) Others() cutover.Others {
 
 		topics := other.Topics.Copied()
 		if len(topics) > 0 && o.routes.SameCluster(other.Source, own.Source) {
-			found.SameSource = append(found.SameSource, id)
+			found.SameSource = append(found.SameSource, other.Name)
 		}
 		for _, topic := range topics {
 			conflict := func(target string) {
 				found.Conflicts[target] = fmt.Errorf(
-					"route %s writes topic %s on %s; `causeway promote --topics %s --route %s` ends that",
-					id.Name, topic.Target, other.Target.Name, topic.Source, id.Name)
+					"route %s writes topic %s on %s; `causeway promote --to %s --topics %s --route %s` ends that",
+					id.Name, topic.Target, other.Target.Name, other.Target.Name, topic.Source, id.Name)
 			}
 			if toTarget { // the opposite direction would copy the records of that route to the source
 				found.Writers[topic.Target] = id

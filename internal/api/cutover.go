@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
@@ -15,39 +14,45 @@ import (
 func cutoverOperations() []operation {
 	return []operation{
 		{
-			pattern:  "POST /api/v1/cutovers",
-			scope:    scopeAdmin,
-			access:   accessOperator,
-			isDryRun: isCutoverDryRun,
-			requires: requireCutovers,
-			timeout:  cutoverTimeout,
-			handler:  respondsJSON(http.StatusOK, jsonBody[cutover.Request], cutoversOf, Cutovers.Start),
+			pattern:          "POST /api/v1/cutovers",
+			scope:            scopeAdmin,
+			access:           accessOperator,
+			directions:       toDirectionOfCutover,
+			includesUnlisted: true,
+			includesSingle:   true,
+			isDryRun:         isCutoverDryRun,
+			requires:         requireCutovers,
+			timeout:          cutoverTimeout,
+			handler:          respondsJSON(http.StatusOK, jsonBody[cutover.Request], cutoversOf, Cutovers.Start),
 		},
 		{
-			pattern:  "GET /api/v1/cutovers",
-			scope:    scopeAdmin,
-			access:   accessRead,
-			requires: requireCutovers,
-			timeout:  cutoverTimeout,
-			handler:  respondsJSON(http.StatusOK, planLister().parsePage, newCutoverLists, cutoverLists.plans),
-		},
-		{
-			pattern:    "GET /api/v1/cutovers/{id}",
+			pattern:    "GET /api/v1/cutovers",
+			directions: toPlansOfBothDirections,
 			scope:      scopeAdmin,
 			access:     accessRead,
-			directions: toDirectionOfPlan,
 			requires:   requireCutovers,
 			timeout:    cutoverTimeout,
-			handler:    respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Plan),
+			handler:    respondsJSON(http.StatusOK, planLister().parsePage, newCutoverLists, cutoverLists.plans),
 		},
 		{
-			pattern:    "POST /api/v1/cutovers/{id}/cancel",
-			scope:      scopeAdmin,
-			access:     accessOperator,
-			directions: toDirectionOfPlan,
-			requires:   requireCutovers,
-			timeout:    cutoverTimeout,
-			handler:    respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Cancel),
+			pattern:          "GET /api/v1/cutovers/{id}",
+			scope:            scopeAdmin,
+			access:           accessRead,
+			directions:       toDirectionOfPlan,
+			includesUnlisted: true,
+			requires:         requireCutovers,
+			timeout:          cutoverTimeout,
+			handler:          respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Plan),
+		},
+		{
+			pattern:          "POST /api/v1/cutovers/{id}/cancel",
+			scope:            scopeAdmin,
+			access:           accessOperator,
+			directions:       toDirectionOfPlan,
+			includesUnlisted: true,
+			requires:         requireCutovers,
+			timeout:          cutoverTimeout,
+			handler:          respondsJSON(http.StatusOK, inPath("id"), cutoversOf, Cutovers.Cancel),
 		},
 		{
 			pattern:  "GET /api/v1/promotions",
@@ -56,6 +61,14 @@ func cutoverOperations() []operation {
 			requires: requireCutovers,
 			timeout:  cutoverTimeout,
 			handler:  respondsJSON(http.StatusOK, promotionLister().parsePage, newCutoverLists, cutoverLists.promotions),
+		},
+		{
+			pattern:  "GET " + placementPath,
+			scope:    scopeAdmin,
+			access:   accessRead,
+			requires: requireCutovers,
+			timeout:  cutoverTimeout,
+			handler:  respondsJSON(http.StatusOK, noInput, newCutoverLists, cutoverLists.placement),
 		},
 		{
 			pattern:  "GET /api/v1/readiness",
@@ -74,6 +87,7 @@ type Cutovers interface {
 	Cancel(ctx context.Context, id string) (cutover.Plan, error)
 	Plan(ctx context.Context, id string) (cutover.Plan, error)
 	Plans(ctx context.Context) ([]cutover.Plan, error)
+	Placement(ctx context.Context) (cutover.Placement, error)
 	Promotions() ([]cutover.Promotion, bool)
 	Readiness(ctx context.Context, patterns []string) (cutover.Readiness, error)
 }
@@ -99,22 +113,9 @@ func isCutoverDryRun(body io.Reader) bool {
 	return err == nil && req.DryRun
 }
 
-// toDirectionOfPlan is a directionRule. Only a finished plan can be in both directions, which then have the same copy.
-func toDirectionOfPlan(pair directionPair) error {
-	switch directions, err := pair.having("/api/v1/cutovers/" + url.PathEscape(pair.ex.request.PathValue("id"))); {
-	case len(directions) > 0:
-		pair.serve(directions[0])
-	case err != nil:
-		return err
-	default:
-		pair.serve(pair.first) // the handler reports the unknown ID
-	}
-	return nil
-}
-
 func parseTopicPatterns(p *parser) []string { return p.texts("topics") }
 
-// cutoverLists serves the plans and the promotions in pages.
+// cutoverLists serves the lists of plans, promotions and topics.
 type cutoverLists struct{ cutovers Cutovers }
 
 func newCutoverLists(ex *exchange) cutoverLists { return cutoverLists{cutovers: cutoversOf(ex)} }
@@ -133,6 +134,10 @@ func (h cutoverLists) promotions(ctx context.Context, wanted page) (List[cutover
 	}
 	promotions, _ := h.cutovers.Promotions()
 	return promotionLister().list(promotions, wanted)
+}
+
+func (h cutoverLists) placement(ctx context.Context, _ none) (cutover.Placement, error) {
+	return h.cutovers.Placement(ctx)
 }
 
 func planLister() lister[cutover.Plan] {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -70,6 +71,15 @@ func (f fakeCutovers) Plan(context.Context, string) (cutover.Plan, error) {
 
 func (f fakeCutovers) Plans(context.Context) ([]cutover.Plan, error) {
 	return []cutover.Plan{samplePlan()}, f.err
+}
+
+func (f fakeCutovers) Placement(context.Context) (cutover.Placement, error) {
+	plan := cutover.PlanRef{ID: "p1", Kind: cutover.Promote}
+	topic := cutover.PlacedTopic{Topic: "orders", Stage: cutover.StageMirrored, Running: plan, Latest: plan}
+	if _, refused := errors.AsType[*finding.RefusedError](f.err); refused { // only a start is refused
+		f.err = nil
+	}
+	return cutover.Placement{Topics: []cutover.PlacedTopic{topic}}, f.err
 }
 
 func (fakeCutovers) Promotions() ([]cutover.Promotion, bool) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -31,11 +32,20 @@ type directionRule func(directionPair) error
 // queries a direction with a subrequest, which runs in this process or is forwarded like any other request.
 type directionPair struct {
 	ex *exchange
-	// first has topics. If second has topics too, first is the forward direction.
+	// first has topics. If second has topics too, first is the forward direction. second is nil only with
+	// operation.includesSingle.
 	first, second *HostedRoute
 }
 
 func (p directionPair) both() []*HostedRoute { return []*HostedRoute{p.first, p.second} }
+
+// direction returns nil if the route does not have a direction.
+func (p directionPair) direction(id route.Direction) *HostedRoute {
+	if p.first.Direction == id {
+		return p.first
+	}
+	return p.second
+}
 
 // applyRule serves the request with the rule of its operation.
 func (p directionPair) applyRule() {
@@ -70,7 +80,14 @@ func (p directionPair) directionRequired(advice string) error {
 // get reads a path of the API from the leader of a direction, and decodes the response unless into is nil. found is
 // false after a 404.
 func (p directionPair) get(direction *HostedRoute, path string, into any) (found bool, err error) {
-	ctx, cancel := context.WithTimeout(p.ex.request.Context(), p.ex.server.cfg.LeaderTimeout)
+	return p.getWithin(p.ex.server.cfg.LeaderTimeout, direction, path, into)
+}
+
+// getWithin is like get, with another timeout.
+func (p directionPair) getWithin(
+	timeout time.Duration, direction *HostedRoute, path string, into any,
+) (found bool, err error) {
+	ctx, cancel := context.WithTimeout(p.ex.request.Context(), timeout)
 	defer cancel()
 	r := p.ex.request.Clone(ctx) // keeps the caller's token
 	r.Method = http.MethodGet

@@ -32,6 +32,8 @@ type HostedRoute struct {
 	route.Entry
 
 	Listed, HasOpposite bool // see RouteInfo
+	// ReverseUnknown is true if the route may have a stored reverse direction that this process has not read yet.
+	ReverseUnknown bool
 
 	Server *RouteServer // nil if the route is not running
 	Err    error        // why the route is not running; nil while it is starting

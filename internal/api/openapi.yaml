@@ -944,6 +944,17 @@ paths:
         '409': {$ref: '#/components/responses/CutoverRefused'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/placement:
+    get:
+      operationId: getPlacement
+      summary: List the topics of one direction with their cutover stage. The server resolves the destination of a cutover with it.
+      tags: [read]
+      x-roles: [controller]
+      x-access: read
+      responses:
+        '200': {description: The topics., content: {application/json: {schema: {$ref: '#/components/schemas/Placement'}}}}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/readiness:
     get:
       operationId: getFailoverReadiness
@@ -1712,6 +1723,7 @@ components:
       required: [kind]
       properties:
         kind: {type: string, enum: [promote, failover, failback, undo, retire]}
+        to: {type: string, nullable: true, description: 'The cluster that the clients use after a promote or a failover. It may be omitted only while the topics are active on the configured source, and then means the configured target. Otherwise the request is refused with destination_required.'}
         topics: {type: array, nullable: true, items: {type: string}, description: 'Regular expressions that match whole source topic names. Each must match a topic. The default is the whole route.'}
         timeout_seconds: {type: number, nullable: true, minimum: 0, maximum: 86400, description: 'The time limit for the steps that change nothing. 0 means 300.'}
         accept: {type: array, nullable: true, items: {type: string}, description: 'The codes of acceptable blockers that become warnings. stranded_records and known_gaps also accept the gaps that are known when the plan starts.'}
@@ -1719,11 +1731,36 @@ components:
         rebuild: {type: boolean, nullable: true, description: 'Make a failback delete the topics on the source, and copy them again in full.'}
         discard: {type: array, nullable: true, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The entries of unique_records of a dry run that a rebuild may delete, for example because they were exported. If it is present, accept covers no other record.'}
         dry_run: {type: boolean, nullable: true, description: 'Return the plan and change nothing. The viewer role is sufficient.'}
+        resolve_only: {type: boolean, nullable: true, description: 'End a dry run when its destination is known, without reading the clusters. A request with that destination is safe to retry.'}
+    Placement:
+      type: object
+      required: [topics]
+      properties:
+        topics: {type: array, items: {$ref: '#/components/schemas/PlacedTopic'}}
+    PlacedTopic:
+      type: object
+      required: [topic, target_topic, stage]
+      properties:
+        topic: {type: string}
+        target_topic: {type: string}
+        stage: {type: string, enum: [mirrored, promoted, retired, failed_back], description: 'The clients of a mirrored topic use the source, and those of a promoted or retired topic use the target. A topic that is failed back belongs to the opposite direction.'}
+        running: {$ref: '#/components/schemas/CutoverRef'}
+        latest: {$ref: '#/components/schemas/CutoverRef'}
+    CutoverRef:
+      type: object
+      description: The running plan of a topic, or its latest plan that is done.
+      required: [id, kind, reverse, target]
+      properties:
+        id: {type: string}
+        kind: {type: string, enum: [promote, failover, failback, undo, retire]}
+        reverse: {type: boolean}
+        target: {type: string}
     CutoverList:
       type: object
       required: [items, next]
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/Cutover'}}
+        partial: {type: boolean, description: True if one of the two directions of the route did not respond.}
         next: {$ref: '#/components/schemas/Next'}
     Cutover:
       type: object
@@ -1731,12 +1768,15 @@ components:
       properties:
         id: {type: string, description: 'Empty for a dry run.'}
         kind: {type: string, enum: [promote, failover, failback, undo, retire]}
+        to: {type: string, description: The destination of a promote or a failover.}
+        unchanged: {type: boolean, description: 'True if the request changes nothing, because its topics are in the requested state. The other fields may be those of the earlier plan.'}
+        patterns: {type: array, items: {type: string}, description: 'The patterns of the request, for the names on source.'}
         accept: {type: array, items: {type: string}}
         reverse: {type: boolean}
         rebuild: {type: boolean}
         state: {type: string, enum: [planned, running, done, timed_out, failed, canceled], description: 'With the last three states, the plan has ended early for the remaining topics, and has finished the others.'}
         reason: {type: string, description: 'Why the plan has ended early, and what it has changed.'}
-        source: {type: string, description: 'The source of the direction to which the request was sent. A failback mirrors from target to source.'}
+        source: {type: string, description: 'The source of the direction that runs the plan. A failback mirrors from target to source.'}
         target: {type: string}
         whole_route: {type: boolean, description: 'True if the plan also covers the topics that will match the patterns of the route in the future.'}
         started: {type: string, format: date-time}

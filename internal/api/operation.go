@@ -23,6 +23,8 @@ type operation struct {
 	directions directionRule
 	// includesUnlisted applies directions also if one of the two directions has no topics.
 	includesUnlisted bool
+	// includesSingle applies directions also if the route has only one direction.
+	includesSingle bool
 	// ifStopped returns the response for a route that is not running. If it is nil, the response is 503.
 	ifStopped func(Identity, *HostedRoute) Status
 	// requires returns an error if the process lacks the feature. It runs before the input is parsed.

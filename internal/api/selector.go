@@ -96,9 +96,10 @@ func (s routeSelector) running(r *http.Request, op *operation) *RouteServer {
 	hosted, _ := wanted.find(all)
 	opposite, hasOpposite := findDirection(all, hosted.ID().Opposite())
 	switch {
+	case op.includesSingle && hosted.Server != nil && !hosted.Server.router.has(op): // the response is 404
 	case op.selection == selectGatewayOwner:
 		return gatewayOwner(r.Context(), hosted.Server, opposite.Server)
-	case hasOpposite && concernsOpposite(op, wanted, &opposite):
+	case hasOpposite && concernsOpposite(op, wanted, &opposite), ruleForSingle(r, op):
 		return nil
 	}
 	return hosted.Server
@@ -128,6 +129,11 @@ func (s routeSelector) resolve(r *http.Request, op *operation) (selected, opposi
 		return &hosted, &other, nil
 	}
 	return &hosted, nil, nil
+}
+
+// ruleForSingle reports whether a request needs its directionRule even if the route has only one direction.
+func ruleForSingle(r *http.Request, op *operation) bool {
+	return op.includesSingle && r.URL.Query().Get(DirectionParameter) == ""
 }
 
 // concernsOpposite reports whether a request may also be for the opposite of the direction that find has returned.

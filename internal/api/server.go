@@ -277,14 +277,14 @@ func (s *Server) lookUpAndDispatch(ex *exchange) {
 	switch {
 	case err != nil:
 		writeFailure(ex.response, err)
-	case opposite != nil:
+	case opposite != nil, ruleForSingle(ex.request, ex.op):
 		directionPair{ex: ex, first: selected, second: opposite}.applyRule()
 	default:
 		s.dispatchTo(ex, selected)
 	}
 
 	label := ex.op.pattern
-	if ex.route == nil && opposite == nil {
+	if ex.route == nil && opposite == nil && (err != nil || !ex.op.includesSingle) {
 		label = labelUnrouted
 	}
 	s.metrics.count(label, ex.response.status())

@@ -136,6 +136,11 @@ func (r *catalogReader) readNow(ctx context.Context, c *catalog) error {
 	return err
 }
 
+// mayHoldUnreadRoutes reports whether a later read of a catalog may find routes, after a read that has returned err.
+func mayHoldUnreadRoutes(err error) bool {
+	return err != nil && !errors.Is(err, ErrNoState) && !errors.Is(err, errNoTarget)
+}
+
 // hasNoTopic reports whether the error of a read proves that a cluster holds no routes.
 func hasNoTopic(err error) bool {
 	return errors.Is(err, ErrNoState) && errors.Is(err, kerr.UnknownTopicOrPartition)

@@ -319,6 +319,8 @@ func (sv *supervisor) publishLocked() {
 	wanted := sv.defs.entries()
 	for _, id := range slices.SortedFunc(maps.Keys(wanted), route.ID.Compare) {
 		hosted := describe(id, wanted)
+		onSource := next.unread[next.file.Coordination.StateLocation(hosted.Source)]
+		hosted.ReverseUnknown = !hosted.HasOpposite && mayHoldUnreadRoutes(onSource)
 		if s := sv.slots[id]; s != nil && s.runs(new(wanted[id])) {
 			hosted.Err = s.err
 			if s.route != nil {

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -84,6 +86,8 @@ func flagChoices(cmd *cobra.Command, f *pflag.Flag) []string {
 		return namesOf(status.Catalogue(), func(e *status.Entry) string { return string(e.Code) })
 	case f.Name == "type":
 		return namesOf(events.Types(), func(t *events.Type) string { return string(*t) })
+	case f.Name == "to" && cutover.Kind(cmd.Name()).HasDestination():
+		return namesInMirror(cmd, "clusters")
 	case flagLists[f.Name] != "" && cmd.Flag("api") != nil:
 		return namesInMirror(cmd, flagLists[f.Name])
 	}
@@ -109,6 +113,11 @@ func namesInMirror(cmd *cobra.Command, list string) []string {
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
 
+	if list == "clusters" {
+		selected, _ := selectedRoutes(ctx, c)
+		sources := namesOf(selected.Routes, func(r *api.RouteInfo) string { return r.Source })
+		return append(sources, namesOf(selected.Routes, func(r *api.RouteInfo) string { return r.Target })...)
+	}
 	found, _ := readRoutes(ctx, c, func(c *client.Client) ([]string, error) {
 		if list == "routes" {
 			return []string{c.Route}, nil

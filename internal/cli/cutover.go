@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,6 +53,7 @@ type cutoverCommand struct {
 	timeout    time.Duration
 	reportFile string
 	exportFile string
+	listed     route.Spec // a direction of the selected route
 	out        output
 	stdout     io.Writer
 	stderr     io.Writer
@@ -74,10 +74,10 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	set := cmd.Flags()
 	switch kind {
 	case cutover.Promote:
-		cmd.Short = "Move topics to the target in a planned cutover"
+		cmd.Short = "Move topics to the other cluster in a planned cutover"
 		set.BoolVar(&command.request.Reverse, "reverse", false, "also mirror the topics back, so that the source becomes the standby")
 	case cutover.Failover:
-		cmd.Short = "Move topics to the target after the source is lost"
+		cmd.Short = "Move topics to the standby after the active cluster is lost"
 	case cutover.Failback:
 		cmd.Short = "Mirror promoted topics back to the old source, starting at the cutover offsets"
 		set.BoolVar(&command.request.Rebuild, "rebuild", false, "delete the topics on the old source, and copy them again in full")
@@ -86,6 +86,10 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 		cmd.Short = "End a promotion and resume mirroring, if no application has written to the target"
 	case cutover.Retire:
 		cmd.Short = "Declare the move of promoted topics final, and accept their known gaps"
+	}
+	if kind.HasDestination() {
+		set.StringVar(&command.request.To, "to", "",
+			"name of the `CLUSTER` that the clients will use; required unless the topics are on the route's source")
 	}
 	command.topics.flag(set)
 	set.DurationVar(&command.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the clients and the mirror")
@@ -142,63 +146,105 @@ func resolvedPath(path string) string {
 	return path
 }
 
-func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
-	list, err := retryUnavailable(ctx, c.stderr, func() (api.RouteList, error) { return selectedRoutes(ctx, all) })
+func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
+	list, err := retryUnavailable(ctx, c.stderr, func() (api.RouteList, error) { return selectedRoutes(ctx, mirror) })
 	if err != nil {
 		return err
 	}
 	// The dry run of a failover is the readiness view, so it covers all routes.
 	if c.request.DryRun && c.request.Kind == cutover.Failover && c.reportFile == "" && severalRoutes(&list) {
-		return c.dryRunOfAll(ctx, all, &list)
+		return c.dryRunOfAll(ctx, mirror, &list)
 	}
-	mirror, err := c.directionWithLeader(ctx, all, list)
-	if err != nil {
+	if len(list.Routes) > 0 && !severalRoutes(&list) { // otherwise the server responds with the names of the routes
+		c.listed = list.Routes[0].Spec
+		mirror = mirror.ForRoute(c.listed.Name)
+	}
+	if c.request.DryRun {
+		return c.dryRun(ctx, mirror)
+	}
+	if err = c.pinDestination(ctx, mirror); err != nil {
 		return err
 	}
+
 	shown := false
-	if c.request.DryRun || !c.yes || c.exportFile != "" || c.request.Rebuild {
-		r, err := c.forecast(ctx, mirror)
+	if !c.yes || c.exportFile != "" || c.request.Rebuild {
+		forecast, err := c.forecast(ctx, mirror)
 		if err != nil {
 			return err
 		}
-		if c.request.DryRun {
-			_, err = c.exportStranded(ctx, mirror, &r.Plan)
-			return errors.Join(r.refusal(c.out, c.stderr), err, c.report(&r))
+		if forecast.Unchanged && c.exportFile == "" {
+			return c.report(&forecast)
 		}
-		if shown, err = c.prepare(ctx, mirror, &r.Plan); err != nil {
+		if shown, err = c.prepare(ctx, c.directionOf(mirror, &forecast.Plan), &forecast.Plan); err != nil {
 			return err
 		}
+		if forecast.State == cutover.Planned && !c.request.Kind.HasDestination() {
+			// The operator has confirmed this direction. In the other one, a rebuild would delete on the other cluster.
+			mirror = c.directionOf(mirror, &forecast.Plan)
+			c.request.Topics = forecast.Patterns
+		}
 	}
+	return c.execute(ctx, mirror, shown)
+}
+
+func (c *cutoverCommand) dryRun(ctx context.Context, mirror *client.Client) error {
+	forecast, err := c.forecast(ctx, mirror)
+	if err != nil {
+		return err
+	}
+	// The report is printed even if the export fails, or if the cutover would be refused.
+	_, exportErr := c.exportStranded(ctx, c.directionOf(mirror, &forecast.Plan), &forecast.Plan)
+	refusal := forecast.refusal(c.out, c.stderr)
+	reportErr := c.report(&forecast)
+	return errors.Join(refusal, exportErr, reportErr)
+}
+
+// pinDestination sets the destination if --to is omitted. The server may start the plan although its response is lost,
+// and would refuse a retry without a destination once the topics have moved.
+func (c *cutoverCommand) pinDestination(ctx context.Context, mirror *client.Client) error {
+	if !c.request.Kind.HasDestination() || c.request.To != "" {
+		return nil
+	}
+	request := c.request
+	request.DryRun = true
+	request.ResolveOnly = true
+	plan, err := retryUnavailable(ctx, c.stderr, func() (cutover.Plan, error) { return mirror.StartCutover(ctx, request) })
+	if err != nil {
+		return err
+	}
+	if hasFinding(plan.Blockers, status.DestinationRequired) {
+		printFindings(c.stderr, "blocker", plan.Blockers)
+		return refusedBecause(plan.Blockers)
+	}
+	c.request.To = plan.To
+	return nil
+}
+
+// execute starts the cutover, follows it, and prints its report. shown is true if the plan has been printed.
+func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, shown bool) error {
 	plan, err := c.start(ctx, mirror, false)
-	if err == nil && !plan.State.Finished() {
+	if err != nil {
+		return err
+	}
+	if !plan.State.Finished() {
 		if !shown {
 			c.showPlan(&plan)
 		}
-		plan, err = c.follow(ctx, mirror, &plan)
+		if plan, err = c.follow(ctx, c.directionOf(mirror, &plan), &plan); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(c.outcome(&plan), c.report(&cutoverReport{Plan: plan}))
+	reportErr := c.report(&cutoverReport{Plan: plan}) // also for a plan that has ended early
+	return errors.Join(c.outcome(&plan), reportErr)
 }
 
-// directionWithLeader repeats the choice of a direction until the chosen one has a leader. A process that starts during an
-// outage lists the forward direction until it has found a stored reverse one, and the forward direction may never get a leader.
-func (c *cutoverCommand) directionWithLeader(ctx context.Context, all *client.Client, list api.RouteList) (*client.Client, error) {
-	return retryUnavailable(ctx, c.stderr, func() (one *client.Client, err error) {
-		if one, err = c.direction(ctx, all, &list); err == nil && one != all {
-			_, probe := one.Promotions(ctx) // only a leader responds; the cutover's own request reports any other error
-			if hasStatus(probe, http.StatusServiceUnavailable) {
-				err = probe
-			}
-		}
-		if err != nil {
-			if newer, listErr := selectedRoutes(ctx, all); listErr == nil {
-				list = newer
-			}
-		}
-		return one, err
-	})
+// directionOf returns a client for the direction that the server has chosen for a plan. Its requests do not depend on
+// the other direction, whose cluster may be lost.
+func (c *cutoverCommand) directionOf(mirror *client.Client, plan *cutover.Plan) *client.Client {
+	if plan.Source == c.listed.Target && plan.Source != c.listed.Source {
+		return mirror.ForDirection(c.listed.ID().Opposite())
+	}
+	return mirror.ForDirection(c.listed.ID())
 }
 
 // outcome returns an error unless a plan has done all that the command stands for.
@@ -209,90 +255,10 @@ func (c *cutoverCommand) outcome(p *cutover.Plan) error {
 			p.Kind, firstNames(p.Remaining), p.ID)
 	case p.State != cutover.Done:
 		return fmt.Errorf("%s: %s", p.Kind, p.Reason)
-	case c.request.Kind == cutover.Promote && p.Totals.Missing != 0:
+	case c.request.Kind == cutover.Promote && p.Totals.Missing != 0 && !p.Unchanged:
 		return fmt.Errorf("the topics are promoted, but %s may lack records (missing: %s); see `causeway gaps list`", p.Target, p.Totals.MissingText())
 	}
 	return nil
-}
-
-// direction returns a client for the direction of the route that the command applies to. The client stays with that
-// direction when a failback changes what the route's name selects.
-func (c *cutoverCommand) direction(ctx context.Context, all *client.Client, list *api.RouteList) (*client.Client, error) {
-	if len(list.Routes) == 0 || severalRoutes(list) {
-		return all, nil // the server responds with the names of the routes
-	}
-	if len(list.Routes) > 1 {
-		return c.directionWithWork(ctx, all, list.Routes)
-	}
-	listed := &list.Routes[0]
-	kind := c.request.Kind
-	mirror := all.ForDirection(listed.ID())
-	if !listed.HasOpposite || kind != cutover.Failback && kind != cutover.Retire {
-		return mirror, nil
-	}
-	// After a failback, the promotions belong to the direction that is no longer listed.
-	for _, one := range []*client.Client{mirror, all.ForDirection(listed.ID().Opposite())} {
-		if _, work, err := c.hasWork(ctx, one); work || err != nil {
-			return one, err
-		}
-	}
-	return mirror, nil
-}
-
-// directionWithWork chooses between the two listed directions of a route.
-func (c *cutoverCommand) directionWithWork(ctx context.Context, all *client.Client, both []api.RouteInfo) (*client.Client, error) {
-	type result struct {
-		mirror       *client.Client
-		work, urgent bool
-		err          error
-	}
-	var requests sync.WaitGroup
-	defer requests.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	results := make(chan result, len(both))
-	for i := range both {
-		requests.Go(func() {
-			one := all.ForDirection(both[i].ID())
-			plan, work, err := c.hasWork(ctx, one)
-			reachable := hasFinding(plan.Blockers, status.SourceReachable) ||
-				plan.State == cutover.Planned && hasFinding(plan.Warnings, status.SourceReachable)
-			results <- result{one, work, work && c.request.Kind == cutover.Failover && !reachable, err}
-		})
-	}
-	chosen := all.ForDirection(both[0].ID())
-	count := 0
-	var errs error
-	for range both {
-		r := <-results
-		if r.urgent { // the other direction has its state on the lost cluster, so it may never respond
-			return r.mirror, nil
-		}
-		errs = errors.Join(errs, r.err)
-		if r.work {
-			chosen = r.mirror
-			count = count + 1
-		}
-	}
-	if count > 1 || errs != nil {
-		return nil, errors.Join(errs, fmt.Errorf("route %s has topics in both directions; "+
-			"select the topics of one direction with --topics", both[0].Name))
-	}
-	return chosen, nil
-}
-
-// hasWork reports whether the request applies to topics of a direction, and returns its dry run.
-func (c *cutoverCommand) hasWork(ctx context.Context, mirror *client.Client) (cutover.Plan, bool, error) {
-	plan, err := c.start(ctx, mirror, true)
-	if hasStatus(err, http.StatusUnprocessableEntity) { // the patterns select the topics of the other direction
-		return plan, false, nil
-	}
-	if client.IsNotFound(err) && mirror.RouteID().Direction == route.Reverse { // the direction was removed after it was listed
-		return plan, false, nil
-	}
-	inapplicable := hasFinding(plan.Blockers, status.NotPromoted, status.RouteConflict, status.OppositeStateMissing,
-		status.AlreadyMirroredBack, status.StandbyOfOtherRoute, status.TopicNotAllowed)
-	return plan, len(plan.Topics) > 0 && !inapplicable, err
 }
 
 func hasStatus(err error, code int) bool {
@@ -304,14 +270,19 @@ func hasFinding(findings []finding.Finding, codes ...status.Code) bool {
 	return slices.ContainsFunc(findings, func(f finding.Finding) bool { return slices.Contains(codes, f.Code) })
 }
 
-// dryRunOfAll omits the routes that have ended, and those that have none of the selected topics.
+// dryRunOfAll omits the routes that have none of the selected topics.
 func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, list *api.RouteList) error {
-	list.Routes = slices.DeleteFunc(list.Routes, func(r api.RouteInfo) bool { return r.Status.Route.Failover == "" })
-	if len(list.Routes) == 0 {
-		return errors.New("all routes have ended, so there is nothing to fail over")
+	if err := c.keepRoutesToFailOver(list); err != nil {
+		return err
 	}
 	found, err := readEach(all, list, func(one *client.Client) ([]cutoverReport, error) {
-		r, err := c.forecast(ctx, one)
+		own := *c
+		index := slices.IndexFunc(list.Routes, func(r api.RouteInfo) bool { return r.ID() == one.RouteID() })
+		own.listed = list.Routes[index].Spec
+		if c.request.To != "" { // the server chooses the direction
+			one = one.ForRoute(one.Route)
+		}
+		r, err := own.forecast(ctx, one)
 		if hasStatus(err, http.StatusUnprocessableEntity) {
 			return nil, nil // the patterns select the topics of another route
 		}
@@ -336,12 +307,47 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 	return errors.Join(errs...)
 }
 
+// keepRoutesToFailOver reduces a list to the directions that mirror to the cluster of --to. Without --to, it
+// keeps each direction that mirrors topics, whichever cluster is its standby.
+func (c *cutoverCommand) keepRoutesToFailOver(list *api.RouteList) error {
+	to := c.request.To
+	if to == "" {
+		list.Routes = slices.DeleteFunc(list.Routes, func(r api.RouteInfo) bool { return r.Status.Route.Failover == "" })
+		if len(list.Routes) == 0 {
+			return errors.New("all routes have ended, so there is nothing to fail over")
+		}
+		return nil
+	}
+
+	var clusters []string
+	var inbound, outbound []api.RouteInfo
+	for i := range list.Routes {
+		listed := &list.Routes[i]
+		clusters = append(clusters, listed.Source, listed.Target)
+		switch to {
+		case listed.Target:
+			inbound = append(inbound, *listed)
+		case listed.Source:
+			outbound = append(outbound, *listed)
+		}
+	}
+	list.Routes = inbound
+	if len(inbound) == 0 { // otherwise these routes are omitted, because their state may be on the lost cluster
+		list.Routes = outbound
+	}
+	if len(list.Routes) == 0 {
+		slices.Sort(clusters)
+		return config.InvalidValue("--to", to, "must be a cluster of a route: "+strings.Join(slices.Compact(clusters), ", "))
+	}
+	return nil
+}
+
 // forecast returns the result of a dry run.
 func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (report cutoverReport, err error) {
 	report.Plan, err = c.completeDryRun(ctx, mirror)
-	if err == nil && c.request.DryRun && report.Kind == cutover.Failover && report.State == cutover.Planned {
+	if err == nil && c.request.DryRun && report.Kind == cutover.Failover && report.State == cutover.Planned && len(report.Steps) > 0 {
 		report.Readiness = new(cutover.Readiness)
-		*report.Readiness, err = mirror.Readiness(ctx, c.request.Topics)
+		*report.Readiness, err = c.directionOf(mirror, &report.Plan).Readiness(ctx, report.Patterns)
 	}
 	report.Blockers = slices.DeleteFunc(report.Blockers, func(f finding.Finding) bool {
 		resolved := f.Acceptable && c.acceptsExported(f.Code)
@@ -431,6 +437,9 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		list, err := selectedRoutes(ctx, mirror.ForRoute(mirror.Route))
 		if err != nil {
 			return nil, err
+		}
+		if len(list.Routes) == 1 && !list.Routes[0].HasOpposite { // a round trip has removed the direction of the plan
+			directions = nil
 		}
 		directions = slices.Compact(slices.SortedFunc(slices.Values(append(directions, directionsOf(&list)...)), route.ID.Compare))
 	}
@@ -549,7 +558,6 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 			progress.note("retrying: "+err.Error(), time.Now())
 		}
 	}
-	// Repeating the command is not safe advice: after `promote --reverse` has finished, it would move the topics back.
 	cancel := "causeway cutovers cancel " + started.ID
 	if mirror.Route != "" {
 		cancel += " --route " + mirror.Route
@@ -575,6 +583,10 @@ func readProgress(ctx context.Context, mirror *client.Client, id string, overdue
 
 // report prints the report and saves it if that was requested.
 func (c *cutoverCommand) report(r *cutoverReport) error {
+	if r.Unchanged && c.out != "table" { // a table says it itself
+		fmt.Fprintln(c.stderr, unchangedText(&r.Plan))
+		printFindings(c.stderr, "warning", r.Warnings)
+	}
 	errs := []error{c.out.print(c.stdout, r, r.rows)}
 	if c.reportFile != "" {
 		text, err := json.MarshalIndent(r, "", "  ")

@@ -76,6 +76,16 @@ func printFindings(stderr io.Writer, label string, findings []finding.Finding) {
 
 // rows prints the long tables first, so that the result stays visible on a terminal.
 func (r *cutoverReport) rows(out *table) {
+	if len(r.Steps) == 0 && r.Unchanged {
+		out.row("Topics:", firstNames(r.Topics))
+		out.row(unchangedText(&r.Plan))
+		return
+	}
+	if len(r.Steps) == 0 && len(r.Blockers) > 0 { // no direction has made a plan
+		findingRows(out, "blocker", r.Blockers)
+		return
+	}
+
 	if r.State == cutover.Planned || r.State == cutover.Done || r.Next != "" { // otherwise the offsets are an outdated forecast
 		partitionOffsets(out, &r.Plan)
 		uniqueRows(out, &r.Plan)
@@ -93,6 +103,10 @@ func (r *cutoverReport) rows(out *table) {
 	if r.Readiness != nil {
 		readinessRows(out, r.Readiness, problems)
 	}
+	if r.Unchanged {
+		out.row("")
+		out.row(unchangedText(&r.Plan))
+	}
 	if r.Next != "" {
 		out.row("")
 		if len(r.Remaining) > 0 {
@@ -100,6 +114,14 @@ func (r *cutoverReport) rows(out *table) {
 		}
 		out.row(r.Next)
 	}
+}
+
+// unchangedText says why a request has changed nothing.
+func unchangedText(p *cutover.Plan) string {
+	if p.Kind.HasDestination() {
+		return "The topics are already on " + p.Target + "; nothing was changed."
+	}
+	return "The " + string(p.Kind) + " is already done; nothing was changed."
 }
 
 // warningsAndProblems lists an item of the inventory only as a problem of the readiness, although the plan also warns of

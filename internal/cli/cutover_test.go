@@ -41,7 +41,6 @@ type fakeCutovers struct {
 	blockers []finding.Finding
 	routes   string             // the list of routes, as JSON; the default is one route
 	removed  string             // a direction that does not know the plan after its start
-	lost     string             // a direction that has no leader
 	gaps     []gaps.Gap         // the default is a stranded tail of two records
 	deleted  int64              // offsets of the stranded tail
 	polls    []http.HandlerFunc // the responses to the first polls
@@ -89,7 +88,7 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 	handle("POST /api/v1/cutovers", func(w http.ResponseWriter, r *http.Request) any {
 		direction := r.URL.Query().Get("direction")
 		f.noLeader--
-		if f.noLeader >= 0 || f.lost != "" && direction == f.lost {
+		if f.noLeader >= 0 {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return api.ErrorResponse{Code: "no_leader", Message: "cluster b is unreachable"}
 		}
@@ -124,7 +123,7 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 	handle("GET /api/v1/cutovers/7", func(w http.ResponseWriter, r *http.Request) any {
 		if direction := r.URL.Query().Get("direction"); direction == f.removed {
 			w.WriteHeader(http.StatusNotFound)
-		} else if f.removed == "" && direction != f.direction { // after a failback, the name selects the other direction
+		} else if f.removed == "" && direction != "forward" { // after a failback, the name selects the other direction
 			w.WriteHeader(http.StatusBadRequest)
 		}
 		return f.plan(r, f.result)
@@ -194,34 +193,17 @@ func TestCutoverFollowsItsPlanAfterItsDirectionWasRemoved(t *testing.T) {
 	require.Equal(t, exitOK, code, stderr)
 }
 
-func TestCutoverChoosesTheDirectionThatHasWork(t *testing.T) {
+func TestCutoverLeavesTheDirectionToTheServerAndPinsTheDestination(t *testing.T) {
 	t.Parallel()
-	const (
-		forward = `{"name":"r","direction":"forward","has_opposite":true}`
-		reverse = `{"name":"r","direction":"reverse","has_opposite":true}`
-		both    = forward + "," + reverse
-	)
-	for _, row := range []struct {
-		command, listed, lost string
-		blocked               map[string]status.Code // by direction
-		want                  string                 // empty if the command fails
-	}{
-		{"promote", both, "", map[string]status.Code{"forward": status.RouteConflict}, "reverse"},
-		{"promote", both, "", nil, ""},
-		{"failover", both, "forward", nil, "reverse"},
-		{"failover", both, "", map[string]status.Code{"reverse": status.SourceReachable}, "forward"},
-		{"failback", reverse, "forward", nil, "reverse"},
-		{"failback", reverse, "", map[string]status.Code{"reverse": status.NotPromoted}, "forward"},
-	} {
-		f := &fakeCutovers{result: cutover.Done, routes: `{"routes":[` + row.listed + `]}`, lost: row.lost, change: func(direction string, p *cutover.Plan) {
-			if code := row.blocked[direction]; code != "" {
-				p.Blockers = []finding.Finding{{Condition: code.OfRoute("")}}
-			}
-		}}
-		code, _, stderr := f.run(t, row.command+" --yes")
-		require.Equal(t, row.want != "", code == exitOK, "%+v: %s", row, stderr)
-		require.Equal(t, row.want, f.direction, "%+v", row)
+	f := &fakeCutovers{
+		result: cutover.Done,
+		routes: `{"routes":[{"name":"r","direction":"reverse","source":"b","target":"a"}]}`,
+		change: func(_ string, p *cutover.Plan) { p.To = "b" },
 	}
+	code, _, stderr := f.run(t, "promote --yes")
+	require.Equal(t, exitOK, code, stderr)
+	require.Empty(t, f.direction)
+	require.Equal(t, "b", f.requests()[0].To)
 }
 
 func TestCutoverFailsUnlessAllTopicsAreComplete(t *testing.T) {

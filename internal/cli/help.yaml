@@ -175,10 +175,12 @@ causeway failover:
     continues. The clients of gateways move while they run. Start all other clients on the target afterwards.
 
     `--dry-run` shows what would be lost now. Its exit code does not depend on the readiness, so scripts must read
-    `readiness.failover` from `-o json`.
+    `readiness.failover` from `-o json`. With several routes and no `--route`, it covers all routes.
+
+    The command needs only the cluster of `--to`. Topics that are already there stay there, so it is safe to repeat.
   examples: |
-    causeway failover --dry-run
-    causeway failover --report failover.json
+    causeway failover --to dr --dry-run
+    causeway failover --to dr --report failover.json
 causeway gaps accept:
   examples: causeway gaps accept --topics orders
 causeway gaps export:
@@ -200,9 +202,11 @@ causeway promote:
   text: |
     The clients of gateways move while they run. Stop all other clients first, and start them on the target afterwards.
     The command gives up after `--timeout`. It exits with 1 unless all topics have moved with all their records.
+
+    Topics that are already on the cluster of `--to` stay there, so it is safe to repeat the command.
   examples: |
-    causeway promote --topics orders --dry-run
-    causeway promote --reverse
+    causeway promote --to dr --topics orders --dry-run
+    causeway promote --reverse --to dr
 
 causeway backup:
   text: |

@@ -84,7 +84,7 @@ func sharedFlags(t *testing.T, root *cobra.Command) (sets []flagSet) {
 	for _, row := range []struct{ name, command, flags string }{ // without flags, the set has all flags of the command
 		{"API", "routes list", "api api-ca token-file config log-level log-format output"},
 		{"Read", "status", "route watch"},
-		{"Cutover", "failover", "route topics dry-run accept timeout report yes"},
+		{"Cutover", "failover", "route to topics dry-run accept timeout report yes"},
 		{"Mirror", "run", ""},
 	} {
 		cmd, _, err := root.Find(strings.Fields(row.command))

@@ -130,7 +130,7 @@ func verdictRows(out *table, info *api.RouteInfo) {
 		out.row("remedy", routeStatus.Remedy)
 	}
 	if routeStatus.Failover != "" {
-		out.row("failover", readinessText(routeStatus))
+		out.row("failover", readinessText(routeStatus, info.Target))
 	}
 
 	for i := range routeStatus.Conditions {
@@ -182,7 +182,7 @@ func headline(r *status.Route) string {
 }
 
 // readinessText returns the failover readiness with the codes of the conditions that limit it.
-func readinessText(r *status.Route) string {
+func readinessText(r *status.Route, target string) string {
 	var limits []string
 	for i := range r.Conditions {
 		if c := &r.Conditions[i]; c.Failover != "" {
@@ -197,9 +197,9 @@ func readinessText(r *status.Route) string {
 	switch {
 	case r.Unreachable == "":
 	case r.FailoverPossible:
-		text += "; " + route.CommandLine(r.Name, "failover") + " would succeed now"
+		text += "; " + route.CommandLine(r.Name, "failover --to "+target) + " would succeed now"
 	default:
-		text += "; " + route.CommandLine(r.Name, "failover") + " would fail now"
+		text += "; " + route.CommandLine(r.Name, "failover --to "+target) + " would fail now"
 	}
 	return text
 }

@@ -109,6 +109,13 @@ func (e *Entry) TextIn(procedures ...Procedure) Text {
 	return text
 }
 
+// WithDestinations completes `--to SOURCE` and `--to TARGET` in a text of the catalogue. A placeholder stays if the name
+// of its cluster is empty.
+func WithDestinations(text, source, target string) string {
+	text = strings.ReplaceAll(text, "--to SOURCE", "--to "+cmp.Or(source, "SOURCE"))
+	return strings.ReplaceAll(text, "--to TARGET", "--to "+cmp.Or(target, "TARGET"))
+}
+
 //go:embed catalogue.yaml
 var catalogueText []byte
 

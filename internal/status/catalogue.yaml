@@ -5,7 +5,7 @@
 # the route or the connector that a finding is about. It also completes `--topics TOPIC`.
 #
 # In a remedy, ROUTE stands for the name of the route. A command that changes something must have it, because a
-# deployment may have several routes.
+# deployment may have several routes. A promote or a failover also has `--to SOURCE` or `--to TARGET`.
 
 # The route in one process.
 - code: route_failed
@@ -65,8 +65,9 @@
   summary: source unreachable
   remedy: >-
     Restore the source cluster or the connection to it, or correct its address and credentials. Mirroring resumes by
-    itself. If the source is lost, or was replaced by a cluster with another ID, run `causeway failover --dry-run` and
-    then `causeway failover --route ROUTE`.
+    itself. If the source is lost, or was replaced by a cluster with another ID, run `causeway failover --to TARGET
+    --dry-run` and
+    then `causeway failover --to TARGET --route ROUTE`.
   details: >-
     The recovery point shows how much a [failover](../guides/disaster-recovery.md#fail-over) could lose. If the summary
     names processes, only those cannot reach the source. Repair their connection, or stop them.
@@ -112,7 +113,7 @@
   summary: source partitions have no leader
   remedy: >-
     Repair the source cluster. If it cannot be repaired, run
-    `causeway failover --accept source_reachable --route ROUTE`.
+    `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
   records: true
   failover: not ready
@@ -142,7 +143,7 @@
   summary: a source broker is unreachable
   remedy: >-
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
-    If the source cannot be repaired, run `causeway failover --accept source_reachable --route ROUTE`.
+    If the source cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
   failover: not ready
 - code: target_broker_unreachable
@@ -852,7 +853,7 @@
   severity: info
   summary: the failover command would be refused
   remedy: >-
-    Follow the message. `causeway failover --dry-run` lists all blockers.
+    Follow the message. `causeway failover --to TARGET --dry-run` lists all blockers.
   failover: not ready
   in:
     failover:
@@ -1030,7 +1031,8 @@
     undo:
       remedy: >-
         Group sync translates the offsets. Of the clients of gateways, only group members can move safely. To keep
-        identical offsets, run `causeway failback --route ROUTE` and `causeway promote --reverse --route ROUTE` instead.
+        identical offsets, run `causeway failback --route ROUTE` and `causeway promote --reverse --to SOURCE --route
+        ROUTE` instead.
 - code: outputs_unknown
   severity: info
   summary: the output topics of applications are not known, so a failover may lose their results
@@ -1161,7 +1163,7 @@
   summary: partitions are lagging
   remedy: >-
     Wait until the mirror has caught up. If a promotion times out, allow more time, such as
-    `causeway promote --timeout 30m --route ROUTE`.
+    `causeway promote --to TARGET --timeout 30m --route ROUTE`.
   in:
     failover:
       summary: workers hold records that {target} has not acknowledged
@@ -1182,7 +1184,8 @@
   severity: warning
   summary: the source is reachable
   remedy: >-
-    Use `causeway promote --route ROUTE`, which leaves no record on the source. If only a worker reaches the source,
+    Use `causeway promote --to TARGET --route ROUTE`, which leaves no record on the source. If only a worker reaches the
+    source,
     first repair the leader's connection, or stop the leader so that another process leads.
 - code: topic_recreated
   severity: error
@@ -1211,15 +1214,42 @@
       summary: "{target} has deleted records that {source} lacks"
       remedy: >-
         They cannot be copied.
+- code: destination_required
+  severity: error
+  summary: topics have moved to {target}, so the command must name its destination
+  remedy: >-
+    Add `--to CLUSTER`, with the cluster that the clients will use. The refusal prints the complete command.
+  details: >-
+    `--to` may be omitted only while the selected topics are active on the configured source of the route. A repeated
+    command therefore never moves them back. `--accept` does not apply.
+- code: not_mirrored_back
+  severity: error
+  summary: topics are active on {target}, and are not mirrored to {source}
+  remedy: >-
+    Run `causeway failback --topics TOPIC --route ROUTE`, and repeat the command. If no application has written to
+    {target}, `causeway cutovers undo --topics TOPIC --route ROUTE` moves them back instead.
+  details: >-
+    If the command also selects topics that can move, accepting this code moves only those.
+- code: active_cluster_unknown
+  severity: error
+  summary: the active cluster of topics is unknown
+  remedy: >-
+    Check `--to` and `--topics`. `causeway topics list --route ROUTE` shows the mirrored topics. If a direction of the
+    route has no leader, repeat the command when it has one.
+  details: >-
+    The topics are not mirrored to the destination, so the command cannot move them. Only the direction that mirrors
+    from the destination can confirm that they are there already, and its state is on the other cluster.
 - code: not_promoted
   severity: error
   summary: topics are not promoted
   remedy: >-
-    Run `causeway promote --route ROUTE` or `causeway failover --route ROUTE` first, or select only promoted topics.
+    Run `causeway promote --to TARGET --route ROUTE` or `causeway failover --to TARGET --route ROUTE` first, or select
+    only promoted topics.
   in:
     rebuild:
       remedy: >-
-        If {source} was replaced, run `causeway failover --route ROUTE` first. Otherwise select only promoted topics.
+        If {source} was replaced, run `causeway failover --to TARGET --route ROUTE` first. Otherwise select only
+        promoted topics.
 - code: failback_impossible
   severity: error
   summary: the topics cannot be mirrored from {target} to {source}
@@ -1254,9 +1284,9 @@
     None. `causeway cutovers list` shows the earlier cutover.
   in:
     reverse:
-      summary: topics are promoted already
+      summary: topics are on {target} already, but are not mirrored back
       remedy: >-
-        Run `causeway failback --route ROUTE` for them.
+        To make {source} their standby, run `causeway failback --topics TOPIC --route ROUTE`.
 - code: group_active_on_source
   severity: warning
   summary: consumer groups are still reading the source
@@ -1334,7 +1364,7 @@
   summary: applications have written to {target}, so the promotion cannot be undone
   remedy: >-
     Run `causeway failback --route ROUTE`, which keeps those records, and then
-    `causeway promote --reverse --route ROUTE`.
+    `causeway promote --reverse --to SOURCE --route ROUTE`.
 - code: cutover_offsets_inexact
   severity: error
   summary: the logs no longer show where the mirrored records end, so some records may be copied a second time
@@ -1405,7 +1435,7 @@
   severity: warning
   summary: route {name} also mirrors from {source}, and is not part of this failover
   remedy: >-
-    To move its clients too, run `causeway failover --route ROUTE`.
+    To move its clients too, run `causeway failover --to TARGET --route ROUTE`.
 - code: spill_not_written
   severity: warning
   summary: partitions are not running, so the records in their spill files are not written to {target}
@@ -1475,7 +1505,7 @@
   severity: error
   summary: route {name} has made {target} the standby of the topics
   remedy: >-
-    First move their clients back to {target} with `causeway promote --reverse --route ROUTE`.
+    First move their clients back to {target} with `causeway promote --reverse --to TARGET --route ROUTE`.
 - code: shared_target_written
   severity: error
   summary: route {name} or applications have written to {target}

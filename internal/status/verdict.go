@@ -106,6 +106,9 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(facts.Ignore, c) })
 	r := &result.Route
 	r.Conditions = Group(withoutConsequences(all, ofWholeRoute(all)), facts.RouteName, now)
+	for i := range r.Conditions {
+		r.Conditions[i].Remedy = WithDestinations(r.Conditions[i].Remedy, facts.SourceName, facts.TargetName)
+	}
 	r.Totals = Sum(result.Partitions)
 	result.setVerdict()
 	if now.After(facts.CompleteAt) {

@@ -35,12 +35,16 @@ type switchRoute struct {
 	st.Deployment
 
 	upstreams []string // the flags of a gateway
+	moves     int      // the number of promotions so far
 }
 
 // openSwitchRoute creates the topic and starts the mirror. The caller must close the route, also after an error.
 func (l *testEnv) openSwitchRoute(ctx context.Context, name string, partitions int, source, target *kafkaCluster) (*switchRoute, error) {
 	from, to := source.Bootstrap()[0], target.Bootstrap()[0]
-	r := &switchRoute{st.Deployment{Program: l.program("causeway"), Dir: filepath.Join(l.dir, name)}, []string{"--upstream", from, "--target-upstream", to}}
+	r := &switchRoute{
+		Deployment: st.Deployment{Program: l.program("causeway"), Dir: filepath.Join(l.dir, name)},
+		upstreams:  []string{"--upstream", from, "--target-upstream", to},
+	}
 	if err := source.createTopic(ctx, name, partitions, 1); err != nil {
 		return r, err
 	}
@@ -68,10 +72,12 @@ func (l *testEnv) promoteRoute(ctx context.Context, r *switchRoute, flags ...str
 		return err
 	}
 	var plan cutover.Plan
-	out, err := r.run(ctx, append([]string{"promote", "--yes", "-o", "json"}, flags...)...)
+	to := []string{"target", "source"}[r.moves%2]
+	out, err := r.run(ctx, append([]string{"promote", "--to", to, "--yes", "-o", "json"}, flags...)...)
 	if err = errors.Join(err, json.Unmarshal(out, &plan)); err != nil {
 		return err
 	}
+	r.moves++
 	for _, step := range plan.Steps {
 		l.logf("step %s finished after %s", step.Name, step.Finished.Sub(plan.Started))
 	}

@@ -53,6 +53,7 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 			require.Zero(t, plan.Totals.Missing)
 		}
 		if move == 0 {
+			plan.Unchanged = true
 			require.Equal(t, plan, m.in(route.Forward).do(cutover.Failback), "the second command does nothing")
 		}
 		from.AwaitValues(name(from, "orders"), written)
@@ -310,7 +311,7 @@ func TestDrillEndsWhereItBegan(t *testing.T) {
 		var exported boundary.GapRecord
 		require.NoError(t, json.Unmarshal(text, &exported))
 		require.Equal(t, stranded[0], string(exported.Value))
-		m.succeed("promote", "--reverse", "--yes")
+		m.succeed("promote", "--reverse", "--to", "a", "--yes")
 
 		w.b.AwaitValues("orders", append(written, w.a.transact("orders")...))
 		m.succeed("wait")

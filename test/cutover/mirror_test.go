@@ -197,12 +197,17 @@ type request struct {
 	Reverse, Rebuild, DryRun bool
 }
 
-// request sends a request, and repeats it while the API is unavailable.
+// request sends a request, and repeats it while the API is unavailable. The destination is the target of the direction
+// that the client selects.
 func (p *process) request(req request) (plan cutover.Plan, err error) {
 	p.t.Helper()
+	var selected api.RouteInfo
+	if req.Kind.HasDestination() {
+		testkit.Await(p.t, func() error { return p.Get(p.ctx(), "/api/v1/routes/"+p.Route, nil, &selected) })
+	}
 	testkit.Await(p.t, func() error {
 		plan, err = p.StartCutover(p.ctx(), cutover.Request{
-			Options: cutover.Options{Kind: req.Kind, Accept: req.Accept, Reverse: req.Reverse, Rebuild: req.Rebuild},
+			Options: cutover.Options{Kind: req.Kind, To: selected.Target, Accept: req.Accept, Reverse: req.Reverse, Rebuild: req.Rebuild},
 			Topics:  req.Topics, TimeoutSeconds: req.TimeoutSeconds, DryRun: req.DryRun,
 		})
 		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Status != http.StatusServiceUnavailable {

@@ -47,6 +47,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 		require.Equal(t, cutover.Totals{Topics: 1, Partitions: 2, Groups: 1, ExactGroups: 1}, plan.Totals)
 		require.Empty(t, plan.Warnings)
 		require.Equal(t, written, append(read, w.b.consume("orders", all)...))
+		plan.Unchanged = true
 		require.Equal(t, plan, m.do(cutover.Promote, "orders"), "the second command does nothing")
 		require.Equal(t, 1, m.count(events.TopicPromoted))
 		m.awaitStatus(status.StateDegraded, 2, status.FailedOver)

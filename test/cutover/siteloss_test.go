@@ -166,9 +166,10 @@ func (d *deployment) startFile(processes int, file string) {
 func (d *deployment) last() *process { return d.processes[len(d.processes)-1] }
 
 // cutover runs promote, failover or failback once. The command itself must wait for a leader.
-func (p *process) cutover(kind cutover.Kind, route string) (plan cutover.Plan) {
+func (p *process) cutover(kind cutover.Kind, route string, flags ...string) (plan cutover.Plan) {
 	p.t.Helper()
-	require.NoError(p.t, json.Unmarshal(p.succeed(string(kind), "--route", route, "--yes", "-o", "json"), &plan))
+	args := append([]string{string(kind), "--route", route, "--yes", "-o", "json"}, flags...)
+	require.NoError(p.t, json.Unmarshal(p.succeed(args...), &plan))
 	require.Equal(p.t, cutover.Done, plan.State, plan.Reason)
 	return plan
 }
@@ -183,11 +184,11 @@ func (d *deployment) awaitMirrored(s *stream) {
 }
 
 // readiness returns the verdict of `causeway failover --dry-run`.
-func (d *deployment) readiness(route string) (cutover.Readiness, error) {
+func (d *deployment) readiness(s *stream) (cutover.Readiness, error) {
 	var report struct {
 		Readiness cutover.Readiness `json:"readiness"`
 	}
-	result := d.last().command("failover", "--dry-run", "--route", route, "-o", "json")
+	result := d.last().command("failover", "--dry-run", "--route", s.route, "--to", s.to.name, "-o", "json")
 	if err := result.Err(); err != nil {
 		return cutover.Readiness{}, err
 	}
@@ -200,7 +201,7 @@ func (d *deployment) awaitReady(s *stream) {
 	d.t.Helper()
 	d.last().succeed("groups", "sync", readers(s.topic), "--route", s.route)
 	testkit.Await(d.t, func() error {
-		r, err := d.readiness(s.route)
+		r, err := d.readiness(s)
 		if err == nil && r.Failover != status.Ready {
 			err = fmt.Errorf("route %s is %s: %+v", s.route, r.Failover, r.Problems)
 		}
@@ -219,7 +220,7 @@ func (s *stream) useTarget() {
 func (d *deployment) promote(s *stream) {
 	d.t.Helper()
 	d.awaitReady(s)
-	d.last().cutover(cutover.Promote, s.route)
+	d.last().cutover(cutover.Promote, s.route, "--to", s.to.name)
 	s.useTarget()
 }
 
@@ -256,7 +257,11 @@ func (d *deployment) loseSite(lost *site, tail bool) {
 
 	d.processes = []*process{d.run()}
 	for _, s := range affected {
-		d.last().cutover(cutover.Failover, s.route)
+		if !strings.HasSuffix(s.route, "-to-"+s.to.name) && s.to == d.a { // the route was reversed
+			refusal := d.last().command("failover", "--route", s.route, "--yes")
+			require.Contains(d.t, refusal.Stderr, "`causeway failover --to a")
+		}
+		d.last().cutover(cutover.Failover, s.route, "--to", s.to.name)
 		s.useTarget()
 		d.last().awaitVerdict(s.route, func(v *api.Status) bool {
 			return v.Route.Promoted && !v.Route.Healthy && status.Has(v.Route.Conditions, status.FailedOver)
@@ -502,7 +507,7 @@ func TestRouteWithItsStateOnTheSourceIsNotReady(t *testing.T) {
 		d.startRoutes(1, "backend: kafka, kafka: {cluster: b}")
 		d.awaitReady(there)
 		testkit.Await(t, func() error {
-			r, err := d.readiness(back.route)
+			r, err := d.readiness(back)
 			require.NoError(t, err)
 			require.Equal(t, status.NotReady, r.Failover)
 			if !slices.Equal(conditionCodes(r.Problems), []status.Code{status.StateOnSource}) {

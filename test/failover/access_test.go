@@ -182,7 +182,7 @@ controller: {lag_interval: 500ms}
 	app.command(t, "failback")
 	app.awaitConfigs(a, unlimited)
 	app.awaitStandby()
-	app.command(t, "promote", "--reverse")
+	app.command(t, "promote", "--reverse", "--to", "a")
 	app.awaitConfigs(a, configs)
 	app.awaitConfigs(b, unlimited)
 	app.requireStandby(b)

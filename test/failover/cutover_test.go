@@ -170,7 +170,7 @@ func (tr *trip) roundTrip(t *testing.T) {
 	tr.awaitMirror()
 	report := tr.cutover(t, "promote")
 	require.Equal(t, plans.Totals{Topics: 2, Partitions: 2 * partitions, Groups: 1, ExactGroups: 1}, report.Totals)
-	require.Equal(t, report.ID, tr.cutover(t, "promote").ID, "a second promote must do nothing")
+	require.Equal(t, report.ID, tr.cutover(t, "promote", "--to", "b").ID, "a second promote must do nothing")
 
 	tr.produce(t, tr.b)
 	report = tr.cutover(t, "failback")
@@ -178,7 +178,7 @@ func (tr *trip) roundTrip(t *testing.T) {
 	tr.consume(t, tr.b, 3, 2*txnRecords+7, 2*txnRecords, 2*txnRecords)
 	// The default configs of the two Kafka versions differ, which must not count as a problem.
 	tr.awaitReadiness(t)
-	report = tr.cutover(t, "promote", "--reverse")
+	report = tr.cutover(t, "promote", "--reverse", "--to", "a")
 	require.Equal(t, plans.Totals{Topics: 2, Partitions: 2 * partitions, Groups: 1, ExactGroups: 1}, report.Totals)
 
 	tr.produce(t, tr.a)
@@ -300,7 +300,7 @@ func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 	require.Equal(t, stranded, exported(t, file))
 	tr.requireRanges(t, &cutover, &report, stranded)
 
-	tr.cutover(t, "promote")
+	tr.cutover(t, "promote", "--to", "a")
 	tr.consume(t, tr.a)
 	a, b := tr.stored(t, tr.a), tr.stored(t, tr.b)
 	require.Empty(t, without(b, tr.processed), "records that the group has skipped")

@@ -73,13 +73,16 @@ func TestRunningClientsMove(t *testing.T) {
 	}
 }
 
+// standbyName returns the destination of the next switch.
+func (s *site) standbyName() string { return []string{"target", "source"}[s.generation%2] }
+
 // awaitReady waits until the dry run has no blocker, and requires that it lists every client.
 func (s *site) awaitReady() {
 	s.t.Helper()
 	var report cutover.Plan
 	testkit.Await(s.t, func() error {
 		err := s.cli("wait", "--timeout", "30s").Err()
-		err = errors.Join(err, s.command(&report, "promote", "--reverse", "--dry-run"))
+		err = errors.Join(err, s.command(&report, "promote", "--reverse", "--to", s.standbyName(), "--dry-run"))
 		if len(report.Blockers) > 0 {
 			err = fmt.Errorf("blockers: %+v", report.Blockers)
 			s.t.Logf("%.600v", err)
@@ -151,7 +154,7 @@ func (s *site) promote(name string) {
 		s.begin(name)
 		var plan cutover.Plan
 		// A hold has a fixed time limit, which a busy machine can exceed. The clients must then continue on the old cluster.
-		err := s.command(&plan, "promote", "--reverse", "--yes", "--timeout", "2m")
+		err := s.command(&plan, "promote", "--reverse", "--to", s.standbyName(), "--yes", "--timeout", "2m")
 		if plan.State != cutover.TimedOut || attempt == 3 {
 			require.NoError(s.t, err)
 		}
@@ -246,10 +249,11 @@ func (s *site) promoteWithFault() {
 	// The two lists have different lengths, so each kill meets each step.
 	fault, after := faults[(generation-2)%len(faults)], []string{"ready", "handoff", "drain", "record"}[(generation-2)%4]
 	s.begin(fault.name)
+	to := s.standbyName()
 	start, exited := time.Now(), make(chan error, 1)
 	go func() {
 		defer close(exited) // the command can fail the test, which ends this goroutine
-		exited <- s.command(&cutover.Plan{}, "promote", "--reverse", "--yes", "--timeout", testkit.Timeout.String())
+		exited <- s.command(&cutover.Plan{}, "promote", "--to", to, "--reverse", "--yes", "--timeout", testkit.Timeout.String())
 	}()
 	awaitPlan := func(what string, reached func() bool) {
 		// A cutover may run until its own timeout, so this wait must be longer.

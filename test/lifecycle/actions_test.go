@@ -33,7 +33,7 @@ type action struct {
 // After routine actions, a route that was ready still owes a flawless cutover. A promote must also be flawless if a
 // harmless fault interrupts it, because such a fault changes no record, offset or ACL.
 var (
-	routine  = strings.Fields("produce consume transact lag outage cut-leader wait verify during at promote reverse failover undo")
+	routine  = strings.Fields("produce consume transact lag outage cut-leader wait verify during at promote reverse failover undo repeat")
 	harmless = strings.Fields("kill kill-leader restart fail")
 )
 
@@ -125,6 +125,9 @@ func actions() []action {
 		{"rebuild", operator, 1, with(some, accept), cutOver(rebuild)},
 		{"undo", operator, 1, with(some, accept), cutOver(undo)},
 		{"retire", operator, 1, with(some), cutOver(retire)},
+		{"repeat", operator, 0, with([]string{"with-to", "with-to", "without-to"}), func(w *world, a arguments) {
+			w.repeat(a.is("with-to"))
+		}},
 		{"accept-gaps", operator, 2, with(some), func(w *world, a arguments) { w.acceptGaps(a.selection()) }},
 		{"cancel", operator, 1, nil, func(w *world, _ arguments) { w.cancelCutovers() }},
 		{"pause", operator, 2, with(some), func(w *world, a arguments) { w.pause(a.selection(), true) }},

@@ -258,6 +258,61 @@ func (w *world) selectionFlags(s selection) (flags []string) {
 	return flags
 }
 
+// cutoverFlags is like selectionFlags, but keeps a command for all topics of a direction away from the other direction.
+func (w *world) cutoverFlags(kind string, s selection) []string {
+	flags := w.selectionFlags(s)
+	repeatsFailback := kind == rebuild && s.topic.phase == mirroring
+	concernsOther := slices.ContainsFunc(w.topics, func(t *topic) bool {
+		return t.route != s.topic.route && repeatsFailback || t.route != s.route && t.phase != mirroring
+	})
+	switch {
+	case !s.whole || !concernsOther:
+		return flags
+	case promotes(kind):
+		return append(flags, "--accept", "not_mirrored_back")
+	}
+
+	var names []string
+	for _, t := range w.selected(s) {
+		if (t.phase == mirroring) == (s.topic.phase == mirroring) {
+			names = append(names, t.name)
+		}
+	}
+	return append(flags, "--topics", strings.Join(names, "|"))
+}
+
+// destination returns the value of --to.
+func (w *world) destination(s selection) string {
+	return w.sites[slices.Index([]string{backward, forward}, s.route)].name
+}
+
+func (w *world) repeatCommand(last *repeatable, omitsDestination bool) output {
+	args := slices.Concat(strings.Fields(last.kind), []string{"--yes", "--timeout", "20s"}, last.flags)
+	if promotes(last.kind) && !omitsDestination {
+		args = append(args, "--to", w.destination(last.selection))
+	}
+	out := w.command(args...)()
+	w.logf("%s", out.text)
+	return out
+}
+
+// cutoversSince returns the IDs of the plans that have started after a time, as far as a direction knows them.
+func (w *world) cutoversSince(start time.Time, direction string) (ids []string) {
+	var list struct {
+		Items []struct {
+			ID      string
+			Started time.Time
+		}
+	}
+	w.get(&list, "cutovers", direction)
+	for _, listed := range list.Items {
+		if !listed.Started.Before(start) {
+			ids = append(ids, listed.ID)
+		}
+	}
+	return ids
+}
+
 type readinessView struct {
 	Ready    bool
 	Failover string
@@ -345,7 +400,7 @@ func (w *world) listUniqueRecords(s selection) []uniqueRange {
 	var report struct {
 		Unique []uniqueRange `json:"unique_records"`
 	}
-	args := slices.Concat(strings.Fields(rebuild), []string{"--dry-run", "-o", "json"}, w.selectionFlags(s))
+	args := slices.Concat(strings.Fields(rebuild), []string{"--dry-run", "-o", "json"}, w.cutoverFlags(rebuild, s))
 	_ = json.Unmarshal(w.command(args...)().stdout, &report) // the operator has then seen no list
 	w.logf("the dry run lists %+v", report.Unique)
 	return report.Unique
@@ -431,10 +486,11 @@ var (
 )
 
 const (
-	strandedRecords = "stranded_records"
-	onlyCopy        = "only_copy"
-	sourceReachable = "source_reachable"
-	stillWritten    = "source_still_written"
+	destinationRequired = "destination_required"
+	strandedRecords     = "stranded_records"
+	onlyCopy            = "only_copy"
+	sourceReachable     = "source_reachable"
+	stillWritten        = "source_still_written"
 )
 
 type condition struct {
@@ -535,7 +591,10 @@ type cutoverResult struct {
 }
 
 func (w *world) cutoverCommand(kind string, s selection, accept []string) func() cutoverResult {
-	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", "20s", "-o", "json"}, w.selectionFlags(s))
+	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", "20s", "-o", "json"}, w.cutoverFlags(kind, s))
+	if promotes(kind) {
+		args = append(args, "--to", w.destination(s))
+	}
 	preview, export := w.command(slices.Concat(args, []string{"--dry-run"})...), w.path(w.unique("export"))
 	if (kind == failback || kind == rebuild) && !w.withoutExport {
 		args = append(args, "--export-stranded", export)

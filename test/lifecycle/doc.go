@@ -46,6 +46,10 @@
 // postpones the next fault or application step until 2 s after the start of the next cutover command, and
 // `at after-drain 1ms` until that step of the cutover has finished. The step `lag` delays the mirror's writes.
 //
+// The operator names the destination with --to. The step `repeat` runs the latest cutover command again, unless another
+// step has given it something to do. It must start no plan and exit with 0. With `without-to`, a repeated move to b must
+// be refused with destination_required. A repeated rebuild copies its topic again. Violations count under property 5.
+//
 // Every third seed has the option `gateway`. Idempotent and transactional producers, a group member and a manually assigned
 // consumer then run through up to three processes of `causeway gateway`, with a load balancer in front. These running clients
 // are never restarted, except that the transactional producer initializes again after a fatal error. The step `at all 3ms` is
@@ -105,6 +109,7 @@
 //
 //	scenario_test.go  the generator and the shrinker
 //	actions_test.go   the table of actions, which operator_test.go, apps_test.go and faults_test.go implement
+//	repetition_test.go  the step `repeat`
 //	cli_test.go       all command lines, and all parsing of output
 //	model_test.go     what the clients know, and how they read the clusters
 //	oracle_test.go    the properties 1 to 6

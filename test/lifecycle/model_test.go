@@ -26,10 +26,11 @@ type model struct {
 	settled       bool            // nothing has changed and nothing has failed for settleTime
 	aclsSynced    bool            // the mirror has settled since the last change of an ACL or a topic, and since the last cutover
 	pending       pendingCutover
-	lastRefusal   string // the output of the latest command that has failed
-	racing        bool   // a step is running within a cutover
-	withoutExport bool   // the operator repeats a failback without --export-stranded
-	crashed       bool   // a process was killed
+	repeatable    *repeatable // nil unless the latest cutover command would now be a repetition
+	lastRefusal   string      // the output of the latest command that has failed
+	racing        bool        // a step is running within a cutover
+	withoutExport bool        // the operator repeats a failback without --export-stranded
+	crashed       bool        // a process was killed
 }
 
 // record is a record that an application has produced.

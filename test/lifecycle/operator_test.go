@@ -26,7 +26,7 @@ func promotes(kind string) bool { return kind == promote || kind == reverse || k
 type selection struct {
 	topic *topic
 	whole bool
-	route string // the direction to which the command is sent
+	route string // the direction that the operator expects to run the command
 }
 
 func (t *topic) selection(whole bool) selection { return selection{t, whole, t.route} }
@@ -200,6 +200,8 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	for _, t := range w.selected(s) {
 		before[t] = maps.Clone(t.on)
 	}
+	w.repeatable = nil
+	again := &repeatable{selection: s, kind: kind, flags: w.cutoverFlags(kind, s)}
 	command, finished := w.cutoverCommand(kind, s, accept), make(chan struct{})
 	reached := make(chan struct{})
 	w.beforeCutover(kind)
@@ -243,6 +245,9 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		}
 	}
 	w.observe()
+	if result.done && !result.disturbed && slices.Contains(result.topics, s.topic.name) {
+		w.repeatable = again
+	}
 	if w.clients != nil && kind == reverse && w.lastBypass.IsZero() && !s.topic.had("written") && slices.Contains(result.codes, stillWritten) {
 		w.violate(5, "refused/"+kind+"/"+stillWritten, s.topic, "all producers use a gateway: %s", result.output)
 	}
@@ -318,6 +323,8 @@ func (w *world) learnCutovers() {
 	}
 	for _, c := range finished {
 		c.pendingCutover = w.pending
+		skipped := func(t *topic) bool { return c.kind == reverse && c.warnsOf("already_done", t) }
+		keepsPromotion := slices.ContainsFunc(all, func(t *topic) bool { return skipped(t) && t.phase == promoted })
 		for _, t := range w.topics { // a rebuild also covers the topics that were failed back
 			// A cutover of a whole route also covers the topics that do not exist yet.
 			unnamed := slices.Contains(all, t) && (c.patterns || c.whole && promotes(c.kind) && c.route == forward && w.topics[2].route == forward) &&
@@ -327,6 +334,11 @@ func (w *world) learnCutovers() {
 				w.checkCutover(t, &c)
 			case slices.Contains(c.remaining, t.name):
 				t.stopped = t.stopped || c.afterDelete // the topic may not be mirrored until the rebuild is repeated
+			case skipped(t):
+			case unnamed && keepsPromotion && !slices.Contains(c.topics, t.name): // only the last failback includes it
+				if t.phase == mirroring {
+					w.checkCutover(t, &c)
+				}
 			case slices.Contains(c.topics, t.name) || unnamed:
 				w.applyCutover(t, &c)
 			}

@@ -139,6 +139,9 @@ func (w *world) perform(st step) {
 			t.ready = false
 		}
 	}
+	if !slices.Contains(keepsRepetition, a.name) {
+		w.repeatable = nil
+	}
 	a.do(w, arguments{w, st[1:]})
 	if a.actor != operator {
 		w.settled = false

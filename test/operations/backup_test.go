@@ -156,7 +156,7 @@ func TestRestoreDoesNotUndoALaterCutover(t *testing.T) {
 		d.a.write("orders")
 		d.mirror()
 		d.run("wait", "promote --yes --topics orders", "backup --file "+d.backup, "failback --yes",
-			"wait --topics orders", "promote --yes --topics orders", "failback --yes --topics orders",
+			"wait --topics orders", "promote --to source --yes --topics orders", "failback --yes --topics orders",
 			"restore "+d.backup)
 		d.a.write("orders")
 		d.run("wait --route default --topic orders")
@@ -182,7 +182,7 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 		d.mirror()
 		d.run("wait", "promote --yes --topics orders", "failback --yes")
 		d.b.write("orders")
-		d.run("wait --topics orders", "promote --yes --topics orders", "backup --file "+d.backup,
+		d.run("wait --topics orders", "promote --to source --yes --topics orders", "backup --file "+d.backup,
 			"failback --yes --topics orders")
 		d.a.write("orders")
 		d.run("wait --route default --topic orders")
@@ -234,7 +234,7 @@ func TestRestoreBringsBackBothDirections(t *testing.T) {
 		d.run("restore " + d.backup)
 		d.a.awaitCount("orders", 12)
 		d.awaitOutput(`"direction": "reverse"`, "routes describe default -o json")
-		d.run("wait", "promote --reverse --yes")
+		d.run("wait", "promote --to source --reverse --yes")
 		d.requireEqual("orders")
 	})
 }
@@ -254,7 +254,7 @@ func TestAwaitRestoreKeepsTheLastBackupAndEndsWithOneRestore(t *testing.T) {
 
 		d.run("restore "+d.backup, "wait", "backup --file "+d.backup)
 		// The directions that the cutovers start must not await another restore.
-		d.run("promote --yes", "failback --yes", "wait", "backup", "promote --yes --reverse", "wait", "backup")
+		d.run("promote --yes", "failback --yes", "wait", "backup", "promote --yes --reverse --to source", "wait", "backup")
 	})
 }
 
@@ -344,7 +344,7 @@ func TestBackupFailsIfTheStateTopicIsDeletedWhileTheMirrorRuns(t *testing.T) {
 func TestFailbackIsPossibleAfterATruncationLostThePromotion(t *testing.T) {
 	simulateEach(t, map[string]string{
 		"restore":  "restore BACKUP",
-		"failover": "failover --accept source_reachable --yes --topics orders --route default",
+		"failover": "failover --to target --accept source_reachable --yes --topics orders --route default",
 	}, func(_ *testing.T, d *deployment, remedy string) {
 		d.useStateDir()
 		d.a.create("orders", "clicks", "secret")
@@ -352,7 +352,7 @@ func TestFailbackIsPossibleAfterATruncationLostThePromotion(t *testing.T) {
 		d.mirror()
 		// After these cutovers, the document that holds the promotion exists in the old state.
 		d.run("wait", "promote --yes --topics orders", "failback --yes", "wait --topics orders",
-			"promote --yes --topics orders", "failback --yes --topics orders", "wait --route default")
+			"promote --to source --yes --topics orders", "failback --yes --topics orders", "wait --route default")
 		oldState := d.copyState()
 		d.a.write("orders") // the old state lacks the checkpoints of these records too
 		d.run("wait --route default", "promote --yes --topics orders --route default", "backup --file "+d.backup)

@@ -84,7 +84,7 @@ func TestFirstRouteOfAChainFailsBackWhileTheSecondOneReads(t *testing.T) {
 		d.requireCopy("orders", d.b, d.a, d.c)
 		d.run("promote --reverse --route bc --yes")
 		d.requireCopy("orders", d.c, d.b, d.a)
-		d.refused("promote --reverse --route ab --yes")
+		d.refused("promote --to a --reverse --route ab --yes")
 	})
 }
 
@@ -123,7 +123,7 @@ func TestRunTimeRouteMakesARoundTripByDefault(t *testing.T) {
 		d.run("failback --route added --yes")
 		d.requireCopy("audit", d.b, d.a)
 		d.refused("topics add orders --route added")
-		d.run("promote --reverse --route added --yes")
+		d.run("promote --to a --reverse --route added --yes")
 		d.requireCopy("audit", d.a, d.b)
 	})
 }
@@ -153,7 +153,7 @@ func TestNameOfARoutePausesAndResumesBothDirections(t *testing.T) {
 		require.False(t, paused("forward"), "the direction that is not listed")
 
 		require.Equal(t, http.StatusOK, d.send(http.MethodPost, "/api/v1/routes/ab/pause?direction=forward").Status)
-		report := d.run("promote --reverse --route ab --topics orders --yes")
+		report := d.run("promote --to a --reverse --route ab --topics orders --yes")
 		d.run("routes pause ab")
 		require.True(t, paused("reverse"))
 		d.awaitStatusOf("ab", route.Forward, `"paused":2`)
@@ -173,13 +173,13 @@ func TestCommandsFindTheDirectionOfATopic(t *testing.T) {
 		d.awaitStatusOf("default", route.Forward, `"paused":true`)
 		d.awaitStatusOf("default", route.Reverse, `"paused":true`)
 		d.run("routes resume default", "wait")
-		require.Contains(t, d.refused("promote --yes"), "both directions")
+		require.Contains(t, d.refused("promote --yes"), status.DestinationRequired)
 		require.Contains(t, d.refused("topics list --route default.reverse"), "covers both directions")
 		require.Contains(t, d.run("topics list"), "default (target -> source)")
 		require.Regexp(t, `(?s)clicks.*orders`, d.run("offsets export"))
 		require.Contains(t, d.get("/metrics").Body, `causeway_buffer_bytes{direction="reverse",route="default"}`)
 		d.run("topics remove --yes orders", "topics add orders", "wait --topics orders")
-		require.Contains(t, d.run("promote --dry-run -o json --topics orders"), `"source": "target"`)
+		require.Contains(t, d.run("promote --to source --dry-run -o json --topics orders"), `"source": "target"`)
 	})
 }
 
@@ -316,6 +316,6 @@ func TestRouteWithManyTopicsStartsAndFailsOver(t *testing.T) {
 		d.run("failover --yes --timeout 10m")
 		d.stop()
 		d.start("--topics team.*")
-		d.awaitOutput(last, "failover --yes -o json") // the stored report
+		d.awaitOutput(last, "failover --to target --yes -o json") // the stored report
 	})
 }

@@ -72,7 +72,9 @@ func TestClientSwitchGuide(t *testing.T) {
 	s.Run(wait)
 	move := s.Block("switch")
 	for _, name := range []string{"dca1", "sjc1"} {
-		s.Run(move...)
+		for _, line := range move {
+			s.Run(line.Replace("--to dca1", "--to "+name))
+		}
 		produceTo(name)
 		s.Run(wait)
 	}

@@ -44,7 +44,7 @@ type Context struct {
 // Fill replaces the placeholders {source} and {target} of a text, and completes its commands.
 func (c Context) Fill(text string, scope cmdline.Scope) string {
 	scope.Route = cmp.Or(scope.Route, c.Route)
-	return scope.Complete(c.withClusters(text))
+	return scope.Complete(status.WithDestinations(c.withClusters(text), c.Source, c.Target))
 }
 
 func (c Context) withClusters(text string) string {
@@ -86,7 +86,7 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 	if accepted := found.Effect != rule.Effect; accepted || rule.Resolved {
 		return found
 	}
-	found.Remedy = c.Fill(text.Remedy, scope)
+	found.Remedy = c.Fill(status.WithDestinations(text.Remedy, "", rule.To), scope)
 	if rule.Acceptable {
 		found.Remedy += " To continue anyway, add `--accept " + string(rule.Code) + "`."
 	}

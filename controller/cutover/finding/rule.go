@@ -38,6 +38,8 @@ type Rule struct {
 	Resolved bool
 	// Name replaces {name} in the texts of the code, and Route is the value of --route in their commands.
 	Name, Route string
+	// To replaces the target of the plan as the value of --to.
+	To string
 }
 
 // UnlessAccepted returns the rule with Acceptable set.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -49,7 +50,7 @@ type Observer struct {
 	timeout time.Duration
 	deps    Deps
 
-	listing  sync.Mutex // keeps an older list from replacing a newer one
+	listing  backoff.Mutex // keeps an older list from replacing a newer one
 	mirrored atomic.Pointer[map[string]Topic]
 }
 
@@ -66,7 +67,9 @@ func (o *Observer) Discover(ctx context.Context) error {
 
 // Topics lists the mirrored topics, and keeps the result for LastTopics. The caller must not change the result.
 func (o *Observer) Topics(ctx context.Context) (map[string]Topic, error) {
-	o.listing.Lock()
+	if err := o.listing.Lock(ctx); err != nil {
+		return nil, err
+	}
 	defer o.listing.Unlock()
 	mirrored, err := o.deps.Mirror.Topics(ctx)
 	if err == nil {

@@ -269,6 +269,8 @@ func (c *Controller) newMonitor() *monitor.Collector {
 		Leader:         c.LeaderWatch,
 		Workers:        c.workers,
 		Progress:       progress,
+		SourceCluster:  c.file.Source.Name,
+		TargetCluster:  c.file.Target.Name,
 		TargetName:     c.topics.TargetName,
 		Ignored:        c.reloaded.ignoredItems,
 		CatalogProblem: func() error { return c.deps.Routes.CatalogProblem(c.file.Target.Name) },

@@ -74,7 +74,7 @@ func (c Config) playFailover(parent context.Context, kafka embeddedClusters, api
 
 	out.Printf("2. The source was killed. The group has processed %s there.",
 		human.Plural(len(scenario.processed), "record"))
-	out.Printf("3. causeway failover --topics %s --yes", failoverTopic)
+	out.Printf("3. causeway failover --to target --topics %s --yes", failoverTopic)
 	if err := scenario.failOver(ctx); err != nil {
 		return fmt.Errorf("the failover failed: %w", err)
 	}
@@ -160,7 +160,7 @@ func (d *failoverDemo) cutOver(ctx context.Context, request cutover.Request) (cu
 
 func (d *failoverDemo) failOver(ctx context.Context) error {
 	plan, err := d.cutOver(ctx, cutover.Request{
-		Options: cutover.Options{Kind: cutover.Failover},
+		Options: cutover.Options{Kind: cutover.Failover, To: "target"},
 		Topics:  []string{failoverTopic},
 	})
 	if err != nil {

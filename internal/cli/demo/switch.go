@@ -82,12 +82,12 @@ func (c Config) playSwitch(
 
 // runSwitches moves the clients to the target and back. It then reports the switches that the user starts.
 func (d *switchDemo) runSwitches(ctx context.Context, apiURL string) error {
-	for step := range 2 {
+	for step, to := range []string{west, east} {
 		if err := await(ctx, "group sync", func() bool { return d.groupIsSynced(ctx) }); err != nil {
 			return err
 		}
-		d.out.Printf("%d. causeway promote --reverse --yes", step+2)
-		request := cutover.Request{Options: cutover.Options{Kind: cutover.Promote, Reverse: true}}
+		d.out.Printf("%d. causeway promote --reverse --to %s --yes", step+2, to)
+		request := cutover.Request{Options: cutover.Options{Kind: cutover.Promote, To: to, Reverse: true}}
 		if _, err := d.cutOver(ctx, request); err != nil {
 			return fmt.Errorf("the switch failed: %w", err)
 		}

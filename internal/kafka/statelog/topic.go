@@ -103,7 +103,7 @@ func (l *Log) truncated() error {
 	return fmt.Errorf("%w: %s has lost its latest records, for example in an unclean leader election; "+
 		"restart all processes, and "+
 		"repeat the commands that ran shortly before, such as pause; repeat a promote or a failover with "+
-		"`causeway failover --accept source_reachable --topics TOPIC --route ROUTE` (see %s)",
+		"`causeway failover --to CLUSTER --accept source_reachable --topics TOPIC --route ROUTE` (see %s)",
 		kv.ErrDamaged, l, repairGuide)
 }
 

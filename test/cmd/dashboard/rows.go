@@ -58,7 +58,7 @@ func safety() row {
 			"min by (route, direction) (causeway_route_healthy"+ofRoute+")",
 			valueTexts{"0": colored("not healthy", "red"), "1": colored("healthy", "green")}).Span(5),
 		byRoute("Failover readiness",
-			"`causeway failover --dry-run` lists what a failover would not cover. Alert: CausewayFailoverNotReady.",
+			"`causeway failover --to STANDBY --dry-run` lists what a failover would not cover. Alert: CausewayFailoverNotReady.",
 			"min by (route, direction) (causeway_route_failover_ready"+ofRoute+") or "+ended,
 			valueTexts{"0": colored("not ready, or with limits", "orange"), "1": colored("ready", "green")}).Span(5),
 		list("Halted topics", "partitions", "`causeway partitions list --filter halted` shows the errors.",

@@ -17,17 +17,17 @@ const readinessPollMs = 10_000; // every request makes the leader read both clus
 /** Returns the cutovers that the form offers. */
 const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Options; verb: string; effect: string }> => ({
   promote: {
-    options: { kind: "promote" },
+    options: { kind: "promote", to: target },
     verb: "Promote",
     effect: `A planned cutover. Gateways move their running clients. It waits until all other clients have stopped and ${target} has every record, and then stops mirroring.`,
   },
   reverse: {
-    options: { kind: "promote", reverse: true },
+    options: { kind: "promote", to: target, reverse: true },
     verb: "Promote and reverse",
     effect: `A planned cutover to ${target}, after which ${source} is the standby. Gateways move their running clients.`,
   },
   failover: {
-    options: { kind: "failover" },
+    options: { kind: "failover", to: target },
     verb: "Fail over",
     effect: `A cutover after the loss of ${source}. Records that were not mirrored yet stay there. Gateways move their running clients.`,
   },
@@ -64,7 +64,7 @@ export function Failover({ info, loc }: { info: RouteInfo; loc: ViewLocation }):
   const { status } = info;
   if (status.role === "worker") return <p class="quiet">This is one worker of a deployment. Open a controller's web UI to promote or fail over.</p>;
   const id = loc.query.get("id");
-  if (id) return <Report key={id} id={id} />;
+  if (id) return <Report key={id} id={id} route={info.name} />;
   return (
     <>
       <ReadinessPanel info={info} />
@@ -158,9 +158,10 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
   const denial = useDenial();
   const send = (request: CutoverRequest, dryRun: boolean): void =>
     run(async () => {
-      const plan = await post<Plan>("cutovers", { ...request, dry_run: dryRun });
-      if (plan.state === "planned") setShown({ request, plan });
-      else location.hash = reportLink(plan.id);
+      // The server chooses the direction, because the topics may have moved since the page was shown.
+      const plan = await post<Plan>("cutovers?route=" + encodeURIComponent(info.name), { ...request, dry_run: dryRun });
+      if (plan.id && plan.state !== "planned" && !plan.unchanged) location.hash = reportLink(plan.id);
+      else setShown({ request, plan });
     });
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
@@ -196,7 +197,12 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
         </fieldset>
         <p class="quiet">{busy ? "Checking both clusters…" : action.effect}</p>
       </form>
-      {shown && (
+      {shown?.plan.unchanged && (
+        <p role="status" class="outcome">
+          Nothing was changed: {shown.request.to ? `the topics are already on ${shown.request.to}` : `the ${shown.request.kind} is already done`}. <WithCode text={shown.plan.next} />
+        </p>
+      )}
+      {shown && !shown.plan.unchanged && (
         <section aria-label="Plan">
           <h3>Plan: {planTitle(shown.plan)}</h3>
           <PlanSummary of={shown.plan} />
@@ -305,10 +311,11 @@ function History(): JSX.Element | null {
   );
 }
 
-function Report({ id }: { id: string }): JSX.Element {
+function Report({ id, route }: { id: string; route: string }): JSX.Element {
   const [finished, setFinished] = useState<Plan>();
   const path = "cutovers/" + encodeURIComponent(id);
-  const { data, error } = usePoll<Plan>(finished ? null : path, 1000);
+  const query = "?route=" + encodeURIComponent(route); // either direction can have the plan
+  const { data, error } = usePoll<Plan>(finished ? null : path + query, 1000);
   useEffect(() => {
     if (data && data.state !== "running") setFinished(data);
   }, [data]);
@@ -323,7 +330,7 @@ function Report({ id }: { id: string }): JSX.Element {
           description: "The cutover ends for the topics that it has not changed yet. It finishes the other topics.",
           verb: "Stop waiting",
           method: "POST",
-          path: path + "/cancel",
+          path: path + "/cancel" + query,
           done: `The ${p.kind} is canceled.`,
         })}
       />

@@ -1,0 +1,16 @@
+// Package destination decides which direction of a route runs a cutover request, or that none has to
+// (docs/adr/039-one-route-with-a-history.md). It does no I/O.
+//
+// A promote or a failover names the cluster that the clients will use. The inbound direction mirrors to that cluster,
+// and the outbound direction mirrors from it; see move.go. A failback, an undo or a retirement applies to the direction
+// that has promoted the topics; see promoted.go.
+//
+// # Guarantees
+//
+//   - A repeated request never moves a topic back.
+//   - A topic is reported as being on the destination only if a leader has just said so, and no plan is moving it.
+//   - A failover of topics that the inbound direction has does not read the outbound direction, whose state is on the
+//     lost cluster.
+//
+// The state can change after the decision, so the direction that gets the request selects the topics again.
+package destination

@@ -1,0 +1,164 @@
+package destination
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// move decides about a promote or a failover to the target of the inbound direction.
+func move(asked query, inbound, outbound side) (Decision, error) {
+	coming, err := asked.patterns.in(inbound)
+	if err != nil {
+		return Decision{}, err
+	}
+	if inbound.id == route.Forward && len(coming.byCopy) > 0 {
+		// With the names a.{topic}, a mistaken pattern a.* would otherwise move all topics.
+		return Decision{}, cutover.NoMatchError(coming.byCopy[0])
+	}
+
+	// The inbound direction moves these topics, or returns the plan that is moving them or has moved them.
+	own := coming.topics.where(func(t placed) bool { return t.Stage != cutover.StageFailedBack || asked.repeats(t.Running) })
+	if !outbound.exists() {
+		return asked.run(inbound, slices.Concat(coming.patterns, coming.unmatched)), nil
+	}
+	if len(own) > 0 && len(coming.unmatched) == 0 && (asked.req.Kind == cutover.Failover || !outbound.Listed) {
+		return asked.run(inbound, coming.patterns), nil
+	}
+
+	leaving, err := asked.patterns.in(outbound)
+	if err != nil {
+		return withoutOutbound(asked, inbound, outbound, err)
+	}
+	others := leaving.topics.owned().without(own)
+	if found := obstacles(asked, others, len(own) > 0); found.Blocks(asked.req.Accept) {
+		return asked.refuse(outbound, found), nil
+	}
+
+	arrived := others.at(cutover.StageMirrored)
+	unknown := unmatchedInBoth(coming, leaving)
+	// Neither direction has these topics, for example because an operator has removed them after a failback.
+	unplaced := leaving.topics.at(cutover.StageFailedBack).without(coming.topics)
+	switch {
+	case len(own) > 0, inbound.exists() && len(unknown) > 0: // the direction discovers such a topic, or rejects the pattern
+		return asked.run(inbound, slices.Concat(coming.patterns, unknown)), nil
+	case !inbound.exists() && len(unplaced) > 0:
+		return withoutInbound(asked, outbound, unplaced)
+	case len(unknown) > 0:
+		return Decision{}, cutover.NoMatchError(unknown[0])
+	}
+
+	unplaced = append(unplaced, coming.topics.without(others)...)
+	if len(arrived) == 0 || len(unplaced) > 0 && len(asked.patterns) > 0 {
+		return asked.refuse(outbound, notMirrored(asked, unplaced)), nil
+	}
+	return asked.unchanged(inbound, outbound, arrived), nil
+}
+
+// obstacles returns why topics of the outbound direction are not on the destination, or will not stay there. The
+// operator can leave promoted topics behind only if the request has other topics.
+func obstacles(asked query, topics topicList, hasOthers bool) (found finding.Set) {
+	notMirroredBack := asked.rule(status.NotMirroredBack)
+	notMirroredBack.Acceptable = hasOthers
+	for i := range topics {
+		switch topic := &topics[i]; {
+		case topic.Running.ID != "":
+			found.AddTopic(asked.rule(status.CutoverInProgress), topic.Topic, topic.Running.ID)
+		case topic.Stage != cutover.StageMirrored:
+			found.AddTopic(notMirroredBack, topic.Topic, "")
+		}
+	}
+	return found
+}
+
+func notMirrored(asked query, topics topicList) finding.Set {
+	var found finding.Set
+	if len(topics) == 0 {
+		found.Add(asked.rule(status.NothingMirrored), "")
+	}
+	for _, name := range topics.names() {
+		found.AddTopic(asked.rule(status.ActiveClusterUnknown), name, "neither direction mirrors it")
+	}
+	return found
+}
+
+// withoutOutbound decides if only the outbound direction can know where topics are, and does not respond. A failover
+// does not wait for it. The client still retries while the process may find the inbound direction.
+func withoutOutbound(asked query, inbound, outbound side, cause error) (Decision, error) {
+	if asked.req.Kind != cutover.Failover || !inbound.exists() && asked.route.ReverseUnknown {
+		return Decision{}, cause
+	}
+	var found finding.Set
+	found.Add(asked.rule(status.ActiveClusterUnknown), "selected topics are not mirrored to {source}; "+cause.Error())
+	return asked.refuse(outbound, found), nil
+}
+
+// withoutInbound decides about topics that were failed back to a direction that the process has not found.
+func withoutInbound(asked query, outbound side, topics topicList) (Decision, error) {
+	if asked.route.ReverseUnknown {
+		return Decision{}, fmt.Errorf("the direction from %s to %s has not been read from its state yet",
+			outbound.target, outbound.source)
+	}
+	return asked.refuse(outbound, topics.findings(asked.rule(status.OppositeStateMissing))), nil
+}
+
+// moveByDefault decides about a promote or a failover without a destination. The destination is the configured target,
+// unless a selected topic has left the configured source. One direction that shows such a topic is sufficient.
+func moveByDefault(asked query, forward, reverse side) (Decision, error) {
+	var back, there match
+	var reverseErr, forwardErr error
+	if reverse.Listed {
+		back, reverseErr = asked.patterns.in(reverse)
+	}
+	mirroredBack := back.topics.at(cutover.StageMirrored)
+	if forward.Listed || reverseErr == nil && len(mirroredBack) == 0 {
+		there, forwardErr = asked.patterns.in(forward)
+	} else if reverseErr != nil {
+		return Decision{}, reverseErr
+	}
+
+	// The topics of a running plan that the request repeats count as not moved, so that the client follows that plan.
+	staying := func(t placed) bool { return t.Stage == cutover.StageMirrored || asked.repeats(t.Running) }
+	onSource := there.topics.where(staying)
+	moved := there.topics.where(func(t placed) bool { return !staying(t) }).without(back.topics.owned())
+	if reverse.exists() && reverseErr == nil && len(onSource) > 0 {
+		moved = moved.owned() // neither direction has the other topics any more
+	}
+	mirroredBack = mirroredBack.without(onSource)
+
+	if len(moved)+len(mirroredBack) > 0 {
+		decision := asked.refuse(forward, slices.Concat(moved, mirroredBack).findings(asked.rule(status.DestinationRequired)))
+		decision.Blockers[0].Remedy = destinationRemedy(asked, onSource, moved.owned(), mirroredBack)
+		return decision, nil
+	}
+	if forwardErr != nil {
+		return Decision{}, forwardErr
+	}
+	asked.req.To = forward.target
+	return move(asked, forward, reverse)
+}
+
+// destinationRemedy names the commands that move the selected topics. During an outage, only the direction that can fail
+// over has reported topics.
+func destinationRemedy(asked query, onSource, promoted, mirroredBack topicList) string {
+	source := asked.route.Source
+	target := asked.route.Target
+	moveOthers := fmt.Sprintf("To move the other topics to %s, run `%s`.", target, asked.command(target))
+	moveBack := fmt.Sprintf("To move the topics to %s, run `%s`.", source, asked.command(source))
+
+	switch {
+	case len(onSource) > 0 && len(mirroredBack) > 0:
+		return moveBack + " " + moveOthers
+	case len(onSource) > 0:
+		return moveOthers
+	case len(promoted) > 0:
+		failback := cmdline.Scope{Route: asked.route.Name, Patterns: asked.req.Topics}.Line("failback")
+		return fmt.Sprintf("To move the topics to %s, run `%s`, and then `%s`.", source, failback, asked.command(source))
+	}
+	return moveBack
+}

@@ -1,0 +1,160 @@
+package destination
+
+import (
+	"cmp"
+	"errors"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+var errNoLeader = errors.New("no leader")
+
+// directionOf parses topics in the form NAME[>TARGET]:STAGE[:RUNNING[:LATEST]]. The direction "lost" does not respond,
+// and "unneeded" must not be read. A leading "-" means that the direction is not listed.
+func directionOf(t *testing.T, text string) Direction {
+	t.Helper()
+	if text == "" || text == "unknown" {
+		return Direction{}
+	}
+	text, unlisted := strings.CutPrefix(text, "-")
+	planOf := func(kind string) cutover.PlanRef { return cutover.PlanRef{ID: kind, Kind: cutover.Kind(kind)} }
+
+	return Direction{Listed: !unlisted, Placement: func() (placement cutover.Placement, _ error) {
+		require.NotEqual(t, "unneeded", text)
+		if text == "lost" {
+			return placement, errNoLeader
+		}
+		for topic := range strings.FieldsSeq(text) {
+			parts := strings.Split(topic+"::", ":")
+			name, target, _ := strings.Cut(parts[0], ">")
+			placement.Topics = append(placement.Topics, placed{
+				Topic:       name,
+				TargetTopic: cmp.Or(target, name),
+				Stage:       cutover.Stage(parts[1]),
+				Running:     planOf(parts[2]),
+				Latest:      planOf(parts[3]),
+			})
+		}
+		return placement, nil
+	}}
+}
+
+func outcome(decision *Decision, err error) string {
+	switch {
+	case errors.Is(err, route.ErrInvalid):
+		return "invalid"
+	case errors.Is(err, ErrBothDirections):
+		return "ambiguous"
+	case err != nil:
+		return "retry"
+	case len(decision.Blockers) > 0:
+		blocker := decision.Blockers[0]
+		return string(blocker.Code) + strings.Join(regexp.MustCompile(` --to \w+`).FindAllString(blocker.Remedy, -1), "")
+	case len(decision.Unchanged) > 0:
+		return "unchanged"
+	}
+	return strings.Join(append([]string{decision.Direction.String()}, decision.Request.Topics...), " ")
+}
+
+func TestResolve(t *testing.T) {
+	t.Parallel()
+	// The route mirrors from a to b. A request is KIND[>DESTINATION] PATTERN...
+	for _, row := range []struct{ request, forward, reverse, want string }{
+		{"promote", "x:mirrored", "", "forward"},
+		{"promote>b new", "x:mirrored", "", "forward new"},
+		{"promote>a", "x:mirrored", "", "unchanged"},
+		{"promote>a typo", "x:mirrored", "", "invalid"},
+		{"promote>c", "unneeded", "", "invalid"},
+		{"promote>a", " ", "", "nothing_mirrored"},
+
+		// A running plan.
+		{"promote", "x:promoted:promote", "", "forward"},
+		{"promote>a", "x:mirrored:promote", "", "cutover_in_progress"},
+		{"failover>b", "-x:failed_back", "x:mirrored:promote", "cutover_in_progress"},
+
+		// After a promotion, and after its failback.
+		{"promote>b", "x:promoted", "", "forward"},
+		{"promote", "x:promoted", "", "destination_required --to a"},
+		{"promote>a", "x:promoted", "", "not_mirrored_back"},
+		{"promote>b", "-x:failed_back", "x:mirrored", "unchanged"},
+		{"promote>a", "-unneeded", "x:mirrored", "reverse"},
+		{"promote>b", "-x:failed_back", "x:promoted", "not_mirrored_back"},
+		{"promote", "-x:failed_back", "x:promoted", "not_mirrored_back"},
+		{"promote>b x", "-x:failed_back", "y:mirrored", "active_cluster_unknown"},
+		{"promote>a", "x:mirrored", "-x:failed_back", "unchanged"},
+
+		// Topics on both clusters.
+		{"promote", "x:failed_back y:mirrored", "x:mirrored", "destination_required --to a --to b"},
+		{"promote y", "x:failed_back y:mirrored", "x:mirrored", "forward y"},
+		{"promote>a x y", "x:failed_back y:mirrored", "x:mirrored", "reverse x"},
+		{"promote>a", "x:failed_back y:promoted", "x:mirrored", "not_mirrored_back"},
+
+		// Renamed topics.
+		{"promote>b x", "-x>ax:failed_back", "ax>x:mirrored", "unchanged"},
+		{"promote>a x", "-unneeded", "ax>x:mirrored", "reverse ax"},
+		{"promote>a ax", "x>ax:mirrored", "", "unchanged"},
+		{"promote>b a.*", "x>ax:mirrored", "", "invalid"},
+
+		// Outages.
+		{"failover>a", "unneeded", "x:mirrored", "reverse"},
+		{"failover>a", "unneeded", "x:promoted", "reverse"},
+		{"failover>b", "x:failed_back y:mirrored", "unneeded", "forward"},
+		{"failover>a", "lost", "unknown", "retry"},
+		{"failover>a", "x:failed_back y:mirrored", "unknown", "retry"},
+		{"failover>a", "lost", "", "active_cluster_unknown"},
+		{"failover>b", "-x:failed_back", "lost", "active_cluster_unknown"},
+		{"failover", "-unneeded", "x:mirrored", "destination_required --to a"},
+		{"failover", "lost", "x:mirrored", "destination_required --to a"},
+		{"failover", "x:failed_back y:mirrored", "lost", "destination_required --to b"},
+		{"failover", "lost", "unknown", "retry"},
+
+		// Cutovers without a destination.
+		{"failback", "x:promoted", "", "forward"},
+		{"failback", "-x:failed_back", "x:mirrored::failback", "forward"},
+		{"failback", "x:mirrored::failback", "", "unchanged"},
+		{"failback", "x:failed_back y:promoted", "x:promoted", "ambiguous"},
+		{"undo x", "lost", "x:promoted", "reverse x"},
+		{"undo", "x:failed_back y:mirrored", "x:mirrored::undo", "unchanged"},
+		{"retire", "-unneeded", "x:promoted", "reverse"},
+		{"retire", "-x:failed_back y:failed_back", "y:mirrored", "forward"},
+	} {
+		words := strings.Fields(row.request)
+		kind, to, _ := strings.Cut(words[0], ">")
+		decision, err := Resolve(Route{
+			Name:           "r",
+			Source:         "a",
+			Target:         "b",
+			Forward:        directionOf(t, row.forward),
+			Reverse:        directionOf(t, row.reverse),
+			ReverseUnknown: row.reverse == "unknown",
+		}, cutover.Request{Options: cutover.Options{Kind: cutover.Kind(kind), To: to}, Topics: words[1:]})
+		require.Equal(t, row.want, outcome(&decision, err), "%+v", row)
+	}
+}
+
+func TestRefusalKeepsTheOptionsOfTheRequest(t *testing.T) {
+	t.Parallel()
+	accepted := []status.Code{status.Lagging, status.DestinationRequired}
+	decision, err := Resolve(Route{Name: "r", Source: "a", Target: "b", Reverse: directionOf(t, "x:mirrored")}, cutover.Request{
+		Options:        cutover.Options{Kind: cutover.Promote, Reverse: true, Accept: accepted},
+		Topics:         []string{"x.*"},
+		TimeoutSeconds: 30,
+	})
+	require.NoError(t, err)
+	require.Contains(t, decision.Blockers[0].Remedy,
+		"`causeway promote --reverse --to a --accept lagging --timeout 30s --route r --topics 'x.*'`")
+}
+
+func TestNameOfBothClustersMeansTheTarget(t *testing.T) {
+	t.Parallel()
+	decision, err := Resolve(Route{Source: "a", Target: "a", Forward: directionOf(t, "x:mirrored")},
+		cutover.Request{Options: cutover.Options{Kind: cutover.Promote, To: "a"}})
+	require.Equal(t, "forward", outcome(&decision, err))
+}

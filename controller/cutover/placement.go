@@ -1,0 +1,103 @@
+package cutover
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+)
+
+// Placement is what one direction knows about the cluster that the clients of each topic use. Package destination
+// combines the placements of both directions.
+type Placement struct {
+	Topics []PlacedTopic `json:"topics"` // sorted
+}
+
+// Stage is the position of a topic in the cutovers of one direction.
+type Stage string
+
+// The stages.
+const (
+	StageMirrored   Stage = "mirrored"    // the clients use the source
+	StagePromoted   Stage = "promoted"    // the clients use the target, and the topic is not mirrored back
+	StageRetired    Stage = "retired"     // like StagePromoted, after a Retire
+	StageFailedBack Stage = "failed_back" // only the opposite direction knows which cluster the clients use
+)
+
+// PlacedTopic is one topic of a Placement.
+type PlacedTopic struct {
+	Topic       string `json:"topic"`
+	TargetTopic string `json:"target_topic"`
+	Stage       Stage  `json:"stage"`
+	// Running is the plan of this direction that still has work to do for the topic.
+	Running PlanRef `json:"running,omitzero"`
+	// Latest is the newest plan of either direction that is done, and that includes the topic.
+	Latest PlanRef `json:"latest,omitzero"`
+}
+
+// PlanRef identifies a plan, and repeats some fields of its Plan.
+type PlanRef struct {
+	ID      string `json:"id"`
+	Kind    Kind   `json:"kind"`
+	Reverse bool   `json:"reverse"`
+	Target  string `json:"target"`
+}
+
+// placementOf returns the placement of the direction that mirrors from the cluster source.
+func placementOf(now *snapshot, source string) Placement {
+	topics := map[string]PlacedTopic{}
+	for name, topic := range now.mirrored {
+		topics[name] = PlacedTopic{Topic: name, TargetTopic: topic.Target, Stage: StageMirrored}
+	}
+	for name, record := range now.Promoted {
+		topics[name] = PlacedTopic{Topic: name, TargetTopic: record.Target, Stage: stageOf(record)}
+	}
+	for _, running := range now.plans.Running() {
+		for name, topic := range running.Data.Topics {
+			if !running.Active(name) {
+				continue
+			}
+			// An undo deletes the promotion before it assigns the topic, so only its plan may have the topic.
+			placed := cmp.Or(topics[name], PlacedTopic{Topic: name, TargetTopic: topic.Target, Stage: StagePromoted})
+			placed.Running = refOf(running)
+			topics[name] = placed
+		}
+	}
+
+	plans := now.plans.All()
+	placement := Placement{Topics: make([]PlacedTopic, 0, len(topics))}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		placed := topics[name]
+		placed.Latest = latestPlan(plans, &placed, source)
+		placement.Topics = append(placement.Topics, placed)
+	}
+	return placement
+}
+
+func stageOf(record *history.Promotion) Stage {
+	switch {
+	case record.Failback != "":
+		return StageFailedBack
+	case !record.Retired.IsZero():
+		return StageRetired
+	}
+	return StagePromoted
+}
+
+func latestPlan(plans []*storedPlan, topic *PlacedTopic, source string) PlanRef {
+	for _, stored := range slices.Backward(plans) {
+		name := topic.Topic
+		if stored.Data.Source != source { // a failback has copied the plan from the opposite direction
+			name = topic.TargetTopic
+		}
+		if _, included := slices.BinarySearch(stored.Topics, name); included && stored.State == Done {
+			return refOf(stored)
+		}
+	}
+	return PlanRef{}
+}
+
+func refOf(stored *storedPlan) PlanRef {
+	return PlanRef{ID: stored.ID, Kind: stored.Data.Kind, Reverse: stored.Data.Reverse, Target: stored.Data.Target}
+}

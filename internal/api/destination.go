@@ -1,0 +1,163 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/destination"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+const placementPath = "/api/v1/placement"
+
+// placementTimeout limits the read of a placement that a cutover cannot do without.
+const placementTimeout = 10 * time.Second
+
+// toDirectionOfCutover is the directionRule for the start of a cutover. Package destination decides.
+func toDirectionOfCutover(pair directionPair) error {
+	ex := pair.ex
+	var req cutover.Request
+	decodeErr := peekBody(ex.request, ex.op, func(body io.Reader) error { return decode(body, &req) })
+	unsupported := pair.first.Server != nil && pair.first.Server.deps.Cutovers == nil
+	if decodeErr != nil || req.Validate() != nil || unsupported {
+		pair.serve(pair.first) // the handler reports the error
+		return nil
+	}
+
+	decision, err := destination.Resolve(cutoverRoute(pair, &req), req)
+	switch {
+	case errors.Is(err, destination.ErrBothDirections):
+		return pair.directionRequired("select the topics of one direction with --topics")
+	case err != nil:
+		return err
+	case len(decision.Blockers) > 0 && !req.DryRun:
+		return &finding.RefusedError{Blockers: decision.Blockers}
+	case len(decision.Blockers) > 0, len(decision.Unchanged) > 0, req.ResolveOnly:
+		ex.isCommand = false
+		respond(ex.response, http.StatusOK, planOfDecision(pair, &decision))
+		return nil
+	}
+
+	body, err := json.Marshal(decision.Request)
+	if err != nil {
+		return err
+	}
+	ex.request.Body = io.NopCloser(bytes.NewReader(body))
+	ex.request.ContentLength = int64(len(body))
+	ex.request.TransferEncoding = nil
+	pair.serve(cmp.Or(pair.direction(decision.Direction), pair.first))
+	return nil
+}
+
+// cutoverRoute returns the input of destination.Resolve.
+func cutoverRoute(pair directionPair, req *cutover.Request) destination.Route {
+	described := destination.Route{
+		Name:    pair.first.Name,
+		Source:  pair.first.Source,
+		Target:  pair.first.Target,
+		Forward: cutoverDirection(pair, route.Forward, req),
+		Reverse: cutoverDirection(pair, route.Reverse, req),
+	}
+	if pair.first.Direction == route.Reverse {
+		described.Source, described.Target = described.Target, described.Source
+	}
+	described.ReverseUnknown = pair.first.ReverseUnknown
+	return described
+}
+
+func cutoverDirection(pair directionPair, id route.Direction, req *cutover.Request) destination.Direction {
+	hosted := pair.direction(id)
+	if hosted == nil {
+		return destination.Direction{}
+	}
+	timeout := placementTimeout
+	if mayBeLost := req.Kind == cutover.Failover && req.To != hosted.Target; mayBeLost {
+		timeout = pair.ex.server.cfg.LeaderTimeout
+	}
+	read := func() (cutover.Placement, error) {
+		var placement cutover.Placement
+		found, err := pair.getWithin(timeout, hosted, placementPath, &placement)
+		if err == nil && !found { // the leader has just removed the direction
+			err = hosted.notRunningError()
+		}
+		return placement, err
+	}
+	return destination.Direction{Listed: hosted.Listed, Placement: sync.OnceValues(read)}
+}
+
+// planOfDecision prefers the report of the plan that a request repeats, because the client may never have received it.
+func planOfDecision(pair directionPair, decision *destination.Decision) cutover.Plan {
+	if decision.Earlier != "" {
+		var earlier cutover.Plan
+		if found, _ := pair.get(pair.direction(decision.EarlierIn), planPath(decision.Earlier), &earlier); found {
+			earlier.Unchanged = true
+			return earlier
+		}
+	}
+	return decision.Plan()
+}
+
+func planPath(id string) string { return "/api/v1/cutovers/" + url.PathEscape(id) }
+
+// toDirectionOfPlan is a directionRule. Only a finished plan can be in both directions, which then have the same copy.
+func toDirectionOfPlan(pair directionPair) error {
+	var unknown error
+	for _, direction := range pair.both() {
+		found, err := pair.get(direction, planPath(pair.ex.request.PathValue("id")), nil)
+		if found {
+			pair.serve(direction)
+			return nil
+		}
+		if err != nil {
+			unknown = err
+		}
+	}
+	if unknown != nil {
+		return unknown
+	}
+	pair.serve(pair.first) // the handler reports the unknown ID
+	return nil
+}
+
+// toPlansOfBothDirections is a directionRule. The list is partial if one direction does not respond.
+func toPlansOfBothDirections(pair directionPair) error {
+	params := newParser(pair.ex.request, pair.ex.server.cfg.MaxWait)
+	wanted := planLister().parsePage(params)
+	if err := params.err(); err != nil {
+		return err
+	}
+
+	var plans []cutover.Plan
+	var failures []error
+	for _, direction := range pair.both() {
+		var own List[cutover.Plan]
+		if _, err := pair.get(direction, "/api/v1/cutovers?limit="+strconv.Itoa(maxLimit), &own); err != nil {
+			failures = append(failures, err)
+		}
+		plans = append(plans, own.Items...)
+	}
+	if len(failures) == len(pair.both()) {
+		return failures[0]
+	}
+
+	slices.SortStableFunc(plans, func(a, b cutover.Plan) int { return cmp.Compare(a.ID, b.ID) })
+	plans = slices.CompactFunc(plans, func(a, b cutover.Plan) bool { return a.ID == b.ID })
+	merged, err := planLister().list(plans, wanted)
+	if err != nil {
+		return err
+	}
+	merged.Partial = len(failures) > 0
+	respond(pair.ex.response, http.StatusOK, merged)
+	return nil
+}
