@@ -281,7 +281,7 @@ func TestDrillLeavesTheRouteAsItWas(t *testing.T) {
 		require.Contains(t, d.run("wait", "gaps list -o json"), `"accepted"`)
 
 		verify := "verify --topics orders" + d.aToB()
-		d.run(verify, "promote --reverse --yes")
+		d.run(verify, "promote --reverse --to source --yes")
 		d.a.write("orders")
 		d.run("wait", verify)
 		require.Equal(t, 12, d.b.count("orders"))
