@@ -50,7 +50,7 @@ func (w *world) restart(o *owner) {
 	if w.bumpExpected(a) && a.ProducerEpoch == at.ProducerEpoch && a.At == at.SourceOffset && !dies() {
 		at = w.skip(at, a)
 		if !w.variant.sameEpoch {
-			at.ProducerEpoch = at.ProducerEpoch + 1
+			at.ProducerEpoch++
 			at.Sequence = 0
 			at.Opened = false
 		}

@@ -136,8 +136,8 @@ func (t *mapTracker) placeBetweenMarkers(target, end route.Offset) {
 				n = min(n, t.markers[0].From-target)
 			}
 			t.placed.AddFilled(source, target, int64(n))
-			source = source + n
-			target = target + n
+			source += n
+			target += n
 		}
 	}
 	t.placed.AddFilled(t.next, end, 0)

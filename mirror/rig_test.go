@@ -216,7 +216,7 @@ func (r *rig) restartAfterDeletedRange(from, to route.Offset) {
 	at.SourceOffset = to
 	at.TargetOffset = cmp.Or(a.End, at.TargetOffset)
 	at.LeaderEpoch = -1
-	at.ProducerEpoch = at.ProducerEpoch + 1
+	at.ProducerEpoch++
 	at.Sequence = 0
 	at.Opened = false
 	r.lane = r.mirror.Add(plan, at, wake)

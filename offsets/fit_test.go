@@ -3,7 +3,7 @@ package offsets
 import (
 	"testing"
 
-	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -41,10 +41,10 @@ func TestCheckpointFit(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			onSource := Checkpoint{SourceTopicID: tc.id, SourceOffset: tc.offset}
-			assert.Equal(t, Fit{Source: tc.want}, onSource.Fit(tc.log, LogState{}))
+			require.Equal(t, Fit{Source: tc.want}, onSource.Fit(tc.log, LogState{}))
 
 			onTarget := Checkpoint{TargetTopicID: tc.id, TargetOffset: tc.offset}
-			assert.Equal(t, Fit{Target: tc.want}, onTarget.Fit(LogState{}, tc.log))
+			require.Equal(t, Fit{Target: tc.want}, onTarget.Fit(LogState{}, tc.log))
 		})
 	}
 }

@@ -402,7 +402,7 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 		end := at + run.target*run.count
 		if !begun && run.records == 0 {
 			at = end
-			passed = passed + run.source*run.count
+			passed += run.source * run.count
 			continue
 		} else if !begun {
 			if passed+run.source == run.records {

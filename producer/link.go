@@ -414,7 +414,7 @@ func (l *link) complete(req *request, now time.Time, trip time.Duration, resp *k
 		}
 	}
 
-	l.bytes = l.bytes - int64(req.size)
+	l.bytes -= int64(req.size)
 	l.delivering = l.forMarkers
 	for i := range req.items {
 		s := req.items[i].slot

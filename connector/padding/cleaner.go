@@ -105,7 +105,7 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 		c.lagChanged = true
 		c.rolled = c.seen.marked
 	case elapsed > c.cfg.CleanerTimeout<<min(c.attempts, maxDoublings):
-		c.attempts = c.attempts + 1
+		c.attempts++
 		c.attemptStart = time.Now()
 		c.rolled = false
 	case elapsed > c.cfg.CleanerTimeout:

@@ -218,7 +218,7 @@ func (r *copyRound) addBatch(ctx context.Context, current batch.Batch) error {
 		if err := r.fill(ctx, record.Offset, record.Timestamp); err != nil {
 			return err
 		}
-		r.records = r.records + 1
+		r.records++
 		r.seen.newest = max(r.seen.newest, record.Timestamp)
 		if err := r.add(ctx, record); err != nil {
 			return err
@@ -304,8 +304,8 @@ func (r *copyRound) flush(ctx context.Context) error {
 		r.setReached(seen.end)
 		limiter.Charge(r.records, int64(current.Len()))
 		r.records = 0
-		r.batches = r.batches + 1
-		r.bytes = r.bytes + current.Len()
+		r.batches++
+		r.bytes += current.Len()
 	}
 
 	if r.batches >= r.cfg.RoundBatches || r.bytes >= r.cfg.RoundBytes || !limiter.Due() {

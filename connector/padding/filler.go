@@ -46,7 +46,7 @@ func (f format) build(n int32) (batch.Batch, error) {
 	}
 	for range n {
 		fillers.Add(&filler)
-		filler.Offset = filler.Offset + 1
+		filler.Offset++
 		filler.Headers = nil
 	}
 	pieces, err := fillers.Flush(f.codec, 0)

@@ -119,8 +119,8 @@ func (c *copier) sample(ctx context.Context, source logscan.Source, from, to rou
 		}
 		if _, err = source.EachRecord(ctx, at, to, func(r *batch.Record) bool {
 			reach(r.Offset)
-			next = next + 1
-			records = records + 1
+			next++
+			records++
 			young = r.Timestamp > cleanable || r.Timestamp < 0
 			return records < sampleRecords && !young
 		}); err != nil {
@@ -131,8 +131,8 @@ func (c *copier) sample(ctx context.Context, source logscan.Source, from, to rou
 		}
 		end := min(to, max(next, at+(to-from)/samples))
 		scale := float64(end-at) / float64(next-at)
-		found.missing = found.missing + scale*float64(int(next-at)-records)
-		found.holes = found.holes + scale*float64(holes)
+		found.missing += scale * float64(int(next-at)-records)
+		found.holes += scale * float64(holes)
 		at = end
 		if found.copyTo != before {
 			found.unreadFrom = next - 1 // the next sample sees whether the last record was young

@@ -89,8 +89,8 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 		if base != end { // the next scan finds out what else was written
 			break
 		}
-		end = end + route.Offset(fillers.Records())
-		bytes = bytes + fillers.Len()
+		end += route.Offset(fillers.Records())
+		bytes += fillers.Len()
 		job.setReached(end)
 	}
 	return Result{}, nil

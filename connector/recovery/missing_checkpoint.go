@@ -115,7 +115,7 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 	reason := "the partition had no checkpoint and route.start is target"
 	if found.unconfirmed {
 		severity = events.Warning
-		reason = reason + "; the source has deleted all of its records, so it is unknown whether all of them were copied"
+		reason += "; the source has deleted all of its records, so it is unknown whether all of them were copied"
 	}
 	d.emitWhenStored(d.event(events.CheckpointOverridden, severity, "resumed after the last record of the target partition",
 		reason).Range(d.next.SourceOffset, d.next.SourceOffset))

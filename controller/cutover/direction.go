@@ -26,7 +26,7 @@ import (
 // these methods directly. A promote and a failover never need the opposite direction, whose state is on their source.
 type direction interface {
 	snapshot() *snapshot
-	gateways() *gateways.Direction
+	gatewaySide() *gateways.Direction
 	// listTopics updates snapshot.mirrored.
 	listTopics(ctx context.Context) error
 
@@ -69,7 +69,7 @@ func (d *localDirection) snapshot() *snapshot {
 	return now
 }
 
-func (d *localDirection) gateways() *gateways.Direction { return d.admission }
+func (d *localDirection) gatewaySide() *gateways.Direction { return d.admission }
 
 func (d *localDirection) listTopics(ctx context.Context) error {
 	_, err := d.env.observer.Topics(ctx)

@@ -332,7 +332,7 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 		return err
 	}
 	// The opposite direction needs the gateways before it has topics, because its failover cannot read this state.
-	if err := env.registry.HandOver(ctx, opposite.gateways().Registry, (*gateways.View).Moved); err != nil {
+	if err := env.registry.HandOver(ctx, opposite.gatewaySide().Registry, (*gateways.View).Moved); err != nil {
 		return err
 	}
 	// Without this change, the records that the opposite direction writes would count as stranded.

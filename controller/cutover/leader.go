@@ -128,7 +128,7 @@ func (l *leader) run(ctx context.Context) error {
 	interval := env.cfg.WatchInterval
 	loops.Go(func() { l.limitHolds(ctx) })
 	loops.Go(func() { repeat(ctx, interval, l.planEnded, l.checkPromoted) })
-	loops.Go(func() { repeat(ctx, interval, env.own.gateways().FirstGateway, env.inspector.RefreshBlockers) })
+	loops.Go(func() { repeat(ctx, interval, env.own.gatewaySide().FirstGateway, env.inspector.RefreshBlockers) })
 	loops.Go(func() { backoff.Every(ctx, interval, func() { l.checkTargetID(ctx) }) })
 	loops.Go(func() { backoff.Every(ctx, standbyWatchFactor*interval, func() { l.checkStandby(ctx) }) })
 	return l.engine.Run(ctx)
@@ -247,7 +247,7 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 	}
 	if !env.registry.View().Owned() { // the last topics have left the reverse direction without a failback
 		always := func(*gateways.View) bool { return true }
-		if err := reverse.gateways().Registry.HandOver(ctx, env.registry, always); err != nil {
+		if err := reverse.gatewaySide().Registry.HandOver(ctx, env.registry, always); err != nil {
 			return err
 		}
 	}
@@ -314,7 +314,7 @@ func (c gatewayCutovers) Opposite() (other *gateways.Direction, exists bool) {
 	if opposite == nil {
 		return nil, exists
 	}
-	return opposite.gateways(), exists
+	return opposite.gatewaySide(), exists
 }
 
 // HasPlans implements gateways.Cutovers.

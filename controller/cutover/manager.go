@@ -215,11 +215,11 @@ func (m *Manager) Gateways() *gateways.Service {
 			if err != nil {
 				return nil, err
 			}
-			return current.env.own.gateways(), nil
+			return current.env.own.gatewaySide(), nil
 		},
 		Current: func() *gateways.Direction {
 			if current := m.loaded(); current != nil {
-				return current.env.own.gateways()
+				return current.env.own.gatewaySide()
 			}
 			return nil
 		},

@@ -145,13 +145,13 @@ func (d *draft) selectGateways(ctx context.Context) error {
 	if err := env.registry.Load(ctx); err != nil {
 		return err
 	}
-	if err := env.own.gateways().ReadClusterIDs(ctx); err != nil {
+	if err := env.own.gatewaySide().ReadClusterIDs(ctx); err != nil {
 		return err
 	}
 
 	owner := env.registry
 	if opposite, _ := env.opposite(); opposite != nil && !owner.View().Owned() {
-		owner = opposite.gateways().Registry
+		owner = opposite.gatewaySide().Registry
 	}
 	view := owner.View()
 	onTarget := view.Moved() == (owner == env.registry)

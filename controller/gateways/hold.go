@@ -166,7 +166,7 @@ func (r *Registry) Move(ctx context.Context, from *View, build func() (*Switch, 
 		v.Current = blob
 		v.Next = offsets.Blob{}
 		if used {
-			v.Generation = v.Generation + 1
+			v.Generation++
 			v.SwitchedAt = v.now.UTC()
 			v.EpochShift = clientswitch.NextEpochShift(v.EpochShift, v.HighestEpoch)
 		}

@@ -254,7 +254,7 @@ func merge(merged, other clientswitch.Client) clientswitch.Client {
 	if merged.Connections > 0 && other.Connections == 0 {
 		return merged // as in a survey, closed connections count only if none is open
 	}
-	merged.Connections = merged.Connections + other.Connections
+	merged.Connections += other.Connections
 	merged.SASL = merged.SASL || other.SASL
 	merged.Software = cmp.Or(merged.Software, other.Software)
 	merged.NoAcks = merged.NoAcks || other.NoAcks

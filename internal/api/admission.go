@@ -12,7 +12,7 @@ type pool int
 
 const (
 	// poolRequests has Config.MaxRequests slots.
-	poolRequests pool = iota
+	poolRequests pool = iota //nolint:unused // the default of operation.pool
 	// poolWaits has Config.MaxWaits slots. Long polls can last for minutes, and must not starve other requests.
 	poolWaits
 	// poolUnlimited is for health probes and metric scrapes, which must work even when the process is overloaded.

@@ -187,7 +187,7 @@ func rejectUnauthenticated(w http.ResponseWriter, r *http.Request) {
 	challenge := `Bearer realm="causeway"`
 	message := r.Method + " requires the header Authorization: Bearer TOKEN"
 	if _, isBearer := bearerToken(r); isBearer {
-		challenge = challenge + `, error="invalid_token"`
+		challenge += `, error="invalid_token"`
 		message = "invalid token"
 	}
 	w.Header().Set("WWW-Authenticate", challenge)

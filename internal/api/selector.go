@@ -32,7 +32,7 @@ type selectionRule int
 
 const (
 	// selectNamedRoute chooses the route that RouteParameter names, or else the only route. The rules below vary it.
-	selectNamedRoute selectionRule = iota
+	selectNamedRoute selectionRule = iota //nolint:unused // the default of operation.selection
 	// selectRouteInPath uses the path parameter "name" instead.
 	selectRouteInPath
 	// selectDefaultRoute chooses the default route among several, because uReplicator's clients know only one route.

@@ -115,7 +115,7 @@ func (p *Process) buildRoute(ctx context.Context, cfg *config.Route) (_ *Route, 
 			hosted.backend.HoldUntil(hosted.Controller.Elected())
 		}
 	}
-	p.buildRouteServer(hosted) //nolint:contextcheck // each request has its own context
+	p.buildRouteServer(hosted)
 	return hosted, nil
 }
 

@@ -94,7 +94,7 @@ type fixture struct {
 }
 
 // startScripted must be called in a synctest bubble. It returns when all routes have passed their route check.
-func startScripted(t *testing.T, f *config.File, member func(ctx context.Context, route string) error) fixture {
+func startScripted(t *testing.T, f *config.File, member func(ctx context.Context, name string) error) fixture {
 	t.Helper()
 	script, prog := &scripted{member: member}, bothRoles()
 	prog.OpenBackend = script.opener(unreachable(t))

@@ -71,7 +71,8 @@ func (p *Process) run(ctx context.Context) error {
 	// routes that have failed. It returns if the failure of a route is fatal (see supervisor.isFatalLocked).
 	supervision := start(ctx, func(ctx context.Context) error {
 		defer background(ctx, p.routes.followers()...)()
-		return p.supervisor.supervise(ctx)
+		p.supervisor.supervise(ctx)
+		return nil
 	}, stop)
 
 	<-ctx.Done() // a signal has arrived, or one of the three tasks has returned

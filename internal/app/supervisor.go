@@ -131,12 +131,11 @@ func withName(id route.ID, err error) error {
 }
 
 // supervise keeps the routes of the file and of the catalogs running, until ctx ends or the process must exit. The routes
-// continue after it has returned. It always returns nil.
-func (sv *supervisor) supervise(ctx context.Context) error {
+// continue after it has returned.
+func (sv *supervisor) supervise(ctx context.Context) {
 	for sv.reconcile(ctx) {
 		backoff.SleepOrWake(ctx, retryInterval, sv.wake)
 	}
-	return nil
 }
 
 // reconcile returns false if supervise must end.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"slices"
@@ -255,11 +256,11 @@ func (v mutation) command() *cobra.Command {
 	return cmd
 }
 
-// plainRequest returns the function mutation.do of a command that sends one request without a body. The command's only
+// plainPost returns the function mutation.do of a command that sends one request without a body. The command's only
 // argument replaces %s in the path.
-func plainRequest(method, path, done string) func(context.Context, *client.Client, []string) (string, error) {
+func plainPost(path, done string) func(context.Context, *client.Client, []string) (string, error) {
 	return func(ctx context.Context, c *client.Client, args []string) (string, error) {
-		return args[0] + ": " + done, c.Send(ctx, method, fmt.Sprintf(path, url.PathEscape(args[0])), nil, nil)
+		return args[0] + ": " + done, c.Send(ctx, http.MethodPost, fmt.Sprintf(path, url.PathEscape(args[0])), nil, nil)
 	}
 }
 

@@ -29,12 +29,12 @@ func newRoutes() *cobra.Command {
 		mutation{
 			use:   "pause NAME",
 			short: "Stop mirroring all topics of a route until it is resumed",
-			do:    plainRequest(http.MethodPost, "/api/v1/routes/%s/pause", "paused"),
+			do:    plainPost("/api/v1/routes/%s/pause", "paused"),
 		}.command(),
 		mutation{
 			use:   "resume NAME",
 			short: "Resume a paused route",
-			do:    plainRequest(http.MethodPost, "/api/v1/routes/%s/resume", "resumed"),
+			do:    plainPost("/api/v1/routes/%s/resume", "resumed"),
 		}.command(),
 	)
 

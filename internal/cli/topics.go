@@ -30,12 +30,12 @@ func newTopics() *cobra.Command {
 		mutation{
 			use:   "pause TOPIC",
 			short: "Pause mirroring of a topic",
-			do:    plainRequest(http.MethodPost, "/api/v1/topics/%s/pause", "paused"),
+			do:    plainPost("/api/v1/topics/%s/pause", "paused"),
 		}.command(),
 		mutation{
 			use:   "resume TOPIC",
 			short: "Resume mirroring of a paused topic",
-			do:    plainRequest(http.MethodPost, "/api/v1/topics/%s/resume", "resumed"),
+			do:    plainPost("/api/v1/topics/%s/resume", "resumed"),
 		}.command(),
 	)
 }

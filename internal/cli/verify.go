@@ -214,7 +214,7 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 		if err != nil {
 			return err
 		}
-		for i := len(list.Routes) - 1; i >= 0; i-- { // the first direction sets Reversed last
+		for i := range slices.Backward(list.Routes) { // the first direction sets Reversed last
 			err = v.addDirection(ctx, c.ForDirection(list.Routes[i].ID()), &list.Routes[i], &known)
 			if err != nil {
 				return err

@@ -22,7 +22,7 @@ func newWorkers() *cobra.Command {
 		mutation{
 			use:   "enable ID",
 			short: "Allow a drained worker to receive partitions again",
-			do:    plainRequest(http.MethodPost, "/api/v1/workers/%s/enable", "enabled; it can receive partitions again"),
+			do:    plainPost("/api/v1/workers/%s/enable", "enabled; it can receive partitions again"),
 		}.command(),
 	)
 }

@@ -34,11 +34,11 @@ type registry struct {
 // follow keeps the node's record stored and its roster current, until ctx ends. It is separate from the group protocol,
 // so that an outage of the store does not get the node evicted.
 func (n *Node) follow(ctx context.Context) {
-	created := &registry{Node: n, watch: n.state.Watch(keyNode), records: map[string]participant{}}
-	defer created.watch.Close()
+	members := &registry{Node: n, watch: n.state.Watch(keyNode), records: map[string]participant{}}
+	defer members.watch.Close()
 	for ctx.Err() == nil {
 		s, changed := n.snapshot()
-		if err := created.reconcile(ctx, s); err != nil {
+		if err := members.reconcile(ctx, s); err != nil {
 			if errors.Is(err, kv.ErrRejected) { // the store reports its other errors itself
 				n.update(func(s *status) {
 					s.rejected = fmt.Errorf("cannot store the description of the process: %w", err)
@@ -49,7 +49,7 @@ func (n *Node) follow(ctx context.Context) {
 		}
 		select {
 		case <-changed:
-		case <-created.watch.Ready():
+		case <-members.watch.Ready():
 		case <-n.altered:
 		case <-ctx.Done():
 		}

@@ -57,12 +57,13 @@ func (e *queueWriter) Write(text []byte) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	n := len(q.lines)
-	if q.bytes+len(text) <= outputCapacity {
+	switch {
+	case q.bytes+len(text) <= outputCapacity:
 		q.lines = append(q.lines, line{to: e.to, text: bytes.Clone(text)})
 		q.bytes += len(text)
-	} else if n > 0 && q.lines[n-1].dropped > 0 {
+	case n > 0 && q.lines[n-1].dropped > 0:
 		q.lines[n-1].dropped++
-	} else {
+	default:
 		q.lines = append(q.lines, line{to: e.to, dropped: 1})
 	}
 	q.more.Signal()

@@ -349,7 +349,7 @@ func (p *Partition) Append(
 	defer p.mu.Unlock()
 	p.logOffsets = extent
 	kind := generation & (1<<kinds - 1)
-	generation = generation >> kinds
+	generation >>= kinds
 	switch {
 	case kind == forDisk:
 		if p.spilling && generation == p.generation&(1<<(32-kinds)-1) && !p.closed {
@@ -405,8 +405,8 @@ func (p *Partition) bufferLocked(buffer *slab.Slab, batches []batch.Batch, next 
 			continue // a fetch response can start before the requested offset
 		}
 		fetched.batches = append(fetched.batches, b)
-		records = records + int64(b.Records())
-		p.bytes = p.bytes + int64(len(b))
+		records += int64(b.Records())
+		p.bytes += int64(len(b))
 		p.next = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
 	}
 
@@ -441,7 +441,7 @@ func (p *Partition) Fail(generation uint32, failure *route.PartitionError) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	kind := generation & (1<<kinds - 1)
-	generation = generation >> kinds
+	generation >>= kinds
 	deleted := failure.Code == mirror.CodeOutOfRange && failure.LogOffsets.Start > p.next.Offset
 	changed := failure.Class == route.SourceChanged && !deleted
 	switch {

@@ -273,7 +273,7 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 		fetched.slab.Retain(1)
 		txn.Add(queue.Item{First: at, Next: b.NextOffset(), Data: b, Hold: fetched.slab})
 		at = b.NextOffset()
-		size = size + len(b)
+		size += len(b)
 	}
 
 	if fetched.deleted {
@@ -426,8 +426,8 @@ func (d *drainedBatches) add(item queue.Item) {
 	b := batch.Batch(item.Data)
 	d.in = held
 	d.batches = append(d.batches, b)
-	d.records = d.records + int64(b.Records())
-	d.bytes = d.bytes + int64(len(b))
+	d.records += int64(b.Records())
+	d.bytes += int64(len(b))
 	d.next = route.Position{Offset: item.Next, LeaderEpoch: b.LeaderEpoch()}
 }
 

@@ -62,7 +62,7 @@ func TestAnUnknownCodeIsAnError(t *testing.T) {
 func TestRemediesNameTheRouteInCommandsThatChangeIt(t *testing.T) {
 	t.Parallel()
 	command := regexp.MustCompile("`causeway (promote|fail|cutovers|gaps|gateways|topics|partitions|groups|routes resume)[^`]*`")
-	complete := regexp.MustCompile(" (list|describe|--dry-run|east)\\b")
+	complete := regexp.MustCompile(` (list|describe|--dry-run|east)\b`)
 	for _, entry := range Catalogue() {
 		remedies := []string{Group([]Condition{entry.Code.OfRoute("")}, "east", now)[0].Remedy}
 		for _, text := range entry.In {

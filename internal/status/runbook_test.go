@@ -74,14 +74,15 @@ func section(e *Entry) string {
 	if e.Details != "" {
 		text += paragraph(e.Details)
 	}
+	var variants strings.Builder
 	for _, procedure := range slices.Sorted(maps.Keys(e.In)) {
 		if e.In[procedure].Remedy != "" {
 			in := e.TextIn(procedure).General()
 			remedy = strings.Replace(in.Remedy, "None.", "Do nothing.", 1)
-			text += paragraph(fmt.Sprintf("**In %s:** %s. %s", procedureNames[procedure], in.Summary, remedy))
+			variants.WriteString(paragraph(fmt.Sprintf("**In %s:** %s. %s", procedureNames[procedure], in.Summary, remedy)))
 		}
 	}
-	return text
+	return text + variants.String()
 }
 
 // readinessSection lists the effects of the codes on the failover readiness.

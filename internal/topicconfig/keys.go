@@ -82,8 +82,11 @@ func BrokerDefaults(broker map[string]string) map[string]string {
 	for _, synonym := range []struct { // in the broker's order of precedence
 		name string
 		unit time.Duration
-	}{{"log.retention.ms", time.Millisecond}, {"log.retention.minutes", time.Minute},
-		{"log.retention.hours", time.Hour}} {
+	}{
+		{"log.retention.ms", time.Millisecond},
+		{"log.retention.minutes", time.Minute},
+		{"log.retention.hours", time.Hour},
+	} {
 		if n, known := limit(broker, synonym.name); known {
 			defaults[RetentionMs] = formatLimit(RetentionMs, multiply(n, synonym.unit.Milliseconds()))
 			break

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// how long an offset reset waits to save the producer epoch in the stored reset command
+	// saveFromTimeout is how long an offset reset waits to save the producer epoch in the stored reset command.
 	saveFromTimeout   = 5 * time.Second
 	commandRetryDelay = time.Second
 )

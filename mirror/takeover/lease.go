@@ -56,7 +56,7 @@ func (l *Lease) BeginCommit(now time.Time) {
 // the process may have been paused after the store had processed it.
 func (l *Lease) Accepted() {
 	l.renewed = l.commitBegan
-	l.uncommitted = l.uncommitted - l.commitBytes
+	l.uncommitted -= l.commitBytes
 	l.commitBytes = 0
 	l.blockedSince = time.Time{}
 }

@@ -168,12 +168,12 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 	})
 }
 
-func awaitState(p *process, topic string, state status.State) {
+func awaitState(p *process, topic string, want status.State) {
 	p.t.Helper()
 	testkit.Await(p.t, func() error {
 		var got api.Topic
 		err := p.Get(p.ctx(), "/api/v1/topics/"+topic, nil, &got)
-		if err == nil && got.States[state] != got.PartitionCount {
+		if err == nil && got.States[want] != got.PartitionCount {
 			err = fmt.Errorf("topic %s has the states %v", topic, got.States)
 		}
 		return err

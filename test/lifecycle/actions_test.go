@@ -138,7 +138,7 @@ func actions() []action {
 		{"restart", operator, 2, nil, func(w *world, _ arguments) { w.restart() }},
 		{"backup", operator, 1, nil, func(w *world, _ arguments) { w.backUp() }},
 		{"restore", operator, 1, nil, func(w *world, _ arguments) { w.restore() }},
-		{"sync-group", operator, 1, with(topics, groups), func(w *world, a arguments) { w.syncGroup(a.topic(), a.values[1]) }},
+		{"sync-group", operator, 1, with(topics, groups), func(w *world, a arguments) { w.syncGroup(a.values[1]) }},
 		{"repair", operator, 2, nil, func(w *world, _ arguments) { w.followRemedies() }},
 		{"wait", operator, 3, nil, func(w *world, _ arguments) { w.checkWait() }},
 		{"verify", operator, 2, with(topics), func(w *world, a arguments) { w.checkVerify(a.topic(), false) }},

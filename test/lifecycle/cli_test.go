@@ -452,7 +452,7 @@ func (w *world) restore() {
 	}
 }
 
-func (w *world) syncGroup(t *topic, group string) {
+func (w *world) syncGroup(group string) {
 	w.causeway("groups", "sync", group, "--route", routeName)
 }
 

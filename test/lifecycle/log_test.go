@@ -247,7 +247,7 @@ func (l *partitionLog) compact() {
 // withRecords returns the batch with other records, without compression.
 func withRecords(b kmsg.RecordBatch, records []kmsg.Record) kmsg.RecordBatch {
 	const lengthEnd, crcEnd = 12, 21
-	b.Attributes = b.Attributes &^ codecBits
+	b.Attributes &^= codecBits
 	b.NumRecords = int32(len(records))
 	b.Records = nil
 	for _, r := range records {

@@ -299,7 +299,7 @@ func stopsClients(r *replica, access string) bool {
 func (t *topic) move(next phase) {
 	t.active = t.active.other
 	t.phase = next
-	t.generation = t.generation + 1
+	t.generation++
 	t.ready = false
 	for name := range t.groups {
 		if !slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {

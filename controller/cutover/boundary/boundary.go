@@ -194,7 +194,7 @@ func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset)
 		err := batch.Each(b, func(r *batch.Record) error {
 			timestamp, equal := originals[r.Digest()]
 			found = found || equal && (b.AppendTime() || timestamp == r.Timestamp)
-			compared = compared + 1
+			compared++
 			return nil
 		})
 		return !found && compared < maxCompared, err
@@ -451,7 +451,7 @@ func (s *comparison) readTarget(ctx context.Context, pairs *pairing, end route.O
 	log := s.target
 	next := pairs.target
 	reach := func(offset, after route.Offset) {
-		pairs.removed = pairs.removed + int64(max(0, offset-next))
+		pairs.removed += int64(max(0, offset-next))
 		next = max(next, after)
 	}
 	log.Skipped = func(marker batch.Batch) { reach(marker.BaseOffset(), marker.NextOffset()) }

@@ -89,7 +89,7 @@ func (d refBatch) encodeRaw(t testing.TB, raw []byte, count int32) Batch {
 	h := d.header
 	h.Magic = 2
 	h.NumRecords = count
-	h.Attributes = h.Attributes | int16(d.codec)
+	h.Attributes |= int16(d.codec)
 	h.Records = refCompress(t, d.codec, raw)
 	h.Length = int32(HeaderSize - prefixSize + len(h.Records))
 	b := h.AppendTo(nil)

@@ -31,7 +31,7 @@ func (c *throttleClock) add(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if more := d - max(time.Until(c.until), 0); more > 0 {
-		c.total = c.total + more
+		c.total += more
 		c.until = time.Now().Add(d)
 	}
 }

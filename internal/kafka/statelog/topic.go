@@ -72,8 +72,8 @@ func checkedConfigs(
 	if partitions != 1 {
 		return nil, fmt.Errorf("%w: it has %d partitions, but must have exactly one; %s", errUnsafe, partitions, repair)
 	}
-	configs, failed := adminClient.DescribeTopicConfigs(ctx, []string{cleanupPolicy, uncleanElection, segmentBytes,
-		dirtyRatio}, topic)
+	names := []string{cleanupPolicy, uncleanElection, segmentBytes, dirtyRatio}
+	configs, failed := adminClient.DescribeTopicConfigs(ctx, names, topic)
 	if err := failed[topic]; err != nil {
 		return nil, err
 	}

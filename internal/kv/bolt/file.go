@@ -64,7 +64,7 @@ type file struct {
 // Exists reports whether a directory may hold a store. Commands that only read call it first, because Open would create
 // the store.
 func Exists(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, FileName)) //nolint:gosec // the operator configures the directory
+	_, err := os.Stat(filepath.Join(dir, FileName))
 	return !errors.Is(err, os.ErrNotExist)
 }
 
@@ -102,10 +102,10 @@ func (f *file) createAndLoad() (map[string]kv.Entry, error) {
 // lockDirectory creates and locks a directory. bbolt locks only an existing file, so it would not keep two processes
 // from creating the file at the same time. The kernel releases the lock when the process ends in any way.
 func lockDirectory(dir string) (*os.File, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil { //nolint:gosec // the operator configures the directory
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	lock, err := os.Open(dir) //nolint:gosec // the operator configures the directory
+	lock, err := os.Open(dir)
 	if err != nil {
 		return nil, err
 	}

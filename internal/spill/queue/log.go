@@ -202,7 +202,7 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 	s := &l.segments[len(l.segments)-1]
 	s.end = end
 	s.next = next
-	s.items = s.items + int64(len(items))
+	s.items += int64(len(items))
 	l.written = next
 	l.dirtyLocked(file)
 	return nil
@@ -433,8 +433,8 @@ func (l *log) stats() (items, bytes int64, safe route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
-		items = items + s.items
-		bytes = bytes + s.end
+		items += s.items
+		bytes += s.end
 	}
 	return items, bytes, l.safe
 }

@@ -86,9 +86,9 @@ func (r *reader) skipRest(s segment, reason error) *Corruption {
 }
 
 func (r *reader) pass(fr frame) {
-	r.off = r.off + fr.length()
+	r.off += fr.length()
 	r.next = fr.next
-	r.seen = r.seen + int64(fr.items)
+	r.seen += int64(fr.items)
 }
 
 // read returns the next item, with a reference that the caller must release. It returns io.EOF if there is no item yet.

@@ -256,9 +256,9 @@ func scanSegment(path, origin string, base route.Offset, bodies bool) (segment, 
 			}
 			ok = err == nil
 		}
-		seg.end = seg.end + fr.length()
+		seg.end += fr.length()
 		seg.next = fr.next
-		seg.items = seg.items + int64(fr.items)
+		seg.items += int64(fr.items)
 		if ok {
 			valid = seg
 		}

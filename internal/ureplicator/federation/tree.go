@@ -153,8 +153,8 @@ func (s topicSet) merge(pipeline rest.Pipeline, name string, ideal *helix.Record
 	count := min((&helix.IdealState{Record: ideal}).Partitions(), coordination.MaxPartitions)
 	topic.Partitions = max(topic.Partitions, int32(count)) // count is at most MaxPartitions
 	for partition := range topic.Partitions {
-		for worker, state := range ideal.Map[strconv.Itoa(int(partition))] {
-			if state == coordination.Offline && !slices.Contains(topic.Off, partition) {
+		for worker, wanted := range ideal.Map[strconv.Itoa(int(partition))] {
+			if wanted == coordination.Offline && !slices.Contains(topic.Off, partition) {
 				// The blacklisting is stored in the owner's entry, so the partition needs an owner before a worker joins.
 				topic.Off = append(topic.Off, partition)
 				topic.Owners[partition] = worker

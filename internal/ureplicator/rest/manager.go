@@ -337,17 +337,17 @@ func (m *Manager) setBalancing(w http.ResponseWriter, req request) {
 }
 
 func (m *Manager) setOverride(w http.ResponseWriter, req request) {
-	route := req.param("route")
+	name := req.param("route")
 	workers, err := strconv.Atoi(req.param("workerNumber"))
 	if err != nil {
 		writeException(w, req, notANumber("workerNumber", req.param("workerNumber")))
 		return
 	}
-	if p, _, ok := ParseRoute(route); !ok || !slices.Contains(m.federation.Pipelines(), p) {
+	if p, _, ok := ParseRoute(name); !ok || !slices.Contains(m.federation.Pipelines(), p) {
 		writeText(w, http.StatusOK, "invalid route string, route sample: @cluster1@cluster2@0")
 		return
 	}
-	s, err := m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) { s.WorkerNumbers[route] = workers })
+	s, err := m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) { s.WorkerNumbers[name] = workers })
 	if !failedAdmin(w, req, err) {
 		writeJSON(w, map[string]any{"opt": optOverride, optOverride: s.WorkerNumbers})
 	}
@@ -358,16 +358,16 @@ func (m *Manager) deleteAdmin(w http.ResponseWriter, req request) {
 		noOption(w)
 		return
 	}
-	route := req.URL.Query().Get("route")
-	if route == "" {
+	name := req.URL.Query().Get("route")
+	if name == "" {
 		writeMessage(w, http.StatusBadRequest, "missing parameter route")
 		return
 	}
 	found := false
 	s, err := m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) {
-		_, found = s.WorkerNumbers[route]
+		_, found = s.WorkerNumbers[name]
 		if found {
-			s.WorkerNumbers[route] = removedOverride
+			s.WorkerNumbers[name] = removedOverride
 		}
 	})
 	switch {

@@ -85,8 +85,8 @@ func (m *Manager) getPipeline(w http.ResponseWriter, name string) {
 // view returns the manager's view of a topic or a pipeline, which shows the controller of each of its routes.
 func (m *Manager) view(name string, routes []string) map[string]any {
 	controllers := map[string][]string{}
-	for _, route := range routes {
-		controllers[route] = []string{m.cfg.ID}
+	for _, name := range routes {
+		controllers[name] = []string{m.cfg.ID}
 	}
 	return map[string]any{
 		"topic":                        name,

@@ -147,7 +147,7 @@ func requireNotSavedOver(t *testing.T, cfg Config, before offsets.Checkpoint) {
 	e := found[before.Partition]
 	e.checkpoint = &before
 	e.offset = before.SourceOffset
-	e.offsetVersion = e.offsetVersion - 1
+	e.offsetVersion--
 	s.cache.put(map[route.Partition]entry{before.Partition: e})
 	clean := before
 	clean.Clean = true

@@ -129,9 +129,9 @@ func requireStored(t testing.TB, s *Store, want offsets.Checkpoint) {
 }
 
 func advanced(c offsets.Checkpoint, by route.Offset) offsets.Checkpoint {
-	c.SourceOffset = c.SourceOffset + by
-	c.TargetOffset = c.TargetOffset + by
-	c.Sequence = c.Sequence + int32(by)
+	c.SourceOffset += by
+	c.TargetOffset += by
+	c.Sequence += int32(by)
 	return c
 }
 
