@@ -69,31 +69,38 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 		}
 		return command.run(ctx, mirror)
 	})
+
 	command.out.flag(cmd)
 	command.register(cmd)
+
 	set := cmd.Flags()
 	switch kind {
 	case cutover.Promote:
 		cmd.Short = "Move topics to the other cluster in a planned cutover"
-		set.BoolVar(&command.request.Reverse, "reverse", false, "also mirror the topics back, so that the source becomes the standby")
+		set.BoolVar(&command.request.Reverse, "reverse", false,
+			"also mirror the topics back, so that the source becomes the standby")
 	case cutover.Failover:
 		cmd.Short = "Move topics to the standby after the active cluster is lost"
 	case cutover.Failback:
 		cmd.Short = "Mirror promoted topics back to the old source, starting at the cutover offsets"
-		set.BoolVar(&command.request.Rebuild, "rebuild", false, "delete the topics on the old source, and copy them again in full")
-		set.StringVar(&command.exportFile, "export-stranded", "", "first write the records that only the old source has to `FILE`, as JSON lines")
+		set.BoolVar(&command.request.Rebuild, "rebuild", false,
+			"delete the topics on the old source, and copy them again in full")
+		set.StringVar(&command.exportFile, "export-stranded", "",
+			"first write the records that only the old source has to `FILE`, as JSON lines")
 	case cutover.Undo:
 		cmd.Short = "End a promotion and resume mirroring, if no application has written to the target"
 	case cutover.Retire:
 		cmd.Short = "Declare the move of promoted topics final, and accept their known gaps"
 	}
+
 	if kind.HasDestination() {
 		set.StringVar(&command.request.To, "to", "",
 			"name of the `CLUSTER` that the clients will use; required unless the topics are on the route's source")
 	}
 	command.topics.flag(set)
 	set.DurationVar(&command.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the clients and the mirror")
-	set.StringSliceVar(&command.accept, "accept", nil, "continue despite the blockers with these codes, as `CODE,...`; --dry-run shows the codes")
+	set.StringSliceVar(&command.accept, "accept", nil,
+		"continue despite the blockers with these codes, as `CODE,...`; --dry-run shows the codes")
 	set.BoolVar(&command.request.DryRun, "dry-run", false, "print the plan and change nothing")
 	set.StringVar(&command.reportFile, "report", "", "also save the report to `FILE`, as JSON")
 	return cmd
@@ -110,6 +117,7 @@ func (c *cutoverCommand) parse() error {
 			c.request.Accept = append(c.request.Accept, status.Code(code))
 		}
 	}
+
 	if c.timeout <= 0 {
 		errs = append(errs, config.InvalidValue("--timeout", c.timeout.String(), "must be more than 0s"))
 	}
@@ -151,10 +159,12 @@ func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
 	if err != nil {
 		return err
 	}
+
 	// The dry run of a failover is the readiness view, so it covers all routes.
 	if c.request.DryRun && c.request.Kind == cutover.Failover && c.reportFile == "" && severalRoutes(&list) {
 		return c.dryRunOfAll(ctx, mirror, &list)
 	}
+
 	if len(list.Routes) > 0 && !severalRoutes(&list) { // otherwise the server responds with the names of the routes
 		c.listed = list.Routes[0].Spec
 		mirror = mirror.ForRoute(c.listed.Name)
@@ -205,6 +215,7 @@ func (c *cutoverCommand) pinDestination(ctx context.Context, mirror *client.Clie
 	if !c.request.Kind.HasDestination() || c.request.To != "" {
 		return nil
 	}
+
 	request := c.request
 	request.DryRun = true
 	request.ResolveOnly = true
@@ -212,6 +223,7 @@ func (c *cutoverCommand) pinDestination(ctx context.Context, mirror *client.Clie
 	if err != nil {
 		return err
 	}
+
 	if hasFinding(plan.Blockers, status.DestinationRequired) {
 		printFindings(c.stderr, "blocker", plan.Blockers)
 		return refusedBecause(plan.Blockers)
@@ -226,6 +238,7 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 	if err != nil {
 		return err
 	}
+
 	if !plan.State.Finished() {
 		if !shown {
 			c.showPlan(&plan)
@@ -234,6 +247,7 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 			return err
 		}
 	}
+
 	reportErr := c.report(&cutoverReport{Plan: plan}) // also for a plan that has ended early
 	return errors.Join(c.outcome(&plan), reportErr)
 }
@@ -256,7 +270,8 @@ func (c *cutoverCommand) outcome(p *cutover.Plan) error {
 	case p.State != cutover.Done:
 		return fmt.Errorf("%s: %s", p.Kind, p.Reason)
 	case c.request.Kind == cutover.Promote && p.Totals.Missing != 0 && !p.Unchanged:
-		return fmt.Errorf("the topics are promoted, but %s may lack records (missing: %s); see `causeway gaps list`", p.Target, p.Totals.MissingText())
+		return fmt.Errorf("the topics are promoted, but %s may lack records (missing: %s); see `causeway gaps list`",
+			p.Target, p.Totals.MissingText())
 	}
 	return nil
 }
@@ -275,6 +290,7 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 	if err := c.keepRoutesToFailOver(list); err != nil {
 		return err
 	}
+
 	found, err := readEach(all, list, func(one *client.Client) ([]cutoverReport, error) {
 		own := *c
 		index := slices.IndexFunc(list.Routes, func(r api.RouteInfo) bool { return r.ID() == one.RouteID() })
@@ -294,6 +310,7 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 	if err != nil {
 		return err
 	}
+
 	found.objects = true
 	found.several = true
 	errs := []error{found.finish(c.stderr), c.out.print(c.stdout, found, func(t *table) {
@@ -331,13 +348,15 @@ func (c *cutoverCommand) keepRoutesToFailOver(list *api.RouteList) error {
 			outbound = append(outbound, *listed)
 		}
 	}
+
 	list.Routes = inbound
 	if len(inbound) == 0 { // otherwise these routes are omitted, because their state may be on the lost cluster
 		list.Routes = outbound
 	}
 	if len(list.Routes) == 0 {
 		slices.Sort(clusters)
-		return config.InvalidValue("--to", to, "must be a cluster of a route: "+strings.Join(slices.Compact(clusters), ", "))
+		return config.InvalidValue("--to", to,
+			"must be a cluster of a route: "+strings.Join(slices.Compact(clusters), ", "))
 	}
 	return nil
 }
@@ -349,6 +368,7 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (r
 		report.Readiness = new(cutover.Readiness)
 		*report.Readiness, err = c.directionOf(mirror, &report.Plan).Readiness(ctx, report.Patterns)
 	}
+
 	report.Blockers = slices.DeleteFunc(report.Blockers, func(f finding.Finding) bool {
 		resolved := f.Acceptable && c.acceptsExported(f.Code)
 		if resolved {
@@ -394,6 +414,7 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 		printFindings(c.stderr, "blocker", plan.Blockers)
 		return false, errors.Join(refusedBecause(plan.Blockers), err)
 	}
+
 	// The request for a plan that is running or done can still accept gaps, or end discovery.
 	shown = !c.yes
 	if shown {
@@ -410,9 +431,11 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 			return shown, err
 		}
 	}
+
 	exported, err := c.exportStranded(ctx, mirror, plan)
 	if err != nil {
-		return shown, fmt.Errorf("%w; nothing was changed. To continue without a complete export, omit --export-stranded", err)
+		return shown, fmt.Errorf("%w; nothing was changed. To continue without a complete export, omit --export-stranded",
+			err)
 	}
 	if plan.Rebuild && planned {
 		// No blocker is left, so each listed record is exported or accepted. An empty list also excludes later records.
@@ -432,6 +455,7 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 	if c.request.Rebuild {
 		return nil, exportUniqueRecords(ctx, mirror, plan, c.exportFile, c.stderr)
 	}
+
 	directions := []route.ID{mirror.RouteID()}
 	if plan.State != cutover.Planned { // a failback hands the gaps to the opposite direction
 		list, err := selectedRoutes(ctx, mirror.ForRoute(mirror.Route))
@@ -441,14 +465,17 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		if len(list.Routes) == 1 && !list.Routes[0].HasOpposite { // a round trip has removed the direction of the plan
 			directions = nil
 		}
-		directions = slices.Compact(slices.SortedFunc(slices.Values(append(directions, directionsOf(&list)...)), route.ID.Compare))
+		directions = slices.Compact(slices.SortedFunc(slices.Values(append(directions, directionsOf(&list)...)),
+			route.ID.Compare))
 	}
+
 	tails := map[route.Partition]route.Offset{}
 	for _, p := range plan.Partitions {
 		if p.Missing != 0 { // otherwise a gap at these offsets belongs to an earlier topic with this name
 			tails[route.Partition{Topic: p.Topic, Partition: p.Partition}] = p.SourceOffset
 		}
 	}
+
 	knownGaps, err := readGaps(ctx, mirror, directions, func(g *gaps.Gap) bool {
 		// The tail of this cutover is included although it is accepted, so that a repeated command writes the same file.
 		start, known := tails[route.Partition{Topic: g.ClusterTopic, Partition: g.Partition}]
@@ -457,7 +484,8 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		lost := g.To < 0 && slices.ContainsFunc(plan.Warnings, func(f finding.Finding) bool {
 			return f.Code == status.TopicMissing && slices.Contains(f.Subjects, g.ClusterTopic)
 		})
-		return g.Cluster == plan.Source && slices.Contains(plan.Topics, g.ClusterTopic) && (g.Accepted.IsZero() || tail) && !lost
+		return g.Cluster == plan.Source && slices.Contains(plan.Topics,
+			g.ClusterTopic) && (g.Accepted.IsZero() || tail) && !lost
 	})
 	if err != nil {
 		return nil, err
@@ -483,12 +511,14 @@ func (p *prompt) ask(ctx context.Context, stderr io.Writer, question string) err
 	if p.terminal == nil {
 		return errors.New("the standard input is not a terminal, so add --yes to confirm the command; nothing was changed")
 	}
+
 	fmt.Fprint(stderr, question, " [y/N] ")
 	typed := make(chan string, 1)
 	go func() { // a read from a terminal cannot be interrupted, so this goroutine may last until the process exits
 		line, _ := bufio.NewReader(p.terminal).ReadString('\n')
 		typed <- strings.ToLower(strings.TrimSpace(line))
 	}()
+
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -534,6 +564,7 @@ func retryUnavailable[T any](ctx context.Context, stderr io.Writer, send func() 
 func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, started *cutover.Plan) (cutover.Plan, error) {
 	progress := stepProgress{w: c.stderr}
 	progress.show(started, time.Now())
+
 	for responded := time.Now(); backoff.Sleep(ctx, cutoverPoll); {
 		overdue := !started.Deadline.IsZero() && time.Since(started.Deadline) > deadlineGracePeriod
 		plan, err := readProgress(ctx, mirror, started.ID, overdue)
@@ -548,6 +579,7 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 			}
 			continue
 		}
+
 		// A process that is killed can break the connection at any point, so every error without a response is retried.
 		rejected, ok := errors.AsType[*client.Error](err)
 		permanent := ok && rejected.Status < http.StatusInternalServerError && !client.Retriable(err)
@@ -558,11 +590,13 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 			progress.note("retrying: "+err.Error(), time.Now())
 		}
 	}
+
 	cancel := "causeway cutovers cancel " + started.ID
 	if mirror.Route != "" {
 		cancel += " --route " + mirror.Route
 	}
-	fmt.Fprintf(c.stderr, "The %s continues on the server. Follow it with `causeway cutovers list`, or stop it with: %s\n", started.Kind, cancel)
+	fmt.Fprintf(c.stderr, "The %s continues on the server. Follow it with `causeway cutovers list`, or stop it with: %s\n",
+		started.Kind, cancel)
 	return cutover.Plan{}, ctx.Err()
 }
 
@@ -587,6 +621,7 @@ func (c *cutoverCommand) report(r *cutoverReport) error {
 		fmt.Fprintln(c.stderr, unchangedText(&r.Plan))
 		printFindings(c.stderr, "warning", r.Warnings)
 	}
+
 	errs := []error{c.out.print(c.stdout, r, r.rows)}
 	if c.reportFile != "" {
 		text, err := json.MarshalIndent(r, "", "  ")
@@ -609,10 +644,12 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 			t.row("ROUTE", "ID", "KIND", t.colorize("STATE"), "STARTED", "TOPICS")
 			for i := range plans {
 				p := &plans[i].item
-				t.row(plans[i].route, p.ID, string(p.Kind), t.colorize(string(p.State)), p.Started.Local().Format(time.DateTime), firstNames(p.Topics))
+				t.row(plans[i].route, p.ID, string(p.Kind), t.colorize(string(p.State)), p.Started.Local().Format(time.DateTime),
+					firstNames(p.Topics))
 			}
 		},
 	}
+
 	describe := routeQuery[cutover.Plan]{
 		use:   "describe ID",
 		short: "Show the progress or the report of a cutover",
@@ -622,6 +659,7 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 		},
 		object: func(t *table, plan *cutover.Plan) { (&cutoverReport{Plan: *plan}).rows(t) },
 	}
+
 	cancel := mutation{
 		use:   "cancel ID",
 		short: "Cancel a cutover that has changed nothing yet",
@@ -630,6 +668,7 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 			return fmt.Sprintf("%s: %s", plan.ID, plan.State), err
 		},
 	}
+
 	return group("cutovers", "Show, cancel, undo or retire cutovers", list.command(), describe.command(),
 		cancel.command(), newCutover(cutover.Undo, stdout, stderr), newCutover(cutover.Retire, stdout, stderr))
 }

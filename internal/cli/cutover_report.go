@@ -93,16 +93,19 @@ func (r *cutoverReport) rows(out *table) {
 		differenceRows(out, "CHANGE ON "+r.Target, r.Changes)
 		moveRows(out, r.Clients)
 	}
+
 	planSummary(out, &r.Plan)
 	if r.State != cutover.Done {
 		planSteps(out, &r.Plan)
 	}
+
 	warnings, problems := r.warningsAndProblems()
 	findingRows(out, "warning", warnings)
 	findingRows(out, "blocker", r.Blockers)
 	if r.Readiness != nil {
 		readinessRows(out, r.Readiness, problems)
 	}
+
 	if r.Unchanged {
 		out.row("")
 		out.row(unchangedText(&r.Plan))
@@ -145,7 +148,8 @@ func (r *cutoverReport) warningsAndProblems() (warnings []finding.Finding, probl
 func heading(p *cutover.Plan) string {
 	switch {
 	case p.Rebuild:
-		return fmt.Sprintf("failback: delete the topics on %s, and mirror them in full from %s to %[1]s", p.Source, p.Target)
+		return fmt.Sprintf("failback: delete the topics on %s, and mirror them in full from %s to %[1]s",
+			p.Source, p.Target)
 	case p.Kind == cutover.Failback:
 		return fmt.Sprintf("failback: mirror the topics from %s to %s", p.Target, p.Source)
 	case p.Kind == cutover.Undo:
@@ -153,7 +157,8 @@ func heading(p *cutover.Plan) string {
 	case p.Kind == cutover.Retire:
 		return fmt.Sprintf("retire: make the move from %s to %s final", p.Source, p.Target)
 	case p.Reverse:
-		return fmt.Sprintf("promote: move the clients from %s to %s, and mirror the topics from %[2]s to %[1]s", p.Source, p.Target)
+		return fmt.Sprintf("promote: move the clients from %s to %s, and mirror the topics from %[2]s to %[1]s",
+			p.Source, p.Target)
 	}
 	return fmt.Sprintf("%s: move the clients from %s to %s", p.Kind, p.Source, p.Target)
 }
@@ -165,15 +170,18 @@ func planSummary(out *table, plan *cutover.Plan) {
 	} else if plan.Kind == cutover.Promote && plan.State != cutover.Done {
 		missing = "Lag:" // a promote waits for these records
 	}
+
 	out.row("Cutover:", withDetail(heading(plan), plan.ID))
 	switch {
 	case plan.State == cutover.Done && !plan.Finished.IsZero(): // a report that combines several plans has no times
-		out.row("State:", fmt.Sprintf("done at %s, after %s", plan.Finished.Local().Format(time.DateTime), seconds(plan.Finished.Sub(plan.Started).Seconds())))
+		out.row("State:", fmt.Sprintf("done at %s, after %s",
+			plan.Finished.Local().Format(time.DateTime), seconds(plan.Finished.Sub(plan.Started).Seconds())))
 	case len(plan.Blockers) > 0: // the reason repeats the blockers
 		out.row("State:", string(plan.State))
 	default:
 		out.row("State:", withDetail(string(plan.State), plan.Reason))
 	}
+
 	partitions := "" // a plan lists none before it has recorded cutover offsets, or if it has none to record
 	if plan.Totals.Partitions > 0 {
 		partitions = human.Plural(plan.Totals.Partitions, "partition")
@@ -182,6 +190,7 @@ func planSummary(out *table, plan *cutover.Plan) {
 	if plan.Next != "" && len(plan.Remaining) > 0 {
 		out.row("Not finished:", firstNames(plan.Remaining))
 	}
+
 	if plan.Kind == cutover.Promote || plan.Kind == cutover.Failover {
 		out.row("Groups:", exactGroups(plan.Totals))
 	}
@@ -189,6 +198,7 @@ func planSummary(out *table, plan *cutover.Plan) {
 		out.row("Gateways:", firstNames(plan.Gateways))
 		out.row("Clients:", outcomeCounts(plan.Clients))
 	}
+
 	if partitions != "" || plan.Kind != cutover.Failback {
 		out.row(missing, plan.Totals.MissingText())
 	}
@@ -215,7 +225,8 @@ func uniqueRows(t *table, p *cutover.Plan) {
 	}
 	t.row("ONLY ON "+p.Source, "FIRST", "LAST", "RECORDS", "CODE")
 	for _, r := range p.UniqueRecords {
-		t.row(fmt.Sprintf("%s-%d", r.Topic, r.Partition), human.Count(r.From), human.Count(r.To-1), human.Count(r.Records), string(r.Code))
+		t.row(fmt.Sprintf("%s-%d", r.Topic, r.Partition), human.Count(r.From), human.Count(r.To-1), human.Count(r.Records),
+			string(r.Code))
 	}
 	t.row("")
 }
@@ -239,13 +250,15 @@ func partitionOffsets(out *table, p *cutover.Plan) {
 	if p.Rebuild { // uniqueRows has all such records
 		missing = "STRANDED"
 	}
+
 	out.row("ON "+p.Source, "CUTOVER-OFFSET", "ON "+p.Target, "CUTOVER-OFFSET", "END ON "+p.Source, missing)
 	for _, part := range p.Partitions {
 		target := "-"
 		if part.TargetPartition >= 0 {
 			target = fmt.Sprintf("%s-%d", part.TargetTopic, part.TargetPartition)
 		}
-		out.row(fmt.Sprintf("%s-%d", part.Topic, part.Partition), human.Count(part.SourceOffset), target, human.Count(part.TargetOffset),
+		out.row(fmt.Sprintf("%s-%d", part.Topic, part.Partition), human.Count(part.SourceOffset), target,
+			human.Count(part.TargetOffset),
 			human.Count(part.SourceEnd), human.Count(part.Missing))
 	}
 	out.row("")
@@ -255,13 +268,15 @@ func groupOffsets(t *table, plan *cutover.Plan) {
 	if len(plan.Groups) == 0 {
 		return
 	}
-	t.row("GROUP", "PARTITION", "COMMITTED ON "+plan.Source, "RESUMES ON "+plan.Target, t.colorize("STATE"), "EFFECT", "REASON")
+	t.row("GROUP", "PARTITION", "COMMITTED ON "+plan.Source, "RESUMES ON "+plan.Target, t.colorize("STATE"), "EFFECT",
+		"REASON")
 	for _, g := range plan.Groups {
 		if len(g.Partitions) == 0 {
 			t.row(g.Group, "-", "-", "-", t.colorize(g.State), effectText(g.Effect), g.Reason)
 		}
 		for _, p := range g.Partitions {
-			t.row(g.Group, fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), human.Count(p.TargetOffset),
+			t.row(g.Group, fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset),
+				human.Count(p.TargetOffset),
 				t.colorize(p.State), effectText(p.Effect), p.Reason)
 		}
 	}
@@ -293,6 +308,7 @@ func readinessRows(out *table, readiness *cutover.Readiness, problems []status.C
 	if readiness.GroupSync {
 		groups = exactGroups(readiness.Totals)
 	}
+
 	out.row("")
 	switch verdict := out.colorize(string(readiness.Failover)); {
 	case !readiness.FailoverPossible:
@@ -304,12 +320,14 @@ func readinessRows(out *table, readiness *cutover.Readiness, problems []status.C
 	}
 	out.row("Recovery point:", point)
 	out.row("Groups:", groups)
+
 	if read := readiness.InventoryReadAt; !readiness.SourceReachable && read.IsZero() {
 		out.row("Inventory:", "not read by this leader")
 	} else if !readiness.SourceReachable {
 		out.row("Inventory:", fmt.Sprintf("last read at %s, %s ago; later groups, configs and ACLs are unknown",
 			read.Local().Format(time.DateTime), human.Duration(readiness.At.Sub(read))))
 	}
+
 	for i := range problems {
 		conditionRows(out, "problem", &problems[i])
 	}
@@ -346,7 +364,8 @@ func exactGroups(totals cutover.Totals) string {
 	if totals.Groups == 0 {
 		return "none synced"
 	}
-	return withDetail(fmt.Sprintf("%s of %s exact", human.Count(totals.ExactGroups), human.Count(totals.Groups)), totals.Describe())
+	return withDetail(fmt.Sprintf("%s of %s exact",
+		human.Count(totals.ExactGroups), human.Count(totals.Groups)), totals.Describe())
 }
 
 // firstNames joins the first names of a list, and counts the others.
@@ -378,8 +397,10 @@ type stepProgress struct {
 func (s *stepProgress) show(p *cutover.Plan, now time.Time) {
 	if n := len(p.Topics) - len(p.Remaining); n > s.topics && len(p.Remaining) > 0 && p.Next != "" {
 		s.topics = n
-		fmt.Fprintf(s.w, "%d of %d topics are finished; not finished: %s. For the finished topics: %s\n", n, len(p.Topics), firstNames(p.Remaining), p.Next)
+		fmt.Fprintf(s.w, "%d of %d topics are finished; not finished: %s. For the finished topics: %s\n",
+			n, len(p.Topics), firstNames(p.Remaining), p.Next)
 	}
+
 	for ; s.finished < len(p.Steps); s.finished++ {
 		step := p.Steps[s.finished]
 		line := fmt.Sprintf("[%d/%d] %s: ", s.finished+1, len(p.Steps), step.Description)

@@ -50,6 +50,7 @@ func FindBoundaries(
 	defer sourceLogs.Close()
 	defer targetLogs.Close()
 	epochs := source.epochEnds(ctx, sourceLogs, parts)
+
 	return EachPartition(parts, func(part *CutPartition) (found Boundary, err error) {
 		checkpoint := &part.Checkpoint
 		compared := &comparison{CutPartition: part, filled: target.Filled}
@@ -67,12 +68,14 @@ func FindBoundaries(
 		if err != nil {
 			return found, fmt.Errorf("source partition %s: %w", checkpoint.Partition, err)
 		}
+
 		if compared.target, err = targetLogs.Log(part.Target, false); err != nil && !logscan.IsMissing(err) {
 			return found, fmt.Errorf("target partition %s: %w", part.Target, err)
 		}
 		if source.Records != nil {
 			compared.source.Records = source.Records(checkpoint.Partition.Topic)
 		}
+
 		if logscan.IsMissing(err) {
 			compared.Ending = Ending{}
 			return compared.at(compared.source.Start, 0, offsets.MapBuilder{}, "", false), nil
@@ -85,6 +88,7 @@ func FindBoundaries(
 			}
 			return found, err
 		}
+
 		if err = compared.recheckEnding(ctx); err != nil && !readDenied(err) {
 			return found, fmt.Errorf("target partition %s: %w", part.Target, err)
 		}
@@ -112,6 +116,7 @@ func (c *Cluster) epochEnds(
 			byLeader[log.Leader()] = append(byLeader[log.Leader()], query)
 		}
 	}
+
 	var mu sync.Mutex
 	Concurrently(slices.Collect(maps.Keys(byLeader)), func(leader int32) {
 		found, err := c.Client.OffsetsForLeaderEpoch(ctx, leader, byLeader[leader])
@@ -154,6 +159,7 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 	log.Skipped = func(marker batch.Batch) {
 		lost = lost || ending.Last.Digest != 0 && marker.BaseOffset() == ending.Last.Offset
 	}
+
 	err := log.Each(ctx, ending.End-1, min(ending.Next, log.End), func(b batch.Batch) (bool, error) {
 		return true, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset >= ending.End {
@@ -164,12 +170,14 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 			return nil
 		})
 	})
+
 	ending.Next = min(ending.Next, log.End)
 	if lost {
 		ending.End = min(ending.End, log.End)
 		ending.Last = RecordID{}
 		ending.Next = ending.End
 	}
+
 	// A failback may start at any of the markers. If it starts at the log end offset of the source, the offsets stay
 	// identical, because the opposite direction fills the remaining markers like any other hole.
 	ending.Checkpoint = min(ending.Checkpoint, ending.Next)
@@ -190,6 +198,7 @@ func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset)
 	if err != nil || len(originals) == 0 {
 		return false, err
 	}
+
 	err = s.target.Each(ctx, targetFrom, s.target.End, func(b batch.Batch) (bool, error) {
 		err := batch.Each(b, func(r *batch.Record) error {
 			timestamp, equal := originals[r.Digest()]
@@ -242,12 +251,14 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, 
 	if checkpoint.SourceOffset < 0 {
 		return s.findWithoutOffsets(ctx)
 	}
+
 	copies := pairing{source: checkpoint.SourceOffset, target: ending.Checkpoint}
 	if limit == checkpoint.SourceOffset && ending.Copies > 0 {
 		if err = s.compare(ctx, &copies, s.source.End, ending.End, min(ending.Copies+1, maxCompared)); err != nil {
 			return Boundary{}, err
 		}
 	}
+
 	// A checkpoint that has passed no record, such as that of route.start, has nothing that the source could have lost.
 	unused := checkpoint.Map == offsets.Map{} && checkpoint.Sequence == 0 && !checkpoint.Opened && limit == checkpoint.SourceOffset
 	if len(copies.runs) == 0 && !unused {
@@ -255,6 +266,7 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, 
 			return earlier, err
 		}
 	}
+
 	built := checkpoint.MapBuilder()
 	built.MoveTo(checkpoint.SourceOffset, ending.Checkpoint)
 	for _, r := range copies.runs {
@@ -264,6 +276,7 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, 
 			built.Add(r.source, r.target, r.records)
 		}
 	}
+
 	switch unpaired := route.Offset(copies.unpaired); {
 	case copies.target >= ending.End:
 		return s.at(copies.source, ending.Next, built, "", false), nil
@@ -296,6 +309,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 	translate := func(offset route.Offset) route.Offset {
 		return min(max(0, checkpoint.Translate(offset).Offset), s.Ending.Checkpoint)
 	}
+
 	pairs := pairing{source: limit, target: translate(limit)}
 	unproven := false
 	doubtful := false
@@ -321,6 +335,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 		}
 		to = from
 	}
+
 	switch {
 	case !unproven && limit == checkpoint.SourceOffset:
 		return found, false, nil
@@ -328,6 +343,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 		pairs.source = limit
 		pairs.target = translate(limit)
 	}
+
 	reason := reasonLost
 	switch {
 	case s.lostBeforeCheckpoint(): // the target is shorter, so the loss is certain
@@ -351,6 +367,7 @@ func (s *comparison) at(source, target route.Offset, built offsets.MapBuilder, r
 	if source < checkpoint.SourceOffset {
 		checkpoint.SourceMarks = route.LogMarks{}
 	}
+
 	checkpoint.SourceOffset = source
 	checkpoint.TargetOffset = target
 	checkpoint.Sequence = 0
@@ -427,16 +444,19 @@ func (s *comparison) compare(
 	if err != nil || pairs.before && len(pairs.records) == 0 {
 		return err
 	}
+
 	// If the source has removed an original, a later record with the same content could be paired with its copy.
 	if !pairs.before && !whole && len(pairs.records) > 0 && (!vary || last.Timestamp < 0) {
 		pairs.next = pairs.records[0].Offset
 		pairs.doubtful = true
 		return nil
 	}
+
 	err = s.readTarget(ctx, pairs, targetEnd)
 	if pairs.paired < len(pairs.records) {
 		pairs.next = pairs.records[pairs.paired].Offset
 	}
+
 	// A purge removes only the start of a log. If the source has any record that was copied, it has the original of the
 	// last copy.
 	purged := last.Digest != 0 && groups.IsRepartition(s.Target.Topic)
@@ -455,11 +475,13 @@ func (s *comparison) readTarget(ctx context.Context, pairs *pairing, end route.O
 		next = max(next, after)
 	}
 	log.Skipped = func(marker batch.Batch) { reach(marker.BaseOffset(), marker.NextOffset()) }
+
 	saved := last.Digest != 0 && last.Offset >= next && last.Offset < end
 	readEnd := end
 	if saved {
 		readEnd = last.Offset
 	}
+
 	err := log.Each(ctx, next, readEnd, func(b batch.Batch) (bool, error) {
 		return true, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset < next || r.Offset >= readEnd {
@@ -473,6 +495,7 @@ func (s *comparison) readTarget(ctx context.Context, pairs *pairing, end route.O
 			return nil
 		})
 	})
+
 	if saved {
 		reach(last.Offset, end) // only markers follow the last record
 		pairs.offer(last, true)
@@ -488,6 +511,7 @@ func (m *pairing) offer(copied RecordID, own bool) {
 	equal := func(i int) bool {
 		return m.records[i].Digest == copied.Digest && (copied.Timestamp < 0 || m.records[i].Timestamp == copied.Timestamp)
 	}
+
 	i := m.paired
 	if i == len(m.records) || !equal(i) {
 		if m.byDigest == nil {
@@ -508,17 +532,20 @@ func (m *pairing) offer(copied RecordID, own bool) {
 		}
 		i = same[split+n]
 	}
+
 	original := m.records[i].Offset
 	m.stuck = m.stuck || int64(original-m.source) < m.unpaired+int64(i-m.paired)
 	if m.stuck {
 		return
 	}
+
 	// Compaction may have removed pairs from both logs, but no consumer can read them, so the map may omit them.
 	if n := len(m.runs) - 1; n >= 0 && original == m.source && copied.Offset == m.target {
 		m.runs[n].records++
 	} else {
 		m.runs = append(m.runs, pairedRun{original, copied.Offset, 1})
 	}
+
 	m.source = original + 1
 	m.target = copied.Offset + 1
 	m.paired = i + 1

@@ -102,6 +102,7 @@ func (p *CutPartition) foreignGaps(ending *Ending, start route.Offset) (gaps []o
 	if c.TwoWay() || !c.Idempotent() { // another route copies those records, or they may be duplicates
 		return nil
 	}
+
 	gaps = c.ForeignRanges(max(start, p.Returned.Start(c.TargetTopicID, c.Partition.Partition)))
 	for i, r := range ending.Foreign {
 		gaps = append(gaps, offsets.Gap{From: r.From, To: r.To, Inexact: i == maxForeignRanges-1})
@@ -174,15 +175,18 @@ func FindEndings(
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, target.Client, targets)
 	defer logs.Close()
+
 	return EachPartition(parts, func(part *CutPartition) (Ending, error) {
 		log, err := logs.Log(part.Target, false)
 		if logscan.IsMissing(err) || err == nil && part.Checkpoint.TargetTopicID.Differs(log.TopicID) {
 			return Ending{}, nil
 		}
+
 		var ending Ending
 		if err == nil {
 			ending, err = readEnding(ctx, log, &part.Checkpoint, target.Filled)
 		}
+
 		// The offset map does not distinguish the records of applications from surplus markers.
 		ending.Gaps = slices.DeleteFunc(part.foreignGaps(&ending, log.Start), func(g offsets.Gap) (onlyMarkers bool) {
 			onlyMarkers = target.Filled
@@ -194,6 +198,7 @@ func FindEndings(
 			}
 			return onlyMarkers
 		})
+
 		// At-least-once delivery needs no Read ACL.
 		if err != nil && (part.Checkpoint.Idempotent() || !readDenied(err) || log.End == 0) {
 			return ending, fmt.Errorf("read target partition %s: %w", part.Target, err)
@@ -227,12 +232,14 @@ func readEnding(
 	}
 	from = min(from, log.End)
 	ending = Ending{Checkpoint: from, End: from, Next: from}
+
 	var foreign []route.Range
 	log.Skipped = func(marker batch.Batch) {
 		if marker.BaseOffset() == ending.Next {
 			ending.Next++
 		}
 	}
+
 	// The scan continues after the records of other producers, because a late worker may have written after them.
 	err = log.Each(ctx, from, log.End, func(fetched batch.Batch) (bool, error) {
 		filler := checkpoint.Padding.Active() && fetched.ProducerID() == checkpoint.Padding.ProducerID
@@ -245,6 +252,7 @@ func readEnding(
 			}
 			return true, nil
 		}
+
 		ending.End = fetched.NextOffset()
 		ending.Next = fetched.NextOffset()
 		ending.Foreign = slices.Clone(foreign)
@@ -261,6 +269,7 @@ func readEnding(
 		}
 		return true, nil
 	})
+
 	log.Skipped = nil
 	if err != nil || checkpoint.SourceOffset < 0 {
 		return ending, err
@@ -278,6 +287,7 @@ func withLastRecord(
 			return ending, err
 		}
 	}
+
 	err = log.Each(ctx, ending.End-1, ending.End, func(b batch.Batch) (bool, error) {
 		// If the target has lost only markers, it has accepted the next batches at offsets before the checkpoint.
 		after := recordsAfter(c, b)

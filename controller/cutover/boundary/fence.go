@@ -54,6 +54,7 @@ func Fence(
 	ctx context.Context, store CheckpointStore, target *Cluster, parts map[route.Partition]route.Partition,
 ) map[route.Partition]Fenced {
 	results, sealedBefore := Seal(ctx, store, slices.Collect(maps.Keys(parts)))
+
 	needed := map[wire.Marker]route.Partition{} // a source partition that needs each marker
 	for p, r := range results {
 		for _, owner := range ownersOf(&r.Checkpoint) {
@@ -72,6 +73,7 @@ func Fence(
 		_, from := b.End()
 		return from, sealedBefore[c.Partition]
 	})
+
 	var finished []offsets.BeginRequest
 	for partition, result := range results {
 		old := result.Checkpoint
@@ -93,6 +95,7 @@ func Fence(
 			result.Unfenced = append(result.Unfenced, owner.Worker)
 			remaining = remaining.With(owner)
 		}
+
 		result.Unfenced = slices.Compact(slices.Sorted(slices.Values(result.Unfenced)))
 		if result.Err == nil && remaining != old.Owners {
 			result.Checkpoint.Owners = remaining
@@ -100,6 +103,7 @@ func Fence(
 		}
 		results[partition] = result
 	}
+
 	if len(finished) > 0 {
 		_ = store.BeginAll(ctx, finished) // if the fenced owners stay listed, the next call finds their markers in the log
 	}
@@ -157,10 +161,12 @@ func Seal(
 				requests = append(requests, offsets.BeginRequest{Next: offsets.NotStarted(p).Seal(), ReplacesMissing: true})
 			}
 		}
+
 		parts = nil
 		if len(requests) == 0 {
 			break
 		}
+
 		err := store.BeginAll(ctx, requests)
 		conflict, partly := errors.AsType[*offsets.ConflictError](err)
 		for i := range requests {
@@ -188,6 +194,7 @@ func LoadEach(
 	if err == nil {
 		return stored, nil
 	}
+
 	stored = map[route.Partition]offsets.Checkpoint{}
 	failed := map[route.Partition]error{}
 	if len(parts) == 1 || !errors.Is(err, offsets.ErrCorrupt) {
@@ -196,6 +203,7 @@ func LoadEach(
 		}
 		return stored, failed
 	}
+
 	for half := range slices.Chunk(parts, (len(parts)+1)/2) { // the error does not say which checkpoint is corrupt
 		some, errs := LoadEach(ctx, store, half)
 		maps.Copy(stored, some)
@@ -213,12 +221,14 @@ func (c *Cluster) writeFences(
 	if len(markers) == 0 {
 		return nil
 	}
+
 	parts := make([]route.Partition, len(markers))
 	for i, m := range markers {
 		parts[i] = m.Partition
 	}
 	logs := logscan.OpenAll(ctx, c.Client, parts)
 	defer logs.Close()
+
 	var mu sync.Mutex
 	failed := map[wire.Marker]error{}
 	byLeader := map[int32][]wire.Marker{}
@@ -238,6 +248,7 @@ func (c *Cluster) writeFences(
 			byLeader[log.Leader()] = append(byLeader[log.Leader()], m)
 		}
 	})
+
 	Concurrently(slices.Collect(maps.Keys(byLeader)), func(leader int32) {
 		// The fences for records come first. A batch that is appended after a fence marker would get another offset.
 		slices.SortFunc(byLeader[leader], func(a, b wire.Marker) int {
