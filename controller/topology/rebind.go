@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/controller/promotions"
+	"github.com/causeway-mirror/causeway/controller/promotioncopy"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
@@ -23,7 +23,7 @@ type Rebinder struct {
 	Source, Target *clients.Set
 	Store          offsets.RouteStore
 	Binding        *coordination.Binding
-	Lineage        *promotions.Lineage
+	Lineage        *promotioncopy.Lineage
 }
 
 // Rebind makes the clusters that are at the route's addresses now the route's source and target. When it returns, all

@@ -1,15 +1,12 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -130,28 +127,6 @@ func (c *cutoverCommand) parse() error {
 // concernsRecords reports whether accepting a code gives up records that only the old source has.
 func concernsRecords(code status.Code) bool {
 	return code == status.StrandedRecords || code == status.OnlyCopy
-}
-
-// sameFile reports whether two paths lead to one file, which need not exist yet.
-func sameFile(a, b string) bool {
-	return resolvedPath(a) == resolvedPath(b)
-}
-
-// resolvedPath returns an absolute path without symbolic links, as far as they can be read.
-func resolvedPath(path string) string {
-	if target, err := os.Readlink(path); err == nil {
-		if !filepath.IsAbs(target) {
-			target = filepath.Join(filepath.Dir(path), target)
-		}
-		path = target
-	}
-	if absolute, err := filepath.Abs(path); err == nil {
-		path = absolute
-	}
-	if dir, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
-		path = filepath.Join(dir, filepath.Base(path))
-	}
-	return path
 }
 
 func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
@@ -493,43 +468,6 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 	return exportGaps(ctx, mirror, knownGaps, c.exportFile, c.stderr)
 }
 
-// prompt asks for the confirmation of a command.
-type prompt struct {
-	yes      bool
-	terminal io.Reader // the standard input, or nil if it is not a terminal
-}
-
-func (p *prompt) register(cmd *cobra.Command) {
-	if isTerminal(os.Stdin) {
-		p.terminal = os.Stdin
-	}
-	cmd.Flags().BoolVarP(&p.yes, "yes", "y", false, "do not ask for confirmation; required without a terminal")
-}
-
-// ask prints a question, and returns an error unless the user types y or yes.
-func (p *prompt) ask(ctx context.Context, stderr io.Writer, question string) error {
-	if p.terminal == nil {
-		return errors.New("the standard input is not a terminal, so add --yes to confirm the command; nothing was changed")
-	}
-
-	fmt.Fprint(stderr, question, " [y/N] ")
-	typed := make(chan string, 1)
-	go func() { // a read from a terminal cannot be interrupted, so this goroutine may last until the process exits
-		line, _ := bufio.NewReader(p.terminal).ReadString('\n')
-		typed <- strings.ToLower(strings.TrimSpace(line))
-	}()
-
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case text := <-typed:
-		if text != "y" && text != "yes" {
-			return errors.New("the command was not confirmed; nothing was changed")
-		}
-		return nil
-	}
-}
-
 func (c *cutoverCommand) showPlan(plan *cutover.Plan) {
 	t := newTable(c.stderr)
 	moveRows(t, plan.Clients)
@@ -671,32 +609,4 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 
 	return group("cutovers", "Show, cancel, undo or retire cutovers", list.command(), describe.command(),
 		cancel.command(), newCutover(cutover.Undo, stdout, stderr), newCutover(cutover.Retire, stdout, stderr))
-}
-
-// createBeside creates a temporary file that only the user can read, in the directory of path.
-func createBeside(path string) (*os.File, error) {
-	return os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
-}
-
-// checkWritable returns an error if a flag names a file that cannot be created or replaced.
-func checkWritable(flag, path string) error {
-	if path == "" {
-		return nil
-	}
-	if info, err := os.Stat(path); path == standardOutput || err == nil && !info.Mode().IsRegular() {
-		return config.InvalidValue(flag, path, "is not a regular file")
-	}
-	file, err := createBeside(path)
-	if err == nil {
-		err = errors.Join(file.Close(), os.Remove(file.Name()))
-	}
-	return writeError(flag, path, err)
-}
-
-// writeError describes a failure to write the file that a flag names. It returns nil if err is nil.
-func writeError(flag, path string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return config.InvalidValue(flag, path, "cannot be written: "+causeOf(err).Error())
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
 	"github.com/causeway-mirror/causeway/controller/monitor"
-	"github.com/causeway-mirror/causeway/controller/promotions"
+	"github.com/causeway-mirror/causeway/controller/promotioncopy"
 	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/controller/topology"
 	"github.com/causeway-mirror/causeway/controller/translate"
@@ -94,11 +94,11 @@ type Controller struct {
 	translator  *translate.Translator
 	deadLetters *deadLetters
 
-	cutovers  *cutover.Manager    // nil without both clusters and the checkpoint store
-	lineage   *promotions.Lineage // nil if cutovers is nil
-	inventory *inventory.Job      // nil if cutovers is nil
-	groups    *groupsync.Syncer   // nil if group sync is off
-	configs   *metasync.Syncer    // nil with config.Compat.ClustersOnly
+	cutovers  *cutover.Manager       // nil without both clusters and the checkpoint store
+	lineage   *promotioncopy.Lineage // nil if cutovers is nil
+	inventory *inventory.Job         // nil if cutovers is nil
+	groups    *groupsync.Syncer      // nil if group sync is off
+	configs   *metasync.Syncer       // nil with config.Compat.ClustersOnly
 }
 
 // New returns the controller of the route that f describes. The caller must have validated f. New does no network

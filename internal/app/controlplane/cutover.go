@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
-	"github.com/causeway-mirror/causeway/controller/promotions"
+	"github.com/causeway-mirror/causeway/controller/promotioncopy"
 	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/controller/topology"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
@@ -82,7 +82,7 @@ type cutoverMirror struct {
 	term     controller.CurrentTerm
 	topics   *mirrored.Topics
 	workers  *reports.Poller
-	lineage  *promotions.Lineage
+	lineage  *promotioncopy.Lineage
 	rebinder *topology.Rebinder
 	include  func() []string
 	permit   func(topic, target string) error

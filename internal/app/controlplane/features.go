@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/metasync"
-	"github.com/causeway-mirror/causeway/controller/promotions"
+	"github.com/causeway-mirror/causeway/controller/promotioncopy"
 	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/controller/topology"
 	"github.com/causeway-mirror/causeway/controller/translate"
@@ -53,7 +53,7 @@ func (c *Controller) featureJobs() controller.FeatureJobs {
 		Inventory: controller.Loop(c.inventory.Run),
 		LineageRenewal: controller.Periodic{
 			First:    reports.PollInterval,
-			Interval: promotions.RenewInterval,
+			Interval: promotioncopy.RenewInterval,
 			Do:       c.lineage.Renew,
 		},
 	}
@@ -89,8 +89,8 @@ func (c *Controller) newTranslator() *translate.Translator {
 	})
 }
 
-func (c *Controller) newLineage() *promotions.Lineage {
-	return promotions.NewLineage(promotions.Deps{
+func (c *Controller) newLineage() *promotioncopy.Lineage {
+	return promotioncopy.NewLineage(promotioncopy.Deps{
 		Events: c.deps.Events,
 		Route:  c.file.RouteName(),
 		Source: c.deps.Source,
