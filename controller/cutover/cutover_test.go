@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -202,7 +203,7 @@ func (p *pair) lead(req Request) (Plan, bool) {
 	defer kill()
 	plan, err := p.forward.manager.Start(ctx, req)
 	testkit.AwaitTrue(p.t, func() bool {
-		if err == nil && plan.State == Running {
+		if err == nil && plan.State == planstate.Running {
 			plan, err = p.forward.manager.Plan(ctx, plan.ID)
 		}
 		return err != nil || plan.State.Finished()
@@ -228,7 +229,7 @@ func TestNextLeaderFinishesAfterEveryWrite(t *testing.T) {
 				plan, _ = p.lead(req)
 			}
 			at := fmt.Sprintf("%s, killed after write %d", kind, writes)
-			require.Equal(t, Done, plan.State, at)
+			require.Equal(t, planstate.Done, plan.State, at)
 			require.Equal(t, []Partition{{Topic: "orders", TargetTopic: "orders", SourceOffset: 5, TargetOffset: 3, SourceEnd: 5}}, plan.Partitions, at)
 			require.Equal(t, kind == Undo, p.forward.assigned.Load(), at)
 			require.Equal(t, kind == Failback, p.reverse.assigned.Load(), at)
@@ -248,7 +249,7 @@ func TestNextLeaderFinishesAfterEveryWrite(t *testing.T) {
 func (p *pair) run(o Options) Plan {
 	p.t.Helper()
 	plan, _ := p.lead(Request{Options: o})
-	require.Equal(p.t, Done, plan.State, plan.Reason)
+	require.Equal(p.t, planstate.Done, plan.State, plan.Reason)
 	return plan
 }
 
@@ -281,7 +282,7 @@ func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T)
 	defer cancel()
 	testkit.AwaitTrue(t, func() bool {
 		plans, err := p.forward.manager.Plans(ctx)
-		return err == nil && plans[len(plans)-1].State == Done
+		return err == nil && plans[len(plans)-1].State == planstate.Done
 	})
 	require.False(t, p.reverse.assigned.Load())
 }

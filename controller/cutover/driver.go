@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
@@ -36,7 +37,7 @@ func (d *driver) Ending(ctx context.Context, old, next *storedPlan) error {
 	err := d.env.registry.Abort(ctx, old.Data.Generation, gateways.Abort{
 		Plan:     old.ID,
 		Reason:   "the cutover has ended early",
-		TimedOut: next.Outcome == TimedOut,
+		TimedOut: next.Outcome == planstate.TimedOut,
 	})
 	if errors.Is(err, gateways.ErrCommitted) {
 		return fmt.Errorf("%w: %w", plan.ErrCommitted, err)
@@ -62,7 +63,7 @@ func (d *driver) copyPlans(ctx context.Context, last *storedPlan) error {
 	copies := []*storedPlan{last}
 	var errs []error
 	for _, earlier := range d.plans.List().All() {
-		if earlier.State != Running && opposite.snapshot().plans.Get(earlier.ID) == nil {
+		if earlier.State != planstate.Running && opposite.snapshot().plans.Get(earlier.ID) == nil {
 			complete, err := d.plans.Complete(ctx, earlier)
 			copies = append(copies, complete) // after an error, without its report
 			errs = append(errs, err)
@@ -94,9 +95,9 @@ func (e *execution) Try(ctx context.Context, at *plan.Attempt[planData]) plan.Re
 	case view.Decided(e.id, try.data.Generation):
 		run = try.procedure.AfterCommit
 	case view.Aborted.Plan == e.id && view.Aborted.TimedOut:
-		return plan.Result{Outcome: TimedOut, Reason: strings.TrimSuffix(view.Aborted.Reason+": "+try.LastDetail(), ": ")}
+		return plan.Result{Outcome: planstate.TimedOut, Reason: strings.TrimSuffix(view.Aborted.Reason+": "+try.LastDetail(), ": ")}
 	case view.Aborted.Plan == e.id:
-		return plan.Result{Outcome: Failed, Reason: view.Aborted.Reason}
+		return plan.Result{Outcome: planstate.Failed, Reason: view.Aborted.Reason}
 	}
 
 	result := plan.Result{Err: errReadOnly, Context: try.data.Context()}
@@ -116,7 +117,7 @@ func (e *execution) Storing(ctx context.Context, next *storedPlan) {
 	if len(next.Remaining) < len(next.Topics) {
 		next.Data.Next = nextStep(e.driver.env, &next.Data)
 	}
-	if next.State == Running || !next.Data.procedure().Reverses {
+	if next.State == planstate.Running || !next.Data.procedure().Reverses {
 		return
 	}
 	if err := e.driver.copyPlans(ctx, next); err != nil {

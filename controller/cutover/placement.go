@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 )
 
 // Placement is what one direction knows about the cluster that the clients of each topic use. Package destination
@@ -91,7 +92,7 @@ func latestPlan(plans []*storedPlan, topic *PlacedTopic, source string) PlanRef 
 		if stored.Data.Source != source { // a failback has copied the plan from the opposite direction
 			name = topic.TargetTopic
 		}
-		if _, included := slices.BinarySearch(stored.Topics, name); included && stored.State == Done {
+		if _, included := slices.BinarySearch(stored.Topics, name); included && stored.State == planstate.Done {
 			return refOf(stored)
 		}
 	}

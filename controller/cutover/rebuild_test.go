@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -157,7 +158,7 @@ func TestRebuildDoesNotRelyOnCopiesThatAreAboutToExpire(t *testing.T) {
 	exported := rebuildRequest()
 	exported.Discard = listed
 	plan, _ := a.pair.lead(exported)
-	require.Equal(t, Done, plan.State, plan.Reason)
+	require.Equal(t, planstate.Done, plan.State, plan.Reason)
 	require.Equal(t, listed, plan.UniqueRecords)
 }
 
@@ -212,7 +213,7 @@ func TestRebuildKeepsARecordThatIsWrittenAfterItsStart(t *testing.T) {
 		}
 	}
 	plan, _ := a.pair.lead(rebuildRequest(status.OnlyCopy, status.StrandedRecords))
-	require.Equal(t, Failed, plan.State)
+	require.Equal(t, planstate.Failed, plan.State)
 	require.EqualValues(t, 6, a.logs().Of(orders()).End)
 }
 
@@ -226,7 +227,7 @@ func TestRebuildDeletesNothingThatItCannotRead(t *testing.T) {
 		req := rebuildRequest(status.OnlyCopy)
 		req.TimeoutSeconds = 0.001
 		plan, _ := a.pair.lead(req)
-		require.Equal(t, TimedOut, plan.State, key.Name())
+		require.Equal(t, planstate.TimedOut, plan.State, key.Name())
 		require.EqualValues(t, 5, a.logs().Of(orders()).End, key.Name())
 	}
 }
@@ -243,7 +244,7 @@ func TestRebuiltTopicHasItsOwnSettingsAfterEveryWrite(t *testing.T) {
 			plan, _ = a.pair.lead(rebuildRequest(status.OnlyCopy))
 		}
 		at := fmt.Sprintf("killed after write %d", writes)
-		require.Equal(t, Done, plan.State, "%s: %s", at, plan.Reason)
+		require.Equal(t, planstate.Done, plan.State, "%s: %s", at, plan.Reason)
 		a.requireRebuilt(at)
 		if survived {
 			require.Greater(t, writes, int64(10))
@@ -265,10 +266,10 @@ func TestRebuildReplacesATopicThatABrokerHasCreatedAutomatically(t *testing.T) {
 
 		plan, _ := a.pair.lead(rebuildRequest(status.OnlyCopy))
 		if records > 0 {
-			require.Equal(t, Failed, plan.State)
+			require.Equal(t, planstate.Failed, plan.State)
 			plan, _ = a.pair.lead(rebuildRequest(status.StrandedRecords))
 		}
-		require.Equal(t, Done, plan.State, plan.Reason)
+		require.Equal(t, planstate.Done, plan.State, plan.Reason)
 		a.requireRebuilt(fmt.Sprint(records, " records"))
 	}
 }
@@ -282,7 +283,7 @@ func TestRebuildCanBeRepeatedAndKeepsTheRecordsWrittenSinceAFailback(t *testing.
 	req.TimeoutSeconds = 0.001
 	for range 2 {
 		plan, _ := a.pair.lead(req)
-		require.Equal(t, TimedOut, plan.State)
+		require.Equal(t, planstate.TimedOut, plan.State)
 		require.Equal(t, []status.Code{status.TopicNotDeleted}, codesOf(plan.Blockers))
 	}
 	a.produce(1)

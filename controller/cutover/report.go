@@ -9,30 +9,12 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
-)
-
-// The types of the engine that are part of a Plan. Clients of the API use them without importing the engine.
-type (
-	// State is the state of a plan or of a step.
-	State = plan.State
-	// Step is the progress of one step.
-	Step = plan.StepStatus
-)
-
-// The states, which package plan describes.
-const (
-	Planned  = plan.Planned
-	Running  = plan.Running
-	Done     = plan.Done
-	TimedOut = plan.TimedOut
-	Failed   = plan.Failed
-	Canceled = plan.Canceled
 )
 
 // Plan is a cutover: first its plan, then its progress, and finally its report.
@@ -41,7 +23,7 @@ type Plan struct {
 
 	Options
 
-	State State `json:"state"`
+	State planstate.State `json:"state"`
 	// Unchanged is true in the response to a request that changes nothing, because its topics are in the requested state.
 	// The other fields may be those of the earlier plan.
 	Unchanged bool `json:"unchanged,omitempty"`
@@ -65,9 +47,9 @@ type Plan struct {
 	Deadline time.Time `json:"deadline,omitzero"` // for the steps that change nothing
 	Finished time.Time `json:"finished,omitzero"`
 
-	Topics    []string `json:"topics"`    // the source topics, sorted
-	Remaining []string `json:"remaining"` // the topics that have not finished all steps, sorted
-	Steps     []Step   `json:"steps"`
+	Topics    []string         `json:"topics"`    // the source topics, sorted
+	Remaining []string         `json:"remaining"` // the topics that have not finished all steps, sorted
+	Steps     []planstate.Step `json:"steps"`
 	// Blockers are the reasons why the plan cannot start, what it is waiting for, or why it has ended early.
 	Blockers []finding.Finding `json:"blockers"`
 	// Warnings need the operator's attention, but do not stop the plan.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
@@ -19,7 +20,7 @@ func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	finished.ID = "1"
 	running := plan.New(planData{Options: Options{Kind: Failback}}, []string{"orders"})
 	running.ID = "2"
-	running.State = Running
+	running.State = planstate.Running
 	plans := plan.NewStore[planData](saved, hclog.NewNullLogger(), func() bool { return true })
 	require.NoError(t, plans.Put(t.Context(), finished))
 	require.NoError(t, plans.Put(t.Context(), running))

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -306,7 +307,7 @@ func (s *selected) earlierPlan(by selector) *storedPlan {
 		ids[cmp.Or(record.Failback, record.Plan)] = true
 	}
 	for _, earlier := range s.both.own.plans.All() {
-		if ids[earlier.ID] && (earlier.State == Running || earlier.State == Done && len(ids) == 1) {
+		if ids[earlier.ID] && (earlier.State == planstate.Running || earlier.State == planstate.Done && len(ids) == 1) {
 			return earlier
 		}
 	}

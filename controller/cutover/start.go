@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -130,7 +131,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 		report = describe(plan.NewDone(d.data, names))
 	}
 	report.Warnings = append(slices.Clip(report.Warnings), warnings.List(texts, finding.Warns, finding.Warns)...)
-	report.Unchanged = report.State == Done && !changes
+	report.Unchanged = report.State == planstate.Done && !changes
 	return report, err
 }
 

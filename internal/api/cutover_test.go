@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -29,9 +30,9 @@ type fakeCutovers struct{ err error }
 func samplePlan() cutover.Plan {
 	now, findings := time.Now(), []finding.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records"), Effect: finding.Waits}}
 	return cutover.Plan{
-		ID: "p1", State: cutover.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{}, Gateways: []string{"g"},
+		ID: "p1", State: planstate.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{}, Gateways: []string{"g"},
 		Options: cutover.Options{Kind: cutover.Failback, Accept: []status.Code{status.Lagging}, Reverse: true, Rebuild: true},
-		Topics:  []string{"orders"}, Steps: []cutover.Step{{State: cutover.Done, Finished: now}}, Blockers: findings, Warnings: findings,
+		Topics:  []string{"orders"}, Steps: []planstate.Step{{State: planstate.Done, Finished: now}}, Blockers: findings, Warnings: findings,
 		Report: cutover.Report{
 			Clients:    []clientswitch.Move{{Outcome: "rejoins", Client: clientswitch.Client{Members: []clientswitch.Member{{}}}}},
 			Changes:    []cutover.Difference{{Kind: "acls"}},

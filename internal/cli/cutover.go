@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
@@ -163,7 +164,7 @@ func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
 		if shown, err = c.prepare(ctx, c.directionOf(mirror, &forecast.Plan), &forecast.Plan); err != nil {
 			return err
 		}
-		if forecast.State == cutover.Planned && !c.request.Kind.HasDestination() {
+		if forecast.State == planstate.Planned && !c.request.Kind.HasDestination() {
 			// The operator has confirmed this direction. In the other one, a rebuild would delete on the other cluster.
 			mirror = c.directionOf(mirror, &forecast.Plan)
 			c.request.Topics = forecast.Patterns
@@ -242,7 +243,7 @@ func (c *cutoverCommand) outcome(p *cutover.Plan) error {
 	case !p.State.Finished():
 		return fmt.Errorf("the %s is not finished for %s after its timeout, and continues on the server; see `causeway cutovers describe %s`",
 			p.Kind, firstNames(p.Remaining), p.ID)
-	case p.State != cutover.Done:
+	case p.State != planstate.Done:
 		return fmt.Errorf("%s: %s", p.Kind, p.Reason)
 	case c.request.Kind == cutover.Promote && p.Totals.Missing != 0 && !p.Unchanged:
 		return fmt.Errorf("the topics are promoted, but %s may lack records (missing: %s); see `causeway gaps list`",
@@ -339,7 +340,7 @@ func (c *cutoverCommand) keepRoutesToFailOver(list *api.RouteList) error {
 // forecast returns the result of a dry run.
 func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (report cutoverReport, err error) {
 	report.Plan, err = c.completeDryRun(ctx, mirror)
-	if err == nil && c.request.DryRun && report.Kind == cutover.Failover && report.State == cutover.Planned && len(report.Steps) > 0 {
+	if err == nil && c.request.DryRun && report.Kind == cutover.Failover && report.State == planstate.Planned && len(report.Steps) > 0 {
 		report.Readiness = new(cutover.Readiness)
 		*report.Readiness, err = c.directionOf(mirror, &report.Plan).Readiness(ctx, report.Patterns)
 	}
@@ -383,7 +384,7 @@ func (c *cutoverCommand) acceptsExported(code status.Code) bool {
 // prepare does what precedes the start: the confirmation, the export, and the acceptance of the exported gaps. It reports
 // whether it has shown the plan.
 func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, plan *cutover.Plan) (shown bool, err error) {
-	planned := plan.State == cutover.Planned
+	planned := plan.State == planstate.Planned
 	if planned && len(plan.Blockers) > 0 {
 		_, err = c.exportStranded(ctx, mirror, plan)
 		printFindings(c.stderr, "blocker", plan.Blockers)
@@ -432,7 +433,7 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 	}
 
 	directions := []route.ID{mirror.RouteID()}
-	if plan.State != cutover.Planned { // a failback hands the gaps to the opposite direction
+	if plan.State != planstate.Planned { // a failback hands the gaps to the opposite direction
 		list, err := selectedRoutes(ctx, mirror.ForRoute(mirror.Route))
 		if err != nil {
 			return nil, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -30,7 +31,7 @@ type cutoverReport struct {
 func (r *cutoverReport) refusal(out output, stderr io.Writer) error {
 	blockers := slices.DeleteFunc(slices.Clone(r.Blockers), func(f finding.Finding) bool { return f.Code == status.SourceReachable })
 	switch {
-	case r.State != cutover.Planned:
+	case r.State != planstate.Planned:
 	case len(blockers) > 0:
 		if out != "table" { // a table lists the blockers itself
 			printFindings(stderr, "blocker", blockers)
@@ -86,7 +87,7 @@ func (r *cutoverReport) rows(out *table) {
 		return
 	}
 
-	if r.State == cutover.Planned || r.State == cutover.Done || r.Next != "" { // otherwise the offsets are an outdated forecast
+	if r.State == planstate.Planned || r.State == planstate.Done || r.Next != "" { // otherwise the offsets are an outdated forecast
 		partitionOffsets(out, &r.Plan)
 		uniqueRows(out, &r.Plan)
 		groupOffsets(out, &r.Plan)
@@ -95,7 +96,7 @@ func (r *cutoverReport) rows(out *table) {
 	}
 
 	planSummary(out, &r.Plan)
-	if r.State != cutover.Done {
+	if r.State != planstate.Done {
 		planSteps(out, &r.Plan)
 	}
 
@@ -167,13 +168,13 @@ func planSummary(out *table, plan *cutover.Plan) {
 	missing := "Missing on " + plan.Target + ":"
 	if plan.Kind == cutover.Failback || plan.Kind == cutover.Retire {
 		missing = "Stranded on " + plan.Source + ":"
-	} else if plan.Kind == cutover.Promote && plan.State != cutover.Done {
+	} else if plan.Kind == cutover.Promote && plan.State != planstate.Done {
 		missing = "Lag:" // a promote waits for these records
 	}
 
 	out.row("Cutover:", withDetail(heading(plan), plan.ID))
 	switch {
-	case plan.State == cutover.Done && !plan.Finished.IsZero(): // a report that combines several plans has no times
+	case plan.State == planstate.Done && !plan.Finished.IsZero(): // a report that combines several plans has no times
 		out.row("State:", fmt.Sprintf("done at %s, after %s",
 			plan.Finished.Local().Format(time.DateTime), seconds(plan.Finished.Sub(plan.Started).Seconds())))
 	case len(plan.Blockers) > 0: // the reason repeats the blockers
@@ -213,7 +214,7 @@ func uniqueText(p *cutover.Plan) string {
 	switch {
 	case p.Compared:
 		return count
-	case p.State == cutover.Planned:
+	case p.State == planstate.Planned:
 		return "unknown"
 	}
 	return "at most " + count + " that the rebuild may delete"
@@ -404,8 +405,8 @@ func (s *stepProgress) show(p *cutover.Plan, now time.Time) {
 	for ; s.finished < len(p.Steps); s.finished++ {
 		step := p.Steps[s.finished]
 		line := fmt.Sprintf("[%d/%d] %s: ", s.finished+1, len(p.Steps), step.Description)
-		if step.State != cutover.Done {
-			if step.State == cutover.Running && step.Detail != "" {
+		if step.State != planstate.Done {
+			if step.State == planstate.Running && step.Detail != "" {
 				s.note(line+step.Detail, now)
 			}
 			return

@@ -23,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
@@ -36,7 +37,7 @@ import (
 type fakeCutovers struct {
 	refuses bool // the start fails with the blockers
 
-	result   cutover.State
+	result   planstate.State
 	change   func(direction string, p *cutover.Plan) // changes each plan; may be nil
 	blockers []finding.Finding
 	routes   string             // the list of routes, as JSON; the default is one route
@@ -59,10 +60,10 @@ func strandedGap(topic string, to route.Offset) gaps.Gap {
 	}
 }
 
-func (f *fakeCutovers) plan(r *http.Request, state cutover.State) cutover.Plan {
+func (f *fakeCutovers) plan(r *http.Request, state planstate.State) cutover.Plan {
 	p := cutover.Plan{
 		ID: "7", Options: f.options, State: state, Source: "a", Target: "b", Blockers: f.blockers, Topics: []string{"orders"},
-		Steps: []cutover.Step{{Description: "Drain", State: state}},
+		Steps: []planstate.Step{{Description: "Drain", State: state}},
 		Report: cutover.Report{Partitions: []cutover.Partition{
 			{Topic: "orders", TargetTopic: "orders", SourceOffset: 40, TargetOffset: 30, SourceEnd: 42, Missing: 2},
 		}},
@@ -96,14 +97,14 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		_ = json.NewDecoder(r.Body).Decode(&request)
 		f.options = request.Options
 		if request.DryRun {
-			return f.plan(r, cutover.Planned)
+			return f.plan(r, planstate.Planned)
 		}
 		if f.refuses {
 			w.WriteHeader(http.StatusConflict)
 			return api.ErrorResponse{Code: string(f.blockers[0].Code), Message: finding.Messages(f.blockers), Blockers: f.blockers}
 		}
 		f.started, f.direction = append(f.started, request), direction
-		return f.plan(r, cutover.Running)
+		return f.plan(r, planstate.Running)
 	})
 	handle("GET /api/v1/cutovers", func(w http.ResponseWriter, r *http.Request) any {
 		if len(f.polls) == 0 {
@@ -170,7 +171,7 @@ func (f *fakeCutovers) requests() []cutover.Request {
 
 func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{result: cutover.Done, polls: []http.HandlerFunc{
+	f := &fakeCutovers{result: planstate.Done, polls: []http.HandlerFunc{
 		func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
 	}}
@@ -188,7 +189,7 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 
 func TestCutoverFollowsItsPlanAfterItsDirectionWasRemoved(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{result: cutover.Done, removed: "reverse", routes: `{"routes":[{"name":"default","direction":"reverse"}]}`}
+	f := &fakeCutovers{result: planstate.Done, removed: "reverse", routes: `{"routes":[{"name":"default","direction":"reverse"}]}`}
 	code, _, stderr := f.run(t, "promote --reverse --yes")
 	require.Equal(t, exitOK, code, stderr)
 }
@@ -196,7 +197,7 @@ func TestCutoverFollowsItsPlanAfterItsDirectionWasRemoved(t *testing.T) {
 func TestCutoverLeavesTheDirectionToTheServerAndPinsTheDestination(t *testing.T) {
 	t.Parallel()
 	f := &fakeCutovers{
-		result: cutover.Done,
+		result: planstate.Done,
 		routes: `{"routes":[{"name":"r","direction":"reverse","source":"b","target":"a"}]}`,
 		change: func(_ string, p *cutover.Plan) { p.To = "b" },
 	}
@@ -212,13 +213,13 @@ func TestCutoverFailsUnlessAllTopicsAreComplete(t *testing.T) {
 	for name, change := range map[string]func(*cutover.Plan){
 		"missing records": func(p *cutover.Plan) { p.Totals.Missing = -1 },
 		"overdue": func(p *cutover.Plan) {
-			p.State = cutover.Running
+			p.State = planstate.Running
 			p.Deadline = time.Now().Add(-time.Minute)
 			p.Topics = []string{"clicks", "orders"}
 			p.Remaining = []string{"clicks"}
 		},
 	} {
-		f := &fakeCutovers{result: cutover.Done, change: func(_ string, p *cutover.Plan) { p.Next = next; change(p) }}
+		f := &fakeCutovers{result: planstate.Done, change: func(_ string, p *cutover.Plan) { p.Next = next; change(p) }}
 		code, stdout, stderr := f.run(t, "promote --yes")
 		require.Equal(t, exitFailure, code, name)
 		require.True(t, strings.HasSuffix(stdout, "\n"+next+"\n"), stdout)
@@ -271,7 +272,7 @@ func TestFailoverDryRunCoversAllRoutesThatHaveNotEnded(t *testing.T) {
 func TestChangesNeedYesWithoutATerminal(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"promote", "failover", "failback", "cutovers undo", "cutovers retire", "gaps accept"} {
-		f := &fakeCutovers{result: cutover.Done}
+		f := &fakeCutovers{result: planstate.Done}
 		code, _, stderr := f.run(t, line)
 		require.Equal(t, exitFailure, code, line)
 		require.Regexp(t, `(?s)orders.*--yes`, stderr)
@@ -306,7 +307,7 @@ func TestCutoverNeedsConfirmationOnATerminal(t *testing.T) {
 		typed       string
 		yes, starts bool
 	}{{"", false, false}, {"\n", false, false}, {"no\n", false, false}, {"Y\n", false, true}, {"no\n", true, true}} {
-		f := &fakeCutovers{result: cutover.Done}
+		f := &fakeCutovers{result: planstate.Done}
 		var shown bytes.Buffer
 		c := cutoverCommand{prompt: prompt{yes: row.yes, terminal: strings.NewReader(row.typed)}, stderr: &shown, out: "table", stdout: io.Discard}
 		c.request.Kind = cutover.Promote
@@ -355,7 +356,7 @@ func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 	t.Parallel()
 	knownGaps := []gaps.Gap{strandedGap("orders", 42), strandedGap("other", 42)}
 	for flags, accepted := range map[string][]gaps.Gap{"": nil, "--accept stranded_records": knownGaps[:1]} {
-		f := &fakeCutovers{result: cutover.Done, gaps: knownGaps}
+		f := &fakeCutovers{result: planstate.Done, gaps: knownGaps}
 		file := filepath.Join(t.TempDir(), "stranded.jsonl")
 		code, _, stderr := f.run(t, "failback --yes --export-stranded "+file+" "+flags)
 		require.Equal(t, exitOK, code, stderr)
@@ -382,7 +383,7 @@ func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
 		"other blocker":     {blockers: recreated, listed: 2, file: true},
 	} {
 		unique := []copyscan.UniqueRange{{Topic: "orders", From: 40, To: 42, Records: row.listed, Code: status.OnlyCopy}}
-		f := &fakeCutovers{result: cutover.Done, blockers: row.blockers, deleted: 7} // compaction has removed offsets
+		f := &fakeCutovers{result: planstate.Done, blockers: row.blockers, deleted: 7} // compaction has removed offsets
 		f.change = func(_ string, p *cutover.Plan) {
 			if row.slow {
 				p.Warnings = []finding.Finding{{Condition: status.ComparingRecords.OfRoute("")}}
@@ -441,8 +442,8 @@ func TestDryRunPrintsAFindingOnce(t *testing.T) {
 	group := status.GroupNotSelected.Of(status.ScopeGroup, "audit", "")
 	found := []finding.Finding{{Condition: group}}
 	for _, r := range []cutoverReport{
-		{cutover.Plan{State: cutover.Planned, Warnings: found}, &cutover.Readiness{Problems: []status.Condition{group}}},
-		{cutover.Plan{State: cutover.Planned, Blockers: found}, nil},
+		{cutover.Plan{State: planstate.Planned, Warnings: found}, &cutover.Readiness{Problems: []status.Condition{group}}},
+		{cutover.Plan{State: planstate.Planned, Blockers: found}, nil},
 	} {
 		var shown strings.Builder
 		require.NoError(t, new(output("table")).print(&shown, r, r.rows))
@@ -471,7 +472,7 @@ func TestCutoverOutput(t *testing.T) {
 		return []finding.Finding{{Condition: c, Acceptable: true}}
 	}
 
-	withClients := &fakeCutovers{result: cutover.Done, change: func(_ string, p *cutover.Plan) {
+	withClients := &fakeCutovers{result: planstate.Done, change: func(_ string, p *cutover.Plan) {
 		p.Gateways = []string{"up:1"}
 		p.Clients = []clientswitch.Move{{Client: clientswitch.Client{ClientID: "shop"}, Outcome: "needs_restart"}}
 		p.Next = "Start the clients."
@@ -481,10 +482,10 @@ func TestCutoverOutput(t *testing.T) {
 
 	run(&fakeCutovers{blockers: blocker(status.GroupActive.OfRoute(""))}, "promote --dry-run")
 	run(&fakeCutovers{blockers: blocker(status.SourceReachable.OfRoute(""))}, "failover --dry-run")
-	timedOut := &fakeCutovers{result: cutover.TimedOut, blockers: blocker(status.SourceStillWritten.OfRoute("orders/3"))}
+	timedOut := &fakeCutovers{result: planstate.TimedOut, blockers: blocker(status.SourceStillWritten.OfRoute("orders/3"))}
 	timedOut.change = func(_ string, p *cutover.Plan) { p.Reason = "the reason of the plan" }
 	run(timedOut, "promote --yes")
-	run(&fakeCutovers{result: cutover.Done, noLeader: 2}, "failover --yes") // the reason for the wait is printed once
+	run(&fakeCutovers{result: planstate.Done, noLeader: 2}, "failover --yes") // the reason for the wait is printed once
 
 	var found finding.Set
 	found.AddGroup(finding.Fails.On(status.GroupNotHandedOff).UnlessAccepted(), "queue", "")

@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -252,10 +253,10 @@ func exportUniqueRecords(
 	_, err := os.Stat(path)
 	fileExists := err == nil
 	switch {
-	case plan.State != cutover.Planned && fileExists: // the operator has repeated the command
+	case plan.State != planstate.Planned && fileExists: // the operator has repeated the command
 		fmt.Fprintf(messages, "%s: the rebuild has started already, so the existing file was kept\n", path)
 		return nil
-	case plan.State != cutover.Planned:
+	case plan.State != planstate.Planned:
 		return fmt.Errorf("%s was not written, because the rebuild %s has started already", path, plan.ID)
 	case !plan.Compared && len(plan.Blockers) > 0: // the caller reports them
 		return nil

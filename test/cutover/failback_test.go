@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -108,7 +109,7 @@ func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 		t.Helper()
 		plan := m.begin(req)
 		m.awaitPlan(plan.ID, func(now *cutover.Plan) bool {
-			return slices.ContainsFunc(now.Steps, func(s cutover.Step) bool { return s.Name == step && s.State == cutover.Running })
+			return slices.ContainsFunc(now.Steps, func(s planstate.Step) bool { return s.Name == step && s.State == planstate.Running })
 		})
 		m.Kill()
 		release()
@@ -237,7 +238,7 @@ func TestNextLeaderFinishesThePlan(t *testing.T) {
 		leader.Kill()
 		stop()
 		plan = other.finish(plan)
-		require.Equal(t, cutover.Done, plan.State, plan.Reason)
+		require.Equal(t, planstate.Done, plan.State, plan.Reason)
 		require.Equal(t, w.a.Values("orders"), w.b.Values("orders"))
 	})
 }

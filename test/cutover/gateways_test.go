@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -308,7 +309,7 @@ func TestHoldEndsWithItsPlan(t *testing.T) {
 		w.a.create("unmirrored", 1)
 		m, g := w.withGateway()
 		promote := request{Kind: cutover.Promote}
-		ends := func(plan cutover.Plan, state cutover.State) []status.Code {
+		ends := func(plan cutover.Plan, state planstate.State) []status.Code {
 			t.Helper()
 			plan = m.finish(plan)
 			require.Equal(t, state, plan.State, plan.Reason)
@@ -316,24 +317,24 @@ func TestHoldEndsWithItsPlan(t *testing.T) {
 			return codes(plan.Blockers)
 		}
 		g.stalls(clientswitch.HoldAll)
-		ends(m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 1}), cutover.TimedOut)
+		ends(m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 1}), planstate.TimedOut)
 
 		plan := m.begin(promote)
 		g.holds(clientswitch.HoldAll)
 		require.True(t, status.Has(m.awaitStatus(status.StateMirroring, 0).Conditions, status.ClientsHeld))
 		_, err := m.CancelCutover(m.ctx(), plan.ID)
 		require.NoError(t, err)
-		ends(plan, cutover.Canceled)
+		ends(plan, planstate.Canceled)
 
 		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) { r.Abandoned = phase != "" })
-		ends(m.begin(promote), cutover.Failed)
+		ends(m.begin(promote), planstate.Failed)
 
 		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
 			if phase == clientswitch.HoldAll {
 				r.Survey.Clients = []clientswitch.Client{{Connections: 1, Produces: []string{"unmirrored"}}}
 			}
 		})
-		require.Contains(t, ends(m.begin(promote), cutover.Failed), status.TopicNotMoved)
+		require.Contains(t, ends(m.begin(promote), planstate.Failed), status.TopicNotMoved)
 
 		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
 			if phase == clientswitch.HoldAll { // this keeps the plan waiting
@@ -343,7 +344,7 @@ func TestHoldEndsWithItsPlan(t *testing.T) {
 		plan = m.begin(promote)
 		m.awaitBlocker(plan, status.GatewayMisconfigured)
 		w.a.produce("orders", 1)
-		require.Contains(t, ends(plan, cutover.Failed), status.GatewayBypassed)
+		require.Contains(t, ends(plan, planstate.Failed), status.GatewayBypassed)
 		w.b.AwaitValues("orders", w.a.Values("orders"))
 	})
 }

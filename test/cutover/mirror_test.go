@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
@@ -276,7 +277,7 @@ func (p *process) begin(req request) (plan cutover.Plan) {
 func (p *process) requireDone(plan cutover.Plan) cutover.Plan {
 	p.t.Helper()
 	plan = p.finish(plan)
-	require.Equal(p.t, cutover.Done, plan.State, plan.Reason)
+	require.Equal(p.t, planstate.Done, plan.State, plan.Reason)
 	return plan
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/state"
@@ -36,7 +37,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 
 		dry, err := m.request(request{Kind: cutover.Promote, Topics: []string{"ord.*"}, DryRun: true})
 		require.NoError(t, err)
-		require.Equal(t, cutover.Planned, dry.State)
+		require.Equal(t, planstate.Planned, dry.State)
 		m.awaitStatus(status.StateMirroring, 0)
 		plan := m.do(cutover.Promote, "ord.*")
 		require.Equal(t, []cutover.Partition{
@@ -91,7 +92,7 @@ func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
 		plan, err := m.request(request{Kind: cutover.Promote, TimeoutSeconds: 3})
 		require.NoError(t, err)
 		plan = m.finish(plan)
-		require.Equal(t, cutover.TimedOut, plan.State)
+		require.Equal(t, planstate.TimedOut, plan.State)
 		require.Equal(t, status.SourceStillWritten, plan.Blockers[0].Code)
 		require.Equal(t, []string{"orders-0"}, plan.Blockers[0].Subjects)
 
@@ -102,7 +103,7 @@ func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
 		require.Equal(t, plan.ID, again.ID)
 		plan, err = m.CancelCutover(m.ctx(), plan.ID)
 		require.NoError(t, err)
-		require.Equal(t, cutover.Canceled, plan.State)
+		require.Equal(t, planstate.Canceled, plan.State)
 		stop()
 		w.a.produce("orders", 1)
 		w.b.AwaitValues("orders", w.a.Values("orders"))
@@ -118,7 +119,7 @@ func TestPromoteWaitsUntilTheTargetHasEveryRecord(t *testing.T) {
 		rejecting := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1})
 		written := w.a.produce("orders", 3)
 		plan := m.finish(m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 5}))
-		require.Equal(t, cutover.TimedOut, plan.State)
+		require.Equal(t, planstate.TimedOut, plan.State)
 		require.Equal(t, []status.Code{status.Lagging}, codes(plan.Blockers))
 
 		rejecting.Remove()
@@ -207,7 +208,7 @@ func checkPromoteWaitsForAGroup(t *testing.T, w *world) {
 	require.NoError(t, err)
 	m.awaitBlocker(plan, status.GroupActive)
 	require.NoError(t, consumer.CommitRecords(t.Context(), records...))
-	require.Equal(t, cutover.Done, m.finish(plan).State)
+	require.Equal(t, planstate.Done, m.finish(plan).State)
 	require.Empty(t, w.b.consume("orders", all))
 	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
 	require.Error(t, m.Send(m.ctx(), http.MethodGet, "/readyz", nil, nil))
@@ -316,7 +317,7 @@ func TestOfflinePartitionDelaysOnlyItsTopic(t *testing.T) {
 		require.Contains(t, codes(m.begin(req).Warnings), status.TargetPartitionOffline)
 		req.DryRun = false
 		plan = m.finish(m.begin(req))
-		require.Equal(t, cutover.TimedOut, plan.State)
+		require.Equal(t, planstate.TimedOut, plan.State)
 		require.Equal(t, []string{"broken"}, plan.Remaining)
 		require.Equal(t, []string{"broken-1"}, plan.Blockers[0].Subjects)
 		require.Equal(t, 1, m.count(events.TopicPromoted))

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -170,7 +171,7 @@ func (p *process) cutover(kind cutover.Kind, route string, flags ...string) (pla
 	p.t.Helper()
 	args := append([]string{string(kind), "--route", route, "--yes", "-o", "json"}, flags...)
 	require.NoError(p.t, json.Unmarshal(p.succeed(args...), &plan))
-	require.Equal(p.t, cutover.Done, plan.State, plan.Reason)
+	require.Equal(p.t, planstate.Done, plan.State, plan.Reason)
 	return plan
 }
 

@@ -17,6 +17,7 @@ import (
 
 	plans "github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/javaclient"
@@ -82,7 +83,7 @@ func (tr *trip) command(t *testing.T, args ...string) (report plans.Plan) {
 func (tr *trip) cutover(t *testing.T, args ...string) plans.Plan {
 	t.Helper()
 	report := tr.command(t, args...)
-	require.Equal(t, plans.Done, report.State)
+	require.Equal(t, planstate.Done, report.State)
 	require.Len(t, report.Partitions, 2*partitions)
 	return report
 }

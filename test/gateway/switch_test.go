@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkad"
@@ -155,7 +156,7 @@ func (s *site) promote(name string) {
 		var plan cutover.Plan
 		// A hold has a fixed time limit, which a busy machine can exceed. The clients must then continue on the old cluster.
 		err := s.command(&plan, "promote", "--reverse", "--to", s.standbyName(), "--yes", "--timeout", "2m")
-		if plan.State != cutover.TimedOut || attempt == 3 {
+		if plan.State != planstate.TimedOut || attempt == 3 {
 			require.NoError(s.t, err)
 		}
 		s.finish(&plan)
@@ -172,7 +173,7 @@ func (s *site) finish(plan *cutover.Plan) {
 		}
 	}
 	s.t.Log(plan.Started.Format("15:04:05.000"), plan.State, plan.Reason, steps)
-	if plan.State == cutover.Done {
+	if plan.State == planstate.Done {
 		s.active, s.standby, s.generation = s.standby, s.active, s.generation+1
 	}
 	s.awaitMetric("causeway_gateway_generation", s.generation, s.Gateways...)
@@ -261,7 +262,7 @@ func (s *site) promoteWithFault() {
 			var plans []cutover.Plan
 			err := s.command(&plans, "cutovers", "list")
 			for _, plan = range plans {
-				if plan.Kind == cutover.Promote && plan.Started.After(start) && (plan.State != cutover.Running || reached()) {
+				if plan.Kind == cutover.Promote && plan.Started.After(start) && (plan.State != planstate.Running || reached()) {
 					return nil
 				}
 			}
@@ -271,17 +272,17 @@ func (s *site) promoteWithFault() {
 	awaitPlan("the cutover to start", func() bool { return true })
 	s.awaitMetric("causeway_gateway_holding", 1, stateless)
 	if !fault.stays {
-		step := slices.IndexFunc(plan.Steps, func(step cutover.Step) bool { return step.Name == after })
-		awaitPlan("step "+after, func() bool { return plan.Steps[step].State == cutover.Done })
+		step := slices.IndexFunc(plan.Steps, func(step planstate.Step) bool { return step.Name == after })
+		awaitPlan("step "+after, func() bool { return plan.Steps[step].State == planstate.Done })
 	}
 	fault.inject()
 	err := <-exited
 	awaitPlan("the cutover to end", func() bool { return false })
 	if fault.stays {
 		require.NoError(s.t, stateless.Resume())
-		require.NotEqual(s.t, cutover.Done, plan.State)
+		require.NotEqual(s.t, planstate.Done, plan.State)
 	}
-	if plan.State != cutover.Done {
+	if plan.State != planstate.Done {
 		require.Error(s.t, err)
 	}
 	s.finish(&plan)

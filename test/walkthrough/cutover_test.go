@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -204,7 +205,7 @@ server: {listen: %q, auth: {token_file: /etc/causeway/token}}
 	var report cutover.Plan
 	saved := browse(t, chromium, "promote.mjs", s.api.URL, "orders", siteToken)
 	require.NoError(t, json.Unmarshal([]byte(saved), &report))
-	require.Equal(t, cutover.Done, report.State)
+	require.Equal(t, planstate.Done, report.State)
 	require.Equal(t, cutover.Totals{Topics: 1, Partitions: 4, Groups: 1, ExactGroups: 1}, report.Totals)
 	s.awaitAPI("/api/v1/topics/orders", `"promoted":4`)
 	s.awaitAPI("/api/v1/topics/payments", `"mirroring":4`)

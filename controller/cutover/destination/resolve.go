@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -70,18 +71,18 @@ type Decision struct {
 func (d *Decision) Plan() cutover.Plan {
 	plan := cutover.Plan{
 		Options:   d.Request.Options,
-		State:     cutover.Planned,
+		State:     planstate.Planned,
 		Source:    d.Source,
 		Target:    d.Target,
 		Topics:    append([]string{}, d.Unchanged...),
 		Remaining: []string{},
-		Steps:     []cutover.Step{},
+		Steps:     []planstate.Step{},
 		Blockers:  append([]finding.Finding{}, d.Blockers...),
 		Warnings:  []finding.Finding{},
 		Totals:    cutover.Totals{Topics: len(d.Unchanged)},
 	}
 	if len(d.Unchanged) > 0 {
-		plan.State = cutover.Done
+		plan.State = planstate.Done
 		plan.Unchanged = true
 	}
 	return plan

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 )
 
 // AttemptTimeout limits one attempt at a step.
@@ -44,7 +45,7 @@ type Result struct {
 	// Extended keeps the plan from timing out after this attempt.
 	Extended bool
 	// Outcome, if set, ends the plan at the step for Reason. The plan keeps the blockers of the previous attempt.
-	Outcome State
+	Outcome planstate.State
 	Reason  string
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -88,8 +89,8 @@ func (e *Engine[D]) Start(ctx context.Context, planned *Plan[D], label string, t
 	for stamp := now; planned.ID == "" || e.store.List().Get(planned.ID) != nil; stamp = stamp.Add(time.Millisecond) {
 		planned.ID = stamp.Format("20060102-150405.000-") + label
 	}
-	planned.State = Running
-	planned.Steps[0].State = Running
+	planned.State = planstate.Running
+	planned.Steps[0].State = planstate.Running
 	planned.Started = now
 	planned.Deadline = now.Add(timeout)
 
@@ -133,7 +134,7 @@ func (e *Engine[D]) canceled(ctx context.Context, old *Plan[D], reason string) (
 	next := old.clone()
 	ended := false
 	for _, step := range old.ActiveSteps() {
-		if next.end(step, Canceled, reason) {
+		if next.end(step, planstate.Canceled, reason) {
 			ended = true
 		}
 	}

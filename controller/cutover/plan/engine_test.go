@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -83,7 +84,7 @@ func TestStoredPlanContinuesAtItsStepAfterStepsWereInserted(t *testing.T) {
 		documents := offsets.Documents{}
 		lead(t, documents, scripted[original]{"b": ofOrders(finding.Waits)}, time.Second)
 		_, result := lead(t, documents, scripted[extended]{}, time.Second)
-		require.Equal(t, Done, result.State)
+		require.Equal(t, planstate.Done, result.State)
 		require.Equal(t, "a b inserted c! ", result.Data.Log)
 		require.Len(t, result.Steps, 4, "a step that has not run must not be shown as done")
 	})
@@ -96,13 +97,13 @@ func TestPlanWithAnUnknownStepIsNotRunAndCanBeCanceled(t *testing.T) {
 			documents := offsets.Documents{}
 			_, before := lead(t, documents, scripted[extended]{at: ofOrders(finding.Waits)}, time.Second)
 			engine, result := lead(t, documents, scripted[original]{}, time.Hour)
-			require.Equal(t, Running, result.State)
+			require.Equal(t, planstate.Running, result.State)
 			require.Equal(t, before.Progress, result.Progress)
 			require.Contains(t, result.Reason, `"inserted"`)
 
 			result, err := engine.Cancel(t.Context(), result.ID, "test")
 			require.NoError(t, err)
-			require.Equal(t, Canceled, result.State)
+			require.Equal(t, planstate.Canceled, result.State)
 		}
 	})
 }
@@ -113,19 +114,19 @@ func TestEffectsOfFindings(t *testing.T) {
 		for _, row := range []struct {
 			step      string
 			effect    finding.Effect
-			state     State
+			state     planstate.State
 			remaining []string
 		}{
-			{"b", finding.Warns, Done, []string{}},
-			{"b", finding.Delays, TimedOut, []string{"orders"}},
-			{"b", finding.Waits, TimedOut, []string{"bills", "orders"}},
-			{"b", finding.Fails, Failed, []string{"bills", "orders"}},
-			{"c!", finding.Fails, Running, []string{"bills", "orders"}},
+			{"b", finding.Warns, planstate.Done, []string{}},
+			{"b", finding.Delays, planstate.TimedOut, []string{"orders"}},
+			{"b", finding.Waits, planstate.TimedOut, []string{"bills", "orders"}},
+			{"b", finding.Fails, planstate.Failed, []string{"bills", "orders"}},
+			{"c!", finding.Fails, planstate.Running, []string{"bills", "orders"}},
 		} {
 			engine, result := lead(t, offsets.Documents{}, scripted[original]{row.step: ofOrders(row.effect)}, 2*time.Minute)
 			require.Equal(t, row.state, result.State, row)
 			require.Equal(t, row.remaining, result.Remaining, row)
-			endedEarly := row.state == TimedOut || row.state == Failed
+			endedEarly := row.state == planstate.TimedOut || row.state == planstate.Failed
 			require.Equal(t, endedEarly, strings.HasSuffix(result.Reason, "stopped at b"), row)
 			_, err := engine.Cancel(t.Context(), result.ID, "test")
 			require.Equal(t, !endedEarly, errors.Is(err, ErrCommitted), row)

@@ -12,26 +12,10 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
-
-// State is the state of a plan or of a step.
-type State string
-
-// The states. A step is Planned, Running, Done or Failed. With the last three states, Plan.Remaining lists the topics
-// for which the plan has ended early. It has finished the other topics.
-const (
-	Planned  State = "planned" // not started; the state of a dry run
-	Running  State = "running"
-	Done     State = "done"
-	TimedOut State = "timed_out"
-	Failed   State = "failed" // a blocker appeared while the plan was running
-	Canceled State = "canceled"
-)
-
-// Finished reports whether the state is final.
-func (s State) Finished() bool { return s != Planned && s != Running }
 
 // Step describes a step to the engine.
 type Step struct {
@@ -51,16 +35,6 @@ type Step struct {
 // Blocked reports whether findings keep all topics at the step.
 func (s *Step) Blocked(found finding.Set, accepted []status.Code) bool {
 	return found.Blocks(accepted) || s.Together && len(found.Delayed(accepted)) > 0
-}
-
-// StepStatus is the state of one step of a plan.
-type StepStatus struct {
-	Name        string `json:"name"`
-	Description string `json:"description"`
-	State       State  `json:"state"`
-	// Detail is what a running step is waiting for, or the error after which it is being retried.
-	Detail   string    `json:"detail"`
-	Finished time.Time `json:"finished,omitzero"`
 }
 
 // Progress is the position of a topic in a plan.
@@ -86,17 +60,17 @@ type Data[D any] interface {
 
 // Plan is a stored plan. A plan that a Store has returned must not be changed.
 type Plan[D Data[D]] struct {
-	ID       string `json:"id"`
-	Revision int    `json:"revision"` // keeps a former leader from moving the plan back
-	State    State  `json:"state"`
+	ID       string          `json:"id"`
+	Revision int             `json:"revision"` // keeps a former leader from moving the plan back
+	State    planstate.State `json:"state"`
 	// Outcome is the final state of a plan that has ended early for some topics, while it may still run for others.
-	Outcome  State     `json:"outcome,omitempty"`
-	Reason   string    `json:"reason"`
-	Started  time.Time `json:"started,omitzero"`
-	Deadline time.Time `json:"deadline,omitzero"`
-	Finished time.Time `json:"finished,omitzero"`
+	Outcome  planstate.State `json:"outcome,omitempty"`
+	Reason   string          `json:"reason"`
+	Started  time.Time       `json:"started,omitzero"`
+	Deadline time.Time       `json:"deadline,omitzero"`
+	Finished time.Time       `json:"finished,omitzero"`
 
-	Steps    []StepStatus      `json:"steps"`
+	Steps    []planstate.Step  `json:"steps"`
 	Blockers []finding.Finding `json:"blockers"`
 	Warnings []finding.Finding `json:"warnings"`
 	// Data is only brief once the plan has finished. Store.Complete reads the rest.
@@ -115,14 +89,14 @@ type Plan[D Data[D]] struct {
 // New returns a plan that has not started, with all topics at the first step.
 func New[D Data[D]](data D, topics []string) *Plan[D] {
 	created := &Plan[D]{
-		State:    Planned,
+		State:    planstate.Planned,
 		Blockers: []finding.Finding{},
 		Warnings: []finding.Finding{},
 		Data:     data,
 		Progress: map[string]Progress{},
 	}
 	for _, step := range data.Steps() {
-		created.Steps = append(created.Steps, StepStatus{Name: step.Name, Description: step.Description, State: Planned})
+		created.Steps = append(created.Steps, planstate.Step{Name: step.Name, Description: step.Description, State: planstate.Planned})
 	}
 	for _, name := range topics {
 		created.Progress[name] = Progress{Step: created.Steps[0].Name}
@@ -189,18 +163,18 @@ func (p *Plan[D]) Step(name string) Step {
 
 // index returns the position of a step in Steps, or -1.
 func (p *Plan[D]) index(name string) int {
-	return slices.IndexFunc(p.Steps, func(s StepStatus) bool { return s.Name == name })
+	return slices.IndexFunc(p.Steps, func(s planstate.Step) bool { return s.Name == name })
 }
 
 // validate returns an error for a stored plan that contradicts itself.
 func (p *Plan[D]) validate() error {
 	for topic, at := range p.Progress {
 		i := p.index(at.Step)
-		if !at.Done && (i < 0 || p.Steps[i].State == Done) {
+		if !at.Done && (i < 0 || p.Steps[i].State == planstate.Done) {
 			return fmt.Errorf("topic %s is at the step %q, which is not among the unfinished steps", topic, at.Step)
 		}
 	}
-	if p.State == Running && len(p.ActiveSteps()) == 0 {
+	if p.State == planstate.Running && len(p.ActiveSteps()) == 0 {
 		return errors.New("the plan is running, but has no active topic")
 	}
 	return nil
@@ -210,7 +184,7 @@ func (p *Plan[D]) validate() error {
 func (p *Plan[D]) checkSteps() error {
 	known := p.Data.Steps()
 	for _, stored := range p.Steps {
-		if stored.State != Done && !slices.ContainsFunc(known, func(s Step) bool { return s.Name == stored.Name }) {
+		if stored.State != planstate.Done && !slices.ContainsFunc(known, func(s Step) bool { return s.Name == stored.Name }) {
 			return fmt.Errorf("this release cannot run the plan, because it has no step %q; "+
 				"let the release that has started the plan lead the route, or cancel the plan", stored.Name)
 		}
@@ -221,14 +195,14 @@ func (p *Plan[D]) checkSteps() error {
 // currentSteps returns the stored steps of a running plan, with those that this release has inserted after the earliest
 // active step. A step that is inserted directly before a topic's step does not run for that topic, because a former
 // leader may have begun the topic's step.
-func (p *Plan[D]) currentSteps() (steps []StepStatus) {
+func (p *Plan[D]) currentSteps() (steps []planstate.Step) {
 	active := p.ActiveSteps()
 	reachable := false
 	for _, step := range p.Data.Steps() {
 		if i := p.index(step.Name); i >= 0 {
 			steps = append(steps, p.Steps[i])
 		} else if reachable {
-			steps = append(steps, StepStatus{Name: step.Name, Description: step.Description, State: Planned})
+			steps = append(steps, planstate.Step{Name: step.Name, Description: step.Description, State: planstate.Planned})
 		}
 		reachable = reachable || slices.Contains(active, step.Name)
 	}
@@ -255,25 +229,25 @@ func (p *Plan[D]) setStates(now time.Time) {
 		i := p.index(p.Progress[topic].Step)
 		earliest = min(earliest, i)
 		if p.Progress[topic].Ended {
-			p.Steps[i].State = Failed
+			p.Steps[i].State = planstate.Failed
 		}
 	}
 	active := p.ActiveSteps()
 	for i := range p.Steps {
 		switch step := &p.Steps[i]; {
 		case slices.Contains(active, step.Name):
-			step.State = Running
-		case i < earliest && step.State != Done:
-			step.State = Done
+			step.State = planstate.Running
+		case i < earliest && step.State != planstate.Done:
+			step.State = planstate.Done
 			step.Detail = ""
 			step.Finished = now.UTC()
-		case step.State == Running: // the step is done for some topics, and the others have not reached it
-			step.State = Planned
+		case step.State == planstate.Running: // the step is done for some topics, and the others have not reached it
+			step.State = planstate.Planned
 			step.Detail = ""
 		}
 	}
 	if len(active) == 0 {
-		p.State = cmp.Or(p.Outcome, Done)
+		p.State = cmp.Or(p.Outcome, planstate.Done)
 		p.Finished = now.UTC()
 	}
 }
@@ -321,9 +295,9 @@ func (p *Plan[D]) addWarnings(warnings []finding.Finding) {
 }
 
 // end ends the plan for the topics at a step, if the step allows that. It reports whether it has ended any.
-func (p *Plan[D]) end(name string, outcome State, reason string) bool {
+func (p *Plan[D]) end(name string, outcome planstate.State, reason string) bool {
 	step := p.Step(name)
-	givenUp := step.CancelWhenOverdue && outcome == Canceled && time.Now().After(p.Deadline)
+	givenUp := step.CancelWhenOverdue && outcome == planstate.Canceled && time.Now().After(p.Deadline)
 	topics := p.topicsAt(name)
 	if step.Commits && !givenUp || len(topics) == 0 {
 		return false

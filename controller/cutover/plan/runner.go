@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
@@ -45,7 +46,7 @@ func (r *runner[D]) run(ctx context.Context) {
 
 	for idle := 0; ctx.Err() == nil; idle++ {
 		current := r.engine.store.List().Get(r.id)
-		if current == nil || current.State != Running {
+		if current == nil || current.State != planstate.Running {
 			return
 		}
 		began := time.Now()
@@ -61,7 +62,7 @@ func (r *runner[D]) run(ctx context.Context) {
 func (r *runner[D]) adopt() error {
 	for {
 		stored := r.engine.store.List().Get(r.id)
-		if stored == nil || stored.State != Running {
+		if stored == nil || stored.State != planstate.Running {
 			return nil
 		}
 		next := stored.clone()
@@ -171,9 +172,9 @@ func (r *runner[D]) attempt(ctx context.Context, old *Plan[D], step string) (nex
 		fails := slices.ContainsFunc(waiting.blockers, func(f finding.Finding) bool { return f.Effect == finding.Fails })
 		stalled := len(waiting.blockers) > 0 || !IsProgress(result.Err)
 		if fails {
-			moved = next.end(step, Failed, detail)
+			moved = next.end(step, planstate.Failed, detail)
 		} else if stalled && now.After(old.Deadline) && !result.Extended {
-			moved = next.end(step, TimedOut, "timed out: "+detail)
+			moved = next.end(step, planstate.TimedOut, "timed out: "+detail)
 		}
 	}
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -33,13 +34,13 @@ func (l *List[D]) All() []*Plan[D] {
 
 // Running returns the plans that are running, oldest first.
 func (l *List[D]) Running() []*Plan[D] {
-	return slices.DeleteFunc(l.All(), func(p *Plan[D]) bool { return p.State != Running })
+	return slices.DeleteFunc(l.All(), func(p *Plan[D]) bool { return p.State != planstate.Running })
 }
 
 // Busy reports whether a running plan has work to do for a topic.
 func (l *List[D]) Busy(topic string) bool {
 	for _, p := range l.byID {
-		if p.State == Running && p.Active(topic) {
+		if p.State == planstate.Running && p.Active(topic) {
 			return true
 		}
 	}
@@ -131,7 +132,7 @@ func (s *Store[D]) read(ctx context.Context) (map[string]*Plan[D], error) {
 			return nil, err
 		}
 		row.Progress = stored.Progress
-		if row.State == Running {
+		if row.State == planstate.Running {
 			row.Data = stored.Data
 		}
 		if invalid := row.validate(); invalid != nil || row.ID != id { // it would crash every leader
@@ -153,7 +154,7 @@ func (s *Store[D]) readDetails(ctx context.Context, p *Plan[D]) (stored details[
 
 // Complete returns a plan with all its data, which only a running plan has in memory. With an error, it returns p.
 func (s *Store[D]) Complete(ctx context.Context, p *Plan[D]) (*Plan[D], error) {
-	if p.State == Running {
+	if p.State == planstate.Running {
 		return p, nil
 	}
 	stored, err := s.readDetails(ctx, p)
@@ -217,7 +218,7 @@ func (s *Store[D]) writeDetails(ctx context.Context, p *Plan[D]) (*Plan[D], erro
 		return nil, fmt.Errorf("store the report: %w", err)
 	}
 	next.Chunks = saved.Chunks
-	if next.State != Running {
+	if next.State != planstate.Running {
 		next.Data = next.Data.Brief()
 	}
 	return next, nil
@@ -270,7 +271,7 @@ func (s *Store[D]) Prune(ctx context.Context) error {
 	chunks := 0
 	for i, p := range slices.Backward(plans) {
 		chunks += p.Chunks
-		if p.State != Running && (len(plans)-i >= maxPlans || chunks > maxChunks) {
+		if p.State != planstate.Running && (len(plans)-i >= maxPlans || chunks > maxChunks) {
 			deleted[p.ID] = nil
 		}
 	}
@@ -299,7 +300,7 @@ func OmitRunning[D Data[D]](ctx context.Context, saved offsets.Documents) error 
 	}
 	remove := func(_ string, old Plan[D], _ bool) (Plan[D], bool) { return old, false }
 	for id, row := range rows { // one at a time, because the documents are not safe for concurrent use
-		if row.State != Running {
+		if row.State != planstate.Running {
 			continue
 		}
 		if err = table[D](saved).Update(ctx, []string{id}, remove); err != nil {

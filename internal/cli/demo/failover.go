@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -141,7 +142,7 @@ func (d *failoverDemo) cutOver(ctx context.Context, request cutover.Request) (cu
 		backoff.Sleep(ctx, failoverPoll)
 		plan, err = d.api.Cutover(ctx, id)
 		if client.Retriable(err) { // a direction is unavailable while it starts or is removed
-			plan.State = cutover.Running
+			plan.State = planstate.Running
 			err = ctx.Err()
 		}
 		if err != nil {
@@ -149,7 +150,7 @@ func (d *failoverDemo) cutOver(ctx context.Context, request cutover.Request) (cu
 		}
 	}
 
-	if plan.State != cutover.Done {
+	if plan.State != planstate.Done {
 		return plan, errors.New(plan.Reason)
 	}
 	for _, step := range plan.Steps {
