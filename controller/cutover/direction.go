@@ -23,7 +23,8 @@ import (
 // direction. The arguments have the names of that direction's source topics.
 //
 // One process normally leads both directions of a route (docs/adr/037-state-on-the-target.md), so a failback calls
-// these methods directly. A promote and a failover never need the opposite direction, whose state is on their source.
+// these methods directly. A failover and a promote without --reverse never need the opposite direction, whose state is
+// on their source.
 type direction interface {
 	snapshot() *snapshot
 	gatewaySide() *gateways.Direction

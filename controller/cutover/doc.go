@@ -15,11 +15,14 @@
 //	undo.go       the end of a promotion that no application has used
 //	retire.go     the end of the watch of the old source
 //
-// procedure.go defines a step. To add one, write it in the procedure's file, and list it there and in switch.go.
-// Package destination chooses the direction for a request.
-// The request passes through selection.go, which selects the topics and recognizes a repeated request, and start.go,
-// which runs the dry run. Package plan then stores the plan and retries its steps. A step reads with package observe,
-// decides with package check, and reaches the opposite direction through the interface in direction.go.
+// procedure.go defines a step. To add one, write it in the procedure's file, and list it in every variant. A promote
+// has four: with and without --reverse, in promote.go and in switch.go. In switch.go, wrap it in beforeSwitch if it
+// precedes the commit of the switch.
+//
+// Package destination chooses the direction for a request. The request passes through selection.go, which selects the
+// topics and recognizes a repeated request, and start.go, which runs the dry run. Package plan then stores the plan and
+// retries its steps. A step reads with package observe, decides with package check, and reaches the opposite direction
+// through the interface in direction.go.
 //
 // # Guarantees
 //

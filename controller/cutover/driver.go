@@ -115,7 +115,7 @@ func (e *execution) Try(ctx context.Context, at *plan.Attempt[planData]) plan.Re
 // Storing implements plan.Execution.
 func (e *execution) Storing(ctx context.Context, next *storedPlan) {
 	if len(next.Remaining) < len(next.Topics) {
-		next.Data.Next = nextStep(e.driver.env, &next.Data)
+		next.Data.Next = adviceFor(e.driver.env, &next.Data)
 	}
 	if next.State == planstate.Running || !next.Data.procedure().Reverses {
 		return

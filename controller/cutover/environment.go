@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 )
 
-// environment has the components that steps use during one term of leadership. A step cannot start, store or cancel a
-// plan, and has no access to the components of the opposite direction.
+// environment has the components that steps use during one term of leadership. It does not include the engine. A step
+// must change the state of the opposite direction only through the interface direction.
 type environment struct {
 	Deps
 

@@ -19,7 +19,8 @@ import (
 // failover moves the topics after the source is lost. No step needs the source. The records that were not mirrored
 // stay there, and become a known gap when the source returns. switch.go has the variant for running clients.
 //
-// If the leader dies, the next leader repeats the current step. The comments say why that is safe.
+// If the leader dies, the next leader repeats the current step. The comments say why that is safe. promote.go has
+// the code of the last three steps, which both procedures share.
 func failover() *procedure {
 	return &procedure{
 		Steps: []step{
@@ -29,15 +30,15 @@ func failover() *procedure {
 			// Commits the last known offsets on the target. Group sync does the same all the time, so a repetition is
 			// harmless. This is the last step that can time out or be canceled.
 			lastKnownGroupsStep(),
-			// Stores the promotions, and then stops the topics. If the leader dies in between, the workers continue until
-			// the next leader stops them. That leader keeps the stored promotions.
+			// Marks each topic as promoted in the state, and then removes it from the assignment. If the leader dies in
+			// between, the workers continue until the next leader stops them. That leader keeps the stored promotions.
 			stopStep(),
 			// Fences the workers, because one that is cut off together with the source can return with batches in memory.
-			// It then stores where the copies end. The next leader finds the sealed checkpoints and the markers of the
-			// fence, and reads the same endings.
+			// It then stores where the copies end. The next leader finds the fence in place, and reads the same offsets.
 			recordStep(recordAndReport),
-			// Applies the configs and ACLs that were stored while the source was up, and lists the connectors to rewind.
-			// The next leader applies what still differs. It does not know the recovery points from before the stop.
+			// Applies the configs and ACLs that were stored while the source was up, and lists the Kafka Connect source
+			// connectors to rewind. An error that persists becomes a warning. The next leader applies what still differs.
+			// It lists the connectors without the recovery points, which were only in memory.
 			releaseStoredStep(),
 		},
 		Select:  selector{Mirrored: true, Promoted: chooseForFailover, WithoutSource: true, ReplacesAny: true},
@@ -126,7 +127,8 @@ func syncAndObserveTarget(ctx context.Context, env *environment, try *attempt) (
 	return env.observer.WithFillers(ctx, observed.WithGroups(synced)), nil
 }
 
-// checkSourceLost also keeps the recovery points, which the workers no longer report after the next step.
+// checkSourceLost refuses the start of a failover while the source is reachable, unless the operator accepts that. It
+// also keeps the recovery points, which the workers no longer report after the next step.
 func checkSourceLost(_ context.Context, _ *environment, try *attempt) error {
 	try.add(check.SourceLost(try.observed, try.data.Accept))
 	try.memory.complete = try.undelayed().CompleteUntil()

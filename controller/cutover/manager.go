@@ -302,11 +302,11 @@ func (m *Manager) RestoreDocuments(
 	if err != nil {
 		return nil, err
 	}
-	marks, err := m.deps.Lineage.All(ctx)
+	listed, err := m.deps.Lineage.All(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the promoted topics from the lineage records on the target: %w", err)
 	}
-	if err = current.restore(ctx, maps.Clone(saved), marks); err != nil {
+	if err = current.restore(ctx, maps.Clone(saved), listed); err != nil {
 		return nil, fmt.Errorf("restore the promotions and the other tables: %w", err)
 	}
 	return func(topic string) bool { return current.env.promotions.State().Promoted[topic] != nil }, nil

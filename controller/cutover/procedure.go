@@ -64,15 +64,20 @@ type procedure struct {
 
 	// Texts selects the catalogue's texts for the findings.
 	Texts []status.Procedure
-	// Next returns Plan.Next.
+	// Next returns what the operator should do after the plan (Plan.Next).
 	Next func(*advice) string
 }
 
 // step is one idempotent step. An attempt observes, checks and acts. Each of its functions is optional.
 type step struct {
-	// plan.Step describes these fields. The texts may have the placeholders {source} and {target}.
-	Name, Description, IfStopped string
-	Commits, CancelWhenOverdue   bool
+	// Name is stored in plans, so it must never change.
+	Name string
+	// Description and IfStopped may have the placeholders {source} and {target}. IfStopped says what has changed if the
+	// plan ends at this step. It is required unless the plan cannot end there.
+	Description, IfStopped string
+	// Commits is true for a step that is retried until it is done. It cannot time out, and cannot be canceled unless
+	// CancelWhenOverdue is set. The step that commits a switch does not have it, because the registry decides there.
+	Commits, CancelWhenOverdue bool
 	// BeforeSwitch is true if the plan moves the clients of gateways, and that switch can still be aborted.
 	BeforeSwitch bool
 	// Texts replaces procedure.Texts.
@@ -83,7 +88,8 @@ type step struct {
 	// Rechecks run before Checks. The dry run omits them, because they repeat the checks of an earlier step, or need
 	// its changes.
 	Rechecks []stepFunc
-	// Checks run in each attempt and in the dry run. They change no topic.
+	// Checks run in each attempt and in the dry run. They change no topic, but they may read the clusters and store
+	// what they measure.
 	Checks []stepFunc
 	// Do acts, unless a finding blocks the step. It must leave out the topics that a finding delays.
 	Do stepFunc

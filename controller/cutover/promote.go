@@ -28,7 +28,8 @@ import (
 // promote is a planned cutover. The operator stops the applications, runs it, and starts them on the target. No record
 // stays on the source, and each group continues at its next record. switch.go has the variant for running clients.
 //
-// If the leader dies, the next leader repeats the current step. The comments say why that is safe.
+// If the leader dies, the next leader repeats the current step. The comments say why that is safe. procedure.go
+// describes the fields of a procedure and of a step.
 func promote() *procedure {
 	return &procedure{
 		Steps: []step{
@@ -38,14 +39,15 @@ func promote() *procedure {
 			// Commits the translated offsets on the target, and checks that the source is still idle. Group sync does the
 			// same all the time, so a repetition is harmless. This is the last step that can time out or be canceled.
 			groupsStep(),
-			// Stores the promotions, and then stops the topics. If the leader dies in between, the workers continue until
-			// the next leader stops them. That leader keeps the stored promotions.
+			// Marks each topic as promoted in the state, and then removes it from the assignment. If the leader dies in
+			// between, the workers continue until the next leader stops them. That leader keeps the stored promotions.
 			stopStep(),
-			// Fences the workers, and stores where their copies end. The next leader finds the sealed checkpoints and the
-			// markers of the fence, and reads the same endings.
+			// Fences the workers: seals the checkpoints, so that no worker starts, and raises the producer epoch of each
+			// worker that has not confirmed its stop. It then stores the target offsets at which the copies end. The next
+			// leader finds the fence in place, and reads the same offsets.
 			recordStep(recordAndReport),
-			// Lets the applications write to the target. The next leader applies the configs and ACLs that still differ,
-			// and may emit the events a second time.
+			// Applies the write ACLs and the topic configs that a standby must not have. An error that persists becomes a
+			// warning (attemptRelease). The next leader applies what still differs, and may emit the events a second time.
 			releaseStep(),
 		},
 		Select:       selector{Mirrored: true, Promoted: chooseForPromote},
@@ -372,7 +374,7 @@ func fenceWorkers(ctx context.Context, env *environment, try *attempt) (parts []
 	return parts, nil
 }
 
-// readEndings sets the endings of fenced partitions, and deletes the fillers of an interrupted padding.
+// readEndings reads where the copies end in fenced partitions, and deletes the fillers of an interrupted padding.
 func readEndings(
 	ctx context.Context, target *boundary.Cluster, parts []boundary.CutPartition, permit func(topic, target string) error,
 ) (found finding.Set) {
@@ -397,7 +399,8 @@ func readEndings(
 	return found
 }
 
-// storeEndings stores the gaps before the endings, and then the endings.
+// storeEndings stores where the copies end. It first stores the records of other producers between the copies as known
+// gaps, so that a crash cannot leave them unreported.
 func storeEndings(
 	ctx context.Context, store *history.Store, known *gaps.Table, topics []string, parts []boundary.CutPartition,
 ) error {
@@ -427,7 +430,8 @@ func storeEndings(
 	return store.Put(ctx, history.Change{Promoted: records})
 }
 
-// reportOffsets adds the cutover offsets of recorded topics to the report. With the source, it proves them first.
+// reportOffsets adds the cutover offsets of recorded topics to the report. If the source was reachable at the start,
+// it first compares both logs.
 func reportOffsets(ctx context.Context, env *environment, try *attempt, observed *observe.Observation) (err error) {
 	if len(observed.Topics) == 0 {
 		return nil

@@ -127,7 +127,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	} else {
 		d.data.Reverse = false
 		d.data.setPartitions(d.chosen.finished)
-		d.data.Next = nextStep(env, &d.data)
+		d.data.Next = adviceFor(env, &d.data)
 		report = describe(plan.NewDone(d.data, names))
 	}
 	report.Warnings = append(slices.Clip(report.Warnings), warnings.List(texts, finding.Warns, finding.Warns)...)

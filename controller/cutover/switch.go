@@ -28,19 +28,25 @@ import (
 
 // A client switch is a promote, a failover or an undo that also moves the running clients of the route's gateways
 // (docs/adr/041-client-switch.md). It is a two-phase commit. The gateways first pause their clients, which is called
-// the hold; gateways.Registry.Hold explains its phases. The commit point is one write to the registry.
+// the hold; gateways.Registry.Hold explains its phases. The commit point is one write to the registry, which is the
+// part of the route's state that lists the gateways and their hold.
 //
 // Before that write, a timeout, a blocker or a cancellation aborts the hold, and the clients continue on their old
 // cluster. After it, the clients wait until a leader has finished the plan. The hold is stored with its deadline, so
-// the next leader continues it, or aborts it if it is overdue.
+// the next leader continues it, or aborts it if it is overdue. If a leader dies between the commit and the next write of
+// the plan, the next leader runs procedure.AfterCommit in place of the step. That function only updates the plan.
+//
+// The generation is the number of switches so far. A survey is a gateway's list of its clients. The steps that this file
+// does not define are in the file of the procedure without gateways.
 
 // promoteWithSwitch moves the clients without losing or repeating a record.
 func promoteWithSwitch() *procedure {
 	return &procedure{
 		Steps: []step{
-			// Does everything slow while the clients still run. If the leader dies, the clients notice nothing.
+			// Checks the clients, and waits for low lag and for the target's coordinators, so that the hold is short. The
+			// clients still run, and notice nothing if the leader dies.
 			beforeSwitch(readyStep()),
-			// The members release their partitions, and the open transactions finish. If the leader dies, the next one
+			// Group members release their partitions, and open transactions finish. If the leader dies, the next one
 			// continues in the stored phase. A gateway that loses contact resumes by itself, and the plan then fails.
 			beforeSwitch(handOffStep()),
 			// Holds all requests, drains the mirror, syncs the groups, and COMMITS the switch. A gateway that has confirmed

@@ -28,7 +28,7 @@ type Finder struct {
 }
 
 // Measure compares the logs of promoted topics, and stores their cutover offsets and the stranded records as known
-// gaps. It is the only function that does so.
+// gaps.
 func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why Purpose) (*Measurement, error) {
 	measured := &Measurement{
 		Observation: observed.Without(nil), // a copy, to which prepare adds partitions

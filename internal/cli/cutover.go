@@ -441,8 +441,8 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		if len(list.Routes) == 1 && !list.Routes[0].HasOpposite { // a round trip has removed the direction of the plan
 			directions = nil
 		}
-		directions = slices.Compact(slices.SortedFunc(slices.Values(append(directions, directionsOf(&list)...)),
-			route.ID.Compare))
+		directions = append(directions, directionsOf(&list)...)
+		directions = slices.Compact(slices.SortedFunc(slices.Values(directions), route.ID.Compare))
 	}
 
 	tails := map[route.Partition]route.Offset{}
@@ -460,8 +460,8 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		lost := g.To < 0 && slices.ContainsFunc(plan.Warnings, func(f finding.Finding) bool {
 			return f.Code == status.TopicMissing && slices.Contains(f.Subjects, g.ClusterTopic)
 		})
-		return g.Cluster == plan.Source && slices.Contains(plan.Topics,
-			g.ClusterTopic) && (g.Accepted.IsZero() || tail) && !lost
+		ofPlan := g.Cluster == plan.Source && slices.Contains(plan.Topics, g.ClusterTopic)
+		return ofPlan && (g.Accepted.IsZero() || tail) && !lost
 	})
 	if err != nil {
 		return nil, err

@@ -259,8 +259,7 @@ func partitionOffsets(out *table, p *cutover.Plan) {
 			target = fmt.Sprintf("%s-%d", part.TargetTopic, part.TargetPartition)
 		}
 		out.row(fmt.Sprintf("%s-%d", part.Topic, part.Partition), human.Count(part.SourceOffset), target,
-			human.Count(part.TargetOffset),
-			human.Count(part.SourceEnd), human.Count(part.Missing))
+			human.Count(part.TargetOffset), human.Count(part.SourceEnd), human.Count(part.Missing))
 	}
 	out.row("")
 }
@@ -269,16 +268,15 @@ func groupOffsets(t *table, plan *cutover.Plan) {
 	if len(plan.Groups) == 0 {
 		return
 	}
-	t.row("GROUP", "PARTITION", "COMMITTED ON "+plan.Source, "RESUMES ON "+plan.Target, t.colorize("STATE"), "EFFECT",
-		"REASON")
+	t.row("GROUP", "PARTITION", "COMMITTED ON "+plan.Source, "RESUMES ON "+plan.Target,
+		t.colorize("STATE"), "EFFECT", "REASON")
 	for _, g := range plan.Groups {
 		if len(g.Partitions) == 0 {
 			t.row(g.Group, "-", "-", "-", t.colorize(g.State), effectText(g.Effect), g.Reason)
 		}
 		for _, p := range g.Partitions {
 			t.row(g.Group, fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset),
-				human.Count(p.TargetOffset),
-				t.colorize(p.State), effectText(p.Effect), p.Reason)
+				human.Count(p.TargetOffset), t.colorize(p.State), effectText(p.Effect), p.Reason)
 		}
 	}
 	t.row("")
@@ -365,8 +363,8 @@ func exactGroups(totals cutover.Totals) string {
 	if totals.Groups == 0 {
 		return "none synced"
 	}
-	return withDetail(fmt.Sprintf("%s of %s exact",
-		human.Count(totals.ExactGroups), human.Count(totals.Groups)), totals.Describe())
+	exact := fmt.Sprintf("%s of %s exact", human.Count(totals.ExactGroups), human.Count(totals.Groups))
+	return withDetail(exact, totals.Describe())
 }
 
 // firstNames joins the first names of a list, and counts the others.

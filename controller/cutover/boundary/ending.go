@@ -56,7 +56,7 @@ func targetRecord(b batch.Batch, r *batch.Record) RecordID {
 type CutPartition struct {
 	Checkpoint offsets.Checkpoint // the sealed checkpoint
 	Target     route.Partition
-	Ending     Ending // the result of FindEndings; only FindBoundaries reads it
+	Ending     Ending // the result of FindEndings
 	// Gaps holds the source's gaps that were known before the promotion, such as the stranded tails of earlier cutovers.
 	Gaps []offsets.Gap
 	// Returned is nil unless a failback or an undo has started the direction. Only FindEndings reads it.

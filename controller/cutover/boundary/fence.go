@@ -124,8 +124,7 @@ func ownersOf(c *offsets.Checkpoint) []offsets.Owner {
 	return owners
 }
 
-// fencesFor returns the fence for an owner's records, and the fence for the markers with which the owner fills offset
-// gaps.
+// fencesFor returns the fence for an owner's records, and the fence for the markers with which the owner fills holes.
 func fencesFor(owner offsets.Owner, target route.Partition) (records, markers wire.Marker) {
 	target.Partition = owner.Partition
 	records = wire.Marker{Partition: target, ProducerID: owner.ProducerID, ProducerEpoch: wire.FenceEpoch}
@@ -135,10 +134,11 @@ func fencesFor(owner offsets.Owner, target route.Partition) (records, markers wi
 	return records, markers
 }
 
-// sealAttempts limits how often seal retries the checkpoints that a running worker has just committed.
+// sealAttempts limits how often Seal retries the checkpoints that a running worker has just committed.
 const sealAttempts = 10
 
-// Seal seals checkpoints. It also returns the partitions that may have been sealed by an earlier call.
+// Seal marks checkpoints so that no worker can start their partitions. It also returns the partitions that may have
+// been sealed by an earlier call.
 func Seal(
 	ctx context.Context, store CheckpointStore, parts []route.Partition,
 ) (results map[route.Partition]Fenced, before map[route.Partition]bool) {

@@ -1,5 +1,5 @@
 // Package destination decides which direction of a route runs a cutover request, or that none has to
-// (docs/adr/039-one-route-with-a-history.md). It does no I/O.
+// (docs/adr/039-one-route-with-a-history.md). It reads the directions only through Direction.Placement.
 //
 // A promote or a failover names the cluster that the clients will use. The inbound direction mirrors to that cluster,
 // and the outbound direction mirrors from it; see move.go. A failback, an undo or a retirement applies to the direction

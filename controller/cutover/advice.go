@@ -19,8 +19,8 @@ type advice struct {
 	stranded       bool // the topics have stranded records that are not accepted
 }
 
-// nextStep returns Plan.Next.
-func nextStep(env *environment, data *planData) string {
+// adviceFor returns Plan.Next.
+func adviceFor(env *environment, data *planData) string {
 	both := env.directions()
 	used := data.procedure()
 	next := &advice{
