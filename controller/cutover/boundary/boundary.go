@@ -245,6 +245,10 @@ func (s *comparison) findWithoutOffsets(ctx context.Context) (b Boundary, err er
 }
 
 // find returns the boundary. The source may have lost the records from the offset limit on.
+//
+// A pair is a source record and its copy on the target. If the logs do not show where the copies end, find chooses the
+// earlier offsets and marks the boundary as inexact. That can duplicate records, but a later boundary would omit
+// records without a report.
 func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, err error) {
 	checkpoint := &s.Checkpoint
 	ending := &s.Ending
@@ -252,6 +256,10 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, 
 		return s.findWithoutOffsets(ctx)
 	}
 
+	// A worker has crashed or was fenced after the target had appended its batches, and before it stored the
+	// checkpoint. The number of those copies does not give the source offset, because transaction markers and filtered
+	// records have no copy. They are therefore paired by content. If the source was truncated before the checkpoint, it
+	// has none of their originals.
 	copies := pairing{source: checkpoint.SourceOffset, target: ending.Checkpoint}
 	if limit == checkpoint.SourceOffset && ending.Copies > 0 {
 		if err = s.compare(ctx, &copies, s.source.End, ending.End, min(ending.Copies+1, maxCompared)); err != nil {
@@ -262,11 +270,14 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, 
 	// A checkpoint that has passed no record, such as that of route.start, has nothing that the source could have lost.
 	unused := checkpoint.Map == offsets.Map{} && checkpoint.Sequence == 0 && !checkpoint.Opened && limit == checkpoint.SourceOffset
 	if len(copies.runs) == 0 && !unused {
+		// No pair proves that the logs are equal up to the checkpoint. This is the normal case after a clean stop. But
+		// a source with a restored disk can have other records at the same offsets, in the same leader epoch.
 		if earlier, rewound, err := s.rewind(ctx, limit); rewound || err != nil {
 			return earlier, err
 		}
 	}
 
+	// The offset map gets the pairs too. A group that has read them would otherwise read them again after it moves.
 	built := checkpoint.MapBuilder()
 	built.MoveTo(checkpoint.SourceOffset, ending.Checkpoint)
 	for _, r := range copies.runs {
@@ -279,16 +290,28 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, 
 
 	switch unpaired := route.Offset(copies.unpaired); {
 	case copies.target >= ending.End:
+		// The normal case: the last copy has its original, or no copy follows the checkpoint. The boundary also passes
+		// the markers after the copies, such as that of the fence.
 		return s.at(copies.source, ending.Next, built, "", false), nil
 	case copies.doubtful && copies.next < s.source.End:
+		// The source has another record, and it is unknown whether that record was mirrored. For example, applications
+		// have written its key on the target since the cutover, and compaction may have removed its copy. If it counted
+		// as mirrored, a record that only the source has could be missing from the stranded tail.
 		return s.at(copies.source, copies.target, built, reasonRemoved, true), nil
-	case copies.sourceRemoved && copies.next-copies.source >= unpaired && !copies.stuck: // the source has removed the originals
+	case copies.sourceRemoved && copies.next-copies.source >= unpaired && !copies.stuck:
+		// Retention or compaction on the source has removed enough offsets to explain all copies without an original.
+		// That is no loss. A failback that copied them would append expired records or outdated values to the source.
 		built.MoveTo(copies.next, ending.End)
 		return s.at(copies.next, ending.Next, built, "", false), nil
 	case !checkpoint.Idempotent():
+		// With at-least-once delivery, the remaining records can be duplicates from a retry, copies of lost records, or
+		// records of an application that has moved early. A failback must copy the last two kinds, so it copies all.
 		return s.at(copies.source, copies.target, built,
 			"records without a producer ID follow the copy, and the source lacks them", true), nil
 	}
+
+	// The producer ID proves that the remaining records are copies. The source has lost their originals after a worker
+	// had fetched them, for example in a power failure. Only the target has them, so a failback must start before them.
 	return s.at(copies.source, copies.target, built, reasonLost, false), nil
 }
 
@@ -304,6 +327,9 @@ func (s *comparison) firstComparable() route.Offset {
 
 // rewind compares the records before the checkpoint, in ranges that move backward and grow, until one record is equal.
 // It reports false if the source has no record before the checkpoint that the target may lack.
+//
+// The first range has one offset, so intact logs cost one fetch. A range without a pair does not end the search. It may
+// have only transaction markers and filtered records, or only records that were written after a truncation.
 func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boundary, rewound bool, err error) {
 	checkpoint := &s.Checkpoint
 	translate := func(offset route.Offset) route.Offset {
@@ -311,24 +337,36 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 	}
 
 	pairs := pairing{source: limit, target: translate(limit)}
-	unproven := false
-	doubtful := false
+	unproven := false // a source record after the last pair has no copy
+	doubtful := false // such a record may have had a copy
 	start := s.firstComparable()
 	size := route.Offset(1)
 	for to := limit; to > start && len(pairs.runs) == 0; size = min(8*size, maxCompared) {
 		from := max(start, to-size)
+
+		// The offset map has a size limit, so an old offset may translate to an earlier target offset than that of its
+		// copy. As the end of the range, that offset would exclude copies. As the start, it includes copies of earlier
+		// records, which must not count as records that the source has lost.
 		end := s.Ending.Checkpoint
 		if to < checkpoint.SourceOffset && checkpoint.Translate(to).Precision == offsets.Exact {
 			end = translate(to)
 		}
 		loose := checkpoint.Translate(from).Precision != offsets.Exact
 		pairs = pairing{source: from, target: translate(from), before: true, loose: loose}
-		if err = s.compare(ctx, &pairs, to, end, maxCompared); readDenied(err) && !checkpoint.Idempotent() {
+
+		err = s.compare(ctx, &pairs, to, end, maxCompared)
+		if readDenied(err) && !checkpoint.Idempotent() {
+			// At-least-once delivery needs no Read ACL on the target, so a retry would fail too. The leader epoch and
+			// the log end offset are then the only evidence.
 			return s.at(limit, translate(limit), checkpoint.MapBuilder(),
 				"the records cannot be compared: "+err.Error(), true), true, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return found, false, err
 		}
+
+		// The checkpoint has passed this offset, but the target lacks its record. A producer has written the record
+		// after the source was truncated, or the target has lost or removed the copy.
 		if pairs.next < to {
 			unproven = true
 			doubtful = doubtful || pairs.doubtful
@@ -338,18 +376,31 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 
 	switch {
 	case !unproven && limit == checkpoint.SourceOffset:
+		// The source shows no truncation, and its newest record before the checkpoint has a copy, if there is such a
+		// record. The checkpoint is correct.
 		return found, false, nil
 	case !unproven && len(pairs.runs) == 0:
+		// The source was truncated to limit, and has no earlier record to compare, for example because of retention.
+		// The search has moved pairs to its first offset. A failback from there would also copy records that were not
+		// lost.
 		pairs.source = limit
 		pairs.target = translate(limit)
 	}
 
+	// The logs differ after the last pair. The source's later records are stranded, and a failback copies the target's
+	// later records. The cause decides whether the other cluster can have some of them already.
 	reason := reasonLost
 	switch {
-	case s.lostBeforeCheckpoint(): // the target is shorter, so the loss is certain
+	case s.lostBeforeCheckpoint():
+		// The target has lost acknowledged batches, for example in an unclean leader election. Its copies end before
+		// the checkpoint, so the loss is certain, even if no pair was found.
 	case doubtful:
+		// Compaction or retention has removed the target offsets at which the copies would be. The source records may
+		// have been mirrored and consumed, so an operator who produces them again may duplicate them.
 		reason = reasonRemoved
-	case unproven && len(pairs.runs) == 0: // a changed transform has the same effect as the loss of all records
+	case unproven && len(pairs.runs) == 0:
+		// The source may have lost all mirrored records. But a transform that was changed after the copy has the same
+		// effect, and a failback would then duplicate the whole partition.
 		reason = "no source record equals its copy on the target"
 		doubtful = true
 	}

@@ -177,34 +177,53 @@ func FindEndings(
 	defer logs.Close()
 
 	return EachPartition(parts, func(part *CutPartition) (Ending, error) {
-		log, err := logs.Log(part.Target, false)
-		if logscan.IsMissing(err) || err == nil && part.Checkpoint.TargetTopicID.Differs(log.TopicID) {
-			return Ending{}, nil
-		}
-
-		var ending Ending
-		if err == nil {
-			ending, err = readEnding(ctx, log, &part.Checkpoint, target.Filled)
-		}
-
-		// The offset map does not distinguish the records of applications from surplus markers.
-		ending.Gaps = slices.DeleteFunc(part.foreignGaps(&ending, log.Start), func(g offsets.Gap) (onlyMarkers bool) {
-			onlyMarkers = target.Filled
-			if onlyMarkers && err == nil {
-				err = log.Each(ctx, g.From, g.To, func(batch.Batch) (bool, error) {
-					onlyMarkers = false
-					return false, nil
-				})
-			}
-			return onlyMarkers
-		})
-
-		// At-least-once delivery needs no Read ACL.
-		if err != nil && (part.Checkpoint.Idempotent() || !readDenied(err) || log.End == 0) {
-			return ending, fmt.Errorf("read target partition %s: %w", part.Target, err)
+		ending, err := findEnding(ctx, logs, part, target.Filled)
+		if err != nil {
+			return Ending{}, fmt.Errorf("read target partition %s: %w", part.Target, err)
 		}
 		return ending, nil
 	})
+}
+
+func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, filled bool) (Ending, error) {
+	log, err := logs.Log(part.Target, false)
+	switch {
+	case logscan.IsMissing(err):
+		return Ending{}, nil
+	case err != nil:
+		return Ending{}, err
+	case part.Checkpoint.TargetTopicID.Differs(log.TopicID): // the topic was recreated
+		return Ending{}, nil
+	}
+
+	ending, err := readEnding(ctx, log, &part.Checkpoint, filled)
+	if readDenied(err) && !part.Checkpoint.Idempotent() { // at-least-once delivery needs no Read ACL
+		return ending, nil
+	}
+	if err != nil {
+		return Ending{}, err
+	}
+
+	ending.Gaps = part.foreignGaps(&ending, log.Start)
+	if filled { // the offset map does not distinguish the records of applications from surplus markers
+		ending.Gaps, err = gapsWithRecords(ctx, log, ending.Gaps)
+	}
+	return ending, err
+}
+
+// gapsWithRecords omits the gaps that have only markers.
+func gapsWithRecords(ctx context.Context, log logscan.Log, gaps []offsets.Gap) ([]offsets.Gap, error) {
+	var kept []offsets.Gap
+	for _, gap := range gaps {
+		err := log.Each(ctx, gap.From, gap.To, func(batch.Batch) (bool, error) {
+			kept = append(kept, gap)
+			return false, nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return kept, nil
 }
 
 func readDenied(err error) bool { return errclass.Of(err) == errclass.Authorization }
