@@ -40,3 +40,34 @@ func TestStepsOfTheProcedures(t *testing.T) {
 		require.Empty(t, missing, want)
 	}
 }
+
+// Each variant lists its steps itself, so a step that is added to a procedure can be forgotten in a variant.
+func TestVariantsHaveTheStepsOfTheirProcedure(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		base, variant *procedure
+		merged        string // a step of base whose work another step of the variant does
+	}{
+		"reverse":                {base: promote(), variant: promoteAndReverse()},
+		"reverse of a switch":    {base: promoteWithSwitch(), variant: promoteAndReverseWithSwitch()},
+		"failback in a reverse":  {base: failback(), variant: promoteAndReverse(), merged: "check"},
+		"rebuild":                {base: failback(), variant: rebuild()},
+		"promote with a switch":  {base: promote(), variant: promote().WithGateways(), merged: "groups"},
+		"reverse with a switch":  {base: promoteAndReverse(), variant: promoteAndReverse().WithGateways(), merged: "groups"},
+		"failover with a switch": {base: failover(), variant: failover().WithGateways()},
+		"undo with a switch":     {base: undo(), variant: undo().WithGateways()},
+	} {
+		var want, shared []string
+		for _, s := range row.base.Steps {
+			if s.Name != row.merged {
+				want = append(want, s.Name)
+			}
+		}
+		for _, s := range row.variant.Steps {
+			if row.base.step(s.Name).Name != "" {
+				shared = append(shared, s.Name)
+			}
+		}
+		require.Equal(t, want, shared, "%s: the variant must have the steps of its procedure, in the same order", name)
+	}
+}
