@@ -27,14 +27,14 @@ var errNoRoutes = errors.New("there are no routes, so nothing is mirrored; add o
 
 // selectedRoutes returns the route that --route names, or else all routes. A route that has topics in both directions
 // is returned twice.
-func selectedRoutes(ctx context.Context, c *client.Client) (list api.RouteList, err error) {
-	if c.Route == "" {
-		err = c.Get(ctx, routesPath, nil, &list)
+func selectedRoutes(ctx context.Context, mirror *client.Client) (list api.RouteList, err error) {
+	if mirror.Route == "" {
+		err = mirror.Get(ctx, routesPath, nil, &list)
 		return list, err
 	}
 
 	var named api.RouteInfo
-	if err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &named); err != nil {
+	if err = mirror.ForRoute("").Get(ctx, routePath(mirror.Route), nil, &named); err != nil {
 		return list, err
 	}
 	list = api.RouteList{
@@ -46,7 +46,7 @@ func selectedRoutes(ctx context.Context, c *client.Client) (list api.RouteList, 
 		return list, nil
 	}
 
-	reverse, err := getDirection(ctx, c, named.ID().Opposite())
+	reverse, err := getDirection(ctx, mirror, named.ID().Opposite())
 	if client.IsNotFound(err) { // the direction has just been removed
 		return list, nil
 	}

@@ -39,7 +39,7 @@ func newConfigValidate(stdout io.Writer) *cobra.Command {
 
 func newConfigShow(stdout io.Writer) *cobra.Command {
 	var (
-		f      settingFlags
+		flags  settingFlags
 		routes routeSelector
 		out    output
 	)
@@ -48,13 +48,13 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 		Short: "Print the effective configuration, including defaults, with secrets masked",
 		Args:  argsFromUsage,
 		RunE: action(func(ctx context.Context) error {
-			s, err := f.loadAny()
+			s, err := flags.loadAny()
 			if err != nil {
 				return err
 			}
 			var shown any = s
 			if routes.api.route != "" {
-				selected, routeErr := routes.routes(ctx, &s, f.config)
+				selected, routeErr := routes.routes(ctx, &s, flags.config)
 				if routeErr != nil {
 					return routeErr
 				}
@@ -75,7 +75,7 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 			return err
 		}),
 	}
-	f.registerAll(cmd)
+	flags.registerAll(cmd)
 	routes.register(cmd)
 	out.flag(cmd)
 	return cmd

@@ -561,15 +561,22 @@ func (c *cutoverCommand) report(r *cutoverReport) error {
 		printFindings(c.stderr, "warning", r.Warnings)
 	}
 
-	errs := []error{c.out.print(c.stdout, r, r.rows)}
-	if c.reportFile != "" {
-		text, err := json.MarshalIndent(r, "", "  ")
-		if err == nil {
-			err = program.ReplaceFile(c.reportFile, append(text, '\n'))
-		}
-		errs = append(errs, writeError("--report", c.reportFile, err))
+	printErr := c.out.print(c.stdout, r, r.rows)
+	saveErr := c.saveReport(r) // also if stdout is closed
+	return errors.Join(printErr, saveErr)
+}
+
+// saveReport writes the file of --report, if the flag is set.
+func (c *cutoverCommand) saveReport(r *cutoverReport) error {
+	if c.reportFile == "" {
+		return nil
 	}
-	return errors.Join(errs...)
+	text, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return writeError("--report", c.reportFile, err)
+	}
+	err = program.ReplaceFile(c.reportFile, append(text, '\n'))
+	return writeError("--report", c.reportFile, err)
 }
 
 func newCutovers(stdout, stderr io.Writer) *cobra.Command {

@@ -146,22 +146,22 @@ func (r *cutoverReport) warningsAndProblems() (warnings []finding.Finding, probl
 }
 
 // heading says what a plan does, from which cluster to which.
-func heading(p *cutover.Plan) string {
+func heading(plan *cutover.Plan) string {
 	switch {
-	case p.Rebuild:
+	case plan.Rebuild:
 		return fmt.Sprintf("failback: delete the topics on %s, and mirror them in full from %s to %[1]s",
-			p.Source, p.Target)
-	case p.Kind == cutover.Failback:
-		return fmt.Sprintf("failback: mirror the topics from %s to %s", p.Target, p.Source)
-	case p.Kind == cutover.Undo:
-		return fmt.Sprintf("undo: mirror the topics from %s to %s again", p.Source, p.Target)
-	case p.Kind == cutover.Retire:
-		return fmt.Sprintf("retire: make the move from %s to %s final", p.Source, p.Target)
-	case p.Reverse:
+			plan.Source, plan.Target)
+	case plan.Kind == cutover.Failback:
+		return fmt.Sprintf("failback: mirror the topics from %s to %s", plan.Target, plan.Source)
+	case plan.Kind == cutover.Undo:
+		return fmt.Sprintf("undo: mirror the topics from %s to %s again", plan.Source, plan.Target)
+	case plan.Kind == cutover.Retire:
+		return fmt.Sprintf("retire: make the move from %s to %s final", plan.Source, plan.Target)
+	case plan.Reverse:
 		return fmt.Sprintf("promote: move the clients from %s to %s, and mirror the topics from %[2]s to %[1]s",
-			p.Source, p.Target)
+			plan.Source, plan.Target)
 	}
-	return fmt.Sprintf("%s: move the clients from %s to %s", p.Kind, p.Source, p.Target)
+	return fmt.Sprintf("%s: move the clients from %s to %s", plan.Kind, plan.Source, plan.Target)
 }
 
 func planSummary(out *table, plan *cutover.Plan) {
@@ -264,22 +264,22 @@ func partitionOffsets(out *table, p *cutover.Plan) {
 	out.row("")
 }
 
-func groupOffsets(t *table, plan *cutover.Plan) {
+func groupOffsets(out *table, plan *cutover.Plan) {
 	if len(plan.Groups) == 0 {
 		return
 	}
-	t.row("GROUP", "PARTITION", "COMMITTED ON "+plan.Source, "RESUMES ON "+plan.Target,
-		t.colorize("STATE"), "EFFECT", "REASON")
+	out.row("GROUP", "PARTITION", "COMMITTED ON "+plan.Source, "RESUMES ON "+plan.Target,
+		out.colorize("STATE"), "EFFECT", "REASON")
 	for _, g := range plan.Groups {
 		if len(g.Partitions) == 0 {
-			t.row(g.Group, "-", "-", "-", t.colorize(g.State), effectText(g.Effect), g.Reason)
+			out.row(g.Group, "-", "-", "-", out.colorize(g.State), effectText(g.Effect), g.Reason)
 		}
 		for _, p := range g.Partitions {
-			t.row(g.Group, fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset),
-				human.Count(p.TargetOffset), t.colorize(p.State), effectText(p.Effect), p.Reason)
+			out.row(g.Group, fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset),
+				human.Count(p.TargetOffset), out.colorize(p.State), effectText(p.Effect), p.Reason)
 		}
 	}
-	t.row("")
+	out.row("")
 }
 
 func effectText(e groupsync.Effect) string { return cmp.Or(e.Describe(), "-") }

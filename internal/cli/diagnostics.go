@@ -149,22 +149,22 @@ func (b *supportBundle) addRoutes(ctx context.Context, apiClient *client.Client)
 	return directions
 }
 
-func (b *supportBundle) addRoute(ctx context.Context, c *client.Client) {
-	dir := strings.TrimSuffix("route-"+url.PathEscape(c.Route), "-") + "/"
-	if direction := c.RouteID().Direction; direction == route.Reverse {
+func (b *supportBundle) addRoute(ctx context.Context, mirror *client.Client) {
+	dir := strings.TrimSuffix("route-"+url.PathEscape(mirror.Route), "-") + "/"
+	if direction := mirror.RouteID().Direction; direction == route.Reverse {
 		dir += direction.String() + "/"
 	}
 	var effective api.ConfigResponse
-	if b.get(ctx, c, dir+"config.yaml", "/api/v1/config", &effective) == nil {
+	if b.get(ctx, mirror, dir+"config.yaml", "/api/v1/config", &effective) == nil {
 		b.add(dir+"config.yaml", []byte(redact.Text(effective.YAML)))
 	}
-	b.addJSON(ctx, c, dir+"status.json", "/api/v1/status")
-	b.addJSON(ctx, c, dir+"events.json", "/api/v1/events?sort=-id&limit=10000")
+	b.addJSON(ctx, mirror, dir+"status.json", "/api/v1/status")
+	b.addJSON(ctx, mirror, dir+"events.json", "/api/v1/events?sort=-id&limit=10000")
 	// Dead letters and stranded records are omitted, because they describe or contain the users' records.
 	for _, list := range []string{
 		"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions", "gaps",
 	} {
-		b.addJSON(ctx, c, dir+list+".json", "/api/v1/"+list+wholeList)
+		b.addJSON(ctx, mirror, dir+list+".json", "/api/v1/"+list+wholeList)
 	}
 }
 

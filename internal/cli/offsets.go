@@ -175,12 +175,12 @@ func newOffsetsImport() *cobra.Command {
 		use:     "import FILE",
 		short:   "Reset partitions to the offsets in an exported file",
 		warning: resetWarning,
-		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+		do: func(ctx context.Context, mirror *client.Client, args []string) (string, error) {
 			saved, err := readExportFile(args[0])
 			if err != nil {
 				return "", err
 			}
-			directions, err := directionClients(ctx, c)
+			directions, err := directionClients(ctx, mirror)
 			if err != nil {
 				return "", err
 			}
@@ -191,7 +191,7 @@ func newOffsetsImport() *cobra.Command {
 			if err := checkTopicIDs(saved.Offsets, parts); err != nil {
 				return "", fmt.Errorf("%s was not imported: %w", args[0], err)
 			}
-			if err := resetAll(ctx, c, saved.Offsets); err != nil {
+			if err := resetAll(ctx, mirror, saved.Offsets); err != nil {
 				return "", fmt.Errorf("failed to import some of the %s: %w",
 					human.Plural(len(saved.Offsets), "offset"), err)
 			}

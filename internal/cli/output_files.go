@@ -44,10 +44,12 @@ func checkWritable(flag, path string) error {
 		return config.InvalidValue(flag, path, "is not a regular file")
 	}
 	file, err := createBeside(path)
-	if err == nil {
-		err = errors.Join(file.Close(), os.Remove(file.Name()))
+	if err != nil {
+		return writeError(flag, path, err)
 	}
-	return writeError(flag, path, err)
+	closeErr := file.Close()
+	removeErr := os.Remove(file.Name()) // also if Close has failed
+	return writeError(flag, path, errors.Join(closeErr, removeErr))
 }
 
 // writeError describes a failure to write the file that a flag names. It returns nil if err is nil.

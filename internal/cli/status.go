@@ -182,24 +182,24 @@ func headline(r *status.Route) string {
 }
 
 // readinessText returns the failover readiness with the codes of the conditions that limit it.
-func readinessText(r *status.Route, target string) string {
+func readinessText(verdict *status.Route, target string) string {
 	var limits []string
-	for i := range r.Conditions {
-		if c := &r.Conditions[i]; c.Failover != "" {
+	for i := range verdict.Conditions {
+		if c := &verdict.Conditions[i]; c.Failover != "" {
 			limits = append(limits, string(c.Code))
 		}
 	}
 
-	text := string(r.Failover)
+	text := string(verdict.Failover)
 	if len(limits) > 0 {
 		text += " (" + strings.Join(slices.Compact(limits), ", ") + ")"
 	}
 	switch {
-	case r.Unreachable == "":
-	case r.FailoverPossible:
-		text += "; " + route.CommandLine(r.Name, "failover --to "+target) + " would succeed now"
+	case verdict.Unreachable == "":
+	case verdict.FailoverPossible:
+		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + " would succeed now"
 	default:
-		text += "; " + route.CommandLine(r.Name, "failover --to "+target) + " would fail now"
+		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + " would fail now"
 	}
 	return text
 }
