@@ -308,7 +308,7 @@ func TestPromotionsAreUnknownUntilTheyHaveBeenRead(t *testing.T) {
 func TestOppositeDirectionThatIsStartingIsNoLossOfLeadership(t *testing.T) {
 	t.Parallel()
 	starting := &fakeRoute{manager: New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry()})}
-	_, err := prepareOpposite(t.Context(), &environment{Deps: Deps{Opposite: starting}}, nil)
+	_, err := prepareOpposite(t.Context(), newEnvironment(Config{}, Deps{Opposite: starting}), nil)
 	require.Error(t, err)
 	require.NotErrorIs(t, err, route.ErrNotLeader)
 }

@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -10,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -140,6 +142,15 @@ type Inventory interface {
 
 // Opposite is the other direction of the route. A reverse direction exists only while a failback needs it.
 type Opposite interface {
+	Topology
+	// Manager returns the direction's manager, which is nil unless it runs in this process, and whether the direction
+	// exists.
+	Manager() (m *Manager, exists bool)
+}
+
+// Topology adds and removes the opposite direction, and describes the other routes. It is the part of Opposite that the
+// steps of a cutover may use.
+type Topology interface {
 	// Allows returns why the configuration or another route keeps the direction from mirroring topics back. It maps source
 	// topics to target topics, and contacts no cluster.
 	Allows(topics map[string]observe.Topic) error
@@ -152,9 +163,6 @@ type Opposite interface {
 	Select(targets []string) (map[string]string, error)
 	// Prepare starts the direction, without topics. It is idempotent.
 	Prepare(ctx context.Context) error
-	// Manager returns the direction's manager, which is nil unless it runs in this process, and whether the direction
-	// exists.
-	Manager() (m *Manager, exists bool)
 	// SetShare stores which of the directions are listed. It is idempotent.
 	SetShare(ctx context.Context, share route.Share) error
 	// RemoveReverse removes the reverse direction, and keeps its checkpoints.
@@ -169,8 +177,8 @@ type Others struct {
 	Writers map[string]route.ID
 	// SameSource lists the routes that mirror topics from the same source.
 	SameSource []route.Route
-	// Managers has an entry for each direction that uses one of the two clusters.
-	Managers []*Manager
+	// Gateways has an entry for each direction that uses one of the two clusters.
+	Gateways []*gateways.Service
 	// Unknown is why Conflicts and Writers may be incomplete, or nil.
 	Unknown error
 }
@@ -203,4 +211,38 @@ type Deps struct {
 	AddedHeaders func(topic string) []batch.Header
 	// SourceAdmin and TargetAdmin serve a rebuild, which deletes and creates topics on the source.
 	SourceAdmin, TargetAdmin TopicAdmin
+}
+
+// loadedOpposite implements environment.opposite.
+func (d *Deps) loadedOpposite() (other direction, exists bool) {
+	manager, exists := d.Opposite.Manager()
+	if current := manager.loaded(); current != nil {
+		return current.env.own, exists
+	}
+	return nil, exists
+}
+
+// awaitOpposite implements environment.awaitOpposite.
+func (d *Deps) awaitOpposite(ctx context.Context) (direction, error) {
+	manager, _ := d.Opposite.Manager()
+	if manager.active() == nil { // its term begins shortly after it has started
+		return nil, fmt.Errorf("waiting until this process leads the direction from %s to %s",
+			d.Route.Target, d.Route.Source)
+	}
+	current, err := manager.leading(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return current.env.own, nil
+}
+
+// forwardHeaders implements environment.addedHeaders. Only the forward direction of a route appends headers.
+func (d *Deps) forwardHeaders(topic, target string) []batch.Header {
+	if d.Route.Direction == route.Forward {
+		return d.AddedHeaders(topic)
+	}
+	if forward, _ := d.Opposite.Manager(); forward != nil {
+		return forward.deps.AddedHeaders(target)
+	}
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
@@ -51,6 +52,7 @@ type direction interface {
 // localDirection is a direction that this process leads.
 type localDirection struct {
 	env       *environment
+	mirror    observe.Mirror
 	plans     *plan.Store[planData]
 	admission *gateways.Direction
 }
@@ -185,7 +187,7 @@ func (d *localDirection) startDiscovery(ctx context.Context) error {
 func (d *localDirection) refreshVerdict(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
 	defer cancel()
-	_ = d.env.Mirror.Discover(ctx)
+	_ = d.mirror.Discover(ctx)
 	if d.env.Groups != nil {
 		_, _ = d.env.Groups.SyncNow(ctx, groupsync.Request{})
 	}

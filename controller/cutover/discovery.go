@@ -165,7 +165,7 @@ func selectedOnTarget(ctx context.Context, env *environment) (map[string]string,
 			}
 		}
 	}
-	return env.Opposite.Select(names)
+	return env.Topology.Select(names)
 }
 
 // handOverDiscovery lets one direction discover topics again, if a failback has ended the last promotion of a route

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
@@ -18,6 +20,7 @@ import (
 
 // driver connects the procedures with the engine. It implements plan.Driver.
 type driver struct {
+	log   hclog.Logger
 	env   *environment
 	plans *plan.Store[planData]
 	ended chan struct{} // signals the end of a plan
@@ -121,7 +124,7 @@ func (e *execution) Storing(ctx context.Context, next *storedPlan) {
 		return
 	}
 	if err := e.driver.copyPlans(ctx, next); err != nil {
-		e.driver.env.Log.Warn("failed to copy the cutovers to the opposite direction; `causeway cutovers list` may omit them",
+		e.driver.log.Warn("failed to copy the cutovers to the opposite direction; `causeway cutovers list` may omit them",
 			"error", err)
 	}
 }

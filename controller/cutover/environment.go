@@ -3,21 +3,49 @@ package cutover
 import (
 	"context"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// environment has the components that steps use during one term of leadership. It does not include the engine. A step
-// must change the state of the opposite direction only through the interface direction.
+// environment has the components that steps use during one term of leadership. It includes neither an engine nor a
+// Manager, so a step cannot start or cancel a plan.
 type environment struct {
-	Deps
-
 	cfg Config
+
+	// Deps describes these fields.
+	Route                    route.Route
+	Events                   *events.Log
+	Store                    Store
+	Source, Target           *boundary.Cluster
+	SourceAdmin, TargetAdmin TopicAdmin
+	Selection                Selection
+	Assignment               Assignment
+	Lineage                  Lineage
+	Groups                   GroupSyncer
+	Configs                  ConfigSyncer
+	Inventory                Inventory
+	Topology                 Topology
+	TargetName               func(topic string) string
+	PurgedOnTarget           func(context.Context, map[route.Partition]route.Offset) (map[route.Partition]bool, error)
+	Ignored                  func() []status.Ignore
+
 	own direction
+	// opposite returns the opposite direction, which is nil unless this process leads it, and whether it exists. It does
+	// no I/O.
+	opposite func() (other direction, exists bool)
+	// awaitOpposite waits until the opposite direction has read its state. It fails unless this process leads it.
+	awaitOpposite func(context.Context) (direction, error)
+	// addedHeaders returns the headers that the route appends to the records of a topic.
+	addedHeaders func(topic, target string) []batch.Header
 
 	observer   *observe.Observer
 	promotions *history.Store
@@ -29,14 +57,31 @@ type environment struct {
 	inspector  *gateways.Inspector
 }
 
-// opposite returns the opposite direction, which is nil unless this process leads it, and whether it exists. It does
-// no I/O.
-func (e *environment) opposite() (other direction, exists bool) {
-	manager, exists := e.Opposite.Manager()
-	if current := manager.loaded(); current != nil {
-		return current.env.own, exists
+// newEnvironment selects the dependencies of the steps. newLeader adds the components of the term.
+func newEnvironment(cfg Config, deps Deps) *environment {
+	return &environment{
+		cfg:            cfg,
+		Route:          deps.Route,
+		Events:         deps.Events,
+		Store:          deps.Store,
+		Source:         deps.Source,
+		Target:         deps.Target,
+		SourceAdmin:    deps.SourceAdmin,
+		TargetAdmin:    deps.TargetAdmin,
+		Selection:      deps.Selection,
+		Assignment:     deps.Assignment,
+		Lineage:        deps.Lineage,
+		Groups:         deps.Groups,
+		Configs:        deps.Configs,
+		Inventory:      deps.Inventory,
+		Topology:       deps.Opposite,
+		TargetName:     deps.TargetName,
+		PurgedOnTarget: deps.PurgedOnTarget,
+		Ignored:        deps.Ignored,
+		opposite:       deps.loadedOpposite,
+		awaitOpposite:  deps.awaitOpposite,
+		addedHeaders:   deps.forwardHeaders,
 	}
-	return nil, exists
 }
 
 // directions returns the current state of both directions. It does no I/O.

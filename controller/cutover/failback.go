@@ -95,26 +95,16 @@ func prepareStep() step {
 // prepareOpposite starts the opposite direction if necessary, and returns it. Each step that uses the direction calls
 // it, because a stored plan can start at any step, and must not change more than the configuration allows.
 func prepareOpposite(ctx context.Context, env *environment, topics map[string]observe.Topic) (direction, error) {
-	if err := env.Opposite.Others().Unknown; err != nil {
+	if err := env.Topology.Others().Unknown; err != nil {
 		return nil, err
 	}
-	if err := env.Opposite.Check(ctx, topics); err != nil {
+	if err := env.Topology.Check(ctx, topics); err != nil {
 		return nil, err
 	}
-	if err := env.Opposite.Prepare(ctx); err != nil {
+	if err := env.Topology.Prepare(ctx); err != nil {
 		return nil, err
 	}
-
-	manager, _ := env.Opposite.Manager()
-	if manager.active() == nil { // its term begins shortly after it has started
-		return nil, fmt.Errorf("waiting until this process leads the direction from %s to %s",
-			env.Route.Target, env.Route.Source)
-	}
-	current, err := manager.leading(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return current.env.own, nil
+	return env.awaitOpposite(ctx)
 }
 
 // withOpposite returns a function that sets attempt.opposite before it observes.
@@ -340,7 +330,7 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 		return err
 	}
 	if opposite.snapshot().idle() { // a direction is listed before it writes
-		return env.Opposite.SetShare(ctx, route.ShareSome)
+		return env.Topology.SetShare(ctx, route.ShareSome)
 	}
 	return nil
 }
@@ -371,9 +361,9 @@ func updateShare(ctx context.Context, env *environment, opposite direction) erro
 	case !both.own.mirroredKnown || !both.opposite.mirroredKnown, !forward && !reverse:
 		return nil
 	case !reverse:
-		return env.Opposite.SetShare(ctx, route.ShareNone)
+		return env.Topology.SetShare(ctx, route.ShareNone)
 	case !forward:
-		return env.Opposite.SetShare(ctx, route.ShareAll)
+		return env.Topology.SetShare(ctx, route.ShareAll)
 	}
-	return env.Opposite.SetShare(ctx, route.ShareSome)
+	return env.Topology.SetShare(ctx, route.ShareSome)
 }

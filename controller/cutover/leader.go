@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
@@ -27,6 +28,8 @@ import (
 
 // leader is one term of leadership of a direction. It builds the components, and runs their loops.
 type leader struct {
+	log    hclog.Logger
+	mirror observe.Mirror
 	env    *environment
 	plans  *plan.Store[planData]
 	engine *plan.Engine[planData]
@@ -41,12 +44,20 @@ type leader struct {
 
 // newLeader returns a term that ends with ctx. active returns the term that may store changes. It does no I/O.
 func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader) *leader {
-	env := &environment{Deps: deps, cfg: cfg}
-	created := &leader{env: env, done: ctx.Done(), loaded: make(chan struct{}), planEnded: make(chan struct{}, 1)}
+	env := newEnvironment(cfg, deps)
+	created := &leader{
+		log:       deps.Log,
+		mirror:    deps.Mirror,
+		env:       env,
+		done:      ctx.Done(),
+		loaded:    make(chan struct{}),
+		planEnded: make(chan struct{}, 1),
+	}
 	leading := func() bool { return active() == created }
 
 	created.plans = plan.NewStore[planData](deps.Store, deps.Log, leading)
-	created.engine = plan.NewEngine(cfg.Poll, deps.Log, created.plans, &driver{env, created.plans, created.planEnded})
+	steps := &driver{deps.Log, env, created.plans, created.planEnded}
+	created.engine = plan.NewEngine(cfg.Poll, deps.Log, created.plans, steps)
 	env.promotions = history.NewStore(deps.Store, deps.Route, leading)
 	env.gaps = gaps.NewTable(deps.Store)
 	env.scanner = copyscan.NewScanner(ctx, deps.Source, deps.Target)
@@ -89,7 +100,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		SyncsGroup:  deps.SyncsGroup,
 		Ignored:     deps.Ignored,
 	}
-	env.own = &localDirection{env: env, plans: created.plans, admission: &gateways.Direction{
+	env.own = &localDirection{env: env, mirror: deps.Mirror, plans: created.plans, admission: &gateways.Direction{
 		Registry:     env.registry,
 		Route:        deps.Route,
 		Store:        deps.Store,
@@ -115,7 +126,7 @@ func (l *leader) run(ctx context.Context) error {
 			break
 		}
 		if !logged && ctx.Err() == nil {
-			env.Log.Warn("failed to read the promoted topics; retrying", "error", err, "backoff", loadBackoff)
+			l.log.Warn("failed to read the promoted topics; retrying", "error", err, "backoff", loadBackoff)
 		}
 		if !backoff.Sleep(ctx, loadBackoff) {
 			return ctx.Err()
@@ -173,7 +184,7 @@ func (l *leader) checkPromoted(ctx context.Context) {
 	parts := []func(context.Context) error{l.env.own.listTopics, l.env.gaps.Read, l.tidyDirections, l.env.watcher.CheckSource}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
-			l.env.Log.Debug("failed to check the promoted topics; retrying", "error", err)
+			l.log.Debug("failed to check the promoted topics; retrying", "error", err)
 		}
 	}
 	l.env.watcher.ReportWrites()
@@ -181,7 +192,7 @@ func (l *leader) checkPromoted(ctx context.Context) {
 
 func (l *leader) checkStandby(ctx context.Context) {
 	if err := l.env.watcher.CheckStandby(ctx, false); err != nil {
-		l.env.Log.Debug("failed to check the standby for records of applications; retrying", "error", err)
+		l.log.Debug("failed to check the standby for records of applications; retrying", "error", err)
 	}
 }
 
@@ -210,7 +221,7 @@ func (l *leader) limitHolds(ctx context.Context) {
 		err := l.env.registry.Abort(limited, v.Generation, *abort)
 		if err != nil && abort.Plan != logged {
 			logged = abort.Plan
-			l.env.Log.Warn("failed to end the hold of the gateways, so their clients still wait; retrying",
+			l.log.Warn("failed to end the hold of the gateways, so their clients still wait; retrying",
 				"plan", abort.Plan, "error", err)
 		}
 		cancel()
@@ -251,7 +262,7 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 			return err
 		}
 	}
-	return env.Opposite.RemoveReverse(ctx)
+	return env.Topology.RemoveReverse(ctx)
 }
 
 func (l *leader) cancel(ctx context.Context, id, reason string) (Plan, error) {

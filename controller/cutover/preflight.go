@@ -44,8 +44,7 @@ func checkOtherGateways(ctx context.Context, env *environment, try *attempt) err
 	}
 
 	unknown := finding.Warns.On(status.GatewayClientsUnknown)
-	for _, manager := range env.Opposite.Others().Managers {
-		service := manager.Gateways()
+	for _, service := range env.Topology.Others().Gateways {
 		other := service.Current()
 		rule := finding.Warns.On(status.TopicUsedByOtherGateway).AboutRoute(service.Route.ID())
 		if other == nil && !move.Forced {
@@ -72,7 +71,7 @@ func checkOtherGateways(ctx context.Context, env *environment, try *attempt) err
 
 // checkWayBack warns if a later failback would be refused.
 func checkWayBack(_ context.Context, env *environment, try *attempt) {
-	if err := env.Opposite.Allows(try.topics()); err != nil {
+	if err := env.Topology.Allows(try.topics()); err != nil {
 		try.notes.Add(finding.Warns.On(status.FailbackImpossible), err.Error())
 	}
 }
@@ -83,7 +82,7 @@ func checkOtherFailovers(ctx context.Context, env *environment, try *attempt) {
 	if try.data.WithSource {
 		return
 	}
-	for _, other := range env.Opposite.Others().SameSource {
+	for _, other := range env.Topology.Others().SameSource {
 		rule := finding.Warns.On(status.OtherRouteNotMoved).AboutRoute(other.ID())
 		rule.To = other.Target
 		try.notes.Add(rule, "")
@@ -93,7 +92,7 @@ func checkOtherFailovers(ctx context.Context, env *environment, try *attempt) {
 // checkOpposite checks that the opposite direction may mirror the topics, and that it can fill holes with markers if
 // the route preserves offsets. Other checks report an unreachable source.
 func checkOpposite(ctx context.Context, env *environment, try *attempt) {
-	if err := env.Opposite.Check(ctx, try.topics()); err != nil {
+	if err := env.Topology.Check(ctx, try.topics()); err != nil {
 		try.found.Add(finding.Fails.On(status.FailbackImpossible), err.Error())
 	}
 	if !env.Target.Filled {

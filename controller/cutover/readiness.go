@@ -83,7 +83,7 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 	}
 
 	checks.Wait()
-	verdict, err := env.Mirror.Status(ctx)
+	verdict, err := current.mirror.Status(ctx)
 	if err != nil {
 		return Readiness{}, err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
-	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -250,7 +249,7 @@ func scanTopics(
 				Source:        p,
 				Target:        route.Partition{Topic: target, Partition: p.Partition},
 				ExpiredBefore: expiredBefore[name],
-				AddedHeaders:  addedHeaders(env, name, target),
+				AddedHeaders:  env.addedHeaders(name, target),
 				Stranded:      slices.DeleteFunc(slices.Clone(stranded[name]), elsewhere),
 			})
 		}
@@ -268,18 +267,6 @@ func scanTopics(
 		}
 	}
 	return results, err
-}
-
-// addedHeaders returns the headers that the route appends to the records of a topic. Only its forward direction does
-// that.
-func addedHeaders(env *environment, name, target string) []batch.Header {
-	if env.Route.Direction == route.Forward {
-		return env.AddedHeaders(name)
-	}
-	if forward, _ := env.Opposite.Manager(); forward != nil {
-		return forward.deps.AddedHeaders(target)
-	}
-	return nil
 }
 
 var (

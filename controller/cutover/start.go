@@ -234,7 +234,7 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 	if err := d.leader.engine.Start(ctx, planned, string(d.req.Kind), timeout); err != nil {
 		return Plan{}, err
 	}
-	d.leader.env.Log.Info("cutover started", "plan", planned.ID, "topics", len(planned.Topics), "accept", d.req.Accept)
+	d.leader.log.Info("cutover started", "plan", planned.ID, "topics", len(planned.Topics), "accept", d.req.Accept)
 	return describe(planned), nil
 }
 

@@ -450,20 +450,12 @@ func checkLogEnds(ctx context.Context, env *environment, try *attempt) error {
 		} else if log.End > first {
 			grown[partition] = logscan.Range{From: first, To: log.End}
 		}
-		if log.LastStable >= log.End && end.Offset != log.End {
-			detail := fmt.Sprintf("the log end offset is %d", end.Offset)
-			try.found.AddPartition(finding.Waits.On(status.Lagging), partition, detail)
-		}
+		try.add(check.Replicated(observed, partition, end.Offset))
 	}
 	try.add(check.OpenTransactions(observed.OpenTransactions(), finding.Waits))
 
 	first, err := logscan.FirstRecords(ctx, env.Source.Client, grown) // a late transaction marker is harmless
-	for _, p := range observed.Partitions {
-		if first[p].Found {
-			detail := fmt.Sprintf("offset %d was written while the gateways paused their clients", first[p].Offset)
-			try.found.AddPartition(finding.Fails.On(status.GatewayBypassed), p, detail)
-		}
-	}
+	try.add(check.WrittenDuringHold(observed, first))
 	return err
 }
 

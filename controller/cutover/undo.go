@@ -70,7 +70,7 @@ func checkResumable(ctx context.Context, env *environment, try *attempt) error {
 	try.add(check.Boundaries(measured))
 	try.measured = measured.Without(try.delayed())
 
-	others := env.Opposite.Others()
+	others := env.Topology.Others()
 	if others.Unknown != nil {
 		try.found.Add(finding.Waits.On(status.RoutesUnknown), others.Unknown.Error())
 	}
@@ -86,7 +86,7 @@ func checkResumable(ctx context.Context, env *environment, try *attempt) error {
 
 // checkUnwritten checks that no application has written to the target. Nothing would copy its records to the source.
 func checkUnwritten(ctx context.Context, env *environment, try *attempt) error {
-	writers := env.Opposite.Others().Writers
+	writers := env.Topology.Others().Writers
 	ranges := check.AfterCopies(try.measured)
 	first, err := logscan.FirstRecords(ctx, env.Target.Client, ranges)
 	for _, p := range slices.SortedFunc(maps.Keys(ranges), route.Partition.Compare) {
@@ -115,11 +115,7 @@ func checkCreatedTopics(ctx context.Context, env *environment, try *attempt) err
 	}
 
 	target := env.observer.Target(ctx, observe.TargetsOf(found.created)...)
-	for _, name := range slices.Sorted(maps.Keys(found.created)) {
-		if !target.Empty(found.created[name].Target) {
-			try.found.AddTopic(finding.Fails.On(status.TopicCreatedOnTarget).UnlessAccepted(), name, "")
-		}
-	}
+	try.add(check.CreatedOnTarget(found.created, target))
 	return target.Err
 }
 

@@ -89,7 +89,7 @@ func (o *Opposite) Others() cutover.Others {
 			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", id, other.Target.Name, err)
 		}
 		if other.Cutovers != nil && o.routes.sharesCluster(other) {
-			found.Managers = append(found.Managers, other.Cutovers)
+			found.Gateways = append(found.Gateways, other.Cutovers.Gateways())
 		}
 
 		topics := other.Topics.Copied()

@@ -6,6 +6,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -80,6 +81,27 @@ func CaughtUp(
 			found.AddPartition(finding.Waits.On(status.OpenTransaction), p, fmt.Sprintf("from offset %d", first))
 		} else if observed.CheckpointOf(p).SourceOffset < earlier.Of(p).LastStable {
 			found.AddPartition(finding.Waits.On(status.Lagging), p, "")
+		}
+	}
+	return found
+}
+
+// Replicated waits until the observed high watermark of a source partition is its log end offset. OpenTransactions
+// reports a partition with an open transaction instead.
+func Replicated(observed *observe.Observation, p route.Partition, logEnd route.Offset) (found finding.Set) {
+	if log := observed.Source.Of(p); log.LastStable >= log.End && logEnd != log.End {
+		found.AddPartition(finding.Waits.On(status.Lagging), p, fmt.Sprintf("the log end offset is %d", logEnd))
+	}
+	return found
+}
+
+// WrittenDuringHold fails a switch if a producer bypasses the gateways. first has the first record that each source
+// partition has got since the gateways hold all requests.
+func WrittenDuringHold(observed *observe.Observation, first map[route.Partition]logscan.First) (found finding.Set) {
+	for _, p := range observed.Partitions {
+		if first[p].Found {
+			detail := fmt.Sprintf("offset %d was written while the gateways paused their clients", first[p].Offset)
+			found.AddPartition(finding.Fails.On(status.GatewayBypassed), p, detail)
 		}
 	}
 	return found

@@ -3,8 +3,11 @@ package check
 import (
 	"fmt"
 	"maps"
+	"slices"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -68,5 +71,15 @@ func TargetWritten(p route.Partition, first route.Offset, writers map[string]rou
 		rule = finding.Fails.On(status.SharedTargetWritten).AboutRoute(id).UnlessAccepted()
 	}
 	found.AddPartition(rule, p, fmt.Sprintf("from offset %d", first))
+	return found
+}
+
+// CreatedOnTarget blocks an undo for each of the topics that were created on the target, unless it is empty.
+func CreatedOnTarget(created map[string]observe.Topic, target *boundary.Logs) (found finding.Set) {
+	for _, name := range slices.Sorted(maps.Keys(created)) {
+		if !target.Empty(created[name].Target) {
+			found.AddTopic(finding.Fails.On(status.TopicCreatedOnTarget).UnlessAccepted(), name, "")
+		}
+	}
 	return found
 }
