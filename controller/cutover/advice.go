@@ -2,6 +2,8 @@ package cutover
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
 	"github.com/causeway-mirror/causeway/controller/gaps"
@@ -37,13 +39,17 @@ func adviceFor(env *environment, data *planData) string {
 	}
 
 	renamed := false // the patterns then select other names in the opposite direction
+	var copies []string
 	for name, topic := range data.Topics {
+		copies = append(copies, regexp.QuoteMeta(topic.Target))
 		renamed = renamed || used.Reverses && topic.Target != name
 		next.stranded = next.stranded || gaps.HasStranded(both.own.gaps[name])
 	}
 	next.scope.Route = next.id.Name
-	if !data.WholeRoute && !renamed {
-		next.scope.Patterns = data.Patterns
+	next.scope.Patterns = data.Patterns
+	if renamed && len(data.Patterns) > 0 {
+		slices.Sort(copies)
+		next.scope.Patterns = copies
 	}
 	return used.Next(next)
 }

@@ -78,6 +78,7 @@ func (d planData) Context() finding.Context {
 		Route:      d.Route,
 		Source:     d.Source,
 		Target:     d.Target,
+		Patterns:   d.Patterns,
 		Accepted:   d.Accept,
 		Procedures: d.procedure().Texts,
 	}

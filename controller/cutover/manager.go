@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
@@ -98,11 +99,23 @@ func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 	if target := m.deps.Route.Target; req.To != "" && req.To != target {
 		return Plan{}, &route.InvalidError{Key: "to", Value: req.To, Reason: "must be " + target + " in this direction"}
 	}
+	if req.To == "" && req.Kind.HasDestination() && m.deps.Route.ID().Direction == route.Reverse {
+		return Plan{}, m.destinationRequired()
+	}
 	current, err := m.leading(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
 	return start(ctx, current, &req)
+}
+
+// destinationRequired returns the refusal of a reverse direction, whose target is never the default destination.
+func (m *Manager) destinationRequired() error {
+	var found finding.Set
+	found.Add(finding.Refuses.On(status.DestinationRequired), "")
+	blockers := found.List(finding.Context{Target: m.deps.Route.Source}, finding.Refuses, finding.Fails)
+	blockers[0].Remedy = fmt.Sprintf("To move the topics back, set `to` to %q.", m.deps.Route.Target)
+	return &finding.RefusedError{Blockers: blockers}
 }
 
 // Cancel ends a plan for the topics that are at a step that does not commit. It continues for the other topics. Errors:

@@ -1,10 +1,12 @@
 package cutover
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -62,6 +64,22 @@ type Request struct {
 	// ResolveOnly lets a dry run end when its destination is known, without reading the clusters. A client that has no
 	// destination can thereby get one that is safe to retry with.
 	ResolveOnly bool `json:"resolve_only,omitempty"`
+	// Omitted has the topics or patterns that a Failover has selected but does not cover, each with the reason. Package
+	// destination sets it. Its only effect is a warning.
+	Omitted map[string]string `json:"omitted,omitempty"`
+}
+
+func (r *Request) omissions() (found finding.Set) {
+	for _, name := range slices.Sorted(maps.Keys(r.Omitted)) {
+		found.AddSubject(finding.Warns.On(status.TopicsOmitted), status.ScopeTopic, name, r.Omitted[name])
+	}
+	return found
+}
+
+// NarrowerThan reports whether the patterns of the request have selected fewer topics than an earlier plan. The report of
+// such a plan is no response to the request, because its commands apply to all of its topics.
+func (r *Request) NarrowerThan(earlier, selected []string) bool {
+	return len(r.Topics) > 0 && len(earlier) > len(selected)
 }
 
 // maxTimeout limits Request.TimeoutSeconds.

@@ -31,7 +31,7 @@ func retire() *procedure {
 				Preview:     previewRetire,
 			},
 		},
-		Select:        selector{Promoted: chooseForRetire, NotInPromotion: true},
+		Select:        selector{Promoted: chooseForRetire, BeforeFailback: true, NotInPromotion: true},
 		Observe:       observePromoted,
 		KeepsForecast: true,
 		Next:          (*advice).afterRetire,

@@ -32,6 +32,8 @@ type selector struct {
 	EndsPromotion bool
 	// NotInPromotion is true if the promotions do not name the procedure's plan.
 	NotInPromotion bool
+	// BeforeFailback is true if a topic that was failed back counts as not promoted.
+	BeforeFailback bool
 }
 
 // choice is what a request does with a promoted topic.
@@ -124,15 +126,12 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 		return nil, err
 	}
 	returned := chosen.classify(by)
-	leavesReturned := by.Mirrored && chosen.both.oppositeExists // package destination has decided about those topics
+	// Package destination has decided about the returned topics. They never block a failover of other topics.
+	leavesReturned := by.WithoutSource || by.Mirrored && chosen.both.oppositeExists
 	switch nothing := len(chosen.topics)+len(chosen.finished)+len(chosen.found) == 0; {
 	case len(returned) > 0 && (nothing || len(patterns) > 0 && !leavesReturned):
-		rule := finding.Refuses.On(status.OppositeStateMissing)
-		if chosen.both.oppositeExists {
-			rule = finding.Refuses.On(status.RouteConflict).AboutRoute(env.Route.ID().Opposite())
-		}
 		for _, name := range returned {
-			chosen.found.AddTopic(rule, name, "")
+			chosen.refuseReturned(name, by)
 		}
 	case nothing && by.Mirrored:
 		chosen.found.Add(finding.Refuses.On(status.NothingMirrored), "")
@@ -220,6 +219,18 @@ func (s *selected) classify(by selector) (returned []string) {
 		}
 	}
 	return returned
+}
+
+// refuseReturned records why the request does not apply to a topic that was failed back.
+func (s *selected) refuseReturned(name string, by selector) {
+	switch record := s.both.own.Promoted[name]; {
+	case !s.both.oppositeExists:
+		s.found.AddTopic(finding.Refuses.On(status.OppositeStateMissing), name, "")
+	case by.BeforeFailback && !s.both.promotedBack(record.Target, record.At):
+		s.found.AddTopic(finding.Refuses.On(status.NotPromoted), name, "a failback has ended its promotion")
+	default:
+		s.found.AddTopic(finding.Refuses.On(status.RouteConflict), name, "")
+	}
 }
 
 func (s *selected) includes(name string) bool {

@@ -44,7 +44,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 		req:      req,
 		chosen:   chosen,
 		replaced: replaced,
-		notes:    slices.Concat(chosen.found, conflicts),
+		notes:    slices.Concat(chosen.found, conflicts, req.omissions()),
 		data: planData{
 			Options:    req.Options,
 			Route:      env.Route.ID().Name,
@@ -105,7 +105,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	}
 
 	names := slices.Sorted(maps.Keys(d.chosen.finished))
-	var warnings finding.Set
+	warnings := d.req.omissions()
 	texts := d.data.Context()
 	if d.req.DryRun {
 		for _, id := range d.replaced { // an undo is moving the topics away
@@ -122,7 +122,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 			warnings.AddTopic(finding.Warns.On(status.SourceWrittenAfterCutover), name, human.Plural(n, "offset"))
 		}
 	}
-	if earlier != nil {
+	if earlier != nil && (earlier.State == planstate.Running || !d.req.NarrowerThan(earlier.Topics, names)) {
 		report, err = d.leader.report(ctx, earlier.ID)
 	} else {
 		d.data.Reverse = false
@@ -130,7 +130,10 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 		d.data.Next = adviceFor(env, &d.data)
 		report = describe(plan.NewDone(d.data, names))
 	}
-	report.Warnings = append(slices.Clip(report.Warnings), warnings.List(texts, finding.Warns, finding.Warns)...)
+	report.Warnings = slices.DeleteFunc(slices.Clone(report.Warnings), func(f finding.Finding) bool {
+		return f.Code == status.TopicsOmitted // the other direction may have changed, or may respond now
+	})
+	report.Warnings = append(report.Warnings, warnings.List(texts, finding.Warns, finding.Warns)...)
 	report.Unchanged = report.State == planstate.Done && !changes
 	return report, err
 }

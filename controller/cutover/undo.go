@@ -50,7 +50,7 @@ func undo() *procedure {
 				Do:                resumeOwn,
 			},
 		},
-		Select:       selector{Promoted: chooseForUndo, EndsPromotion: true},
+		Select:       selector{Promoted: chooseForUndo, BeforeFailback: true, EndsPromotion: true},
 		Observe:      observePromoted,
 		Preflight:    []stepFunc{checkOtherGateways},
 		Move:         gateways.Move{Back: true},

@@ -100,7 +100,8 @@ func cutoverDirection(pair directionPair, id route.Direction, req *cutover.Reque
 func planOfDecision(pair directionPair, decision *destination.Decision) cutover.Plan {
 	if decision.Earlier != "" {
 		var earlier cutover.Plan
-		if found, _ := pair.get(pair.direction(decision.EarlierIn), planPath(decision.Earlier), &earlier); found {
+		found, _ := pair.get(pair.direction(decision.EarlierIn), planPath(decision.Earlier), &earlier)
+		if found && !decision.Request.NarrowerThan(earlier.Topics, decision.Unchanged) {
 			earlier.Unchanged = true
 			return earlier
 		}

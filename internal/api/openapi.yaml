@@ -1732,6 +1732,7 @@ components:
         discard: {type: array, nullable: true, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The entries of unique_records of a dry run that a rebuild may delete, for example because they were exported. If it is present, accept covers no other record.'}
         dry_run: {type: boolean, nullable: true, description: 'Return the plan and change nothing. The viewer role is sufficient.'}
         resolve_only: {type: boolean, nullable: true, description: 'End a dry run when its destination is known, without reading the clusters. A request with that destination is safe to retry.'}
+        omitted: {type: object, nullable: true, additionalProperties: {type: string}, description: 'Set by the server when it chooses the direction of a failover. The topics or patterns of the warning topics_omitted, each with the reason.'}
     Placement:
       type: object
       required: [topics]

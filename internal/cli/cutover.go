@@ -273,6 +273,8 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 		own.listed = list.Routes[index].Spec
 		if c.request.To != "" { // the server chooses the direction
 			one = one.ForRoute(one.Route)
+		} else {
+			own.request.To = own.listed.Target
 		}
 		r, err := own.forecast(ctx, one)
 		if hasStatus(err, http.StatusUnprocessableEntity) {

@@ -79,6 +79,7 @@ func printFindings(stderr io.Writer, label string, findings []finding.Finding) {
 func (r *cutoverReport) rows(out *table) {
 	if len(r.Steps) == 0 && r.Unchanged {
 		out.row("Topics:", firstNames(r.Topics))
+		findingRows(out, "warning", r.Warnings)
 		out.row(unchangedText(&r.Plan))
 		return
 	}
@@ -116,12 +117,18 @@ func (r *cutoverReport) rows(out *table) {
 		if len(r.Remaining) > 0 {
 			out.row("The next step does not apply to " + firstNames(r.Remaining) + ".")
 		}
+		if hasFinding(r.Warnings, status.TopicsOmitted) {
+			out.row("The next step does not apply to the omitted topics.")
+		}
 		out.row(r.Next)
 	}
 }
 
 // unchangedText says why a request has changed nothing.
 func unchangedText(p *cutover.Plan) string {
+	if hasFinding(p.Warnings, status.TopicsOmitted) {
+		return "The failover is already done for " + firstNames(p.Topics) + "; nothing was changed."
+	}
 	if p.Kind.HasDestination() {
 		return "The topics are already on " + p.Target + "; nothing was changed."
 	}
@@ -192,7 +199,8 @@ func planSummary(out *table, plan *cutover.Plan) {
 		out.row("Not finished:", firstNames(plan.Remaining))
 	}
 
-	if plan.Kind == cutover.Promote || plan.Kind == cutover.Failover {
+	// An unchanged response has not read the clusters, so it does not claim that there is no group or no missing record.
+	if plan.Kind.HasDestination() && (!plan.Unchanged || plan.Totals.Groups > 0) {
 		out.row("Groups:", exactGroups(plan.Totals))
 	}
 	if len(plan.Gateways) > 0 {
@@ -200,7 +208,8 @@ func planSummary(out *table, plan *cutover.Plan) {
 		out.row("Clients:", outcomeCounts(plan.Clients))
 	}
 
-	if partitions != "" || plan.Kind != cutover.Failback {
+	notCompared := plan.Unchanged && plan.Totals.Missing == 0
+	if !notCompared && (partitions != "" || plan.Kind != cutover.Failback) {
 		out.row(missing, plan.Totals.MissingText())
 	}
 	if plan.Rebuild {

@@ -492,3 +492,14 @@ func TestCutoverOutput(t *testing.T) {
 	found.Add(finding.Refuses.On(status.NotPromoted), "")
 	run(&fakeCutovers{refuses: true, blockers: found.List(finding.Context{}, finding.Refuses, finding.Fails)}, "promote", "promote --yes")
 }
+
+func TestRefusalWithJSONOutputPrintsOnlyToStderr(t *testing.T) {
+	t.Parallel()
+	for _, blocker := range []status.Code{status.DestinationRequired, status.NotMirroredBack} {
+		fake := &fakeCutovers{refuses: true, blockers: []finding.Finding{{Condition: blocker.OfRoute("")}}}
+		code, stdout, stderr := fake.run(t, "promote --yes -o json")
+		require.Equal(t, 1, code)
+		require.Empty(t, stdout)
+		require.Contains(t, stderr, string(blocker))
+	}
+}

@@ -2,7 +2,8 @@
 # before its consequences, and the first warning or error of a route is its headline.
 #
 # Each code stands for one risk. A cutover replaces {source} and {target} with the names of the clusters, and {name} with
-# the route or the connector that a finding is about. It also completes `--topics TOPIC`.
+# the route or the connector that a finding is about. It also completes `--topics TOPIC`, and adds the `--topics` of the
+# request to the commands that would otherwise apply to the whole route.
 #
 # In a remedy, ROUTE stands for the name of the route. A command that changes something must have it, because a
 # deployment may have several routes. A promote or a failover also has `--to SOURCE` or `--to TARGET`.
@@ -1229,7 +1230,7 @@
     Run `causeway failback --topics TOPIC --route ROUTE`, and repeat the command. If no application has written to
     {target}, `causeway cutovers undo --topics TOPIC --route ROUTE` moves them back instead.
   details: >-
-    If the command also selects topics that can move, accepting this code moves only those.
+    If a promote also selects topics that can move, accepting this code moves only those.
 - code: active_cluster_unknown
   severity: error
   summary: the active cluster of topics is unknown
@@ -1239,16 +1240,29 @@
   details: >-
     The topics are not mirrored to the destination, so the command cannot move them. Only the direction that mirrors
     from the destination can confirm that they are there already, and its state is on the other cluster.
+- code: topics_omitted
+  severity: warning
+  summary: the failover omits the selected topics that are not mirrored to {target}
+  remedy: >-
+    Do not move the clients of these topics. A topic that is active on {source} needs a failback or an undo first. If
+    the active cluster is unknown, repeat the command when {source} is reachable.
+  details: >-
+    The other direction of the route keeps its state on the lost cluster, so a failover does not depend on it. The topics
+    that this direction was mirroring are on the destination already, and their clients can continue.
 - code: not_promoted
   severity: error
   summary: topics are not promoted
   remedy: >-
-    Run `causeway promote --to TARGET --route ROUTE` or `causeway failover --to TARGET --route ROUTE` first, or select
-    only promoted topics.
+    Select only promoted topics. An undo or a retirement does not apply to a topic that is mirrored in either direction,
+    for example after a failback or a `promote --reverse`.
   in:
+    failback:
+      remedy: >-
+        Select only promoted topics. If the clients are to move to {target}, first run
+        `causeway promote --to TARGET --route ROUTE` or `causeway failover --to TARGET --route ROUTE`.
     rebuild:
       remedy: >-
-        If {source} was replaced, run `causeway failover --to TARGET --route ROUTE` first. Otherwise select only
+        If {source} was replaced, first fail over all topics that the route still mirrors from it. Otherwise select only
         promoted topics.
 - code: failback_impossible
   severity: error

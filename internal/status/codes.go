@@ -54,6 +54,7 @@ const (
 	ActiveClusterUnknown Code = "active_cluster_unknown"
 	DestinationRequired  Code = "destination_required"
 	NotMirroredBack      Code = "not_mirrored_back"
+	TopicsOmitted        Code = "topics_omitted"
 	AlreadyDone          Code = "already_done"
 	GroupActive          Code = "group_active_on_source"
 	ApplicationSplit     Code = "application_split"

@@ -18,7 +18,7 @@ const (
 // Scope is what a command applies to. Each field is optional.
 type Scope struct {
 	Topics   []string // the names of source topics
-	Patterns []string // regular expressions, in place of Topics
+	Patterns []string // regular expressions, for a command that does not name Topics
 	Route    string   // the value of --route
 }
 
@@ -28,21 +28,30 @@ func (s Scope) Line(subcommand string) string {
 	if len(s.Topics) > 0 {
 		line += topicsPlaceholder
 	}
-	line = s.fill(line + " " + routePlaceholder)
-	if len(s.Patterns) > 0 {
-		line += " --topics '" + strings.Join(s.Patterns, ",") + "'"
+	return s.limit(s.fill(line + " " + routePlaceholder))
+}
+
+// selectsTopics matches the commands that apply to the whole route unless they have --topics.
+var selectsTopics = regexp.MustCompile(`^causeway (promote|failover|failback|cutovers (undo|retire)|gaps (export|accept))\b`)
+
+// limit adds the patterns to a command that would otherwise apply to the whole route.
+func (s Scope) limit(line string) string {
+	if len(s.Patterns) == 0 || !selectsTopics.MatchString(line) || strings.Contains(line, " --topics ") {
+		return line
 	}
-	return line
+	return line + " --topics '" + strings.Join(s.Patterns, ",") + "'"
 }
 
 var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
 
-// Complete replaces the placeholders of the commands that a text has in backquotes.
+// Complete replaces the placeholders of the commands that a text has in backquotes, and limits them to Patterns.
 func (s Scope) Complete(text string) string {
 	if n := len(s.names()); n > status.MaxSubjects && strings.Contains(text, topicsPlaceholder) {
 		text = strings.TrimSuffix(text, ".") + fmt.Sprintf(". The command names the first %d of %d topics.", status.MaxSubjects, n)
 	}
-	return quotedCommand.ReplaceAllStringFunc(text, s.fill)
+	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
+		return "`" + s.limit(s.fill(strings.Trim(quoted, "`"))) + "`"
+	})
 }
 
 // fill replaces the placeholders of one command. Without topics, their placeholder stays, because the command would

@@ -9,8 +9,8 @@
 //
 //   - A repeated request never moves a topic back.
 //   - A topic is reported as being on the destination only if a leader has just said so, and no plan is moving it.
-//   - A failover of topics that the inbound direction has does not read the outbound direction, whose state is on the
-//     lost cluster.
+//   - A failover of topics that the inbound direction has is never refused because of the outbound direction, whose
+//     state is on the lost cluster. It warns of the selected topics that may not be on the destination; see failover.go.
 //
 // The state can change after the decision, so the direction that gets the request selects the topics again.
 package destination

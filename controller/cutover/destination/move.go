@@ -3,6 +3,7 @@ package destination
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
@@ -24,10 +25,13 @@ func move(asked query, inbound, outbound side) (Decision, error) {
 
 	// The inbound direction moves these topics, or returns the plan that is moving them or has moved them.
 	own := coming.topics.where(func(t placed) bool { return t.Stage != cutover.StageFailedBack || asked.repeats(t.Running) })
+	if len(own) > 0 && asked.req.Kind == cutover.Failover {
+		return failOver(asked, inbound, outbound, coming, own), nil
+	}
 	if !outbound.exists() {
 		return asked.run(inbound, slices.Concat(coming.patterns, coming.unmatched)), nil
 	}
-	if len(own) > 0 && len(coming.unmatched) == 0 && (asked.req.Kind == cutover.Failover || !outbound.Listed) {
+	if len(own) > 0 && len(coming.unmatched) == 0 && !outbound.Listed {
 		return asked.run(inbound, coming.patterns), nil
 	}
 
@@ -94,7 +98,11 @@ func withoutOutbound(asked query, inbound, outbound side, cause error) (Decision
 		return Decision{}, cause
 	}
 	var found finding.Set
-	found.Add(asked.rule(status.ActiveClusterUnknown), "selected topics are not mirrored to {source}; "+cause.Error())
+	detail := "no topic is mirrored to {source}"
+	if len(asked.patterns) > 0 {
+		detail = "no topic that matches " + strings.Join(asked.req.Topics, ",") + " is mirrored to {source}"
+	}
+	found.Add(asked.rule(status.ActiveClusterUnknown), detail+"; "+cause.Error())
 	return asked.refuse(outbound, found), nil
 }
 

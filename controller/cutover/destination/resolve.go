@@ -79,7 +79,7 @@ func (d *Decision) Plan() cutover.Plan {
 		Steps:     []planstate.Step{},
 		Blockers:  append([]finding.Finding{}, d.Blockers...),
 		Warnings:  []finding.Finding{},
-		Totals:    cutover.Totals{Topics: len(d.Unchanged)},
+		Totals:    cutover.Totals{Topics: len(d.Unchanged), Missing: -1}, // no cluster was read
 	}
 	if len(d.Unchanged) > 0 {
 		plan.State = planstate.Done
@@ -98,6 +98,7 @@ func Resolve(of Route, req cutover.Request) (Decision, error) {
 	if err != nil {
 		return Decision{}, err
 	}
+	req.Omitted = nil
 	asked := query{route: of, req: req, patterns: selected}
 	forward := side{Direction: of.Forward, id: route.Forward, source: of.Source, target: of.Target}
 	reverse := side{Direction: of.Reverse, id: route.Reverse, source: of.Target, target: of.Source}
@@ -149,7 +150,8 @@ func (q query) unchanged(in, holder side, topics topicList) Decision {
 // refuse returns a refusal whose texts name the clusters of a direction.
 func (q query) refuse(in side, found finding.Set) Decision {
 	decision := q.run(in, q.req.Topics)
-	decision.Blockers = found.List(finding.Context{Source: in.source, Target: in.target}, finding.Refuses, finding.Fails)
+	texts := finding.Context{Source: in.source, Target: in.target, Patterns: q.req.Topics}
+	decision.Blockers = found.List(texts, finding.Refuses, finding.Fails)
 	return decision
 }
 

@@ -3,7 +3,9 @@ package destination
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,12 +62,17 @@ func outcome(decision *Decision, err error) string {
 	case len(decision.Unchanged) > 0:
 		return "unchanged"
 	}
-	return strings.Join(append([]string{decision.Direction.String()}, decision.Request.Topics...), " ")
+	words := append([]string{decision.Direction.String()}, decision.Request.Topics...)
+	for _, omitted := range slices.Sorted(maps.Keys(decision.Request.Omitted)) {
+		words = append(words, "!"+omitted)
+	}
+	return strings.Join(words, " ")
 }
 
 func TestResolve(t *testing.T) {
 	t.Parallel()
 	// The route mirrors from a to b. A request is KIND[>DESTINATION] PATTERN...
+	// In a result, "!" marks the subjects of the warning about omitted topics.
 	for _, row := range []struct{ request, forward, reverse, want string }{
 		{"promote", "x:mirrored", "", "forward"},
 		{"promote>b new", "x:mirrored", "", "forward new"},
@@ -103,9 +110,9 @@ func TestResolve(t *testing.T) {
 		{"promote>b a.*", "x>ax:mirrored", "", "invalid"},
 
 		// Outages.
-		{"failover>a", "unneeded", "x:mirrored", "reverse"},
-		{"failover>a", "unneeded", "x:promoted", "reverse"},
-		{"failover>b", "x:failed_back y:mirrored", "unneeded", "forward"},
+		{"failover>a", "-unneeded", "x:mirrored", "reverse"},
+		{"failover>a", "-unneeded", "x:promoted", "reverse"},
+		{"failover>b", "x:mirrored", "unknown", "forward"},
 		{"failover>a", "lost", "unknown", "retry"},
 		{"failover>a", "x:failed_back y:mirrored", "unknown", "retry"},
 		{"failover>a", "lost", "", "active_cluster_unknown"},
@@ -114,6 +121,22 @@ func TestResolve(t *testing.T) {
 		{"failover", "lost", "x:mirrored", "destination_required --to a"},
 		{"failover", "x:failed_back y:mirrored", "lost", "destination_required --to b"},
 		{"failover", "lost", "unknown", "retry"},
+
+		// A failover with topics in both directions, and its repetition.
+		{"failover>a", "unneeded", "x:mirrored", "reverse !.*"},
+		{"failover>a x", "unneeded", "x:mirrored", "reverse x"},
+		{"failover>b", "x:failed_back y:mirrored", "unneeded", "forward !.* !x"},
+		{"failover>b x y", "x:failed_back y:mirrored", "unknown", "forward x y !x"},
+		{"failover>b x y z", "x:failed_back y:promoted", "", "forward x y !x !z"},
+		{"failover>a", "lost", "x:promoted", "reverse !.*"},
+		{"failover>a", "x:failed_back y:promoted z:mirrored", "x:promoted", "reverse !y"},
+		{"failover>a x y", "x:failed_back y:promoted", "x:promoted", "reverse x !y"},
+		{"failover>a x y", "x:failed_back y:mirrored:promote", "x:mirrored", "reverse x !y"},
+		{"failover>a x y", "x>ax:failed_back y>ay:mirrored", "ax>x:mirrored", "reverse ax"},
+		{"failover>a x y", "lost", "ax>x:mirrored", "reverse ax !y"},
+		{"failover>a x y", "lost", "ax>x:promoted", "reverse ax !y"},
+		{"failover>a x typo", "x:failed_back", "x:mirrored", "reverse x typo"}, // the direction rejects the pattern
+		{"failover>b x typo", "x:mirrored", "unknown", "forward x typo"},
 
 		// Cutovers without a destination.
 		{"failback", "x:promoted", "", "forward"},

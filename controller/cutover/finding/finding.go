@@ -34,8 +34,9 @@ func Messages(all []Finding) string {
 
 // Context is what the effects and the texts of findings depend on.
 type Context struct {
-	Route          string // the name of the route, for commands whose scope names no other
-	Source, Target string // the names of the clusters
+	Route          string   // the name of the route, for commands whose scope names no other
+	Source, Target string   // the names of the clusters
+	Patterns       []string // of the request; they limit the commands that name no topics
 	Accepted       []status.Code
 	// Procedures selects the texts of the catalogue; see status.Entry.TextIn.
 	Procedures []status.Procedure
@@ -44,6 +45,7 @@ type Context struct {
 // Fill replaces the placeholders {source} and {target} of a text, and completes its commands.
 func (c Context) Fill(text string, scope cmdline.Scope) string {
 	scope.Route = cmp.Or(scope.Route, c.Route)
+	scope.Patterns = c.Patterns
 	return scope.Complete(status.WithDestinations(c.withClusters(text), c.Source, c.Target))
 }
 

@@ -1,0 +1,72 @@
+package cutover
+
+import (
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+func TestNoRemedySelectsMoreTopicsThanTheRequest(t *testing.T) {
+	t.Parallel()
+	command := regexp.MustCompile("`causeway (promote|fail|cutovers|gaps)[^`]*`")
+	texts := planData{Route: "r", Patterns: []string{"x"}}.Context()
+	for _, entry := range status.Catalogue() {
+		for _, in := range append(slices.Collect(maps.Keys(entry.In)), status.InCutover) {
+			var found finding.Set
+			found.AddTopic(finding.Refuses.On(entry.Code), "x", "")
+			texts.Procedures = []status.Procedure{in}
+			for _, line := range command.FindAllString(found.List(texts, finding.Refuses, finding.Fails)[0].Remedy, -1) {
+				require.Regexp(t, ` (list|describe|cancel|--topics '?x)\b`, line, entry.Code)
+			}
+		}
+	}
+}
+
+func TestRefusalsAfterAReversal(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	p.run(Options{Kind: Promote})
+	p.run(Options{Kind: Failback})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer p.start(ctx).Wait()
+	defer cancel()
+
+	refusal := func(in *fakeRoute, kind Kind) finding.Finding {
+		_, err := in.manager.Start(ctx, Request{Options: Options{Kind: kind}})
+		var refused *finding.RefusedError
+		require.ErrorAs(t, err, &refused)
+		return refused.Blockers[0]
+	}
+	require.Equal(t, status.DestinationRequired, refusal(p.reverse, Promote).Code)
+	require.Equal(t, status.DestinationRequired, refusal(p.reverse, Failover).Code)
+	for _, in := range []*fakeRoute{p.forward, p.reverse} {
+		for _, kind := range []Kind{Undo, Retire} {
+			blocker := refusal(in, kind)
+			require.Equal(t, status.NotPromoted, blocker.Code)
+			require.NotContains(t, blocker.Remedy, "--to")
+		}
+	}
+}
+
+func TestRepeatedFailoverWarnsOfTheTopicsThatItOmitsNow(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	for _, name := range []string{"x", "y"} {
+		report, _ := p.lead(Request{
+			Options: Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}},
+			Omitted: map[string]string{name: "unknown"},
+		})
+		omitted := slices.DeleteFunc(slices.Clone(report.Warnings), func(f finding.Finding) bool {
+			return f.Code != status.TopicsOmitted
+		})
+		require.Len(t, omitted, 1)
+		require.Equal(t, []string{name}, omitted[0].Subjects)
+	}
+}
