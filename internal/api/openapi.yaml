@@ -1918,6 +1918,7 @@ components:
         remedy: {type: string, description: Absent if the request has accepted the blocker.}
         effect: {type: string, enum: [warns, delays, waits, refuses, fails], description: 'With delays, only the topics of the finding wait. With waits, all topics at the step wait. With refuses or fails, the cutover does not start, and fails also ends a running one. An accepted blocker warns.'}
         acceptable: {type: boolean, description: True if accept can turn the blocker into a warning.}
+        commands: {type: array, items: {type: string}, description: 'The command lines that the remedy names. They can be alternatives, and can have placeholders such as FILE.'}
     CutoverTotals:
       type: object
       required: [topics, partitions, groups, exact_groups, skips, repeats, missing, missing_at_least, unknown_partitions]

@@ -340,23 +340,31 @@ func (c *cutoverCommand) keepRoutesToFailOver(list *api.RouteList) error {
 }
 
 // forecast returns the result of a dry run.
-func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (report cutoverReport, err error) {
-	report.Plan, err = c.completeDryRun(ctx, mirror)
-	if err == nil && c.request.DryRun && report.Kind == cutover.Failover && report.State == planstate.Planned && len(report.Steps) > 0 {
-		report.Readiness = new(cutover.Readiness)
-		*report.Readiness, err = c.directionOf(mirror, &report.Plan).Readiness(ctx, report.Patterns)
+func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (cutoverReport, error) {
+	plan, err := c.completeDryRun(ctx, mirror)
+	if err != nil {
+		return cutoverReport{}, err
 	}
 
-	report.Blockers = slices.DeleteFunc(report.Blockers, func(f finding.Finding) bool {
-		resolved := f.Acceptable && c.acceptsExported(f.Code)
-		if resolved {
-			f.Effect = finding.Warns
-			f.Remedy = "The command saves them to " + c.exportFile + " first."
-			report.Warnings = append(report.Warnings, f)
+	report := cutoverReport{Plan: plan}
+	exported := func(f finding.Finding) bool { return f.Acceptable && c.acceptsExported(f.Code) }
+	for _, blocker := range report.Blockers {
+		if exported(blocker) {
+			report.Warnings = append(report.Warnings, finding.Exported(blocker, c.exportFile))
 		}
-		return resolved
-	})
-	return report, err
+	}
+	report.Blockers = slices.DeleteFunc(report.Blockers, exported)
+
+	plansFailover := plan.Kind == cutover.Failover && plan.State == planstate.Planned && len(plan.Steps) > 0
+	if !c.request.DryRun || !plansFailover {
+		return report, nil
+	}
+	readiness, err := c.directionOf(mirror, &plan).Readiness(ctx, plan.Patterns)
+	if err != nil {
+		return cutoverReport{}, err
+	}
+	report.Readiness = &readiness
+	return report, nil
 }
 
 // completeDryRun repeats a dry run until the server has compared the records of a rebuild. Each request waits for a while.

@@ -136,7 +136,7 @@ func unchangedText(p *cutover.Plan) string {
 }
 
 // warningsAndProblems lists an item of the inventory only as a problem of the readiness, although the plan also warns of
-// it. The text of the warning is kept, because it names more subjects.
+// it. The warning takes the place of the problem, because it names more subjects.
 func (r *cutoverReport) warningsAndProblems() (warnings []finding.Finding, problems []status.Condition) {
 	if r.Readiness != nil {
 		problems = slices.Clone(r.Readiness.Problems)
@@ -144,7 +144,7 @@ func (r *cutoverReport) warningsAndProblems() (warnings []finding.Finding, probl
 	for _, w := range r.Warnings {
 		at := slices.IndexFunc(problems, func(p status.Condition) bool { return p.Code == w.Code && p.Summary == w.Summary })
 		if at >= 0 && w.Code.Entry().Ignorable {
-			problems[at].Message = w.Message
+			problems[at] = w.Condition
 		} else {
 			warnings = append(warnings, w)
 		}

@@ -57,6 +57,8 @@ type Entry struct {
 	// In words the same risk for a procedure in which Summary or Remedy would mislead. For example, the remedy for an
 	// unreachable source is a failover, but not if the operator has asked for a failback.
 	In map[Procedure]Text `json:"-" yaml:"in"`
+	// Cases has the remedies that depend on the request. The runbook omits them.
+	Cases map[Case]string `json:"-" yaml:"cases"`
 
 	rank     int  // the position in the catalogue; a lower rank is more important
 	template Text // Summary and Remedy with their placeholders
@@ -76,6 +78,18 @@ const (
 	InUndo     Procedure = "undo"
 	InHold     Procedure = "hold" // the gateways have paused their clients
 	InCancel   Procedure = "cancel"
+)
+
+// Case is a key of Entry.Cases.
+type Case string
+
+// The cases for which the catalogue can have remedies.
+const (
+	CasePromoted           Case = "promoted"             // no selected topic is on the source, and some are not mirrored back
+	CaseMirroredBack       Case = "mirrored_back"        // the selected topics are mirrored back to the source
+	CasePartlyMoved        Case = "partly_moved"         // some selected topics are still on the source
+	CasePartlyMirroredBack Case = "partly_mirrored_back" // some are on the source, and some are mirrored back
+	CaseExported           Case = "exported"             // the command exports the records before it starts
 )
 
 // Text is a summary and a remedy. They may have the placeholders that catalogue.yaml describes.

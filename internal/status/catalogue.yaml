@@ -7,6 +7,9 @@
 #
 # In a remedy, ROUTE stands for the name of the route. A command that changes something must have it, because a
 # deployment may have several routes. A promote or a failover also has `--to SOURCE` or `--to TARGET`.
+#
+# In `cases`, {to_source} and {to_target} stand for the refused command with that destination, and {file} stands for the
+# value of --export-stranded.
 
 # The route in one process.
 - code: route_failed
@@ -132,6 +135,10 @@
   summary: target partitions have no leader
   remedy: >-
     Repair the target cluster. Mirroring resumes by itself.
+  details: >-
+    Only a failover can accept this code. The topic is then promoted, which cannot be canceled. Its fence, its cutover
+    offsets and its withheld ACLs still wait for the partition. The clients of gateways do not wait, because they move
+    with all topics at once.
   state: degraded
   failover: not ready
   in:
@@ -139,6 +146,10 @@
       summary: partitions are unavailable on {target}
       remedy: >-
         Repair {target}.
+    failover:
+      remedy: >-
+        Repair {target}. With this code accepted, the topics are promoted and the clients of gateways move before these
+        partitions are fenced. A worker that has not stopped can then write old records after those of the clients.
 - code: source_broker_unreachable
   severity: error
   summary: a source broker is unreachable
@@ -250,6 +261,8 @@
         Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such
         records appear after an export, stop the producers on {source}, and export to a new file. If {target} is
         deleting or compacting the copies, raise its retention or `min.compaction.lag.ms` for the time of the rebuild.
+  cases:
+    exported: The command saves them to {file} first.
 - code: known_gaps
   severity: info
   summary: one cluster has or had records that the other lacks
@@ -260,6 +273,8 @@
     Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
   failover: not ready
   ignorable: true
+  cases:
+    exported: The command saves them to {file} first.
 - code: stranded_unknown
   severity: info
   summary: the old source cannot be read, so it may have records that the target lacks
@@ -1223,6 +1238,12 @@
   details: >-
     `--to` may be omitted only while the selected topics are active on the configured source of the route. A repeated
     command therefore never moves them back. `--accept` does not apply.
+  cases:
+    mirrored_back: To move the topics to {source}, run `{to_source}`.
+    promoted: To move the topics to {source}, run `causeway failback --route ROUTE`, and then `{to_source}`.
+    partly_moved: To move the other topics to {target}, run `{to_target}`.
+    partly_mirrored_back: >-
+      To move the topics to {source}, run `{to_source}`. To move the other topics to {target}, run `{to_target}`.
 - code: not_mirrored_back
   severity: error
   summary: topics are active on {target}, and are not mirrored to {source}
@@ -1417,6 +1438,8 @@
     The rebuild compares the key, value, headers and timestamp of every record. Typical causes are `route.start`, a filter, and a
     shorter retention or compaction on the other cluster. A copy that a shorter `retention.ms` is about to delete does not count.
     Stranded records have the code `stranded_records` instead.
+  cases:
+    exported: The command saves them to {file} first.
 - code: comparing_records
   severity: warning
   summary: the records of the two clusters are still being compared

@@ -75,3 +75,13 @@ func (s Scope) topicsFlag() string {
 }
 
 func (s Scope) names() []string { return slices.Compact(slices.Sorted(slices.Values(s.Topics))) }
+
+// Commands returns the command lines that a text has in backquotes.
+func Commands(text string) (lines []string) {
+	for _, quoted := range quotedCommand.FindAllString(text, -1) {
+		if line := strings.Trim(quoted, "`"); strings.HasPrefix(line, "causeway ") {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -140,9 +139,11 @@ func moveByDefault(asked query, forward, reverse side) (Decision, error) {
 	mirroredBack = mirroredBack.without(onSource)
 
 	if len(moved)+len(mirroredBack) > 0 {
-		decision := asked.refuse(forward, slices.Concat(moved, mirroredBack).findings(asked.rule(status.DestinationRequired)))
-		decision.Blockers[0].Remedy = destinationRemedy(asked, onSource, moved.owned(), mirroredBack)
-		return decision, nil
+		rule := asked.rule(status.DestinationRequired)
+		rule.Case = destinationCase(onSource, moved.owned(), mirroredBack)
+		rule.ToSource = asked.command(forward.source)
+		rule.ToTarget = asked.command(forward.target)
+		return asked.refuse(forward, slices.Concat(moved, mirroredBack).findings(rule)), nil
 	}
 	if forwardErr != nil {
 		return Decision{}, forwardErr
@@ -151,22 +152,16 @@ func moveByDefault(asked query, forward, reverse side) (Decision, error) {
 	return move(asked, forward, reverse)
 }
 
-// destinationRemedy names the commands that move the selected topics. During an outage, only the direction that can fail
-// over has reported topics.
-func destinationRemedy(asked query, onSource, promoted, mirroredBack topicList) string {
-	source := asked.route.Source
-	target := asked.route.Target
-	moveOthers := fmt.Sprintf("To move the other topics to %s, run `%s`.", target, asked.command(target))
-	moveBack := fmt.Sprintf("To move the topics to %s, run `%s`.", source, asked.command(source))
-
+// destinationCase selects the remedy whose commands move the selected topics. During an outage, only the direction that
+// can fail over has reported topics.
+func destinationCase(onSource, promoted, mirroredBack topicList) status.Case {
 	switch {
 	case len(onSource) > 0 && len(mirroredBack) > 0:
-		return moveBack + " " + moveOthers
+		return status.CasePartlyMirroredBack
 	case len(onSource) > 0:
-		return moveOthers
+		return status.CasePartlyMoved
 	case len(promoted) > 0:
-		failback := cmdline.Scope{Route: asked.route.Name, Patterns: asked.req.Topics}.Line("failback")
-		return fmt.Sprintf("To move the topics to %s, run `%s`, and then `%s`.", source, failback, asked.command(source))
+		return status.CasePromoted
 	}
-	return moveBack
+	return status.CaseMirroredBack
 }

@@ -175,6 +175,15 @@ func TestRefusalKeepsTheOptionsOfTheRequest(t *testing.T) {
 		"`causeway promote --reverse --to a --accept lagging --timeout 30s --route r --topics 'x.*'`")
 }
 
+func TestRefusalListsItsCommands(t *testing.T) {
+	t.Parallel()
+	decision, err := Resolve(Route{Name: "r", Source: "a", Target: "b", Forward: directionOf(t, "x:promoted")},
+		cutover.Request{Options: cutover.Options{Kind: cutover.Promote}, Topics: []string{"x"}})
+	require.NoError(t, err)
+	want := []string{"causeway failback --route r --topics 'x'", "causeway promote --to a --route r --topics 'x'"}
+	require.Equal(t, want, decision.Blockers[0].Commands)
+}
+
 func TestNameOfBothClustersMeansTheTarget(t *testing.T) {
 	t.Parallel()
 	decision, err := Resolve(Route{Source: "a", Target: "a", Forward: directionOf(t, "x:mirrored")},

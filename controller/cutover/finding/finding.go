@@ -18,6 +18,17 @@ type Finding struct {
 	Effect Effect `json:"effect"`
 	// Acceptable is true if accepting the code turns this blocker into a warning.
 	Acceptable bool `json:"acceptable"`
+	// Commands lists the command lines that the remedy names. They can be alternatives, and can have placeholders such as
+	// FILE.
+	Commands []string `json:"commands,omitempty"`
+}
+
+// Exported returns the warning that replaces a blocker if the client first saves its records to a file. The server does
+// not know of that export.
+func Exported(blocker Finding, file string) Finding {
+	warning := Finding{Condition: blocker.Condition, Effect: Warns, Acceptable: blocker.Acceptable}
+	warning.Remedy = strings.ReplaceAll(blocker.Code.Entry().Cases[status.CaseExported], "{file}", file)
+	return warning
 }
 
 // String returns the summary, the message and the remedy.
@@ -88,7 +99,11 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 	if accepted := found.Effect != rule.Effect; accepted || rule.Resolved {
 		return found
 	}
-	found.Remedy = c.Fill(status.WithDestinations(text.Remedy, "", rule.To), scope)
+
+	remedy := cmp.Or(rule.Code.Entry().Cases[rule.Case], text.Remedy)
+	remedy = c.Fill(status.WithDestinations(remedy, "", rule.To), scope)
+	found.Remedy = strings.NewReplacer("{to_source}", rule.ToSource, "{to_target}", rule.ToTarget).Replace(remedy)
+	found.Commands = cmdline.Commands(found.Remedy)
 	if rule.Acceptable {
 		found.Remedy += " To continue anyway, add `--accept " + string(rule.Code) + "`."
 	}

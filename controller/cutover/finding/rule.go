@@ -40,6 +40,9 @@ type Rule struct {
 	Name, Route string
 	// To replaces the target of the plan as the value of --to.
 	To string
+	// Case selects another remedy of the code. ToSource and ToTarget replace {to_source} and {to_target} in it.
+	Case               status.Case
+	ToSource, ToTarget string
 }
 
 // UnlessAccepted returns the rule with Acceptable set.
