@@ -1,6 +1,8 @@
 package connector_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -57,10 +59,17 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 	require.Empty(t, client.WriteMarkers(t.Context(), 0, []wire.Marker{{Partition: target, ProducerID: sealed.ProducerID, ProducerEpoch: wire.FenceEpoch}}))
 
 	produce(t, cl, kgo.StringRecord("stranded"))
-	testkit.AwaitTrue(t, func() bool {
-		s := c.Status.Partitions()[0]
-		return s.LastError == offsets.ErrSealed.Error() && status.Has(s.Conditions, status.PartitionNotStarted)
+	var report status.Partition
+	testkit.Await(t, func() error {
+		report = c.Status.Partitions()[0]
+		foundSeal := strings.Contains(report.LastError, offsets.ErrSealed.Error())
+		if !foundSeal || !status.Has(report.Conditions, status.PartitionNotStarted) {
+			return fmt.Errorf("the partition has not stopped at the sealed checkpoint: %+v", report)
+		}
+		return nil
 	})
+	const remedy = "; `causeway cutovers undo --route default` or `causeway failback --route default` ends the promotion"
+	require.Equal(t, offsets.ErrSealed.Error()+remedy, report.LastError)
 	require.EqualValues(t, 2, kc.PartitionInfo(target.Topic, 0).HighWatermark, "one record and the marker")
 	require.True(t, sealed.Equal(load()))
 
