@@ -176,6 +176,15 @@ func (m *Manager) Placement(ctx context.Context) (Placement, error) {
 	return placementOf(current.env.own.snapshot(), m.deps.Route.Source), nil
 }
 
+// TopicHistory returns what the direction has stored about a topic name.
+func (m *Manager) TopicHistory(ctx context.Context, name string) (TopicHistory, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return TopicHistory{}, err
+	}
+	return topicHistoryOf(ctx, current.env, name)
+}
+
 // Promotions lists the promoted topics, sorted. It does no I/O, and returns false until the leader has read them.
 func (m *Manager) Promotions() ([]Promotion, bool) {
 	if current := m.loaded(); current != nil {

@@ -2,11 +2,14 @@ package cutover
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Placement is what one direction knows about the cluster that the clients of each topic use. Package destination
@@ -43,6 +46,37 @@ type PlanRef struct {
 	Kind    Kind   `json:"kind"`
 	Reverse bool   `json:"reverse"`
 	Target  string `json:"target"`
+}
+
+// TopicHistory is what one direction has stored about a topic name. It outlasts the removal of the topic.
+type TopicHistory struct {
+	// Promoted is true if the direction has promoted the source topic, and has not failed it back.
+	Promoted bool `json:"promoted"`
+	// HandedOver is true if a failback has made the name a source topic of the opposite direction.
+	HandedOver bool `json:"handed_over"`
+	// Checkpointed is true if the direction has a checkpoint for the first partition of the source topic.
+	Checkpointed bool `json:"checkpointed"`
+	// Excluded is true if an operator or a cutover has excluded the source topic from discovery.
+	Excluded bool `json:"excluded"`
+}
+
+func topicHistoryOf(ctx context.Context, env *environment, name string) (TopicHistory, error) {
+	checkpoints, err := env.Store.Load(ctx, []route.Partition{{Topic: name}})
+	if err != nil {
+		return TopicHistory{}, fmt.Errorf("load the checkpoint of topic %s: %w", name, err)
+	}
+
+	now := env.own.snapshot()
+	found := TopicHistory{Checkpointed: len(checkpoints) > 0, Excluded: now.excluded(name)}
+	for source, record := range now.Promoted {
+		switch {
+		case record.Failback == "" && source == name:
+			found.Promoted = true
+		case record.Failback != "" && record.Target == name:
+			found.HandedOver = true
+		}
+	}
+	return found, nil
 }
 
 // placementOf returns the placement of the direction that mirrors from the cluster source.

@@ -71,6 +71,14 @@ func cutoverOperations() []operation {
 			handler:  respondsJSON(http.StatusOK, noInput, newCutoverLists, cutoverLists.placement),
 		},
 		{
+			pattern:  "GET " + placementPath + "/{topic}",
+			scope:    scopeAdmin,
+			access:   accessRead,
+			requires: requireCutovers,
+			timeout:  cutoverTimeout,
+			handler:  respondsJSON(http.StatusOK, topicInPath, cutoversOf, Cutovers.TopicHistory),
+		},
+		{
 			pattern:  "GET /api/v1/readiness",
 			scope:    scopeAdmin,
 			access:   accessRead,
@@ -88,6 +96,7 @@ type Cutovers interface {
 	Plan(ctx context.Context, id string) (cutover.Plan, error)
 	Plans(ctx context.Context) ([]cutover.Plan, error)
 	Placement(ctx context.Context) (cutover.Placement, error)
+	TopicHistory(ctx context.Context, name string) (cutover.TopicHistory, error)
 	Promotions() ([]cutover.Promotion, bool)
 	Readiness(ctx context.Context, patterns []string) (cutover.Readiness, error)
 }

@@ -74,6 +74,11 @@ func (f fakeCutovers) Plans(context.Context) ([]cutover.Plan, error) {
 	return []cutover.Plan{samplePlan()}, f.err
 }
 
+func (f fakeCutovers) TopicHistory(ctx context.Context, _ string) (cutover.TopicHistory, error) {
+	_, err := f.Placement(ctx)
+	return cutover.TopicHistory{}, err
+}
+
 func (f fakeCutovers) Placement(context.Context) (cutover.Placement, error) {
 	plan := cutover.PlanRef{ID: "p1", Kind: cutover.Promote}
 	topic := cutover.PlacedTopic{Topic: "orders", Stage: cutover.StageMirrored, Running: plan, Latest: plan}

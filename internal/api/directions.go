@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -153,51 +154,68 @@ func (p directionPair) having(path string) (directions []*HostedRoute, err error
 	return directions, err
 }
 
-// withTopic returns the direction that has a source topic: the one that mirrors it, or else the one that has promoted
-// it, or else the one to which it could be added.
+// withTopic returns the direction that has a source topic, or else the first direction.
 func (p directionPair) withTopic(name string) (*HostedRoute, error) {
-	mirroredBy, promotedBy, err := p.findTopic(name)
-	if direction := cmp.Or(mirroredBy, promotedBy); direction != nil {
-		return direction, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return p.accepting(name)
+	direction, _, err := p.findTopic(name)
+	return direction, err
 }
 
-// findTopic returns the direction that mirrors a source topic, or else the one that lists it as promoted. unknown is
-// the error of a direction that may mirror the topic.
-func (p directionPair) findTopic(name string) (mirroredBy, promotedBy *HostedRoute, unknown error) {
-	for _, direction := range p.both() {
+// findTopic returns the direction that mirrors a source topic, or else the one that had it last. If the route has never
+// had the topic, it returns the first direction, and known is false.
+func (p directionPair) findTopic(name string) (direction *HostedRoute, known bool, err error) {
+	if legal := coordination.ValidateTopic(name, 0) == nil; !legal { // no cutover can have moved such a topic
+		return p.first, false, nil
+	}
+
+	var unknown error
+	for _, candidate := range p.both() {
 		var topic Topic
-		found, err := p.get(direction, "/api/v1/topics/"+url.PathEscape(name), &topic)
-		switch {
-		case err != nil: // a lost cluster must not block the topics of the other direction
-			unknown = err
-		case !found:
-		case topic.States[status.StatePromoted]+topic.States[status.StateRetired] == 0:
-			return direction, nil, nil
-		default:
-			promotedBy = direction
+		found, getErr := p.get(candidate, "/api/v1/topics/"+url.PathEscape(name), &topic)
+		if found && topic.States[status.StatePromoted]+topic.States[status.StateRetired] == 0 {
+			return candidate, true, nil
 		}
+		unknown = cmp.Or(unknown, getErr) // a lost cluster must not block the topics of the other direction
 	}
-	return nil, promotedBy, unknown
+	return p.findStoppedTopic(name, unknown)
 }
 
-// accepting returns the direction to which a topic can be added. That is the reverse direction if a failback has given
-// it the topic, even if an operator has removed the topic there since.
-func (p directionPair) accepting(name string) (*HostedRoute, error) {
-	var promotions List[cutover.Promotion]
-	query := url.Values{"filter": {name}, "limit": {"100000"}}
-	if _, err := p.get(p.first, "/api/v1/promotions?"+query.Encode(), &promotions); err != nil {
-		return nil, err
+// findStoppedTopic is findTopic for a topic that no direction is known to mirror. unknown is the error of a direction
+// that may mirror it. The wrong direction would copy the standby's records to the active cluster, so only a promotion
+// decides without a response from both directions.
+func (p directionPair) findStoppedTopic(name string, unknown error) (direction *HostedRoute, known bool, err error) {
+	histories := map[route.Direction]cutover.TopicHistory{}
+	for _, candidate := range p.both() {
+		var stored cutover.TopicHistory
+		_, getErr := p.get(candidate, placementPath+"/"+url.PathEscape(name), &stored)
+		if stored.Promoted {
+			return candidate, true, nil
+		}
+		histories[candidate.Direction] = stored
+		unknown = cmp.Or(unknown, getErr)
 	}
-	failedBack := func(one cutover.Promotion) bool { return one.FailedBack && one.TargetTopic == name }
-	if slices.ContainsFunc(promotions.Items, failedBack) {
-		return p.second, nil
+
+	forward := histories[route.Forward]
+	reverse := histories[route.Reverse]
+	var last route.Direction
+	switch {
+	case forward.HandedOver:
+		last = route.Reverse
+	case reverse.HandedOver:
+		last = route.Forward
+	case unknown != nil:
+		return nil, false, unknown
+	case forward.Checkpointed: // the reverse direction may still have the checkpoints of an earlier round trip
+		last = route.Forward
+	case reverse.Checkpointed:
+		last = route.Reverse
+	case forward.Excluded: // a failback of the whole route copies the exclusion to the opposite direction
+		last = route.Forward
+	case reverse.Excluded:
+		last = route.Reverse
+	default:
+		return p.first, false, nil
 	}
-	return p.first, nil
+	return p.direction(last), true, nil
 }
 
 // serveForTopic passes the request to the direction that has a topic.
@@ -210,12 +228,18 @@ func (p directionPair) serveForTopic(name string) error {
 	return nil
 }
 
+// requestedTopic returns the topic in the path or the query of a request, or "".
+func requestedTopic(r *http.Request, op *operation) string {
+	topic := r.PathValue("topic")
+	if topic == "" && slices.Contains(op.handler.inputs.queryParameters(), "topic") {
+		return r.URL.Query().Get("topic")
+	}
+	return topic
+}
+
 // toDirectionOfTopic is the default directionRule.
 func toDirectionOfTopic(pair directionPair) error {
-	topic := pair.ex.request.PathValue("topic")
-	if topic == "" && slices.Contains(pair.ex.op.handler.inputs.queryParameters(), "topic") {
-		topic = pair.ex.request.URL.Query().Get("topic")
-	}
+	topic := requestedTopic(pair.ex.request, pair.ex.op)
 	if topic == "" {
 		return pair.directionRequired("send this request with direction=forward or direction=reverse")
 	}

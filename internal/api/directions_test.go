@@ -39,11 +39,24 @@ func (a directionAdmin) AddFromSource(_ context.Context, topic string) (int32, e
 	return 1, a.record()
 }
 
-// failedBackCutovers has given the topic "removed" to the opposite direction.
-type failedBackCutovers struct{ fakeCutovers }
+// pastCutovers has the histories of the topics that no direction mirrors.
+type pastCutovers struct {
+	fakeCutovers
 
-func (failedBackCutovers) Promotions() ([]cutover.Promotion, bool) {
-	return []cutover.Promotion{{Topic: "removed", TargetTopic: "removed", FailedBack: true}}, true
+	direction route.Direction
+}
+
+func (c pastCutovers) TopicHistory(_ context.Context, name string) (cutover.TopicHistory, error) {
+	stopped := cutover.TopicHistory{Checkpointed: true, Excluded: true}
+	handedOver := cutover.TopicHistory{HandedOver: true, Checkpointed: true, Excluded: true}
+	return map[string][2]cutover.TopicHistory{
+		"removed":       {handedOver, stopped},
+		"returned":      {stopped, handedOver},
+		"promoted-back": {handedOver, {Promoted: true}},
+		"never-moved":   {stopped, {Excluded: true}},
+		"never-copied":  {{Excluded: true}, {Excluded: true}},
+		"created-on-b":  {{Excluded: true}, stopped},
+	}[name][c.direction], nil
 }
 
 // splitRoute is a process whose only route mirrors "bills" in the forward direction, and "orders" in the reverse one.
@@ -70,7 +83,7 @@ func newSplitRoute(t *testing.T, others map[route.Direction]Leadership) *splitRo
 		deps.Mirror = s.mirrors[spec.Direction]
 		deps.Identity.Route.Direction = spec.Direction
 		deps.Registry = prometheus.NewRegistry()
-		deps.Cutovers = failedBackCutovers{}
+		deps.Cutovers = pastCutovers{direction: spec.Direction}
 		admin := directionAdmin{direction: spec.Direction, commands: s.commands}
 		deps.Leadership = cmp.Or[Leadership](others[spec.Direction], leader{admin})
 		routes.hosted = append(routes.hosted,
@@ -149,6 +162,45 @@ func TestRemovedTopicReturnsToTheDirectionOfItsFailback(t *testing.T) {
 			s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/topics", body))
 			require.Equal(t, http.StatusCreated, w.Code, w.Body)
 			require.Equal(t, direction, s.applied(), "topic %s, reverse is listed: %t", topic, reverseIsListed)
+		}
+	}
+}
+
+func (s *splitRoute) addTopic(t *testing.T, topic string) int {
+	t.Helper()
+	w := httptest.NewRecorder()
+	body := strings.NewReader(`{"topic":"` + topic + `"}`)
+	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/topics", body))
+	return w.Code
+}
+
+func TestStoppedTopicBelongsToTheDirectionThatHadItLast(t *testing.T) {
+	t.Parallel()
+	for _, listed := range [][2]bool{{true, true}, {true, false}, {false, true}} {
+		s := newSplitRoute(t, nil)
+		for direction := range listed {
+			routesOf(s.Server).hosted[direction].Listed = listed[direction]
+		}
+		for topic, direction := range map[string]string{
+			"removed": "reverse", "promoted-back": "reverse", "created-on-b": "reverse",
+			"returned": "forward", "never-moved": "forward", "never-copied": "forward",
+		} {
+			s.addTopic(t, topic)
+			require.Equal(t, direction, s.applied(), "add %s, listed: %v", topic, listed)
+			send(t, s.Server, http.MethodPost, "/api/v1/topics/"+topic+"/pause")
+			require.Equal(t, direction, s.applied(), "pause %s, listed: %v", topic, listed)
+		}
+	}
+}
+
+func TestDirectionOfAStoppedTopicIsNotGuessed(t *testing.T) {
+	t.Parallel()
+	for _, lost := range []route.Direction{route.Forward, route.Reverse} {
+		s := newSplitRoute(t, map[route.Direction]Leadership{lost: standby{}})
+		routesOf(s.Server).hosted[lost].Listed = false
+		for _, topic := range []string{"never-moved", "created-on-b", "new"} {
+			require.Equal(t, http.StatusServiceUnavailable, s.addTopic(t, topic), "%s without %s", topic, lost)
+			require.Empty(t, s.applied())
 		}
 	}
 }

@@ -955,6 +955,19 @@ paths:
         '200': {description: The topics., content: {application/json: {schema: {$ref: '#/components/schemas/Placement'}}}}
         '409': {$ref: '#/components/responses/CutoverRefused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/placement/{topic}:
+    parameters: [{$ref: '#/components/parameters/topic'}]
+    get:
+      operationId: getTopicHistory
+      summary: Show what one direction has stored about a topic. The server finds the direction of a removed topic with it.
+      tags: [read]
+      x-roles: [controller]
+      x-access: read
+      responses:
+        '200': {description: The history., content: {application/json: {schema: {$ref: '#/components/schemas/TopicHistory'}}}}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/readiness:
     get:
       operationId: getFailoverReadiness
@@ -1738,6 +1751,14 @@ components:
       required: [topics]
       properties:
         topics: {type: array, items: {$ref: '#/components/schemas/PlacedTopic'}}
+    TopicHistory:
+      type: object
+      required: [promoted, handed_over, checkpointed, excluded]
+      properties:
+        promoted: {type: boolean, description: 'The direction has promoted the source topic, and has not failed it back.'}
+        handed_over: {type: boolean, description: A failback has made the name a source topic of the opposite direction.}
+        checkpointed: {type: boolean, description: The direction has a checkpoint for the first partition of the source topic.}
+        excluded: {type: boolean, description: An operator or a cutover has excluded the source topic from discovery.}
     PlacedTopic:
       type: object
       required: [topic, target_topic, stage]

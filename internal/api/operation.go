@@ -21,7 +21,8 @@ type operation struct {
 	// directions serves a request that names no direction, if the route has topics in both. If it is nil, the request
 	// goes to the direction that has the topic of its path or query. A request without a topic is then rejected.
 	directions directionRule
-	// includesUnlisted applies directions also if one of the two directions has no topics.
+	// includesUnlisted applies directions also if one of the two directions has no topics. A request that goes to
+	// the direction of its topic does not need it.
 	includesUnlisted bool
 	// includesSingle applies directions also if the route has only one direction.
 	includesSingle bool

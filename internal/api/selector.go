@@ -99,7 +99,7 @@ func (s routeSelector) running(r *http.Request, op *operation) *RouteServer {
 	case op.includesSingle && hosted.Server != nil && !hosted.Server.router.has(op): // the response is 404
 	case op.selection == selectGatewayOwner:
 		return gatewayOwner(r.Context(), hosted.Server, opposite.Server)
-	case hasOpposite && concernsOpposite(op, wanted, &opposite), ruleForSingle(r, op):
+	case hasOpposite && concernsOpposite(r, op, wanted, &opposite), ruleForSingle(r, op):
 		return nil
 	}
 	return hosted.Server
@@ -125,7 +125,7 @@ func (s routeSelector) resolve(r *http.Request, op *operation) (selected, opposi
 	}
 
 	other, exists := findDirection(s.routes.Hosted(), hosted.ID().Opposite())
-	if exists && concernsOpposite(op, wanted, &other) {
+	if exists && concernsOpposite(r, op, wanted, &other) {
 		return &hosted, &other, nil
 	}
 	return &hosted, nil, nil
@@ -137,12 +137,14 @@ func ruleForSingle(r *http.Request, op *operation) bool {
 }
 
 // concernsOpposite reports whether a request may also be for the opposite of the direction that find has returned.
-func concernsOpposite(op *operation, wanted routeQuery, opposite *HostedRoute) bool {
+func concernsOpposite(r *http.Request, op *operation, wanted routeQuery, opposite *HostedRoute) bool {
 	// uReplicator's API has no directions, and both directions share the gateways.
 	if wanted.direction != nil || op.scope == scopeFallback || op.selection == selectGatewayOwner {
 		return false
 	}
-	return opposite.Listed || op.includesUnlisted
+	// An unlisted direction still has the topics that were removed from it.
+	followsTopic := op.directions == nil && requestedTopic(r, op) != ""
+	return opposite.Listed || op.includesUnlisted || followsTopic
 }
 
 // lookUp finds a route, even if another process has only just added it.

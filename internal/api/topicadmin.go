@@ -79,22 +79,14 @@ func toDirectionOfNewTopic(pair directionPair) error {
 		return toEitherDirection(pair) // the handler rejects the body
 	}
 
-	if pair.second.Listed {
-		// A promotion is ignored. The forward direction lists a topic as promoted after the reverse one has dropped it.
-		// The error is ignored too: accepting needs only the first direction, and reports its error.
-		if mirroredBy, _, _ := pair.findTopic(body.Topic); mirroredBy != nil {
-			pair.serve(mirroredBy)
-			return nil
-		}
-	}
-	direction, err := pair.accepting(body.Topic)
+	direction, known, err := pair.findTopic(body.Topic)
 	if err != nil {
 		return err
 	}
 
 	ctx := pair.ex.request.Context()
 	response := pair.repeat(ctx, direction)
-	absentFromFirstSource := direction == pair.first && response.code == http.StatusNotFound
+	absentFromFirstSource := !known && response.code == http.StatusNotFound
 	if absentFromFirstSource && pair.second.Listed { // clients may have created the topic on the other cluster
 		response = pair.repeat(ctx, pair.second)
 	}
