@@ -31,6 +31,7 @@ type direction interface {
 	gatewaySide() *gateways.Direction
 	// listTopics updates snapshot.mirrored.
 	listTopics(ctx context.Context) error
+	topicHistory(ctx context.Context, name string) (TopicHistory, error)
 
 	// A failback and an undo call these methods, in this order.
 	stop(ctx context.Context, topics []string) error
@@ -81,6 +82,25 @@ func (d *localDirection) listTopics(ctx context.Context) error {
 
 func (d *localDirection) stop(ctx context.Context, topics []string) error {
 	return d.env.Assignment.Stop(ctx, topics)
+}
+
+func (d *localDirection) topicHistory(ctx context.Context, name string) (TopicHistory, error) {
+	checkpoints, err := d.env.Store.Load(ctx, []route.Partition{{Topic: name}})
+	if err != nil {
+		return TopicHistory{}, fmt.Errorf("load the checkpoint of topic %s: %w", name, err)
+	}
+
+	now := d.snapshot()
+	found := TopicHistory{Checkpointed: len(checkpoints) > 0, Excluded: now.excluded(name)}
+	for source, record := range now.Promoted {
+		switch {
+		case record.Failback == "" && source == name:
+			found.Promoted = true
+		case record.Failback != "" && record.Target == name:
+			found.HandedOver = true
+		}
+	}
+	return found, nil
 }
 
 // seed replaces the checkpoints of stopped topics. inherited is nil unless the topics come from the opposite direction.

@@ -249,6 +249,11 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 		return updateShare(ctx, env, reverse)
 	}
 
+	keep, err := hasRemovedTopic(ctx, env, reverse)
+	if err != nil {
+		return err
+	}
+
 	if err := l.starting.Lock(ctx); err != nil { // no failback may start during the removal
 		return err
 	}
@@ -262,7 +267,39 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 			return err
 		}
 	}
+	if keep {
+		return updateShare(ctx, env, reverse)
+	}
 	return env.Topology.RemoveReverse(ctx)
+}
+
+// hasRemovedTopic reports whether an operator has removed a topic that only the reverse direction has ever mirrored, and
+// that still exists. Its clients use the target. Without that direction, adding the topic again would copy the standby's
+// records to the active cluster.
+func hasRemovedTopic(ctx context.Context, env *environment, reverse direction) (bool, error) {
+	sources, err := selectedOnTarget(ctx, env)
+	if err != nil {
+		return false, err
+	}
+
+	back := reverse.snapshot()
+	for target, source := range sources {
+		if source == "" || back.Promoted[target] != nil || !back.excluded(target) {
+			continue
+		}
+		inReverse, err := reverse.topicHistory(ctx, target)
+		if err != nil {
+			return false, err
+		}
+		inForward, err := env.own.topicHistory(ctx, source)
+		if err != nil {
+			return false, err
+		}
+		if inReverse.Checkpointed && !inForward.Checkpointed {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 func (l *leader) cancel(ctx context.Context, id, reason string) (Plan, error) {

@@ -182,7 +182,7 @@ func (m *Manager) TopicHistory(ctx context.Context, name string) (TopicHistory, 
 	if err != nil {
 		return TopicHistory{}, err
 	}
-	return topicHistoryOf(ctx, current.env, name)
+	return current.env.own.topicHistory(ctx, name)
 }
 
 // Promotions lists the promoted topics, sorted. It does no I/O, and returns false until the leader has read them.

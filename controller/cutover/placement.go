@@ -2,14 +2,11 @@ package cutover
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Placement is what one direction knows about the cluster that the clients of each topic use. Package destination
@@ -58,25 +55,6 @@ type TopicHistory struct {
 	Checkpointed bool `json:"checkpointed"`
 	// Excluded is true if an operator or a cutover has excluded the source topic from discovery.
 	Excluded bool `json:"excluded"`
-}
-
-func topicHistoryOf(ctx context.Context, env *environment, name string) (TopicHistory, error) {
-	checkpoints, err := env.Store.Load(ctx, []route.Partition{{Topic: name}})
-	if err != nil {
-		return TopicHistory{}, fmt.Errorf("load the checkpoint of topic %s: %w", name, err)
-	}
-
-	now := env.own.snapshot()
-	found := TopicHistory{Checkpointed: len(checkpoints) > 0, Excluded: now.excluded(name)}
-	for source, record := range now.Promoted {
-		switch {
-		case record.Failback == "" && source == name:
-			found.Promoted = true
-		case record.Failback != "" && record.Target == name:
-			found.HandedOver = true
-		}
-	}
-	return found, nil
 }
 
 // placementOf returns the placement of the direction that mirrors from the cluster source.
