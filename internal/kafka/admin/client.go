@@ -80,6 +80,10 @@ type result[T any] struct {
 // own goroutine. Canceling ctx closes the session's connections, which makes the call return shortly afterwards.
 func do[T any](ctx context.Context, client *Client, operation string, call func(*session) (T, error)) (T, error) {
 	var got result[T]
+	// select chooses at random among ready cases, and the request could be sent before the connections are closed.
+	if err := ctx.Err(); err != nil {
+		return got.value, fmt.Errorf("%s on %s: %w", operation, client.cfg.Label(), err)
+	}
 	select {
 	case client.semaphore <- struct{}{}:
 	case <-ctx.Done():

@@ -421,3 +421,26 @@ func TestClientLogsInToMSK(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(presigned), "https://kafka.eu-west-1.amazonaws.com/?Action=kafka-cluster%3AConnect")
 }
+
+// Regression test: a former leader sometimes created a topic after its term had ended.
+func TestCallWithAnEndedContextSendsNothing(t *testing.T) {
+	t.Parallel()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1))
+	require.NoError(t, err)
+	t.Cleanup(fake.Close)
+	client := New(cluster.Config{Name: "a", Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
+	t.Cleanup(func() { require.NoError(t, client.Close()) })
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	var calls atomic.Int32
+	count := func(*session) (int32, error) { return calls.Add(1), nil }
+	for round := range int32(30) {
+		total, err := do(t.Context(), client, "count", count) // leaves an open session
+		require.NoError(t, err)
+		require.Equal(t, round+1, total)
+
+		_, err = do(ended, client, "count", count)
+		require.ErrorIs(t, err, context.Canceled)
+	}
+}
