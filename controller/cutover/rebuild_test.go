@@ -197,7 +197,7 @@ func TestRebuildKeepsATopicThatAnOperatorHasCreated(t *testing.T) {
 	require.NoError(t, a.CreateTopic(t.Context(), manual))
 
 	plan, _ := a.pair.lead(req)
-	require.Equal(t, []status.Code{status.TopicSettingsLost}, codesOf(plan.Blockers))
+	require.Equal(t, []status.Code{status.TopicSettingsLost}, codesOf(plan.Blockers), plan.Reason)
 	a.pair.run(rebuildRequest(status.TopicSettingsLost).Options)
 	require.Len(t, a.logs().Partitions("orders"), 6)
 }

@@ -2,6 +2,7 @@ package metasync
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -95,6 +96,9 @@ func TestReleaseGrantsNothingBeforeItIsStored(t *testing.T) {
 			_, err := f.Release(t.Context(), request)
 			require.ErrorIs(t, err, row.err)
 			f.requireTargetACLs(row.want)
+			if errors.Is(row.err, offsets.ErrCorrupt) { // a damaged history does not recover by itself
+				return
+			}
 
 			f.deps.Store = f.store
 			_, err = f.Release(t.Context(), request)
