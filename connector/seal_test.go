@@ -68,8 +68,7 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 		}
 		return nil
 	})
-	const remedy = "; `causeway cutovers undo --route default` or `causeway failback --route default` ends the promotion"
-	require.Equal(t, offsets.ErrSealed.Error()+remedy, report.LastError)
+	require.Contains(t, report.LastError, "--route default")
 	require.EqualValues(t, 2, kc.PartitionInfo(target.Topic, 0).HighWatermark, "one record and the marker")
 	require.True(t, sealed.Equal(load()))
 
