@@ -32,7 +32,7 @@ func (l *testEnv) tiny(ctx context.Context) (*report, error) {
 		if partitions == 1 {
 			c.name = "1 partition"
 		}
-		s, err := l.runCase(ctx, c)
+		s, err := l.runCase(ctx, l.againstBaseline(c))
 		rep.add(s)
 		if err != nil {
 			return rep, fmt.Errorf("case %s: %w", c.name, err)

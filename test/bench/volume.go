@@ -30,7 +30,7 @@ func (l *testEnv) volume(ctx context.Context) (*report, error) {
 				} else {
 					c.pairs = min(c.pairs, 2)
 				}
-				s, err := l.runCase(ctx, c)
+				s, err := l.runCase(ctx, l.againstBaseline(c))
 				rep.add(s)
 				if err != nil {
 					return rep, fmt.Errorf("case %s: %w", c.name, err)
@@ -39,6 +39,15 @@ func (l *testEnv) volume(ctx context.Context) (*report, error) {
 		}
 	}
 	return rep, nil
+}
+
+// againstBaseline replaces the other mirrors of a case with the build that -baseline names, if that flag is set.
+func (l *testEnv) againstBaseline(c benchCase) benchCase {
+	if l.opts.baseline != "" {
+		c.candidates = []candidate{l.causeway("causeway", ""), causewayAt(l.opts.baseline, "baseline", "")}
+		c.compare = [][2]string{{"causeway", "baseline"}}
+	}
+	return c
 }
 
 // job returns a job that copies directly from the source broker to the target broker.
