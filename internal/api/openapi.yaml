@@ -1361,7 +1361,7 @@ components:
       additionalProperties: false
       properties:
         name: {type: string, example: sjc1-dca1}
-        direction: {$ref: '#/components/schemas/Direction'}
+        direction: {type: string, nullable: true, enum: [forward, reverse, null], description: 'Only in the backup of a reverse direction.'}
         source: {type: string, description: The name of a cluster in the configuration.}
         target: {type: string, description: The name of a cluster in the configuration.}
         topics: {type: array, nullable: true, description: 'Patterns (RE2) of the topics to mirror. Without them, only topics that are added by hand are mirrored.', items: {type: string, nullable: true}}
@@ -1745,7 +1745,7 @@ components:
         discard: {type: array, nullable: true, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The entries of unique_records of a dry run that a rebuild may delete, for example because they were exported. If it is present, accept covers no other record.'}
         dry_run: {type: boolean, nullable: true, description: 'Return the plan and change nothing. The viewer role is sufficient.'}
         resolve_only: {type: boolean, nullable: true, description: 'End a dry run when its destination is known, without reading the clusters. A request with that destination is safe to retry.'}
-        omitted: {type: object, nullable: true, additionalProperties: {type: string}, description: 'Set by the server when it chooses the direction of a failover. The topics or patterns of the warning topics_omitted, each with the reason.'}
+        omitted: {type: object, nullable: true, additionalProperties: {type: string, nullable: true}, description: 'Set by the server when it chooses the direction of a failover. The topics or patterns of the warning topics_omitted, each with the reason.'}
     Placement:
       type: object
       required: [topics]

@@ -125,7 +125,8 @@ server: {listen: "127.0.0.1:0"}
 // runRunbook runs the runbook's commands against one mirror: those in sh blocks, and the list commands in the text.
 func runRunbook(t *testing.T, api harness.API, topic string) {
 	t.Helper()
-	runbook := harness.OpenDocument(t, "docs/reference/runbook.md", "http://127.0.0.1:8080", api.URL, "orders", topic)
+	runbook := harness.OpenDocument(t, "docs/reference/runbook.md", "http://127.0.0.1:8080", api.URL, "orders", topic,
+		"--route ROUTE", "--route default")
 	runbook.Env = []string{"CAUSEWAY_API=" + api.URL}
 	lines := slices.Collect(strings.Lines(strings.Join(runbook.Scripts(""), "")))
 	for _, m := range regexp.MustCompile("`(causeway (?:partitions|topics|workers|routes) list[^`]*)`").FindAllStringSubmatch(runbook.Text, -1) {
