@@ -31,6 +31,8 @@ type PlacedTopic struct {
 	Topic       string `json:"topic"`
 	TargetTopic string `json:"target_topic"`
 	Stage       Stage  `json:"stage"`
+	// Rebuilding is true if a rebuild of a topic that was failed back has begun, and is neither done nor given up.
+	Rebuilding bool `json:"rebuilding,omitempty"`
 	// Running is the plan of this direction that still has work to do for the topic.
 	Running PlanRef `json:"running,omitzero"`
 	// Latest is the newest plan of either direction that is done, and that includes the topic.
@@ -64,7 +66,12 @@ func placementOf(now *snapshot, source string) Placement {
 		topics[name] = PlacedTopic{Topic: name, TargetTopic: topic.Target, Stage: StageMirrored}
 	}
 	for name, record := range now.Promoted {
-		topics[name] = PlacedTopic{Topic: name, TargetTopic: record.Target, Stage: stageOf(record)}
+		topics[name] = PlacedTopic{
+			Topic:       name,
+			TargetTopic: record.Target,
+			Stage:       stageOf(record),
+			Rebuilding:  record.Failback != "" && record.Rebuilt != nil && record.Retired.IsZero(),
+		}
 	}
 	for _, running := range now.plans.Running() {
 		for name, topic := range running.Data.Topics {

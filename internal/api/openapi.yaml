@@ -1766,6 +1766,7 @@ components:
         topic: {type: string}
         target_topic: {type: string}
         stage: {type: string, enum: [mirrored, promoted, retired, failed_back], description: 'The clients of a mirrored topic use the source, and those of a promoted or retired topic use the target. A topic that is failed back belongs to the opposite direction.'}
+        rebuilding: {type: boolean, description: A rebuild of the topic has begun and is not done.}
         running: {$ref: '#/components/schemas/CutoverRef'}
         latest: {$ref: '#/components/schemas/CutoverRef'}
     CutoverRef:

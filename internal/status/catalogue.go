@@ -89,6 +89,7 @@ const (
 	CaseMirroredBack       Case = "mirrored_back"        // the selected topics are mirrored back to the source
 	CasePartlyMoved        Case = "partly_moved"         // some selected topics are still on the source
 	CasePartlyMirroredBack Case = "partly_mirrored_back" // some are on the source, and some are mirrored back
+	CaseRebuilding         Case = "rebuilding"           // a rebuild of the topics has ended early
 	CaseExported           Case = "exported"             // the command exports the records before it starts
 )
 

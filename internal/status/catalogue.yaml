@@ -1252,6 +1252,8 @@
     {target}, `causeway cutovers undo --topics TOPIC --route ROUTE` moves them back instead.
   details: >-
     If a promote also selects topics that can move, accepting this code moves only those.
+  cases:
+    rebuilding: Run `causeway failback --rebuild --topics TOPIC --route ROUTE`, and repeat the command.
 - code: active_cluster_unknown
   severity: error
   summary: the active cluster of topics is unknown

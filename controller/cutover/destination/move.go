@@ -39,7 +39,9 @@ func move(asked query, inbound, outbound side) (Decision, error) {
 		return withoutOutbound(asked, inbound, outbound, err)
 	}
 	others := leaving.topics.owned().without(own)
-	if found := obstacles(asked, others, len(own) > 0); found.Blocks(asked.req.Accept) {
+	// A rebuild stops its topic in the inbound direction, which would then move the other topics without it.
+	rebuilding := leaving.topics.where(func(t placed) bool { return t.Rebuilding }).without(coming.topics)
+	if found := obstacles(asked, slices.Concat(others, rebuilding), len(own) > 0); found.Blocks(asked.req.Accept) {
 		return asked.refuse(outbound, found), nil
 	}
 
@@ -72,6 +74,10 @@ func obstacles(asked query, topics topicList, hasOthers bool) (found finding.Set
 		switch topic := &topics[i]; {
 		case topic.Running.ID != "":
 			found.AddTopic(asked.rule(status.CutoverInProgress), topic.Topic, topic.Running.ID)
+		case topic.Rebuilding:
+			unfinished := asked.rule(status.NotMirroredBack)
+			unfinished.Case = status.CaseRebuilding
+			found.AddTopic(unfinished, topic.Topic, "its rebuild has ended early")
 		case topic.Stage != cutover.StageMirrored:
 			found.AddTopic(notMirroredBack, topic.Topic, "")
 		}
