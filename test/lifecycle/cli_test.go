@@ -163,6 +163,13 @@ func (w *world) continuedAfterLoss(t *topic) bool {
 	return regexp.MustCompile(`although later records were stored: .* topic=\S*` + t.name).MatchString(w.logs.String())
 }
 
+// reportedUnmatchedRecords reports whether a worker has logged that it copies records of a topic again, because its
+// takeover could not compare them with the target.
+func (w *world) reportedUnmatchedRecords(t *topic) bool {
+	event := regexp.MustCompile(`type=duplicates_possible .*topic=\S*` + t.name + ` .*cannot be matched`)
+	return event.MatchString(w.logs.String())
+}
+
 type listedGateway struct {
 	ID, State, Cluster string
 	Problems           []string

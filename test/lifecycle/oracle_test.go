@@ -755,7 +755,16 @@ func (w *world) mayLimitReadiness(t *topic) bool {
 
 // offsetsMayDiffer reports whether identical offsets are wanted, but a fault or a mistake may have prevented them.
 func (w *world) offsetsMayDiffer(t *topic) bool {
-	return w.has("same-offsets") && (t.shifted || t.had("written", "lost", "deleted", "reset", "created-standby", "created-old"))
+	if !w.has("same-offsets") {
+		return false
+	}
+	if t.shifted || t.had("written", "lost", "deleted", "reset", "created-standby", "created-old") {
+		return true
+	}
+
+	// A takeover cannot compare records that the standby has deleted. The worker copies them again, at higher offsets,
+	// and must report that. See "Duplicates after a crash" in guarantees.md.
+	return w.crashed && t.had("purged-standby") && w.reportedUnmatchedRecords(t)
 }
 
 func (w *world) mostEventful() *topic {
