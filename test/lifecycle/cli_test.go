@@ -626,6 +626,12 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable || topicBlockers.MatchString(b.Code) }) {
 			result.acceptable = result.codes
 		}
+		for _, found := range slices.Concat(p.Blockers, p.Warnings) {
+			text := found.Message + strings.Join(found.Subjects, " ")
+			if found.Code == "logs_not_compared" && strings.Contains(text, "a transaction is open at offset") {
+				result.remedies = append(result.remedies, remedy{intent: abortTxn, route: s.route})
+			}
+		}
 		result.stopped = strings.Contains(out.text, "may not be mirrored until")
 		result.purged = strings.Contains(out.text, "has already deleted")
 		if out.ok {

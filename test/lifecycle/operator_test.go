@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // The kinds of cutovers, as their commands.
@@ -535,6 +538,7 @@ const (
 	createTopic = "create topic"
 	forceSync   = "groups sync --force"
 	createACL   = "create ACL"
+	abortTxn    = "kafka-transactions.sh abort"
 )
 
 // follow carries out a remedy. If a failback is refused, the operator follows the remedies of its blockers.
@@ -547,6 +551,8 @@ func (w *world) follow(r remedy, nested bool) {
 			continue
 		}
 		switch r.intent {
+		case abortTxn:
+			w.abortHanging(t, t.active.other)
 		case resumeTopic:
 			w.setTopicPaused(t, false)
 		case removeTopic:
@@ -619,5 +625,36 @@ func (w *world) resetPartition(t *topic, r remedy) {
 		for i := range t.on[t.active].partitions {
 			w.resetPartition(t, remedy{route: r.route, partition: strconv.Itoa(i), position: "earliest"})
 		}
+	}
+}
+
+// abortHanging aborts the transactions whose markers a log has lost. Their coordinator has completed them, so they never
+// time out (KIP-664).
+func (w *world) abortHanging(t *topic, s *site) {
+	mayBeRunning := w.transaction != nil || w.usedByClients(t)
+	if mayBeRunning || !usable(t, s) || !t.had("lost") {
+		return
+	}
+
+	var partitions kadm.TopicsSet
+	for i := range t.on[s].partitions {
+		partitions.Add(w.nameOn(s, t), int32(i))
+	}
+	described, err := s.admin.DescribeProducers(w.t.Context(), partitions)
+	require.NoError(w.t, err)
+
+	for _, producer := range described.SortedProducers() {
+		if producer.CurrentTxnStartOffset < 0 {
+			continue
+		}
+		w.logf("abort the hanging transaction at offset %d of %s on %s", producer.CurrentTxnStartOffset, t.name, s.name)
+		marker := kadm.TxnMarkers{
+			ProducerID:       producer.ProducerID,
+			ProducerEpoch:    producer.ProducerEpoch,
+			CoordinatorEpoch: max(0, producer.CoordinatorEpoch),
+		}
+		marker.Topics.Add(producer.Topic, producer.Partition)
+		_, err = s.admin.WriteTxnMarkers(w.t.Context(), marker)
+		require.NoError(w.t, err)
 	}
 }
