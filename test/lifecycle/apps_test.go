@@ -349,13 +349,17 @@ func (w *world) deleteTopic(t *topic, s *site) bool {
 }
 
 func (w *world) setRetention(t *topic, s *site, value string) {
+	w.setTopicConfig(t, s, retentionMs, value)
+}
+
+func (w *world) setTopicConfig(t *topic, s *site, key, value string) {
 	if usable(t, s) {
-		_, err := s.admin.AlterTopicConfigs(w.t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: &value}}, w.nameOn(s, t))
+		_, err := s.admin.AlterTopicConfigs(w.t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, w.nameOn(s, t))
 		require.NoError(w.t, err)
-		w.await(t, s, func(r *replica) bool { return r.configs[retentionMs] == value })
-		t.chosen[setting{retentionMs, value}] = true
+		w.await(t, s, func(r *replica) bool { return r.configs[key] == value })
+		t.chosen[setting{key, value}] = true
 		if own := t.definitions[s].configs; own != nil {
-			own[retentionMs] = value
+			own[key] = value
 		}
 		t.note("configured", s)
 	}

@@ -856,6 +856,7 @@ func (s status) remedies() (all []remedy) {
 
 var (
 	remedyCommand = regexp.MustCompile("causeway (failback --rebuild|failback|routes resume|topics resume|topics remove|partitions reset|gaps accept)")
+	configCommand = regexp.MustCompile(`kafka-configs.sh \S+ \S+ --alter --topic (\S+) --add-config '([^=]+)=\[?([^]']+)`)
 	resetPosition = regexp.MustCompile(`--to (target|earliest|latest|\d+)`)
 	topicName     = regexp.MustCompile(`\bt\d`)
 	subjectName   = regexp.MustCompile(`\b(t\d)(?:-(\d))?\b`)
@@ -867,11 +868,13 @@ var manualFixes = map[string]string{"config_conflict": alignConfig, "topic_missi
 
 // remediesOf returns the first command that a condition names, for each of its topics or partitions.
 func (w *world) remediesOf(route string, c condition) (all []remedy) {
+	if command := configCommand.FindStringSubmatch(c.Message); c.Code == "sync_failed" && command != nil {
+		t := w.topicNamed(modelName(command[1]))
+		return []remedy{{intent: alterConfig, topic: t, route: route, config: command[2], value: command[3]}}
+	}
+
 	text := c.Message + "`" + c.Remedy
 	r := remedy{route: route, intent: manualFixes[c.Code]}
-	if strings.Contains(text, "set the config on the target topic manually") {
-		r.intent, c.Subjects = alignConfig, nil
-	}
 	if strings.Contains(c.Message, "cutovers retire") { // the operator has tried to add the topic again
 		r.intent = retire
 	}

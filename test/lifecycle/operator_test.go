@@ -525,6 +525,8 @@ type remedy struct {
 	route     string
 	partition string
 	position  string
+	config    string
+	value     string
 }
 
 // The intents of remedies, in addition to failback and rebuild. Most are the commands that the remedies name.
@@ -535,6 +537,7 @@ const (
 	reset       = "partitions reset"
 	acceptGaps  = "gaps accept"
 	alignConfig = "align config"
+	alterConfig = "kafka-configs.sh --alter"
 	createTopic = "create topic"
 	forceSync   = "groups sync --force"
 	createACL   = "create ACL"
@@ -561,6 +564,8 @@ func (w *world) follow(r remedy, nested bool) {
 			w.resetPartition(t, r)
 		case alignConfig:
 			w.setRetention(t, t.active.other, t.on[t.active].configs[retentionMs])
+		case alterConfig:
+			w.setTopicConfig(t, t.active.other, r.config, r.value)
 		case createTopic:
 			w.create(t, t.active)
 			if t.removed {
