@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // storedPlan is a plan as the engine keeps it.
@@ -17,14 +18,15 @@ type storedPlan = plan.Plan[planData]
 type planData struct {
 	Options
 
-	Route      string   `json:"route,omitempty"` // the name, for the commands of remedies
-	Source     string   `json:"source"`
-	Target     string   `json:"target"`
-	WholeRoute bool     `json:"whole_route"`
-	Gateways   []string `json:"gateways,omitempty"`
-	Compared   bool     `json:"compared,omitempty"`
-	Totals     Totals   `json:"totals"`
-	Next       string   `json:"next"`
+	Route      string          `json:"route,omitempty"` // the name, for the commands of remedies
+	Direction  route.Direction `json:"direction"`
+	Source     string          `json:"source"`
+	Target     string          `json:"target"`
+	WholeRoute bool            `json:"whole_route"`
+	Gateways   []string        `json:"gateways,omitempty"`
+	Compared   bool            `json:"compared,omitempty"`
+	Totals     Totals          `json:"totals"`
+	Next       string          `json:"next"`
 	// Patterns is Request.Topics.
 	Patterns []string `json:"patterns,omitempty"`
 	// Skipped lists the selected topics for which the cutover was done before this plan, sorted.
@@ -114,6 +116,7 @@ func describe(stored *storedPlan) Plan {
 		Options:    stored.Data.Options,
 		State:      stored.State,
 		Reason:     stored.Reason,
+		Direction:  stored.Data.Direction,
 		Source:     stored.Data.Source,
 		Target:     stored.Data.Target,
 		WholeRoute: stored.Data.WholeRoute,

@@ -164,16 +164,20 @@ func (m *Manager) holderOf(ctx context.Context, id string) (*leader, error) {
 	return cmp.Or(opposite.loaded(), current), nil
 }
 
-// Placement lists the mirrored and the promoted topics. It does not contact the source.
-func (m *Manager) Placement(ctx context.Context) (Placement, error) {
+// Placement lists the mirrored and the promoted topics. It contacts the source only if discover is true, and then
+// includes the topics that were created since the latest discovery.
+func (m *Manager) Placement(ctx context.Context, discover bool) (Placement, error) {
 	current, err := m.leading(ctx)
 	if err != nil {
 		return Placement{}, err
 	}
+	if discover && current.env.promotions.State().Patterns == history.PatternsHere {
+		_ = current.env.observer.Discover(ctx) // a promote can be repeated after its source was shut down
+	}
 	if err = current.env.own.listTopics(ctx); err != nil {
 		return Placement{}, err
 	}
-	return placementOf(current.env.own.snapshot(), m.deps.Route.Source), nil
+	return placementOf(current.env.own.snapshot(), m.deps.Route.Direction), nil
 }
 
 // TopicHistory returns what the direction has stored about a topic name.

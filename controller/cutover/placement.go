@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Placement is what one direction knows about the cluster that the clients of each topic use. Package destination
@@ -41,10 +42,10 @@ type PlacedTopic struct {
 
 // PlanRef identifies a plan, and repeats some fields of its Plan.
 type PlanRef struct {
-	ID      string `json:"id"`
-	Kind    Kind   `json:"kind"`
-	Reverse bool   `json:"reverse"`
-	Target  string `json:"target"`
+	ID        string          `json:"id"`
+	Kind      Kind            `json:"kind"`
+	Reverse   bool            `json:"reverse"`
+	Direction route.Direction `json:"direction"`
 }
 
 // TopicHistory is what one direction has stored about a topic name. It outlasts the removal of the topic.
@@ -59,8 +60,8 @@ type TopicHistory struct {
 	Excluded bool `json:"excluded"`
 }
 
-// placementOf returns the placement of the direction that mirrors from the cluster source.
-func placementOf(now *snapshot, source string) Placement {
+// placementOf returns the placement of a direction.
+func placementOf(now *snapshot, own route.Direction) Placement {
 	topics := map[string]PlacedTopic{}
 	for name, topic := range now.mirrored {
 		topics[name] = PlacedTopic{Topic: name, TargetTopic: topic.Target, Stage: StageMirrored}
@@ -89,7 +90,7 @@ func placementOf(now *snapshot, source string) Placement {
 	placement := Placement{Topics: make([]PlacedTopic, 0, len(topics))}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		placed := topics[name]
-		placed.Latest = latestPlan(plans, &placed, source)
+		placed.Latest = latestPlan(plans, &placed, own)
 		placement.Topics = append(placement.Topics, placed)
 	}
 	return placement
@@ -105,10 +106,10 @@ func stageOf(record *history.Promotion) Stage {
 	return StagePromoted
 }
 
-func latestPlan(plans []*storedPlan, topic *PlacedTopic, source string) PlanRef {
+func latestPlan(plans []*storedPlan, topic *PlacedTopic, own route.Direction) PlanRef {
 	for _, stored := range slices.Backward(plans) {
 		name := topic.Topic
-		if stored.Data.Source != source { // a failback has copied the plan from the opposite direction
+		if stored.Data.Direction != own { // a failback has copied the plan from the opposite direction
 			name = topic.TargetTopic
 		}
 		if _, included := slices.BinarySearch(stored.Topics, name); included && stored.State == planstate.Done {
@@ -119,5 +120,5 @@ func latestPlan(plans []*storedPlan, topic *PlacedTopic, source string) PlanRef 
 }
 
 func refOf(stored *storedPlan) PlanRef {
-	return PlanRef{ID: stored.ID, Kind: stored.Data.Kind, Reverse: stored.Data.Reverse, Target: stored.Data.Target}
+	return PlanRef{ID: stored.ID, Kind: stored.Data.Kind, Reverse: stored.Data.Reverse, Direction: stored.Data.Direction}
 }

@@ -29,8 +29,9 @@ type Plan struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Reason explains why the plan is TimedOut, Failed or Canceled, and what it has changed.
 	Reason string `json:"reason"`
-	// Source and Target are the cluster names of the direction that runs the plan. A Failback mirrors from
-	// Target to Source.
+	// Direction runs the plan. The cluster names do not identify it, because they can be equal.
+	Direction route.Direction `json:"direction"`
+	// Source and Target are the cluster names of Direction. A Failback mirrors from Target to Source.
 	Source string `json:"source"`
 	Target string `json:"target"`
 	// Patterns selects the topics of the request by their names on Source.

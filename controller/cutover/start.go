@@ -48,6 +48,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 		data: planData{
 			Options:    req.Options,
 			Route:      env.Route.ID().Name,
+			Direction:  env.Route.Direction,
 			Source:     env.Route.Source,
 			Target:     env.Route.Target,
 			WholeRoute: chosen.wholeRoute,

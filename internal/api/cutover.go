@@ -68,7 +68,7 @@ func cutoverOperations() []operation {
 			access:   accessRead,
 			requires: requireCutovers,
 			timeout:  cutoverTimeout,
-			handler:  respondsJSON(http.StatusOK, noInput, newCutoverLists, cutoverLists.placement),
+			handler:  respondsJSON(http.StatusOK, parseDiscover, cutoversOf, Cutovers.Placement),
 		},
 		{
 			pattern:  "GET " + placementPath + "/{topic}",
@@ -95,7 +95,7 @@ type Cutovers interface {
 	Cancel(ctx context.Context, id string) (cutover.Plan, error)
 	Plan(ctx context.Context, id string) (cutover.Plan, error)
 	Plans(ctx context.Context) ([]cutover.Plan, error)
-	Placement(ctx context.Context) (cutover.Placement, error)
+	Placement(ctx context.Context, discover bool) (cutover.Placement, error)
 	TopicHistory(ctx context.Context, name string) (cutover.TopicHistory, error)
 	Promotions() ([]cutover.Promotion, bool)
 	Readiness(ctx context.Context, patterns []string) (cutover.Readiness, error)
@@ -124,7 +124,9 @@ func isCutoverDryRun(body io.Reader) bool {
 
 func parseTopicPatterns(p *parser) []string { return p.texts("topics") }
 
-// cutoverLists serves the lists of plans, promotions and topics.
+func parseDiscover(p *parser) bool { return p.flag("discover") }
+
+// cutoverLists serves the lists of plans and promotions.
 type cutoverLists struct{ cutovers Cutovers }
 
 func newCutoverLists(ex *exchange) cutoverLists { return cutoverLists{cutovers: cutoversOf(ex)} }
@@ -143,10 +145,6 @@ func (h cutoverLists) promotions(ctx context.Context, wanted page) (List[cutover
 	}
 	promotions, _ := h.cutovers.Promotions()
 	return promotionLister().list(promotions, wanted)
-}
-
-func (h cutoverLists) placement(ctx context.Context, _ none) (cutover.Placement, error) {
-	return h.cutovers.Placement(ctx)
 }
 
 func planLister() lister[cutover.Plan] {

@@ -75,11 +75,11 @@ func (f fakeCutovers) Plans(context.Context) ([]cutover.Plan, error) {
 }
 
 func (f fakeCutovers) TopicHistory(ctx context.Context, _ string) (cutover.TopicHistory, error) {
-	_, err := f.Placement(ctx)
+	_, err := f.Placement(ctx, false)
 	return cutover.TopicHistory{}, err
 }
 
-func (f fakeCutovers) Placement(context.Context) (cutover.Placement, error) {
+func (f fakeCutovers) Placement(context.Context, bool) (cutover.Placement, error) {
 	plan := cutover.PlanRef{ID: "p1", Kind: cutover.Promote}
 	topic := cutover.PlacedTopic{Topic: "orders", Stage: cutover.StageMirrored, Running: plan, Latest: plan}
 	if _, refused := errors.AsType[*finding.RefusedError](f.err); refused { // only a start is refused

@@ -36,7 +36,7 @@ func toDirectionOfCutover(pair directionPair) error {
 		return nil
 	}
 
-	decision, err := destination.Resolve(cutoverRoute(pair, &req), req)
+	decision, err := resolveCutover(pair, &req)
 	switch {
 	case errors.Is(err, destination.ErrBothDirections):
 		return pair.directionRequired("select the topics of one direction with --topics")
@@ -61,14 +61,25 @@ func toDirectionOfCutover(pair directionPair) error {
 	return nil
 }
 
-// cutoverRoute returns the input of destination.Resolve.
-func cutoverRoute(pair directionPair, req *cutover.Request) destination.Route {
+// resolveCutover calls destination.Resolve. A direction that runs a promote discovers the topics that have just been
+// created. If no direction would run it, resolveCutover therefore decides again after a discovery. The operator would
+// otherwise move the clients of a topic that has no copy.
+func resolveCutover(pair directionPair, req *cutover.Request) (destination.Decision, error) {
+	decision, err := destination.Resolve(cutoverRoute(pair, req, placementPath), *req)
+	if err != nil || req.Kind != cutover.Promote || len(decision.Unchanged) == 0 {
+		return decision, err
+	}
+	return destination.Resolve(cutoverRoute(pair, req, placementPath+"?discover=true"), *req)
+}
+
+// cutoverRoute returns the input of destination.Resolve. Its directions read their placements from path.
+func cutoverRoute(pair directionPair, req *cutover.Request, path string) destination.Route {
 	described := destination.Route{
 		Name:    pair.first.Name,
 		Source:  pair.first.Source,
 		Target:  pair.first.Target,
-		Forward: cutoverDirection(pair, route.Forward, req),
-		Reverse: cutoverDirection(pair, route.Reverse, req),
+		Forward: cutoverDirection(pair, route.Forward, req, path),
+		Reverse: cutoverDirection(pair, route.Reverse, req, path),
 	}
 	if pair.first.Direction == route.Reverse {
 		described.Source, described.Target = described.Target, described.Source
@@ -77,7 +88,7 @@ func cutoverRoute(pair directionPair, req *cutover.Request) destination.Route {
 	return described
 }
 
-func cutoverDirection(pair directionPair, id route.Direction, req *cutover.Request) destination.Direction {
+func cutoverDirection(pair directionPair, id route.Direction, req *cutover.Request, path string) destination.Direction {
 	hosted := pair.direction(id)
 	if hosted == nil {
 		return destination.Direction{}
@@ -88,7 +99,7 @@ func cutoverDirection(pair directionPair, id route.Direction, req *cutover.Reque
 	}
 	read := func() (cutover.Placement, error) {
 		var placement cutover.Placement
-		found, err := pair.getWithin(timeout, hosted, placementPath, &placement)
+		found, err := pair.getWithin(timeout, hosted, path, &placement)
 		if err == nil && !found { // the leader has just removed the direction
 			err = hosted.notRunningError()
 		}

@@ -951,6 +951,8 @@ paths:
       tags: [read]
       x-roles: [controller]
       x-access: read
+      parameters:
+        - {name: discover, in: query, description: Run discovery first., schema: {type: boolean, default: false}}
       responses:
         '200': {description: The topics., content: {application/json: {schema: {$ref: '#/components/schemas/Placement'}}}}
         '409': {$ref: '#/components/responses/CutoverRefused'}
@@ -1772,12 +1774,12 @@ components:
     CutoverRef:
       type: object
       description: The running plan of a topic, or its latest plan that is done.
-      required: [id, kind, reverse, target]
+      required: [id, kind, reverse, direction]
       properties:
         id: {type: string}
         kind: {type: string, enum: [promote, failover, failback, undo, retire]}
         reverse: {type: boolean}
-        target: {type: string}
+        direction: {type: string, enum: [forward, reverse]}
     CutoverList:
       type: object
       required: [items, next]
@@ -1787,7 +1789,7 @@ components:
         next: {$ref: '#/components/schemas/Next'}
     Cutover:
       type: object
-      required: [id, kind, state, reason, source, target, whole_route, topics, remaining, steps, blockers, warnings, totals, next]
+      required: [id, kind, state, reason, direction, source, target, whole_route, topics, remaining, steps, blockers, warnings, totals, next]
       properties:
         id: {type: string, description: 'Empty for a dry run.'}
         kind: {type: string, enum: [promote, failover, failback, undo, retire]}
@@ -1799,7 +1801,8 @@ components:
         rebuild: {type: boolean}
         state: {type: string, enum: [planned, running, done, timed_out, failed, canceled], description: 'With the last three states, the plan has ended early for the remaining topics, and has finished the others.'}
         reason: {type: string, description: 'Why the plan has ended early, and what it has changed.'}
-        source: {type: string, description: 'The source of the direction that runs the plan. A failback mirrors from target to source.'}
+        direction: {type: string, enum: [forward, reverse], description: The direction that runs the plan.}
+        source: {type: string, description: 'The source of that direction. A failback mirrors from target to source.'}
         target: {type: string}
         whole_route: {type: boolean, description: 'True if the plan also covers the topics that will match the patterns of the route in the future.'}
         started: {type: string, format: date-time}

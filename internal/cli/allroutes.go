@@ -126,7 +126,7 @@ func (r routed[T]) MarshalJSON() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var own struct{ Route *string }
+	var own struct{ Route, Direction *string }
 	if err = json.Unmarshal(text, &own); err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (r routed[T]) MarshalJSON() ([]byte, error) {
 	if r.id.Name != "" && own.Route == nil {
 		text = fmt.Appendf(text, `,"route":%q`, r.id.Name) // a route name needs no escaping
 	}
-	if r.id.Direction == route.Reverse {
+	if r.id.Direction == route.Reverse && own.Direction == nil {
 		text = fmt.Appendf(text, `,"direction":%q`, r.id.Direction)
 	}
 	if r.partial {

@@ -51,7 +51,6 @@ type cutoverCommand struct {
 	timeout    time.Duration
 	reportFile string
 	exportFile string
-	listed     route.Spec // a direction of the selected route
 	out        output
 	stdout     io.Writer
 	stderr     io.Writer
@@ -142,8 +141,7 @@ func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
 	}
 
 	if len(list.Routes) > 0 && !severalRoutes(&list) { // otherwise the server responds with the names of the routes
-		c.listed = list.Routes[0].Spec
-		mirror = mirror.ForRoute(c.listed.Name)
+		mirror = mirror.ForRoute(list.Routes[0].Name)
 	}
 	if c.request.DryRun {
 		return c.dryRun(ctx, mirror)
@@ -161,12 +159,12 @@ func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
 		if forecast.Unchanged && c.exportFile == "" {
 			return c.report(&forecast)
 		}
-		if shown, err = c.prepare(ctx, c.directionOf(mirror, &forecast.Plan), &forecast.Plan); err != nil {
+		if shown, err = c.prepare(ctx, directionOf(mirror, &forecast.Plan), &forecast.Plan); err != nil {
 			return err
 		}
 		if forecast.State == planstate.Planned && !c.request.Kind.HasDestination() {
 			// The operator has confirmed this direction. In the other one, a rebuild would delete on the other cluster.
-			mirror = c.directionOf(mirror, &forecast.Plan)
+			mirror = directionOf(mirror, &forecast.Plan)
 			c.request.Topics = forecast.Patterns
 		}
 	}
@@ -179,7 +177,7 @@ func (c *cutoverCommand) dryRun(ctx context.Context, mirror *client.Client) erro
 		return err
 	}
 	// The report is printed even if the export fails, or if the cutover would be refused.
-	_, exportErr := c.exportStranded(ctx, c.directionOf(mirror, &forecast.Plan), &forecast.Plan)
+	_, exportErr := c.exportStranded(ctx, directionOf(mirror, &forecast.Plan), &forecast.Plan)
 	refusal := forecast.refusal(c.out, c.stderr)
 	reportErr := c.report(&forecast)
 	return errors.Join(refusal, exportErr, reportErr)
@@ -219,7 +217,7 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 		if !shown {
 			c.showPlan(&plan)
 		}
-		if plan, err = c.follow(ctx, c.directionOf(mirror, &plan), &plan); err != nil {
+		if plan, err = c.follow(ctx, directionOf(mirror, &plan), &plan); err != nil {
 			return err
 		}
 	}
@@ -230,11 +228,8 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 
 // directionOf returns a client for the direction that the server has chosen for a plan. Its requests do not depend on
 // the other direction, whose cluster may be lost.
-func (c *cutoverCommand) directionOf(mirror *client.Client, plan *cutover.Plan) *client.Client {
-	if plan.Source == c.listed.Target && plan.Source != c.listed.Source {
-		return mirror.ForDirection(c.listed.ID().Opposite())
-	}
-	return mirror.ForDirection(c.listed.ID())
+func directionOf(mirror *client.Client, plan *cutover.Plan) *client.Client {
+	return mirror.ForDirection(route.ID{Name: mirror.Route, Direction: plan.Direction})
 }
 
 // outcome returns an error unless a plan has done all that the command stands for.
@@ -246,8 +241,7 @@ func (c *cutoverCommand) outcome(p *cutover.Plan) error {
 	case p.State != planstate.Done:
 		return fmt.Errorf("%s: %s", p.Kind, p.Reason)
 	case c.request.Kind == cutover.Promote && p.Totals.Missing != 0 && !p.Unchanged:
-		return fmt.Errorf("the topics are promoted, but %s may lack records (missing: %s); see `causeway gaps list`",
-			p.Target, p.Totals.MissingText())
+		return fmt.Errorf("the topics are promoted, but %s", missingRecordsText(p))
 	}
 	return nil
 }
@@ -269,12 +263,11 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 
 	found, err := readEach(all, list, func(one *client.Client) ([]cutoverReport, error) {
 		own := *c
-		index := slices.IndexFunc(list.Routes, func(r api.RouteInfo) bool { return r.ID() == one.RouteID() })
-		own.listed = list.Routes[index].Spec
 		if c.request.To != "" { // the server chooses the direction
 			one = one.ForRoute(one.Route)
 		} else {
-			own.request.To = own.listed.Target
+			index := slices.IndexFunc(list.Routes, func(r api.RouteInfo) bool { return r.ID() == one.RouteID() })
+			own.request.To = list.Routes[index].Target
 		}
 		r, err := own.forecast(ctx, one)
 		if hasStatus(err, http.StatusUnprocessableEntity) {
@@ -327,16 +320,31 @@ func (c *cutoverCommand) keepRoutesToFailOver(list *api.RouteList) error {
 		}
 	}
 
-	list.Routes = inbound
-	if len(inbound) == 0 { // otherwise these routes are omitted, because their state may be on the lost cluster
+	switch {
+	case len(inbound) > 0:
+		list.Routes = inbound
+		c.reportOmitted(inbound, outbound)
+	case len(outbound) > 0:
 		list.Routes = outbound
-	}
-	if len(list.Routes) == 0 {
+	default:
 		slices.Sort(clusters)
 		return config.InvalidValue("--to", to,
 			"must be a cluster of a route: "+strings.Join(slices.Compact(clusters), ", "))
 	}
 	return nil
+}
+
+// reportOmitted names the routes that only mirror from the cluster of --to. The dry run does not wait for them, because
+// their state may be on the lost cluster.
+func (c *cutoverCommand) reportOmitted(inbound, outbound []api.RouteInfo) {
+	for i := range outbound {
+		name := outbound[i].Name
+		if slices.ContainsFunc(inbound, func(r api.RouteInfo) bool { return r.Name == name }) {
+			continue
+		}
+		fmt.Fprintf(c.stderr, "Route %s mirrors from %s, so it is omitted. To check where its topics are, add `--route %s`.\n",
+			name, c.request.To, name)
+	}
 }
 
 // forecast returns the result of a dry run.
@@ -359,7 +367,7 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (c
 	if !c.request.DryRun || !plansFailover {
 		return report, nil
 	}
-	readiness, err := c.directionOf(mirror, &plan).Readiness(ctx, plan.Patterns)
+	readiness, err := directionOf(mirror, &plan).Readiness(ctx, plan.Patterns)
 	if err != nil {
 		return cutoverReport{}, err
 	}

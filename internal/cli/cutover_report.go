@@ -126,13 +126,23 @@ func (r *cutoverReport) rows(out *table) {
 
 // unchangedText says why a request has changed nothing.
 func unchangedText(p *cutover.Plan) string {
+	if !p.Kind.HasDestination() {
+		return "The " + string(p.Kind) + " is already done; nothing was changed."
+	}
+
+	text := "The topics are already on " + p.Target + "; nothing was changed."
 	if hasFinding(p.Warnings, status.TopicsOmitted) {
-		return "The failover is already done for " + firstNames(p.Topics) + "; nothing was changed."
+		text = "The " + string(p.Kind) + " is already done for " + firstNames(p.Topics) + "; nothing was changed."
 	}
-	if p.Kind.HasDestination() {
-		return "The topics are already on " + p.Target + "; nothing was changed."
+	// A repetition exits with 0, but the operator may not have seen the result of the first command.
+	if p.Totals.Partitions > 0 && p.Totals.Missing != 0 {
+		text += " Cluster " + missingRecordsText(p) + "."
 	}
-	return "The " + string(p.Kind) + " is already done; nothing was changed."
+	return text
+}
+
+func missingRecordsText(p *cutover.Plan) string {
+	return fmt.Sprintf("%s may lack records (missing: %s); see `causeway gaps list`", p.Target, p.Totals.MissingText())
 }
 
 // warningsAndProblems lists an item of the inventory only as a problem of the readiness, although the plan also warns of

@@ -190,6 +190,7 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 func TestCutoverFollowsItsPlanAfterItsDirectionWasRemoved(t *testing.T) {
 	t.Parallel()
 	f := &fakeCutovers{result: planstate.Done, removed: "reverse", routes: `{"routes":[{"name":"default","direction":"reverse"}]}`}
+	f.change = func(_ string, p *cutover.Plan) { p.Direction = route.Reverse }
 	code, _, stderr := f.run(t, "promote --reverse --yes")
 	require.Equal(t, exitOK, code, stderr)
 }
@@ -267,6 +268,43 @@ func TestFailoverDryRunCoversAllRoutesThatHaveNotEnded(t *testing.T) {
 	require.Equal(t, exitOK, code, stderr)
 	require.Regexp(t, `(?s)"route": "east".*"route": "west"`, stdout)
 	require.NotContains(t, stdout, "ended")
+}
+
+func TestFailoverDryRunNamesTheRoutesThatItOmits(t *testing.T) {
+	t.Parallel()
+	f := &fakeCutovers{routes: `{"routes":[{"name":"east","source":"a","target":"b"},
+		{"name":"east","direction":"reverse","source":"b","target":"a"},{"name":"west","source":"b","target":"a"}]}`}
+	code, stdout, stderr := f.run(t, "failover --dry-run --to b")
+	require.Equal(t, exitOK, code, stderr)
+	require.Contains(t, stdout, "east")
+	require.Contains(t, stderr, "--route west")
+	require.NotContains(t, stderr, "--route east")
+}
+
+func TestRepeatedPromoteStillReportsMissingRecords(t *testing.T) {
+	t.Parallel()
+	for _, missing := range []int64{-1, 0, 2} {
+		f := &fakeCutovers{change: func(_ string, p *cutover.Plan) {
+			p.State = planstate.Done
+			p.Unchanged = true
+			p.Totals = cutover.Totals{Partitions: 1, Missing: missing}
+		}}
+		code, _, stderr := f.run(t, "promote --to b --yes -o json")
+		require.Equal(t, exitOK, code, stderr)
+		require.Equal(t, missing != 0, strings.Contains(stderr, "causeway gaps list"), stderr)
+	}
+}
+
+func TestRebuildRunsInTheConfirmedDirectionIfTheClustersHaveOneName(t *testing.T) {
+	t.Parallel()
+	f := &fakeCutovers{
+		routes: `{"routes":[{"name":"r","direction":"reverse","source":"a","target":"a"}]}`,
+		result: planstate.Done,
+		change: func(_ string, p *cutover.Plan) { p.Target = "a" },
+	}
+	code, _, stderr := f.run(t, "failback --rebuild --yes")
+	require.Equal(t, "forward", f.direction)
+	require.Equal(t, exitOK, code, stderr)
 }
 
 func TestChangesNeedYesWithoutATerminal(t *testing.T) {

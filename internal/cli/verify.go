@@ -246,6 +246,9 @@ func (v *verifyCommand) addDirection(
 	count := 0
 	cfg.Gaps = append(cfg.Gaps, gaps...)
 	cfg.Reversed = info.Source == r.Target.Name && info.Target == r.Source.Name
+	if info.Source == info.Target { // the names cannot show that the file has the clusters in the other order
+		cfg.Reversed = info.Direction == route.Reverse
+	}
 	if !cfg.Reversed && (info.Source != r.Source.Name || info.Target != r.Target.Name) {
 		fmt.Fprintf(v.stderr,
 			"warning: route %s mirrors from %s to %s, but the clusters are called %s and %s here; "+

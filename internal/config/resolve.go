@@ -246,6 +246,12 @@ func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 		return r, errors.Join(err, InvalidValue("name", spec.Name,
 			fmt.Sprintf("must be the reverse direction of a route from %s to %s", forward.Source, forward.Target)))
 	}
+	// The reverse direction looks up its clusters by name, so it would read and write the route's target.
+	if r.shorthand && r.Source == r.Target && !SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap) {
+		return r, InvalidValue("route.source.name", r.Source,
+			"is also the name of the target, but a reverse direction needs a different name for each cluster")
+	}
+
 	s := r.RouteSettings
 	// The copies have passed the filters and the transforms already, and the other settings concern only the source.
 	s.Topics.Reversed = true

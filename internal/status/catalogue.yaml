@@ -1265,7 +1265,7 @@
     from the destination can confirm that they are there already, and its state is on the other cluster.
 - code: topics_omitted
   severity: warning
-  summary: the failover omits the selected topics that are not mirrored to {target}
+  summary: the cutover omits the selected topics that are not mirrored to {target}
   remedy: >-
     Do not move the clients of these topics. A topic that is active on {source} needs a failback or an undo first. If
     the active cluster is unknown, repeat the command when {source} is reachable.

@@ -1,10 +1,18 @@
 package cutover
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 func TestNoCommandIsAToggle(t *testing.T) {
@@ -56,5 +64,92 @@ func TestNoCommandIsAToggle(t *testing.T) {
 		stays("a")
 		expect(0, "failback --yes", "nothing was changed")
 		m.awaitRoutes("default a>b")
+	})
+}
+
+func TestPromoteMovesAnUndiscoveredTopicAlthoughAllOthersHaveArrived(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.discoverInterval = time.Hour
+		w.a.create("orders", 1)
+		m := w.run()
+		m.caughtUp()
+		m.cutover(cutover.Promote, m.Route, "--to", "b", "--reverse", "--topics", "orders")
+
+		w.a.create("clicks", 1)
+		written := w.a.produce("clicks", 3)
+		plan := m.cutover(cutover.Promote, m.Route, "--to", "b")
+		require.Equal(t, []string{"clicks"}, plan.Topics)
+		w.b.AwaitValues("clicks", written)
+	})
+}
+
+func TestRepeatedPromoteNamesATopicThatNeitherDirectionMirrors(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.create("clicks", 1)
+		m := w.run()
+		m.caughtUp()
+		m.cutover(cutover.Promote, m.Route, "--to", "b", "--reverse")
+		m.succeed("topics", "remove", "clicks", "--yes")
+
+		// The report of the first command lists both topics, so it is no response even to an exact repetition.
+		for _, flag := range []string{"--reverse=true", "--reverse=false"} {
+			plan := m.cutover(cutover.Promote, m.Route, "--to", "b", flag)
+			require.True(t, plan.Unchanged)
+			require.Equal(t, []string{"orders"}, plan.Topics)
+			require.Equal(t, []status.Code{status.TopicsOmitted}, codes(plan.Warnings))
+			require.Equal(t, []string{"clicks"}, plan.Warnings[0].Subjects)
+		}
+	})
+}
+
+func TestDestinationWithADifferentLeaderForEachDirection(t *testing.T) {
+	simulateDeployment(t, simulation.Refused, func(t *testing.T, d *deployment) {
+		orders := d.addStream("orders", d.a, d.b)
+		d.startOneRoute(2)
+		d.promote(orders)
+		d.failBack(orders)
+
+		// The oldest process keeps leading the forward direction, whose state is on b.
+		oldest := d.processes[0]
+		d.network.Set(oldest.host, "a", simulation.Refused)
+		forward := d.last().in(route.Forward).awaitVerdict(orders.route, func(s *api.Status) bool { return s.Leader != "" })
+		d.last().in(route.Reverse).awaitVerdict(orders.route, func(s *api.Status) bool {
+			return s.Leader != "" && s.Leader != forward.Leader && s.Route.Healthy
+		})
+
+		require.True(t, d.last().cutover(cutover.Promote, orders.route, "--to", "b").Unchanged)
+		require.Contains(t, d.last().command("promote", "--yes").Stderr, status.DestinationRequired)
+
+		orders.produce()
+		d.promote(orders)
+		require.True(t, d.last().cutover(cutover.Promote, orders.route, "--to", "a").Unchanged)
+		require.Contains(t, d.last().command("promote", "--to", "b", "--yes").Stderr, status.NotMirroredBack)
+
+		// The oldest process cannot read where the topic is now, and must not respond from the forward direction alone.
+		_, err := oldest.StartCutover(oldest.ctx(), cutover.Request{Options: cutover.Options{Kind: cutover.Promote, To: "b"}})
+		require.Equal(t, "no_leader", codeOf(err), err)
+	})
+}
+
+func TestClustersWithOneNameAreNotMistakenForEachOther(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.file = fmt.Sprintf(`route:
+  source: {name: kafka, bootstrap: [%s]}
+  target: {name: kafka, bootstrap: [%s]}
+  topics: {include: [orders], rename: 'copy.{topic}'}
+worker: {memory: %s}
+%s`, w.a.address, w.b.address, memory, w.extra)
+		w.a.create("orders", 1)
+		w.a.produce("orders", 3)
+		m := w.run()
+		m.caughtUp()
+		m.cutover(cutover.Promote, m.Route)
+
+		w.b.produce("copy.orders", 2)
+		w.verify(m)
+
+		// Both ends of the reverse direction would be cluster b.
+		m.refused(status.FailbackImpossible, cutover.Failback)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
@@ -53,6 +54,8 @@ type world struct {
 	route         string // one further line of the section route
 	worker        string // further keys of the section worker
 	file          string // if it is set, it replaces the whole configuration file
+
+	discoverInterval time.Duration // 0 means one second
 }
 
 // simulate runs a test on the simulated clock, with two embedded clusters.
@@ -103,12 +106,12 @@ func (w *world) configFile(sections ...string) string {
 	text := cmp.Or(w.file, fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%s]}
   target: {name: b, bootstrap: [%s]}
-  topics: {discover_interval: 1s, %s}
+  topics: {discover_interval: %s, %s}
   sync: {groups: {include: [%s], interval: 200ms}}
   %s
 worker: {memory: %s, commit_interval: 10m, %s}
 %s
-`, w.a.address, w.b.address, w.topics, group, w.route, memory, w.worker, w.extra))
+`, w.a.address, w.b.address, cmp.Or(w.discoverInterval, time.Second), w.topics, group, w.route, memory, w.worker, w.extra))
 	text = strings.Join(append(sections, text), "\n")
 	text = strings.ReplaceAll(text, "$DIR", w.directory())
 

@@ -84,7 +84,7 @@ func simulateDeployment(t *testing.T, lost simulation.LinkState, test func(*test
 	t.Helper()
 	simulation.Test(t, func(t *testing.T) {
 		on := newSimulated(t)
-		w := world{platform: on, t: t}
+		w := world{platform: on, t: t, network: on.network}
 		test(t, newDeployment(w, func(name string) *site {
 			s := w.newSite(name)
 			s.lose = func() { on.network.Set(name, "*", lost) }

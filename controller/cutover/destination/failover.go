@@ -49,7 +49,7 @@ func failOver(asked query, inbound, outbound side, coming match, own topicList) 
 func notOnDestination(outbound, handedOver topicList) map[string]string {
 	reasons := map[string]string{}
 	for _, name := range handedOver.without(outbound).names() {
-		reasons[name] = "neither direction mirrors it"
+		reasons[name] = unplacedReason
 	}
 	for i := range outbound {
 		switch topic := &outbound[i]; {

@@ -59,10 +59,31 @@ func move(asked query, inbound, outbound side) (Decision, error) {
 	}
 
 	unplaced = append(unplaced, coming.topics.without(others)...)
-	if len(arrived) == 0 || len(unplaced) > 0 && len(asked.patterns) > 0 {
-		return asked.refuse(outbound, notMirrored(asked, unplaced)), nil
+	return nothingToMove(asked, inbound, outbound, arrived, unplaced), nil
+}
+
+// unplacedReason is the detail of a finding about a topic that no direction has.
+const unplacedReason = "neither direction mirrors it"
+
+// nothingToMove decides if each selected topic has either arrived on the destination, or is unplaced. An operator may
+// have removed an unplaced topic on purpose, so it does not block a request for the whole route.
+func nothingToMove(asked query, inbound, outbound side, arrived, unplaced topicList) Decision {
+	switch {
+	case len(arrived) > 0 && len(unplaced) == 0:
+		return asked.unchanged(inbound, outbound, arrived)
+	case len(arrived) == 0 || len(asked.patterns) > 0:
+		return asked.refuse(outbound, notMirrored(asked, unplaced))
 	}
-	return asked.unchanged(inbound, outbound, arrived), nil
+
+	var omitted finding.Set
+	for _, name := range unplaced.names() {
+		omitted.AddTopic(finding.Warns.On(status.TopicsOmitted), name, unplacedReason)
+	}
+	// The response is not the report of an earlier plan, which may list the unplaced topics as moved.
+	decision := asked.run(inbound, nil)
+	decision.Unchanged = arrived.names()
+	decision.Warnings = omitted.List(asked.texts(inbound), finding.Warns, finding.Warns)
+	return decision
 }
 
 // obstacles returns why topics of the outbound direction are not on the destination, or will not stay there. The
@@ -91,7 +112,7 @@ func notMirrored(asked query, topics topicList) finding.Set {
 		found.Add(asked.rule(status.NothingMirrored), "")
 	}
 	for _, name := range topics.names() {
-		found.AddTopic(asked.rule(status.ActiveClusterUnknown), name, "neither direction mirrors it")
+		found.AddTopic(asked.rule(status.ActiveClusterUnknown), name, unplacedReason)
 	}
 	return found
 }

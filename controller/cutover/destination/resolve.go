@@ -62,6 +62,8 @@ type Decision struct {
 	Blockers []finding.Finding
 	// Unchanged lists the selected topics if all of them are in the requested state already.
 	Unchanged []string
+	// Warnings name the selected topics that Unchanged omits.
+	Warnings []finding.Finding
 	// Earlier is the ID of the plan that such a request repeats, if there is one. EarlierIn has that plan.
 	Earlier   string
 	EarlierIn route.Direction
@@ -72,13 +74,14 @@ func (d *Decision) Plan() cutover.Plan {
 	plan := cutover.Plan{
 		Options:   d.Request.Options,
 		State:     planstate.Planned,
+		Direction: d.Direction,
 		Source:    d.Source,
 		Target:    d.Target,
 		Topics:    append([]string{}, d.Unchanged...),
 		Remaining: []string{},
 		Steps:     []planstate.Step{},
 		Blockers:  append([]finding.Finding{}, d.Blockers...),
-		Warnings:  []finding.Finding{},
+		Warnings:  append([]finding.Finding{}, d.Warnings...),
 		Totals:    cutover.Totals{Topics: len(d.Unchanged), Missing: -1}, // no cluster was read
 	}
 	if len(d.Unchanged) > 0 {
@@ -140,7 +143,7 @@ func (q query) unchanged(in, holder side, topics topicList) Decision {
 
 	latest := topics[0].Latest
 	onePlan := len(topics.where(func(t placed) bool { return t.Latest != latest })) == 0
-	if onePlan && q.repeats(latest) && latest.Target == in.target {
+	if onePlan && q.repeats(latest) && latest.Direction == in.id {
 		decision.Earlier = latest.ID
 		decision.EarlierIn = holder.id
 	}
@@ -150,9 +153,12 @@ func (q query) unchanged(in, holder side, topics topicList) Decision {
 // refuse returns a refusal whose texts name the clusters of a direction.
 func (q query) refuse(in side, found finding.Set) Decision {
 	decision := q.run(in, q.req.Topics)
-	texts := finding.Context{Source: in.source, Target: in.target, Patterns: q.req.Topics}
-	decision.Blockers = found.List(texts, finding.Refuses, finding.Fails)
+	decision.Blockers = found.List(q.texts(in), finding.Refuses, finding.Fails)
 	return decision
+}
+
+func (q query) texts(in side) finding.Context {
+	return finding.Context{Source: in.source, Target: in.target, Patterns: q.req.Topics}
 }
 
 func (q query) rule(code status.Code) finding.Rule {
