@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -159,7 +160,7 @@ func TestDeletedTopicIsMissingOnlyIfAnOperatorHasNamedIt(t *testing.T) {
 		pass(time.Second)
 		r.source.set(func() { r.source.counts, r.source.hidden = map[string]int32{}, map[string]error{"masked": errFake} })
 		require.NoError(t, term.Discoverer.Refresh(t.Context()))
-		found := status.Group(topicConditions(term), "", time.Now())
+		found := status.Group(topicConditions(term), cmdline.Scope{}, time.Now())
 		missing, _ := status.Find(found, status.TopicMissing)
 		deleted, _ := status.Find(found, status.SourceTopicDeleted)
 		require.ElementsMatch(t, []string{"named", "masked", "manual"}, missing.Subjects)

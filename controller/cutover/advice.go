@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )

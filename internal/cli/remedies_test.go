@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -17,7 +18,7 @@ func TestCommandsInRemediesHaveTheirRequiredArguments(t *testing.T) {
 		for _, line := range mentionedLines(e.Remedy + e.Details + fmt.Sprint(e.In)) {
 			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
 		}
-		for _, line := range mentionedLines(status.FillRoute(e.Remedy, "east")) {
+		for _, line := range mentionedLines(cmdline.Scope{Route: "east"}.Complete(e.Remedy)) {
 			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
 		}
 	}

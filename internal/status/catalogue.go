@@ -105,14 +105,6 @@ func (t Text) General() Text {
 	return Text{Summary: names.Replace(t.Summary), Remedy: names.Replace(t.Remedy)}
 }
 
-// FillRoute replaces the placeholder ROUTE in a remedy of the catalogue. Without a name, the commands omit --route.
-func FillRoute(remedy, name string) string {
-	if name == "" {
-		return strings.ReplaceAll(remedy, " --route ROUTE", "")
-	}
-	return strings.ReplaceAll(remedy, " ROUTE", " "+name)
-}
-
 // TextIn returns the text for a cutover. Each part comes from the first of the procedures that has it, or else from
 // InCutover, or else from the entry itself.
 func (e *Entry) TextIn(procedures ...Procedure) Text {
@@ -122,13 +114,6 @@ func (e *Entry) TextIn(procedures ...Procedure) Text {
 		text.Remedy = cmp.Or(e.In[procedure].Remedy, text.Remedy)
 	}
 	return text
-}
-
-// WithDestinations completes `--to SOURCE` and `--to TARGET` in a text of the catalogue. A placeholder stays if the name
-// of its cluster is empty.
-func WithDestinations(text, source, target string) string {
-	text = strings.ReplaceAll(text, "--to SOURCE", "--to "+cmp.Or(source, "SOURCE"))
-	return strings.ReplaceAll(text, "--to TARGET", "--to "+cmp.Or(target, "TARGET"))
 }
 
 //go:embed catalogue.yaml

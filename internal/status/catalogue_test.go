@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 )
 
 func TestEveryCodeHasASummaryAndARemedy(t *testing.T) {
@@ -63,10 +65,11 @@ func TestRemediesNameTheRouteInCommandsThatChangeIt(t *testing.T) {
 	t.Parallel()
 	command := regexp.MustCompile("`causeway (promote|fail|cutovers|gaps|gateways|topics|partitions|groups|routes resume)[^`]*`")
 	complete := regexp.MustCompile(` (list|describe|--dry-run|east)\b`)
+	east := cmdline.Scope{Route: "east"}
 	for _, entry := range Catalogue() {
-		remedies := []string{Group([]Condition{entry.Code.OfRoute("")}, "east", now)[0].Remedy}
+		remedies := []string{Group([]Condition{entry.Code.OfRoute("")}, east, now)[0].Remedy}
 		for _, text := range entry.In {
-			remedies = append(remedies, FillRoute(text.Remedy, "east"))
+			remedies = append(remedies, east.Complete(text.Remedy))
 		}
 		for _, line := range command.FindAllString(strings.Join(remedies, " "), -1) {
 			if !complete.MatchString(line) {

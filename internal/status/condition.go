@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -103,8 +104,8 @@ func Has(conditions []Condition, code Code) bool {
 }
 
 // Group combines the conditions that have the same code and scope, and sorts the result by importance. A combined
-// condition has the earliest start time, and the message of the first condition. routeName is for the remedies.
-func Group(conditions []Condition, routeName string, now time.Time) []Condition {
+// condition has the earliest start time, and the message of the first condition. commands completes the remedies.
+func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Condition {
 	grouped := []Condition{}
 	for i := range conditions {
 		c := &conditions[i]
@@ -120,7 +121,7 @@ func Group(conditions []Condition, routeName string, now time.Time) []Condition 
 		c := &grouped[i]
 		e := grouped[i].Code.Entry()
 		c.Summary = c.summary(now)
-		c.Remedy = FillRoute(e.Remedy, routeName)
+		c.Remedy = commands.Complete(e.Remedy)
 		c.Failover = e.Failover
 	}
 	return grouped

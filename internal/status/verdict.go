@@ -7,6 +7,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -105,10 +106,8 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	}
 	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(facts.Ignore, c) })
 	r := &result.Route
-	r.Conditions = Group(withoutConsequences(all, ofWholeRoute(all)), facts.RouteName, now)
-	for i := range r.Conditions {
-		r.Conditions[i].Remedy = WithDestinations(r.Conditions[i].Remedy, facts.SourceName, facts.TargetName)
-	}
+	commands := cmdline.Scope{Route: facts.RouteName, Source: facts.SourceName, Target: facts.TargetName}
+	r.Conditions = Group(withoutConsequences(all, ofWholeRoute(all)), commands, now)
 	r.Totals = Sum(result.Partitions)
 	result.setVerdict()
 	if now.After(facts.CompleteAt) {
@@ -466,7 +465,7 @@ func (s *Status) Obstacle(topic string) (obstacle Condition, found bool) {
 			relevant = append(relevant, PartitionUnknown.OfPartition(p.Source(), "its lag has not been measured"))
 		}
 	}
-	relevant = Group(relevant, "", time.Time{})
+	relevant = Group(relevant, cmdline.Scope{}, time.Time{})
 	if c := first(withoutConsequences(relevant, withoutSubjects(relevant)), concernsRecords); c != nil {
 		return *c, true
 	}

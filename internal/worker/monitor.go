@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -47,7 +48,7 @@ func announce(log *events.Log, wasDegraded bool, conditions []status.Condition) 
 	degraded = len(outages) > 0
 	switch {
 	case degraded && !wasDegraded:
-		cause := status.Group(outages, "", time.Time{})[0]
+		cause := status.Group(outages, cmdline.Scope{}, time.Time{})[0]
 		log.Emit(events.Event{
 			Type:     events.RouteDegraded,
 			Severity: events.Error,

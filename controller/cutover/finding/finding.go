@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -57,7 +57,9 @@ type Context struct {
 func (c Context) Fill(text string, scope cmdline.Scope) string {
 	scope.Route = cmp.Or(scope.Route, c.Route)
 	scope.Patterns = c.Patterns
-	return scope.Complete(status.WithDestinations(c.withClusters(text), c.Source, c.Target))
+	scope.Source = c.Source
+	scope.Target = cmp.Or(scope.Target, c.Target)
+	return scope.Complete(c.withClusters(text))
 }
 
 func (c Context) withClusters(text string) string {
@@ -70,7 +72,7 @@ const maxExamples = 10
 // describe combines the items of one rule.
 func (c Context) describe(rule Rule, items []Item) Finding {
 	found := Finding{Condition: rule.Code.OfRoute(""), Effect: rule.EffectWith(c.Accepted), Acceptable: rule.Acceptable}
-	scope := cmdline.Scope{Route: rule.Route}
+	scope := cmdline.Scope{Route: rule.Route, Target: rule.To}
 	var examples []string
 	for _, item := range items {
 		scope.Topics = append(scope.Topics, item.Topics...)
@@ -101,7 +103,7 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 	}
 
 	remedy := cmp.Or(rule.Code.Entry().Cases[rule.Case], text.Remedy)
-	remedy = c.Fill(status.WithDestinations(remedy, "", rule.To), scope)
+	remedy = c.Fill(remedy, scope)
 	found.Remedy = strings.NewReplacer("{to_source}", rule.ToSource, "{to_target}", rule.ToTarget).Replace(remedy)
 	found.Commands = cmdline.Commands(found.Remedy)
 	if rule.Acceptable {

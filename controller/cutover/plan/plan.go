@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/cmdline"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
 )

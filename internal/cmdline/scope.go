@@ -1,25 +1,29 @@
 package cmdline
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // The placeholders that a command in the catalogue may have.
 const (
 	topicsPlaceholder = " --topics TOPIC"
-	routePlaceholder  = "--route ROUTE"
+	routePlaceholder  = " --route ROUTE"
 )
+
+// maxTopics is the number of topics that one command names.
+const maxTopics = 100
 
 // Scope is what a command applies to. Each field is optional.
 type Scope struct {
 	Topics   []string // the names of source topics
 	Patterns []string // regular expressions, for a command that does not name Topics
-	Route    string   // the value of --route
+	Route    string   // the name of the route; without it, a command omits --route
+	// Source and Target are the cluster names for `--to SOURCE` and `--to TARGET`. Without a name, the placeholder stays.
+	Source, Target string
 }
 
 // Line returns the command line for a subcommand with its arguments, such as "failback --rebuild".
@@ -28,7 +32,7 @@ func (s Scope) Line(subcommand string) string {
 	if len(s.Topics) > 0 {
 		line += topicsPlaceholder
 	}
-	return s.limit(s.fill(line + " " + routePlaceholder))
+	return s.limit(s.fill(line + routePlaceholder))
 }
 
 // selectsTopics matches the commands that apply to the whole route unless they have --topics.
@@ -46,8 +50,8 @@ var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
 
 // Complete replaces the placeholders of the commands that a text has in backquotes, and limits them to Patterns.
 func (s Scope) Complete(text string) string {
-	if n := len(s.names()); n > status.MaxSubjects && strings.Contains(text, topicsPlaceholder) {
-		text = strings.TrimSuffix(text, ".") + fmt.Sprintf(". The command names the first %d of %d topics.", status.MaxSubjects, n)
+	if n := len(s.names()); n > maxTopics && strings.Contains(text, topicsPlaceholder) {
+		text = strings.TrimSuffix(text, ".") + fmt.Sprintf(". The command names the first %d of %d topics.", maxTopics, n)
 	}
 	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
 		return "`" + s.limit(s.fill(strings.Trim(quoted, "`"))) + "`"
@@ -57,17 +61,25 @@ func (s Scope) Complete(text string) string {
 // fill replaces the placeholders of one command. Without topics, their placeholder stays, because the command would
 // otherwise apply to the whole route. A rebuild would then also delete the healthy topics.
 func (s Scope) fill(line string) string {
-	line = status.FillRoute(line, s.Route)
+	if s.Route == "" {
+		line = strings.ReplaceAll(line, routePlaceholder, "")
+	}
+	line = strings.NewReplacer(
+		" ROUTE", " "+cmp.Or(s.Route, "ROUTE"),
+		"--to SOURCE", "--to "+cmp.Or(s.Source, "SOURCE"),
+		"--to TARGET", "--to "+cmp.Or(s.Target, "TARGET"),
+	).Replace(line)
+
 	if len(s.Topics) == 0 {
 		return line
 	}
 	return strings.Replace(line, topicsPlaceholder, s.topicsFlag(), 1)
 }
 
-// topicsFlag returns the flag that selects exactly the topics, or the first status.MaxSubjects of them.
+// topicsFlag returns the flag that selects exactly the topics, or the first maxTopics of them.
 func (s Scope) topicsFlag() string {
 	names := s.names()
-	list := strings.Join(names[:min(len(names), status.MaxSubjects)], ",")
+	list := strings.Join(names[:min(len(names), maxTopics)], ",")
 	if pattern := regexp.QuoteMeta(list); pattern != list { // a dot would also match the names of other topics
 		return " --topics '" + pattern + "'"
 	}
