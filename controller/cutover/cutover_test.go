@@ -25,6 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -376,8 +377,8 @@ func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 			Topics: map[string]observe.Topic{"orders": {Target: test.topic, Partitions: 1}}, Partitions: []route.Partition{orders()},
 			Status:      &status.Status{Partitions: []status.Partition{p}},
 			Checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
-			Source:      source.Describe(t.Context(), []string{"orders"}, time.Minute),
-			Target:      test.target.Describe(t.Context(), []string{test.topic}, time.Minute),
+			Source:      logscan.Describe(t.Context(), source.Client, []string{"orders"}, time.Minute),
+			Target:      logscan.Describe(t.Context(), test.target.Client, []string{test.topic}, time.Minute),
 		}, nil)
 		require.Equal(t, test.want, r.Totals.Missing, name)
 		require.EqualValues(t, test.want, r.RecoveryPointSeconds, name)

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -45,7 +46,7 @@ type direction interface {
 	// Only a rebuild calls these.
 	seal(ctx context.Context, topics []string, parts []route.Partition) error
 	recordForeign(
-		ctx context.Context, target *boundary.Cluster, listed *boundary.Logs, parts map[route.Partition]route.Partition,
+		ctx context.Context, target *boundary.Cluster, listed *logscan.Snapshot, parts map[route.Partition]route.Partition,
 	) (map[route.Partition]error, error)
 	topicRecords() offsets.Table[topicconfig.Record]
 }
@@ -244,7 +245,7 @@ func (d *localDirection) seal(ctx context.Context, topics []string, parts []rout
 
 // recordForeign stores the gaps that gaps.Finder.FindForeign finds, and returns the errors of single partitions.
 func (d *localDirection) recordForeign(
-	ctx context.Context, target *boundary.Cluster, listed *boundary.Logs, parts map[route.Partition]route.Partition,
+	ctx context.Context, target *boundary.Cluster, listed *logscan.Snapshot, parts map[route.Partition]route.Partition,
 ) (map[route.Partition]error, error) {
 	found, failed, err := d.env.finder.FindForeign(ctx, target, listed, parts)
 	if err != nil {

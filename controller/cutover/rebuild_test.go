@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -88,8 +89,8 @@ func (a *oldSource) DeleteTopic(ctx context.Context, topic string) error {
 	return a.Client.DeleteTopic(ctx, topic)
 }
 
-func (a *oldSource) logs() *boundary.Logs {
-	return a.pair.a.Describe(a.t.Context(), []string{"orders"}, time.Minute)
+func (a *oldSource) logs() *logscan.Snapshot {
+	return logscan.Describe(a.t.Context(), a.pair.a.Client, []string{"orders"}, time.Minute)
 }
 
 func (a *oldSource) requireRebuilt(at string) {

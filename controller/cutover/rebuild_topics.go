@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -45,7 +46,7 @@ func settingsLost(effect finding.Effect) finding.Rule {
 
 // describe reads the settings of topics that the source has. Each topic is in one of the two results.
 func (r *topicReplacer) describe(
-	ctx context.Context, source *boundary.Logs, names []string,
+	ctx context.Context, source *logscan.Snapshot, names []string,
 ) (map[string]*history.Definition, map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
 	defer cancel()
@@ -176,7 +177,7 @@ func (r *topicReplacer) finish(
 		default:
 			r.replaced[name]++
 			backoff.Sleep(ctx, r.cfg.Quiet) // a producer that has caused the creation is about to write
-			if r.source.Describe(ctx, []string{name}, r.cfg.ReadTimeout).Empty(name) {
+			if logscan.Describe(ctx, r.source.Client, []string{name}, r.cfg.ReadTimeout).Empty(name) {
 				found = append(found, r.replace(ctx, name, saved)...)
 			}
 			unfinished = errReplacing

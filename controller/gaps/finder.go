@@ -119,7 +119,7 @@ func (f *Finder) findTails(ctx context.Context, measured *Measurement, why Purpo
 // partitions to target partitions, and listed has their offsets. The errors of single partitions are by source
 // partition.
 func (f *Finder) FindForeign(
-	ctx context.Context, target *boundary.Cluster, listed *boundary.Logs, parts map[route.Partition]route.Partition,
+	ctx context.Context, target *boundary.Cluster, listed *logscan.Snapshot, parts map[route.Partition]route.Partition,
 ) (gaps map[string][]offsets.Gap, failed map[route.Partition]error, err error) {
 	gaps = map[string][]offsets.Gap{}
 	if len(parts) == 0 {

@@ -6,11 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -23,7 +23,7 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 		observed := &observe.Observation{
 			Topics: map[string]observe.Topic{"orders": {Target: "orders", Partitions: 1}}, Partitions: []route.Partition{orders},
 			Checkpoints: map[route.Partition]offsets.Checkpoint{orders: {Partition: orders, SourceOffset: 5, TargetOffset: 3}},
-			Source:      &boundary.Logs{}, Target: &boundary.Logs{},
+			Source:      &logscan.Snapshot{}, Target: &logscan.Snapshot{},
 		}
 		clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: accepted, Moves: observed.Selects})
 		clients.classicOnly = true

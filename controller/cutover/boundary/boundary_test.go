@@ -309,7 +309,7 @@ func TestFillersBetweenRecordsAreFoundUntilTheyAreRemoved(t *testing.T) {
 	part := CutPartition{Checkpoint: offsets.NotStarted(p), Target: p}
 	part.Checkpoint.Padding = offsets.Padding{ProducerID: 7, CopyTo: 2}
 	for _, readable := range []bool{true, false} {
-		listed := l.Describe(t.Context(), []string{"t"}, time.Minute)
+		listed := logscan.Describe(t.Context(), l.Client, []string{"t"}, time.Minute)
 		require.Equal(t, readable, FindFillers(t.Context(), l.Cluster, listed, []CutPartition{part})[p] != nil)
 
 		endings, failed := FindEndings(t.Context(), l.Cluster, []CutPartition{part})

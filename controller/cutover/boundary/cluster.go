@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -17,7 +15,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Cluster reads the logs of a Kafka cluster.
@@ -32,88 +29,6 @@ type Cluster struct {
 	Filled bool
 	// Records returns the filter and transform of a topic, or nil. It is set only for the source, and may be nil.
 	Records func(topic string) func(*batch.Record) (batch.Verdict, error)
-}
-
-// Logs holds the offsets of some topics of a cluster.
-type Logs struct {
-	Err       error // the cluster is unreachable
-	ClusterID string
-	Brokers   int // the number of live brokers
-	Topics    map[string]wire.TopicMetadata
-	Offsets   map[route.Partition]wire.LogOffsets
-}
-
-// Of returns the offsets of a partition, or why they are unknown.
-func (l *Logs) Of(p route.Partition) wire.LogOffsets {
-	if log, listed := l.Offsets[p]; listed {
-		return log
-	}
-	return wire.LogOffsets{Err: cmp.Or[error](l.Err, l.Topics[p.Topic].Err, kerr.UnknownTopicOrPartition)}
-}
-
-// Missing reports whether the cluster has responded that a partition does not exist.
-func (l *Logs) Missing(p route.Partition) bool {
-	_, listed := l.Offsets[p]
-	err := l.Topics[p.Topic].Err
-	return !listed && l.Err == nil && (err == nil || logscan.IsMissing(err))
-}
-
-// StateOf returns the state of a partition's log, for the comparison with a checkpoint.
-func (l *Logs) StateOf(p route.Partition) offsets.LogState {
-	log := l.Of(p)
-	return offsets.LogState{Missing: l.Missing(p), TopicID: l.Topics[p.Topic].ID, End: log.End, EndKnown: log.Err == nil}
-}
-
-// Recreated reports whether the cluster has responded that a topic with an ID no longer exists.
-func (l *Logs) Recreated(topic string, id route.TopicID) bool {
-	return l.Missing(route.Partition{Topic: topic}) || id.Differs(l.Topics[topic].ID)
-}
-
-// Offline returns the error of a partition that exists on a reachable cluster, but cannot be read.
-// Of returns the offsets of a partition, or why they are unknown.
-func (l *Logs) Offline(p route.Partition) error {
-	if l.Err == nil && !l.Missing(p) {
-		return l.Of(p).Err
-	}
-	return nil
-}
-
-// Partitions lists the partitions of a topic, in the order of their numbers.
-func (l *Logs) Partitions(topic string) []route.Partition {
-	all := make([]route.Partition, len(l.Topics[topic].Partitions))
-	for n := range all {
-		all[n] = route.Partition{Topic: topic, Partition: int32(n)}
-	}
-	return all
-}
-
-// Leaders returns the broker IDs of the leaders of all partitions.
-func (l *Logs) Leaders() map[route.Partition]int32 {
-	return (&wire.Metadata{Topics: l.Topics}).Leaders(slices.Collect(maps.Keys(l.Topics)))
-}
-
-// Empty reports whether a topic is missing, or has never had a record.
-func (l *Logs) Empty(topic string) bool {
-	return l.Missing(route.Partition{Topic: topic}) || len(l.Partitions(topic)) > 0 &&
-		!slices.ContainsFunc(l.Partitions(topic), func(p route.Partition) bool {
-			return l.Of(p).Err != nil || l.Of(p).End > 0
-		})
-}
-
-// Describe lists the offsets of topics. Failures are part of the result.
-func (c *Cluster) Describe(ctx context.Context, topics []string, timeout time.Duration) *Logs {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	m, err := c.Client.Metadata(ctx, topics...) // without names, it returns all topics
-	if err != nil {
-		return &Logs{Err: err}
-	}
-	return &Logs{
-		ClusterID: m.ClusterID,
-		Brokers:   len(m.Brokers),
-		Topics:    m.Topics,
-		Offsets:   c.Client.LogOffsets(ctx, m.Leaders(topics)),
-	}
 }
 
 // Open opens a partition for reading. With committed, it reads like a consumer with read_committed.

@@ -13,7 +13,7 @@ import (
 // FindFillers searches the unfinished copies of compacted partitions for fillers. It returns an error for each source
 // partition that may have one. A search that is still running when ctx ends gives no error, because DeleteFillers
 // repeats every search after the fence.
-func FindFillers(ctx context.Context, target *Cluster, listed *Logs, parts []CutPartition) map[route.Partition]error {
+func FindFillers(ctx context.Context, target *Cluster, listed *logscan.Snapshot, parts []CutPartition) map[route.Partition]error {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p CutPartition) bool {
 		padding := p.Checkpoint.Padding
 		return !padding.Copies() || listed.Of(p.Target).End <= padding.From

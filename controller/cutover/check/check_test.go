@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -26,8 +26,8 @@ func drained() *observe.Observation {
 	observed := &observe.Observation{
 		Topics: map[string]observe.Topic{}, Partitions: []route.Partition{{Topic: "bills"}, orders()},
 		Status: &status.Status{}, Checkpoints: map[route.Partition]offsets.Checkpoint{},
-		Source: &boundary.Logs{Offsets: map[route.Partition]wire.LogOffsets{}},
-		Target: &boundary.Logs{Offsets: map[route.Partition]wire.LogOffsets{}},
+		Source: &logscan.Snapshot{Offsets: map[route.Partition]wire.LogOffsets{}},
+		Target: &logscan.Snapshot{Offsets: map[route.Partition]wire.LogOffsets{}},
 	}
 	for _, p := range observed.Partitions {
 		reported := status.UnknownPartition(p)
@@ -77,7 +77,7 @@ func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
 func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
 	t.Parallel()
 	blockers := func(reachedBy string, sourceErr error, accept ...status.Code) []finding.Finding {
-		o := &observe.Observation{Status: &status.Status{SourceReachedBy: reachedBy}, Source: &boundary.Logs{Err: sourceErr}, Target: &boundary.Logs{}}
+		o := &observe.Observation{Status: &status.Status{SourceReachedBy: reachedBy}, Source: &logscan.Snapshot{Err: sourceErr}, Target: &logscan.Snapshot{}}
 		return SourceLost(o, accept).List(finding.Context{Accepted: accept}, finding.Waits, finding.Fails)
 	}
 	refused := blockers("b", context.DeadlineExceeded)
@@ -96,7 +96,7 @@ func TestFillersBetweenRecordsDelayOnlyTheirTopic(t *testing.T) {
 	accepted := []status.Code{status.PartitionPadding, status.FillersBetweenRecords}
 	for _, filler := range []error{errors.New("a filler"), nil} {
 		observed := drained()
-		observed.Source = &boundary.Logs{Err: observe.ErrNotRead}
+		observed.Source = &logscan.Snapshot{Err: observe.ErrNotRead}
 		observed.Checkpoints[orders()] = checkpoint
 		observed.Fillers = map[route.Partition]error{orders(): filler}
 		found := SourceLost(observed, accepted)

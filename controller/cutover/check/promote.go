@@ -3,7 +3,6 @@ package check
 import (
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -74,7 +73,7 @@ func obstacle(observed *observe.Observation, p route.Partition) (finding.Rule, s
 // CaughtUp waits until the checkpoints have reached an earlier state of the source, and the transactions with the last
 // stable offsets in open have ended.
 func CaughtUp(
-	observed *observe.Observation, earlier *boundary.Logs, open map[route.Partition]route.Offset,
+	observed *observe.Observation, earlier *logscan.Snapshot, open map[route.Partition]route.Offset,
 ) (found finding.Set) {
 	for _, p := range observed.Partitions {
 		if first, listed := open[p]; listed && observed.Source.Of(p).LastStable == first {

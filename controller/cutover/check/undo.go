@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
@@ -75,7 +74,7 @@ func TargetWritten(p route.Partition, first route.Offset, writers map[string]rou
 }
 
 // CreatedOnTarget blocks an undo for each of the topics that were created on the target, unless it is empty.
-func CreatedOnTarget(created map[string]observe.Topic, target *boundary.Logs) (found finding.Set) {
+func CreatedOnTarget(created map[string]observe.Topic, target *logscan.Snapshot) (found finding.Set) {
 	for _, name := range slices.Sorted(maps.Keys(created)) {
 		if !target.Empty(created[name].Target) {
 			found.AddTopic(finding.Fails.On(status.TopicCreatedOnTarget).UnlessAccepted(), name, "")

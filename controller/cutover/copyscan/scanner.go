@@ -272,7 +272,7 @@ func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 
 // StillValid reports whether the source has no new record, and the target has deleted no copy. The offsets do not show
 // what the target has compacted since the scan, so the plan warns if it compacts earlier than the source.
-func (r *Result) StillValid(source, target *boundary.Logs) bool {
+func (r *Result) StillValid(source, target *logscan.Snapshot) bool {
 	own := source.Of(r.Source)
 	if own.Err != nil || source.Recreated(r.Source.Topic, r.sourceID) || own.End != r.sourceEnd {
 		return false

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
@@ -63,8 +64,8 @@ func TestScanContinuesAfterItsCallerHasGivenUp(t *testing.T) {
 
 func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
 	t.Parallel()
-	logsOf := func(id byte, start, end route.Offset) *boundary.Logs {
-		return &boundary.Logs{
+	logsOf := func(id byte, start, end route.Offset) *logscan.Snapshot {
+		return &logscan.Snapshot{
 			Topics:  map[string]wire.TopicMetadata{"orders": {ID: route.TopicID{id}}},
 			Offsets: map[route.Partition]wire.LogOffsets{orders(): {LogOffsets: route.LogOffsets{Start: start, End: end}}},
 		}
@@ -79,5 +80,5 @@ func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
 	require.False(t, r.StillValid(logsOf(1, 0, 5), logsOf(2, 11, 99)), "retention has deleted a copy")
 	require.False(t, r.StillValid(logsOf(1, 0, 5), logsOf(2, 10, 14)), "the target has lost a copy")
 	require.False(t, r.StillValid(logsOf(1, 0, 5), logsOf(3, 10, 99)), "the target topic was recreated")
-	require.False(t, r.StillValid(logsOf(1, 0, 5), &boundary.Logs{Err: kerr.RequestTimedOut}), "the target is unreachable")
+	require.False(t, r.StillValid(logsOf(1, 0, 5), &logscan.Snapshot{Err: kerr.RequestTimedOut}), "the target is unreachable")
 }

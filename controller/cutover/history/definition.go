@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -100,7 +100,7 @@ func (d *Definition) AcceptDeleted(gaps []offsets.Gap) {
 // LostCopies returns the gaps for the copies that the target has deleted since the deletion on the source, for example
 // while there was no leader. The opposite direction starts at the log start offset, so it would not notice them. d may
 // be nil.
-func (d *Definition) LostCopies(target *boundary.Logs, topic string) (gaps []offsets.Gap) {
+func (d *Definition) LostCopies(target *logscan.Snapshot, topic string) (gaps []offsets.Gap) {
 	if d == nil {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -47,9 +48,9 @@ type Observation struct {
 	Promotions  *history.State // from before the logs were read
 	Gaps        map[string][]offsets.Gap
 
-	Source, Target *boundary.Logs
+	Source, Target *logscan.Snapshot
 	// Replacement is set if another cluster is at the source's address. The source then counts as unreachable.
-	Replacement *boundary.Logs
+	Replacement *logscan.Snapshot
 	Filled      bool // see boundary.Cluster
 	// Fillers has an error for each unfinished copy that may have filler records. Only Observer.WithFillers sets it.
 	Fillers map[route.Partition]error

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -134,7 +135,7 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 	observed := &Observation{
 		Topics:     topics,
 		Status:     &status.Status{},
-		Source:     &boundary.Logs{Err: ErrNotRead},
+		Source:     &logscan.Snapshot{Err: ErrNotRead},
 		Filled:     o.deps.Target.Filled,
 		Promotions: o.deps.Promotions(),
 		Gaps:       o.deps.Gaps(),
@@ -169,7 +170,7 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 
 	if id := observed.Source.ClusterID; coordination.IsReplaced(stored.SourceCluster, id) {
 		observed.Replacement = observed.Source
-		observed.Source = &boundary.Logs{
+		observed.Source = &logscan.Snapshot{
 			Err: fmt.Errorf("its cluster ID is %s, but the route has copied from cluster %s", id, stored.SourceCluster),
 		}
 	}
@@ -177,13 +178,13 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 }
 
 // Source reads only the offsets of source topics.
-func (o *Observer) Source(ctx context.Context, topics ...string) *boundary.Logs {
-	return o.deps.Source.Describe(ctx, topics, o.timeout)
+func (o *Observer) Source(ctx context.Context, topics ...string) *logscan.Snapshot {
+	return logscan.Describe(ctx, o.deps.Source.Client, topics, o.timeout)
 }
 
 // Target reads only the offsets of target topics.
-func (o *Observer) Target(ctx context.Context, topics ...string) *boundary.Logs {
-	return o.deps.Target.Describe(ctx, topics, o.timeout)
+func (o *Observer) Target(ctx context.Context, topics ...string) *logscan.Snapshot {
+	return logscan.Describe(ctx, o.deps.Target.Client, topics, o.timeout)
 }
 
 // WithFillers returns a copy of an observation that has Fillers.

@@ -10,7 +10,7 @@
 // A count is correct only if no source record has been removed since it was mirrored. Callers therefore compare the
 // digest of the resulting source record with the target record, and treat a mismatch as an error.
 //
-// CopySearch needs no sequence numbers. It compares the contents of two whole logs.
+// CopySearch needs no sequence numbers. It compares the contents of two whole logs. Describe reads only the offsets.
 //
 // The package starts no goroutines and reads about 1 MiB at a time. It must not import the data path.
 package logscan

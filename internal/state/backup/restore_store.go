@@ -1,15 +1,12 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -111,15 +108,15 @@ func (s *Store) restoreCheckpoints(
 	var requests []offsets.BeginRequest
 	for partition, checkpoint := range missing {
 		target := s.targetOf(&checkpoint)
-		sourceLog := observed.source.of(partition)
-		targetLog := observed.target.of(target)
-		sameTopic := !checkpoint.TargetTopicID.Differs(observed.target.topics[target.Topic].ID)
+		sourceLog := observed.source.Of(partition)
+		targetLog := observed.target.Of(target)
+		sameTopic := !checkpoint.TargetTopicID.Differs(observed.target.Topics[target.Topic].ID)
 		canCompare := sameTopic && observed.uncompacted[partition.Topic]
 
 		switch {
 		case promoted(partition.Topic): // the partition does not resume, and a failback needs its offset map
 			checkpoint = checkpoint.Seal()
-		case observed.target.missing(target): // the worker reports that the target has lost the topic
+		case observed.target.Missing(target): // the worker reports that the target has lost the topic
 		case targetLog.Err != nil:
 			return nil, fmt.Errorf("list the offsets of target partition %s: %w", target, targetLog.Err)
 		case targetLog.End == 0, sameTopic && targetLog.End <= checkpoint.TargetOffset:
@@ -189,7 +186,7 @@ func canTakeOver(c *offsets.Checkpoint, source, target wire.LogOffsets, producer
 
 // observation is the current state of the partitions of some checkpoints.
 type observation struct {
-	source, target *logs
+	source, target *logscan.Snapshot
 	producers      map[route.Partition]wire.Producers // by target partition
 	uncompacted    map[string]bool                    // by source topic
 }
@@ -207,47 +204,14 @@ func (s *Store) observe(ctx context.Context, checkpoints map[route.Partition]off
 	}
 
 	var observed observation
-	observed.source = s.describe(ctx, s.Source, slices.Collect(maps.Keys(sourceTopics)))
-	observed.target = s.describe(ctx, s.Target, slices.Collect(maps.Keys(targetTopics)))
+	observed.source = logscan.Describe(ctx, s.Source, slices.Collect(maps.Keys(sourceTopics)), s.ReadTimeout)
+	observed.target = logscan.Describe(ctx, s.Target, slices.Collect(maps.Keys(targetTopics)), s.ReadTimeout)
 
 	ctx, cancel := context.WithTimeout(ctx, s.ReadTimeout)
 	defer cancel()
-	leaders := maps.Clone(observed.target.leaders)
+	leaders := observed.target.Leaders()
 	maps.DeleteFunc(leaders, func(p route.Partition, _ int32) bool { return !targets[p] })
 	observed.producers = s.Target.ActiveProducers(ctx, leaders)
 	observed.uncompacted = s.Uncompacted(ctx, slices.Collect(maps.Keys(sourceTopics)))
 	return observed
-}
-
-func (s *Store) describe(ctx context.Context, client *wire.Client, topics []string) *logs {
-	ctx, cancel := context.WithTimeout(ctx, s.ReadTimeout)
-	defer cancel()
-	metadata, err := client.Metadata(ctx, topics...)
-	if err != nil {
-		return &logs{err: err}
-	}
-	leaders := metadata.Leaders(topics)
-	return &logs{topics: metadata.Topics, leaders: leaders, offsets: client.LogOffsets(ctx, leaders)}
-}
-
-// logs holds the offsets of some topics of a cluster.
-type logs struct {
-	err     error // the cluster is unreachable
-	topics  map[string]wire.TopicMetadata
-	leaders map[route.Partition]int32
-	offsets map[route.Partition]wire.LogOffsets
-}
-
-func (l *logs) of(p route.Partition) wire.LogOffsets {
-	if log, listed := l.offsets[p]; listed {
-		return log
-	}
-	return wire.LogOffsets{Err: cmp.Or[error](l.err, l.topics[p.Topic].Err, kerr.UnknownTopicOrPartition)}
-}
-
-// missing reports whether the cluster has responded that a partition does not exist.
-func (l *logs) missing(p route.Partition) bool {
-	_, listed := l.offsets[p]
-	err := l.topics[p.Topic].Err
-	return !listed && l.err == nil && (err == nil || logscan.IsMissing(err))
 }
