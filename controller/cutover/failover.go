@@ -53,7 +53,8 @@ func failover() *procedure {
 	}
 }
 
-// observeForFailover reads what the dry run needs. Unlike the steps, it tries to reach the source.
+// observeForFailover reads what the dry run needs. It tries to reach the source. The steps read the source only
+// if it has responded here.
 func observeForFailover(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
 	observed, err := observeWithForecast(ctx, env, try)
 	if err != nil || observed.Target.Err != nil {

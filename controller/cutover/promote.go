@@ -66,6 +66,7 @@ func promoteAndReverse() *procedure {
 	return &procedure{
 		Steps: []step{
 			// Starts the opposite direction without topics. It comes first, so that its failure leaves nothing promoted.
+			// The next leader finds that the direction exists.
 			prepareStep(),
 
 			// The steps of promote.
@@ -75,8 +76,11 @@ func promoteAndReverse() *procedure {
 			recordStep(recordAndReport),
 			releaseStep(),
 
-			// The last steps of failback. If the first one ends early, the result is that of a plain promote.
+			// Gives the opposite direction its checkpoints. The topics are not assigned to it yet, so the next leader can
+			// replace them. If this step ends early, the result is that of a plain promote.
 			reverseOffsetsStep(),
+			// Stores the failback, and then assigns the topics to the opposite direction. The next leader changes no
+			// checkpoint.
 			startOppositeStep(),
 		},
 		Select:       selector{Mirrored: true, Promoted: chooseForPromote},

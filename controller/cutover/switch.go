@@ -61,6 +61,8 @@ func promoteWithSwitch() *procedure {
 			releaseStep(),
 
 			// Directs the gateways to the target. The next leader sees the new generation, and only completes the report.
+			// It does not emit the event of the switch, which can therefore be missing. The step waits at most settleTime
+			// for a topic that is still at an earlier step. Such a topic gets its fence and its ACLs after the switch.
 			switchStep(),
 		},
 		Observe:     observeForPromote,
@@ -121,6 +123,7 @@ func failoverWithSwitch() *procedure {
 			releaseStoredStep(),
 
 			// Directs the gateways to the target. The next leader sees the new generation, and only completes the report.
+			// The step waits for all topics, unless the operator has accepted target_partition_offline.
 			switchStep(),
 		},
 		Observe:     observeForFailover,
