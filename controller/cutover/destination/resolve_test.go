@@ -108,6 +108,9 @@ func TestResolve(t *testing.T) {
 		{"promote>a x", "-unneeded", "ax>x:mirrored", "reverse ax"},
 		{"promote>a ax", "x>ax:mirrored", "", "unchanged"},
 		{"promote>b a.*", "x>ax:mirrored", "", "invalid"},
+		{"promote>a a.*", "-unneeded", "aa>a:mirrored ax>x:mirrored", "reverse aa"},
+		{"promote>a .*", "-unneeded", "aa>a:mirrored ax>x:mirrored", "reverse .*"},
+		{"failback a.*", "-unneeded", "aa>a:promoted ax>x:promoted", "reverse aa"},
 
 		// Outages.
 		{"failover>a", "-unneeded", "x:mirrored", "reverse"},

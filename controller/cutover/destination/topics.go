@@ -90,7 +90,9 @@ type match struct {
 // in reads a direction, and selects its topics.
 //
 // A route can rename its topics, and a command must select the same topics before and after they have moved. A pattern
-// that matches no name on the source of the direction is therefore applied to the names on its target.
+// that matches no name on the source of the direction is therefore applied to the names on its target. In the
+// reverse direction, so is a pattern that selects fewer topics by those names. With the names copy.{topic}, the pattern
+// c.* would otherwise move one topic to the target, and all topics back.
 func (l patternList) in(direction side) (match, error) {
 	all, err := direction.topics()
 	if len(l) == 0 {
@@ -99,21 +101,23 @@ func (l patternList) in(direction side) (match, error) {
 
 	var result match
 	for _, one := range l {
-		if found := all.where(func(t placed) bool { return one.regexp.MatchString(t.Topic) }); len(found) > 0 {
-			result.topics = append(result.topics, found...)
+		bySource := all.where(func(t placed) bool { return one.regexp.MatchString(t.Topic) })
+		byTarget := all.where(func(t placed) bool { return one.regexp.MatchString(t.TargetTopic) })
+		matchesOtherCopies := direction.id == route.Reverse && len(byTarget) > 0 && len(byTarget) < len(bySource)
+		if len(bySource) > 0 && !matchesOtherCopies {
+			result.topics = append(result.topics, bySource...)
 			result.patterns = append(result.patterns, one.text)
 			continue
 		}
 
-		found := all.where(func(t placed) bool { return one.regexp.MatchString(t.TargetTopic) })
-		if len(found) == 0 {
+		if len(byTarget) == 0 {
 			result.unmatched = append(result.unmatched, one.text)
 		}
-		if len(found.at(cutover.StageMirrored)) > 0 {
+		if len(byTarget.at(cutover.StageMirrored)) > 0 {
 			result.byCopy = append(result.byCopy, one.text)
 		}
-		result.topics = append(result.topics, found...)
-		for _, name := range found.names() {
+		result.topics = append(result.topics, byTarget...)
+		for _, name := range byTarget.names() {
 			result.patterns = append(result.patterns, regexp.QuoteMeta(name))
 		}
 	}
