@@ -171,13 +171,20 @@ func (m *Manager) Placement(ctx context.Context, discover bool) (Placement, erro
 	if err != nil {
 		return Placement{}, err
 	}
+
+	var discoveryErr error
 	if discover && current.env.promotions.State().Patterns == history.PatternsHere {
-		_ = current.env.observer.Discover(ctx) // a promote can be repeated after its source was shut down
+		discoveryErr = current.env.observer.Discover(ctx)
 	}
 	if err = current.env.own.listTopics(ctx); err != nil {
 		return Placement{}, err
 	}
-	return placementOf(current.env.own.snapshot(), m.deps.Route.Direction), nil
+
+	placement := placementOf(current.env.own.snapshot(), m.deps.Route.Direction)
+	if discoveryErr != nil { // a promote can be repeated after its source was shut down
+		placement.DiscoveryError = discoveryErr.Error()
+	}
+	return placement, nil
 }
 
 // TopicHistory returns what the direction has stored about a topic name.

@@ -14,6 +14,8 @@ import (
 // combines the placements of both directions.
 type Placement struct {
 	Topics []PlacedTopic `json:"topics"` // sorted
+	// DiscoveryError is why a requested discovery has failed. Topics may then lack a new topic.
+	DiscoveryError string `json:"discovery_error,omitempty"`
 }
 
 // Stage is the position of a topic in the cutovers of one direction.

@@ -125,6 +125,11 @@ func (o *Opposite) Allows(topics map[string]observe.Topic) error {
 		return err
 	}
 
+	// A direction finds its state by the name of its target, and --to could not name the way back.
+	if own := o.routes.Own.Name; own.Source == own.Target {
+		return fmt.Errorf("the source and the target are both named %q, but a failback needs two names", own.Source)
+	}
+
 	others := o.Others()
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		target := topics[name].Target

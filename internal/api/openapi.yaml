@@ -1753,6 +1753,7 @@ components:
       required: [topics]
       properties:
         topics: {type: array, items: {$ref: '#/components/schemas/PlacedTopic'}}
+        discovery_error: {type: string, description: Why the requested discovery has failed.}
     TopicHistory:
       type: object
       required: [promoted, handed_over, checkpointed, excluded]

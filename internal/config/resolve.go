@@ -246,12 +246,6 @@ func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 		return r, errors.Join(err, InvalidValue("name", spec.Name,
 			fmt.Sprintf("must be the reverse direction of a route from %s to %s", forward.Source, forward.Target)))
 	}
-	// The reverse direction looks up its clusters by name, so it would read and write the route's target.
-	if r.shorthand && r.Source == r.Target && !SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap) {
-		return r, InvalidValue("route.source.name", r.Source,
-			"is also the name of the target, but a reverse direction needs a different name for each cluster")
-	}
-
 	s := r.RouteSettings
 	// The copies have passed the filters and the transforms already, and the other settings concern only the source.
 	s.Topics.Reversed = true
@@ -266,6 +260,7 @@ func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 		Target:        spec.Target,
 		RouteSettings: s,
 		direction:     route.Reverse,
+		shorthand:     r.shorthand,
 	}, nil
 }
 
@@ -291,7 +286,7 @@ func (f *File) newRoute(section *RouteSection) *Route {
 
 // resolve looks up the clusters of a route, and gives its state a location. It validates only the route's identity.
 func (f *File) resolve(entry *NamedRoute) (*Route, error) {
-	if entry.shorthand { // its clusters are not looked up by name, because they may have the same name
+	if entry.shorthand && entry.direction == route.Forward {
 		return f.SectionRoute(), nil
 	}
 
@@ -311,12 +306,18 @@ func (f *File) resolve(entry *NamedRoute) (*Route, error) {
 		return nil, err
 	}
 
-	one := f.newRoute(&RouteSection{
+	section := RouteSection{
 		ID:            f.Route.ID,
 		Source:        clusters[entry.Source],
 		Target:        clusters[entry.Target],
 		RouteSettings: entry.RouteSettings,
-	})
+	}
+	if entry.shorthand { // the reverse direction of the section route, whose two clusters may have the same name
+		section.Source = f.Route.Target
+		section.Target = f.Route.Source
+	}
+
+	one := f.newRoute(&section)
 	if entry.Name != route.DefaultName || entry.direction == route.Reverse {
 		one.separateState(route.ID{Name: entry.Name, Direction: entry.direction})
 	}

@@ -1267,10 +1267,10 @@
   severity: warning
   summary: the cutover omits the selected topics that are not mirrored to {target}
   remedy: >-
-    Do not move the clients of these topics. A topic that is active on {source} needs a failback or an undo first. If
-    the active cluster is unknown, repeat the command when {source} is reachable.
+    Do not move the clients of these topics. A topic that was removed from the route stays where it is. A topic that is
+    active on {source} needs a failback or an undo first. Otherwise repeat the command when {source} is reachable.
   details: >-
-    The other direction of the route keeps its state on the lost cluster, so a failover does not depend on it. The topics
+    A failover does not depend on the other direction of the route, which keeps its state on the lost cluster. The topics
     that this direction was mirroring are on the destination already, and their clients can continue.
 - code: not_promoted
   severity: error

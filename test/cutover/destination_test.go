@@ -77,7 +77,13 @@ func TestPromoteMovesAnUndiscoveredTopicAlthoughAllOthersHaveArrived(t *testing.
 
 		w.a.create("clicks", 1)
 		written := w.a.produce("clicks", 3)
+
+		w.network.Set("a", "*", simulation.Hanging)
 		plan := m.cutover(cutover.Promote, m.Route, "--to", "b")
+		require.Equal(t, []status.Code{status.TopicsOmitted}, codes(plan.Warnings))
+		w.network.Set("a", "*", simulation.Up)
+
+		plan = m.cutover(cutover.Promote, m.Route, "--to", "b")
 		require.Equal(t, []string{"clicks"}, plan.Topics)
 		w.b.AwaitValues("clicks", written)
 	})
@@ -133,23 +139,27 @@ func TestDestinationWithADifferentLeaderForEachDirection(t *testing.T) {
 }
 
 func TestClustersWithOneNameAreNotMistakenForEachOther(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		w.file = fmt.Sprintf(`route:
+	for _, prefix := range []string{"", "copy."} {
+		t.Run("prefix "+prefix, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.file = fmt.Sprintf(`route:
   source: {name: kafka, bootstrap: [%s]}
   target: {name: kafka, bootstrap: [%s]}
-  topics: {include: [orders], rename: 'copy.{topic}'}
+  topics: {include: [orders], rename: '%s{topic}'}
 worker: {memory: %s}
-%s`, w.a.address, w.b.address, memory, w.extra)
-		w.a.create("orders", 1)
-		w.a.produce("orders", 3)
-		m := w.run()
-		m.caughtUp()
-		m.cutover(cutover.Promote, m.Route)
+%s`, w.a.address, w.b.address, prefix, memory, w.extra)
+				w.a.create("orders", 1)
+				w.a.produce("orders", 3)
+				m := w.run()
+				m.caughtUp()
+				m.do(cutover.Promote)
+				m.refused(status.FailbackImpossible, cutover.Failback)
+				m.do(cutover.Undo)
 
-		w.b.produce("copy.orders", 2)
-		w.verify(m)
-
-		// Both ends of the reverse direction would be cluster b.
-		m.refused(status.FailbackImpossible, cutover.Failback)
-	})
+				m.do(cutover.Promote)
+				w.b.produce(prefix+"orders", 2)
+				w.verify(m)
+			})
+		})
+	}
 }

@@ -47,6 +47,12 @@ try {
   await page.getByRole("navigation", { name: "Views" }).getByRole("link", { name: "Failover" }).click();
   await panel("Promoted topics").getByRole("rowheader", { name: topic }).waitFor();
   await panel("Recent cutovers").locator(".badge.done").waitFor();
+
+  // A repetition offers nothing to confirm.
+  await page.getByLabel("Action").selectOption("promote");
+  await page.getByRole("textbox", { name: "Topics" }).fill(topic);
+  await button("Show the plan").click();
+  await page.getByRole("status").filter({ hasText: "Nothing was changed" }).filter({ hasText: topic }).waitFor();
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page is wider than a phone");
   assert.deepEqual(errors, []);
 } finally {

@@ -65,24 +65,27 @@ func move(asked query, inbound, outbound side) (Decision, error) {
 // unplacedReason is the detail of a finding about a topic that no direction has.
 const unplacedReason = "neither direction mirrors it"
 
-// nothingToMove decides if each selected topic has either arrived on the destination, or is unplaced. An operator may
-// have removed an unplaced topic on purpose, so it does not block a request for the whole route.
+// nothingToMove decides about a request whose topics have either arrived on the destination, or are unplaced. An operator
+// may have removed an unplaced topic on purpose, so it does not block a request for the whole route.
 func nothingToMove(asked query, inbound, outbound side, arrived, unplaced topicList) Decision {
-	switch {
-	case len(arrived) > 0 && len(unplaced) == 0:
-		return asked.unchanged(inbound, outbound, arrived)
-	case len(arrived) == 0 || len(asked.patterns) > 0:
+	namesUnplaced := len(unplaced) > 0 && len(asked.patterns) > 0
+	if len(arrived) == 0 || namesUnplaced {
 		return asked.refuse(outbound, notMirrored(asked, unplaced))
 	}
 
-	var omitted finding.Set
+	var found finding.Set
 	for _, name := range unplaced.names() {
-		omitted.AddTopic(finding.Warns.On(status.TopicsOmitted), name, unplacedReason)
+		found.AddTopic(finding.Warns.On(status.TopicsOmitted), name, unplacedReason)
 	}
-	// The response is not the report of an earlier plan, which may list the unplaced topics as moved.
-	decision := asked.run(inbound, nil)
-	decision.Unchanged = arrived.names()
-	decision.Warnings = omitted.List(asked.texts(inbound), finding.Warns, finding.Warns)
+	if reason := inbound.discoveryError(); reason != "" {
+		found.Add(finding.Warns.On(status.TopicsOmitted), "{source} may have new topics: "+reason)
+	}
+
+	decision := asked.unchanged(inbound, outbound, arrived)
+	if len(found) > 0 {
+		decision.Warnings = found.List(asked.texts(inbound), finding.Warns, finding.Warns)
+		decision.Earlier = "" // its report would say that all topics have moved
+	}
 	return decision
 }
 

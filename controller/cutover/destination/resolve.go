@@ -43,6 +43,15 @@ func (d Direction) topics() (topicList, error) {
 	return placement.Topics, err
 }
 
+// discoveryError returns Placement.DiscoveryError. The caller must have read the topics.
+func (d Direction) discoveryError() string {
+	if !d.exists() {
+		return ""
+	}
+	placement, _ := d.Placement()
+	return placement.DiscoveryError
+}
+
 // side is a direction with its identity.
 type side struct {
 	Direction
@@ -62,7 +71,7 @@ type Decision struct {
 	Blockers []finding.Finding
 	// Unchanged lists the selected topics if all of them are in the requested state already.
 	Unchanged []string
-	// Warnings name the selected topics that Unchanged omits.
+	// Warnings say why Unchanged omits selected topics, or may omit some.
 	Warnings []finding.Finding
 	// Earlier is the ID of the plan that such a request repeats, if there is one. EarlierIn has that plan.
 	Earlier   string

@@ -8,7 +8,7 @@ import { ActionButton } from "./dialog";
 import { clock, exact, firstNames, plural, records, recoveryPoint } from "./format";
 import { ConditionLine, headline, sourceIsDown } from "./health";
 import { Denial, Login, useDenial } from "./login";
-import { Explained, PlanOffsets, PlanSummary, Table, exactGroups, planTitle } from "./plan";
+import { Explained, PlanOffsets, PlanSummary, Table, Unchanged, exactGroups, planTitle } from "./plan";
 import { usePoll } from "./polling";
 import type { ViewLocation } from "./router";
 
@@ -197,11 +197,7 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
         </fieldset>
         <p class="quiet">{busy ? "Checking both clusters…" : action.effect}</p>
       </form>
-      {shown?.plan.unchanged && (
-        <p role="status" class="outcome">
-          Nothing was changed: {shown.request.to ? `the topics are already on ${shown.request.to}` : `the ${shown.request.kind} is already done`}. <WithCode text={shown.plan.next} />
-        </p>
-      )}
+      {shown?.plan.unchanged && <Unchanged of={shown.plan} />}
       {shown && !shown.plan.unchanged && (
         <section aria-label="Plan">
           <h3>Plan: {planTitle(shown.plan)}</h3>

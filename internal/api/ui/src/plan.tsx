@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 import { selectedRoute } from "./api";
-import { Badge, Pager, Stat } from "./components";
+import { Badge, Pager, Stat, WithCode } from "./components";
 import type { Client, Finding, Options, Plan, Totals } from "./cutover";
 import { exact, firstNames, plural } from "./format";
 import { ConditionLine } from "./health";
@@ -57,6 +57,21 @@ export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
       {(p.state === "planned" || p.state === "done") && (
         <Table title="Clients of the gateways" head={[...clientHead, "Outcome"]} rows={(p.clients ?? []).map((c) => [...clientCells(c), <Explained state={c.outcome ?? "unknown"} reason={c.detail} />])} />
       )}
+    </>
+  );
+}
+
+/** Shows the response to a request that has changed nothing. */
+export function Unchanged({ of: p }: { of: Plan }): JSX.Element {
+  const result = promotes(p) ? `Already on ${p.target}` : `The ${p.kind} is already done for`;
+  const mayLackRecords = promotes(p) && p.totals.partitions > 0 && p.totals.missing !== 0;
+  return (
+    <>
+      <p role="status" class="outcome">
+        Nothing was changed. {result}: {firstNames(p.topics)}. {mayLackRecords && `Cluster ${p.target} may lack records; see the known gaps. `}
+        <WithCode text={p.next} />
+      </p>
+      <Findings of={p.warnings} state="warning" />
     </>
   );
 }
