@@ -956,6 +956,7 @@ paths:
       responses:
         '200': {description: The topics., content: {application/json: {schema: {$ref: '#/components/schemas/Placement'}}}}
         '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/placement/{topic}:
     parameters: [{$ref: '#/components/parameters/topic'}]
