@@ -141,7 +141,7 @@ func TestDestinationWithADifferentLeaderForEachDirection(t *testing.T) {
 func TestClustersWithOneNameAreNotMistakenForEachOther(t *testing.T) {
 	for _, prefix := range []string{"", "copy."} {
 		t.Run("prefix "+prefix, func(t *testing.T) {
-			simulate(t, func(t *testing.T, w *world) {
+			simulate(t, func(_ *testing.T, w *world) {
 				w.file = fmt.Sprintf(`route:
   source: {name: kafka, bootstrap: [%s]}
   target: {name: kafka, bootstrap: [%s]}
