@@ -73,7 +73,7 @@ func placementOf(now *snapshot, own route.Direction) Placement {
 			Topic:       name,
 			TargetTopic: record.Target,
 			Stage:       stageOf(record),
-			Rebuilding:  record.Failback != "" && record.Rebuilt != nil && record.Retired.IsZero(),
+			Rebuilding:  record.Rebuilding(),
 		}
 	}
 	for _, running := range now.plans.Running() {

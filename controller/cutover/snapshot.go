@@ -98,7 +98,7 @@ func (d directions) holdsPatterns() bool {
 // needsListing reports whether the direction has work to do, or has a topic that an interrupted rebuild has stopped.
 func (d directions) needsListing() bool {
 	for name, record := range d.own.Promoted {
-		if record.Rebuilt != nil && record.Retired.IsZero() && d.dropped(name) {
+		if record.Rebuilding() && d.dropped(name) {
 			return true
 		}
 	}

@@ -45,6 +45,11 @@ func (p *Promotion) MergesPartitions() bool {
 	return false
 }
 
+// Rebuilding reports whether a rebuild of a topic that was failed back has begun, and is neither done nor given up.
+func (p *Promotion) Rebuilding() bool {
+	return p.Failback != "" && p.Rebuilt != nil && p.Retired.IsZero()
+}
+
 // Settled reports whether an operator has failed the topic back or retired it. The source is then no longer watched.
 func (p *Promotion) Settled() bool { return p.Failback != "" || !p.Retired.IsZero() }
 
