@@ -39,7 +39,7 @@ func SourceLost(observed *observe.Observation, accepted []status.Code) (found fi
 	}
 
 	others := observed.Without(found.Delayed(accepted))
-	return slices.Concat(found, missingRecords(others), Gaps(others, finding.Warns))
+	return slices.Concat(found, missingRecords(others), Equivalent(others).AsWarnings())
 }
 
 // ReadableFillers delays a partition whose fillers before an offset the cutover cannot delete. The finding cannot be

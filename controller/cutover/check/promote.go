@@ -35,7 +35,7 @@ func Drained(observed *observe.Observation) finding.Set {
 			found.AddPartition(rule, p, detail)
 		}
 	}
-	return append(found, Gaps(others, finding.Fails)...)
+	return append(found, Equivalent(others)...)
 }
 
 // obstacle returns why a partition is not drained, or a rule without a code.

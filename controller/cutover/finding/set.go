@@ -113,3 +113,13 @@ func (s Set) List(in Context, weakest, strongest Effect) []Finding {
 	}
 	return all
 }
+
+// AsWarnings returns the items with the effect Warns.
+func (s Set) AsWarnings() Set {
+	next := slices.Clone(s)
+	for i := range next {
+		next[i].Effect = Warns
+		next[i].Acceptable = false
+	}
+	return next
+}
