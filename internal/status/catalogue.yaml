@@ -275,6 +275,34 @@
   ignorable: true
   cases:
     exported: The command saves them to {file} first.
+- code: keys_differ
+  severity: info
+  summary: keys of a compacted topic have other latest values on {target} than on {source}
+  remedy: >-
+    Copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`.
+  details: >-
+    Typically the mirror has missed tombstones, so deleted keys would return after a cutover. `causeway verify` names one
+    of the keys. Writing or deleting the keys again on the source also repairs them, and a later comparison notices that.
+  failover: not ready
+  ignorable: true
+  in:
+    failover:
+      remedy: >-
+        Applications may find deleted keys and old values. Write or delete those keys again on {target}.
+- code: keys_not_compared
+  severity: info
+  summary: keys of a compacted topic may differ, and have not been compared yet
+  remedy: >-
+    Wait for the comparison, whose progress `causeway status` shows. If it cannot finish, correct the reported error, or
+    copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`.
+  details: >-
+    The leader reads the partition on both clusters, within a rate limit, as soon as the mirror has caught up.
+  failover: not ready
+  ignorable: true
+  in:
+    failover:
+      remedy: >-
+        Applications may find deleted keys and old values. Write or delete those keys again on {target}.
 - code: stranded_unknown
   severity: info
   summary: the old source cannot be read, so it may have records that the target lacks

@@ -41,6 +41,12 @@ const (
 	KnownGaps                 Code = "known_gaps"
 )
 
+// The keys of compacted topics.
+const (
+	KeysDiffer      Code = "keys_differ"
+	KeysNotCompared Code = "keys_not_compared"
+)
+
 // Blockers and warnings that only the plan of a cutover has.
 const (
 	SourceStillWritten   Code = "source_still_written"

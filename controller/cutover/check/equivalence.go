@@ -12,5 +12,6 @@ import (
 func Equivalent(observed *observe.Observation) finding.Set {
 	return slices.Concat(
 		Gaps(observed, finding.Fails),
+		Keys(observed),
 	)
 }

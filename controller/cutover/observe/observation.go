@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -47,6 +48,8 @@ type Observation struct {
 	Route       offsets.Route
 	Promotions  *history.State // from before the logs were read
 	Gaps        map[string][]offsets.Gap
+	// Keys has the compacted partitions that are suspect, or whose keys differ.
+	Keys map[route.Partition]keys.Verdict
 
 	Source, Target *logscan.Snapshot
 	// Replacement is set if another cluster is at the source's address. The source then counts as unreachable.
