@@ -68,6 +68,8 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Target:     deps.Target,
 		Promotions: env.promotions.State,
 		Gaps:       env.gaps.Known,
+
+		AddsPartitions: cfg.AddsPartitions,
 	})
 
 	env.finder = &gaps.Finder{

@@ -275,6 +275,32 @@
   ignorable: true
   cases:
     exported: The command saves them to {file} first.
+- code: partition_counts_differ
+  severity: info
+  summary: the partition counts differ, so keys change their partition when the producers move
+  remedy: >-
+    If the records have no keys, add `partition_counts_differ:TOPIC` to `route.readiness.ignore`. Otherwise delete the
+    topic on {target}, create it with the partition count of {source}, and run `causeway topics rebuild TOPIC --route
+    ROUTE`. Source topics that share a target topic need equal counts.
+  details: >-
+    A producer computes the partition from the key and the partition count. Consumers could read a new value before an old
+    one, and a tombstone would not remove the old value. Adding partitions to the source topic also ends the condition,
+    but moves the keys at once.
+  failover: ready with limits
+  ignorable: true
+  in:
+    failover:
+      remedy: >-
+        To keep the order of each key, let the consumers catch up on {target} before the producers start. A compacted
+        topic keeps the old value of a key in its old partition.
+- code: log_starts_not_compared
+  severity: info
+  summary: "{target} has deleted records that {source} still has, and it is unknown whether they had expired"
+  remedy: >-
+    Correct the reported error. The comparison needs `DescribeConfigs` on the topics, and `Describe` on {target} for a
+    topic with `retention.bytes`.
+  failover: ready with limits
+  ignorable: true
 - code: keys_differ
   severity: info
   summary: keys of a compacted topic have other latest values on {target} than on {source}
@@ -394,7 +420,8 @@
   severity: error
   summary: halted, because the target has lost records
   remedy: >-
-    Copy the records again with `causeway partitions reset --topic TOPIC --to target --route ROUTE`.
+    Copy the records again with `causeway partitions reset --topic TOPIC --to target --route ROUTE`. If that is rejected,
+    run `causeway topics rebuild TOPIC --route ROUTE`.
   details: >-
     First find out what happened. The target topic was recreated, there was an unclean leader election, or the bootstrap
     address now points to another cluster. In the last case, correct the address instead. Read [Copying lost records
@@ -432,7 +459,9 @@
   severity: error
   summary: halted, because the checkpoint is missing
   remedy: >-
-    Restore the state, or continue after the last record of the target with `--start target`.
+    If another deployment copies the topic, stop this one or exclude the topic, because two deployments store records
+    twice. Otherwise restore the state, or continue after the last record of the target with `causeway partitions reset
+    --topic TOPIC --to target --route ROUTE`.
   details: >-
     If all partitions are affected, the process may have started with an empty state directory, or with another
     `coordination.name` or `offsets.group`. See [Recover from lost

@@ -55,6 +55,8 @@ type Observation struct {
 	// Replacement is set if another cluster is at the source's address. The source then counts as unreachable.
 	Replacement *logscan.Snapshot
 	Filled      bool // see boundary.Cluster
+	// AddsPartitions is true if the workers add the partitions that a target topic lacks.
+	AddsPartitions bool
 	// Fillers has an error for each unfinished copy that may have filler records. Only Observer.WithFillers sets it.
 	Fillers map[route.Partition]error
 	// Groups is the result of a round of group sync. It is nil if group sync is off. Only WithGroups sets it.

@@ -42,6 +42,7 @@ type Deps struct {
 	Mirror         Mirror
 	Store          Store
 	Source, Target *boundary.Cluster
+	AddsPartitions bool // see Observation
 	Promotions     func() *history.State
 	Gaps           func() map[string][]offsets.Gap
 }
@@ -139,6 +140,8 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		Filled:     o.deps.Target.Filled,
 		Promotions: o.deps.Promotions(),
 		Gaps:       o.deps.Gaps(),
+
+		AddsPartitions: o.deps.AddsPartitions,
 	}
 	names := observed.Names()
 	for _, name := range names {
