@@ -296,7 +296,7 @@ func (d *Discoverer) withoutPromoted(
 
 	report.promoted = promoted
 	for _, name := range names {
-		if report.excluded[name] != "" && d.guard.onlyInLineage(name) {
+		if report.excluded[name] != "" && d.guard.onlyInLineage(name) && d.config.Load().unselected(name) == "" {
 			report.excluded[name] = d.guard.reasonOnlyInLineage()
 		}
 	}

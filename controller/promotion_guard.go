@@ -147,6 +147,7 @@ func (g *PromotionGuard) checkLineage(ctx context.Context) error {
 	}
 
 	inLineage = slices.DeleteFunc(inLineage, func(name string) bool { return recorded[name] })
+	assigned := g.cluster.State().Topics
 	if len(inLineage) > 0 {
 		if err = g.StopTopics(ctx, inLineage); err != nil {
 			return err
@@ -156,7 +157,11 @@ func (g *PromotionGuard) checkLineage(ctx context.Context) error {
 	unrecorded := map[string]bool{}
 	for _, name := range inLineage {
 		unrecorded[name] = true
-		if !g.onlyInLineage(name) {
+		// Another deployment can have a route with the same name and other topics. Such a topic must not be added here
+		// either, but it needs no repair.
+		_, wasAssigned := assigned[name]
+		own := wasAssigned || g.config.Load().unselected(name) == ""
+		if own && !g.onlyInLineage(name) {
 			g.events.Emit(events.Event{
 				Type:     events.TopicDeselected,
 				Severity: events.Warning,

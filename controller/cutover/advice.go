@@ -107,5 +107,5 @@ func (a *advice) afterUndo() string {
 }
 
 func (a *advice) afterRetire() string {
-	return "Nothing more is needed. The topics are no longer checked on " + a.source + "."
+	return "Nothing more is needed. The clients stay on " + a.target + ", and the topics no longer need " + a.source + "."
 }

@@ -21,10 +21,11 @@ import (
 type attempt struct {
 	*plan.Attempt[planData]
 
-	data      *planData // of Attempt.Plan
-	procedure *procedure
-	memory    *memory
-	found     finding.Set
+	data         *planData // of Attempt.Plan
+	procedure    *procedure
+	memory       *memory
+	found        finding.Set
+	discoveryErr error // why the plan may lack a new topic
 
 	// What step.Observe and the checks have read, for the functions that follow them.
 	observed *observe.Observation

@@ -114,6 +114,9 @@ func (*fakeRoute) All(context.Context) (map[string]lineage.Promotion, error) {
 func (*fakeRoute) SelectedPromoted(context.Context, bool) ([]string, error) { return nil, nil }
 
 func (*fakeRoute) Permit(string, string) error                           { return nil }
+func (*fakeRoute) Targets(context.Context) (map[string]bool, error)      { return map[string]bool{}, nil }
+func (*fakeRoute) Reverse() route.ReverseState                           { return route.ReverseState{} }
+func (*fakeRoute) SetRetirement(context.Context, route.Retirement) error { return nil }
 func (*fakeRoute) Paused() bool                                          { return false }
 func (*fakeRoute) Others() Others                                        { return Others{} }
 func (*fakeRoute) Allows(map[string]observe.Topic) error                 { return nil }
@@ -129,7 +132,6 @@ func (*fakeRoute) SetShare(context.Context, route.Share) error           { retur
 func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error { return nil }
 func (*fakeRoute) Select([]string) (map[string]string, error)            { return map[string]string{}, nil }
 func (*fakeRoute) Unmirrored() []string                                  { return nil }
-func (*fakeRoute) Patterns() []string                                    { return nil }
 func (*fakeRoute) Excluded(string) bool                                  { return false }
 func (r *fakeRoute) Manager() (*Manager, bool)                           { return r.manager, true }
 

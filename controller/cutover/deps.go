@@ -67,8 +67,6 @@ type Selection interface {
 	gaps.Selection
 	// Excluded reports whether an operator or a cutover has excluded a source topic from discovery.
 	Excluded(topic string) bool
-	// Patterns returns route.topics.include.
-	Patterns() []string
 	// LostPromotions returns the stopped topics that have checkpoints, and whose promotion only the lineage records show.
 	LostPromotions(ctx context.Context) (map[string]observe.Topic, error)
 }
@@ -96,6 +94,8 @@ type Lineage interface {
 	// SelectedPromoted returns the route's source topics that are promoted according to its records, or to those of all
 	// routes.
 	SelectedPromoted(ctx context.Context, allRoutes bool) ([]string, error)
+	// Targets returns the target topics that have a record of any route.
+	Targets(ctx context.Context) (map[string]bool, error)
 	// DeleteHops removes the route from the records of target topics. They still list the promotions.
 	DeleteHops(ctx context.Context, targets []string) error
 }
@@ -167,6 +167,10 @@ type Topology interface {
 	SetShare(ctx context.Context, share route.Share) error
 	// RemoveReverse removes the reverse direction, and keeps its checkpoints.
 	RemoveReverse(ctx context.Context) error
+	// Reverse returns what the catalogs say about the reverse direction. It does no I/O.
+	Reverse() route.ReverseState
+	// SetRetirement stores what the reverse direction must no longer do. It needs only the route's configured target.
+	SetRetirement(ctx context.Context, retired route.Retirement) error
 }
 
 // Others describes the other routes of a process, as seen from one direction.
@@ -175,6 +179,8 @@ type Others struct {
 	Conflicts map[string]error
 	// Writers holds the target topics that another route also writes, with that route.
 	Writers map[string]route.ID
+	// ReadFromTarget holds the topics that another route mirrors from the target.
+	ReadFromTarget map[string]bool
 	// SameSource lists the routes that mirror topics from the same source.
 	SameSource []route.Route
 	// Gateways has an entry for each direction that uses one of the two clusters.

@@ -30,6 +30,7 @@ import (
 type direction interface {
 	snapshot() *snapshot
 	gatewaySide() *gateways.Direction
+	unmirrored() *unmirroredTopics
 	// listTopics updates snapshot.mirrored.
 	listTopics(ctx context.Context) error
 	topicHistory(ctx context.Context, name string) (TopicHistory, error)
@@ -42,6 +43,9 @@ type direction interface {
 	startDiscovery(ctx context.Context) error
 	refreshVerdict(ctx context.Context)
 	importPlans(ctx context.Context, plans []*storedPlan) error
+
+	// retire stops topics, accepts their gaps, and optionally ends discovery.
+	retire(ctx context.Context, topics []string, endsDiscovery bool) error
 
 	// Only a rebuild calls these.
 	seal(ctx context.Context, topics []string, parts []route.Partition) error
@@ -57,12 +61,14 @@ type localDirection struct {
 	mirror    observe.Mirror
 	plans     *plan.Store[planData]
 	admission *gateways.Direction
+	onTarget  *unmirroredTopics
 }
 
 func (d *localDirection) snapshot() *snapshot {
 	now := &snapshot{
-		excluded: func(topic string) bool { return d.env.Selection.Excluded(topic) },
-		paused:   func() bool { return d.env.Assignment.Paused() },
+		direction: d.env.Route.Direction,
+		excluded:  func(topic string) bool { return d.env.Selection.Excluded(topic) },
+		paused:    func() bool { return d.env.Assignment.Paused() },
 	}
 	// The plans must not change in between. A topic could otherwise appear as neither promoted nor part of a plan.
 	for now.plans != d.plans.List() {
@@ -75,6 +81,8 @@ func (d *localDirection) snapshot() *snapshot {
 }
 
 func (d *localDirection) gatewaySide() *gateways.Direction { return d.admission }
+
+func (d *localDirection) unmirrored() *unmirroredTopics { return d.onTarget }
 
 func (d *localDirection) listTopics(ctx context.Context) error {
 	_, err := d.env.observer.Topics(ctx)
@@ -201,6 +209,21 @@ func (d *localDirection) resume(ctx context.Context, partitionCounts map[string]
 
 func (d *localDirection) startDiscovery(ctx context.Context) error {
 	return d.env.promotions.Put(ctx, history.Change{Patterns: history.PatternsHere})
+}
+
+func (d *localDirection) retire(ctx context.Context, topics []string, endsDiscovery bool) error {
+	if endsDiscovery {
+		if err := d.env.promotions.Put(ctx, history.Change{Patterns: history.PatternsOpposite}); err != nil {
+			return err
+		}
+	}
+	if err := d.stop(ctx, topics); err != nil {
+		return err
+	}
+	if err := d.env.gaps.Accept(ctx, topics, func(*offsets.Gap) bool { return true }); err != nil {
+		return err
+	}
+	return d.listTopics(ctx)
 }
 
 // refreshVerdict repeats the checks whose latest results lack the topics that have just been resumed. The verdict

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -20,7 +21,7 @@ import (
 // these topics move too, and the topics would otherwise be neither drained nor promoted.
 func addNewTopics(ctx context.Context, env *environment, try *attempt) error {
 	if !try.procedure.Move.Forced {
-		_ = env.observer.Discover(ctx)
+		try.discoveryErr = discoverFor(ctx, env, try.data.Patterns)
 	}
 	mirrored, err := env.observer.Topics(ctx)
 	if err != nil {
@@ -39,7 +40,34 @@ func addNewTopics(ctx context.Context, env *environment, try *attempt) error {
 			try.addTopic(name, mirrored[name])
 		}
 	}
+	for name := range mirrored {
+		if _, selected := slices.BinarySearch(names, name); !selected && own.Promoted[name] == nil {
+			try.data.WholeRoute = false // the plan no longer has the last topics
+		}
+	}
 	return nil
+}
+
+// discoverFor runs discovery. It returns the error only if the patterns of a request may select a new topic.
+func discoverFor(ctx context.Context, env *environment, patterns []string) error {
+	err := env.observer.Discover(ctx)
+	if onlyNames := len(patterns) > 0 && len(selection.Literals(patterns)) == len(patterns); onlyNames {
+		return nil
+	}
+	return err
+}
+
+// checkDiscovered makes a promote wait until the source is known to have no further topic that the plan selects.
+func checkDiscovered(_ context.Context, _ *environment, try *attempt) error {
+	if try.discoveryErr != nil {
+		try.found.Add(finding.Waits.On(status.DiscoveryFailed).UnlessAccepted(), try.discoveryErr.Error())
+	}
+	return nil
+}
+
+// endDiscoveryAfterLast ends discovery if concurrent plans have promoted all topics, although none covers the whole route.
+func endDiscoveryAfterLast(ctx context.Context, env *environment) error {
+	return endDiscovery(ctx, env.promotions, &planData{WholeRoute: env.own.snapshot().mirrorsNothing()})
 }
 
 // endDiscovery ends discovery if a plan covers the whole route.
@@ -192,4 +220,26 @@ func handOverDiscovery(ctx context.Context, env *environment, opposite direction
 		return err
 	}
 	return env.promotions.Put(ctx, history.Change{Patterns: history.PatternsOpposite})
+}
+
+// followRemainingTopics moves discovery to the direction that still mirrors topics after a retirement.
+func followRemainingTopics(ctx context.Context, env *environment) error {
+	opposite, _ := env.opposite()
+	if opposite == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+
+	back := opposite.snapshot()
+	switch {
+	case !back.mirrorsNothing():
+		return handOverDiscovery(ctx, env, opposite)
+	case back.Patterns != history.PatternsHere || env.own.snapshot().mirrorsNothing():
+		return nil
+	}
+	if err := opposite.retire(ctx, nil, true); err != nil {
+		return err
+	}
+	return env.own.startDiscovery(ctx)
 }

@@ -13,7 +13,7 @@
 //	failback.go   mirroring promoted topics back
 //	rebuild.go    a failback that first replaces the topics on the old source
 //	undo.go       the end of a promotion that no application has used
-//	retire.go     the end of the watch of the old source
+//	retire.go     giving up the old source, also as a standby
 //
 // procedure.go defines a step. To add one, write it in the procedure's file, and list it in every variant. A promote
 // has four: with and without --reverse, in promote.go and in switch.go. In switch.go, wrap it in beforeSwitch if it

@@ -22,6 +22,9 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 	}
 	conditions = slices.Concat(conditions, env.watcher.Conditions(own.State), env.inspector.Conditions())
 
+	onSource, onTarget := unmirroredConditions(env)
+	conditions = slices.Concat(conditions, onSource, onTarget)
+
 	var outcomes []status.Condition
 	for _, promotion := range listPromotions(own.State) {
 		if _, stopping := slices.BinarySearch(assigned, promotion.Topic); stopping {
@@ -37,7 +40,7 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 	switch {
 	case len(assigned) > 0:
 	case len(own.Promoted) > 0 && own.mirrorsNothing(): // the route has the outcome that needs the most attention
-		for _, code := range []status.Code{status.FailedOver, status.FailedBack, status.Retired} {
+		for _, code := range []status.Code{status.FailedOver, status.Promoted, status.FailedBack, status.Retired} {
 			if outcome, found := status.Find(outcomes, code); found {
 				return promoted, append(conditions, outcome)
 			}
@@ -65,7 +68,9 @@ func failoverRefusal(own *snapshot, wrongTarget *string) string {
 func outcomeOf(promotion *Promotion, both directions, of route.Route) status.Condition {
 	name := promotion.Topic
 	here := cmdline.Scope{Topics: []string{name}, Route: of.ID().Name}
-	switch dropped := promotion.Retired.IsZero() && both.dropped(name); {
+	switch dropped := both.dropped(name); {
+	case !promotion.Retired.IsZero():
+		return status.Retired.OfRoute("").From(promotion.Retired)
 	case dropped && both.own.Rebuilt(name) != nil:
 		return status.FailedOver.OfRoute(fmt.Sprintf("the rebuild of topic %s has ended early, so it is mirrored in "+
 			"neither direction; run `%s`", name, here.Line("failback --rebuild")))
@@ -76,12 +81,12 @@ func outcomeOf(promotion *Promotion, both directions, of route.Route) status.Con
 			name, of.Target, opposite.Line("topics add "+promotion.TargetTopic), here.Line("cutovers retire")))
 	case both.handedOver(both.own.Promoted[name]):
 		return status.FailedBack.OfRoute("")
-	case !promotion.Retired.IsZero():
-		return status.Retired.OfRoute("").From(promotion.Retired)
 	case promotion.FailedBack:
 		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but the state of that direction was not "+
-			"found; repair cluster %s, or run `%s` if it was replaced",
-			name, of.Source, here.Line("failback --rebuild")))
+			"found; repair cluster %s, run `%s` if it was replaced, or run `%s` if it is no longer needed",
+			name, of.Source, here.Line("failback --rebuild"), here.Line("cutovers retire")))
+	case promotion.Kind == Promote:
+		return status.Promoted.OfRoute("cutover " + promotion.Plan).From(promotion.At)
 	}
 	return status.FailedOver.OfRoute("cutover " + promotion.Plan).From(promotion.At)
 }

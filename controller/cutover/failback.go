@@ -52,7 +52,7 @@ func failback() *procedure {
 			// checkpoint, and leaves out a topic that the opposite direction has promoted in the meantime.
 			startOppositeStep(),
 		},
-		Select:           selector{Promoted: chooseForFailback},
+		Select:           selector{Promoted: chooseForFailback, OnTarget: unmirroredForFailback},
 		Observe:          observeForFailback,
 		CheckRoutes:      checkOpposite,
 		Reverses:         true,
@@ -104,7 +104,11 @@ func prepareOpposite(ctx context.Context, env *environment, topics map[string]ob
 	if err := env.Topology.Prepare(ctx); err != nil {
 		return nil, err
 	}
-	return env.awaitOpposite(ctx)
+	opposite, err := env.awaitOpposite(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return opposite, standbyRetirement{env}.stopPending(ctx)
 }
 
 // withOpposite returns a function that sets attempt.opposite before it observes.
@@ -131,7 +135,7 @@ func observePromoted(ctx context.Context, env *environment, try *attempt) (*obse
 	topics := try.topics()
 	for name, topic := range topics {
 		switch record := both.own.Promoted[name]; {
-		case record == nil && mayBeCreated:
+		case record == nil && (mayBeCreated || slices.Contains(try.data.Created, name)):
 			topics[name] = observe.Topic{Target: topic.Target}
 		case record == nil || record.Target != topic.Target || !record.Recorded:
 			return nil, finding.Refusal(try.data.Route, status.NotPromoted, name)
@@ -299,7 +303,7 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 	state := env.promotions.State()
 	failedBack := map[string]*history.Promotion{}
 	for name, topic := range try.topics() {
-		if state.Promoted[name] == nil && state.Patterns == history.PatternsHere {
+		if state.Promoted[name] == nil && state.Patterns == history.PatternsHere && !slices.Contains(try.data.Created, name) {
 			return finding.Refusal(try.data.Route, status.NotPromoted, name)
 		}
 		record := cmp.Or(state.Promoted[name], &history.Promotion{

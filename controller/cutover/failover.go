@@ -107,7 +107,7 @@ func lastKnownGroupsStep() step {
 		Description: "Sync the consumer groups from their last known commits",
 		IfStopped:   nothingChanged,
 		Observe:     syncAndObserveTarget,
-		Checks:      []stepFunc{checkSourceLost, pure(check.LastKnownGroups)},
+		Checks:      []stepFunc{checkSourceLost, checkUnmirrored, pure(check.LastKnownGroups)},
 		Do:          reportGroups,
 		Preview:     reportGroups,
 	}

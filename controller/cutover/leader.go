@@ -102,14 +102,21 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		SyncsGroup:  deps.SyncsGroup,
 		Ignored:     deps.Ignored,
 	}
-	env.own = &localDirection{env: env, mirror: deps.Mirror, plans: created.plans, admission: &gateways.Direction{
+	admission := &gateways.Direction{
 		Registry:     env.registry,
 		Route:        deps.Route,
 		Store:        deps.Store,
 		Cutovers:     gatewayCutovers{env},
 		Starting:     &created.starting,
 		FirstGateway: make(chan struct{}, 1),
-	}}
+	}
+	env.own = &localDirection{
+		env:       env,
+		mirror:    deps.Mirror,
+		plans:     created.plans,
+		admission: admission,
+		onTarget:  &unmirroredTopics{env: env},
+	}
 	return created
 }
 
@@ -144,6 +151,7 @@ func (l *leader) run(ctx context.Context) error {
 	loops.Go(func() { repeat(ctx, interval, env.own.gatewaySide().FirstGateway, env.inspector.RefreshBlockers) })
 	loops.Go(func() { backoff.Every(ctx, interval, func() { l.checkTargetID(ctx) }) })
 	loops.Go(func() { backoff.Every(ctx, standbyWatchFactor*interval, func() { l.checkStandby(ctx) }) })
+	loops.Go(func() { repeat(ctx, interval, nil, l.checkTargetTopics) })
 	return l.engine.Run(ctx)
 }
 
@@ -183,7 +191,9 @@ func (l *leader) load(ctx context.Context) error {
 // checkPromoted updates what the status shows about the promoted topics.
 func (l *leader) checkPromoted(ctx context.Context) {
 	// The parts are independent, so all run even if one fails.
-	parts := []func(context.Context) error{l.env.own.listTopics, l.env.gaps.Read, l.tidyDirections, l.env.watcher.CheckSource}
+	parts := []func(context.Context) error{
+		l.env.own.listTopics, l.env.gaps.Read, l.tidyRetirement, l.tidyDirections, l.env.watcher.CheckSource,
+	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
 			l.log.Debug("failed to check the promoted topics; retrying", "error", err)
@@ -195,6 +205,12 @@ func (l *leader) checkPromoted(ctx context.Context) {
 func (l *leader) checkStandby(ctx context.Context) {
 	if err := l.env.watcher.CheckStandby(ctx, false); err != nil {
 		l.log.Debug("failed to check the standby for records of applications; retrying", "error", err)
+	}
+}
+
+func (l *leader) checkTargetTopics(ctx context.Context) {
+	if err := l.env.own.unmirrored().refresh(ctx); err != nil {
+		l.log.Debug("failed to check the target for topics that are not mirrored; retrying", "error", err)
 	}
 }
 
@@ -229,6 +245,29 @@ func (l *leader) limitHolds(ctx context.Context) {
 		cancel()
 		l.engine.Interrupt(abort.Plan)
 	}
+}
+
+// tidyRetirement completes a retirement when the old cluster returns, and repeats it after the restore of a backup.
+func (l *leader) tidyRetirement(ctx context.Context) error {
+	env := l.env
+	if env.Route.Direction == route.Reverse || env.cfg.ReadOnly {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+
+	ending := standbyRetirement{env}
+	if !ending.outdated(ctx) {
+		return nil
+	}
+	if err := l.starting.Lock(ctx); err != nil { // no failback may start in the meantime
+		return err
+	}
+	defer l.starting.Unlock()
+	if len(l.plans.List().Running()) > 0 {
+		return nil
+	}
+	return ending.tidy(ctx)
 }
 
 // tidyDirections updates the listing after changes other than a failback. It also removes a reverse direction that has

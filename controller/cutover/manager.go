@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -181,6 +182,17 @@ func (m *Manager) Placement(ctx context.Context, discover bool) (Placement, erro
 	}
 
 	placement := placementOf(current.env.own.snapshot(), m.deps.Route.Direction)
+	onTarget := current.env.own.unmirrored()
+	if discover {
+		if err := onTarget.refresh(ctx); err != nil {
+			placement.UnmirroredError = err.Error()
+		}
+	}
+	unmirrored := onTarget.list()
+	for _, name := range slices.Sorted(maps.Keys(unmirrored)) {
+		topic := PlacedTopic{Topic: name, TargetTopic: unmirrored[name].Target, Stage: StagePromoted}
+		placement.Unmirrored = append(placement.Unmirrored, topic)
+	}
 	if discoveryErr != nil { // a promote can be repeated after its source was shut down
 		placement.DiscoveryError = discoveryErr.Error()
 	}

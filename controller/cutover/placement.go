@@ -14,6 +14,10 @@ import (
 // combines the placements of both directions.
 type Placement struct {
 	Topics []PlacedTopic `json:"topics"` // sorted
+	// Unmirrored lists the new topics that only the target has, sorted. Their stage is StagePromoted.
+	Unmirrored []PlacedTopic `json:"unmirrored,omitempty"`
+	// UnmirroredError is like DiscoveryError, for Unmirrored.
+	UnmirroredError string `json:"unmirrored_error,omitempty"`
 	// DiscoveryError is why a requested discovery has failed. Topics may then lack a new topic.
 	DiscoveryError string `json:"discovery_error,omitempty"`
 }
@@ -100,10 +104,10 @@ func placementOf(now *snapshot, own route.Direction) Placement {
 
 func stageOf(record *history.Promotion) Stage {
 	switch {
-	case record.Failback != "":
-		return StageFailedBack
 	case !record.Retired.IsZero():
 		return StageRetired
+	case record.Failback != "":
+		return StageFailedBack
 	}
 	return StagePromoted
 }

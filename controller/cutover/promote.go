@@ -185,7 +185,7 @@ func groupsStep() step {
 		IfStopped:   nothingChanged,
 		Observe:     syncAndObserve,
 		Rechecks:    []stepFunc{pure(check.Drained), checkQuiet}, // a producer may have started again
-		Checks:      []stepFunc{checkGroups},
+		Checks:      []stepFunc{checkDiscovered, checkUnmirrored, checkGroups},
 		Do:          reportGroups,
 		Preview:     reportGroups,
 	}
@@ -237,6 +237,8 @@ func stopTopics(ctx context.Context, env *environment, try *attempt) error {
 		return err
 	}
 
+	env.own.unmirrored().beforePromotion(ctx, try)
+
 	promoted := env.promotions.State().Promoted
 	topics := try.topics()
 	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return promoted[name] != nil })
@@ -256,6 +258,9 @@ func stopTopics(ctx context.Context, env *environment, try *attempt) error {
 		if err := env.promotions.Put(ctx, history.Change{Promoted: records}); err != nil {
 			return err
 		}
+	}
+	if err := endDiscoveryAfterLast(ctx, env); err != nil {
+		return err
 	}
 	return env.Assignment.Stop(ctx, try.Names())
 }
@@ -567,6 +572,9 @@ func applyWithheld(ctx context.Context, env *environment, try *attempt, req meta
 
 	released, err := env.Configs.Release(ctx, req) // the result also lists what has changed before an error
 	for i := range released.Changes {
+		if released.Changes[i].Status == metasync.Pending && !req.DryRun {
+			released.Changes[i].Status = metasync.Applied
+		}
 		try.data.Changes = append(try.data.Changes, differenceOf(&released.Changes[i]))
 	}
 	try.add(unapplied(status.ConfigDiffers, released.Unapplied))

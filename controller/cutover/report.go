@@ -281,7 +281,7 @@ func listPromotions(state *history.State) []Promotion {
 			Kind:        Kind(record.Kind),
 			Plan:        record.Plan,
 			At:          record.At,
-			FailedBack:  record.Failback != "",
+			FailedBack:  stageOf(record) == StageFailedBack,
 			Retired:     record.Retired,
 			Stranded:    totals.Missing,
 			Partitions:  parts,

@@ -26,7 +26,8 @@ const (
 	// Undo ends a promotion and resumes mirroring, if no application has written to the target.
 	Undo Kind = "undo"
 	// Retire declares the move of promoted topics final, and accepts their known gaps. Their old source is then no longer
-	// watched, and they no longer make the route unhealthy. A later Failback or Undo ends the retirement.
+	// watched, and they no longer make the route unhealthy. Topics that are mirrored back lose their standby.
+	// A later Failback or Undo ends the retirement.
 	Retire Kind = "retire"
 )
 
@@ -64,7 +65,7 @@ type Request struct {
 	// ResolveOnly lets a dry run end when its destination is known, without reading the clusters. A client that has no
 	// destination can thereby get one that is safe to retry with.
 	ResolveOnly bool `json:"resolve_only,omitempty"`
-	// Omitted has the topics or patterns that a Failover has selected but does not cover, each with the reason. Package
+	// Omitted has the topics or patterns that the request has selected but does not cover, each with the reason. Package
 	// destination sets it. Its only effect is a warning.
 	Omitted map[string]string `json:"omitted,omitempty"`
 }

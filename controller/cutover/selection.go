@@ -23,6 +23,9 @@ type selector struct {
 	Mirrored bool
 	// Promoted decides about a topic that is promoted.
 	Promoted func(both directions, name string, record *history.Promotion) choice
+	// OnTarget returns further topics that the request can select. They were created on the target, so they have no
+	// promotion. It may be nil.
+	OnTarget func(ctx context.Context, env *environment, patterns []string) (map[string]observe.Topic, error)
 	// WithoutSource skips discovery. The procedure then also selects the topics whose promotion only the lineage records
 	// show, because it can record that promotion again from the checkpoints.
 	WithoutSource bool
@@ -48,7 +51,7 @@ const (
 )
 
 func chooseForPromote(_ directions, _ string, record *history.Promotion) choice {
-	if record.Failback != "" {
+	if stageOf(record) == StageFailedBack {
 		return wrongDirection
 	}
 	return alreadyDone
@@ -63,7 +66,7 @@ func chooseForFailover(both directions, name string, record *history.Promotion) 
 
 func chooseForFailback(both directions, _ string, record *history.Promotion) choice {
 	switch {
-	case record.Failback == "":
+	case record.Failback == "", record.StandbyRetired():
 		return includeTopic
 	case both.mirrorsBack(record.Target):
 		return alreadyDone
@@ -89,19 +92,23 @@ func chooseForUndo(_ directions, _ string, record *history.Promotion) choice {
 
 func chooseForRetire(both directions, name string, record *history.Promotion) choice {
 	switch {
-	case both.handedOver(record) && !both.dropped(name):
+	case record.Failback != "" && both.promotedBack(record.Target, record.At):
 		return wrongDirection
-	case !record.Retired.IsZero():
+	case !record.Retired.IsZero() && !both.mirrorsBack(record.Target):
 		return alreadyDone
+	case both.own.direction == route.Reverse && both.handedOver(record) && !both.dropped(name):
+		return wrongDirection // the topic has returned to the configured source
 	}
 	return includeTopic
 }
 
 // selected is the result of selectTopics.
 type selected struct {
-	names    []string // the mirrored and promoted topics that match, sorted
-	mirrored map[string]observe.Topic
-	both     directions
+	names        []string // the mirrored and promoted topics that match, sorted
+	mirrored     map[string]observe.Topic
+	onTarget     map[string]observe.Topic // see selector.OnTarget
+	both         directions
+	discoveryErr error // why mirrored may lack a new topic
 
 	topics     map[string]observe.Topic      // those of the new plan
 	finished   map[string]*history.Promotion // those for which the cutover is done
@@ -111,6 +118,7 @@ type selected struct {
 
 // selectTopics returns the topics of a request.
 func selectTopics(ctx context.Context, env *environment, patterns []string, by selector) (*selected, error) {
+	var discoveryErr error
 	switch {
 	case by.WithoutSource:
 	case env.promotions.State().Patterns == history.PatternsPromoted:
@@ -118,7 +126,7 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 			return nil, err
 		}
 	default:
-		_ = env.observer.Discover(ctx)
+		discoveryErr = discoverFor(ctx, env, patterns)
 	}
 
 	chosen, err := matchTopics(ctx, env, patterns, by)
@@ -138,7 +146,8 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 	case nothing:
 		chosen.found.Add(finding.Refuses.On(status.NotPromoted), "this route has no promoted topic")
 	}
-	chosen.wholeRoute = by.Mirrored && chosen.coversRoute(patterns, env.Selection.Patterns())
+	chosen.discoveryErr = discoveryErr
+	chosen.wholeRoute = by.Mirrored && len(chosen.stillMirrored()) == 0
 	return chosen, nil
 }
 
@@ -162,10 +171,17 @@ func matchTopics(ctx context.Context, env *environment, patterns []string, by se
 	if by.Mirrored || len(patterns) > 0 {
 		names = slices.AppendSeq(names, maps.Keys(mirrored))
 	}
+	var onTarget map[string]observe.Topic
+	if by.OnTarget != nil {
+		if onTarget, err = by.OnTarget(ctx, env, patterns); err != nil {
+			return nil, err
+		}
+		names = slices.AppendSeq(names, maps.Keys(onTarget))
+	}
 	if names, err = match(patterns, names); err != nil {
 		return nil, err
 	}
-	return &selected{names: names, mirrored: mirrored, both: both}, nil
+	return &selected{names: names, mirrored: mirrored, onTarget: onTarget, both: both}, nil
 }
 
 // match returns the sorted names that the patterns select. A pattern that selects nothing is probably a typo, and the
@@ -189,6 +205,14 @@ func match(patterns, names []string) ([]string, error) {
 	return match(nil, selected)
 }
 
+// matchesAny reports whether one of the patterns selects a name.
+func matchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		_, err := match([]string{pattern}, []string{name})
+		return err == nil
+	})
+}
+
 // NoMatchError returns the *route.InvalidError for a pattern of a request that selects no topic.
 func NoMatchError(pattern string) error {
 	return &route.InvalidError{Key: "topics", Value: pattern, Reason: "matches no mirrored or promoted topic of this route"}
@@ -200,6 +224,10 @@ func (s *selected) classify(by selector) (returned []string) {
 	s.finished = map[string]*history.Promotion{}
 	for _, name := range s.names {
 		record := s.both.own.Promoted[name]
+		if topic, found := s.onTarget[name]; found {
+			s.topics[name] = topic
+			continue
+		}
 		if record == nil {
 			if by.Mirrored {
 				s.topics[name] = s.mirrored[name]
@@ -224,7 +252,7 @@ func (s *selected) classify(by selector) (returned []string) {
 // refuseReturned records why the request does not apply to a topic that was failed back.
 func (s *selected) refuseReturned(name string, by selector) {
 	switch record := s.both.own.Promoted[name]; {
-	case !s.both.oppositeExists:
+	case !s.both.oppositeExists && !record.StandbyRetired():
 		s.found.AddTopic(finding.Refuses.On(status.OppositeStateMissing), name, "")
 	case by.BeforeFailback && !s.both.promotedBack(record.Target, record.At):
 		s.found.AddTopic(finding.Refuses.On(status.NotPromoted), name, "a failback has ended its promotion")
@@ -245,14 +273,9 @@ func (s *selected) stillMirrored() []string {
 	})
 }
 
-// coversRoute reports whether a promotion applies to all topics that the route's patterns can select.
-func (s *selected) coversRoute(requested, ofRoute []string) bool {
-	if len(requested) == 0 || slices.Contains(requested, ".*") {
-		return true
-	}
-	return len(s.stillMirrored()) == 0 && !slices.ContainsFunc(ofRoute, func(pattern string) bool {
-		return !slices.Contains(requested, pattern) && len(selection.Literals([]string{pattern})) == 0
-	})
+// createdOnTarget returns the topics of the new plan that selector.OnTarget has added, sorted.
+func (s *selected) createdOnTarget() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.onTarget)), func(name string) bool { return !s.includes(name) })
 }
 
 // repeated returns a running plan that the request repeats, or nil. A plan that leaves no promotion is also repeated

@@ -48,6 +48,9 @@ func TestRefusalsAfterAReversal(t *testing.T) {
 	require.Equal(t, status.DestinationRequired, refusal(p.reverse, Failover).Code)
 	for _, in := range []*fakeRoute{p.forward, p.reverse} {
 		for _, kind := range []Kind{Undo, Retire} {
+			if in == p.forward && kind == Retire { // it gives up the standby
+				continue
+			}
 			blocker := refusal(in, kind)
 			require.Equal(t, status.NotPromoted, blocker.Code)
 			require.NotContains(t, blocker.Remedy, "--to")

@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -15,6 +16,7 @@ import (
 type snapshot struct {
 	*history.State
 
+	direction     route.Direction
 	plans         *plan.List[planData]
 	gaps          map[string][]offsets.Gap
 	mirrored      map[string]observe.Topic // as of the latest listing
@@ -34,6 +36,11 @@ func (s *snapshot) mirrorsNothing() bool {
 		}
 	}
 	return s.mirroredKnown
+}
+
+func (s *snapshot) knows(name string) bool {
+	_, mirrored := s.mirrored[name]
+	return mirrored || s.Promoted[name] != nil || s.excluded(name)
 }
 
 // ended and idle are the fields of Activity.
@@ -68,6 +75,11 @@ func (d directions) dropped(name string) bool {
 	return (back == nil || back.Failback != "") && d.opposite.excluded(record.Target)
 }
 
+// knows reports whether a direction mirrors a topic, has promoted it, or must leave it out.
+func (d directions) knows(name, target string) bool {
+	return d.own.knows(name) || d.opposite != nil && d.opposite.knows(target)
+}
+
 // mirrorsBack reports whether the opposite direction is known to mirror a target topic.
 func (d directions) mirrorsBack(target string) bool {
 	if d.opposite == nil {
@@ -85,6 +97,19 @@ func (d directions) promotedBack(target string, since time.Time) bool {
 	}
 	record := d.opposite.Promoted[target]
 	return record != nil && record.Failback == "" && record.At.After(since)
+}
+
+// retiredWith reports whether the route has only retired topics, once some further topics are retired.
+func (d directions) retiredWith(retiring func(name string) bool) bool {
+	for name, record := range d.own.Promoted {
+		if record.Retired.IsZero() && !retiring(name) {
+			return false
+		}
+	}
+	if d.own.direction == route.Reverse { // the forward direction keeps the topics that have never moved
+		return d.own.mirrorsNothing() && d.own.Patterns != history.PatternsOpposite
+	}
+	return d.own.mirrorsNothing() && (d.opposite == nil || len(d.opposite.Unsettled()) == 0)
 }
 
 // holdsPatterns reports whether neither direction discovers topics, and this direction's next failback must change that.

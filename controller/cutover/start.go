@@ -55,6 +55,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 			Patterns:   req.Topics,
 			Skipped:    slices.Sorted(maps.Keys(chosen.finished)),
 			Topics:     maps.Clone(chosen.topics),
+			Created:    chosen.createdOnTarget(),
 			growth:     &observe.Growth{},
 		},
 	}
@@ -107,6 +108,9 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 
 	names := slices.Sorted(maps.Keys(d.chosen.finished))
 	warnings := d.req.omissions()
+	if err := d.chosen.discoveryErr; err != nil && d.req.Kind == Promote {
+		warnings.Add(finding.Warns.On(status.TopicsOmitted), "{source} may have new topics: "+err.Error())
+	}
 	texts := d.data.Context()
 	if d.req.DryRun {
 		for _, id := range d.replaced { // an undo is moving the topics away
@@ -196,6 +200,7 @@ func (d *draft) dryRun(ctx context.Context) (*storedPlan, error) {
 	planned := plan.New(d.data, slices.Collect(maps.Keys(d.data.Topics)))
 	try := newAttempt(&plan.Attempt[planData]{Plan: planned, Step: d.data.Steps()[0]}, newMemory(env, &d.data))
 	try.request = d.req
+	try.discoveryErr = d.chosen.discoveryErr
 	try.notes = d.notes
 
 	if len(planned.Topics) > 0 && !d.notes.Blocks(d.req.Accept) {

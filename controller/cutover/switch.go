@@ -180,7 +180,7 @@ func readyStep() step {
 		Name:        "ready",
 		Description: "Wait until the lag is low, and the gateways and the consumer groups are ready",
 		Observe:     observeRunning,
-		Checks:      []stepFunc{pure(check.Drained), checkRunningGroups, checkClientsAndBypass},
+		Checks:      []stepFunc{pure(check.Drained), checkRunningGroups, checkDiscovered, checkUnmirrored, checkClientsAndBypass},
 		Do:          awaitReady,
 		Preview:     previewReady,
 	}

@@ -181,7 +181,7 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return err
 	}
-	if state := env.promotions.State(); state.Patterns == history.PatternsPromoted && len(state.Unsettled()) == 0 {
+	if env.promotions.State().Patterns == history.PatternsPromoted {
 		if err = env.own.startDiscovery(ctx); err != nil {
 			return err
 		}

@@ -48,6 +48,8 @@ func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why
 		measured.Boundaries, measured.Failed = boundary.FindBoundaries(ctx, f.Source, f.Target, unproven)
 	}
 	tails := f.findTails(ctx, measured, why)
+	skipStrandedTails(ctx, f.Source.Client, measured)
+	skipMarkers(ctx, f.Source.Client, measured)
 	if err := f.store(ctx, measured, tails, why); err != nil {
 		return nil, err
 	}

@@ -363,3 +363,17 @@ func (r *Registry) HandOver(ctx context.Context, to *Registry, wanted func(*View
 		return nil
 	})
 }
+
+// Reclaim undoes HandOver without the opposite direction, which must no longer run. The directive stays as it was at the
+// hand-over. The registrations are outdated, so each gateway registers again with its next report.
+func (r *Registry) Reclaim(ctx context.Context) error {
+	return r.update(ctx, func(v *View) error {
+		if v.Released == "" {
+			return errUnchanged
+		}
+		v.Adopted = v.Released
+		v.Released = ""
+		v.remove(func(string, Registration) bool { return true })
+		return nil
+	})
+}

@@ -327,7 +327,7 @@ func (r *aclRound) applyChanges(ctx context.Context) (err error) {
 		err = cmp.Or(err, stepErr) // the later steps still run for the other principals
 
 		for _, c := range changes {
-			if c.Status != applied {
+			if c.Status != Applied {
 				r.failed[c.binding.Principal] = true
 			}
 		}
@@ -375,7 +375,7 @@ func (r *aclRound) delete(ctx context.Context, changes []*Change) (err error) {
 	var deleted []admin.Binding
 	for _, c := range changes {
 		err = cmp.Or(err, c.finish(failed[c.binding]))
-		if c.Status == applied {
+		if c.Status == Applied {
 			deleted = append(deleted, c.binding)
 		}
 	}

@@ -247,7 +247,7 @@ func (r *configRound) send(ctx context.Context, all []*Change, validateOnly bool
 func (c *Change) finish(err error) error {
 	switch {
 	case err == nil:
-		c.Status = applied
+		c.Status = Applied
 	case needsOperator(err):
 		c.block(err.Error())
 	default:

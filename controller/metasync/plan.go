@@ -43,8 +43,8 @@ const (
 	Skipped Status = "skipped"
 	// Blocked means that the change needs an operator: the target rejects it, or it is not safe.
 	Blocked Status = "blocked"
-
-	applied Status = "applied" // used only during a round
+	// Applied means that the change was made. No Plan has this status.
+	Applied Status = "applied"
 )
 
 // Change is one difference between the source and the target.

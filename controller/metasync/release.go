@@ -28,7 +28,8 @@ type Request struct {
 // Released is the result of Release.
 type Released struct {
 	// Changes are the ACLs that were created or deleted and the configs that were set. A repeated call omits those of the
-	// earlier call. A config that the route overrides is listed as Skipped.
+	// earlier call. They are listed as Pending, as in the dry run.
+	// A config that the route overrides is listed as Skipped.
 	Changes []Change
 	// Unapplied are the changes that an operator has to make. Each has a Reason.
 	Unapplied []Change
@@ -43,7 +44,7 @@ type Released struct {
 func (result *Released) add(changes []Change, dryRun bool) {
 	for _, c := range pointers(changes) {
 		switch {
-		case c.Status == applied, c.Status == Pending && dryRun:
+		case c.Status == Applied, c.Status == Pending && dryRun:
 			result.Changes = append(result.Changes, *c)
 			result.Changes[len(result.Changes)-1].Status = Pending
 		case c.Reason == overridden:

@@ -112,7 +112,7 @@ func (r *releaseRound) apply(ctx context.Context) error {
 
 // warnings adds to the warnings about recent revocations those about the principals that have access afterwards.
 func (r *releaseRound) warnings(dryRun bool) []status.Condition {
-	done := applied
+	done := Applied
 	if dryRun {
 		done = Pending
 	}

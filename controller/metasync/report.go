@@ -48,7 +48,7 @@ func (s *Syncer) reportChanges(
 		c := &changes[i]
 		counts[c.Status]++
 		switch id := c.ID(); {
-		case c.Status == applied:
+		case c.Status == Applied:
 			synced.Topic = c.source
 			done = append(done, synced.Because(c.String()))
 		case c.warn:

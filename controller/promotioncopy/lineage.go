@@ -249,6 +249,26 @@ func (l *Lineage) Copied(ctx context.Context) (map[string]bool, error) {
 	return topics, nil
 }
 
+// Targets returns the target topics that have a lineage record of any route, of this deployment or of another one.
+func (l *Lineage) Targets(ctx context.Context) (map[string]bool, error) {
+	names, err := l.deps.Target.Groups.Groups(ctx, lineage.GroupPrefix)
+	if ignoreDenial(err) != nil {
+		return nil, err
+	}
+
+	targets := map[string]bool{}
+	for _, group := range slices.DeleteFunc(names, func(name string) bool { return !lineage.HoldsRecords(name) }) {
+		stored, err := l.deps.Target.Groups.GroupMetadata(ctx, group)
+		if ignoreDenial(err) != nil {
+			return nil, err
+		}
+		for target := range stored {
+			targets[target] = true
+		}
+	}
+	return targets, nil
+}
+
 // read returns those promotions in the lineage records of a group that concern the route's source and target topics, by
 // source topic.
 func (l *Lineage) read(ctx context.Context, group string) (map[string]lineage.Promotion, error) {

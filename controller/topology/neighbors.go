@@ -28,6 +28,10 @@ type Catalog interface {
 	Remove(ctx context.Context, id route.ID) error
 	// SetShare changes the Share of a reverse direction.
 	SetShare(ctx context.Context, reverse route.ID, share route.Share) error
+	// Reverse describes the reverse direction of a route. It does no I/O.
+	Reverse(name string) route.ReverseState
+	// SetRetirement stores a retirement in the catalog of the route's configured target.
+	SetRetirement(ctx context.Context, name, target string, retired route.Retirement) error
 	// CreateState lets the routes into a target start again after that cluster was replaced.
 	CreateState(ctx context.Context, target string) error
 }

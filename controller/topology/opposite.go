@@ -73,7 +73,7 @@ func (o *Opposite) rules() (Rules, error) {
 
 // Others implements cutover.Opposite.
 func (o *Opposite) Others() cutover.Others {
-	found := cutover.Others{Conflicts: map[string]error{}, Writers: map[string]route.ID{}}
+	found := cutover.Others{Conflicts: map[string]error{}, Writers: map[string]route.ID{}, ReadFromTarget: o.readFromTarget()}
 	own := o.routes.Own
 	entries := o.routes.Catalog.Entries()
 	for i := range entries {
@@ -117,6 +117,21 @@ func (o *Opposite) Others() cutover.Others {
 	return found
 }
 
+// readFromTarget returns cutover.Others.ReadFromTarget.
+func (o *Opposite) readFromTarget() map[string]bool {
+	read := map[string]bool{}
+	entries := o.routes.Catalog.Entries()
+	for i := range entries {
+		other, running := o.routes.Running(entries[i].ID())
+		if running && entries[i].Name != o.id().Name && o.routes.SameCluster(other.Source, o.routes.Own.Target) {
+			for _, topic := range other.Topics.Copied() {
+				read[topic.Source] = true
+			}
+		}
+	}
+	return read
+}
+
 // Allows implements cutover.Opposite. The topics come from stored state, so they must not make Causeway write to a
 // topic of the source that the file does not connect with the route.
 func (o *Opposite) Allows(topics map[string]observe.Topic) error {
@@ -154,7 +169,7 @@ func (o *Opposite) Check(ctx context.Context, topics map[string]observe.Topic) e
 	if err := o.Allows(topics); err != nil {
 		return err
 	}
-	if spec, exists, _ := o.spec(); !exists {
+	if spec, exists, _ := o.spec(); !exists && !o.Reverse().Stored {
 		return o.routes.Catalog.Check(ctx, spec)
 	}
 	return nil
@@ -185,6 +200,12 @@ func (o *Opposite) Select(targets []string) (map[string]string, error) {
 
 // Prepare implements cutover.Opposite.
 func (o *Opposite) Prepare(ctx context.Context) error {
+	if stored := o.Reverse(); stored.Whole {
+		if err := o.SetRetirement(ctx, route.Retirement{Pending: stored.Pending}); err != nil {
+			return err
+		}
+	}
+
 	spec, exists, err := o.spec()
 	if err != nil {
 		return err
@@ -220,6 +241,18 @@ func (o *Opposite) SetShare(ctx context.Context, share route.Share) error {
 // RemoveReverse implements cutover.Opposite.
 func (o *Opposite) RemoveReverse(ctx context.Context) error {
 	return o.routes.Catalog.Remove(ctx, o.reverseID())
+}
+
+// Reverse implements cutover.Opposite.
+func (o *Opposite) Reverse() route.ReverseState { return o.routes.Catalog.Reverse(o.id().Name) }
+
+// SetRetirement implements cutover.Opposite. Only the forward direction may call it.
+func (o *Opposite) SetRetirement(ctx context.Context, retired route.Retirement) error {
+	stored := o.Reverse()
+	if o.resolve == nil || stored.Whole == retired.Whole && slices.Equal(stored.Pending, retired.Pending) {
+		return nil
+	}
+	return o.routes.Catalog.SetRetirement(ctx, o.id().Name, o.routes.Own.Name.Target, retired)
 }
 
 // ForwardDocuments gives a reverse direction read-only access to the documents of the forward direction.

@@ -37,6 +37,8 @@ type HostedRoute struct {
 
 	Server *RouteServer // nil if the route is not running
 	Err    error        // why the route is not running; nil while it is starting
+	// CreateState starts the route with an empty state. It is nil unless the cluster with its state was replaced.
+	CreateState func(context.Context) error
 }
 
 // Listed omits the directions that have no topics.

@@ -1754,6 +1754,8 @@ components:
       required: [topics]
       properties:
         topics: {type: array, items: {$ref: '#/components/schemas/PlacedTopic'}}
+        unmirrored: {type: array, items: {$ref: '#/components/schemas/PlacedTopic'}, description: 'The new topics that only the target has, and that neither direction mirrors.'}
+        unmirrored_error: {type: string, description: Why unmirrored may be outdated.}
         discovery_error: {type: string, description: Why the requested discovery has failed.}
     TopicHistory:
       type: object
@@ -2064,7 +2066,7 @@ components:
       required: [kind, status, description, reason]
       properties:
         kind: {type: string, enum: [configs, acls]}
-        status: {type: string, description: 'As in the sync plan.'}
+        status: {type: string, description: 'As in the sync plan, or applied if a cutover has made the change.'}
         description: {type: string}
         reason: {type: string}
     GapPage:

@@ -28,6 +28,8 @@ type operation struct {
 	includesSingle bool
 	// ifStopped returns the response for a route that is not running. If it is nil, the response is 503.
 	ifStopped func(Identity, *HostedRoute) Status
+	// createsState first starts a route whose state was lost with a replaced cluster.
+	createsState bool
 	// requires returns an error if the process lacks the feature. It runs before the input is parsed.
 	requires func(*exchange) error
 

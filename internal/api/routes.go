@@ -57,6 +57,7 @@ func routeOperations() []operation {
 			directions:       toBothDirections,
 			includesUnlisted: true,
 			selection:        selectRouteInPath,
+			createsState:     true,
 			handler:          respondsJSON(http.StatusOK, noInput, newRoutePauser, routePauser.resume),
 		},
 	}

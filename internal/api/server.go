@@ -298,11 +298,27 @@ func (s *Server) dispatchTo(ex *exchange, hosted *HostedRoute) {
 		if s.reachesOperation(ex) {
 			s.dispatch(ex)
 		}
+	case ex.op.createsState && hosted.CreateState != nil:
+		s.dispatchWithNewState(ex, hosted)
 	case ex.op.ifStopped != nil:
 		respond(ex.response, http.StatusOK, ex.op.ifStopped(s.deps.Identity, hosted))
 	default:
 		writeFailure(ex.response, hosted.notRunningError())
 	}
+}
+
+// dispatchWithNewState starts a route on a cluster that was replaced, and then serves the request.
+func (s *Server) dispatchWithNewState(ex *exchange, hosted *HostedRoute) {
+	ctx, cancel := context.WithTimeout(ex.request.Context(), routeChangeTimeout)
+	defer cancel()
+	if err := hosted.CreateState(ctx); err != nil {
+		writeFailure(ex.response, err)
+		return
+	}
+
+	started, _ := findDirection(s.deps.Routes.Hosted(), hosted.ID())
+	started.CreateState = nil
+	s.dispatchTo(ex, &started)
 }
 
 // dispatch serves an admitted request.

@@ -23,6 +23,13 @@ func (d *directory) forbidden(ctx context.Context, f *config.Route, targets map[
 			found[topic] = err
 		}
 	}
+	if id := f.RouteName().ID(); id.Direction == route.Reverse {
+		for _, topic := range d.Reverse(id.Name).Pending {
+			if _, starting := targets[topic]; starting {
+				found[topic] = fmt.Errorf("topic %s is %w: it was retired", topic, route.ErrNotAllowed)
+			}
+		}
+	}
 	if !f.NeedsPromotion() {
 		return found, nil
 	}

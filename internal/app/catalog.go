@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -149,13 +150,17 @@ func hasNoTopic(err error) bool {
 // nameOtherTargets completes StoredRoutes.OtherTargets. No name is ever removed, so processes with different views of the
 // catalogs cannot undo each other's writes.
 func (r *catalogReader) nameOtherTargets(ctx context.Context, c *catalog) error {
-	var names []string
+	var names map[string][]string
 	r.supervisor.inspect(func(d *definitions) { names = d.unnamedTargets(c) })
 	if len(names) == 0 {
 		return nil
 	}
 	return coordination.UpdateRoutes(ctx, c, func(stored *coordination.StoredRoutes) error {
-		stored.OtherTargets = slices.Compact(slices.Sorted(slices.Values(slices.Concat(stored.OtherTargets, names))))
+		all := maps.Collect(maps.All(stored.OtherTargets))
+		for location, keys := range names {
+			all[location] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(all[location], keys))))
+		}
+		stored.OtherTargets = all
 		return nil
 	})
 }

@@ -26,12 +26,37 @@ type definitions struct {
 func (d *definitions) entries() map[route.ID]route.Entry {
 	all := map[route.ID]route.Entry{}
 	for i := range d.stored {
-		all[d.stored[i].ID()] = route.Entry{Spec: d.stored[i], Origin: route.OriginAPI}
+		if !d.retirementOf(&d.stored[i]).Whole {
+			all[d.stored[i].ID()] = route.Entry{Spec: d.stored[i], Origin: route.OriginAPI}
+		}
 	}
 	for _, spec := range d.file.RouteSpecs() {
 		all[spec.ID()] = route.Entry{Spec: spec, Origin: route.OriginFile}
 	}
 	return all
+}
+
+// retirementOf returns what a direction must no longer do. Only the catalog of its source can retire a reverse direction.
+func (d *definitions) retirementOf(spec *route.Spec) route.Retirement {
+	for _, c := range d.catalogs {
+		if spec.Direction == route.Reverse && c.location == d.file.Coordination.StateLocation(spec.Source) {
+			return c.stored.Retired[spec.Name]
+		}
+	}
+	return route.Retirement{}
+}
+
+// isNeeded reports whether a storage key belongs to anything but the reverse direction of a retired route.
+func (d *definitions) isNeeded(key string) bool {
+	for _, c := range d.catalogs {
+		for name, retired := range c.stored.Retired {
+			reverse := route.ID{Name: name, Direction: route.Reverse}
+			if c.inUse && retired.Whole && reverse.StorageKey() == key {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // countRoutes returns the number of routes that run with a file and a catalog.
@@ -105,21 +130,25 @@ func (d *definitions) updateExpected(c *catalog) {
 	wasNamed := c.named
 	wasExpected := c.expected
 	c.named = slices.ContainsFunc(d.catalogs, func(other *catalog) bool {
-		return other.inUse && slices.Contains(other.stored.OtherTargets, c.location)
+		return other.inUse && slices.ContainsFunc(other.stored.OtherTargets[c.location], d.isNeeded)
 	})
+	holdsRoutes := slices.ContainsFunc(c.stored.Routes, func(spec route.Spec) bool { return !d.retirementOf(&spec).Whole })
 	c.expected = !errors.Is(c.err, errNoTarget) &&
-		(c.named || len(c.stored.Routes) > 0 || !d.anyRead() && !errors.Is(c.err, ErrNoState))
+		(c.named || holdsRoutes || !d.anyRead() && !errors.Is(c.err, ErrNoState))
 	if c.err != nil && (c.named && !wasNamed || c.expected && !wasExpected) {
 		backoff.Wake(c.reread)
 	}
 }
 
-// unnamedTargets returns the clusters that hold run-time routes, and that a catalog does not name yet.
-func (d *definitions) unnamedTargets(c *catalog) (names []string) {
+// unnamedTargets returns the entries that StoredRoutes.OtherTargets of a catalog lacks.
+func (d *definitions) unnamedTargets(c *catalog) map[string][]string {
+	names := map[string][]string{}
 	for _, other := range d.catalogs {
-		holdsRoutes := other.inUse && len(other.stored.Routes) > 0
-		if c.inUse && other != c && holdsRoutes && !slices.Contains(c.stored.OtherTargets, other.location) {
-			names = append(names, other.location)
+		for i := range other.stored.Routes {
+			key := other.stored.Routes[i].ID().StorageKey()
+			if c.inUse && other != c && other.inUse && !slices.Contains(c.stored.OtherTargets[other.location], key) {
+				names[other.location] = append(names[other.location], key)
+			}
 		}
 	}
 	return names

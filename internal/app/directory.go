@@ -30,8 +30,9 @@ type listing struct {
 	built      map[route.ID]*Route // without the routes that have failed or are being replaced
 	file       *config.File
 	catalogErr error
-	unread     map[string]error // by location: why a catalog is unreadable
-	replaced   chan struct{}    // closed when there is a newer listing
+	reverse    map[string]route.ReverseState // by the name of the route
+	unread     map[string]error              // by location: why a catalog is unreadable
+	replaced   chan struct{}                 // closed when there is a newer listing
 }
 
 // describe returns one direction of a route as operators see it. Both directions have the name and the origin of the
@@ -98,6 +99,9 @@ func (d *directory) CatalogProblem(target string) error {
 	l := d.listed.Load()
 	return l.unread[l.file.Coordination.StateLocation(target)]
 }
+
+// Reverse implements controlplane.Routes.
+func (d *directory) Reverse(name string) route.ReverseState { return d.listed.Load().reverse[name] }
 
 // Route returns a route that has been built and has not failed.
 func (d *directory) Route(id route.ID) (*Route, bool) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -84,12 +85,32 @@ func (e *routeEditor) adding(spec *route.Spec) edit {
 // built those routes. After that target was replaced, the routes of the file then start with an empty state. Add does
 // this too.
 func (e *routeEditor) CreateState(ctx context.Context, target string) error {
+	return e.changeOn(ctx, target, func(*coordination.StoredRoutes, *config.File) error { return nil })
+}
+
+// SetRetirement implements controlplane.Routes.
+func (e *routeEditor) SetRetirement(ctx context.Context, name, target string, retired route.Retirement) error {
+	if len(e.catalogs) == 0 { // such a process has no reverse direction
+		return nil
+	}
+	return e.changeOn(ctx, target, func(c *coordination.StoredRoutes, _ *config.File) error {
+		c.Retired = maps.Collect(maps.All(c.Retired))
+		c.Retired[name] = retired
+		if !retired.Whole && len(retired.Pending) == 0 {
+			delete(c.Retired, name)
+		}
+		return nil
+	})
+}
+
+// changeOn changes the catalog of the routes into a target.
+func (e *routeEditor) changeOn(ctx context.Context, target string, change edit) error {
 	location := e.directory.file().Coordination.StateLocation(target)
 	i := slices.IndexFunc(e.catalogs, func(c *catalog) bool { return c.location == location })
 	if i < 0 {
 		return errNoCatalog
 	}
-	return e.change(ctx, e.catalogs[i], route.ID{}, func(*coordination.StoredRoutes, *config.File) error { return nil })
+	return e.change(ctx, e.catalogs[i], route.ID{}, change)
 }
 
 // SetShare implements controlplane.Routes.
@@ -108,7 +129,7 @@ func (e *routeEditor) SetShare(ctx context.Context, reverse route.ID, share rout
 // copies nothing twice. A reverse direction is removed with its route, and also if the file no longer has that route.
 func (e *routeEditor) Remove(ctx context.Context, id route.ID) error {
 	ids := []route.ID{id}
-	hasReverse := id.Direction == route.Forward && e.catalogOf(id.Opposite()) != nil
+	hasReverse := id.Direction == route.Forward && e.catalogOf(id.Opposite()) != nil && !e.directory.Reverse(id.Name).Whole
 	if hasReverse && !e.directory.file().Defines(id) {
 		ids = []route.ID{id.Opposite()}
 		if e.catalogOf(id) != nil {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -39,9 +40,7 @@ const admitRetryDelay = 500 * time.Millisecond
 var ErrNoState = errors.New("there is no state topic")
 
 // errReplaced means that the state of a route was on a cluster that has been replaced while the process was running.
-var errReplaced = errors.New("the cluster was replaced by one with another cluster ID, " +
-	"so the state of the route is lost; " +
-	"correct the address, or see docs/guides/operations.md#replace-a-cluster")
+var errReplaced = errors.New("the cluster was replaced, so the state of the route is lost")
 
 // state is the Backend whose state is in key-value stores: a Kafka topic on each target, a Kafka topic on one cluster, or
 // a local directory (docs/adr/037-state-on-the-target.md). Only location.openStore depends on which of them it is.
@@ -139,6 +138,11 @@ func (s *state) OpenRoute(
 ) (*RouteBackend, error) {
 	loc := s.locations[s.file.Load().Coordination.StateLocation(f.Target.Name)]
 	conn, err := loc.open(ctx, false)
+	if errors.Is(err, errReplaced) {
+		resume := cmdline.Scope{}.Line("routes resume " + f.RouteName().ID().Name)
+		return nil, fmt.Errorf("%w; correct the address, or run `%s` to copy all topics to the new cluster "+
+			"(see docs/guides/operations.md#replace-a-cluster)", err, resume)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -43,6 +43,7 @@ type slot struct {
 	route   *Route // nil if the route has failed
 	err     error
 	retryAt time.Time
+	pending []string      // route.Retirement.Pending at the latest reconciliation
 	retired bool          // the route is stopping, so the same route needs a new instance if it is added again
 	stop    func()        // nil until the route runs
 	drained chan struct{} // closed when the route's worker has stopped
@@ -195,7 +196,12 @@ func (sv *supervisor) reconcileLocked(ctx context.Context) {
 	wanted := sv.defs.entries()
 	for id, s := range sv.slots {
 		entry, exists := wanted[id]
-		switch current := exists && s.runs(&entry); {
+		// A worker checks a topic only before it starts it. Without a leader, only a restart of the direction stops a topic.
+		pending := sv.defs.retirementOf(&entry.Spec).Pending
+		stopsTopics := len(pending) > 0 && !slices.Equal(pending, s.pending)
+		s.pending = pending
+
+		switch current := exists && s.runs(&entry) && !stopsTopics; {
 		case s.route == nil && (!current || !time.Now().Before(s.retryAt)):
 			delete(sv.slots, id)
 		case current:
@@ -232,6 +238,7 @@ func (s *slot) runs(entry *route.Entry) bool {
 
 func (sv *supervisor) buildLocked(ctx context.Context, entry route.Entry) *slot {
 	s := &slot{entry: entry, drained: make(chan struct{}), done: make(chan struct{})}
+	s.pending = sv.defs.retirementOf(&entry.Spec).Pending
 	f, err := sv.defs.file.ForRoute(&entry.Spec)
 	if err != nil {
 		sv.failLocked(s, err)
@@ -309,6 +316,7 @@ func (sv *supervisor) publishLocked() {
 		built:      map[route.ID]*Route{},
 		file:       sv.defs.file,
 		catalogErr: sv.defs.catalogErr,
+		reverse:    map[string]route.ReverseState{},
 		unread:     map[string]error{},
 		replaced:   make(chan struct{}),
 	}
@@ -320,12 +328,23 @@ func (sv *supervisor) publishLocked() {
 		hosted := describe(id, wanted)
 		onSource := next.unread[next.file.Coordination.StateLocation(hosted.Source)]
 		hosted.ReverseUnknown = !hosted.HasOpposite && mayHoldUnreadRoutes(onSource)
+		if id.Direction == route.Forward {
+			reverse := route.Spec{Name: id.Name, Direction: route.Reverse, Source: hosted.Target}
+			next.reverse[id.Name] = route.ReverseState{
+				Retirement: sv.defs.retirementOf(&reverse),
+				Stored:     sv.defs.isStored(reverse.ID()),
+				Unread:     hosted.ReverseUnknown,
+			}
+		}
 		if s := sv.slots[id]; s != nil && s.runs(new(wanted[id])) {
 			hosted.Err = s.err
 			if s.route != nil {
 				hosted.Server = s.route.server
 				next.built[id] = s.route
 			}
+		}
+		if hosted.Listed && errors.Is(hosted.Err, errReplaced) {
+			hosted.CreateState = func(ctx context.Context) error { return sv.process.routes.CreateState(ctx, hosted.Target) }
 		}
 		next.routes = append(next.routes, hosted)
 		next.entries = append(next.entries, wanted[id])

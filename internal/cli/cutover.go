@@ -87,7 +87,7 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	case cutover.Undo:
 		cmd.Short = "End a promotion and resume mirroring, if no application has written to the target"
 	case cutover.Retire:
-		cmd.Short = "Declare the move of promoted topics final, and accept their known gaps"
+		cmd.Short = "Give up the cluster that topics have left, also as their standby, and accept their known gaps"
 	}
 
 	if kind.HasDestination() {

@@ -219,7 +219,7 @@ func planSummary(out *table, plan *cutover.Plan) {
 	}
 
 	notCompared := plan.Unchanged && plan.Totals.Missing == 0
-	if !notCompared && (partitions != "" || plan.Kind != cutover.Failback) {
+	if !notCompared && (partitions != "" || plan.Kind != cutover.Failback && plan.Kind != cutover.Retire) {
 		out.row(missing, plan.Totals.MissingText())
 	}
 	if plan.Rebuild {

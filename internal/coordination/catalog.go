@@ -32,9 +32,11 @@ type StoredRoutes struct {
 	Routes  []route.Spec `json:"routes,omitempty"`
 	// Removed holds the fields that locate and identify the state of each removed route, because that state is kept.
 	Removed []route.Spec `json:"removed,omitempty"`
-	// OtherTargets names the other clusters whose catalogs have had routes. If such a cluster is lost, a new process thus
-	// knows that its list of routes may be incomplete.
-	OtherTargets []string `json:"other_targets,omitempty"`
+	// OtherTargets holds the storage keys of the routes that the catalogs of other clusters have had, by cluster. If such a
+	// cluster is lost, a new process thus knows that its list of routes may be incomplete.
+	OtherTargets map[string][]string `json:"routes_elsewhere,omitempty"`
+	// Retired holds the retirements of the routes whose forward direction has its state here, by name.
+	Retired map[string]route.Retirement `json:"retired,omitempty"`
 }
 
 // Has reports whether a direction is stored and has not been removed.

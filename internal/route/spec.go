@@ -63,3 +63,21 @@ type Entry struct {
 
 	Origin string `json:"origin"`
 }
+
+// Retirement is what the reverse direction of a route must no longer do. It is stored with the forward direction, because
+// the state of the reverse direction is on the cluster that is given up.
+type Retirement struct {
+	// Whole is true if all topics are retired. The reverse direction then does not run.
+	Whole bool `json:"whole,omitempty"`
+	// Pending lists the retired source topics of the reverse direction that may still be in its assignment, sorted. No
+	// worker starts them.
+	Pending []string `json:"pending,omitempty"`
+}
+
+// ReverseState is what the catalogs of a process say about the reverse direction of a route.
+type ReverseState struct {
+	Retirement
+
+	Stored bool // a catalog has the direction, even if it does not run
+	Unread bool // the catalog that would have the direction has not been read
+}

@@ -76,6 +76,7 @@ const (
 	InFailback Procedure = "failback"
 	InRebuild  Procedure = "rebuild"
 	InUndo     Procedure = "undo"
+	InRetire   Procedure = "retire"
 	InHold     Procedure = "hold" // the gateways have paused their clients
 	InCancel   Procedure = "cancel"
 )

@@ -223,7 +223,7 @@
 # Cutovers that have happened.
 - code: source_written_after_cutover
   severity: error
-  summary: the old source has more records than the cutover reported
+  summary: producers have written to the old source since the cutover
   remedy: >-
     These records are not mirrored. If producers still write to the old source, move them to the other cluster. Save the
     records with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`.
@@ -1026,6 +1026,16 @@
     `route.readiness.ignore`.
   failover: not ready
   ignorable: true
+- code: topic_not_mirrored
+  severity: info
+  summary: new topics match the route's patterns, but neither direction mirrors them
+  remedy: >-
+    Copy them to the other cluster with `causeway failback --topics TOPIC --route ROUTE`, or add them to
+    `route.topics.exclude`.
+  details: >-
+    A route discovers topics on only one cluster. These topics were created on the other cluster after a cutover.
+  failover: not ready
+  ignorable: true
 - code: internal_topics_renamed
   severity: info
   summary: the route renames the internal topics of Kafka Streams applications, which would start on the target without their state
@@ -1320,6 +1330,11 @@
   details: >-
     The topics are not mirrored to the destination, so the command cannot move them. Only the direction that mirrors
     from the destination can confirm that they are there already, and its state is on the other cluster.
+  in:
+    retire:
+      summary: the state on {source} cannot be read, so the retirement assumes that the clients still use {target}
+      remedy: >-
+        None, unless a later cutover has moved the clients to {source}. Retire nothing in that case, and repair {source}.
 - code: topics_omitted
   severity: warning
   summary: the cutover omits the selected topics that are not mirrored to {target}
@@ -1333,9 +1348,13 @@
   severity: error
   summary: topics are not promoted
   remedy: >-
-    Select only promoted topics. An undo or a retirement does not apply to a topic that is mirrored in either direction,
-    for example after a failback or a `promote --reverse`.
+    Select only promoted topics. An undo does not apply to a topic that is mirrored in either direction, for example
+    after a failback or a `promote --reverse`.
   in:
+    retire:
+      remedy: >-
+        Select only topics that have moved. To stop mirroring a topic whose clients use the route's configured source, run
+        `causeway topics remove TOPIC --route ROUTE`.
     failback:
       remedy: >-
         Select only promoted topics. If the clients are to move to {target}, first run
@@ -1574,7 +1593,8 @@
   summary: topics were failed back, but the state of the direction from {target} to {source} was not found
   remedy: >-
     That direction keeps its state on {source}, so repair that cluster. If it was replaced, run
-    `causeway failback --rebuild --topics TOPIC --route ROUTE`.
+    `causeway failback --rebuild --topics TOPIC --route ROUTE`. If it is no longer needed, run
+    `causeway cutovers retire --topics TOPIC --route ROUTE`.
 - code: topic_on_both_clusters
   severity: warning
   summary: both clusters have topics that were never mirrored, so the route leaves them out
@@ -1700,6 +1720,14 @@
     Give each gateway its own host name or `--listen` port.
 
 # Facts that need no action.
+- code: promoted
+  severity: info
+  summary: topics are promoted, and have no standby
+  remedy: >-
+    To make the old source their standby, run `causeway failback --route ROUTE`. If the move is final, run
+    `causeway cutovers retire --route ROUTE`.
+  state: promoted
+  explains: [promoted, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
 - code: retired
   severity: info
   summary: the move to the target is final
@@ -1707,7 +1735,7 @@
     None. Remove the route when no gateway follows it, and you no longer need its reports.
   state: retired
   explains: [retired, source_unreachable, source_unknown, source_broker_unreachable, no_worker, target_unreachable,
-    target_broker_unreachable, route_paused, certificate_expiring]
+    target_broker_unreachable, route_paused, certificate_expiring, nothing_mirrored]
 - code: failed_back
   severity: info
   summary: the topics are mirrored in the opposite direction

@@ -223,6 +223,7 @@ const (
 	GroupNotSelected      Code = "group_not_selected"
 	GroupNotSynced        Code = "group_not_synced"
 	OutputsNotMirrored    Code = "outputs_not_mirrored"
+	TopicNotMirrored      Code = "topic_not_mirrored"
 	InternalTopicsRenamed Code = "internal_topics_renamed"
 	OutputsUnknown        Code = "outputs_unknown"
 	StatefulApplication   Code = "stateful_application"
@@ -241,6 +242,7 @@ const (
 
 // Facts that need no action.
 const (
+	Promoted         Code = "promoted"
 	Retired          Code = "retired"
 	FailedBack       Code = "failed_back"
 	WorkerView       Code = "worker_view"

@@ -44,7 +44,7 @@ func Sum(parts []Partition) Totals {
 			pointUnknown = pointUnknown || partition.RecoveryPointSeconds < 0
 			totals.RecoveryPointSeconds = max(totals.RecoveryPointSeconds, partition.RecoveryPointSeconds)
 		}
-		if !partition.Promoted() || Has(partition.Conditions, FailedOver) {
+		if !partition.Promoted() || Has(partition.Conditions, FailedOver) || Has(partition.Conditions, Promoted) {
 			hasLag = true
 			lagUnknown = lagUnknown || partition.LagRecords < 0
 			totals.LagRecords += partition.LagRecords

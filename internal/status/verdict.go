@@ -183,7 +183,7 @@ func OfStopped(routeName string, cause Condition, now time.Time) *Status {
 // blocksFailover reports whether the failover command cannot succeed while a condition of the controller holds. The
 // command needs a leader, the state, every target partition and every gateway. It does not need the source or the workers.
 func blocksFailover(c Condition) bool {
-	needed := []Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, RouteNotAllowed, PromotionsUnknown, FailoverBlocked, FailedOver}
+	needed := []Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, RouteNotAllowed, PromotionsUnknown, FailoverBlocked, FailedOver, Promoted}
 	return slices.Contains([]Code{TargetPartitionOffline, GatewayUnresponsive, GatewayMisconfigured}, c.Code) ||
 		c.Scope == ScopeRoute && slices.Contains(needed, c.Code)
 }
@@ -220,7 +220,9 @@ func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Con
 // promotesRoute reports whether a condition states that all topics of the route are promoted.
 func promotesRoute(c Condition) bool { return c.Scope == ScopeRoute && isPromotion(c.Code) }
 
-func isPromotion(c Code) bool { return c == FailedOver || c == FailedBack || c == Retired }
+func isPromotion(c Code) bool {
+	return c == FailedOver || c == Promoted || c == FailedBack || c == Retired
+}
 
 // partialRecoveryPoint returns the recovery point of a partial view. The partitions of other processes may have copied
 // nothing since the last complete verdict.
@@ -410,7 +412,10 @@ func (s *Status) setVerdict() {
 	whole := ofWholeRoute(verdict.Conditions)
 	if i := slices.IndexFunc(whole, promotesRoute); i >= 0 {
 		verdict.Promoted = true
-		if verdict.Healthy { // retired or failed back
+		if whole[i].Code == Promoted { // the route has no standby
+			verdict.Failover = NotReady
+		}
+		if verdict.Healthy { // the route has ended on purpose
 			verdict.Failover = ""
 			s.setHeadline(&whole[i])
 		}

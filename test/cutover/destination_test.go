@@ -70,10 +70,9 @@ func TestNoCommandIsAToggle(t *testing.T) {
 func TestPromoteMovesAnUndiscoveredTopicAlthoughAllOthersHaveArrived(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.discoverInterval = time.Hour
-		w.a.create("orders", 1)
-		m := w.run()
-		m.caughtUp()
+		m := w.mirroring("orders", "unused")
 		m.cutover(cutover.Promote, m.Route, "--to", "b", "--reverse", "--topics", "orders")
+		m.succeed("topics", "remove", "unused", "--yes") // discovery stays on a
 
 		w.a.create("clicks", 1)
 		written := w.a.produce("clicks", 3)

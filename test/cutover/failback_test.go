@@ -210,7 +210,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 
 		w.a.restore()
 		require.Equal(t, stranded, m.stranded("orders"))
-		m.awaitStatus(status.StatePromoted, 1, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
+		m.awaitStatus(status.StatePromoted, 1, status.FailedOver, status.StrandedRecords)
 		plan = m.do(cutover.Failback)
 		require.Equal(t, []status.Code{status.StrandedRecords}, codes(plan.Warnings))
 		w.a.AwaitValues("orders", slices.Concat(mirrored, stranded, fresh))

@@ -33,7 +33,7 @@ func TestCutoverInTheWrongDirectionIsNotReportedAsDone(t *testing.T) {
 		old.refused(status.RouteConflict, cutover.Promote)
 
 		m.do(cutover.Promote)
-		m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
+		m.awaitStatus(status.StatePromoted, 1)
 		w.a.produce("orders", 2) // no direction mirrors these records
 		for _, kind := range []cutover.Kind{cutover.Promote, cutover.Failover, cutover.Failback} {
 			old.refused(status.RouteConflict, kind)

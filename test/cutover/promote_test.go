@@ -2,7 +2,6 @@ package cutover
 
 import (
 	"fmt"
-	"net/http"
 	"path/filepath"
 	"testing"
 
@@ -51,7 +50,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 		plan.Unchanged = true
 		require.Equal(t, plan, m.do(cutover.Promote, "orders"), "the second command does nothing")
 		require.Equal(t, 1, m.count(events.TopicPromoted))
-		m.awaitStatus(status.StateDegraded, 2, status.FailedOver)
+		m.awaitStatus(status.StateMirroring, 2)
 		m.caughtUp()
 		testkit.Await(t, func() error { return m.wait("orders") })
 		m.requireNoSurprise()
@@ -74,7 +73,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 		w.causeway("state", "migrate", "--from", from, "--to", w.configFile()).OK(t)
 		m = w.run()
 		w.b.AwaitValues("other", w.a.produce("other", 1))
-		m.awaitStatus(status.StateDegraded, 2, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
+		m.awaitStatus(status.StateDegraded, 2, status.SourceWrittenAfterCutover, status.StrandedRecords)
 		require.Equal(t, written, w.b.Values("orders"))
 		require.Error(t, m.wait("orders"))
 		again := m.do(cutover.Promote, "orders")
@@ -210,8 +209,8 @@ func checkPromoteWaitsForAGroup(t *testing.T, w *world) {
 	require.NoError(t, consumer.CommitRecords(t.Context(), records...))
 	require.Equal(t, planstate.Done, m.finish(plan).State)
 	require.Empty(t, w.b.consume("orders", all))
-	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-	require.Error(t, m.Send(m.ctx(), http.MethodGet, "/readyz", nil, nil))
+	m.awaitStatus(status.StatePromoted, 1)
+	m.awaitProbe("/readyz")
 	m.caughtUp()
 }
 

@@ -41,7 +41,7 @@ func Replaceable(reversal *Reversal, facts RebuildFacts) (found finding.Set) {
 			found.AddTopic(impossible, name, "it was promoted to {source} in the meantime")
 		case !reversal.Deletes(name):
 			continue
-		case record == nil || record.Failback != "" && !facts.OppositeKnown:
+		case record == nil || record.Failback != "" && !facts.OppositeKnown && !record.StandbyRetired():
 			found.AddTopic(impossible, name,
 				"{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
 		case record.MergesPartitions():

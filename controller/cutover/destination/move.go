@@ -1,6 +1,7 @@
 package destination
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,19 +24,20 @@ func move(asked query, inbound, outbound side) (Decision, error) {
 	}
 
 	// The inbound direction moves these topics, or returns the plan that is moving them or has moved them.
-	own := coming.topics.where(func(t placed) bool { return t.Stage != cutover.StageFailedBack || asked.repeats(t.Running) })
+	isOwn := func(t placed) bool { return t.Stage != cutover.StageFailedBack || asked.repeats(t.Running) }
+	own := coming.topics.where(isOwn)
 	if len(own) > 0 && asked.req.Kind == cutover.Failover {
 		return failOver(asked, inbound, outbound, coming, own), nil
 	}
 	if !outbound.exists() {
 		return asked.run(inbound, slices.Concat(coming.patterns, coming.unmatched)), nil
 	}
-	if len(own) > 0 && len(coming.unmatched) == 0 && !outbound.Listed {
-		return asked.run(inbound, coming.patterns), nil
-	}
 
 	leaving, err := asked.patterns.in(outbound)
 	if err != nil {
+		if len(own) > 0 && len(coming.unmatched) == 0 && !outbound.Listed { // it could only name omitted topics
+			return asked.run(inbound, coming.patterns), nil
+		}
 		return withoutOutbound(asked, inbound, outbound, err)
 	}
 	others := leaving.topics.owned().without(own)
@@ -51,6 +53,11 @@ func move(asked query, inbound, outbound side) (Decision, error) {
 	unplaced := leaving.topics.at(cutover.StageFailedBack).without(coming.topics)
 	switch {
 	case len(own) > 0, inbound.exists() && len(unknown) > 0: // the direction discovers such a topic, or rejects the pattern
+		asked.req.Omitted = map[string]string{}
+		handedOver := coming.topics.where(func(t placed) bool { return !isOwn(t) }).without(others)
+		for _, name := range slices.Concat(unplaced, handedOver).names() {
+			asked.req.Omitted[name] = unplacedReason
+		}
 		return asked.run(inbound, slices.Concat(coming.patterns, unknown)), nil
 	case !inbound.exists() && len(unplaced) > 0:
 		return withoutInbound(asked, outbound, unplaced)
@@ -77,7 +84,13 @@ func nothingToMove(asked query, inbound, outbound side, arrived, unplaced topicL
 	for _, name := range unplaced.names() {
 		found.AddTopic(finding.Warns.On(status.TopicsOmitted), name, unplacedReason)
 	}
-	if reason := inbound.discoveryError(); reason != "" {
+	// The outbound direction discovers topics on the destination, and only reports those of the other cluster.
+	left, _ := asked.patterns.in(side{Direction: outbound.unmirrored(), id: outbound.id}) // the caller has read it
+	for i := range left.topics {
+		found.AddTopic(finding.Warns.On(status.TopicsOmitted), left.topics[i].TargetTopic, unplacedReason)
+		found.AddTopic(finding.Warns.On(status.TopicNotMirrored), left.topics[i].TargetTopic, "only on {source}")
+	}
+	if reason := cmp.Or(inbound.known().DiscoveryError, outbound.known().UnmirroredError); reason != "" {
 		found.Add(finding.Warns.On(status.TopicsOmitted), "{source} may have new topics: "+reason)
 	}
 

@@ -6,7 +6,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 )
 
-// relevance is how much a failback, an undo or a retirement concerns a direction.
+// relevance is how much a failback or an undo concerns a direction.
 type relevance int
 
 const (
@@ -25,14 +25,7 @@ type candidate struct {
 	relevance relevance
 }
 
-// includeDropped lets a retirement reach the topics that the opposite direction has stopped after their failback.
-func (c *candidate) includeDropped(opposite topicList) {
-	if len(c.match.topics.at(cutover.StageFailedBack).without(opposite.owned())) > 0 {
-		c.relevance = max(c.relevance, repeats)
-	}
-}
-
-// findPromoted decides about a failback, an undo or a retirement.
+// findPromoted decides about a failback or an undo.
 func findPromoted(asked query, forward, reverse side) (Decision, error) {
 	order := []side{forward, reverse}
 	if !forward.Listed {
@@ -43,11 +36,6 @@ func findPromoted(asked query, forward, reverse side) (Decision, error) {
 		return runPromoted(asked, first, candidate{}), nil
 	}
 	second, secondErr := assess(asked, order[1])
-
-	if asked.req.Kind == cutover.Retire {
-		first.includeDropped(second.match.topics)
-		second.includeDropped(first.match.topics)
-	}
 
 	best, other := first, second
 	if second.relevance > first.relevance {
@@ -83,6 +71,9 @@ func runPromoted(asked query, chosen, other candidate) Decision {
 }
 
 func assess(asked query, direction side) (candidate, error) {
+	if asked.req.Kind == cutover.Failback && len(asked.patterns) > 0 {
+		direction.Direction = direction.withUnmirrored()
+	}
 	found, err := asked.patterns.in(direction)
 	result := candidate{side: direction, match: found}
 	for i := range found.topics {
@@ -98,12 +89,7 @@ func relevanceOf(asked query, topic placed) relevance {
 	}
 
 	switch topic.Stage {
-	case cutover.StagePromoted:
-		return hasWork
-	case cutover.StageRetired:
-		if kind == cutover.Retire {
-			return repeats
-		}
+	case cutover.StagePromoted, cutover.StageRetired:
 		return hasWork
 	case cutover.StageFailedBack:
 		if kind == cutover.Failback {

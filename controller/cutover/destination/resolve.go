@@ -3,6 +3,7 @@ package destination
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -43,13 +44,33 @@ func (d Direction) topics() (topicList, error) {
 	return placement.Topics, err
 }
 
-// discoveryError returns Placement.DiscoveryError. The caller must have read the topics.
-func (d Direction) discoveryError() string {
-	if !d.exists() {
-		return ""
+// known returns the placement, which is empty if the direction does not exist. The caller must have read the topics.
+func (d Direction) known() (placement cutover.Placement) {
+	if d.exists() {
+		placement, _ = d.Placement()
 	}
-	placement, _ := d.Placement()
-	return placement.DiscoveryError
+	return placement
+}
+
+// unmirrored returns a direction whose topics are Placement.Unmirrored.
+func (d Direction) unmirrored() Direction {
+	return d.withTopics(func(p *cutover.Placement) []placed { return p.Unmirrored })
+}
+
+// withUnmirrored returns a direction whose topics include Placement.Unmirrored.
+func (d Direction) withUnmirrored() Direction {
+	return d.withTopics(func(p *cutover.Placement) []placed { return slices.Concat(p.Topics, p.Unmirrored) })
+}
+
+func (d Direction) withTopics(topics func(*cutover.Placement) []placed) Direction {
+	if !d.exists() {
+		return d
+	}
+	return Direction{Listed: d.Listed, Placement: func() (cutover.Placement, error) {
+		placement, err := d.Placement()
+		placement.Topics = topics(&placement)
+		return placement, err
+	}}
 }
 
 // side is a direction with its identity.
@@ -116,6 +137,8 @@ func Resolve(of Route, req cutover.Request) (Decision, error) {
 	reverse := side{Direction: of.Reverse, id: route.Reverse, source: of.Target, target: of.Source}
 
 	switch {
+	case req.Kind == cutover.Retire:
+		return retire(asked, forward, reverse)
 	case !req.Kind.HasDestination():
 		return findPromoted(asked, forward, reverse)
 	case req.To == "":

@@ -91,7 +91,7 @@ func TestResolve(t *testing.T) {
 		{"promote", "x:promoted", "", "destination_required --to a"},
 		{"promote>a", "x:promoted", "", "not_mirrored_back"},
 		{"promote>b", "-x:failed_back", "x:mirrored", "unchanged"},
-		{"promote>a", "-unneeded", "x:mirrored", "reverse"},
+		{"promote>a", "-lost", "x:mirrored", "reverse"},
 		{"promote>b", "-x:failed_back", "x:promoted", "not_mirrored_back"},
 		{"promote", "-x:failed_back", "x:promoted", "not_mirrored_back"},
 		{"promote>b x", "-x:failed_back", "y:mirrored", "active_cluster_unknown"},
@@ -105,11 +105,11 @@ func TestResolve(t *testing.T) {
 
 		// Renamed topics.
 		{"promote>b x", "-x>ax:failed_back", "ax>x:mirrored", "unchanged"},
-		{"promote>a x", "-unneeded", "ax>x:mirrored", "reverse ax"},
+		{"promote>a x", "-lost", "ax>x:mirrored", "reverse ax"},
 		{"promote>a ax", "x>ax:mirrored", "", "unchanged"},
 		{"promote>b a.*", "x>ax:mirrored", "", "invalid"},
-		{"promote>a a.*", "-unneeded", "aa>a:mirrored ax>x:mirrored", "reverse aa"},
-		{"promote>a .*", "-unneeded", "aa>a:mirrored ax>x:mirrored", "reverse .*"},
+		{"promote>a a.*", "-lost", "aa>a:mirrored ax>x:mirrored", "reverse aa"},
+		{"promote>a .*", "-lost", "aa>a:mirrored ax>x:mirrored", "reverse .*"},
 		{"failback a.*", "-unneeded", "aa>a:promoted ax>x:promoted", "reverse aa"},
 
 		// Outages.
@@ -148,6 +148,12 @@ func TestResolve(t *testing.T) {
 		{"failback", "x:failed_back y:promoted", "x:promoted", "ambiguous"},
 		{"undo x", "lost", "x:promoted", "reverse x"},
 		{"undo", "x:failed_back y:mirrored", "x:mirrored::undo", "unchanged"},
+		{"promote>a", "-x:failed_back y:failed_back", "x:mirrored", "reverse !y"},
+		{"retire", "-x:failed_back", "lost", "forward"},
+		{"retire", "lost", "x:mirrored", "retry"},
+		{"retire ay", "-x>ax:failed_back", "ax>x:mirrored ay>y:mirrored", "forward y"},
+		{"retire", "-x:failed_back y:failed_back", "x:mirrored y:promoted", "ambiguous"},
+		{"retire", "-unneeded", "x:retired", "reverse"},
 		{"retire", "-unneeded", "x:promoted", "reverse"},
 		{"retire", "-x:failed_back y:failed_back", "y:mirrored", "forward"},
 	} {

@@ -53,7 +53,14 @@ func (p *Promotion) Rebuilding() bool {
 // Settled reports whether an operator has failed the topic back or retired it. The source is then no longer watched.
 func (p *Promotion) Settled() bool { return p.Failback != "" || !p.Retired.IsZero() }
 
-// Written returns the number of source offsets that the report of the cutover does not list, or 0 if the topic is
+// Planned reports whether a promote has moved the topic, so that the source had no stranded tail.
+func (p *Promotion) Planned() bool { return p.Kind == "promote" }
+
+// StandbyRetired reports whether the topic was retired after its failback. The opposite direction has written to the
+// source since the cutover, so the cutover offsets are outdated.
+func (p *Promotion) StandbyRetired() bool { return p.Failback != "" && !p.Retired.IsZero() }
+
+// Written returns the number of source offsets that producers have written since the cutover, or 0 if the topic is
 // settled.
 func (p *Promotion) Written() (n int64) {
 	for i := 0; i < len(p.Partitions) && !p.Settled(); i++ {
@@ -103,8 +110,8 @@ type Offsets struct {
 	Source route.Offset `json:"s"`
 	Target route.Offset `json:"t"`
 	Proven bool         `json:"v,omitempty"`
-	// End is the last known log end offset of the source, and Reported is that offset in the report of the cutover. They
-	// are -1 if unknown.
+	// End is the last known log end offset of the source, and Reported is the offset before which no producer has written
+	// since the cutover. They are -1 if unknown.
 	End      route.Offset `json:"e"`
 	Reported route.Offset `json:"r"`
 	// Measured is true if the latest attempt to read End has succeeded. Otherwise End shows only the minimum of what is

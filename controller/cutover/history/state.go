@@ -31,16 +31,25 @@ type State struct {
 	Promoted map[string]*Promotion
 	Returned map[string]*boundary.Returned
 	Patterns Patterns
+	// Unrelated holds the topics that the target had at the first promotion, that the route's patterns match, and that
+	// are no copies. It is by target topic. TargetListed is true once they are stored.
+	Unrelated    map[string]bool
+	TargetListed bool
 }
 
 // Change has the rows that Store.Update replaces. A nil entry deletes its row, and empty Patterns stay as they are.
+// Unrelated topics are only added.
 type Change State
 
 func (s *State) with(change Change) *State {
+	unrelated := maps.Collect(maps.All(s.Unrelated))
+	maps.Copy(unrelated, change.Unrelated)
 	return &State{
-		Promoted: changed(s.Promoted, change.Promoted),
-		Returned: changed(s.Returned, change.Returned),
-		Patterns: cmp.Or(change.Patterns, s.Patterns),
+		Promoted:     changed(s.Promoted, change.Promoted),
+		Returned:     changed(s.Returned, change.Returned),
+		Patterns:     cmp.Or(change.Patterns, s.Patterns),
+		Unrelated:    unrelated,
+		TargetListed: s.TargetListed || change.TargetListed,
 	}
 }
 

@@ -18,9 +18,11 @@ import (
 
 // The prefixes of the keys in the table.
 const (
-	keyPromoted = "promoted/"
-	keyReturned = "returned/"
-	keyRoute    = "route" // a whole key
+	keyPromoted  = "promoted/"
+	keyReturned  = "returned/"
+	keyUnrelated = "unrelated/"
+	keyListed    = "target-listed" // a whole key
+	keyRoute     = "route"         // a whole key
 )
 
 // row is a row of the table. One field is set. The zero value deletes the row.
@@ -28,6 +30,7 @@ type row struct {
 	Promoted *Promotion         `json:"promoted,omitempty"`
 	Returned *boundary.Returned `json:"returned,omitempty"`
 	Patterns Patterns           `json:"patterns,omitempty"`
+	Set      bool               `json:"set,omitempty"` // for a key that needs no value
 }
 
 func table(store offsets.DocumentStore) offsets.Table[row] {
@@ -41,6 +44,12 @@ func (c Change) rows() map[string]row {
 	}
 	for name, returned := range c.Returned {
 		rows[keyReturned+name] = row{Returned: returned}
+	}
+	for name := range c.Unrelated {
+		rows[keyUnrelated+name] = row{Set: true}
+	}
+	if c.TargetListed {
+		rows[keyListed] = row{Set: true}
 	}
 	if c.Patterns != "" {
 		rows[keyRoute] = row{Patterns: c.Patterns}
@@ -80,15 +89,19 @@ func (s *Store) loadOver(ctx context.Context, base *State) error {
 	}
 
 	change := Change{
-		Promoted: map[string]*Promotion{},
-		Returned: map[string]*boundary.Returned{},
-		Patterns: rows[keyRoute].Patterns,
+		Promoted:     map[string]*Promotion{},
+		Returned:     map[string]*boundary.Returned{},
+		Patterns:     rows[keyRoute].Patterns,
+		Unrelated:    map[string]bool{},
+		TargetListed: rows[keyListed].Set,
 	}
 	for key, r := range rows {
 		if name, found := strings.CutPrefix(key, keyPromoted); found && r.Promoted != nil {
 			change.Promoted[name] = r.Promoted
 		} else if name, found := strings.CutPrefix(key, keyReturned); found {
 			change.Returned[name] = r.Returned
+		} else if name, found := strings.CutPrefix(key, keyUnrelated); found {
+			change.Unrelated[name] = true
 		}
 	}
 	for p, cut := range Partitions(change.Promoted) {

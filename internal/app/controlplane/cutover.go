@@ -84,7 +84,6 @@ type cutoverMirror struct {
 	workers  *reports.Poller
 	lineage  *promotioncopy.Lineage
 	rebinder *topology.Rebinder
-	include  func() []string
 	permit   func(topic, target string) error
 	status   func() *status.Status
 }
@@ -128,9 +127,6 @@ func (m *cutoverMirror) Paused() bool {
 	term, err := m.term()
 	return err == nil && term.State().Paused(route.AllTopics)
 }
-
-// Patterns implements cutover.Selection.
-func (m *cutoverMirror) Patterns() []string { return m.include() }
 
 // Rebind implements cutover.Assignment.
 func (m *cutoverMirror) Rebind(ctx context.Context) error { return m.rebinder.Rebind(ctx) }

@@ -243,7 +243,6 @@ func (c *Controller) newCutoverMirror() *cutoverMirror {
 		workers:  c.workers,
 		lineage:  c.lineage,
 		rebinder: c.Rebinder,
-		include:  c.reloaded.include,
 		permit:   func(topic, target string) error { return c.Permit(topic, target) },
 		status:   func() *status.Status { return c.Monitor.Status() },
 	}

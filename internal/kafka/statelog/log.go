@@ -40,8 +40,8 @@ type Config struct {
 	InspectInterval time.Duration
 	// CleanerInterval is how often the progress of the log cleaner is checked.
 	CleanerInterval time.Duration
-	// OnReplaced is called after each inspection that finds another cluster at the address. It may be nil, and must not
-	// block.
+	// OnReplaced is called after each inspection that finds another cluster at the address, even one with the same
+	// cluster ID. It may be nil, and must not block.
 	OnReplaced func()
 }
 
@@ -58,6 +58,7 @@ type Log struct {
 	wire       *wire.Client              // fetches
 	conn       atomic.Pointer[wire.Conn] // the reader's latest connection
 	admin      *admin.Client
+	identity   clusterIdentity
 	stop       func()
 	running    sync.WaitGroup
 	throttle   throttleClock
@@ -134,6 +135,7 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stateLog.admin = admin.New(cfg.Cluster, log)
+	stateLog.identity = clusterIdentity{client: stateLog.wire, stateTopic: cfg.Topic}
 	stateLog.stop = cancel
 	stateLog.admin.SetBootstrapTopic(cfg.Topic)
 	stateLog.running.Go(func() { stateLog.read(ctx) })

@@ -196,9 +196,11 @@ func (l *Log) inspect(ctx context.Context) {
 		l.update(func() {
 			l.unusable = fmt.Errorf("%w: %s no longer exists; if it was deleted, %s", kv.ErrDamaged, l, repair)
 		})
+		l.checkReplaced(ctx)
 	case !ok || topic.Err != nil || len(topic.Partitions) == 0:
 	case !l.acceptID(topic.ID):
 		l.update(func() { l.damage = l.lost(wasRecreated) }) // a write may have taken it for a truncation
+		l.checkReplaced(ctx)
 	default:
 		// A leader that hangs does not reject the pending fetch when it is replaced.
 		conn := l.conn.Load()
@@ -214,6 +216,16 @@ func (l *Log) inspect(ctx context.Context) {
 				l.settings = l.settingsOf(configs, len(topic.Partitions[0].Replicas), len(metadata.Brokers))
 			})
 		}
+		if l.cfg.OnReplaced != nil {
+			l.identity.remember(ctx, topic.ID)
+		}
+	}
+}
+
+// checkReplaced calls Config.OnReplaced if the topic was lost together with its cluster.
+func (l *Log) checkReplaced(ctx context.Context) {
+	if l.cfg.OnReplaced != nil && l.identity.replaced(ctx) {
+		l.cfg.OnReplaced()
 	}
 }
 

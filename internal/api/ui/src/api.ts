@@ -31,6 +31,7 @@ export type Code =
   | "foreign_writer"
   | "group_sync_failed"
   | "partition_halted"
+  | "promoted"
   | "topic_pattern_suspicious"
   | "routes_unknown"
   | "source_broker_unreachable"

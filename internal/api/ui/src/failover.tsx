@@ -49,7 +49,7 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
   retire: {
     options: { kind: "retire" },
     verb: "Retire",
-    effect: `Makes the move to ${target} final, and accepts the known gaps. The topics are no longer checked on ${source}. No records are deleted.`,
+    effect: "Gives up the cluster that the clients have left, also as a standby, and accepts the known gaps. Clients stay where they are. No records are deleted.",
   },
 });
 

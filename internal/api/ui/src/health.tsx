@@ -70,7 +70,7 @@ export function RouteBanner({ status, prefix = "" }: { status: Status; prefix?: 
           Fail over…
         </a>
       )}
-      {has(r, "failed_over") && status.role === "controller" && (
+      {(has(r, "failed_over") || has(r, "promoted")) && status.role === "controller" && (
         <>
           <a class="button" {...failover}>
             Fail back…

@@ -1,0 +1,295 @@
+package cutover
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/simulation"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+const stateInKafka = "coordination: {backend: kafka}"
+
+// mirroring starts a process that has copied one record of each topic.
+func (w *world) mirroring(topics ...string) *process {
+	w.t.Helper()
+	for _, name := range topics {
+		w.a.create(name, 1)
+		w.a.produce(name, 1)
+	}
+	m := w.run()
+	m.caughtUp()
+	return m
+}
+
+// format replaces a cluster with an empty one that has the same ID.
+func (w *world) format(s *site) {
+	w.t.Helper()
+	s.fake.Close()
+	w.startCluster(s, kfake.ClusterID(s.name))
+	s.Reconnect()
+}
+
+func (p *process) moveTo(cluster string, flags ...string) {
+	p.t.Helper()
+	p.succeed(append([]string{"promote", "--reverse", "--yes", "--to", cluster}, flags...)...)
+}
+
+// awaitSuccess repeats a command until it exits with 0.
+func (p *process) awaitSuccess(args ...string) {
+	p.t.Helper()
+	testkit.Await(p.t, func() error { return p.command(args...).Err() })
+}
+
+// holds checks a condition for a simulated time in which each periodic check of the leader runs.
+func holds(t *testing.T, condition func() bool) {
+	t.Helper()
+	tick := time.Tick(time.Second)
+	for range 30 {
+		<-tick
+		require.True(t, condition())
+	}
+}
+
+func TestDiscoveryFollowsTheLastTopic(t *testing.T) {
+	simulate(t, func(_ *testing.T, w *world) {
+		w.extra = stateInKafka
+		m := w.mirroring("one", "two")
+		m.moveTo("b", "--topics", "one")
+		m.moveTo("b", "--topics", "two")
+		w.b.create("three", 1)
+		w.a.AwaitValues("three", w.b.produce("three", 1))
+
+		for _, name := range []string{"one", "two", "three"} {
+			m.succeed("failover", "--to", "a", "--topics", name, "--accept", "source_reachable", "--yes")
+			m.succeed("failback", "--topics", name, "--yes")
+		}
+		w.a.create("four", 1)
+		w.b.AwaitValues("four", w.a.produce("four", 1))
+		m.awaitRoutes("default a>b")
+		m.awaitProblems()
+	})
+}
+
+func TestTopicWithoutACopyLimitsTheReadiness(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.b.create("unrelated", 1)
+		w.b.produce("unrelated", 1)
+		m := w.mirroring("one", "two", "removed")
+		m.succeed("topics", "remove", "removed", "--yes")
+		m.moveTo("b", "--topics", "one")
+		back := m.in(route.Reverse)
+		back.awaitProblems()
+
+		w.b.create("new", 1)
+		written := w.b.produce("new", 1)
+		back.refused(status.TopicNotMirrored, cutover.Promote)
+		back.awaitProblems(status.TopicNotMirrored)
+		m.succeed("failback", "--topics", "new", "--yes")
+		w.a.AwaitValues("new", written)
+		back.awaitProblems()
+
+		m.moveTo("b", "--topics", "two")
+		back.awaitProblems()
+		w.a.create("late", 1)
+		written = w.a.produce("late", 1)
+		require.Contains(t, codes(m.cutover(cutover.Promote, m.Route, "--to", "b").Warnings), status.TopicNotMirrored)
+		back.awaitProblems(status.TopicNotMirrored)
+		m.succeed("failback", "--topics", "late", "--yes")
+		w.b.AwaitValues("late", written)
+		back.awaitProblems()
+	})
+}
+
+func TestRetirementGivesUpTheStandby(t *testing.T) {
+	for _, standby := range []string{"running", "off", "off before a restart", "off without the state"} {
+		t.Run(standby, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				if standby != "off without the state" {
+					w.extra = stateInKafka
+				}
+				m, g := w.withGateway()
+				m.moveTo("b")
+				w.b.create("new", 1)
+				copied := w.b.produce("new", 1)
+				w.a.AwaitValues("new", copied)
+				restart := func() {
+					m.Kill()
+					m = w.run()
+					g.change(func() { g.api = m })
+				}
+				if standby != "running" {
+					w.a.lose()
+				}
+				if standby == "off before a restart" {
+					restart()
+				}
+
+				for range 2 {
+					m.succeed("cutovers", "retire", "--yes")
+					m.awaitStatus(status.StateRetired, 0)
+					m.succeed("status")
+					w.b.produce("new", 1)
+					w.a.lose()
+					restart()
+				}
+				m.awaitProbe("/startupz")
+				m.gateway("two").forwardsTo("b", 1)
+				w.a.restore()
+				w.a.Reconnect()
+				holds(t, func() bool { return slices.Equal(copied, w.a.Values("new")) })
+				m.awaitStatus(status.StateRetired, 0)
+
+				m.succeed("failback", "--rebuild", "--yes")
+				w.a.AwaitValues("new", w.b.Values("new"))
+				m.awaitRoutes("default b>a")
+				m.awaitStatus(status.StateMirroring, 0)
+			})
+		})
+	}
+}
+
+func TestRetirementOfOneTopicKeepsTheStandbyOfTheOthers(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = stateInKafka
+		m := w.mirroring("one", "two", "three")
+		m.moveTo("b")
+		m.succeed("cutovers", "retire", "--topics", "one", "--yes")
+		w.a.lose()
+		m.succeed("cutovers", "retire", "--topics", "two", "--yes")
+		for _, name := range []string{"one", "two", "three"} {
+			w.b.produce(name, 1)
+		}
+		// Until worker.shutdown_timeout, the workers still try to write the batches that they have in flight.
+		holds(t, func() bool { return m.wait("") != nil })
+
+		w.a.restore()
+		w.a.Reconnect()
+		w.a.AwaitValues("three", w.b.Values("three"))
+		holds(t, func() bool { return len(w.a.Values("one"))+len(w.a.Values("two")) == 2 })
+		m.awaitStatus(status.StateMirroring, 0)
+		m.succeed("cutovers", "retire", "--yes")
+		m.awaitStatus(status.StateRetired, 0)
+	})
+}
+
+func TestClusterReturnsEmptyWithItsOldID(t *testing.T) {
+	simulate(t, func(_ *testing.T, w *world) {
+		w.extra = stateInKafka
+		m := w.mirroring("orders")
+		written := w.a.Values("orders")
+		m.moveTo("b")
+		m.moveTo("a")
+		m.awaitRoutes("default a>b")
+
+		w.format(w.b) // the standby of the forward direction
+		m.awaitStatus(status.StateFailed, 0, status.RouteFailed)
+		m.succeed("routes", "resume", "default")
+		w.b.AwaitValues("orders", written)
+		m.awaitSuccess("status")
+
+		w.a.lose()
+		m.do(cutover.Failover)
+		for range 2 { // the old source, and then the standby of the reverse direction
+			w.format(w.a)
+			m.awaitRoutes("default a>b")
+			m.awaitSuccess("failback", "--rebuild", "--yes")
+			w.a.AwaitValues("orders", written)
+			m.awaitSuccess("status")
+			holds(w.t, func() bool { return m.wait("") == nil })
+		}
+	})
+}
+
+func TestRetiredRouteNeedsNoClusterOfARehearsal(t *testing.T) {
+	simulate(t, func(_ *testing.T, w *world) {
+		w.extra = stateInKafka
+		m := w.mirroring("orders")
+		m.moveTo("b")
+		m.moveTo("a")
+		m.succeed("promote", "--to", "b", "--yes")
+		m.succeed("status")
+		m.succeed("cutovers", "retire", "--yes")
+		m.Kill()
+		w.a.lose()
+		w.run().awaitSuccess("status")
+	})
+}
+
+func TestEveryProcessAppliesTheRetirementOfRenamedTopics(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = stateInKafka
+		w.topics += `, rename: "copy.{topic}"`
+		leader := w.mirroring("one", "two")
+		other := w.run()
+		other.moveTo("b")
+		other.succeed("cutovers", "retire", "--topics", "one", "--yes")
+		w.network.Set("a", "*", simulation.Hanging)
+		w.b.produce("copy.two", 1)
+		other.awaitVerdict(other.Route, func(s *api.Status) bool { return s.Route.Partial })
+
+		other.succeed("cutovers", "retire", "--yes")
+		for _, m := range []*process{leader, other} {
+			holds(t, func() bool { return m.command("status").Err() == nil })
+			m.awaitStatus(status.StateRetired, 0)
+		}
+	})
+}
+
+func TestDeletedStateTopicIsNoReplacedCluster(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = "coordination: {backend: kafka, name: m}"
+		m := w.mirroring("orders")
+		holds(t, func() bool { return m.wait("") == nil })
+		_, err := w.b.Admin.DeleteTopic(t.Context(), "__causeway-state-m")
+		require.NoError(t, err)
+		holds(t, func() bool {
+			verdict := m.awaitVerdict(m.Route, func(s *api.Status) bool { return !s.Route.Healthy })
+			return verdict.Route.State != status.StateFailed
+		})
+	})
+}
+
+func TestOnlyRecordsSinceTheFailoverAreLateWrites(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.mirroring("tail", "restarted")
+		m.Kill()
+		w.a.produce("tail", 2)
+		_, end := w.a.begin("tail", 1)
+		w.a.lose()
+		m = w.run()
+		m.do(cutover.Failover)
+		m.Kill()
+		w.a.restore()
+		w.a.produce("restarted", 1)
+
+		m = w.run()
+		m.awaitEvent(events.SourceWrittenAfterCutover)
+		end(kgo.TryAbort)
+		holds(t, func() bool {
+			verdict := m.awaitVerdict(m.Route, func(*api.Status) bool { return true })
+			written, _ := status.Find(verdict.Route.Conditions, status.SourceWrittenAfterCutover)
+			return slices.Equal(written.Subjects, []string{"restarted"})
+		})
+	})
+}
+
+func TestTopicsOfAnotherDeploymentCauseNoWarning(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = "include: [theirs]"
+		w.mirroring("theirs").do(cutover.Promote)
+		w.topics = "include: [ours]"
+		w.extra = stateInKafka
+		require.Zero(t, w.mirroring("ours").count(events.TopicDeselected))
+	})
+}
