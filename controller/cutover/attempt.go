@@ -25,7 +25,8 @@ type attempt struct {
 	procedure    *procedure
 	memory       *memory
 	found        finding.Set
-	discoveryErr error // why the plan may lack a new topic
+	discoveryErr error           // why the plan may lack a new topic
+	ignored      []status.Ignore // the items for which add turns a blocker into a warning
 
 	// What step.Observe and the checks have read, for the functions that follow them.
 	observed *observe.Observation
@@ -66,8 +67,12 @@ func newMemory(env *environment, data *planData) *memory {
 	}
 }
 
-func newAttempt(at *plan.Attempt[planData], remembered *memory) *attempt {
-	return &attempt{Attempt: at, data: &at.Plan.Data, procedure: at.Plan.Data.procedure(), memory: remembered}
+func newAttempt(env *environment, at *plan.Attempt[planData], remembered *memory) *attempt {
+	try := &attempt{Attempt: at, data: &at.Plan.Data, procedure: at.Plan.Data.procedure(), memory: remembered}
+	if try.data.Kind.HasDestination() { // a rebuild must not delete records because their gap is ignored
+		try.ignored = env.Ignored()
+	}
+	return try
 }
 
 // started is false in the dry run.
@@ -88,7 +93,7 @@ func (a *attempt) addTopic(name string, topic observe.Topic) {
 	a.data.Topics[name] = topic
 }
 
-func (a *attempt) add(found finding.Set)  { a.found = append(a.found, found...) }
+func (a *attempt) add(found finding.Set)  { a.found = append(a.found, found.Ignoring(a.ignored)...) }
 func (a *attempt) note(found finding.Set) { a.notes = append(a.notes, found...) }
 
 func (a *attempt) accepts(code status.Code) bool { return slices.Contains(a.data.Accept, code) }

@@ -97,10 +97,12 @@ func (r *fakeRoute) Topics(context.Context) (map[string]observe.Topic, error) {
 	return topics, nil
 }
 
-func (*fakeRoute) Status(context.Context) (*status.Status, error) {
+func (r *fakeRoute) Status(context.Context) (*status.Status, error) { return r.LastStatus(), nil }
+
+func (*fakeRoute) LastStatus() *status.Status {
 	p := status.UnknownPartition(orders())
 	p.State = status.StateMirroring
-	return &status.Status{Partitions: []status.Partition{p}}, nil
+	return &status.Status{Partitions: []status.Partition{p}}
 }
 
 func (*fakeRoute) LostPromotions(context.Context) (map[string]observe.Topic, error) {
@@ -320,16 +322,17 @@ func TestRefusalsOfAFailoverReachTheVerdict(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 0, 0)
 	forward := newPair(t, c, c).forward
-	m := New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry(), Store: forward, Mirror: forward, Opposite: forward, Target: c})
+	m := New(DefaultConfig(), Deps{
+		Registerer: prometheus.NewRegistry(), Store: forward, Mirror: forward, Opposite: forward, Source: c, Target: c,
+		Ignored: func() []status.Ignore { return nil },
+	})
 	m.Lead(t.Context())
 	leader := m.active()
 	require.NoError(t, leader.load(t.Context()))
 	blocked := func(target string) bool {
 		forward.unmapped = target == ""
-		require.NoError(t, leader.env.own.listTopics(t.Context()))
-		leader.checkTargetID(t.Context())
-		_, ofRoute := m.Facts([]string{"orders"})
-		return status.Has(ofRoute, status.FailoverBlocked)
+		m.Compare(t.Context())
+		return len(m.Comparison([]string{"orders"}).Blockers.Conditions) > 0
 	}
 	require.False(t, blocked("orders"))
 	require.True(t, blocked(""), "the target topic is unknown")

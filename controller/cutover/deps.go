@@ -133,9 +133,6 @@ type TopicAdmin interface {
 type Inventory interface {
 	Refresh(ctx context.Context) error
 	ReadAt() time.Time
-	// Uncovered returns the groups of the source topics that group sync does not cover, including those of Connect
-	// clusters, or why they are unknown.
-	Uncovered(topics []string) []status.Condition
 	// ConnectorsAhead returns the source connectors that must be rewound after a failover. It reads only the target.
 	ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) []status.Condition
 }

@@ -238,7 +238,7 @@ func (d *localDirection) refreshVerdict(ctx context.Context) {
 	if d.env.Inventory != nil {
 		_ = d.env.Inventory.Refresh(ctx)
 	}
-	d.env.inspector.RefreshBlockers(ctx)
+	d.env.comparer.Refresh(ctx)
 }
 
 func (d *localDirection) importPlans(ctx context.Context, plans []*storedPlan) error {

@@ -88,7 +88,7 @@ var errReadOnly = errors.New("the leader has server.read_only, so it does not ex
 // Try implements plan.Execution.
 func (e *execution) Try(ctx context.Context, at *plan.Attempt[planData]) plan.Result {
 	env := e.driver.env
-	try := newAttempt(at, e.memory)
+	try := newAttempt(env, at, e.memory)
 	current := try.procedure.step(at.Step.Name)
 	run := current.run
 

@@ -7,6 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/standby"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
@@ -48,6 +49,7 @@ type environment struct {
 	addedHeaders func(topic, target string) []batch.Header
 
 	observer   *observe.Observer
+	comparer   *standby.Comparer
 	promotions *history.Store
 	gaps       *gaps.Table
 	finder     *gaps.Finder

@@ -17,9 +17,6 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 	for _, running := range own.plans.Running() {
 		conditions = append(conditions, status.CutoverInProgress.OfRoute(running.ID).From(running.Started))
 	}
-	if reason := failoverRefusal(own, current.wrongTarget.Load()); reason != "" {
-		conditions = append(conditions, status.FailoverBlocked.OfRoute(reason))
-	}
 	conditions = slices.Concat(conditions, env.watcher.Conditions(own.State), env.inspector.Conditions())
 
 	onSource, onTarget := unmirroredConditions(env)
@@ -37,31 +34,15 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 		}
 	}
 
-	switch {
-	case len(assigned) > 0:
-	case len(own.Promoted) > 0 && own.mirrorsNothing(): // the route has the outcome that needs the most attention
+	if len(assigned) == 0 && len(own.Promoted) > 0 && own.mirrorsNothing() {
+		// The route has the outcome that needs the most attention.
 		for _, code := range []status.Code{status.FailedOver, status.Promoted, status.FailedBack, status.Retired} {
 			if outcome, found := status.Find(outcomes, code); found {
 				return promoted, append(conditions, outcome)
 			}
 		}
-	case len(own.mirrored) == 0:
-		conditions = append(conditions, status.FailoverBlocked.OfRoute("the route mirrors no topic"))
 	}
 	return promoted, conditions
-}
-
-// failoverRefusal returns a reason for which check.SourceLost would refuse and that no other condition shows, or "".
-func failoverRefusal(own *snapshot, wrongTarget *string) string {
-	for name, topic := range own.mirrored {
-		if topic.Target == "" && own.Promoted[name] == nil {
-			return "the target topics are unknown; give the controller the topic mapping file"
-		}
-	}
-	if wrongTarget != nil && (len(own.Promoted) == 0 || !own.mirrorsNothing()) {
-		return *wrongTarget
-	}
-	return ""
 }
 
 // outcomeOf returns what has become of a promoted topic, as a condition of the route.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,10 +42,9 @@ func failover() *procedure {
 			// It lists the connectors without the recovery points, which were only in memory.
 			releaseStoredStep(),
 		},
-		Select:  selector{Mirrored: true, Promoted: chooseForFailover, WithoutSource: true, ReplacesAny: true},
-		Observe: observeForFailover,
-		// A failover cannot change what the source has, so the items that it does not cover only warn.
-		Preflight:    []stepFunc{checkOtherGateways, checkUncovered(finding.Warns)},
+		Select:       selector{Mirrored: true, Promoted: chooseForFailover, WithoutSource: true, ReplacesAny: true},
+		Observe:      observeForFailover,
+		Preflight:    []stepFunc{checkOtherGateways, checkFailoverLimits},
 		CheckRoutes:  checkOtherFailovers,
 		Move:         gateways.Move{Forced: true},
 		WithGateways: failoverWithSwitch,
@@ -57,10 +57,18 @@ func failover() *procedure {
 // if it has responded here.
 func observeForFailover(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
 	observed, err := observeWithForecast(ctx, env, try)
-	if err != nil || observed.Target.Err != nil {
-		return observed, err
+	if err != nil {
+		return nil, err
+	}
+	if observed.Target.Err != nil {
+		env.comparer.Record(observed)
+		return observed, nil
+	}
+	if try.request.DryRun && try.data.WithSource { // the command does not wait for it, because it causes only warnings
+		refreshInventory(ctx, env, try)
 	}
 	observed = env.observer.WithFillers(ctx, observed)
+	env.comparer.Record(observed)
 	synced, err := env.syncGroups(ctx, try.data.WithSource)
 	return observed.WithGroups(synced), err
 }
@@ -107,7 +115,7 @@ func lastKnownGroupsStep() step {
 		Description: "Sync the consumer groups from their last known commits",
 		IfStopped:   nothingChanged,
 		Observe:     syncAndObserveTarget,
-		Checks:      []stepFunc{checkSourceLost, checkUnmirrored, pure(check.LastKnownGroups)},
+		Checks:      []stepFunc{checkSourceLost, checkUnmirrored},
 		Do:          reportGroups,
 		Preview:     reportGroups,
 	}
@@ -130,8 +138,16 @@ func syncAndObserveTarget(ctx context.Context, env *environment, try *attempt) (
 
 // checkSourceLost refuses the start of a failover while the source is reachable, unless the operator accepts that. It
 // also keeps the recovery points, which the workers no longer report after the next step.
-func checkSourceLost(_ context.Context, _ *environment, try *attempt) error {
-	try.add(check.SourceLost(try.observed, try.data.Accept))
+func checkSourceLost(_ context.Context, env *environment, try *attempt) error {
+	accepted := try.data.Accept
+	if try.started() { // the first step has waited for the spill files until the deadline
+		accepted = append(slices.Clip(accepted), status.SpillNotWritten)
+	}
+	try.add(check.SourceLost(try.observed, accepted))
+	if try.started() {
+		try.found = try.found.Without(status.SpillNotWritten)
+	}
+	try.add(env.comparer.Earlier(try.undelayed()).Except(try.found).AsWarnings())
 	try.memory.complete = try.undelayed().CompleteUntil()
 	return nil
 }

@@ -5,18 +5,17 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/cutover/standby"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -38,8 +37,6 @@ type leader struct {
 	loaded    chan struct{} // closed when the stored state has been read
 	planEnded chan struct{}
 	starting  backoff.Mutex // allows one start of a plan at a time
-	// wrongTarget is the latest result of check.TargetMismatch, or nil.
-	wrongTarget atomic.Pointer[string]
 }
 
 // newLeader returns a term that ends with ctx. active returns the term that may store changes. It does no I/O.
@@ -95,20 +92,27 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 	env.registry = gateways.New(deps.Store, deps.Route)
 	env.inspector = &gateways.Inspector{
 		Registry:    env.registry,
-		Observer:    env.observer,
 		Source:      deps.Source,
 		Target:      deps.Target,
 		ReadTimeout: cfg.ReadTimeout,
 		SyncsGroup:  deps.SyncsGroup,
 		Ignored:     deps.Ignored,
 	}
+	env.comparer = standby.NewComparer(standby.Deps{
+		Log:        deps.Log,
+		Route:      deps.Route,
+		Observer:   env.observer,
+		Inspector:  env.inspector,
+		Promotions: env.promotions.State,
+		Groups:     env.lastSync,
+		Ignored:    deps.Ignored,
+	})
 	admission := &gateways.Direction{
-		Registry:     env.registry,
-		Route:        deps.Route,
-		Store:        deps.Store,
-		Cutovers:     gatewayCutovers{env},
-		Starting:     &created.starting,
-		FirstGateway: make(chan struct{}, 1),
+		Registry: env.registry,
+		Route:    deps.Route,
+		Store:    deps.Store,
+		Cutovers: gatewayCutovers{env},
+		Starting: &created.starting,
 	}
 	env.own = &localDirection{
 		env:       env,
@@ -148,8 +152,8 @@ func (l *leader) run(ctx context.Context) error {
 	interval := env.cfg.WatchInterval
 	loops.Go(func() { l.limitHolds(ctx) })
 	loops.Go(func() { repeat(ctx, interval, l.planEnded, l.checkPromoted) })
-	loops.Go(func() { repeat(ctx, interval, env.own.gatewaySide().FirstGateway, env.inspector.RefreshBlockers) })
-	loops.Go(func() { backoff.Every(ctx, interval, func() { l.checkTargetID(ctx) }) })
+	loops.Go(func() { env.comparer.Run(ctx) })
+	loops.Go(func() { backoff.Every(ctx, interval, func() { l.readClusterIDs(ctx) }) })
 	loops.Go(func() { backoff.Every(ctx, standbyWatchFactor*interval, func() { l.checkStandby(ctx) }) })
 	loops.Go(func() { repeat(ctx, interval, nil, l.checkTargetTopics) })
 	return l.engine.Run(ctx)
@@ -214,17 +218,11 @@ func (l *leader) checkTargetTopics(ctx context.Context) {
 	}
 }
 
-// checkTargetID keeps the result of check.TargetMismatch for the status. After an error, which the status reports with
-// another condition, the previous result stays.
-func (l *leader) checkTargetID(ctx context.Context) {
+// readClusterIDs updates the cluster IDs that the gateways get. The status reports a failure with another condition.
+func (l *leader) readClusterIDs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.env.cfg.ReadTimeout)
 	defer cancel()
-	if stored, err := l.env.Store.Route(ctx); err == nil {
-		l.env.registry.SetClusterIDs(&stored)
-		if m, err := l.env.Target.Client.Brokers(ctx); err == nil {
-			l.wrongTarget.Store(new(check.TargetMismatch(stored, m.ClusterID)))
-		}
-	}
+	_ = l.env.own.gatewaySide().ReadClusterIDs(ctx)
 }
 
 // limitHolds aborts each hold that is overdue, until ctx ends. It does not depend on the plan, whose attempt may hang.

@@ -238,6 +238,31 @@ func (m *Manager) Facts(assigned []string) (promoted []status.Partition, conditi
 	return facts(current, assigned)
 }
 
+// Comparison returns what the rules of a failover find in the latest observation. assigned lists the topics of the
+// assignment. It does no I/O.
+func (m *Manager) Comparison(assigned []string) status.Comparison {
+	current := m.loaded()
+	if current == nil {
+		return status.Comparison{}
+	}
+	return current.env.comparer.Comparison(assigned, failoverConflicts(current.env.directions()))
+}
+
+// Compare renews the observation of Comparison. It does nothing unless this controller is the leader.
+func (m *Manager) Compare(ctx context.Context) {
+	if current := m.loaded(); current != nil {
+		current.env.comparer.Refresh(ctx)
+	}
+}
+
+// Notice renews the observation of Comparison soon if a verdict differs from the previous one. It does no I/O, and m may
+// be nil.
+func (m *Manager) Notice(verdict *status.Route) {
+	if current := m.loaded(); current != nil {
+		current.env.comparer.Notice(verdict)
+	}
+}
+
 // Gaps returns the service for the known gaps of the direction.
 func (m *Manager) Gaps() *gaps.Service {
 	return &gaps.Service{Leading: func(ctx context.Context) (*gaps.Watcher, error) {

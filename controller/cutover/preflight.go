@@ -5,31 +5,73 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// This file has the checks of a request that no step repeats: procedure.Preflight and procedure.CheckRoutes.
+// This file has the checks of a request as a whole: procedure.Preflight and procedure.CheckRoutes.
 
-// checkMissingTopics warns of the configured topics that are not mirrored.
-func checkMissingTopics(_ context.Context, _ *environment, try *attempt) error {
-	if missing, found := status.Find(try.observed.Status.Route.Conditions, status.TopicMissing); found {
-		try.notes.AddCondition(finding.Warns.On(missing.Code), &missing)
+// limits returns the limits of the readiness that concern the observed topics, and that no check has reported. It reads the
+// status again, because group sync and the inventory may have run since the observation.
+func limits(env *environment, try *attempt, observed *observe.Observation) finding.Set {
+	observed = env.observer.WithLastStatus(observed)
+	found := check.Limits(observed, observed.Status.Limits, try.data.WholeRoute)
+	if try.procedure.Move.Forced {
+		found = found.AsWarnings()
+	}
+	return found.Beyond(try.found)
+}
+
+// checkPromoteLimits makes a promote stop for whatever makes its topics not ready.
+func checkPromoteLimits(_ context.Context, env *environment, try *attempt) error {
+	try.background.Wait() // for a refresh of the inventory
+	try.add(limits(env, try, try.observed))
+	try.note(applicationLimits(env, try).Except(try.found))
+	return nil
+}
+
+// recheckLimits repeats checkPromoteLimits as the last check of a step, so that the plan waits for a transient condition.
+func recheckLimits(_ context.Context, env *environment, try *attempt) error {
+	if try.started() {
+		try.add(limits(env, try, try.undelayed()))
 	}
 	return nil
 }
 
-// checkUncovered returns the check for the applications and the groups that the cutover does not cover completely.
-func checkUncovered(effect finding.Effect) stepFunc {
-	return func(_ context.Context, env *environment, try *attempt) error {
-		try.note(check.Uncovered(check.Applications(try.observed, env.Ignored()), effect))
-		if env.Inventory != nil {
-			try.background.Wait() // for a refresh of the inventory
-			try.note(check.Uncovered(env.Inventory.Uncovered(try.Names()), effect))
+// checkFailoverLimits warns of the limits of the readiness. A failover cannot change what the source has, and must not
+// wait.
+func checkFailoverLimits(_ context.Context, env *environment, try *attempt) error {
+	try.background.Wait()
+	// The command does not trust the status about an outage, and finds out by storing its plan.
+	try.add(check.Outages(env.observer.WithLastStatus(try.observed)))
+	try.note(limits(env, try, try.observed))
+	try.note(applicationLimits(env, try).AsWarnings().Except(try.notes))
+	return nil
+}
+
+// applicationLimits returns the limits that depend on the selection of the topics. Nothing ends them but an operator.
+func applicationLimits(env *environment, try *attempt) finding.Set {
+	found := check.Limits(try.observed, check.Applications(try.observed, env.Ignored()), try.data.WholeRoute)
+	for i := range found {
+		if found[i].Effect == finding.Waits {
+			found[i].Effect = finding.Refuses
 		}
-		return nil
 	}
+	return found
+}
+
+// refreshInventory reads the inventory while the dry run continues. The status reports a result that is too old.
+func refreshInventory(ctx context.Context, env *environment, try *attempt) {
+	if env.Inventory == nil {
+		return
+	}
+	try.background.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+		defer cancel()
+		_ = env.Inventory.Refresh(ctx)
+	})
 }
 
 // checkOtherGateways lists the clients that use the plan's topics through the gateways of another route, and that

@@ -43,7 +43,7 @@ type procedure struct {
 	Select selector
 	// Observe reads the clusters for the dry run. The checks of all steps then get that observation.
 	Observe observeFunc
-	// Preflight lists the checks of the request that no step repeats. The dry run runs them after those of the steps.
+	// Preflight lists the checks of the request as a whole. The dry run runs them after those of the steps.
 	Preflight []stepFunc
 	// CheckRoutes checks the configuration and the other routes. It runs last, even if a cluster is unreachable.
 	CheckRoutes func(context.Context, *environment, *attempt)

@@ -52,7 +52,7 @@ func promote() *procedure {
 		},
 		Select:       selector{Mirrored: true, Promoted: chooseForPromote},
 		Observe:      observeForPromote,
-		Preflight:    []stepFunc{checkMissingTopics, checkOtherGateways, checkUncovered(finding.Refuses)},
+		Preflight:    []stepFunc{checkOtherGateways, checkPromoteLimits},
 		CheckRoutes:  checkWayBack,
 		Move:         gateways.Move{Drained: true},
 		WithGateways: promoteWithSwitch,
@@ -85,7 +85,7 @@ func promoteAndReverse() *procedure {
 		},
 		Select:       selector{Mirrored: true, Promoted: chooseForPromote},
 		Observe:      observeForPromote,
-		Preflight:    []stepFunc{checkMissingTopics, checkOtherGateways, checkUncovered(finding.Refuses)},
+		Preflight:    []stepFunc{checkOtherGateways, checkPromoteLimits},
 		CheckRoutes:  checkOpposite,
 		Move:         gateways.Move{Drained: true},
 		WithGateways: promoteAndReverseWithSwitch,
@@ -97,16 +97,14 @@ func promoteAndReverse() *procedure {
 
 // observeForPromote reads what the dry run needs.
 func observeForPromote(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	if env.Inventory != nil {
-		try.background.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-			defer cancel()
-			_ = env.Inventory.Refresh(ctx) // checkUncovered reports a result that is too old
-		})
-	}
+	refreshInventory(ctx, env, try)
 	observed, err := observeWithForecast(ctx, env, try)
-	if err != nil || observed.Source.Err != nil || observed.Target.Err != nil {
-		return observed, err
+	if err != nil {
+		return nil, err
+	}
+	env.comparer.Record(observed)
+	if observed.Source.Err != nil || observed.Target.Err != nil {
+		return observed, nil
 	}
 	if !try.data.movesClients() { // the time of the group sync then counts towards the quiet period
 		try.memory.growth.Track(observed, time.Now(), env.cfg.Quiet)
@@ -185,7 +183,7 @@ func groupsStep() step {
 		IfStopped:   nothingChanged,
 		Observe:     syncAndObserve,
 		Rechecks:    []stepFunc{pure(check.Drained), checkQuiet}, // a producer may have started again
-		Checks:      []stepFunc{checkDiscovered, checkUnmirrored, checkGroups},
+		Checks:      []stepFunc{checkDiscovered, checkUnmirrored, checkGroups, recheckLimits},
 		Do:          reportGroups,
 		Preview:     reportGroups,
 	}
@@ -578,7 +576,9 @@ func applyWithheld(ctx context.Context, env *environment, try *attempt, req meta
 		try.data.Changes = append(try.data.Changes, differenceOf(&released.Changes[i]))
 	}
 	try.add(unapplied(status.ConfigDiffers, released.Unapplied))
-	try.add(check.Uncovered(released.Warnings, finding.Warns))
+	for _, warning := range released.Warnings {
+		try.found.AddCondition(finding.Warns.On(warning.Code), &warning)
+	}
 	return err
 }
 

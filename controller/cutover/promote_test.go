@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -33,7 +34,7 @@ func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
 
 	manager := New(DefaultConfig(), Deps{
 		Registerer: prometheus.NewRegistry(), Store: readOnlyCheckpoints{forward}, Target: target,
-		Selection: forward, Assignment: forward, Lineage: forward,
+		Selection: forward, Assignment: forward, Lineage: forward, Ignored: func() []status.Ignore { return nil },
 	})
 	manager.Lead(ctx)
 	env := manager.active().env
@@ -47,7 +48,7 @@ func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
 	}
 	require.NoError(t, env.promotions.Put(ctx, history.Change{Promoted: promoted}))
 
-	try := newAttempt(&plan.Attempt[planData]{Plan: plan.New(data, names), Step: data.Steps()[0]}, nil)
+	try := newAttempt(env, &plan.Attempt[planData]{Plan: plan.New(data, names), Step: data.Steps()[0]}, nil)
 	require.NoError(t, recordStep(recordOffsets).run(ctx, env, try))
 	require.Equal(t, map[string]bool{"bills": true}, try.delayed())
 	require.True(t, env.promotions.State().Promoted["orders"].Recorded)

@@ -2,10 +2,12 @@ package cutover
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
@@ -14,10 +16,11 @@ import (
 
 // Readiness describes what a failover would leave behind if the source were lost now.
 type Readiness struct {
-	// Failover, FailoverPossible and Problems are copied from status.Route. They always cover the whole route.
+	// The fields up to Problems are copied from status.Route. They always cover the whole route.
 	Failover         status.Readiness `json:"failover"`
 	Ready            bool             `json:"ready"` // Failover is status.Ready
 	FailoverPossible bool             `json:"failover_possible"`
+	FailoverBlockers []status.Code    `json:"failover_blockers"`
 	// Problems lists the conditions that limit Failover. Lag alone is not a problem.
 	Problems []status.Condition `json:"problems"`
 
@@ -60,8 +63,7 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 	defer cancel()
 	checks.Go(func() { _ = env.observer.Discover(ctx) })
 	checks.Go(func() { _ = refreshUnmirrored(ctx, env) })
-	checks.Go(func() { current.checkTargetID(ctx) })
-	checks.Go(func() { env.inspector.RefreshBlockers(limited) })
+	checks.Go(func() { env.registry.AwaitSurvey(limited) })
 	if env.Inventory != nil && len(topics) > 0 {
 		checks.Go(func() {
 			_ = env.Inventory.Refresh(limited) // the verdict reports a failure
@@ -76,6 +78,7 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 	if err != nil {
 		return Readiness{}, err
 	}
+	env.comparer.Record(env.observer.WithFillers(ctx, observed))
 	var synced *groupsync.Status
 	if env.Groups != nil {
 		if synced, err = env.Groups.Status(); err != nil {
@@ -84,6 +87,13 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 	}
 
 	checks.Wait()
+	mirrored, err := env.observer.Topics(ctx)
+	if err != nil {
+		return Readiness{}, err
+	}
+	if len(mirrored) > len(topics) { // the verdict also covers the other topics, and those that were just discovered
+		env.comparer.Refresh(ctx)
+	}
 	verdict, err := current.mirror.Status(ctx)
 	if err != nil {
 		return Readiness{}, err
@@ -94,10 +104,28 @@ func readiness(ctx context.Context, current *leader, patterns []string) (Readine
 	return result, nil
 }
 
+// failoverConflicts returns the running plans because of which start would refuse a failover of all topics.
+func failoverConflicts(both directions) finding.Set {
+	if len(both.own.plans.Running()) == 0 {
+		return nil
+	}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(both.own.mirrored)), maps.Keys(both.own.Promoted))
+	chosen := &selected{names: names, mirrored: both.own.mirrored, both: both}
+	req := &Request{Options: Options{Kind: Failover}}
+	by := failover().Select
+	chosen.classify(by)
+	if chosen.repeated(req, by) != nil {
+		return nil
+	}
+	_, conflicts := chosen.overlapping(req, by)
+	return conflicts
+}
+
 func (r *Readiness) setVerdict(verdict *status.Route) {
 	r.Failover = verdict.Failover
 	r.Ready = verdict.Failover == status.Ready
 	r.FailoverPossible = verdict.FailoverPossible
+	r.FailoverBlockers = verdict.FailoverBlockers
 	r.Problems = slices.DeleteFunc(slices.Clone(verdict.Conditions), func(c status.Condition) bool {
 		return c.Code.Entry().Failover == ""
 	})

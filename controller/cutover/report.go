@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Plan is a cutover: first its plan, then its progress, and finally its report.
@@ -60,6 +61,27 @@ type Plan struct {
 	Next string `json:"next"`
 
 	Report
+}
+
+// Obstacles returns the sorted codes because of which the cutover of a dry run would be refused, and those for which it
+// would wait. A reachable source is no obstacle, because the dry run of a failover describes the loss of the source. Nor
+// is a wait that ends when the operator stops the applications.
+func (p *Plan) Obstacles() (refusing, waiting []status.Code) {
+	for i := range p.Blockers {
+		if code := p.Blockers[i].Code; code != status.SourceReachable {
+			refusing = append(refusing, code)
+		}
+	}
+	for i := range p.Warnings {
+		warning := &p.Warnings[i]
+		lasting := p.Kind == Failover || warning.Code.Entry().Failover == status.NotReady
+		if warning.Effect == finding.Delays || warning.Effect == finding.Waits && lasting {
+			waiting = append(waiting, warning.Code)
+		}
+	}
+	slices.Sort(refusing)
+	slices.Sort(waiting)
+	return slices.Compact(refusing), slices.Compact(waiting)
 }
 
 // Report holds the long lists of a plan. A dry run has a forecast, and a plan that has started has the results so far.

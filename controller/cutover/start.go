@@ -198,7 +198,7 @@ func (d *draft) selectGateways(ctx context.Context) error {
 func (d *draft) dryRun(ctx context.Context) (*storedPlan, error) {
 	env := d.leader.env
 	planned := plan.New(d.data, slices.Collect(maps.Keys(d.data.Topics)))
-	try := newAttempt(&plan.Attempt[planData]{Plan: planned, Step: d.data.Steps()[0]}, newMemory(env, &d.data))
+	try := newAttempt(env, &plan.Attempt[planData]{Plan: planned, Step: d.data.Steps()[0]}, newMemory(env, &d.data))
 	try.request = d.req
 	try.discoveryErr = d.chosen.discoveryErr
 	try.notes = d.notes

@@ -66,7 +66,7 @@ func promoteWithSwitch() *procedure {
 			switchStep(),
 		},
 		Observe:     observeForPromote,
-		Preflight:   []stepFunc{checkMissingTopics, checkOtherGateways, checkUncovered(finding.Refuses), deferMetadata},
+		Preflight:   []stepFunc{checkOtherGateways, checkPromoteLimits},
 		CheckRoutes: checkWayBack,
 		Move:        gateways.Move{Drained: true},
 		AfterCommit: reportCommittedDrain,
@@ -96,7 +96,7 @@ func promoteAndReverseWithSwitch() *procedure {
 			startOppositeStep(),
 		},
 		Observe:     observeForPromote,
-		Preflight:   []stepFunc{checkMissingTopics, checkOtherGateways, checkUncovered(finding.Refuses), deferMetadata},
+		Preflight:   []stepFunc{checkOtherGateways, checkPromoteLimits},
 		CheckRoutes: checkOpposite,
 		Move:        gateways.Move{Drained: true},
 		AfterCommit: reportCommittedDrain,
@@ -127,7 +127,7 @@ func failoverWithSwitch() *procedure {
 			switchStep(),
 		},
 		Observe:     observeForFailover,
-		Preflight:   []stepFunc{checkOtherGateways, checkUncovered(finding.Warns)},
+		Preflight:   []stepFunc{checkOtherGateways, checkFailoverLimits},
 		CheckRoutes: checkOtherFailovers,
 		Move:        gateways.Move{Forced: true},
 		AfterCommit: addNewTopics,
@@ -180,9 +180,11 @@ func readyStep() step {
 		Name:        "ready",
 		Description: "Wait until the lag is low, and the gateways and the consumer groups are ready",
 		Observe:     observeRunning,
-		Checks:      []stepFunc{pure(check.Drained), checkRunningGroups, checkDiscovered, checkUnmirrored, checkClientsAndBypass},
-		Do:          awaitReady,
-		Preview:     previewReady,
+		Checks: []stepFunc{
+			pure(check.Drained), checkRunningGroups, checkDiscovered, checkUnmirrored, checkClientsAndBypass, recheckBlockingLimits,
+		},
+		Do:      awaitReady,
+		Preview: previewReady,
 	}
 }
 
@@ -208,10 +210,11 @@ func checkRunningGroups(_ context.Context, _ *environment, try *attempt) error {
 	return nil
 }
 
-// deferMetadata leaves a warning to the step "drain", which reports it for the last commits.
-func deferMetadata(_ context.Context, _ *environment, try *attempt) error {
-	if !try.request.DryRun {
-		try.notes = try.notes.Without(status.OffsetMetadataDropped)
+// recheckBlockingLimits is like recheckLimits, but leaves the warnings to the step "drain", which has the last commits.
+func recheckBlockingLimits(_ context.Context, env *environment, try *attempt) error {
+	if try.started() {
+		found := limits(env, try, try.undelayed())
+		try.add(slices.DeleteFunc(found, func(item finding.Item) bool { return item.Effect == finding.Warns }))
 	}
 	return nil
 }
@@ -481,11 +484,11 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 
 	try.observed = try.observed.WithGroups(synced)
 	try.add(check.Groups(try.observed, nil).Without(status.GroupActive)) // the members have released their partitions
-	try.add(check.OffsetMetadata(try.observed, env.Ignored()))
 	if err := reportGroups(ctx, env, try); err != nil {
 		return err
 	}
 	inspectClients(ctx, env, try)
+	try.add(limits(env, try, try.observed).AsWarnings().Beyond(try.found)) // the step "ready" has waited for the blockers
 
 	// The sequence numbers describe mirrored batches only if the logs have not grown in the meantime.
 	if err := checkLogEnds(ctx, env, try); err != nil || try.blocked() {

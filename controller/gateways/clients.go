@@ -68,6 +68,9 @@ type Clients struct {
 
 // surveyedClients returns the facts that need no further request.
 func surveyedClients(view *View, observed *observe.Observation, cutover Cutover) *Clients {
+	if cutover.Forced { // the steps do not read the source, so the dry run must not get a better result from it
+		observed = observed.WithoutSource()
+	}
 	list := withTopicNames(view.Clients(), observed, cutover.Move)
 	return &Clients{cutover: cutover, observed: observed, view: view, list: list}
 }

@@ -36,8 +36,6 @@ type Direction struct {
 	Cutovers Cutovers
 	// Starting is held while a cutover starts.
 	Starting *backoff.Mutex
-	// FirstGateway is signaled when the direction gets a gateway that a promotion would move.
-	FirstGateway chan struct{}
 
 	activeKnown atomic.Bool // checkActiveKnown has succeeded
 }
@@ -80,11 +78,7 @@ func (d *Direction) register(ctx context.Context, report *clientswitch.Report) e
 		}
 	}
 
-	err := d.Registry.Register(ctx, report)
-	if !before.OnSource() && d.Registry.View().OnSource() {
-		backoff.Wake(d.FirstGateway)
-	}
-	return err
+	return d.Registry.Register(ctx, report)
 }
 
 // checkActiveKnown fails if the lineage records show a promotion that the state lacks. A gateway would then forward to

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
-	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -23,20 +21,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Inspector reads what the checks need to know about the clients of a direction's gateways. It also keeps the blockers
-// of a failover for the status. It is safe for concurrent use.
+// Inspector reads what the checks need to know about the clients of a direction's gateways. It is safe
+// for concurrent use.
 type Inspector struct {
 	Registry       *Registry
-	Observer       *observe.Observer
 	Source, Target *boundary.Cluster
 	ReadTimeout    time.Duration
 	// SyncsGroup reports whether group sync selects a group.
 	SyncsGroup func(group string) bool
 	// Ignored returns the entries of route.readiness.ignore.
 	Ignored func() []status.Ignore
-
-	checking backoff.Mutex            // keeps an older result from replacing a newer one
-	blockers atomic.Pointer[[]string] // the latest result of RefreshBlockers, or nil
 }
 
 // Clients waits for the requested surveys, and reads what the clusters know about their clients.
@@ -163,55 +157,16 @@ func (in *Inspector) RecentWrites(ctx context.Context, observed *observe.Observa
 	return writes, err
 }
 
-// blockersTimeout limits the observation of RefreshBlockers.
-const blockersTimeout = 2 * time.Minute
-
-// RefreshBlockers runs the checks of a failover for the clients of the gateways, and keeps the blockers for Conditions.
-func (in *Inspector) RefreshBlockers(ctx context.Context) {
-	if in.checking.Lock(ctx) != nil {
-		return
-	}
-	defer in.checking.Unlock()
+// CheckFailover runs CheckSwitch for a failover, with the latest surveys. It does no I/O. The facts that Clients would
+// read in addition cause only warnings in a failover.
+func (in *Inspector) CheckFailover(observed *observe.Observation, moves func(topic string) bool) finding.Set {
 	view := in.Registry.View()
 	if !view.OnSource() {
-		in.blockers.Store(nil)
-		return
+		return nil
 	}
-	if view.Hold != nil { // the reads would delay the switch
-		return
-	}
-
-	reasons, err := in.failoverBlockers(ctx)
-	if err != nil {
-		reasons = []string{"the clients of the gateways cannot be checked: " + err.Error()}
-	}
-	if ctx.Err() == nil {
-		in.blockers.Store(&reasons)
-	}
-}
-
-func (in *Inspector) failoverBlockers(ctx context.Context) (reasons []string, err error) {
-	mirrored, err := in.Observer.Topics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	view := in.Registry.AwaitSurvey(ctx)
-	ctx, cancel := context.WithTimeout(ctx, blockersTimeout)
-	defer cancel()
-	observed, err := in.Observer.Logs(ctx, mirrored, observe.TargetOnly)
-	if err != nil {
-		return nil, err
-	}
-
-	failover := Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: observed.Selects}
-	found, _ := outcomes(surveyedClients(view, observed, failover))
-	names := finding.Context{Source: in.Source.Name, Target: in.Target.Name}
-	for _, blocker := range found.List(names, finding.Refuses, finding.Fails) {
-		if !status.Ignored(in.Ignored(), blocker.Condition) {
-			reasons = append(reasons, fmt.Sprintf("%s: %s (%s)", blocker.Summary, blocker.Message, blocker.Code))
-		}
-	}
-	return reasons, nil
+	view.anySurvey = view.now.Sub(view.surveyedAt) < surveyTimeout // a dry run would still wait for the new surveys
+	found, _ := CheckSwitch(surveyedClients(view, observed, Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: moves}))
+	return found
 }
 
 // Conditions returns what the gateways contribute to the status. It does no I/O.
@@ -227,17 +182,6 @@ func (in *Inspector) Conditions() (all []status.Condition) {
 		for _, id := range view.MayStillHold() {
 			all = append(all, status.GatewayHolding.Of(status.ScopeResource, id, ""))
 		}
-	}
-	if !view.OnSource() {
-		return all
-	}
-
-	reasons := in.blockers.Load()
-	if reasons == nil {
-		return append(all, status.FailoverBlocked.OfRoute("the clients of the gateways have not been checked yet"))
-	}
-	for _, reason := range *reasons {
-		all = append(all, status.FailoverBlocked.OfRoute(reason))
 	}
 	return all
 }

@@ -98,9 +98,13 @@ func (o *outcome) note(result, sentence string) {
 	}
 }
 
-// block adds a blocker. If it is accepted, or if the client has disconnected, the client gets the given result instead.
+// block adds a blocker. If it is accepted or ignored, or if the client has disconnected, the client gets the given
+// result instead.
 func (o *outcome) block(rule finding.Rule, scope status.Scope, subject, result, sentence string) {
 	if o.Connections == 0 && !o.all.cutover.Forced { // no client has a connection while the source is down
+		rule = finding.Warns.On(rule.Code)
+	}
+	if rule.Acceptable && status.Ignored(o.all.ignored, rule.Code.Of(scope, subject, "")) {
 		rule = finding.Warns.On(rule.Code)
 	}
 	o.found.AddSubject(rule, scope, subject, clientName(&o.Client))
@@ -193,11 +197,7 @@ func (o *outcome) checkCommits() {
 		if o.all.cutover.Back || len(o.Consumes)+len(o.Commits) == 0 || !slices.Contains(o.all.unsynced, group) {
 			continue
 		}
-		rule := o.needsOldCluster(status.GroupNotSelected)
-		if status.Ignored(o.all.ignored, rule.Code.Of(status.ScopeGroup, group, "")) { // the result is the same
-			rule = finding.Warns.On(rule.Code)
-		}
-		o.block(rule, status.ScopeGroup, group, mayRepeat,
+		o.block(o.needsOldCluster(status.GroupNotSelected), status.ScopeGroup, group, mayRepeat,
 			"Group "+group+" is not synced, so its auto.offset.reset decides whether it repeats or skips records.")
 	}
 }

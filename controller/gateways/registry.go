@@ -141,11 +141,19 @@ func (r *Registry) SetClusterIDs(stored *offsets.Route) {
 }
 
 // RequestSurvey asks every gateway for a new survey.
-func (r *Registry) RequestSurvey() { r.publish(func(v *View) { v.surveyID = rand.Text() }) }
+func (r *Registry) RequestSurvey() {
+	r.publish(func(v *View) {
+		v.surveyID = rand.Text()
+		v.surveyedAt = time.Now()
+	})
+}
+
+// surveyTimeout is how long a gateway may take to send a requested survey.
+const surveyTimeout = ResponseTimeout + clientswitch.PollTimeout
 
 // AwaitSurvey waits until every gateway has sent the requested survey or is unresponsive.
 func (r *Registry) AwaitSurvey(ctx context.Context) *View {
-	return r.Await(ctx, ResponseTimeout+clientswitch.PollTimeout, func(v *View) bool { return len(v.Unsurveyed()) == 0 })
+	return r.Await(ctx, surveyTimeout, func(v *View) bool { return len(v.Unsurveyed()) == 0 })
 }
 
 var errUnchanged = errors.New("the record needs no change")

@@ -47,6 +47,8 @@ type View struct {
 	clusters   [2]clientswitch.Cluster // the source and the target of the direction
 	contacts   map[string]*contact     // by instance
 	surveyID   string
+	surveyedAt time.Time // when surveyID was requested
+	anySurvey  bool      // an earlier survey counts as the requested one
 	replaced   chan struct{}
 }
 
@@ -181,7 +183,7 @@ func (v *View) Abandoned() []string {
 // Unsurveyed lists the responsive gateways that have not sent the survey that was last requested.
 func (v *View) Unsurveyed() []string {
 	return v.where(func(c *contact) bool {
-		return !v.silent(c.Instance) && !v.ahead(&c.Report) && (v.survey(c) == nil || c.Survey.ID != v.surveyID)
+		return !v.silent(c.Instance) && !v.ahead(&c.Report) && (v.survey(c) == nil || c.Survey.ID != v.surveyID && !v.anySurvey)
 	})
 }
 

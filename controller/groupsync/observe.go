@@ -63,6 +63,7 @@ func (r *round) observe(result *Status) {
 	}
 	if failing && now.Sub(term.failingSince) < tolerance {
 		result.observation = r.Observation()
+		result.Tolerated = true
 		return
 	}
 	term.tracker.Stamp(now, conditions, nil)

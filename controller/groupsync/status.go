@@ -187,6 +187,8 @@ type Status struct {
 	Current time.Time
 	// Error is why the groups of a cluster could not all be listed, or "".
 	Error string
+	// Tolerated is true if the round has a transient failure that is too recent for the route's status to show.
+	Tolerated bool
 	// Unmatched describes the include patterns that select no group.
 	Unmatched []string
 	Groups    []Group // sorted by name

@@ -244,7 +244,7 @@ func (j *Job) ConnectorsAhead(
 			found = append(found, status.ConnectorAhead.Of(status.ScopeResource, name, c.describe(name)))
 		}
 	}
-	hasConnect := status.Has(j.Uncovered(namesOf(topics, sourceName)), status.ConnectCluster)
+	hasConnect := j.hasConnect(namesOf(topics, sourceName))
 	if err == nil && len(stores) == 0 && hasConnect {
 		err = errNoOffsetsTopic
 	}

@@ -79,7 +79,7 @@ func TestConnectClusterIsListedIfItUsesAMirroredTopic(t *testing.T) {
 		r := &reader{Deps: j.deps, facts: facts{topics: sameNames(row.mirrored...), groups: map[string]group{}}}
 		r.readConnectClusters(t.Context(), []string{"workers"})
 		var codes []status.Code
-		for _, c := range uncoveredGroups(r.groups, j.cfg.Groups, func(metasync.Topic) bool { return true }) {
+		for _, c := range uncoveredGroups(r.groups, j.cfg.Groups) {
 			codes = append(codes, c.Code)
 		}
 		require.Equal(t, row.want, codes, row.mirrored)

@@ -44,8 +44,6 @@ type Deps struct {
 	Topics func() (topics []metasync.Topic, known bool)
 	// TopicsGrew is called when the source has more partitions than Topics lists. It must not block, and it may be nil.
 	TopicsGrew func()
-	// Ignored returns the entries of route.readiness.ignore. It may be nil.
-	Ignored func() []status.Ignore
 	// AfterFailover returns the ACLs and the configs that a failover of the topics would apply. It may be nil.
 	AfterFailover func(ctx context.Context, topics []metasync.Topic) (metasync.Forecast, error)
 }
@@ -60,7 +58,6 @@ type Job struct {
 	mu                           sync.Mutex // guards the fields below
 	latest                       status.Observation
 	topics                       []metasync.Topic // those of latest
-	groups                       map[string]group // those of latest
 	sourceOffline, targetOffline []status.Condition
 	unmirrored                   int // the number of source partitions that Topics lacked at the latest check
 }
@@ -76,49 +73,24 @@ func (j *Job) Observation() status.Observation {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	conditions := slices.Concat(j.sourceOffline, j.targetOffline, j.latest.Conditions)
-	i := slices.IndexFunc(topics, func(t metasync.Topic) bool {
+	unread := namesOf(slices.DeleteFunc(slices.Clone(topics), func(t metasync.Topic) bool {
 		_, known := find(j.topics, t.Source)
-		return !known
-	})
-	if i >= 0 && !j.latest.ValidUntil.IsZero() {
+		return known
+	}), sourceName)
+	if len(unread) > 0 && !j.latest.ValidUntil.IsZero() {
 		conditions = append(conditions, status.InventoryIncomplete.Of(status.ScopeResource, partTopics,
-			"topic "+topics[i].Source+" has not been read yet"))
+			"topic "+unread[0]+" has not been read yet").For(unread...))
 	}
 	return status.Observed(j.latest.ValidUntil, conditions...)
 }
 
-// Uncovered returns what the latest run has found about the groups of the given source topics, without the items of
-// route.readiness.ignore. It does no I/O. The codes are:
-//   - group_not_selected and share_group_not_synced, once for each group that group sync does not cover;
-//   - connect_cluster and outputs_not_mirrored, for the Connect clusters that use one of the topics;
-//   - inventory_incomplete, if the mirror may not list all groups, or if the run did not include one of the topics;
-//   - inventory_unknown, if no run of this term has succeeded within the last three minutes.
-func (j *Job) Uncovered(topics []string) []status.Condition {
+// hasConnect reports whether the latest run has found a Connect cluster that uses one of the source topics.
+func (j *Job) hasConnect(topics []string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.latest.ValidUntil.IsZero() {
-		return []status.Condition{status.InventoryUnknown.OfRoute("the groups of the source have not been listed yet")}
-	}
-	found := uncoveredGroups(j.groups, j.cfg.Groups, func(t metasync.Topic) bool {
-		return slices.Contains(topics, t.Source)
-	})
-	for _, c := range j.latest.Conditions {
-		if c.Code == status.InventoryIncomplete && c.Subjects[0] == partGroups {
-			found = append(found, c)
-		}
-	}
-	if i := slices.IndexFunc(topics, func(name string) bool {
-		_, known := find(j.topics, name)
-		return !known
-	}); i >= 0 {
-		found = append(found, status.InventoryIncomplete.Of(status.ScopeResource, partTopics,
-			"topic "+topics[i]+" has not been read yet"))
-	}
-	if time.Now().After(j.latest.ValidUntil) {
-		found = append(found, status.InventoryUnknown.OfRoute("the groups of the source have not been listed recently"))
-	}
-	return slices.DeleteFunc(found, func(c status.Condition) bool {
-		return j.deps.Ignored != nil && status.Ignored(j.deps.Ignored(), c)
+	selected := func(name string) bool { return slices.Contains(topics, name) }
+	return slices.ContainsFunc(j.latest.Conditions, func(c status.Condition) bool {
+		return c.Code == status.ConnectCluster && slices.ContainsFunc(c.Topics, selected)
 	})
 }
 
@@ -214,7 +186,6 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	defer j.mu.Unlock()
 	j.latest = status.Observed(now.Add(validity), found...)
 	j.topics = topics
-	j.groups = f.groups
 	return found, nil
 }
 

@@ -42,8 +42,9 @@ type facts struct {
 	failover       metasync.Forecast
 	// principal and clientID identify the mirror on the source. The target needs other ACLs and quotas for the mirror.
 	principal, clientID string
-	unread              map[string]error // by part
-	noFence             string           // why a cutover cannot fence a worker; empty if it can
+	unread              map[string]error    // by part
+	topicsOf            map[string][]string // the result of topicsByPrincipal
+	noFence             string              // why a cutover cannot fence a worker; empty if it can
 }
 
 type group struct {

@@ -22,8 +22,9 @@ import (
 // uncoveredItems returns one condition for each item that a failover would not cover.
 func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	acls := admin.NewBindingIndex(f.source.acls)
+	f.topicsOf = f.topicsByPrincipal(acls)
 	isClient := f.mayUseMirroredTopics(acls)
-	found := slices.Concat(uncoveredGroups(f.groups, cfg.Groups, func(metasync.Topic) bool { return true }), f.uncoveredConfigs(cfg.Configs),
+	found := slices.Concat(uncoveredGroups(f.groups, cfg.Groups), f.uncoveredConfigs(cfg.Configs),
 		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient), f.failover.Limits)
 	for _, t := range f.topics {
 		if names := groups.PurgingGroups(t.Source); len(names) > 0 && !slices.ContainsFunc(names, cfg.Groups.Selects) {
@@ -40,25 +41,66 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	slices.SortStableFunc(found, func(a, b status.Condition) int {
 		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Subjects[0], b.Subjects[0]))
 	})
-	return slices.CompactFunc(found, func(a, b status.Condition) bool {
-		return a.Code == b.Code && a.Subjects[0] == b.Subjects[0]
-	})
+	return combine(found)
 }
 
-// uncoveredGroups returns a condition for each group that group sync does not cover, if it reads a topic that matters.
-func uncoveredGroups(
-	all map[string]group, selected selection.Groups, matters func(metasync.Topic) bool,
-) (found []status.Condition) {
+// combine joins adjacent conditions that have the same code and subject, such as one prefixed ACL of several topics.
+func combine(sorted []status.Condition) (combined []status.Condition) {
+	for _, item := range sorted {
+		n := len(combined)
+		if n == 0 || combined[n-1].Code != item.Code || combined[n-1].Subjects[0] != item.Subjects[0] {
+			combined = append(combined, item.For(slices.Clip(item.Topics)...))
+		} else if last := &combined[n-1]; len(last.Topics) > 0 && len(item.Topics) > 0 {
+			last.Topics = append(last.Topics, item.Topics...)
+		} else {
+			last.Topics = nil
+		}
+	}
+	return combined
+}
+
+// topicsByPrincipal returns the mirrored topics that each principal may use. It omits a principal without an ACL on one
+// of them, which may be a super user. A topic without an ACL may be open to all.
+func (f *facts) topicsByPrincipal(source admin.BindingIndex) map[string][]string {
+	allowed := map[string][]string{}
+	for _, t := range f.topics {
+		ofTopic := source.On(kmsg.ACLResourceTypeTopic, t.Source)
+		if len(ofTopic) == 0 {
+			ofTopic = allowAll(kmsg.ACLResourceTypeTopic)
+		}
+		for _, b := range ofTopic {
+			if !b.Deny {
+				allowed[b.Principal] = append(allowed[b.Principal], t.Source)
+			}
+		}
+	}
+
+	open := allowed[admin.AnyPrincipal]
+	delete(allowed, admin.AnyPrincipal)
+	for principal, topics := range allowed {
+		allowed[principal] = slices.Compact(slices.Concat(topics, open))
+	}
+	return allowed
+}
+
+// uncoveredGroups returns a condition for each group that group sync does not cover.
+func uncoveredGroups(all map[string]group, selected selection.Groups) (found []status.Condition) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		g := all[name]
+		reader := all[name]
+		topics := namesOf(reader.topics, sourceName)
 		code := status.GroupNotSelected
-		if g.share {
+		if reader.share {
 			code = status.ShareGroupNotSynced
 		}
-		if i := slices.IndexFunc(g.topics, matters); i >= 0 && g.connect != nil {
-			found = append(found, g.connect.conditions(name)...)
-		} else if i >= 0 && (g.share || !selected.Selects(name)) {
-			found = append(found, code.Of(status.ScopeGroup, name, fmt.Sprintf("group %s reads topic %s", name, g.topics[i].Source)))
+		switch {
+		case len(topics) == 0:
+		case reader.connect != nil:
+			for _, item := range reader.connect.conditions(name) {
+				found = append(found, item.For(topics...))
+			}
+		case reader.share || !selected.Selects(name):
+			message := fmt.Sprintf("group %s reads topic %s", name, topics[0])
+			found = append(found, code.Of(status.ScopeGroup, name, message).For(topics...))
 		}
 	}
 	return found
@@ -120,16 +162,16 @@ func (f *facts) uncoveredACLs(source admin.BindingIndex, isClient func(string) b
 		return nil
 	}
 	target := admin.NewBindingIndex(slices.Concat(f.target.acls, f.failover.ACLs))
-	check := func(b, needed admin.Binding) {
+	check := func(b, needed admin.Binding, topics ...string) {
 		switch {
 		case f.target.noAuthorizer:
 			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, partACLs,
 				"the source has ACLs, and the target has no authorizer"))
 		case target.Covers(needed):
 		case b.Deny:
-			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, b.String(), ""))
+			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, b.String(), "").For(topics...))
 		default:
-			found = append(found, status.ACLNotOnTarget.Of(status.ScopeResource, b.String(), ""))
+			found = append(found, status.ACLNotOnTarget.Of(status.ScopeResource, b.String(), "").For(topics...))
 		}
 	}
 	for _, t := range f.topics {
@@ -143,7 +185,7 @@ func (f *facts) uncoveredACLs(source admin.BindingIndex, isClient func(string) b
 			needed.Name = t.Target
 			needed.Prefixed = false
 			if b.Principal != f.principal {
-				check(b, needed)
+				check(b, needed, t.Source)
 			}
 		}
 	}
@@ -154,7 +196,7 @@ func (f *facts) uncoveredACLs(source admin.BindingIndex, isClient func(string) b
 		case b.Resource == kmsg.ACLResourceTypeTopic, isGroup && selection.OwnGroup(b.Name):
 		case b.Operation == kmsg.ACLOperationClusterAction: // only brokers need this operation
 		case isClient(b.Principal), isGroup && reads && b.Principal != f.principal:
-			check(b, b)
+			check(b, b, f.topicsOf[b.Principal]...)
 		}
 	}
 	return found
@@ -190,7 +232,11 @@ func (f *facts) deniedOnTarget(source admin.BindingIndex, isClient func(string) 
 			lost, overlaps := overridden(allow, renamed)
 			return overlaps && lost.Principal != f.principal && matters(lost.Principal) && !source.Covers(lost)
 		}) {
-			found = append(found, status.AccessDeniedOnTarget.Of(status.ScopeResource, deny.String(), ""))
+			topics := f.topicsOf[deny.Principal]
+			if deny.Resource == kmsg.ACLResourceTypeTopic {
+				topics = []string{renamed.Name}
+			}
+			found = append(found, status.AccessDeniedOnTarget.Of(status.ScopeResource, deny.String(), "").For(topics...))
 		}
 	}
 	denies := slices.DeleteFunc(slices.Clone(f.target.acls), func(b admin.Binding) bool {
@@ -273,7 +319,7 @@ func (f *facts) uncoveredUsers(isClient func(string) bool) (found []status.Condi
 	for _, c := range missing(f.source.credentials, f.target.credentials) {
 		if f.unread[partUsers] == nil && isClient("User:"+c.User) {
 			found = append(found, status.ScramUserMissing.Of(status.ScopeResource, c.User,
-				"user "+c.User+" has a "+c.Mechanism+" credential on the source"))
+				"user "+c.User+" has a "+c.Mechanism+" credential on the source").For(f.topicsOf["User:"+c.User]...))
 		}
 	}
 	for _, q := range missing(f.source.quotas, f.target.quotas) {

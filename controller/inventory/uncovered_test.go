@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -195,24 +194,22 @@ func TestOfflineTargetPartitionNamesItsSourcePartitions(t *testing.T) {
 	require.Equal(t, []string{"target_partition_offline:orders-1", "target_partition_offline:orders-3"}, items(found))
 }
 
-func TestUncoveredListsTheGroupsOfSomeTopics(t *testing.T) {
+func TestItemsNameTheTopicsThatTheyConcern(t *testing.T) {
 	t.Parallel()
-	ignore, err := status.ParseIgnore("group_not_selected:ignored")
-	require.NoError(t, err)
-	j := New(Config{Groups: selection.NewGroups([]string{"billing.*"}, nil, nil)}, Deps{Ignored: func() []status.Ignore { return []status.Ignore{ignore} }})
-	require.True(t, status.Has(j.Uncovered([]string{"orders"}), status.InventoryUnknown))
-
-	j.topics = []metasync.Topic{{Source: "audit"}, {Source: "orders"}}
-	j.groups = map[string]group{
-		"billing": {topics: j.topics}, "billing-queue": {share: true, topics: j.topics},
-		"both": {topics: j.topics}, "ignored": {topics: j.topics}, "other": {topics: j.topics[:1]},
+	topics := []metasync.Topic{{Source: "audit", Target: "audit"}, {Source: "orders", Target: "orders"}}
+	acl := func(user, topic string) admin.Binding {
+		return admin.Binding{Resource: kmsg.ACLResourceTypeTopic, Name: topic, Principal: "User:" + user, Host: "*", Operation: kmsg.ACLOperationRead}
 	}
-	j.latest = status.Observed(time.Now().Add(validity))
-	want := []string{item(status.ShareGroupNotSynced, "billing-queue"), item(status.GroupNotSelected, "both")}
-	require.Equal(t, want, items(j.Uncovered([]string{"orders"})))
+	read := &facts{topics: topics, groups: map[string]group{"queue": {share: true, topics: topics}, "other": {topics: topics[:1]}}}
+	read.source.acls = []admin.Binding{acl("shop", "orders"), acl("backup", "*")}
+	read.source.credentials = []wire.Credential{{User: "shop"}, {User: "root"}}
 
-	j.latest = status.Observed(time.Now().Add(-time.Second), status.InventoryIncomplete.Of(status.ScopeResource, partGroups, "denied"))
-	require.Equal(t, []string{
-		item(status.InventoryIncomplete, partGroups), item(status.InventoryIncomplete, partTopics), item(status.InventoryUnknown, ""),
-	}, items(j.Uncovered([]string{"new"})))
+	concerned := map[string][]string{}
+	for _, found := range uncoveredItems(Config{}, read) {
+		concerned[found.Subjects[0]] = found.SourceTopics()
+	}
+	require.Equal(t, map[string][]string{
+		"queue": {"audit", "orders"}, "other": {"audit"}, "shop": {"orders"}, "root": nil,
+		read.source.acls[0].String(): {"orders"}, read.source.acls[1].String(): {"audit", "orders"},
+	}, concerned)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
@@ -49,12 +50,25 @@ func (c *CatchUp) WaitCaughtUp(ctx context.Context, topic string, limit int64) (
 	return present, err == nil, err
 }
 
+// compareTimeout limits the comparison of ConfirmTarget, which also reads the brokers of other topics.
+const compareTimeout = 2 * time.Second
+
 // ConfirmTarget checks that the target still has the records that it acknowledged for a topic ("" means all topics). It
-// asks the owners of the topic's partitions.
+// asks the owners of the topic's partitions. It also compares the clusters, so that the status after a wait is current.
 func (c *CatchUp) ConfirmTarget(ctx context.Context, topic string) error {
 	term, err := c.Term()
 	if err != nil {
 		return err
+	}
+
+	var comparing sync.WaitGroup
+	defer comparing.Wait()
+	if c.Cutovers != nil {
+		comparing.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+			defer cancel()
+			c.Cutovers.Compare(ctx)
+		})
 	}
 
 	owners := map[string]bool{}

@@ -136,6 +136,7 @@ func (c *Collector) Status() *status.Status {
 	s := status.Evaluate(&facts, now)
 	if !s.Route.Partial {
 		c.Remember(s.Route, now)
+		c.deps.Cutovers.Notice(&s.Route)
 	}
 	if slices.ContainsFunc(s.Route.Conditions, startingOrMoving) {
 		c.deps.Workers.PollSoon()
@@ -282,11 +283,14 @@ func (c *Collector) observeInventory(now time.Time) status.Observation {
 // addCutovers adds the promoted partitions, which have no worker. assigned lists the other topics.
 func (c *Collector) addCutovers(facts *status.Facts, assigned []string) {
 	if c.deps.Cutovers == nil {
-		facts.Process.Conditions = append(facts.Process.Conditions,
-			status.FailoverBlocked.OfRoute("the controller lacks the address of a cluster or of the checkpoint store"))
+		blocker := status.FailoverBlocked.OfRoute("the controller lacks the address of a cluster or of the checkpoint store")
+		facts.Process.Conditions = append(facts.Process.Conditions, blocker)
+		facts.Comparison.Differences = status.Observed(facts.CompleteAt)
+		facts.Comparison.Blockers = status.Observed(facts.CompleteAt, blocker)
 		return
 	}
 
+	facts.Comparison = c.deps.Cutovers.Comparison(assigned)
 	promoted, ofRoute := c.deps.Cutovers.Facts(assigned)
 	if c.deps.StateOnSource && len(assigned) > 0 {
 		ofRoute = append(ofRoute, status.StateOnSource.OfRoute(""))

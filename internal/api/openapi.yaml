@@ -1426,7 +1426,7 @@ components:
       type: object
       description: The verdict on a route, with its totals.
       required:
-        [name, healthy, caught_up, failover, failover_possible, partial, state, summary, reason, remedy, conditions, warnings, partitions, lag_records,
+        [name, healthy, caught_up, failover, failover_possible, failover_blockers, partial, state, summary, reason, remedy, conditions, warnings, partitions, lag_records,
          lag_seconds, recovery_point_seconds, records_per_second, bytes_per_second, spilled_bytes, held_back_records]
       properties:
         name: {type: string, example: sjc1-dca1}
@@ -1434,7 +1434,8 @@ components:
         healthy: {type: boolean, description: 'True if everything was checked recently, and no condition is a warning or an error. Lag is not a problem by itself.'}
         caught_up: {type: boolean, description: 'True if the lag is 0, and nothing suggests that the target lacks records.'}
         failover: {type: string, enum: [ready, ready with limits, not ready, ''], description: The failover readiness. Empty if the route has ended on purpose.}
-        failover_possible: {type: boolean, description: 'True if a failover would succeed now, whatever it would leave behind.'}
+        failover_possible: {type: boolean, description: 'True if a failover would succeed if the source were lost now, whatever it would leave behind.'}
+        failover_blockers: {type: array, nullable: true, items: {type: string}, description: 'The codes because of which that failover would be refused, or would wait.'}
         partial: {$ref: '#/components/schemas/Partial'}
         promoted: {type: boolean, description: 'True if all topics are promoted. The route then copies nothing, so it has no recovery point.'}
         state: {$ref: '#/components/schemas/RouteState'}
@@ -2045,11 +2046,12 @@ components:
         partitions: {type: array, items: {$ref: '#/components/schemas/CutoverPartition'}}
     FailoverReadiness:
       type: object
-      required: [failover, ready, failover_possible, at, source_reachable, recovery_point_seconds, recovery_point_records, totals, promoted_topics, group_sync, problems, groups, differences]
+      required: [failover, ready, failover_possible, failover_blockers, at, source_reachable, recovery_point_seconds, recovery_point_records, totals, promoted_topics, group_sync, problems, groups, differences]
       properties:
         failover: {type: string, enum: ['', ready, ready with limits, not ready], description: 'The verdict on the whole route, as in its status. Empty if the route has ended.'}
         ready: {type: boolean, description: True if failover is ready.}
-        failover_possible: {type: boolean, description: 'True if a failover would succeed now, whatever it would leave behind.'}
+        failover_possible: {type: boolean, description: 'True if a failover would succeed if the source were lost now, whatever it would leave behind.'}
+        failover_blockers: {type: array, nullable: true, items: {type: string}, description: 'The codes because of which that failover would be refused, or would wait.'}
         at: {type: string, format: date-time}
         source_reachable: {type: boolean, description: True if the leader or a worker reaches the source.}
         inventory_read_at: {type: string, format: date-time, description: 'When the inventory was last read. Absent if this leader has never read it.'}

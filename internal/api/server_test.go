@@ -60,7 +60,8 @@ func (f *fakeMirror) Status() *status.Status {
 	report := &status.Report{Observation: fresh, Partitions: f.partitions}
 	facts := status.Facts{
 		Process: status.Observed(now, f.conditions...), Source: fresh, Target: fresh, Topics: fresh, Groups: fresh, Inventory: fresh,
-		Expected: report.Expected("w1"), Reports: map[string]*status.Report{"w1": report},
+		Comparison: status.Comparison{Differences: fresh, Blockers: fresh},
+		Expected:   report.Expected("w1"), Reports: map[string]*status.Report{"w1": report},
 	}
 	for i := range facts.Expected { // the controller measures the same lag
 		facts.Expected[i].LagRecords = f.partitions[i].LagRecords

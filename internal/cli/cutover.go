@@ -371,7 +371,7 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (c
 	if err != nil {
 		return cutoverReport{}, err
 	}
-	report.Readiness = &readiness
+	report.setReadiness(&readiness)
 	return report, nil
 }
 

@@ -30,6 +30,7 @@ type cutoverReport struct {
 // still up, so that alone is no reason.
 func (r *cutoverReport) refusal(out output, stderr io.Writer) error {
 	blockers := slices.DeleteFunc(slices.Clone(r.Blockers), func(f finding.Finding) bool { return f.Code == status.SourceReachable })
+	_, waiting := r.Obstacles()
 	switch {
 	case r.State != planstate.Planned:
 	case len(blockers) > 0:
@@ -37,18 +38,35 @@ func (r *cutoverReport) refusal(out output, stderr io.Writer) error {
 			printFindings(stderr, "blocker", blockers)
 		}
 		return fmt.Errorf("the %s would be refused because of %s", r.Kind, human.Plural(len(blockers), "blocker"))
-	case r.Rebuild && !r.Compared && !slices.ContainsFunc(r.Warnings, waitsForLeader):
+	case len(waiting) > 0:
+		return fmt.Errorf("the %s would wait because of %s, and may time out", r.Kind, joinCodes(waiting))
+	case r.Rebuild && !r.Compared:
 		return errors.New("the rebuild would wait for the topics that could not be compared")
-	case slices.ContainsFunc(r.Warnings, waitsForLeader):
-		return fmt.Errorf("the %s would wait for the topics that have a partition without a leader", r.Kind)
 	}
 	return nil
 }
 
-// waitsForLeader reports whether a partition without a leader keeps its topic waiting.
-func waitsForLeader(f finding.Finding) bool {
-	offline := f.Code == status.SourcePartitionOffline || f.Code == status.TargetPartitionOffline
-	return offline && f.Effect == finding.Delays
+// setReadiness adds the readiness to the dry run of a failover. The plan decides whether the failover is possible, because
+// the readiness was read a moment later, and knows neither --topics nor --accept.
+func (r *cutoverReport) setReadiness(readiness *cutover.Readiness) {
+	refusing, waiting := r.Obstacles()
+	blockers := append([]status.Code{}, slices.Concat(refusing, waiting)...)
+	slices.Sort(blockers)
+	readiness.FailoverBlockers = slices.Compact(blockers)
+	readiness.FailoverPossible = len(blockers) == 0
+	readiness.SourceReachable = readiness.SourceReachable || hasFinding(r.Blockers, status.SourceReachable)
+	readiness.Problems = slices.DeleteFunc(readiness.Problems, func(c status.Condition) bool {
+		return c.Code == status.FailoverBlocked // the plan lists its own blockers
+	})
+	r.Readiness = readiness
+}
+
+func joinCodes(codes []status.Code) string {
+	names := make([]string, len(codes))
+	for i, code := range codes {
+		names[i] = string(code)
+	}
+	return strings.Join(names, ", ")
 }
 
 // showRefusal prints the blockers of an error response, and returns a short error in its place. It returns any other
@@ -145,15 +163,17 @@ func missingRecordsText(p *cutover.Plan) string {
 	return fmt.Sprintf("%s may lack records (missing: %s); see `causeway gaps list`", p.Target, p.Totals.MissingText())
 }
 
-// warningsAndProblems lists an item of the inventory only as a problem of the readiness, although the plan also warns of
+// warningsAndProblems lists a limit of the readiness only as a problem, although the plan also warns of
 // it. The warning takes the place of the problem, because it names more subjects.
 func (r *cutoverReport) warningsAndProblems() (warnings []finding.Finding, problems []status.Condition) {
 	if r.Readiness != nil {
 		problems = slices.Clone(r.Readiness.Problems)
 	}
+	replaced := map[int]bool{}
 	for _, w := range r.Warnings {
-		at := slices.IndexFunc(problems, func(p status.Condition) bool { return p.Code == w.Code && p.Summary == w.Summary })
-		if at >= 0 && w.Code.Entry().Ignorable {
+		at := slices.IndexFunc(problems, func(p status.Condition) bool { return p.Code == w.Code && p.Scope == w.Scope })
+		if at >= 0 && w.Effect == finding.Warns && !replaced[at] {
+			replaced[at] = true
 			problems[at] = w.Condition
 		} else {
 			warnings = append(warnings, w)
@@ -330,7 +350,7 @@ func readinessRows(out *table, readiness *cutover.Readiness, problems []status.C
 	out.row("")
 	switch verdict := out.colorize(string(readiness.Failover)); {
 	case !readiness.FailoverPossible:
-		out.row("A failover now:", "would not succeed")
+		out.row("A failover now:", withDetail("would not succeed", joinCodes(readiness.FailoverBlockers)))
 	case readiness.SourceReachable:
 		out.row("If the source were lost now:", verdict)
 	default:
@@ -367,7 +387,11 @@ func findingRows(t *table, label string, findings []finding.Finding) {
 		t.row("")
 	}
 	for i := range findings {
-		conditionRows(t, label, &findings[i].Condition)
+		if effect := findings[i].Effect; label == "warning" && effect.AtLeast(finding.Delays) {
+			conditionRows(t, "waits", &findings[i].Condition)
+		} else {
+			conditionRows(t, label, &findings[i].Condition)
+		}
 	}
 }
 

@@ -38,7 +38,8 @@ func (s *fakeMirror) Status() *status.Status {
 	report := &status.Report{Observation: none, Partitions: s.partitions}
 	return status.Evaluate(&status.Facts{
 		Process: status.Observed(now, s.conditions...), Source: none, Target: none, Topics: none, Groups: none, Inventory: none,
-		Expected: report.Expected("w1"), CompleteAt: now, Reports: map[string]*status.Report{"w1": report},
+		Comparison: status.Comparison{Differences: none, Blockers: none},
+		Expected:   report.Expected("w1"), CompleteAt: now, Reports: map[string]*status.Report{"w1": report},
 	}, now)
 }
 

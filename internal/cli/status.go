@@ -199,7 +199,7 @@ func readinessText(verdict *status.Route, target string) string {
 	case verdict.FailoverPossible:
 		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + " would succeed now"
 	default:
-		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + " would fail now"
+		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + withDetail(" would fail now", joinCodes(verdict.FailoverBlockers))
 	}
 	return text
 }

@@ -47,6 +47,9 @@ type Entry struct {
 	Records bool `json:"records" yaml:"records"`
 	// Failover is the best readiness that a route with this condition can have. It is empty if the code has no effect.
 	Failover Readiness `json:"failover,omitempty" yaml:"failover"`
+	// PromoteWarns is true if a promote only warns of a condition that makes the route not ready. Either the condition
+	// matters only if the source is lost, or a check of the promote decides about the same risk from newer facts.
+	PromoteWarns bool `json:"-" yaml:"promote_warns"`
 	// Ignorable is true for an item of the inventory, which route.readiness.ignore may name.
 	Ignorable bool `json:"ignorable,omitempty" yaml:"ignorable"`
 	// Explains lists the codes that are only consequences while this condition holds for the whole route. An entry
@@ -105,6 +108,9 @@ func (t Text) General() Text {
 	names := strings.NewReplacer("{source}", "the source", "{target}", "the target", "{name}", "NAME")
 	return Text{Summary: names.Replace(t.Summary), Remedy: names.Replace(t.Remedy)}
 }
+
+// Text returns Summary and Remedy with their placeholders.
+func (e *Entry) Text() Text { return e.template }
 
 // TextIn returns the text for a cutover. Each part comes from the first of the procedures that has it, or else from
 // InCutover, or else from the entry itself.

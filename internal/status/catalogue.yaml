@@ -23,7 +23,8 @@
   state: failed
   records: true
   failover: not ready
-  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
+  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored,
+    clusters_not_compared]
 - code: route_not_allowed
   severity: error
   summary: the configuration does not allow this stored route
@@ -35,7 +36,8 @@
   state: failed
   records: true
   failover: not ready
-  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
+  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored,
+    clusters_not_compared]
 - code: draining
   severity: warning
   summary: a process is shutting down
@@ -44,6 +46,7 @@
   state: draining
   records: true
   failover: not ready
+  promote_warns: true
 
 # Outages.
 - code: target_unreachable
@@ -60,7 +63,7 @@
   failover: not ready
   explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
     partition_not_started, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
-    nothing_mirrored, group_sync_failed, sync_failed]
+    nothing_mirrored, group_sync_failed, sync_failed, clusters_not_compared]
   in:
     cutover:
       summary: "{target} is unreachable"
@@ -103,7 +106,7 @@
   records: true
   failover: not ready
   explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
-    nothing_mirrored]
+    nothing_mirrored, clusters_not_compared]
 - code: state_write_rejected
   severity: error
   summary: a part of the route's state cannot be stored
@@ -158,6 +161,7 @@
     If the source cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
   failover: not ready
+  promote_warns: true
 - code: target_broker_unreachable
   severity: error
   summary: a target broker is unreachable or does not respond
@@ -166,6 +170,7 @@
     Mirroring resumes by itself.
   state: degraded
   failover: not ready
+  promote_warns: true
 - code: worker_suspended
   severity: error
   summary: a worker has lost its ZooKeeper session
@@ -196,7 +201,7 @@
   state: starting
   records: true
   failover: not ready
-  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
+  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored, clusters_not_compared]
 - code: no_worker
   severity: error
   summary: partitions have no worker
@@ -233,6 +238,7 @@
   state: promoted
   records: true
   failover: not ready
+  promote_warns: true
 - code: failed_over
   severity: warning
   summary: failed over, not replicated
@@ -272,6 +278,7 @@
   details: >-
     Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
   failover: not ready
+  promote_warns: true # `--accept known_gaps` would make such a group skip these records
   ignorable: true
   cases:
     exported: The command saves them to {file} first.
@@ -676,6 +683,7 @@
   state: stopped
   records: true
   failover: not ready
+  promote_warns: true
 - code: route_paused
   severity: warning
   summary: paused by an operator
@@ -684,6 +692,7 @@
   state: paused
   records: true
   failover: not ready
+  promote_warns: true
   explains: [partition_paused]
   in:
     promote:
@@ -738,7 +747,7 @@
   state: starting
   records: true
   failover: not ready
-  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
+  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored, clusters_not_compared]
 - code: source_unknown
   severity: warning
   summary: waiting for the source to respond
@@ -755,6 +764,7 @@
   state: starting
   records: true
   failover: not ready
+  explains: [clusters_not_compared]
 - code: partial_view
   severity: warning
   summary: this status covers only this process, because no leader has responded
@@ -763,7 +773,7 @@
   state: degraded
   records: true
   failover: not ready
-  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
+  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored, clusters_not_compared]
 - code: topics_unknown
   severity: warning
   summary: the topics of the source have not been listed
@@ -784,12 +794,14 @@
   state: starting
   records: true
   failover: not ready
+  explains: [clusters_not_compared]
 - code: routes_unknown
   severity: warning
   summary: the list of routes may be incomplete
   remedy: >-
     Give every process the same routes, or repair the stored state, as the message says.
   failover: not ready
+  promote_warns: true
   in:
     cutover:
       summary: the topics of another route are unknown
@@ -874,6 +886,7 @@
   details: >-
     See the [remedies](../guides/consumer-groups.md#states).
   failover: not ready
+  promote_warns: true
 - code: sync_failed
   severity: warning
   summary: topic configs or ACLs cannot be synced
@@ -921,10 +934,20 @@
     `causeway state migrate --from FILE --to FILE`, and start them with the copy. If the target cannot hold a state topic,
     add the code to `route.readiness.ignore`.
   failover: not ready
+  promote_warns: true
   ignorable: true
+- code: clusters_not_compared
+  severity: info
+  summary: the logs of the clusters have not been compared recently
+  remedy: >-
+    None, unless this lasts. Then `causeway failover --to TARGET --dry-run` shows what cannot be read.
+  details: >-
+    A new topic is compared within seconds. A leader that was elected during an outage of the source cannot compare the
+    logs, but it can fail over.
+  failover: not ready
 - code: failover_blocked
   severity: info
-  summary: the failover command would be refused
+  summary: the failover command would be refused, or would wait
   remedy: >-
     Follow the message. `causeway failover --to TARGET --dry-run` lists all blockers.
   failover: not ready
@@ -940,6 +963,7 @@
     Repair the gateway's connection to the API, or restart it with the URLs of all processes in `--api`. If it is
     stopped permanently, delete its `--state`, and run `causeway gateways remove ID --route ROUTE`.
   failover: not ready
+  promote_warns: true
 - code: gateway_unresponsive
   severity: info
   summary: gateways do not report to the leader, so their clients cannot be moved
@@ -951,6 +975,7 @@
     A cutover that accepts this blocker removes the gateway. A removed gateway that still runs, or that starts from its old
     state without the API, forwards writes to the old cluster.
   failover: not ready
+  promote_warns: true
   in:
     cutover:
       summary: gateways do not respond to the leader, so their clients cannot be moved
@@ -961,6 +986,7 @@
     Follow the message. `--upstream` must lead to the route's configured source, and `--target-upstream` to its target.
     To continue without a gateway, stop it and run `causeway gateways remove ID --route ROUTE`.
   failover: not ready
+  promote_warns: true
 - code: clients_held
   severity: info
   summary: the gateways hold requests of their clients for a cutover
@@ -1006,6 +1032,7 @@
   details: >-
     See the [remedies](../guides/consumer-groups.md#states).
   failover: not ready
+  promote_warns: true
   ignorable: true
   in:
     cutover:
@@ -1025,6 +1052,7 @@
     routes, or [set the offsets yourself](../guides/two-way.md#offsets-that-are-not-synced) at a failover, and add the group to
     `route.readiness.ignore`.
   failover: not ready
+  promote_warns: true
   ignorable: true
 - code: topic_not_mirrored
   severity: info
@@ -1035,6 +1063,7 @@
   details: >-
     A route discovers topics on only one cluster. These topics were created on the other cluster after a cutover.
   failover: not ready
+  promote_warns: true
   ignorable: true
 - code: internal_topics_renamed
   severity: info
@@ -1419,7 +1448,7 @@
     Add the topics to `route.topics.include`, or connect these clients to their cluster directly.
     If the standby has more partitions, add them on the active cluster too.
   details: >-
-    The status shows this blocker as `failover_blocked`. A cutover needs `--accept topic_not_moved` even if the code is ignored.
+    The status shows this blocker as `failover_blocked`.
   failover: not ready
   ignorable: true
 - code: application_split
@@ -1749,7 +1778,7 @@
   remedy: >-
     Ask a controller for the status of the whole route.
   failover: not ready
-  explains: [nothing_mirrored]
+  explains: [nothing_mirrored, clusters_not_compared]
 - code: worker_without_api
   severity: info
   summary: a worker serves no API, so only its checkpoints show its progress
@@ -1757,6 +1786,7 @@
     Start the worker with `-worker_port`. Until then, a halted partition is noticed only when its checkpoint has not
     advanced for two minutes.
   failover: not ready
+  promote_warns: true
 - code: topic_pattern_unmatched
   severity: info
   summary: a topic pattern matches nothing

@@ -187,6 +187,7 @@ const (
 	PartitionNotStarted Code = "partition_not_started"
 	GroupsUnknown       Code = "groups_unknown"
 	InventoryUnknown    Code = "inventory_unknown"
+	ClustersNotCompared Code = "clusters_not_compared"
 	UnknownCode         Code = "unknown_code"
 )
 

@@ -36,6 +36,8 @@ type Condition struct {
 	// Subjects names at most MaxSubjects topics, partitions or groups. Count is the number of all subjects.
 	Subjects []string `json:"subjects,omitempty"`
 	Count    int      `json:"count,omitempty"`
+	// Topics has the source topics that a condition of a group or a resource concerns. It is empty if they are unknown.
+	Topics []string `json:"-"`
 	// Workers names the processes to which a condition of the route is limited. One of them may be the leader.
 	Workers []string `json:"workers,omitempty"`
 	// Since is when the condition began. A [Tracker] sets it if the component does not know it.
@@ -78,6 +80,26 @@ func (c Code) OfPartition(p route.Partition, message string) Condition {
 func (c Condition) From(since time.Time) Condition {
 	c.Since = since
 	return c
+}
+
+// For returns the condition with the source topics that it concerns.
+func (c Condition) For(topics ...string) Condition {
+	c.Topics = topics
+	return c
+}
+
+// SourceTopics returns the topics that the condition concerns. It returns none if the condition may concern any topic.
+func (c *Condition) SourceTopics() (topics []string) {
+	if c.Scope == ScopeTopic {
+		return c.Subjects
+	}
+	if c.Scope != ScopePartition {
+		return c.Topics
+	}
+	for _, partition := range c.Subjects {
+		topics = append(topics, partition[:max(0, strings.LastIndexByte(partition, '-'))])
+	}
+	return topics
 }
 
 // String returns the summary and the message.
@@ -174,6 +196,8 @@ type trackerKey struct {
 	subject string
 }
 
+func (c *Condition) key() trackerKey { return trackerKey{c.Code, cmp.Or(c.Subjects...)} }
+
 // Stamp sets the missing start times of the conditions and of the partitions' conditions. Each call must have all current
 // conditions, because the tracker forgets the others.
 func (t *Tracker) Stamp(now time.Time, conditions []Condition, parts []Partition) {
@@ -183,10 +207,7 @@ func (t *Tracker) Stamp(now time.Time, conditions []Condition, parts []Partition
 	stamp := func(conditions []Condition) {
 		for i := range conditions {
 			c := &conditions[i]
-			key := trackerKey{code: conditions[i].Code}
-			if len(c.Subjects) > 0 {
-				key.subject = c.Subjects[0]
-			}
+			key := c.key()
 			c.Since = cmp.Or(c.Since, t.first[key], now)
 			next[key] = c.Since
 		}

@@ -24,6 +24,8 @@ type Facts struct {
 	Groups Observation
 	// Inventory is the latest comparison of the source's inventory with the target.
 	Inventory Observation
+	// Comparison is the latest comparison of the logs, with the blockers of a failover.
+	Comparison Comparison
 	// Ignore is route.readiness.ignore. The conditions that it matches are not part of the route's verdict.
 	Ignore []Ignore
 

@@ -37,6 +37,9 @@ type Status struct {
 	Partitions []Partition // sorted by topic and partition
 	// SourceReachedBy names a worker that reaches the source during an outage that this process sees. It is empty otherwise.
 	SourceReachedBy string
+	// Limits has the conditions that limit the readiness, one for each subject. It omits the findings of
+	// Facts.Comparison, because a cutover runs those rules itself.
+	Limits []Condition
 
 	// dataPath has the conditions that may keep the route or a topic from being caught up, apart from those of partitions.
 	dataPath []Condition
@@ -53,8 +56,10 @@ type Route struct {
 	CaughtUp bool `json:"caught_up"`
 	// Failover is empty if the route has ended on purpose, so that it has nothing to fail over.
 	Failover Readiness `json:"failover"`
-	// FailoverPossible is true if the failover command would succeed now, whatever it would leave behind.
-	FailoverPossible bool `json:"failover_possible"`
+	// FailoverPossible is true if the failover command would succeed if the source were lost now, whatever it would leave
+	// behind. Otherwise FailoverBlockers has the sorted codes because of which it would be refused, or would wait.
+	FailoverPossible bool   `json:"failover_possible"`
+	FailoverBlockers []Code `json:"failover_blockers"`
 	// Partial is true if the status covers only the partitions of the process that has computed it.
 	Partial bool `json:"partial"`
 	// Promoted is true if all topics are promoted. The route then copies nothing, so it has no recovery point.
@@ -78,7 +83,7 @@ type Route struct {
 // Evaluate derives the status of a route from the facts. It does not change them.
 func Evaluate(facts *Facts, now time.Time) *Status {
 	reachedBy := facts.sourceReachedBy(now)
-	dataPath, sync := facts.conditions(now, reachedBy != "")
+	dataPath, sync, sourceReadAt := facts.conditions(now, reachedBy != "")
 	result := &Status{Partitions: make([]Partition, len(facts.Expected)), SourceReachedBy: reachedBy, dataPath: dataPath}
 	all := slices.Concat(dataPath, sync)
 	ofWorker := make(map[string][]Condition, len(facts.Reports))
@@ -105,6 +110,13 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 		all = append(all, NothingMirrored.OfRoute(""))
 	}
 	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(facts.Ignore, c) })
+	result.Limits = slices.DeleteFunc(withoutConsequences(all, ofWholeRoute(all)), func(c Condition) bool {
+		return c.Code.Entry().Failover == ""
+	})
+	if !slices.ContainsFunc(dataPath, promotesRoute) {
+		all = result.addComparison(facts, all, sourceReadAt, now)
+	}
+
 	r := &result.Route
 	commands := cmdline.Scope{Route: facts.RouteName, Source: facts.SourceName, Target: facts.TargetName}
 	r.Conditions = Group(withoutConsequences(all, ofWholeRoute(all)), commands, now)
@@ -117,8 +129,21 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	}
 	_, blocked := result.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
-	r.FailoverPossible = r.Failover != "" && !r.Partial && !slices.ContainsFunc(slices.Concat(result.dataPath, sync), blocksFailover)
+	r.FailoverBlockers = facts.Comparison.blockers(ofRoute, now)
+	r.FailoverPossible = len(r.FailoverBlockers) == 0
 	return result
+}
+
+// addComparison returns the conditions of the other components together with those of Facts.Comparison.
+func (s *Status) addComparison(facts *Facts, reported []Condition, sourceReadAt, now time.Time) []Condition {
+	differences := slices.DeleteFunc(facts.Comparison.differences(reported, sourceReadAt, now), func(c Condition) bool {
+		return Ignored(facts.Ignore, c)
+	})
+	if unknown, found := Find(differences, ClustersNotCompared); found {
+		s.Limits = append(s.Limits, unknown)
+	}
+	all := slices.Concat(reported, differences)
+	return append(all, facts.Comparison.unreported(all)...)
 }
 
 // outageNoticedWithin is the time after which every worker has noticed an outage of a whole cluster. A worker probes the
@@ -180,18 +205,10 @@ func OfStopped(routeName string, cause Condition, now time.Time) *Status {
 	return Evaluate(&Facts{RouteName: routeName, Process: Observed(now, cause), CompleteAt: now}, now)
 }
 
-// blocksFailover reports whether the failover command cannot succeed while a condition of the controller holds. The
-// command needs a leader, the state, every target partition and every gateway. It does not need the source or the workers.
-func blocksFailover(c Condition) bool {
-	needed := []Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, RouteNotAllowed, PromotionsUnknown, FailoverBlocked, FailedOver, Promoted}
-	return slices.Contains([]Code{TargetPartitionOffline, GatewayUnresponsive, GatewayMisconfigured}, c.Code) ||
-		c.Scope == ScopeRoute && slices.Contains(needed, c.Code)
-}
-
 // conditions returns the conditions of all observations other than the reports. Those of the sync features and of the
 // inventory are separate, because they have no effect on whether the route has caught up. With sourceIsUp, an outage
-// of the source is limited to this process.
-func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Condition) {
+// of the source is limited to this process. sourceReadAt is the start of an outage of the source, or else now.
+func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Condition, sourceReadAt time.Time) {
 	dataPath = slices.Concat(f.Process.Current(now, RouteStarting), f.Target.Current(now, TargetUnknown))
 	if now.After(f.CompleteAt) {
 		dataPath = append(dataPath, PartialView.OfRoute("").From(f.CompleteAt))
@@ -200,12 +217,12 @@ func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Con
 		}
 	}
 	if slices.ContainsFunc(dataPath, promotesRoute) {
-		return dataPath, nil // the old source may be gone for good
+		return dataPath, nil, now // the old source may be gone for good
 	}
 	// Nothing can be read from an unreachable source. What was current when the outage began is the best evidence that a
 	// failover can have, so it does not expire during the outage.
 	source := slices.Clone(f.Source.Current(now, SourceUnknown))
-	sourceReadAt := now
+	sourceReadAt = now
 	for i := range source {
 		if c := &source[i]; c.Code == SourceUnreachable && sourceIsUp {
 			c.Workers = []string{f.Self}
@@ -214,7 +231,8 @@ func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Con
 		}
 	}
 	dataPath = slices.Concat(dataPath, source, f.Topics.Current(sourceReadAt, TopicsUnknown))
-	return dataPath, slices.Concat(f.Groups.Current(sourceReadAt, GroupsUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
+	sync = slices.Concat(f.Groups.Current(sourceReadAt, GroupsUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
+	return dataPath, sync, sourceReadAt
 }
 
 // promotesRoute reports whether a condition states that all topics of the route are promoted.

@@ -22,7 +22,8 @@ var topics = []string{"audit", "orders"}
 func goodFacts() *Facts {
 	fresh := Observed(now.Add(10 * time.Second))
 	f := &Facts{
-		Process: fresh, Source: fresh, Target: fresh, Topics: fresh, Groups: fresh, Inventory: fresh, CompleteAt: now,
+		Process: fresh, Source: fresh, Target: fresh, Topics: fresh, Groups: fresh, Inventory: fresh,
+		Comparison: Comparison{Differences: fresh, Blockers: fresh}, CompleteAt: now,
 		Reports: map[string]*Report{"a": {Observation: fresh}, "b": {Observation: fresh}},
 	}
 	for _, topic := range topics {
@@ -40,6 +41,7 @@ func goodFacts() *Facts {
 func (f *Facts) observations() map[string]*Observation {
 	all := map[string]*Observation{
 		"process": &f.Process, "source": &f.Source, "target": &f.Target, "topics": &f.Topics, "groups": &f.Groups, "inventory": &f.Inventory,
+		"differences": &f.Comparison.Differences, "blockers": &f.Comparison.Blockers,
 	}
 	for id, r := range f.Reports {
 		all["report "+id] = &r.Observation

@@ -24,7 +24,7 @@ import (
 
 // roundTrips moves the applications between the sites, starting on site a. Each site must have every record once, and
 // the group must process every record once. The topic idle gets no records after the start, and empty never has any.
-func roundTrips(w *world, m *process, rename func(string) string, moves int) {
+func roundTrips(w *world, m *process, rename func(string) string, moves int, limits ...status.Code) {
 	t := w.t
 	t.Helper()
 	from, to := w.a, w.b
@@ -43,7 +43,7 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 		m.caughtUp()
 		reversed := move == 2
 		plan := m.complete(request{Kind: cutover.Promote, Reverse: reversed})
-		require.Empty(t, plan.Warnings)
+		require.Equal(t, limits, codes(plan.Warnings))
 		require.Equal(t, cutover.Totals{Topics: 3, Partitions: 4, Groups: 1, ExactGroups: 1}, plan.Totals)
 		require.Equal(t, written, to.Values(name(to, "orders")))
 		written = append(written, to.produce(name(to, "orders"), 2)...)

@@ -120,6 +120,6 @@ func TestRoundTripWithAtLeastOnceDelivery(t *testing.T) {
 	simulate(t, func(_ *testing.T, w *world) {
 		w.route = "delivery: at-least-once"
 		w.createTopics()
-		roundTrips(w, w.run(), sameName, 2)
+		roundTrips(w, w.run(), sameName, 2, status.FenceUnavailable)
 	})
 }

@@ -47,7 +47,8 @@ func (c *fakeCluster) Status() *status.Status {
 	good := status.Observed(now)
 	f := status.Facts{
 		Process: status.Observed(now, c.process...), Source: good, Target: good, Topics: good, Groups: good, Inventory: good,
-		Expected: c.parts, Reports: map[string]*status.Report{},
+		Comparison: status.Comparison{Differences: good, Blockers: good},
+		Expected:   c.parts, Reports: map[string]*status.Report{},
 	}
 	if !c.partial {
 		f.CompleteAt = now

@@ -107,7 +107,7 @@ func TestFillersBetweenRecordsDelayOnlyTheirTopic(t *testing.T) {
 
 func TestFindingOfTwoChecksIsListedOnce(t *testing.T) {
 	t.Parallel()
-	f := Uncovered([]status.Condition{status.GroupNotSelected.Of(status.ScopeGroup, "audit", "")}, finding.Refuses)
+	f := Limits(drained(), []status.Condition{status.GroupNotSelected.Of(status.ScopeGroup, "audit", "")}, true)
 	for _, group := range []string{"audit", "billing"} {
 		f.AddGroup(finding.Fails.On(status.GroupNotSelected).UnlessAccepted(), group, "a client")
 	}

@@ -18,14 +18,14 @@ func Target(observed *observe.Observation) (found finding.Set) {
 	unreachable := finding.Refuses.On(status.TargetUnreachable)
 	if err := observed.Target.Err; err != nil {
 		found.Add(unreachable, err.Error())
-	} else if mismatch := TargetMismatch(observed.Route, observed.Target.ClusterID); mismatch != "" {
+	} else if mismatch := targetMismatch(observed.Route, observed.Target.ClusterID); mismatch != "" {
 		found.Add(unreachable, mismatch)
 	}
 	return found
 }
 
-// TargetMismatch explains why the cluster at the target's address is not the route's target, or returns "".
-func TargetMismatch(stored offsets.Route, id string) string {
+// targetMismatch explains why the cluster at the target's address is not the route's target, or returns "".
+func targetMismatch(stored offsets.Route, id string) string {
 	if stored.TargetCluster == "" || stored.TargetCluster == id {
 		return ""
 	}
@@ -136,13 +136,13 @@ func logChange(observed *observe.Observation, p route.Partition) (code status.Co
 	return "", ""
 }
 
-// riskOf explains why the target may lack records of a partition whatever its offsets show, or returns "". A pause is no
+// riskOf explains why the target may lack records of a partition whatever its offsets show, or returns nil. A pause is no
 // such reason, because a cutover compares the checkpoint with the source itself.
-func riskOf(p *status.Partition) string {
+func riskOf(p *status.Partition) *status.Condition {
 	for _, c := range p.Conditions {
 		if e := c.Code.Entry(); e.Records && e.State != status.StatePaused {
-			return c.String()
+			return &c
 		}
 	}
-	return ""
+	return nil
 }

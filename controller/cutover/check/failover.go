@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// SourceLost checks that the source is unreachable and that the target is reachable, and warns of missing records.
+// SourceLost checks that the source is unreachable and that a failover is possible, and warns of missing records.
 func SourceLost(observed *observe.Observation, accepted []status.Code) (found finding.Set) {
 	reachable := finding.Refuses.On(status.SourceReachable).UnlessAccepted()
 	worker := observed.Status.SourceReachedBy
@@ -21,7 +21,19 @@ func SourceLost(observed *observe.Observation, accepted []status.Code) (found fi
 	} else if worker != "" && !errors.Is(err, observe.ErrNotRead) {
 		found.Add(reachable, "worker "+worker+" reaches it, but the leader does not")
 	}
-	found = append(found, Target(observed)...)
+	found = append(found, Failover(observed, accepted)...)
+
+	others := observed.Without(found.Delayed(accepted))
+	return slices.Concat(found, missingRecords(others), Equivalent(others).AsWarnings())
+}
+
+// Failover reports what would refuse or delay a failover if the source were lost. The status shows the same result, so
+// every such rule belongs here, or in gateways.CheckSwitch.
+func Failover(observed *observe.Observation, accepted []status.Code) finding.Set {
+	found := Target(observed)
+	if len(found) > 0 {
+		return found
+	}
 	for _, name := range observed.Names() {
 		if observed.Topics[name].Target == "" {
 			found.AddTopic(finding.Refuses.On(status.FailoverBlocked), name, "")
@@ -38,8 +50,10 @@ func SourceLost(observed *observe.Observation, accepted []status.Code) (found fi
 		}
 	}
 
-	others := observed.Without(found.Delayed(accepted))
-	return slices.Concat(found, missingRecords(others), Equivalent(others).AsWarnings())
+	for _, p := range observed.Partitions { // the lag of the first step ends by itself, but a pause does not
+		found = append(found, Flushed(observed.Reported(p), route.NoOffset, finding.Delays, false)...)
+	}
+	return append(found, LastKnownGroups(observed.Without(found.Delayed(accepted)))...)
 }
 
 // ReadableFillers delays a partition whose fillers before an offset the cutover cannot delete. The finding cannot be
@@ -66,8 +80,6 @@ func missingRecords(observed *observe.Observation) (found finding.Set) {
 			warn(changed, detail)
 		case reported.State == status.StatePaused:
 			warn(status.PartitionPaused, "")
-		case observe.Sending(reported) && riskOf(reported) != "":
-			warn(status.RecordsMissing, riskOf(reported))
 		case observed.CheckpointOf(partition).Padding.Copies():
 			warn(status.RecordsMissing,
 				"the first copy is incomplete; the failover reads all of it, and delays the topic if it has filler records")

@@ -173,26 +173,3 @@ func WholeApplications(
 	}
 	return found
 }
-
-// Uncovered reports items that a cutover does not cover. Those that make a route not ready have the given effect.
-func Uncovered(items []status.Condition, effect finding.Effect) (found finding.Set) {
-	for _, item := range items {
-		rule := finding.Warns.On(item.Code)
-		if effect != finding.Warns && item.Code.Entry().Failover != status.ReadyWithLimits {
-			rule = effect.On(item.Code).UnlessAccepted()
-		}
-		found.AddCondition(rule, &item)
-	}
-	return found
-}
-
-// OffsetMetadata warns of the groups that would start on the target without the metadata of their offsets.
-func OffsetMetadata(observed *observe.Observation, ignored []status.Ignore) (found finding.Set) {
-	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects, true) {
-		item, dropped := status.Find(group.ApplicationConditions(), status.OffsetMetadataDropped)
-		if dropped && !status.Ignored(ignored, item) {
-			found.AddCondition(finding.Warns.On(item.Code), &item)
-		}
-	}
-	return found
-}

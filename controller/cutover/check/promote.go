@@ -64,8 +64,9 @@ func obstacle(observed *observe.Observation, p route.Partition) (finding.Rule, s
 		return finding.Waits.On(status.Lagging), fmt.Sprintf("%d records", lag)
 	case unfilled > 0 && keepsOffsets && !paused: // markers are filling a hole
 		return finding.Waits.On(status.Lagging), fmt.Sprintf("%d offsets without records", unfilled)
-	case riskOf(reported) != "":
-		return finding.Waits.On(status.RecordsMissing).UnlessAccepted(), riskOf(reported)
+	case riskOf(reported) != nil:
+		risk := riskOf(reported)
+		return finding.Waits.On(risk.Code).UnlessAccepted(), risk.Message
 	}
 	return finding.Rule{}, ""
 }

@@ -97,6 +97,9 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 	}
 
 	text := rule.Code.Entry().TextIn(c.Procedures...)
+	if rule.OfStatus {
+		text = rule.Code.Entry().Text()
+	}
 	found.Summary = strings.ReplaceAll(c.withClusters(text.Summary), "{name}", rule.Name)
 	if accepted := found.Effect != rule.Effect; accepted || rule.Resolved {
 		return found

@@ -36,6 +36,9 @@ type Rule struct {
 	Acceptable bool
 	// Resolved is true if the operator has followed the remedy already, so that it is omitted.
 	Resolved bool
+	// OfStatus is true for a condition of the status. It keeps its texts, because those for cutovers describe what a
+	// step has found.
+	OfStatus bool
 	// Name replaces {name} in the texts of the code, and Route is the value of --route in their commands.
 	Name, Route string
 	// To replaces the target of the plan as the value of --to.

@@ -66,6 +66,69 @@ func (s Set) Without(codes ...status.Code) Set {
 	return slices.DeleteFunc(slices.Clone(s), func(item Item) bool { return slices.Contains(codes, item.Code) })
 }
 
+// Except returns the items whose code and subject no item of another set has.
+func (s Set) Except(other Set) Set {
+	type key struct {
+		code    status.Code
+		subject string
+	}
+	known := make(map[key]bool, len(other))
+	for i := range other {
+		known[key{other[i].Code, other[i].Subject}] = true
+	}
+	return slices.DeleteFunc(slices.Clone(s), func(item Item) bool { return known[key{item.Code, item.Subject}] })
+}
+
+// Beyond returns the items that add to another set: those with a new code, the blockers of which that set only warns, and
+// other groups. Topics are not compared, because one check may name a topic, and another its partitions.
+func (s Set) Beyond(other Set) Set {
+	blocks := map[status.Code]bool{}
+	groups := map[status.Code][]string{}
+	for i := range other {
+		item := &other[i]
+		blocks[item.Code] = blocks[item.Code] || item.Effect != Warns
+		if item.Scope == status.ScopeGroup {
+			groups[item.Code] = append(groups[item.Code], item.Subject)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(s), func(item Item) bool {
+		if item.Scope == status.ScopeGroup && !slices.Contains(groups[item.Code], item.Subject) {
+			return false
+		}
+		blocking, known := blocks[item.Code]
+		return blocking || known && item.Effect == Warns
+	})
+}
+
+// Ignoring returns the items with warnings in place of the acceptable blockers that route.readiness.ignore covers.
+func (s Set) Ignoring(entries []status.Ignore) Set {
+	next := slices.Clone(s)
+	for i := range next {
+		if item := &next[i]; item.Acceptable && status.Ignored(entries, item.condition()) {
+			item.Effect = Warns
+			item.Acceptable = false
+		}
+	}
+	return next
+}
+
+// Conditions returns one condition of the status for each item.
+func (s Set) Conditions(in Context) (all []status.Condition) {
+	for i := range s {
+		condition := s[i].condition()
+		condition.Message = in.withClusters(condition.Message)
+		all = append(all, condition)
+	}
+	return all
+}
+
+func (i *Item) condition() status.Condition {
+	if i.Subject == "" {
+		return i.Code.OfRoute(i.Detail)
+	}
+	return i.Code.Of(i.Scope, i.Subject, i.Detail).For(i.Topics...)
+}
+
 // UnlessAccepted returns the items as acceptable ones.
 func (s Set) UnlessAccepted() Set {
 	next := slices.Clone(s)

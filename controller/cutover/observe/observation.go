@@ -104,6 +104,24 @@ func (o *Observation) WithSealed(parts []boundary.CutPartition) *Observation {
 	return &next
 }
 
+// WithoutSource returns what the observation would be if the source were lost.
+func (o *Observation) WithoutSource() *Observation {
+	next := *o
+	next.Source = &logscan.Snapshot{Err: ErrNotRead}
+	return &next
+}
+
+// Unread returns the topics that have a partition whose offsets one of the clusters has failed to return.
+func (o *Observation) Unread() map[string]bool {
+	unread := map[string]bool{}
+	for _, p := range o.Partitions {
+		if cmp.Or(o.Source.Err, o.Target.Err, o.Source.Offline(p), o.Target.Offline(o.TargetOf(p))) != nil {
+			unread[p.Topic] = true
+		}
+	}
+	return unread
+}
+
 // WithReplacement returns a copy in which the cluster at the source's address is the source, whatever its ID.
 func (o *Observation) WithReplacement() *Observation {
 	next := *o

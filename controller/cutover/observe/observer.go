@@ -27,6 +27,8 @@ type Mirror interface {
 	Topics(ctx context.Context) (map[string]Topic, error)
 	// Status queries the workers, and returns the verdict.
 	Status(ctx context.Context) (*status.Status, error)
+	// LastStatus returns the verdict for the latest reports of the workers. It does no I/O.
+	LastStatus() *status.Status
 	// CommitCheckpoints makes the workers store their checkpoints now.
 	CommitCheckpoints(ctx context.Context)
 }
@@ -123,6 +125,45 @@ func (o *Observer) All(ctx context.Context, topics map[string]Topic, clusters Cl
 		return nil, err
 	}
 	return observed.WithStatus(verdict, start), nil
+}
+
+// Background is like All, but it uses the latest reports of the workers, and does not wait for a source that is known to
+// be unreachable. Without topics it reads nothing. It reads no record, and takes Fillers from previous, which may be nil.
+func (o *Observer) Background(ctx context.Context, topics map[string]Topic, previous *Observation) (*Observation, error) {
+	start := time.Now()
+	verdict := o.deps.Mirror.LastStatus()
+	if len(topics) == 0 {
+		nothing := &Observation{Target: &logscan.Snapshot{}, Promotions: o.deps.Promotions()}
+		return nothing.WithoutSource().WithStatus(verdict, start), nil
+	}
+
+	observed, err := o.Logs(ctx, topics, verdict.Route.Unreachable != "source")
+	if err != nil {
+		return nil, err
+	}
+	if previous != nil {
+		observed.Fillers = previous.Fillers
+	}
+	return observed.WithStatus(verdict, start), nil
+}
+
+// Updated returns a copy of an observation that has the current state of this leader, and lacks the topics that are
+// promoted now. It does no I/O.
+func (o *Observer) Updated(observed *Observation) *Observation {
+	state := o.deps.Promotions()
+	promoted := map[string]bool{}
+	for name := range state.Promoted {
+		promoted[name] = true
+	}
+	next := observed.Without(promoted)
+	next.Promotions = state
+	next.Gaps = o.deps.Gaps()
+	return next
+}
+
+// WithLastStatus returns a copy of an observation that has the current verdict. It does no I/O.
+func (o *Observer) WithLastStatus(observed *Observation) *Observation {
+	return observed.WithStatus(o.deps.Mirror.LastStatus(), time.Now())
 }
 
 // Committed is like All for both clusters, but first makes the workers store their checkpoints.

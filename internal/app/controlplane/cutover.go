@@ -149,6 +149,9 @@ func (m *cutoverMirror) Status(ctx context.Context) (*status.Status, error) {
 	return m.status(), nil
 }
 
+// LastStatus implements observe.Mirror.
+func (m *cutoverMirror) LastStatus() *status.Status { return m.status() }
+
 // CommitCheckpoints implements observe.Mirror.
 func (m *cutoverMirror) CommitCheckpoints(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reports.RequestTimeout)

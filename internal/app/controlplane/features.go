@@ -166,7 +166,6 @@ func (c *Controller) newInventory() *inventory.Job {
 		return c.topics.Copied(), discovered
 	}
 	deps.TopicsGrew = func() { c.DiscoverSoon() }
-	deps.Ignored = c.reloaded.ignoredItems
 	if c.configs != nil {
 		deps.AfterFailover = c.configs.AfterFailover
 	}

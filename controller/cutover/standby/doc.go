@@ -1,0 +1,10 @@
+// Package standby runs the rules of a failover for the status (docs/adr/046-one-set-of-rules.md).
+//
+// A [Comparer] keeps the leader's latest observation of the mirrored topics. It has no rule of its own. It applies those
+// of packages check and gateways whenever the status is read, so that only the checkpoints and the log offsets can be old.
+//
+// The package guarantees the following:
+//   - The background observation reads no record, queries no worker, and holds no lock while it waits for a cluster.
+//   - A topic that was not observed recently makes the comparison unknown.
+//   - A difference that only the source can show is kept until both clusters have been read again, or the term ends.
+package standby

@@ -1,0 +1,70 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Comparison is the result of the rules of a failover (package check) for the leader's latest observation of the
+// clusters.
+type Comparison struct {
+	// Differences lists why applications would find other data on the target. It needs the source, so it does not expire
+	// during an outage of the source.
+	Differences Observation
+	// Blockers lists why a failover would be refused or would wait. It needs only the target.
+	Blockers Observation
+}
+
+// differences returns the differences that no other component has reported.
+func (c *Comparison) differences(reported []Condition, sourceReadAt, now time.Time) []Condition {
+	current := c.Differences.Current(sourceReadAt, ClustersNotCompared)
+	if now.After(c.Blockers.ValidUntil) {
+		current = append(slices.Clip(current), ClustersNotCompared.OfRoute("").From(c.Blockers.ValidUntil))
+	}
+
+	known := make(map[trackerKey]bool, len(reported))
+	for i := range reported {
+		known[reported[i].key()] = true
+	}
+	return slices.DeleteFunc(slices.Clone(current), func(c Condition) bool { return known[c.key()] })
+}
+
+// unreported returns a condition for the blockers whose codes no other condition has. It does not use their codes,
+// because a blocker of a failover alone does not make a route unhealthy.
+func (c *Comparison) unreported(reported []Condition) []Condition {
+	var reasons []string
+	for _, blocker := range c.Blockers.Conditions {
+		if !Has(reported, blocker.Code) {
+			reasons = append(reasons, blocker.String()+" ("+string(blocker.Code)+")")
+		}
+	}
+	if len(reasons) == 0 {
+		return nil
+	}
+	return []Condition{FailoverBlocked.OfRoute(strings.Join(reasons, "; "))}
+}
+
+// blockers returns Route.FailoverBlockers. ofProcess has the conditions of the whole route that the process has found
+// itself. If one of them keeps it from running the rules, their last result no longer counts.
+func (c *Comparison) blockers(ofProcess []Condition, now time.Time) []Code {
+	blocking := slices.DeleteFunc(withoutConsequences(ofProcess, ofProcess), func(c Condition) bool {
+		return !c.PreventsComparison() && !promotesRoute(c)
+	})
+	if len(blocking) == 0 {
+		blocking = c.Blockers.Current(now, ClustersNotCompared)
+	}
+
+	codes := []Code{}
+	for i := range blocking {
+		codes = append(codes, blocking[i].Code)
+	}
+	slices.Sort(codes)
+	return slices.Compact(codes)
+}
+
+// PreventsComparison reports whether no leader can observe the target and the state while the condition holds. No cutover
+// can run then either.
+func (c *Condition) PreventsComparison() bool {
+	return c.Scope == ScopeRoute && len(c.Workers) == 0 && slices.Contains(c.Code.Entry().Explains, ClustersNotCompared)
+}
