@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -65,6 +66,19 @@ type Job struct {
 // New returns a job. It does no I/O.
 func New(cfg Config, deps Deps) *Job {
 	return &Job{cfg: cfg, deps: deps}
+}
+
+// Preview returns the items of a route that may not have run yet, so a target topic need not exist. It uses only the
+// clusters of deps. The topics must be sorted.
+func Preview(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) ([]status.Condition, error) {
+	found, err := read(ctx, cfg, deps, topics)
+	if err != nil {
+		return nil, err
+	}
+	if errclass.Of(found.unread[partConfigs]) == errclass.NotFound {
+		delete(found.unread, partConfigs)
+	}
+	return uncoveredItems(cfg, found), nil
 }
 
 // Observation returns the result of the latest run, which is incomplete if a topic is newer. It does no I/O.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +11,13 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/cli/check"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
@@ -79,6 +84,31 @@ func (c *checkCommand) run(ctx context.Context) error {
 	return nil
 }
 
+// runningRoutes returns what the running mirror knows about its routes, by name. It omits a route without a leader.
+func (c *checkCommand) runningRoutes(ctx context.Context) map[string]*check.Running {
+	var list api.RouteList
+	// The mirror need not be running. The report then says what was not compared.
+	_ = c.routes.queryMirror(ctx, c.flags.config, func(ctx context.Context, mirror *client.Client) (err error) {
+		list, err = selectedRoutes(ctx, mirror)
+		return err
+	})
+
+	all := map[string]*check.Running{}
+	for i := range list.Routes {
+		info := &list.Routes[i]
+		verdict := &info.Status.Route
+		if verdict.Partial {
+			continue
+		}
+		running := cmp.Or(all[info.Name], &check.Running{})
+		running.Conditions = append(running.Conditions, verdict.Conditions...)
+		promoted := verdict.Promoted || verdict.Partitions[status.StatePromoted] > 0
+		running.Moved = running.Moved || promoted || info.Direction == route.Reverse
+		all[info.Name] = running
+	}
+	return all
+}
+
 // maxConcurrentChecks limits the number of routes that are checked at the same time.
 const maxConcurrentChecks = 8
 
@@ -86,6 +116,7 @@ const maxConcurrentChecks = 8
 // unreachable cluster does not use up the time of the other routes.
 func (c *checkCommand) checkAll(ctx context.Context, routes []*config.Route) (*check.Report, error) {
 	reports := make([]*check.Report, len(routes))
+	running := c.runningRoutes(ctx)
 	var checks errgroup.Group
 	checks.SetLimit(maxConcurrentChecks)
 	for i, f := range routes {
@@ -96,6 +127,7 @@ func (c *checkCommand) checkAll(ctx context.Context, routes []*config.Route) (*c
 			reports[i], err = check.Run(limited, check.Config{
 				Route:           f,
 				TransactionWait: min(3*time.Second, c.timeout/20),
+				Running:         running[routeName(f)],
 			})
 			return err
 		})

@@ -306,18 +306,22 @@ func (r *Reporter) Update(log *events.Log, problems []Problem) {
 // Conditions returns a condition for each of the latest problems.
 func (r *Reporter) Conditions() (all []status.Condition) {
 	for _, p := range r.Problems() {
-		code := status.TopicPatternSuspicious
-		switch {
-		case p.Deleted:
-			code = status.SourceTopicDeleted
-		case p.Blocking:
-			code = status.TopicMissing
-		case p.harmless():
-			code = status.TopicPatternUnmatched
-		}
-		all = append(all, code.Of(status.ScopeTopic, p.Text, p.String()))
+		all = append(all, p.Code().Of(status.ScopeTopic, p.Text, p.String()))
 	}
 	return all
+}
+
+// Code returns the code of a problem with a list of topics.
+func (p Problem) Code() status.Code {
+	switch {
+	case p.Deleted:
+		return status.SourceTopicDeleted
+	case p.Blocking:
+		return status.TopicMissing
+	case p.harmless():
+		return status.TopicPatternUnmatched
+	}
+	return status.TopicPatternSuspicious
 }
 
 // Problems returns the latest problems. The caller must not change them.

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // stateKey is the name of the state directory setting, as the report shows it.
@@ -21,6 +22,8 @@ type Config struct {
 	// TransactionWait is how long the check waits for an open transaction on the source to end. A transaction that is
 	// still open after this time is reported.
 	TransactionWait time.Duration
+	// Running is nil unless a mirror runs the route.
+	Running *Running
 }
 
 // checker holds the inputs and the report of one run.
@@ -31,12 +34,14 @@ type checker struct {
 	handler         *handler.Handler
 	filter          config.Filter
 	transactionWait time.Duration
+	running         *Running
+	limits          []status.Condition // of the readiness
 }
 
 // Run runs all checks, but skips the checks of a cluster that is unreachable. If ctx interrupts a request, that is
 // listed in the report. An error means that the configuration is invalid.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	checks := &checker{file: cfg.Route, transactionWait: cfg.TransactionWait}
+	checks := &checker{file: cfg.Route, transactionWait: cfg.TransactionWait, running: cfg.Running}
 	r := cfg.Route
 	var err error
 	if checks.handler, err = handler.New(r.Topics.Config, r.Source.Name, r.Target.Name); err != nil {
@@ -78,6 +83,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		checks.checkTopics(ctx, source, target)
 		checks.checkGroups(ctx, source, target)
 	}
+	checks.reportReadiness()
 	return &checks.Report, nil
 }
 

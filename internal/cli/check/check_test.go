@@ -68,6 +68,12 @@ func (l *fixture) record(req kmsg.Request) {
 		if r.ValidateOnly {
 			return
 		}
+	case *kmsg.WriteTxnMarkersRequest:
+		if strings.Contains(r.Markers[0].Topics[0].Topic, " ") { // no topic has such a name
+			return
+		}
+	case *kmsg.DescribeACLsRequest, *kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.DescribeClientQuotasRequest:
+		return
 	case *kmsg.ApiVersionsRequest, *kmsg.MetadataRequest, *kmsg.DescribeClusterRequest, *kmsg.DescribeConfigsRequest,
 		*kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest, *kmsg.ListGroupsRequest, *kmsg.DescribeGroupsRequest, *kmsg.ListOffsetsRequest:
 		return

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -125,7 +126,7 @@ func (p *checker) checkConflicts(pair *topicPair) {
 			level = Error
 			hint = route.AtLeastOnceHint
 		}
-		p.add(result{
+		p.addWithCode(status.ConfigConflict, result{
 			Severity: level,
 			Key:      "target " + conflict.Key,
 			Value:    conflict.Value,

@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // checkGroups checks the patterns and the ACLs of consumer group sync.
@@ -41,7 +42,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	maps.DeleteFunc(listing.Groups, func(_ string, g groups.Listed) bool { return !g.Consumes() })
 	names := slices.Sorted(maps.Keys(listing.Groups))
 	for _, problem := range patterns.Check(names) {
-		p.add(result{
+		p.addWithCode(status.GroupPatternUnmatched, result{
 			Severity: Warning,
 			Key:      problem.Key,
 			Value:    problem.Text,

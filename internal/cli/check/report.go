@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Severity classifies the effect of a finding on the mirror.
@@ -30,8 +31,10 @@ type result struct {
 type Finding struct {
 	result
 
-	Topics []string `json:"topics"`
-	Route  string   `json:"route,omitempty"` // set by the caller if it has checked several routes
+	// Code is set if the status has a condition for the same problem.
+	Code   status.Code `json:"code,omitempty"`
+	Topics []string    `json:"topics"`
+	Route  string      `json:"route,omitempty"` // set by the caller if it has checked several routes
 }
 
 // String returns the finding as one line.
@@ -47,6 +50,9 @@ func (f *Finding) String() string {
 		text += " for topics " + human.And(f.Topics)
 	}
 	text += ": " + strings.ReplaceAll(f.Reason, "\n", "; ")
+	if f.Code != "" {
+		text += " (" + string(f.Code) + ")"
+	}
 	if f.Fix != "" {
 		text += "; " + f.Fix
 	}
@@ -72,6 +78,12 @@ func (r *Report) add(res result, topics ...string) {
 		r.Findings = append(r.Findings, f)
 	}
 	f.Topics = append(f.Topics, topics...)
+}
+
+// addWithCode is like add for a result that has a code of the catalogue.
+func (r *Report) addWithCode(code status.Code, res result, topics ...string) {
+	r.add(res, topics...)
+	r.byResult[res].Code = code
 }
 
 // Count returns the number of findings with a severity.

@@ -27,14 +27,6 @@ func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) e
 	switch {
 	case p.file.StateOnSource():
 		side = source
-		p.add(result{
-			Severity: Warning,
-			Key:      "coordination.kafka.cluster",
-			Value:    p.file.Coordination.Kafka.Cluster,
-			Reason:   "keeps the state of the route on its source, so a failover is impossible after the loss of the source",
-			Fix: "remove the key to keep the state on the target, or name a third cluster; " +
-				"`causeway state migrate` moves existing state",
-		})
 	case !config.SameCluster(cfg.Bootstrap, target.Config.Bootstrap):
 		var err error
 		if side, err = newClusterInfo(roleState, cfg); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -78,6 +79,6 @@ coordination: {backend: kafka, kafka: {cluster: %q}}`, l.source.ListenAddrs()[0]
 	requireFinding(t, r, Error, stateTopicKey, name)
 	require.NotContains(t, requireFinding(t, r, OK, failbackKey, name).Reason, "would fail")
 	requireFinding(t, check("ab", "c"), Error, stateTopicKey, name)
-	requireFinding(t, check("ba", "b"), Warning, "coordination.kafka.cluster", "b")
+	require.Equal(t, status.StateOnSource, requireFinding(t, check("ba", "b"), Warning, readinessKey, "not ready").Code)
 	require.Nil(t, l.target.TopicInfo(name))
 }

@@ -142,18 +142,6 @@ func (p *checker) checkInventoryACLs(ctx context.Context, source, target *cluste
 		if operations.Denies(kmsg.ACLOperationDescribeConfigs) {
 			denied(side, cluster.ACLOnCluster("DescribeConfigs"))
 		}
-
-		cannotFence := operations.Denies(kmsg.ACLOperationClusterAction) && operations.Denies(kmsg.ACLOperationAlter)
-		if side == target && !p.file.AtLeastOnce() && cannotFence {
-			p.add(result{
-				Severity: Warning,
-				Key:      targetACLKey,
-				Value:    "no ClusterAction",
-				Reason: p.denial(side.role, cluster.ACLOnCluster("ClusterAction")) +
-					": records are mirrored, but a cutover cannot fence a frozen worker",
-				Fix: "grant this ACL, or add fence_unavailable to route.readiness.ignore",
-			})
-		}
 	}
 	// No group has this name, so only an ACL for all groups allows the request.
 	if _, err := source.Groups.Groups(ctx, "(any group)"); errclass.Of(err) == errclass.Authorization {

@@ -12,7 +12,6 @@ func TestCheckReportsWhatACLSyncLacks(t *testing.T) {
 	t.Parallel()
 	topic := []kfake.Opt{kfake.SeedTopics(1, "orders")}
 	l := newFixture(t, topic, topic)
-	l.reads = []string{kmsg.DescribeACLs.Name()}
 	file := l.file(t, "include: [orders]", "", "  sync: {acls: {enabled: true}}\n")
 	report := l.check(t, file)
 	requireFinding(t, report, OK, aclSyncKey, "true")

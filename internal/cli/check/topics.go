@@ -72,6 +72,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 		p.checkConfigSync(pairs)
 		p.checkACLSync(ctx, source, target, pairs)
 		p.checkInventoryACLs(ctx, source, target)
+		p.compareClusters(ctx, source, target, pairs)
 		p.checkIDExpiration(ctx, target)
 		p.add(result{OK, "route.topics", strconv.Itoa(len(pairs)), "topics checked", ""})
 	}
@@ -259,7 +260,7 @@ func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, probl
 		case problem.Blocking:
 			at.Severity = Error
 		}
-		p.add(at)
+		p.addWithCode(problem.Code(), at)
 	}
 }
 

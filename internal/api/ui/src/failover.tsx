@@ -97,6 +97,7 @@ function ReadinessPanel({ info }: { info: RouteInfo }): JSX.Element {
   return (
     <Panel title={outage ? "If you fail over now" : `If ${info.source} were lost now`} id="readiness" aside={<Badge state={route.failover} />}>
       <p class="outcome">{!route.failover_possible ? "A failover would not succeed now." : outage && "A failover would succeed now."}</p>
+      {!!route.failover_blockers?.length && <p>Blockers: {route.failover_blockers.join(", ")}</p>}
       <p>{verdicts[route.failover]}</p>
       <dl class="stats">
         <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} />

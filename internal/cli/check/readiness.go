@@ -1,0 +1,123 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	rules "github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/inventory"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// This file has no rule of its own. It runs those of the status (docs/adr/046-one-set-of-rules.md).
+
+// readinessKey is the key of the findings about a failover.
+const readinessKey = "readiness"
+
+// Running is what a running mirror has reported about a route.
+type Running struct {
+	// Conditions are those of all directions.
+	Conditions []status.Condition
+	// Moved is true if a cutover has moved topics away from the configured source. A comparison in the configured
+	// direction would then mislead.
+	Moved bool
+}
+
+// compareClusters runs the rules that need no stored state.
+func (p *checker) compareClusters(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
+	if p.running != nil && p.running.Moved {
+		return
+	}
+	observed := &observe.Observation{
+		Topics:         map[string]observe.Topic{},
+		Status:         &status.Status{},
+		Promotions:     &history.State{},
+		AddsPartitions: p.file.Topics.AddsPartitions(),
+	}
+	var topics []metasync.Topic
+	for _, pair := range pairs {
+		observed.Topics[pair.Source] = observe.Topic{Target: pair.Target, Partitions: pair.source.partitions}
+		topics = append(topics, metasync.Topic{Source: pair.Source, Target: pair.Target, Partitions: pair.source.partitions})
+	}
+
+	// Without checkpoints, only whole topics can be compared, so the observation has no partitions.
+	observed.Source = source.snapshot(ctx, observed.Names())
+	observed.Target = target.snapshot(ctx, observe.TargetsOf(observed.Topics))
+	p.limits = rules.Equivalent(observed).Conditions(finding.Context{Source: p.file.Source.Name, Target: p.file.Target.Name})
+	if err := cmp.Or(observed.Source.Err, observed.Target.Err); err != nil {
+		p.limits = append(p.limits, status.ClustersNotCompared.OfRoute(err.Error()))
+	}
+
+	settings := inventory.Config{
+		Groups:      p.file.Sync.Groups.Selection(),
+		Configs:     p.file.Sync.Configs,
+		AtLeastOnce: p.file.AtLeastOnce(),
+	}
+	items, err := inventory.Preview(ctx, settings, inventory.Deps{Source: source.Set, Target: target.Set}, topics)
+	if err != nil {
+		items = []status.Condition{status.InventoryIncomplete.OfRoute(err.Error())}
+	}
+	p.limits = append(p.limits, slices.DeleteFunc(items, p.syncMayCover)...)
+}
+
+// snapshot returns the metadata of topics, without their offsets.
+func (s *clusterInfo) snapshot(ctx context.Context, topics []string) *logscan.Snapshot {
+	metadata, err := s.Control.Metadata(ctx, topics...)
+	if err != nil {
+		return &logscan.Snapshot{Err: err}
+	}
+	return &logscan.Snapshot{ClusterID: metadata.ClusterID, Topics: metadata.Topics}
+}
+
+// syncMayCover reports whether a sync or a cutover may resolve an item. That depends on the route's state.
+func (p *checker) syncMayCover(item status.Condition) bool {
+	isACL := item.Scope == status.ScopeResource && (item.Code == status.ACLNotOnTarget || item.Code == status.AccessNotRestricted)
+	return isACL && p.file.Sync.ACLs.Enabled || item.Code == status.ConfigDiffers && p.file.Sync.Configs.Enabled
+}
+
+// reportReadiness lists what limits the readiness, and what was not compared. These findings are never errors, because
+// the mirror copies all records despite them.
+func (p *checker) reportReadiness() {
+	if p.file.StateOnSource() {
+		p.limits = append(p.limits, status.StateOnSource.OfRoute(""))
+	}
+	ignored, _ := p.file.Readiness.Ignored() // the configuration is validated
+	limits := slices.DeleteFunc(p.limits, func(c status.Condition) bool { return status.Ignored(ignored, c) })
+	commands := cmdline.Scope{Route: p.file.RouteName().ID().Name, Source: p.file.Source.Name, Target: p.file.Target.Name}
+	limits = status.Group(limits, commands, time.Time{})
+
+	if p.running != nil { // the file may have changes that the mirror has not loaded, so both results count
+		limits = slices.DeleteFunc(limits, func(c status.Condition) bool { return status.Has(p.running.Conditions, c.Code) })
+		limits = slices.Concat(p.running.Conditions, limits)
+	}
+	for _, limit := range limits {
+		if limit.Failover != "" {
+			at := result{Warning, readinessKey, string(limit.Failover), limit.String(), strings.TrimSuffix(limit.Remedy, ".")}
+			p.addWithCode(limit.Code, at, slices.Compact(slices.Clone(limit.SourceTopics()))...)
+		}
+	}
+
+	if p.running != nil {
+		p.add(result{OK, readinessKey, "compared", "the findings include those of the running mirror", ""})
+		return
+	}
+	omitted := []string{"records", "keys", "the offsets of groups", "the clients of gateways"}
+	if p.file.Sync.Configs.Enabled {
+		omitted = append(omitted, "the result of config sync")
+	}
+	if p.file.Sync.ACLs.Enabled {
+		omitted = append(omitted, "the result of ACL sync")
+	}
+	reason := "only a running mirror (--config or --api) can compare " + human.And(omitted)
+	p.add(result{OK, readinessKey, "not compared", reason, ""})
+}

@@ -1,0 +1,32 @@
+package check
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+func TestCheckRunsTheRulesOfTheStatus(t *testing.T) {
+	t.Parallel()
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(2, "orders")}, []kfake.Opt{kfake.SeedTopics(3, "orders")})
+	codes := func(more string, running *Running) (all []status.Code) {
+		report, err := Run(t.Context(), Config{Route: l.file(t, "include: [orders]", "", more), Running: running})
+		require.NoError(t, err)
+		for _, found := range report.Findings {
+			if found.Code != "" {
+				all = append(all, found.Code)
+			}
+		}
+		return all
+	}
+	require.Equal(t, []status.Code{status.PartitionCountsDiffer}, codes("", nil))
+	require.Equal(t, []status.Code{status.FenceUnavailable},
+		codes("  delivery: at-least-once\n  readiness: {ignore: [partition_counts_differ]}\n", nil))
+
+	reported := []status.Condition{{Code: status.KeysDiffer, Failover: status.NotReady}, {Code: status.Throttled}}
+	require.Equal(t, []status.Code{status.KeysDiffer, status.PartitionCountsDiffer}, codes("", &Running{Conditions: reported}))
+	require.Equal(t, []status.Code{status.KeysDiffer}, codes("", &Running{Conditions: reported, Moved: true}))
+}
