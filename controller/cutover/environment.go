@@ -54,6 +54,7 @@ type environment struct {
 	gaps       *gaps.Table
 	finder     *gaps.Finder
 	watcher    *gaps.Watcher
+	consumers  *consumerWatcher
 	scanner    *copyscan.Scanner
 	registry   *gateways.Registry
 	inspector  *gateways.Inspector

@@ -36,7 +36,7 @@ func failback() *procedure {
 				Description: "Check that {source} is intact and is no longer written",
 				IfStopped:   nothingChanged,
 				Observe:     observeForFailback,
-				Checks:      failbackChecks(),
+				Checks:      []stepFunc{pure(check.SameClusters), pure(check.Leaders), checkConsumers, checkReversal},
 			},
 			// Gives the opposite direction its checkpoints and the known gaps. The topics are not assigned to it yet, so the
 			// next leader can replace both. This is the last step that can time out.

@@ -89,6 +89,8 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		ListedByRebuild: env.scanner.HasListed,
 	})
 
+	env.consumers = newConsumerWatcher(env, deps.SyncsGroup)
+
 	env.registry = gateways.New(deps.Store, deps.Route)
 	env.inspector = &gateways.Inspector{
 		Registry:    env.registry,
@@ -154,6 +156,7 @@ func (l *leader) run(ctx context.Context) error {
 	loops.Go(func() { repeat(ctx, interval, l.planEnded, l.checkPromoted) })
 	loops.Go(func() { env.comparer.Run(ctx) })
 	loops.Go(func() { backoff.Every(ctx, interval, func() { l.readClusterIDs(ctx) }) })
+	loops.Go(func() { backoff.Every(ctx, interval, func() { env.consumers.refresh(ctx) }) })
 	loops.Go(func() { backoff.Every(ctx, standbyWatchFactor*interval, func() { l.checkStandby(ctx) }) })
 	loops.Go(func() { repeat(ctx, interval, nil, l.checkTargetTopics) })
 	return l.engine.Run(ctx)

@@ -36,7 +36,7 @@ func rebuild() *procedure {
 				Description: "Check that {source} is intact and is no longer written",
 				IfStopped:   nothingChanged,
 				Observe:     anySource(observeForFailback),
-				Checks:      []stepFunc{pure(check.Reachable), pure(check.Leaders), checkRebuild, reportTails},
+				Checks:      []stepFunc{pure(check.Reachable), pure(check.Leaders), checkConsumers, checkRebuild, reportTails},
 			},
 			// Compares a topic, stores its settings, deletes it, and creates it. Each attempt starts from what the clusters
 			// hold. The next leader compares a topic with records again, and creates a missing one from the stored settings.

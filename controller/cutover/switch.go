@@ -202,8 +202,8 @@ func observeRunning(ctx context.Context, env *environment, try *attempt) (*obser
 
 // checkRunningGroups checks the groups, and removes the findings that running clients cause and that a hold resolves.
 func checkRunningGroups(_ context.Context, _ *environment, try *attempt) error {
-	try.add(check.Groups(try.undelayed(), nil))
-	try.found = try.found.Without(status.Lagging, status.GroupActive, status.GroupRepeatsRecords)
+	try.add(check.RunningGroups(try.undelayed()))
+	try.found = try.found.Without(status.Lagging)
 	if try.started() { // the step "drain" has the final warnings
 		try.found = slices.DeleteFunc(try.found, func(item finding.Item) bool { return item.Effect == finding.Warns })
 	}
@@ -475,7 +475,7 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 		return err
 	})
 	reading.Go(func() (err error) {
-		synced, err = syncStable(ctx, env, try)
+		synced, err = env.syncGroups(ctx, try.data.WithSource)
 		return err
 	})
 	if err := reading.Wait(); err != nil {
@@ -483,7 +483,7 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	}
 
 	try.observed = try.observed.WithGroups(synced)
-	try.add(check.Groups(try.observed, nil).Without(status.GroupActive)) // the members have released their partitions
+	try.add(check.ReleasedGroups(try.observed))
 	if err := reportGroups(ctx, env, try); err != nil {
 		return err
 	}
@@ -496,17 +496,6 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	}
 	input.Now = time.Now()
 	return env.registry.Commit(ctx, try.held, gateways.NextSwitch(env.registry.View(), try.observed, input))
-}
-
-// syncStable syncs the groups, unless the marker of a transaction with offsets has not reached its group coordinator
-// yet. EndTxn is acknowledged before the markers are written, and OffsetFetch returns the older offset until then
-// (KIP-447). The group would process the records of that transaction again on the target.
-func syncStable(ctx context.Context, env *environment, try *attempt) (*groupsync.Status, error) {
-	inUse := gateways.GroupsInUse(try.held.Clients(), env.lastSync(), try.Plan.Active)
-	if err := env.Source.Groups.CheckStable(ctx, inUse); err != nil {
-		return nil, err
-	}
-	return env.syncGroups(ctx, try.data.WithSource)
 }
 
 func reportCommittedDrain(ctx context.Context, env *environment, try *attempt) error {

@@ -30,17 +30,24 @@ func (r *round) readLineage(ctx context.Context) {
 	if r.source.err != nil || r.source.listing.Err != nil && r.term.loops != nil {
 		return
 	}
+	if found, err := fetchLineage(ctx, r.deps.Source, r.source.listing); err == nil {
+		r.term.loops = found
+	}
+}
+
+// fetchLineage returns the lineage records of a cluster, by topic.
+func fetchLineage(ctx context.Context, cluster Cluster, listing groups.Listing) (map[string]lineage.Record, error) {
 	var names []string
-	for name := range r.source.listing.Groups {
+	for name := range listing.Groups {
 		if lineage.HoldsRecords(name) {
 			names = append(names, name)
 		}
 	}
 
 	found := map[string]lineage.Record{}
-	for _, fetched := range r.deps.Source.Fetch(ctx, names) {
+	for _, fetched := range cluster.Fetch(ctx, names) {
 		if fetched.Err != nil {
-			return
+			return nil, fetched.Err
 		}
 		for p, committed := range fetched.Offsets {
 			if m, err := lineage.Parse(committed.Metadata); err == nil {
@@ -52,7 +59,7 @@ func (r *round) readLineage(ctx context.Context) {
 			}
 		}
 	}
-	r.term.loops = found
+	return found, nil
 }
 
 // isCopy reports whether another route copies a source topic from the target.
@@ -63,14 +70,10 @@ func (r *round) isCopy(topic string) bool {
 
 // consumedCopies returns the source topics whose copies consumers read under another name, and the highest offset that a
 // consumer has committed in each target partition.
-func (r *round) consumedCopies(ctx context.Context) (originals []string, furthest map[route.Partition]route.Offset) {
+func (r *round) consumedCopies() (originals []string, furthest map[route.Partition]route.Offset) {
 	furthest = map[route.Partition]route.Offset{}
 	copies := map[string]bool{}
-	active := groups.Listing{Groups: map[string]groups.Listed{}}
 	for name, fetched := range r.target.offsets {
-		if listed := r.target.listing.Groups[name]; listed.Active() {
-			active.Groups[name] = listed
-		}
 		for p, c := range fetched.Offsets {
 			if r.target.syncRecords[name][p] == nil {
 				furthest[p] = max(furthest[p], c.Offset)
@@ -80,12 +83,13 @@ func (r *round) consumedCopies(ctx context.Context) (originals []string, furthes
 	}
 
 	// A member may not have committed yet; the other route reports a missing map.
-	assigned, _ := r.deps.Target.Assigned(ctx, active)
-	for _, topic := range slices.Concat(slices.Collect(maps.Values(assigned))...) {
+	for _, topic := range slices.Concat(slices.Collect(maps.Values(r.target.assigned))...) {
 		copies[topic] = true
 	}
-	if len(copies) > 0 {
-		originals = r.deps.Mirror.Originals(copies)
+	for name, topic := range r.copied {
+		if copies[topic.Target] && topic.Target != name {
+			originals = append(originals, name)
+		}
 	}
 	return originals, furthest
 }
@@ -170,8 +174,7 @@ func (r *round) addCopies(ctx context.Context, names map[string]bool) {
 func (p *plan) keepReversed(source route.Partition, c commit) bool {
 	for target, m := range p.target.syncRecords[p.name] {
 		if m.reversed && len(m.sources) == 1 && m.sources[0].partition == source && m.sources[0].offset <= c.offset && !m.outdated {
-			p.addRow(source, m.offset, Result{State: Earlier, Reason: reasonStale}, Effect{Repeats: Unknown})
-			row := &p.rows[len(p.rows)-1]
+			row := p.addRow(source, m.offset, Result{State: Earlier, Reason: reasonStale}, Effect{Repeats: Unknown})
 			row.TargetTopic = target.Topic
 			row.TargetPartition = target.Partition
 			row.reversed = true

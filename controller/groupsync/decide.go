@@ -22,6 +22,9 @@ type situation struct {
 	// since.
 	lastWritten *syncRecord
 
+	// ownRecords is true if the group has moved, and the target may have records of producers between current and want.
+	ownRecords bool
+
 	refresh time.Duration // the age at which an unchanged offset is committed again
 	force   bool          // replace the offset, even if another client committed it
 }
@@ -69,7 +72,9 @@ func decideAfterConsumer(s *situation) decision {
 	// If the group has not moved on the source since the last sync, the target's commit is the newer one. An operator
 	// who resets the group on the target after a failover must not have that reset undone.
 	newer := s.lastWritten != nil && slices.Equal(s.lastWritten.sources, s.want.sources)
-	if s.current > s.want.offset || s.current < s.want.offset && newer {
+	// If the source returns after the applications have moved, its last records are copied after theirs. The group may have
+	// read those on the source, but must not skip the records in between.
+	if s.current > s.want.offset || s.current < s.want.offset && (newer || s.ownRecords) {
 		return decision{problem: TargetOffsetWins}
 	}
 	return decision{result: s.want, commit: s.current < s.want.offset}

@@ -6,6 +6,8 @@
 //   - An offset never passes a known gap on the target that the group has not read, unless the gap is accepted (gaps.go).
 //   - Each partition of a topic that a group reads has a row, which says how many offsets the group would skip or repeat
 //     on the target (effect.go).
+//   - An offset is not exact while a transaction has a later one (pending.go).
+//   - The status and all cutovers classify a group with [Group.Risks].
 //   - A group with members on the target is not changed. The coordinator enforces this, so there is no race.
 //   - An offset that a consumer or an operator committed on the target is never moved backwards, unless it is forced.
 //   - A group that is ahead of the mirror is corrected when the mirror catches up. That needs neither the source nor
@@ -21,4 +23,7 @@
 // A round reads the groups and their outputs (round.go), decides for each target partition (decide.go, which does no I/O),
 // and commits. It then publishes offset maps, purges copies, and publishes the result (report.go) with its conditions
 // (observe.go). Run owns one more goroutine, which refines inexact translations (refine.go).
+//
+// moved.go recognizes a group that has moved before its cutover. [OverlapFinder] finds the groups that run on both
+// clusters, also if group sync is off.
 package groupsync

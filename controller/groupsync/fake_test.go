@@ -34,6 +34,7 @@ type fakeCluster struct {
 	listed       map[string]groups.Listed
 	topics       map[string]groups.Topic
 	assigned     map[string][]string
+	pending      map[string][]route.Partition
 	producers    map[string][]int64
 	producerErrs map[string]error
 	hangs        bool // List waits until its context ends
@@ -79,6 +80,34 @@ func (c *fakeCluster) offset(group string) route.Offset {
 
 func (c *fakeCluster) Assigned(context.Context, groups.Listing) (map[string][]string, error) {
 	return c.assigned, nil
+}
+
+func (c *fakeCluster) Members(context.Context, groups.Listing) (map[string][]groups.Member, error) {
+	members := map[string][]groups.Member{}
+	for name, topics := range c.assigned {
+		members[name] = []groups.Member{{Host: "host-" + c.id, Topics: topics}}
+	}
+	return members, nil
+}
+
+// join gives the group billing a member that reads some topics. Without topics, the group is rebalancing.
+func (c *fakeCluster) join(topics ...string) {
+	c.listed["billing"] = groups.Listed{ProtocolType: "consumer", State: "Stable"}
+	c.assigned = map[string][]string{"billing": topics}
+}
+
+func (c *fakeCluster) leave() {
+	c.listed["billing"] = groups.Listed{ProtocolType: "consumer", State: "Empty"}
+	c.assigned = nil
+}
+
+func (c *fakeCluster) FetchStable(_ context.Context, partitions map[string][]route.Partition) map[string]groups.Fetched {
+	out := map[string]groups.Fetched{}
+	for name, named := range partitions {
+		stable := func(p route.Partition) bool { return !slices.Contains(c.pending[name], p) }
+		out[name] = groups.Fetched{Pending: slices.DeleteFunc(named, stable)}
+	}
+	return out
 }
 
 func (c *fakeCluster) List(ctx context.Context) (groups.Listing, error) {
@@ -220,11 +249,10 @@ func (r *rig) Selected(names []string) map[string]string {
 	return selected
 }
 
-func (r *rig) Originals(targets map[string]bool) (names []string) {
-	if targets[r.topic.Target] && r.topic.Target != "orders" {
-		names = append(names, "orders")
-	}
-	return names
+func (r *rig) Copied() map[string]Topic {
+	topics := maps.Clone(r.more)
+	topics["orders"] = r.topic
+	return topics
 }
 
 func (r *rig) Started(context.Context) []route.Partition {
@@ -239,10 +267,13 @@ func (r *rig) Load(_ context.Context, parts []route.Partition) (map[route.Partit
 
 func (r *rig) CommitCheckpoints(context.Context) { maps.Copy(r.checkpoints, r.uncommitted) }
 
-func (r *rig) Refine(_ context.Context, _ route.Partition, offset route.Offset) (route.Offset, bool) {
+func (r *rig) Refine(_ context.Context, _ route.Partition, offset route.Offset) (route.Offset, error) {
 	value, _ := r.refinements.Load(offset)
-	refined, found := value.(route.Offset)
-	return refined, found
+	if refined, found := value.(route.Offset); found {
+		return refined, nil
+	}
+	err, _ := value.(error)
+	return route.NoOffset, err
 }
 
 func (r *rig) round() *Status {

@@ -72,28 +72,37 @@ func (r *round) observe(result *Status) {
 
 // conditions returns at most one condition for each code. It omits the promoted topics, which a round has only on request.
 func (g *Group) conditions(promoted map[string]bool) (conditions []status.Condition) {
-	if g.Stale {
-		conditions = append(conditions, status.GroupSyncFailed.Of(status.ScopeGroup, g.Group, g.Reason))
-		if len(g.Partitions) == 0 {
-			conditions = append(conditions,
-				status.GroupNotSynced.Of(status.ScopeGroup, g.Group, "the offsets of the group have never been read"))
-		}
+	if failure := g.failure(promoted); failure != "" {
+		conditions = append(conditions, status.GroupSyncFailed.Of(status.ScopeGroup, g.Group, failure))
 	}
-	if !slices.ContainsFunc(g.Partitions, func(row Partition) bool { return row.Problem != TopicNotMirrored }) {
+	mirrored := slices.ContainsFunc(g.Partitions, func(row Partition) bool { return row.Problem != TopicNotMirrored })
+	if len(g.Partitions) > 0 && !mirrored {
 		return conditions // the group does not concern this route
 	}
-	for i := range g.Partitions {
-		row := &g.Partitions[i]
-		if code := g.codeOf(row); code != "" && !promoted[row.Topic] && !status.Has(conditions, code) {
-			message := fmt.Sprintf("group %s %s in %s: %s", g.Group, cmp.Or(row.Describe(), "is not synced"), row.source(),
-				row.Reason)
-			conditions = append(conditions, code.Of(status.ScopeGroup, g.Group, message))
+	for _, risk := range g.Risks() {
+		relevant := len(risk.Topics) == 0 || slices.ContainsFunc(risk.Topics, func(name string) bool { return !promoted[name] })
+		if relevant && !risk.Routine && !status.Has(conditions, risk.Code) {
+			conditions = append(conditions, risk.Code.Of(status.ScopeGroup, g.Group, "group "+g.Group+" "+risk.Detail))
 		}
 	}
 	if slices.ContainsFunc(g.Partitions, func(row Partition) bool { return !promoted[row.Topic] }) {
 		conditions = append(conditions, g.ApplicationConditions()...)
 	}
 	return conditions
+}
+
+// failure returns an error of group sync itself, which makes the route unhealthy, or "".
+func (g *Group) failure(promoted map[string]bool) string {
+	if g.Stale {
+		return g.Reason
+	}
+	own := []Problem{TargetUnavailable, CheckpointsUnavailable, Unauthorized, OtherRoute}
+	for i := range g.Partitions {
+		if row := &g.Partitions[i]; slices.Contains(own, row.Problem) && !promoted[row.Topic] {
+			return fmt.Sprintf("group %s is not synced in %s: %s", g.Group, row.source(), row.Reason)
+		}
+	}
+	return ""
 }
 
 // ApplicationConditions returns what a cutover means for the application, apart from the effect of its offsets.
@@ -113,34 +122,4 @@ func (g *Group) LosesLocalState(identical func(topic string) bool) bool {
 	return a.streams && slices.ContainsFunc(slices.Concat(g.Topics, a.outputs, a.unmirrored), func(topic string) bool {
 		return !identical(topic)
 	})
-}
-
-// codeOf returns what a partition means for a failover, or "" if it has no effect.
-func (g *Group) codeOf(row *Partition) status.Code {
-	switch row.Problem {
-	case ActiveOnTarget:
-		if !g.ActiveOnSource { // the group has moved already
-			return ""
-		}
-	case TopicNotMirrored:
-		return status.GroupReadsOtherTopics
-	case TargetUnavailable, CheckpointsUnavailable, Unauthorized, OtherRoute:
-		// An outage of the source hides group_sync_failed as its consequence, and must not hide these problems.
-		if !g.Stale {
-			return status.GroupSyncFailed
-		}
-		return status.GroupNotSynced
-	case NotMirroring, LogChanged, BeyondSourceEnd:
-		return status.GroupNotSynced
-	default:
-	}
-
-	switch {
-	case row.Skips != 0:
-		return status.GroupSkipsRecords
-	case row.Repeats != 0 && !row.ahead:
-		// The recovery point covers the records that the target lacks, in the inputs and the outputs.
-		return status.GroupRepeatsRecords
-	}
-	return ""
 }

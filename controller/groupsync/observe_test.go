@@ -36,7 +36,7 @@ func TestObservationListsWhatAFailoverWouldNotCover(t *testing.T) {
 		"also other topics":       {func(r *rig) { r.source.commit("billing", other, 1) }, []status.Code{status.GroupReadsOtherTopics}},
 		"unmatched pattern":       {func(r *rig) { r.restart("billing", "typo.*") }, []status.Code{status.GroupPatternUnmatched}},
 		"target offset wins":      {func(r *rig) { r.target.commit("billing", orders(0), 90) }, []status.Code{status.GroupSkipsRecords}},
-		"commit denied":           {func(r *rig) { r.target.commitErr = kerr.GroupAuthorizationFailed }, []status.Code{status.GroupSyncFailed}},
+		"commit denied":           {func(r *rig) { r.target.commitErr = kerr.GroupAuthorizationFailed }, []status.Code{status.GroupSyncFailed, status.GroupNotSynced}},
 		"active on both": {func(r *rig) {
 			r.target.commit("billing", orders(0), 7)
 			r.source.listed["billing"], r.target.listed["billing"] = active, active
@@ -67,7 +67,7 @@ func TestOnlyALastingFailureChangesTheObservation(t *testing.T) {
 		require.Empty(t, r.codes())
 		time.Sleep(tolerance)
 		r.round()
-		require.Equal(t, []status.Code{status.GroupSyncFailed}, r.codes())
+		require.Equal(t, []status.Code{status.GroupSyncFailed, status.GroupNotSynced}, r.codes())
 		r.source.err = errDown
 		r.round()
 		require.Contains(t, r.codes(), status.GroupNotSynced, "an outage of the source explains only group_sync_failed")

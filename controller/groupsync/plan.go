@@ -59,10 +59,12 @@ func (r *round) plan(name string) *plan {
 	for target, sources := range p.byTarget() {
 		p.planTarget(target, sources)
 	}
+	p.markPending()
 	return p
 }
 
-func (p *plan) addRow(source route.Partition, offset route.Offset, result Result, effect Effect) {
+// addRow adds a row, and returns it.
+func (p *plan) addRow(source route.Partition, offset route.Offset, result Result, effect Effect) *Partition {
 	target := p.partition(source).target
 	p.rows = append(p.rows, Partition{
 		Topic:           source.Topic,
@@ -75,7 +77,10 @@ func (p *plan) addRow(source route.Partition, offset route.Offset, result Result
 		Effect:          effect,
 		before:          effect,
 		reversed:        p.topics[source.Topic].reversed,
+		cause:           result.Problem.cause(),
+		ReadOnSource:    p.source.reads(p.name, source.Topic),
 	})
+	return &p.rows[len(p.rows)-1]
 }
 
 // byTarget returns the sorted source partitions of each target partition in which the group needs an offset. It adds the
@@ -116,19 +121,25 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		}
 	}
 	all, problem := p.translate(sources, &facts)
+	moved := p.hasMoved(sources[0], target, &facts)
 	if problem.State != "" {
-		p.addUntranslated(sources, facts.current, problem)
+		p.addUntranslated(sources, facts.current, problem, moved)
 		return
 	}
+	p.adoptFormerSource(sources[0], &facts)
+	refining := p.refine(sources, all, &facts)
 
 	partition := p.partition(sources[0])
-	position := stopAtOppositeRecords(p.holdForFormerSources(lowest(all), &facts), partition, &facts)
-	translation := p.stopAtResults(p.stopAtTargetGap(position, partition, &facts), sources, &facts)
+	position := stopAtOppositeRecords(p.holdForFormerSources(p.combine(sources, all), &facts), partition, &facts)
+	atGap := p.stopAtTargetGap(position, partition, &facts)
+	translation := p.stopAtResults(atGap, sources, &facts)
+	cause := p.causeOf(sources, atGap != position, refining || translation != atGap)
 	log := partition.targetLog
 	facts.want.offset = min(max(translation.Offset, log.Start), log.End)
 	facts.want.exact = translation.Precision == offsets.Exact
 	facts.logEnd = log.End
 	facts.lastWritten = p.memory.written[target]
+	facts.ownRecords = moved && partition.checkpoint.NextForeign(facts.current) < facts.want.offset
 
 	wasExact := facts.written != nil && facts.written.exact && facts.current >= log.Start &&
 		slices.Equal(facts.written.sources, facts.want.sources)
@@ -148,47 +159,134 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		facts.incomplete = facts.incomplete || skips != 0
 	}
 
-	d := decide(&facts)
-	offset := facts.current
-	result := p.obstacle
-	var dropped bool
-	switch {
-	case result.State != "":
-	case d.problem != "":
-		result = resultOf(d.problem, map[Problem]string{
-			TargetOffsetWins: reasonTargetWins(p.routeName()),
-			OtherRoute:       reasonOtherRoute(p.routeName()),
-		}[d.problem])
-	default:
-		offset = d.result.offset
-		dropped = p.addCommit(target, sources, &d, facts.written)
+	end := outcome{decision: decide(&facts), position: position, translation: translation, cause: cause, moved: moved}
+	end.offset = facts.current
+	if p.obstacle.State == "" && end.problem == "" {
+		end.offset = end.result.offset
+		end.dropsMetadata = p.addCommit(target, sources, &end.decision, facts.written)
 	}
+	p.completeRows(p.rows[rows:], &facts, &end)
+}
 
+// outcome is the result of planTarget.
+type outcome struct {
+	decision
+
+	position    offsets.Translation // of the group's next mirrored record
+	translation offsets.Translation // position, lowered for gaps and results
+	cause       Cause               // why translation is not exact
+	offset      route.Offset        // of the group after the round
+
+	moved, dropsMetadata bool
+}
+
+// completeRows adds the outcome for a target partition to its rows, which so far describe only the missing records.
+func (p *plan) completeRows(rows []Partition, facts *situation, end *outcome) {
+	partition := p.partition(rows[0].source())
+	position := end.position
+	if position.Reason == offsets.ReasonApproximate && partition.lacksCopiesAround(rows[0].SourceOffset) {
+		position.Precision = offsets.Exact
+	}
 	// The group may have committed later offsets on the source. It cannot repeat anything at the end of the target's log.
-	if p.stale && position.Precision == offsets.Exact && position.Offset < log.End {
+	if p.stale && position.Precision == offsets.Exact && position.Offset < facts.logEnd {
 		position.Precision = offsets.Earlier
 		position.Reason = reasonStale
 	}
 	before := partition.effectAt(facts.current, position)
-	after := partition.effectAt(offset, position)
-	if result.State == "" && after == (Effect{}) {
-		result.State = Exact
-	} else if result.State == "" {
-		result = Result{
-			State:  Earlier,
-			Reason: cmp.Or(translation.Reason, position.Reason),
-			ahead:  translation.Precision == offsets.Clamped,
-		}
+	after := partition.effectAt(end.offset, position)
+	passed := end.problem == TargetOffsetWins && after.Skips != 0
+	if passed && end.moved && end.offset >= partition.targetLog.Start && end.offset <= facts.logEnd {
+		after.Skips = 0 // the application has read these records on the target
 	}
-	for i := range p.rows[rows:] {
-		row := &p.rows[rows+i]
-		row.dropsMetadata = dropped
-		row.TargetOffset = offset
+	result, cause := p.explain(end, after, cmp.Or(end.translation.Reason, position.Reason))
+
+	for i := range rows {
+		row := &rows[i]
+		complete := row.State == "" // the target has all records that the group has not read
+		row.dropsMetadata = end.dropsMetadata
+		row.TargetOffset = end.offset
 		row.before = row.Plus(before)
 		row.Effect = row.Plus(after)
-		if row.State == "" || p.obstacle.State != "" {
+		row.passed = passed
+		row.byClient = end.moved || complete && end.problem == TargetOffsetWins
+		if complete {
+			row.cause = cause
+			row.routine = result.State == Earlier && after.Skips == 0 && end.translation.Precision == offsets.Clamped
+		}
+		if complete || p.obstacle.State != "" {
 			row.Result = result
 		}
+	}
+}
+
+// explain returns the result of an outcome with the given effect, and its cause. inexact is the reason of the translation.
+func (p *plan) explain(end *outcome, effect Effect, inexact string) (Result, Cause) {
+	switch {
+	case p.obstacle.Problem == ActiveOnTarget && end.cause == CauseGap && end.problem == "":
+		return resultOf(ActiveOnTarget, reasonActive+", and "+inexact), CauseGap // waiting for the members would be in vain
+	case p.obstacle.State != "":
+		return p.obstacle, p.obstacle.Problem.cause()
+	case end.problem == OtherRoute:
+		return resultOf(OtherRoute, reasonOtherRoute(p.routeName())), CauseLasting
+	case end.problem != "":
+		result := resultOf(TargetOffsetWins, reasonTargetWins(p.routeName()))
+		if end.moved {
+			result.Reason = reasonMovedAlready
+		}
+		if end.cause == CauseLag && end.translation.Precision != offsets.Exact { // the translation may still reach the offset
+			return result, CauseLag
+		}
+		return result, CauseTargetOffset
+	case effect == Effect{}:
+		return Result{State: Exact}, end.cause
+	}
+	return Result{State: Earlier, Reason: inexact}, end.cause
+}
+
+// causeOf returns why the translation for some source partitions may be inexact. improves is true if a later round is
+// expected to have a better one.
+func (p *plan) causeOf(sources []route.Partition, stopsAtGap, improves bool) Cause {
+	lags := slices.ContainsFunc(sources, func(source route.Partition) bool {
+		log, _ := p.source.log(source)
+		return p.partition(source).checkpoint.SourceOffset < max(log.End, p.memory.commits[source].offset)
+	})
+	switch {
+	case stopsAtGap:
+		return CauseGap
+	case improves || lags:
+		return CauseLag
+	}
+	return CauseLasting
+}
+
+// combine returns the position of a group in a target partition. If several source partitions share it, only a group that
+// has read all their records has an exact position. Later records follow that position, because the log end offsets were
+// read after the checkpoints.
+func (p *plan) combine(sources []route.Partition, all []offsets.Translation) offsets.Translation {
+	end := offsets.Translation{Precision: offsets.Exact}
+	for i, source := range sources {
+		checkpoint := &p.partition(source).checkpoint
+		log, known := p.source.log(source)
+		mirrored := known && checkpoint.SourceOffset >= log.End
+		if !mirrored || all[i].Precision != offsets.Exact || all[i].Offset < checkpoint.TargetOffset {
+			return lowest(all)
+		}
+		end.Offset = max(end.Offset, all[i].Offset)
+	}
+	return end
+}
+
+// adoptFormerSource recognizes an offset that this route has synced before its source cluster was replaced. The sync
+// record has the old cluster ID, like that of another route. But the route has since copied the whole target partition to
+// the new cluster, so the source offset covers all records up to where this direction has resumed.
+func (p *plan) adoptFormerSource(source route.Partition, facts *situation) {
+	partition := p.partition(source)
+	if facts.written == nil || facts.written.cluster == facts.want.cluster || !partition.failedBack || p.cutovers.Returned == nil {
+		return
+	}
+	if facts.current <= p.cutovers.Returned(source, partition.checkpoint.TargetTopicID) {
+		// Its source offsets mean nothing on the new cluster. Without a time, the sync record is committed again.
+		facts.written = &syncRecord{offset: facts.current, id: facts.written.id, cluster: facts.want.cluster, outdated: true}
 	}
 }
 
@@ -213,7 +311,7 @@ func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *d
 }
 
 // addUntranslated adds the rows of a target partition for which the group's position is not known.
-func (p *plan) addUntranslated(sources []route.Partition, offset route.Offset, problem Result) {
+func (p *plan) addUntranslated(sources []route.Partition, offset route.Offset, problem Result, moved bool) {
 	effect := unknownEffect()
 	if problem.Problem == CameFromTarget && len(p.onTarget) > 0 { // the group has made its last commit on the target
 		effect = Effect{}
@@ -221,7 +319,8 @@ func (p *plan) addUntranslated(sources []route.Partition, offset route.Offset, p
 	for _, source := range sources {
 		// An empty partition that has not started must not make the group look unsynced.
 		if log := p.partition(source).targetLog; p.memory.commits[source].offset >= 0 || log.Err != nil || log.Start < log.End {
-			p.addRow(source, offset, cmp.Or(p.obstacle, problem), effect)
+			row := p.addRow(source, offset, cmp.Or(p.obstacle, problem), effect)
+			row.byClient = moved
 		}
 	}
 }
@@ -243,18 +342,26 @@ func (p *plan) translate(sources []route.Partition, facts *situation) ([]offsets
 			return nil, problem
 		}
 	}
+	return all, Result{}
+}
 
+// refine replaces an inexact translation with the result of the refiner. It reports whether that result is still to come.
+func (p *plan) refine(sources []route.Partition, all []offsets.Translation, facts *situation) bool {
 	alreadyExact := facts.written != nil && facts.written.exact && slices.Equal(facts.written.sources, facts.want.sources)
 	if alreadyExact || len(sources) > 1 || all[0].Precision != offsets.Earlier || facts.want.sources[0].offset < 0 {
-		return all, Result{}
+		return false
+	}
+	if p.topics[sources[0].Topic].reversed { // no worker of this route knows the partition
+		return false
 	}
 	c := &p.partition(sources[0]).checkpoint
 	key := refinement{facts.want.sources[0], c.TargetTopicID, c.ProducerID, c.ProducerEpoch}
 	p.inexact[key] = true
-	if offset, found := p.term.refiner.result(key); found {
-		all[0] = offsets.Translation{Offset: offset, Precision: offsets.Exact}
+	state := p.term.refiner.result(key)
+	if state.found {
+		all[0] = offsets.Translation{Offset: state.offset, Precision: offsets.Exact}
 	}
-	return all, Result{}
+	return !state.found && !state.futile
 }
 
 // finish applies the result of the commits to the rows, and stores the rows in the group's memory.
@@ -274,9 +381,14 @@ func (p *plan) finish(failures groups.Failures) {
 			row.Result = failure(TargetUnavailable, fmt.Errorf("commit the offset: %w", err))
 			row.TargetOffset = route.NoOffset
 			row.Effect = row.before
+			row.cause = row.Problem.cause()
+			row.routine = false
 			if before, exists := p.onTarget[target]; exists {
 				row.TargetOffset = before.Offset
 			}
+		}
+		if !p.stale {
+			remembered.inSync[target] = row.TargetOffset >= 0 && !row.passed
 		}
 		if row.Problem == "" && !p.stale {
 			row.LastSync = p.start
@@ -284,6 +396,7 @@ func (p *plan) finish(failures groups.Failures) {
 			row.LastSync = remembered.rows[j].LastSync
 		}
 	}
+	p.markMembers()
 	remembered.rows = p.rows
 }
 

@@ -24,10 +24,15 @@ type refined struct {
 	offset route.Offset
 	found  bool
 	due    time.Time // when to read the logs, if found is false
+	errors int       // the number of reads that have failed
+	futile bool      // waiting for the offset is not worthwhile
 }
 
 // refineRetry is the time until the logs are read again for an offset that was not found.
 const refineRetry = 10 * time.Minute
+
+// refineAttempts limits the early retries after errors. The pause before them doubles, from 2 seconds.
+const refineAttempts = 5
 
 // refiner finds exact offsets by reading the logs, without delaying the rounds. It reads for one offset at a time, and
 // for at most half of the time. It holds only the offsets that the latest round asked for.
@@ -45,11 +50,11 @@ func newRefiner(mirror Mirror, timeout time.Duration) *refiner {
 	return &refiner{mirror: mirror, timeout: timeout, wake: make(chan struct{}, 1), wanted: map[refinement]refined{}}
 }
 
-// result returns the exact target offset, if it has been found.
-func (f *refiner) result(key refinement) (route.Offset, bool) {
+// result returns the state of a refinement. It is the zero value if the refinement has not been requested yet.
+func (f *refiner) result(key refinement) refined {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.wanted[key].offset, f.wanted[key].found
+	return f.wanted[key]
 }
 
 // request replaces the offsets to refine. The logs are read only while sourceUp is true.
@@ -102,10 +107,22 @@ func (f *refiner) run(ctx context.Context) {
 func (f *refiner) refine(ctx context.Context, key refinement) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	offset, found := f.mirror.Refine(ctx, key.source.partition, key.source.offset)
+	offset, err := f.mirror.Refine(ctx, key.source.partition, key.source.offset)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if _, wanted := f.wanted[key]; wanted {
-		f.wanted[key] = refined{offset: offset, found: found, due: time.Now().Add(refineRetry)}
+	state, wanted := f.wanted[key]
+	if !wanted {
+		return
 	}
+
+	state.offset = offset
+	state.found = err == nil && offset >= 0
+	if err != nil && ctx.Err() == nil && state.errors < refineAttempts {
+		state.errors++
+		state.due = time.Now().Add(time.Second << state.errors)
+	} else {
+		state.futile = !state.found
+		state.due = time.Now().Add(refineRetry)
+	}
+	f.wanted[key] = state
 }

@@ -1,7 +1,6 @@
 package groupsync
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,6 +26,12 @@ func (r *round) publish() *Status {
 		status.Unmatched = append(status.Unmatched, problem.String())
 	}
 
+	for name, remembered := range term.groups {
+		if _, observed := slices.BinarySearch(r.names, name); !observed { // all its topics are promoted
+			remembered.whereabouts = newWhereabouts()
+		}
+	}
+
 	status.Current = term.listed
 	news := map[Problem][]Group{}
 	for _, name := range r.names {
@@ -44,14 +49,9 @@ func (r *round) publish() *Status {
 		if remembered.current.Before(status.Current) {
 			status.Current = remembered.current
 		}
-		// After a switch of running clients, their former members stay on the old cluster for a moment.
-		if _, active := problems[ActiveOnTarget]; !active {
-			remembered.activeSince = time.Time{}
-		} else {
-			remembered.activeSince = cmp.Or(remembered.activeSince, r.start)
-			if len(r.cutovers.FailedBack) > 0 && r.start.Sub(remembered.activeSince) < r.cfg.Grace {
-				delete(problems, ActiveOnTarget)
-			}
+		// After a switch of running clients, their former members stay on the old cluster until they expire.
+		if len(r.cutovers.FailedBack) > 0 && r.start.Sub(remembered.onTargetSince) < SessionLimit {
+			delete(problems, ActiveOnTarget)
 		}
 		for _, result := range remembered.reported.update(problems, r.start, r.cfg.Grace) {
 			news[result.Problem] = append(news[result.Problem], Group{Group: name, Result: result})
@@ -72,11 +72,10 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	m := r.term.groups[name]
 	rows := m.rows
 	group := Group{
-		Group:          name,
-		Partitions:     rows,
-		Outputs:        m.outputs,
-		ActiveOnSource: r.source.listing.Groups[name].Active(),
-		application:    m.application,
+		Group:       name,
+		Partitions:  rows,
+		Outputs:     m.outputs,
+		application: m.application,
 	}
 	if m.stateful() {
 		group.Held = m.results.held
@@ -90,9 +89,6 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	group.summarize()
 	for i := range rows {
 		row := &rows[i]
-		if row.reversed && row.ahead {
-			group.Held = fmt.Sprintf("the route that writes %s has not published its latest offsets yet", row.source())
-		}
 		if _, seen := problems[row.Problem]; !seen && row.Problem != "" {
 			problems[row.Problem] = resultOf(row.Problem, row.source().String()+": "+row.Reason)
 		}

@@ -22,6 +22,7 @@ import (
 // memory is what the syncer remembers about a group between rounds.
 type memory struct {
 	application
+	whereabouts
 
 	commits  map[route.Partition]commit // the last known source offsets; nil if they have never been read
 	written  syncRecords                // the latest sync records that were seen, even if they no longer apply
@@ -30,8 +31,6 @@ type memory struct {
 	assigned []string    // the topics of its members, when the group last had members on the source
 	rows     []Partition // the latest result
 	reported reported
-
-	activeSince time.Time // since when the group has had members on the target
 }
 
 // commit is a committed offset on the source.
@@ -48,11 +47,14 @@ type commit struct {
 // side is what one round has read from one cluster.
 type side struct {
 	listing     groups.Listing
-	err         error // the cluster is unreachable
+	err         error               // the cluster is unreachable
+	assigned    map[string][]string // by group: the topics of its members
 	offsets     map[string]groups.Fetched
 	syncRecords map[string]syncRecords // by group: the sync records of the offsets that group sync has committed
 	topics      map[string]groups.Topic
 	topicsErr   error
+
+	syncRecordsHidden bool // an ACL for the sync records is missing
 }
 
 func (s *side) list(ctx context.Context, c Cluster) {
@@ -61,6 +63,22 @@ func (s *side) list(ctx context.Context, c Cluster) {
 		return
 	}
 	s.listing, s.err = c.List(ctx)
+}
+
+// readAssignments sets s.assigned. The inventory reports the errors that a retry does not fix.
+func (s *side) readAssignments(ctx context.Context, c Cluster, names []string) {
+	selected := groups.Listing{Groups: map[string]groups.Listed{}}
+	for _, name := range names {
+		if listed, exists := s.listing.Groups[name]; exists {
+			selected.Groups[name] = listed
+		}
+	}
+	if len(selected.Groups) == 0 {
+		return
+	}
+	var err error
+	s.assigned, err = c.Assigned(ctx, selected)
+	s.listing.Err = cmp.Or(s.listing.Err, retriable(err))
 }
 
 func (s *side) fetch(ctx context.Context, c Cluster, names []string) {
@@ -101,8 +119,8 @@ type round struct {
 	req   Request
 	start time.Time
 
-	assigned          map[string][]string // by group: the topics of its members on the source
-	names             []string            // the groups of this round, sorted
+	copied            map[string]Topic // all mirrored topics
+	names             []string         // the groups of this round, sorted
 	source, target    side
 	topics            map[string]Topic // the mirrored topics on which the groups have offsets
 	checkpoints       map[route.Partition]offsets.Checkpoint
@@ -132,7 +150,9 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 
 	both(func() { r.source.list(sourceCtx, source) }, func() { r.target.list(ctx, target) })
 	r.names = r.candidates()
+	r.copied = r.deps.Mirror.Copied()
 	both(func() { r.fetchSource(sourceCtx) }, func() {
+		r.target.readAssignments(ctx, target, r.names)
 		r.fetchTarget(ctx, r.names)
 		r.readRetention(ctx)
 	})
@@ -162,6 +182,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	r.inexact = map[refinement]bool{}
 	plans := make(map[string]*plan, len(r.names))
 	for _, name := range r.names {
+		r.trackSource(name)
 		r.remember(name)
 		r.addUncommitted(r.term.groups[name])
 		r.updateResults(name)
@@ -181,8 +202,9 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 // fetchSource reads the groups on the source. Only the target of another route has sync records, and it also has
 // lineage records.
 func (r *round) fetchSource(ctx context.Context) {
-	r.readAssignments(ctx)
+	r.source.readAssignments(ctx, r.deps.Source, r.names)
 	r.source.fetch(ctx, r.deps.Source, r.names)
+	r.readPending(ctx)
 	for name := range r.source.listing.Groups {
 		if strings.HasPrefix(name, lineage.GroupPrefix) {
 			r.source.fetchSyncRecords(ctx, r.deps.Source, func(string) syncRecords { return nil })
@@ -214,24 +236,6 @@ func (r *round) ignores(group, topic string) bool {
 	return (r.cutovers.Ended || r.cutovers.Promoted[topic]) && !requested
 }
 
-// readAssignments sets r.assigned. The inventory reports the errors that a retry does not fix.
-func (r *round) readAssignments(ctx context.Context) {
-	selected := groups.Listing{Groups: map[string]groups.Listed{}}
-	for _, name := range r.names {
-		if listed, exists := r.source.listing.Groups[name]; exists {
-			selected.Groups[name] = listed
-		}
-	}
-	if len(selected.Groups) == 0 {
-		return
-	}
-	var err error
-	r.assigned, err = r.deps.Source.Assigned(ctx, selected)
-	if errclass.Of(err) != errclass.Authorization && !errors.Is(err, errclass.ErrUnsupported) {
-		r.source.listing.Err = cmp.Or(r.source.listing.Err, err)
-	}
-}
-
 // both runs two functions concurrently.
 func both(a, b func()) {
 	var first sync.WaitGroup
@@ -260,6 +264,7 @@ func (r *round) track(name string) bool {
 	group := r.term.groups[name]
 	if group == nil {
 		group = &memory{current: r.start, written: syncRecords{}, results: results{advanced: r.start}, reported: reported{}}
+		group.whereabouts = newWhereabouts()
 		group.named = r.cfg.Groups.Outputs(name)
 		group.unknown = "its topics have not been read from the source"
 	}
@@ -267,7 +272,7 @@ func (r *round) track(name string) bool {
 	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return lag.IsTag(c.Metadata) })
 	maps.DeleteFunc(read, func(p route.Partition, _ groups.Committed) bool { return r.ignores(name, p.Topic) })
 	listed, exists := r.source.listing.Groups[name]
-	if topics := r.assigned[name]; len(topics) > 0 || err == nil && !exists {
+	if topics := r.source.assigned[name]; len(topics) > 0 || err == nil && !exists {
 		group.assigned = slices.Compact(slices.Sorted(slices.Values(topics)))
 	}
 	if err != nil || name == r.req.Force {
@@ -282,7 +287,8 @@ func (r *round) track(name string) bool {
 	}
 
 	denied := r.source.err == nil && errclass.Of(err) == errclass.Authorization
-	tracked := len(read) > 0 || remembered || len(group.assigned) > 0 && err == nil || err != nil && (exists || denied)
+	commits := len(read) > 0 || len(r.source.offsets[name].Pending) > 0
+	tracked := commits || remembered || len(group.assigned) > 0 && err == nil || err != nil && (exists || denied)
 	if !tracked && !promoted || exists && !listed.Consumes() {
 		delete(r.term.groups, name)
 		return false
@@ -340,7 +346,7 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 	}
 
 	var onTarget map[route.Partition]route.Offset
-	r.originals, onTarget = r.consumedCopies(ctx)
+	r.originals, onTarget = r.consumedCopies()
 	for _, name := range r.originals {
 		names[name] = true
 	}
@@ -385,6 +391,9 @@ func (r *round) furthestOffsets() map[route.Partition]route.Offset {
 			if err != nil || r.cutovers.Promoted[p.Topic] {
 				add(p, c.offset)
 			}
+		}
+		for _, p := range r.source.offsets[name].Pending {
+			add(p, 0)
 		}
 		for _, topic := range m.assigned {
 			add(route.Partition{Topic: topic}, 0)

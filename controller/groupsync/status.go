@@ -69,8 +69,6 @@ type Result struct {
 	State   State   `json:"state"`
 	Problem Problem `json:"problem"` // empty if State is Exact or Earlier
 	Reason  string  `json:"reason"`  // empty if State is Exact
-
-	ahead bool // State is Earlier only because the group has read records that are not checkpointed yet
 }
 
 // resultOf returns the result for a problem.
@@ -103,8 +101,15 @@ type Partition struct {
 
 	before        Effect // the effect of the offset that the group had on the target before the round
 	reversed      bool   // the topic is a copy of the target topic
+	passed        bool   // a client has committed an offset on the target that may be after the next record of the group
 	dropsMetadata bool   // the target offset lacks the metadata string of the source offset
 
+	// The fields of Risk.
+	cause             Cause
+	byClient, routine bool
+
+	// ReadOnSource is true if members of the group may be reading the topic on the source.
+	ReadOnSource bool `json:"-"`
 	// LastSync is when the target offset was last known to correspond to the source offset. It is zero if unknown.
 	LastSync time.Time `json:"last_sync,omitzero"`
 }
@@ -129,9 +134,8 @@ type Group struct {
 	// Partitions is sorted. The API omits it from lists.
 	Partitions []Partition `json:"partitions,omitempty"`
 
-	ActiveOnSource bool   `json:"-"` // the group has members on the source
-	Stale          bool   `json:"-"` // the source offsets are those of an earlier round
-	Held           string `json:"-"` // why the latest commit of the group is not synced yet; empty if it is
+	Stale bool   `json:"-"` // the source offsets are those of an earlier round
+	Held  string `json:"-"` // why the latest commit of the group is not synced yet; empty if it is
 
 	application application
 }
@@ -169,7 +173,7 @@ func (g *Group) In(selected func(topic string) bool) (Group, bool) {
 	if len(g.Partitions) == 0 {
 		return *g, true
 	}
-	part := Group{Group: g.Group, ActiveOnSource: g.ActiveOnSource, Stale: g.Stale, Held: g.Held}
+	part := Group{Group: g.Group, Stale: g.Stale, Held: g.Held}
 	for i := range g.Partitions {
 		if row := &g.Partitions[i]; selected(row.Topic) || row.reversed || row.Problem == CopyOfTarget {
 			part.Partitions = append(part.Partitions, *row)

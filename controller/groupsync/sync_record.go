@@ -174,8 +174,11 @@ func (s *side) fetchSyncRecords(ctx context.Context, client Cluster, seen func(g
 		}
 		// The workers report that they cannot read the mirror's groups on the source, and tolerateDenial reports the
 		// target.
-		if errclass.Of(stored.Err) != errclass.Authorization {
-			s.offsets[name] = groups.Fetched{Offsets: own.Offsets, Err: cmp.Or(own.Err, stored.Err)}
+		if errclass.Of(stored.Err) == errclass.Authorization {
+			s.syncRecordsHidden = true
+		} else {
+			own.Err = cmp.Or(own.Err, stored.Err)
+			s.offsets[name] = own
 		}
 	}
 }

@@ -54,7 +54,9 @@ func DefaultConfig() Config {
 type Cluster interface {
 	List(ctx context.Context) (groups.Listing, error)
 	Assigned(ctx context.Context, listing groups.Listing) (map[string][]string, error)
+	Members(ctx context.Context, listing groups.Listing) (map[string][]groups.Member, error)
 	Fetch(ctx context.Context, names []string) map[string]groups.Fetched
+	FetchStable(ctx context.Context, partitions map[string][]route.Partition) map[string]groups.Fetched
 	Commit(ctx context.Context, commits map[string]groups.Offsets) map[string]groups.Failures
 	Topics(ctx context.Context, names []string) (map[string]groups.Topic, error)
 	TopicNames(ctx context.Context) ([]string, error)
@@ -70,17 +72,17 @@ type Mirror interface {
 	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. The values
 	// are the names on the target, or empty if unknown. It does no I/O.
 	Selected(names []string) map[string]string
-	// Originals returns the mirrored source topics that have one of the given target topics, unless both have the same
-	// name. It does no I/O.
-	Originals(targets map[string]bool) []string
+	// Copied returns all mirrored source topics, without Topic.Suspended. It does no I/O.
+	Copied() map[string]Topic
 	// Started lists the partitions that have a checkpoint. It returns nil after an error.
 	Started(ctx context.Context) []route.Partition
 	// Load reads the stored checkpoints. It may return some checkpoints together with an error.
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
 	// CommitCheckpoints asks the workers to store their checkpoints now, and waits until they have or ctx ends.
 	CommitCheckpoints(ctx context.Context)
-	// Refine finds the exact target offset by reading both logs. It returns false if that is not possible.
-	Refine(ctx context.Context, p route.Partition, offset route.Offset) (route.Offset, bool)
+	// Refine finds the exact target offset by reading both logs. It returns route.NoOffset if the logs do not show
+	// that offset, and an error if they cannot be read.
+	Refine(ctx context.Context, p route.Partition, offset route.Offset) (route.Offset, error)
 }
 
 // Topic describes a mirrored source topic.

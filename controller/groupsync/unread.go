@@ -185,3 +185,11 @@ func (r *round) partitionCount(topic string) int32 {
 	}
 	return r.topics[topic].Partitions
 }
+
+// lacksCopiesAround reports whether a source offset is in a span without exact entries of which the target has no record.
+// A group at that offset cannot repeat anything. An abandoned group is usually there, below the log start offset.
+func (s *sourcePartition) lacksCopiesAround(offset route.Offset) bool {
+	return slices.ContainsFunc(s.unmapped, func(span offsets.Span) bool {
+		return span.Source <= offset && offset < span.SourceEnd && span.TargetEnd <= max(span.Target, s.targetLog.Start)
+	})
+}

@@ -94,6 +94,11 @@ const (
 	CasePartlyMoved        Case = "partly_moved"         // some selected topics are still on the source
 	CasePartlyMirroredBack Case = "partly_mirrored_back" // some are on the source, and some are mirrored back
 	CaseRebuilding         Case = "rebuilding"           // a rebuild of the topics has ended early
+	CaseSyncing            Case = "syncing"              // a later round of group sync removes the risk
+	CaseMembers            Case = "members"              // the group has members on the target
+	CaseTargetOffset       Case = "target_offset"        // another client has committed the group's offset on the target
+	CaseUnreadGap          Case = "unread_gap"           // the group has not read a known gap on the target
+	CaseUsedOnTarget       Case = "used_on_target"       // clients of the group have used the target before a failover
 	CaseExported           Case = "exported"             // the command exports the records before it starts
 )
 

@@ -887,6 +887,22 @@
     See the [remedies](../guides/consumer-groups.md#states).
   failover: not ready
   promote_warns: true
+- code: group_on_both_clusters
+  severity: warning
+  summary: consumer groups run on both clusters, so each mirrored record is processed twice
+  remedy: >-
+    Stop the named consumers. A member that has crashed expires after its session timeout. If each site needs its own
+    consumers, add `group_on_both_clusters:GROUP` to `route.readiness.ignore`.
+  details: >-
+    Typically, the consumers of a lost site have started again with that site.
+    See [Groups on both clusters](../guides/consumer-groups.md#groups-on-both-clusters).
+  failover: ready with limits
+  ignorable: true
+  in:
+    cutover:
+      summary: consumer groups still run on {source}, and would process the records of {target} a second time
+      remedy: >-
+        Stop the consumers on {source}. A member that has crashed expires after its session timeout, by default 45 seconds.
 - code: sync_failed
   severity: warning
   summary: topic configs or ACLs cannot be synced
@@ -1054,6 +1070,15 @@
   failover: not ready
   promote_warns: true
   ignorable: true
+  cases:
+    members: >-
+      Stop the members of the group on {target}, also those that read other topics, because Kafka rejects the synced
+      offsets while a group has members. A member that has crashed expires after its session timeout.
+    target_offset: >-
+      Replace the offset on {target} with `causeway groups sync GROUP --force --topics TOPIC --route ROUTE`.
+    used_on_target: >-
+      None, if the application has moved to {target}. If that was only a trial, stop its consumers, and run
+      `causeway groups sync GROUP --force --topics TOPIC --route ROUTE` before you start the application.
 - code: topic_not_mirrored
   severity: info
   summary: new topics match the route's patterns, but neither direction mirrors them
@@ -1196,6 +1221,23 @@
     Make sure that the applications tolerate duplicates. `causeway groups describe GROUP` shows the reason.
   failover: ready with limits
   ignorable: true
+  in:
+    promote:
+      summary: consumer groups would read some records again
+      remedy: >-
+        Stop the producers, and let the group read to the end on {source}. `causeway groups describe GROUP` shows the
+        reason for each partition.
+  cases:
+    syncing: >-
+      Stop the applications, and wait. The offsets are synced when their transactions have ended and the mirror has caught up.
+    members: >-
+      Stop the members of the group on {target}, also those that read other topics, because Kafka rejects the synced
+      offsets while a group has members. A member that has crashed expires after its session timeout.
+    target_offset: >-
+      Replace the offset on {target} with `causeway groups sync GROUP --force --topics TOPIC --route ROUTE`.
+    unread_gap: >-
+      Save the records of the gap with `causeway gaps export FILE --route ROUTE`, and then run
+      `causeway gaps accept --route ROUTE`. The group then skips the gap, and repeats nothing.
 - code: group_reads_other_topics
   severity: info
   summary: consumer groups also read topics that this route does not mirror

@@ -193,6 +193,7 @@ const (
 
 // Features beside the data path.
 const (
+	GroupOnBothClusters Code = "group_on_both_clusters"
 	GroupSyncFailed     Code = "group_sync_failed"
 	SyncFailed          Code = "sync_failed"
 	MemoryExhausted     Code = "memory_exhausted"

@@ -123,7 +123,7 @@ func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 	w.b.AwaitCommitted(group, "orders", 0, 4)
 	m.caughtUp()
 
-	despiteOffline := accepting(cutover.Failover, status.SourceReachable, status.TargetPartitionOffline, status.GroupSkipsRecords)
+	despiteOffline := accepting(cutover.Failover, status.SourceReachable, status.TargetPartitionOffline, status.GroupNotSynced)
 	interrupt(despiteOffline, "record", w.b.takeOffline("orders", 1))
 	fresh := w.b.transact("orders")
 	require.Equal(t, slices.Concat(mirrored, fresh), append(read, w.b.consume("orders", all)...))
@@ -222,7 +222,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 		w.a.AwaitCommitted(group, "orders", 0, w.a.Records("orders")[len(mirrored)-1].Offset+1)
 		m.caughtUp()
 		require.NoError(t, m.post("groups/"+group+"/sync?force=true", nil))
-		require.Zero(t, m.do(cutover.Promote).Totals.ExactGroups)
+		require.Zero(t, m.complete(accepting(cutover.Promote, status.GroupRepeatsRecords)).Totals.ExactGroups)
 		require.Equal(t, slices.Concat(stranded, fresh), w.a.consume("orders", all))
 	})
 }

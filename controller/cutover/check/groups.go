@@ -12,79 +12,141 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Groups checks that the groups skip no record on the target after a drain. Their offsets are no longer synced after
-// the promotion, so it also waits for a group that could still make progress on the source. ends is the result of
-// Observer.RecordEnds, and may be nil.
-func Groups(observed *observe.Observation, ends map[route.Partition]boundary.Ending) (found finding.Set) {
-	if observed.Groups == nil {
-		found.Add(finding.Warns.On(status.GroupSyncOff), "")
-		return found
-	}
-	identical := !slices.ContainsFunc(observed.Partitions, func(p route.Partition) bool {
-		checkpoint, started := observed.Started(p)
-		return !started || !checkpoint.Identical()
-	})
-	found = groupWarnings(observed, identical)
-	if observed.Groups.Error != "" {
-		found.Add(finding.Waits.On(status.GroupNotSynced).UnlessAccepted(), observed.Groups.Error)
-	}
-
+// Groups checks that the groups neither skip nor repeat a record on the target after a drain. Their offsets are no longer
+// synced after the promotion, so it also waits for a group that could still make progress on the source. ends is the
+// result of Observer.RecordEnds, and may be nil.
+func Groups(observed *observe.Observation, ends map[route.Partition]boundary.Ending) finding.Set {
+	found := ReleasedGroups(observed)
 	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects, true) {
-		detail := describeGroup(&group)
-		switch {
-		case group.Skips != 0 && (retriable(&group) || drainMayResolve(&group)):
-			found.AddGroup(finding.Waits.On(status.GroupSkipsRecords).UnlessAccepted(), group.Group, detail)
-		case group.Skips != 0:
-			found.AddGroup(finding.Fails.On(status.GroupSkipsRecords).UnlessAccepted(), group.Group, detail)
-		case group.State == groupsync.Failed:
-			found.AddGroup(finding.Waits.On(status.GroupNotSynced).UnlessAccepted(), group.Group, detail)
-		case group.Held != "":
-			found.AddGroup(finding.Waits.On(status.GroupRepeatsRecords).UnlessAccepted(), group.Group, group.Held)
-		case group.State != groupsync.Exact:
-			found.AddGroup(finding.Warns.On(status.GroupRepeatsRecords), group.Group, detail)
-		}
-		if group.ActiveOnSource && hasUnread(&group, observed, ends) {
+		if stillReads(&group, observed, ends) {
 			found.AddGroup(finding.Waits.On(status.GroupActive).UnlessAccepted(), group.Group, "")
 		}
 	}
 	return found
 }
 
+// ReleasedGroups is like Groups, for members that have released their partitions.
+func ReleasedGroups(observed *observe.Observation) finding.Set {
+	return groupRisks(observed, true, effectOnPromote)
+}
+
+// RunningGroups is like Groups before a client switch. It omits what running clients cause, and what a hold resolves.
+func RunningGroups(observed *observe.Observation) finding.Set {
+	return groupRisks(observed, true, func(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
+		if risk.Code == status.GroupRepeatsRecords && risk.Cause == groupsync.CauseLag {
+			return ""
+		}
+		return effectOnPromote(group, risk)
+	})
+}
+
 // LastKnownGroups checks that the groups skip no record on the target. It waits only for what needs no source.
-func LastKnownGroups(observed *observe.Observation) (found finding.Set) {
+func LastKnownGroups(observed *observe.Observation) finding.Set {
+	return groupRisks(observed, false, effectOnFailover)
+}
+
+// effectOnPromote waits for the risks that time resolves, and refuses the others.
+func effectOnPromote(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
+	temporary := []groupsync.Cause{groupsync.CauseLag, groupsync.CauseTarget, groupsync.CauseMembers}
+	switch {
+	case group.Stale || slices.Contains(temporary, risk.Cause):
+		return finding.Waits
+	case risk.Cause == groupsync.CauseLiveMembers: // a running plan waits, because their session timeout may be longer
+		return finding.Refuses
+	}
+	return finding.Fails
+}
+
+// effectOnFailover blocks only for records that a group would skip. A client on the target must not be able to delay a
+// failover, and `groups sync --force` can still replace its offset afterwards.
+func effectOnFailover(_ *groupsync.Group, risk *groupsync.Risk) finding.Effect {
+	switch {
+	case risk.Cause == groupsync.CauseSource && !risk.MaySkip:
+		return ""
+	case risk.ByClient || risk.Code == status.GroupRepeatsRecords:
+		return finding.Warns
+	case risk.Cause == groupsync.CauseTarget:
+		return finding.Waits
+	case risk.MaySkip:
+		return finding.Fails
+	}
+	return finding.Warns
+}
+
+// groupRisks returns a finding for each risk that has an effect. drained is true if the cutover needs the source.
+func groupRisks(
+	observed *observe.Observation, drained bool, effectOf func(*groupsync.Group, *groupsync.Risk) finding.Effect,
+) (found finding.Set) {
 	if observed.Groups == nil {
 		found.Add(finding.Warns.On(status.GroupSyncOff), "")
 		return found
 	}
-	found = groupWarnings(observed, false)
+	identical := drained && !slices.ContainsFunc(observed.Partitions, func(p route.Partition) bool {
+		checkpoint, started := observed.Started(p)
+		return !started || !checkpoint.Identical()
+	})
+	found = groupWarnings(observed, identical)
+	if drained && observed.Groups.Error != "" {
+		found.Add(finding.Waits.On(status.GroupNotSynced).UnlessAccepted(), observed.Groups.Error)
+	}
 
-	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects, false) {
-		detail := describeGroup(&group)
-		switch {
-		case group.Skips != 0 && retriable(&group):
-			found.AddGroup(finding.Waits.On(status.GroupSkipsRecords).UnlessAccepted(), group.Group, detail)
-		case group.Skips != 0:
-			found.AddGroup(finding.Fails.On(status.GroupSkipsRecords).UnlessAccepted(), group.Group, detail)
-		case group.State == groupsync.Failed && retriable(&group):
-			found.AddGroup(finding.Waits.On(status.GroupNotSynced).UnlessAccepted(), group.Group, detail)
-		case group.State != groupsync.Exact:
-			found.AddGroup(finding.Warns.On(status.GroupRepeatsRecords), group.Group, detail)
+	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects, drained) {
+		var listed []finding.Rule
+		for _, risk := range group.Risks() {
+			rule := effectOf(&group, &risk).On(risk.Code)
+			rule.Acceptable = rule.Effect != finding.Warns
+			rule.Case = remedyFor(&risk, drained)
+			if rule.Effect == "" || slices.Contains(listed, rule) {
+				continue
+			}
+			listed = append(listed, rule)
+			item := finding.Item{Rule: rule, Scope: status.ScopeGroup, Subject: group.Group, Detail: risk.Detail, Topics: risk.Topics}
+			found = append(found, item)
 		}
 	}
 	return found
 }
 
-func describeGroup(g *groupsync.Group) string {
-	return strings.TrimPrefix(g.Describe()+"; "+g.Reason, "; ")
+// remedyFor selects the remedy that makes a group exact. The result is empty for the general remedy of the code.
+func remedyFor(risk *groupsync.Risk, drained bool) status.Case {
+	if !drained {
+		if risk.ByClient && risk.Code == status.GroupSkipsRecords {
+			return status.CaseUsedOnTarget
+		}
+		return ""
+	}
+	switch risk.Cause {
+	case groupsync.CauseLag, groupsync.CauseTarget:
+		return status.CaseSyncing
+	case groupsync.CauseMembers, groupsync.CauseLiveMembers:
+		return status.CaseMembers
+	case groupsync.CauseTargetOffset:
+		return status.CaseTargetOffset
+	case groupsync.CauseGap:
+		return status.CaseUnreadGap
+	default:
+		return ""
+	}
 }
 
-func retriable(g *groupsync.Group) bool {
-	return g.Problem == groupsync.TargetUnavailable || g.Problem == groupsync.CheckpointsUnavailable
-}
-
-// drainMayResolve reports whether a group's problem may end when its partitions have started and have caught up.
-func drainMayResolve(g *groupsync.Group) bool {
-	return g.Problem == "" || g.Problem == groupsync.NotMirroring || g.Problem == groupsync.CopyOfTarget || g.Stale
+// OneCluster checks that no group runs on both clusters. It waits for consumers that may have stopped already, because a
+// broker that has restarted lists its former members until they expire. err is the error of the search.
+func OneCluster(overlaps []groupsync.Overlap, err error, standby string, ignored []status.Ignore) (found finding.Set) {
+	waits := finding.Waits.On(status.GroupOnBothClusters).UnlessAccepted()
+	listed := map[string]bool{}
+	for _, rule := range []finding.Rule{finding.Fails.On(waits.Code).UnlessAccepted(), waits} {
+		for _, overlap := range overlaps {
+			item := waits.Code.Of(status.ScopeGroup, overlap.Group, overlap.Describe(standby))
+			if (overlap.Live || rule == waits) && !listed[overlap.Group] && !status.Ignored(ignored, item) {
+				listed[overlap.Group] = true
+				found.AddCondition(rule, &item)
+			}
+		}
+	}
+	if err != nil {
+		found.Add(waits, "this is not known yet, because the groups cannot be read: "+err.Error())
+	}
+	return found
 }
 
 // groupWarnings lists the Kafka Streams applications that must delete their state directories, and the patterns without
@@ -103,15 +165,16 @@ func groupWarnings(observed *observe.Observation, identical bool) (found finding
 	return found
 }
 
-// hasUnread reports whether a group's offsets on the source are before the last mirrored record of a partition.
-func hasUnread(g *groupsync.Group, observed *observe.Observation, ends map[route.Partition]boundary.Ending) bool {
+// stillReads reports whether members on the source have not committed the last mirrored record of a partition.
+func stillReads(g *groupsync.Group, observed *observe.Observation, ends map[route.Partition]boundary.Ending) bool {
 	return slices.ContainsFunc(g.Partitions, func(row groupsync.Partition) bool {
 		c, selected := observed.Started(route.Partition{Topic: row.Topic, Partition: row.Partition})
 		end := c.TargetOffset
 		if e, read := ends[c.Partition]; read {
 			end = e.End
 		}
-		return selected && row.SourceOffset < c.SourceOffset && c.Translate(row.SourceOffset).Offset < end
+		reading := selected && row.ReadOnSource
+		return reading && row.SourceOffset < c.SourceOffset && c.Translate(row.SourceOffset).Offset < end
 	})
 }
 

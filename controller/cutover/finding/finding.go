@@ -3,6 +3,7 @@ package finding
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -66,6 +67,9 @@ func (c Context) withClusters(text string) string {
 	return strings.NewReplacer("{source}", "cluster "+c.Source, "{target}", "cluster "+c.Target).Replace(text)
 }
 
+// plainName matches the group IDs that are safe in a command line. A client can choose any ID.
+var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
+
 // maxExamples is the number of subjects that a message names.
 const maxExamples = 10
 
@@ -107,6 +111,9 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 
 	remedy := cmp.Or(rule.Code.Entry().Cases[rule.Case], text.Remedy)
 	remedy = c.Fill(remedy, scope)
+	if found.Scope == status.ScopeGroup && found.Count == 1 && plainName.MatchString(found.Subjects[0]) {
+		remedy = strings.ReplaceAll(remedy, " GROUP", " "+found.Subjects[0])
+	}
 	found.Remedy = strings.NewReplacer("{to_source}", rule.ToSource, "{to_target}", rule.ToTarget).Replace(remedy)
 	found.Commands = cmdline.Commands(found.Remedy)
 	if rule.Acceptable {

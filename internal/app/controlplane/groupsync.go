@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"errors"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
@@ -31,14 +32,13 @@ func (m groupSyncMirror) Selected(names []string) map[string]string {
 	return m.topics.Selected(names)
 }
 
-// Originals implements groupsync.Mirror.
-func (m groupSyncMirror) Originals(targets map[string]bool) (names []string) {
+// Copied implements groupsync.Mirror.
+func (m groupSyncMirror) Copied() map[string]groupsync.Topic {
+	topics := map[string]groupsync.Topic{}
 	for _, t := range m.topics.Copied() {
-		if targets[t.Target] && t.Target != t.Source {
-			names = append(names, t.Source)
-		}
+		topics[t.Source] = groupsync.Topic{Target: t.Target, Partitions: t.Partitions}
 	}
-	return names
+	return topics
 }
 
 // Started implements groupsync.Mirror.
@@ -53,7 +53,15 @@ func (m groupSyncMirror) CommitCheckpoints(ctx context.Context) {
 }
 
 // Refine implements groupsync.Mirror.
-func (m groupSyncMirror) Refine(ctx context.Context, p route.Partition, offset route.Offset) (route.Offset, bool) {
+func (m groupSyncMirror) Refine(ctx context.Context, p route.Partition, offset route.Offset) (route.Offset, error) {
 	t, err := m.translator.Translate(ctx, p, offset)
-	return route.Offset(t.TargetOffset), err == nil && t.Exact && t.TargetOffset >= 0
+	switch {
+	case err != nil:
+		return route.NoOffset, err
+	case t.TargetOffset < 0: // the partition may be starting
+		return route.NoOffset, errors.New(t.Reason)
+	case !t.Exact:
+		return route.NoOffset, nil
+	}
+	return route.Offset(t.TargetOffset), nil
 }

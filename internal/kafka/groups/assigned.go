@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,6 +24,10 @@ func (c *Client) Assigned(ctx context.Context, listing Listing) (map[string][]st
 				topics[group] = append(topics[group], m.Topics...)
 			}
 		}
+		if all := topics[group]; len(all) > 1 {
+			slices.Sort(all)
+			topics[group] = slices.Compact(all)
+		}
 	}
 	return topics, err
 }
@@ -30,6 +35,7 @@ func (c *Client) Assigned(ctx context.Context, listing Listing) (map[string][]st
 // Member is a member of a consumer group.
 type Member struct {
 	ID, ClientID string
+	Host         string // the address from which the coordinator sees the member connect
 	Topics       []string
 }
 
@@ -83,7 +89,7 @@ func (c *Client) describeClassic(ctx context.Context, to caller, names []string,
 			for _, t := range assignment.Topics {
 				topics = append(topics, t.Topic)
 			}
-			members[g.Group] = append(members[g.Group], Member{member.MemberID, member.ClientID, topics})
+			members[g.Group] = append(members[g.Group], Member{member.MemberID, member.ClientID, hostOf(member.ClientHost), topics})
 		}
 	}
 	return err
@@ -101,11 +107,14 @@ func (c *Client) describeConsumers(ctx context.Context, to caller, names []strin
 			for _, t := range member.TargetAssignment.TopicPartitions {
 				topics = append(topics, t.Topic)
 			}
-			members[g.Group] = append(members[g.Group], Member{member.MemberID, member.ClientID, topics})
+			members[g.Group] = append(members[g.Group], Member{member.MemberID, member.ClientID, hostOf(member.ClientHost), topics})
 		}
 	}
 	return err
 }
+
+// hostOf removes the slash with which Java formats an address.
+func hostOf(clientHost string) string { return strings.TrimPrefix(clientHost, "/") }
 
 // describeError converts the error code of one described group. A group that has been deleted is not an error.
 func (c *Client) describeError(group string, code int16) error {

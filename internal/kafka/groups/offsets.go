@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -31,6 +30,8 @@ type Offsets map[route.Partition]Committed
 // Fetched is the result of reading the offsets of one group. A group that does not exist has no offsets and no error.
 type Fetched struct {
 	Offsets Offsets
+	// Pending lists the partitions in which an unfinished transaction has an offset (KIP-447). Offsets omits them.
+	Pending []route.Partition
 	Err     error
 }
 
@@ -39,21 +40,20 @@ const groupsPerFetch = 50
 
 // Fetch returns an entry for each of the named groups.
 func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
-	return c.fetchAll(ctx, names, false)
+	return c.fetchAll(ctx, names, nil)
 }
 
-// CheckStable returns an error if one of the groups may have offsets in an unfinished transaction (KIP-447). It ignores
-// the groups that the principal may not describe.
-func (c *Client) CheckStable(ctx context.Context, names []string) error {
-	for group, result := range c.fetchAll(ctx, names, true) {
-		if result.Err != nil && errclass.Of(result.Err) != errclass.Authorization {
-			return fmt.Errorf("read the stable offsets of group %s: %w", group, result.Err)
-		}
-	}
-	return nil
+// FetchStable is like Fetch for some partitions of each group, and also sets Fetched.Pending. The partitions must be
+// named, because the response for all partitions omits a first commit that is still pending. Brokers before Kafka 2.5
+// report no pending offsets.
+func (c *Client) FetchStable(ctx context.Context, partitions map[string][]route.Partition) map[string]Fetched {
+	return c.fetchAll(ctx, slices.Collect(maps.Keys(partitions)), partitions)
 }
 
-func (c *Client) fetchAll(ctx context.Context, names []string, stable bool) map[string]Fetched {
+// stableIn holds the partitions of each group for a request with RequireStable. It is nil for a request for all offsets.
+type stableIn map[string][]route.Partition
+
+func (c *Client) fetchAll(ctx context.Context, names []string, stable stableIn) map[string]Fetched {
 	out := make(map[string]Fetched, len(names))
 	var mu sync.Mutex
 	store := func(group string, result Fetched) {
@@ -71,7 +71,7 @@ func (c *Client) fetchAll(ctx context.Context, names []string, stable bool) map[
 	return out
 }
 
-func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, stable bool, store func(string, Fetched)) {
+func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, stable stableIn, store func(string, Fetched)) {
 	const firstBatchedVersion = 8
 	conn, err := c.acquire(ctx, broker)
 	if err != nil {
@@ -100,8 +100,8 @@ func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, s
 	_ = requests.Wait() // errors are stored per group
 }
 
-// fetch reads all offsets of some groups from their coordinator. It returns an entry for each group.
-func (c *Client) fetch(ctx context.Context, conn *wire.Conn, groups []string, stable bool) map[string]Fetched {
+// fetch reads the offsets of some groups from their coordinator. It returns an entry for each group.
+func (c *Client) fetch(ctx context.Context, conn *wire.Conn, groups []string, stable stableIn) map[string]Fetched {
 	results, err := sendFetch(ctx, conn, groups, stable)
 	out := make(map[string]Fetched, len(groups))
 	for _, group := range groups {
@@ -109,20 +109,31 @@ func (c *Client) fetch(ctx context.Context, conn *wire.Conn, groups []string, st
 		if !found {
 			result.Err = cmp.Or[error](err, kerr.UnknownServerError)
 		}
-		out[group] = Fetched{Offsets: result.Offsets, Err: c.groupError("Describe", group, result.Err)}
+		result.Err = c.groupError("Describe", group, result.Err)
+		out[group] = result
 	}
 	return out
 }
 
 // sendFetch sends one OffsetFetch request.
-func sendFetch(ctx context.Context, conn *wire.Conn, groups []string, stable bool) (map[string]Fetched, error) {
+func sendFetch(ctx context.Context, conn *wire.Conn, groups []string, stable stableIn) (map[string]Fetched, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Group = groups[0]
-	req.RequireStable = stable
+	req.RequireStable = stable != nil
 	for _, group := range groups {
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group = group
+		for _, p := range slices.SortedFunc(slices.Values(stable[group]), route.Partition.Compare) {
+			if len(g.Topics) == 0 || g.Topics[len(g.Topics)-1].Topic != p.Topic {
+				g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: p.Topic})
+			}
+			topic := &g.Topics[len(g.Topics)-1]
+			topic.Partitions = append(topic.Partitions, p.Partition)
+		}
 		req.Groups = append(req.Groups, g)
+	}
+	for _, t := range req.Groups[0].Topics { // for a version without batching
+		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
 
 	resp, err := call[*kmsg.OffsetFetchResponse](ctx, conn, req)
@@ -143,31 +154,33 @@ func sendFetch(ctx context.Context, conn *wire.Conn, groups []string, stable boo
 
 	results := make(map[string]Fetched, len(groups))
 	for i := range resp.Groups {
-		results[resp.Groups[i].Group] = fetched(&resp.Groups[i])
+		results[resp.Groups[i].Group] = fetched(&resp.Groups[i], stable != nil)
 	}
 	return results, nil
 }
 
-func fetched(g *kmsg.OffsetFetchResponseGroup) Fetched {
+// fetched converts the response for a group. named is true if the request has named the partitions.
+func fetched(g *kmsg.OffsetFetchResponseGroup, named bool) Fetched {
 	if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
 		return Fetched{Err: kerr.ErrorForCode(g.ErrorCode)}
 	}
-	offsets := Offsets{}
+	result := Fetched{Offsets: Offsets{}}
 	for _, t := range g.Topics {
 		for _, p := range t.Partitions {
-			if p.ErrorCode != 0 { // an omitted offset would look like a deleted one
+			partition := route.Partition{Topic: t.Topic, Partition: p.Partition}
+			hidden := p.ErrorCode == kerr.TopicAuthorizationFailed.Code || p.ErrorCode == kerr.UnknownTopicOrPartition.Code
+			switch {
+			case p.ErrorCode == kerr.UnstableOffsetCommit.Code && named:
+				result.Pending = append(result.Pending, partition)
+			case hidden && named: // the response for all partitions omits such a topic too
+			case p.ErrorCode != 0: // an omitted offset would look like a deleted one
 				return Fetched{Err: kerr.ErrorForCode(p.ErrorCode)}
-			}
-			if p.Offset >= 0 {
-				metadata := cmp.Or(p.Metadata, new(string))
-				offsets[route.Partition{
-					Topic:     t.Topic,
-					Partition: p.Partition,
-				}] = Committed{route.Offset(p.Offset), *metadata}
+			case p.Offset >= 0:
+				result.Offsets[partition] = Committed{route.Offset(p.Offset), *cmp.Or(p.Metadata, new(string))}
 			}
 		}
 	}
-	return Fetched{Offsets: offsets}
+	return result
 }
 
 // ErrActive means that the coordinator rejected a commit because the group has members.

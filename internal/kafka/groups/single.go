@@ -60,7 +60,7 @@ func awaitCoordinator(ctx context.Context, try func() error) error {
 // omit the topics that the principal may not describe.
 func (c *Client) GroupOffsets(ctx context.Context, group string) (offsets Offsets, err error) {
 	err = c.onCoordinator(ctx, "read offsets", "Describe", group, func(conn *wire.Conn) error {
-		result := c.fetch(ctx, conn, []string{group}, false)[group]
+		result := c.fetch(ctx, conn, []string{group}, nil)[group]
 		offsets = result.Offsets
 		return result.Err
 	})

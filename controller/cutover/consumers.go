@@ -1,0 +1,140 @@
+package cutover
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// checkConsumers keeps a failback from copying records to consumers that still run on the old source. A promote with
+// --reverse does not call it, because the members that have just stopped or switched are still listed there.
+func checkConsumers(ctx context.Context, env *environment, try *attempt) error {
+	observed := try.undelayed()
+	if observed.Replacement != nil { // the group client rejects the new cluster until the route is bound to it
+		return nil
+	}
+	overlaps, err := env.consumers.findInPromoted(ctx, observed.Topics)
+	overlaps = slices.DeleteFunc(overlaps, func(o groupsync.Overlap) bool { return !observed.Selects(o.Standby) })
+	try.add(check.OneCluster(overlaps, err, env.Route.Source, env.Ignored()))
+	return nil
+}
+
+// consumerWatcher finds the groups that run on both clusters of a direction, for the status and for failbacks. It is safe
+// for concurrent use.
+type consumerWatcher struct {
+	env *environment
+	// The standby of a mirrored topic is the target, and that of a promoted topic is the source.
+	mirrored, promoted overlapWatch
+}
+
+func newConsumerWatcher(env *environment, synced func(group string) bool) *consumerWatcher {
+	return &consumerWatcher{
+		env:      env,
+		mirrored: overlapWatch{active: env.Source, standby: env.Target, synced: synced},
+		promoted: overlapWatch{active: env.Target, standby: env.Source, synced: synced},
+	}
+}
+
+// refresh updates the conditions. Other conditions report a cluster that cannot be read.
+func (w *consumerWatcher) refresh(ctx context.Context) {
+	own := w.env.own.snapshot()
+	var copies []groupsync.Copy
+	for name, topic := range own.mirrored {
+		vacated := own.Returned[name] != nil
+		if own.Promoted[name] == nil && (vacated || w.env.Groups != nil) {
+			copies = append(copies, groupsync.Copy{Active: name, Standby: topic.Target, Vacated: vacated})
+		}
+	}
+	_, _ = w.mirrored.find(ctx, own.Returned, copies)
+	_, _ = w.findInPromoted(ctx, nil)
+}
+
+// findInPromoted observes the topics that await a failback, and some further topics.
+func (w *consumerWatcher) findInPromoted(ctx context.Context, further map[string]observe.Topic) ([]groupsync.Overlap, error) {
+	own := w.env.own.snapshot()
+	topics := maps.Collect(maps.All(further))
+	for name, record := range own.Promoted {
+		if !record.Settled() || own.plans.Busy(name) {
+			topics[name] = observe.TopicOf(record)
+		}
+	}
+	var copies []groupsync.Copy
+	for name, topic := range topics {
+		copies = append(copies, groupsync.Copy{Active: topic.Target, Standby: name, Vacated: true})
+	}
+	return w.promoted.find(ctx, own.Returned, copies)
+}
+
+// conditions returns a condition for each group whose consumers are known to be live. It does no I/O.
+func (w *consumerWatcher) conditions(own *snapshot) (all []status.Condition) {
+	reported := map[string]bool{}
+	add := func(overlap *groupsync.Overlap, standby string) {
+		if overlap.Live && !reported[overlap.Group] {
+			reported[overlap.Group] = true
+			message := "group " + overlap.Group + " " + overlap.Describe(standby)
+			all = append(all, status.GroupOnBothClusters.Of(status.ScopeGroup, overlap.Group, message))
+		}
+	}
+
+	for _, overlap := range w.mirrored.latest() {
+		if own.Promoted[overlap.Active] == nil {
+			add(&overlap, w.env.Route.Target)
+		}
+	}
+	for _, overlap := range w.promoted.latest() {
+		// No failback needs to follow a planned promote, and until then the old source gets no record to process.
+		if record := own.Promoted[overlap.Standby]; record != nil && !record.Settled() && record.Kind != string(Promote) {
+			add(&overlap, w.env.Route.Source)
+		}
+	}
+	return all
+}
+
+// overlapWatch serializes the use of a groupsync.OverlapFinder, and keeps its latest result.
+type overlapWatch struct {
+	active, standby *boundary.Cluster
+	synced          func(group string) bool
+	result          atomic.Pointer[[]groupsync.Overlap]
+
+	lock     backoff.Mutex // guards the fields below
+	finder   *groupsync.OverlapFinder
+	returned map[string]*boundary.Returned // as of the finder's observations
+}
+
+func (w *overlapWatch) find(
+	ctx context.Context, returned map[string]*boundary.Returned, copies []groupsync.Copy,
+) ([]groupsync.Overlap, error) {
+	if err := w.lock.Lock(ctx); err != nil {
+		return nil, err
+	}
+	defer w.lock.Unlock()
+	if len(copies) == 0 {
+		w.finder = nil
+		w.result.Store(nil)
+		return nil, nil
+	}
+
+	// Clients can switch there and back between two observations. Their former members must not look like new ones.
+	if w.finder == nil || !maps.Equal(w.returned, returned) {
+		w.finder = groupsync.NewOverlapFinder(w.active.Groups, w.standby.Groups, w.synced)
+		w.returned = returned
+	}
+	found, err := w.finder.Find(ctx, copies)
+	w.result.Store(new(slices.Clone(found)))
+	return found, err
+}
+
+func (w *overlapWatch) latest() []groupsync.Overlap {
+	if found := w.result.Load(); found != nil {
+		return *found
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package groupsync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+)
+
+// Copy is a topic of the active cluster whose records are copied to the standby, or would be after a failback.
+type Copy struct {
+	Active, Standby string // the names on the two clusters
+	// Vacated is true if a cutover has moved the applications away from the standby.
+	Vacated bool
+}
+
+// Overlap is a group that processes the records of a topic on both clusters.
+type Overlap struct {
+	Copy
+
+	Group string
+	Hosts []string // of the members on the standby, sorted; empty if they are unknown
+	// Live is false while the consumers may have stopped already, so that waiting can end the overlap.
+	Live bool
+}
+
+// OverlapFinder finds the groups that run on both clusters. It does not need a Syncer. It compares each observation with
+// the previous one, so call Find every few seconds. It is not safe for concurrent use.
+//
+// A group overlaps if it consumes a copy on the standby, and one of the following holds:
+//   - The standby is vacated, and the group has consumers or offsets in the original. The application may be stopped on
+//     the active cluster, but the standby's consumers would still repeat its work.
+//   - Group sync selects the group, the group consumes the original too, and no route mirrors in the other direction. In
+//     the other cases, it is common that each site has its own consumers under the same group ID.
+type OverlapFinder struct {
+	active, standby activityTracker
+	synced          func(group string) bool
+}
+
+// NewOverlapFinder returns a finder. synced reports whether group sync selects a group.
+func NewOverlapFinder(active, standby Cluster, synced func(group string) bool) *OverlapFinder {
+	return &OverlapFinder{active: activityTracker{cluster: active}, standby: activityTracker{cluster: standby}, synced: synced}
+}
+
+// Find returns the overlaps, sorted by group. After an error, the result has those of the groups that could be read.
+func (f *OverlapFinder) Find(ctx context.Context, copies []Copy) ([]Overlap, error) {
+	byStandby := map[string][]Copy{}
+	vacated := false
+	for _, c := range copies {
+		byStandby[c.Standby] = append(byStandby[c.Standby], c)
+		vacated = vacated || c.Vacated
+	}
+
+	standby, standbyErr := f.standby.update(ctx, func(group string, listed groups.Listed) bool {
+		return vacated || f.synced(group) && listed.State != "Empty"
+	})
+	maps.DeleteFunc(f.standby.known, func(key groupTopic, _ *activity) bool { return byStandby[key.topic] == nil })
+	suspects := map[string]bool{}
+	for key, seen := range f.standby.known {
+		if seen.consumes() {
+			suspects[key.group] = true
+		}
+	}
+	if len(suspects) == 0 {
+		f.active.known = nil
+		return nil, standbyErr
+	}
+
+	active, activeErr := f.active.update(ctx, func(group string, _ groups.Listed) bool { return suspects[group] })
+	found := f.compare(byStandby)
+	undecided := func(o Overlap) bool { return !o.Vacated }
+	if slices.ContainsFunc(found, undecided) && hasCopiesFrom(ctx, f.active.cluster, active, standby.ClusterID) {
+		found = slices.DeleteFunc(found, undecided)
+	}
+	return found, cmp.Or(standbyErr, activeErr)
+}
+
+func (f *OverlapFinder) compare(byStandby map[string][]Copy) (found []Overlap) {
+	for key, onStandby := range f.standby.known {
+		for _, c := range byStandby[key.topic] {
+			onActive := f.active.known[groupTopic{key.group, c.Active}]
+			switch {
+			case !onStandby.consumes() || onActive == nil:
+			case c.Vacated:
+				found = append(found, Overlap{c, key.group, onStandby.hosts, onStandby.live})
+			case f.synced(key.group) && onActive.consumes():
+				found = append(found, Overlap{c, key.group, onStandby.hosts, onStandby.live && onActive.live})
+			}
+		}
+	}
+	slices.SortFunc(found, func(a, b Overlap) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Active, b.Active))
+	})
+	return found
+}
+
+// hasCopiesFrom reports whether a route is known to copy a topic from the cluster with an ID to another cluster.
+func hasCopiesFrom(ctx context.Context, to Cluster, listing groups.Listing, id string) bool {
+	records, _ := fetchLineage(ctx, to, listing) // the workers report lineage records that cannot be read
+	for _, record := range records {
+		if record.CopiesFrom(id) {
+			return true
+		}
+	}
+	return false
+}
+
+// Describe returns a text such as "reads orders on cluster a from 10.0.0.7".
+func (o *Overlap) Describe(standby string) string {
+	const maxHosts = 5
+	text := fmt.Sprintf("reads %s on cluster %s", o.Standby, standby)
+	hosts := o.Hosts
+	if len(hosts) > maxHosts {
+		hosts = append(slices.Clone(hosts[:maxHosts]), human.Plural(len(hosts)-maxHosts, "other host"))
+	}
+	if len(hosts) > 0 {
+		text += " from " + human.And(hosts)
+	}
+	return text
+}
