@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -49,7 +50,7 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 }
 
 // refine finds the exact target offset by reading both logs. It returns NoOffset if the record is not found, for
-// example because it was copied in an earlier producer epoch.
+// example because the target has compacted it.
 func (l *lookup) refine(ctx context.Context, at route.Offset) (route.Offset, error) {
 	if at >= l.from.SourceOffset || !l.from.Idempotent() {
 		return route.NoOffset, nil
@@ -59,7 +60,11 @@ func (l *lookup) refine(ctx context.Context, at route.Offset) (route.Offset, err
 	case err != nil:
 		return route.NoOffset, fmt.Errorf("source: %w", err)
 	case first >= 0:
-		return l.findBySequence(ctx, first, digest)
+		found, err := l.findBySequence(ctx, first, digest)
+		if err != nil || found >= 0 || !l.confirmed {
+			return found, err
+		}
+		return l.findByContent(ctx, first, digest)
 	case l.confirmed: // the source has no record between the offset and the checkpoint
 		return l.from.TargetOffset, nil
 	}
@@ -78,6 +83,30 @@ func (l *lookup) findBySequence(ctx context.Context, first route.Offset, digest 
 		return route.NoOffset, fmt.Errorf("source: %w", err)
 	}
 	return l.sentBefore(ctx, n, digest)
+}
+
+// findByContent finds a source record in the part of the target log that the offset map leaves open. Sequence numbers
+// fail if the source has compacted later records, or if the record was copied in another producer epoch. The result is
+// NoOffset unless each log has exactly one such record, because a later one would make a consumer skip records.
+func (l *lookup) findByContent(ctx context.Context, first route.Offset, digest uint64) (route.Offset, error) {
+	for span := range l.from.Unmapped() {
+		if first < span.Source || first >= span.SourceEnd {
+			continue
+		}
+		own := func(b batch.Batch) bool { return b.ProducerID() == l.from.ProducerID }
+		target := logscan.Source{Log: l.target}
+		copied, err := target.Unique(ctx, logscan.Range{From: l.from.Translate(first).Offset, To: span.TargetEnd}, digest, own)
+		if err != nil || copied < 0 {
+			return route.NoOffset, err
+		}
+		every := func(batch.Batch) bool { return true }
+		original, err := l.source.Unique(ctx, logscan.Range{From: first, To: span.SourceEnd}, digest, every)
+		if err != nil || original < 0 {
+			return route.NoOffset, err
+		}
+		return copied, nil
+	}
+	return route.NoOffset, nil
 }
 
 // maxDistance is the largest distance, in records, that sequence numbers can express, because they wrap around.

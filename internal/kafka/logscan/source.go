@@ -114,6 +114,27 @@ func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Off
 	return at, digest, err
 }
 
+// Unique returns the offset of the only mirrored record with a digest in the wanted batches of a range. It returns
+// NoOffset if there are none or several.
+func (s *Source) Unique(ctx context.Context, in Range, digest uint64, wanted func(batch.Batch) bool) (route.Offset, error) {
+	var matches []route.Offset
+	err := s.Each(ctx, in.From, in.To, func(b batch.Batch) (bool, error) {
+		if !wanted(b) {
+			return true, nil
+		}
+		err := s.decode(b, func(r *batch.Record) {
+			if r.Offset >= in.From && r.Offset < in.To && r.Digest() == digest {
+				matches = append(matches, r.Offset)
+			}
+		})
+		return len(matches) < 2, err
+	})
+	if err != nil || len(matches) != 1 {
+		return route.NoOffset, err
+	}
+	return matches[0], nil
+}
+
 // Back is the result of [Source.Back].
 type Back struct {
 	First  route.Offset // offset of the first of the n records; equals the end argument if n is 0
