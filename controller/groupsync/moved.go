@@ -76,18 +76,13 @@ func (p *plan) hasMoved(source, target route.Partition, facts *situation) bool {
 		delete(seen.leftInOutage, source)
 		return false
 	}
-	if p.stale && seen.inSync[target] && facts.current != p.previousTargetOffset(source) {
+	// A commit alone could be a reset. Members, or a position in the records of the target's producers, show an application.
+	hadMembers := p.target.reads(p.name, target.Topic) || !seen.onTargetSince.IsZero()
+	if p.stale && seen.inSync[target] && (hadMembers || facts.current > p.partition(source).checkpoint.TargetOffset) {
 		seen.leftInOutage[source] = true
 	}
 	leftSource := !p.source.reads(p.name, source.Topic) && p.start.Sub(seen.ranOnSource[source.Topic]) > SessionLimit
 	return seen.leftInOutage[source] || leftSource && p.hasLiveMembers() && p.target.reads(p.name, target.Topic)
-}
-
-func (p *plan) previousTargetOffset(source route.Partition) route.Offset {
-	if i, found := slices.BinarySearchFunc(p.memory.rows, source, compareSource); found {
-		return p.memory.rows[i].TargetOffset
-	}
-	return route.NoOffset
 }
 
 // markMembers completes the rows of a group with members on the target. Call it after the commits, because only their

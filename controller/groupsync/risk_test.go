@@ -111,6 +111,6 @@ func TestTrialBeforeAnOutageStillSkipsRecords(t *testing.T) {
 	r.target.commit("billing", orders(0), 70)
 	r.expectRisk(status.GroupSkipsRecords, CauseTargetOffset)
 	r.source.err = errDown
-	r.target.commit("billing", orders(0), 80)
+	r.target.commit("billing", orders(0), 120)
 	require.NotZero(t, r.billing(Request{}).Skips)
 }

@@ -63,7 +63,7 @@
   failover: not ready
   explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
     partition_not_started, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
-    nothing_mirrored, group_sync_failed, sync_failed, clusters_not_compared]
+    nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared]
   in:
     cutover:
       summary: "{target} is unreachable"

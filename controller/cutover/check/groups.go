@@ -27,7 +27,7 @@ func Groups(observed *observe.Observation, ends map[route.Partition]boundary.End
 
 // ReleasedGroups is like Groups, for members that have released their partitions.
 func ReleasedGroups(observed *observe.Observation) finding.Set {
-	return groupRisks(observed, true, effectOnPromote)
+	return groupRisks(observed, true, riskInPromote)
 }
 
 // RunningGroups is like Groups before a client switch. It omits what running clients cause, and what a hold resolves.
@@ -36,17 +36,17 @@ func RunningGroups(observed *observe.Observation) finding.Set {
 		if risk.Code == status.GroupRepeatsRecords && risk.Cause == groupsync.CauseLag {
 			return ""
 		}
-		return effectOnPromote(group, risk)
+		return riskInPromote(group, risk)
 	})
 }
 
 // LastKnownGroups checks that the groups skip no record on the target. It waits only for what needs no source.
 func LastKnownGroups(observed *observe.Observation) finding.Set {
-	return groupRisks(observed, false, effectOnFailover)
+	return groupRisks(observed, false, riskInFailover)
 }
 
-// effectOnPromote waits for the risks that time resolves, and refuses the others.
-func effectOnPromote(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
+// riskInPromote waits for the risks that time resolves, and refuses the others.
+func riskInPromote(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
 	temporary := []groupsync.Cause{groupsync.CauseLag, groupsync.CauseTarget, groupsync.CauseMembers}
 	switch {
 	case group.Stale || slices.Contains(temporary, risk.Cause):
@@ -57,9 +57,9 @@ func effectOnPromote(group *groupsync.Group, risk *groupsync.Risk) finding.Effec
 	return finding.Fails
 }
 
-// effectOnFailover blocks only for records that a group would skip. A client on the target must not be able to delay a
+// riskInFailover blocks only for records that a group would skip. A client on the target must not be able to delay a
 // failover, and `groups sync --force` can still replace its offset afterwards.
-func effectOnFailover(_ *groupsync.Group, risk *groupsync.Risk) finding.Effect {
+func riskInFailover(_ *groupsync.Group, risk *groupsync.Risk) finding.Effect {
 	switch {
 	case risk.Cause == groupsync.CauseSource && !risk.MaySkip:
 		return ""
