@@ -48,10 +48,18 @@ func newCluster(t *testing.T, n, size int) *boundary.Cluster {
 	for range n { // all records are equal, also between two clusters
 		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, size), Timestamp: time.UnixMilli(1)}).FirstErr())
 	}
-	client, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
+	return connect(t, cluster.Config{Name: "c", Bootstrap: fake.ListenAddrs()})
+}
+
+func connect(t *testing.T, cfg cluster.Config) *boundary.Cluster {
+	t.Helper()
+	client, err := wire.NewClient(cfg, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	return &boundary.Cluster{ReadCommitted: true, Client: client}
+	coordinators, err := groups.NewClient(cfg, time.Minute, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(coordinators.Close)
+	return &boundary.Cluster{ReadCommitted: true, Client: client, Groups: coordinators}
 }
 
 // fakeRoute is the durable state of a route. It implements the interfaces of Deps, and calls wrote after each write.

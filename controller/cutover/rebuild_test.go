@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
@@ -21,7 +20,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -65,10 +63,7 @@ func newPromotedPair(t *testing.T) *oldSource {
 	require.NoError(t, a.CreateTopic(t.Context(), ownSettings()))
 	a.produce(5)
 
-	client, err := wire.NewClient(cfg, hclog.NewNullLogger())
-	require.NoError(t, err)
-	t.Cleanup(client.Close)
-	a.pair = newPair(t, &boundary.Cluster{ReadCommitted: true, Client: client}, newCluster(t, 3, 1))
+	a.pair = newPair(t, connect(t, cfg), newCluster(t, 3, 1))
 	a.pair.sourceAdmin = a
 	a.pair.targetAdmin = fixedConfigs{a}
 	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})

@@ -301,7 +301,7 @@ func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 	require.Equal(t, stranded, exported(t, file))
 	tr.requireRanges(t, &cutover, &report, stranded)
 
-	tr.cutover(t, "promote", "--to", "a")
+	tr.cutover(t, "promote", "--to", "a", "--accept", "group_repeats_records") // the group reads the stranded tail
 	tr.consume(t, tr.a)
 	a, b := tr.stored(t, tr.a), tr.stored(t, tr.b)
 	require.Empty(t, without(b, tr.processed), "records that the group has skipped")
