@@ -76,23 +76,23 @@ func (w *consumerWatcher) findInPromoted(ctx context.Context, further map[string
 // conditions returns a condition for each group whose consumers are known to be live. It does no I/O.
 func (w *consumerWatcher) conditions(own *snapshot) (all []status.Condition) {
 	reported := map[string]bool{}
-	add := func(overlap *groupsync.Overlap, standby string) {
+	add := func(overlap *groupsync.Overlap, topic, standby string) {
 		if overlap.Live && !reported[overlap.Group] {
 			reported[overlap.Group] = true
 			message := "group " + overlap.Group + " " + overlap.Describe(standby)
-			all = append(all, status.GroupOnBothClusters.Of(status.ScopeGroup, overlap.Group, message))
+			all = append(all, status.GroupOnBothClusters.Of(status.ScopeGroup, overlap.Group, message).For(topic))
 		}
 	}
 
 	for _, overlap := range w.mirrored.latest() {
 		if own.Promoted[overlap.Active] == nil {
-			add(&overlap, w.env.Route.Target)
+			add(&overlap, overlap.Active, w.env.Route.Target)
 		}
 	}
 	for _, overlap := range w.promoted.latest() {
 		// No failback needs to follow a planned promote, and until then the old source gets no record to process.
-		if record := own.Promoted[overlap.Standby]; record != nil && !record.Settled() && record.Kind != string(Promote) {
-			add(&overlap, w.env.Route.Source)
+		if record := own.Promoted[overlap.Standby]; record != nil && !record.Settled() && !record.Planned() {
+			add(&overlap, overlap.Standby, w.env.Route.Source)
 		}
 	}
 	return all

@@ -123,7 +123,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	all, problem := p.translate(sources, &facts)
 	moved := p.hasMoved(sources[0], target, &facts)
 	if problem.State != "" {
-		p.addUntranslated(sources, facts.current, problem, moved)
+		p.addUntranslated(sources, facts.current, problem, moved || p.passedCopies(sources[0], &facts))
 		return
 	}
 	p.adoptFormerSource(sources[0], &facts)
@@ -199,6 +199,7 @@ func (p *plan) completeRows(rows []Partition, facts *situation, end *outcome) {
 		after.Skips = 0 // the application has read these records on the target
 	}
 	result, cause := p.explain(end, after, cmp.Or(end.translation.Reason, position.Reason))
+	byClient := end.moved || p.passedCopies(rows[0].source(), facts)
 
 	for i := range rows {
 		row := &rows[i]
@@ -208,7 +209,7 @@ func (p *plan) completeRows(rows []Partition, facts *situation, end *outcome) {
 		row.before = row.Plus(before)
 		row.Effect = row.Plus(after)
 		row.passed = passed
-		row.byClient = end.moved || complete && end.problem == TargetOffsetWins
+		row.byClient = byClient || complete && end.problem == TargetOffsetWins
 		if complete {
 			row.cause = cause
 			row.routine = result.State == Earlier && after.Skips == 0 && end.translation.Precision == offsets.Clamped
@@ -311,7 +312,7 @@ func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *d
 }
 
 // addUntranslated adds the rows of a target partition for which the group's position is not known.
-func (p *plan) addUntranslated(sources []route.Partition, offset route.Offset, problem Result, moved bool) {
+func (p *plan) addUntranslated(sources []route.Partition, offset route.Offset, problem Result, byClient bool) {
 	effect := unknownEffect()
 	if problem.Problem == CameFromTarget && len(p.onTarget) > 0 { // the group has made its last commit on the target
 		effect = Effect{}
@@ -320,7 +321,7 @@ func (p *plan) addUntranslated(sources []route.Partition, offset route.Offset, p
 		// An empty partition that has not started must not make the group look unsynced.
 		if log := p.partition(source).targetLog; p.memory.commits[source].offset >= 0 || log.Err != nil || log.Start < log.End {
 			row := p.addRow(source, offset, cmp.Or(p.obstacle, problem), effect)
-			row.byClient = moved
+			row.byClient = byClient
 		}
 	}
 }
