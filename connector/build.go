@@ -217,17 +217,6 @@ func (c *Connector) buildMonitors() {
 		transactions:  c.transactions,
 	}
 
-	loss := recovery.LossChecker{
-		Route:         c.deps.Route.ID().Name,
-		Source:        c.deps.Source.Data,
-		Target:        c.deps.Target.Data,
-		Store:         c.deps.Store,
-		Handler:       c.deps.Handler,
-		Topics:        c.topics,
-		Replaced:      c.recovery.Replaced,
-		ReadCommitted: c.cfg.readCommitted(),
-		DropLoops:     c.cfg.DropLoops,
-	}
 	c.targets = &targetMonitor{
 		on:      c.cfg.On,
 		table:   c.table,
@@ -236,7 +225,7 @@ func (c *Connector) buildMonitors() {
 		target:  c.deps.Target.Data,
 		handler: c.deps.Handler,
 		topics:  c.topics,
-		loss:    loss,
+		loss:    recovery.LossChecker{Target: c.deps.Target.Data, Replaced: c.recovery.Replaced},
 	}
 }
 

@@ -13,10 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -41,44 +38,6 @@ func TestWaitDoesNotSucceedRightAfterTheTargetTopicIsDeleted(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.T) {
-	t.Parallel()
-	const day, hour = "86400000", "3600000"
-	for name, test := range map[string]struct {
-		retention string // retention of the source topic, whose record is two hours old
-		policy    topicconfig.Policy
-		ok        bool
-	}{
-		"retained":         {retention: day},
-		"retained forever": {retention: "-1"},
-		"expired":          {retention: hour, ok: true},
-		"overridden":       {retention: day, policy: topicconfig.Policy{Overrides: map[string]string{"retention.ms": hour}}, ok: true},
-		"excluded":         {retention: day, policy: topicconfig.Policy{Exclude: []string{"retention.ms"}}, ok: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l := newConfigFixture(t)
-			require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": test.retention}))
-			cl := kfaketest.NewClient(t, l.source)
-			produce(t, cl, &kgo.Record{Topic: "orders", Value: []byte("x"), Timestamp: time.Now().Add(-2 * time.Hour)})
-			l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.TopicConfigs = test.policy })
-			caughtUp(t, l.connector, "orders")
-
-			require.NoError(t, l.target.DeleteRecords("orders-copy", 0, 1))
-			_, ok, err := l.connector.Waiter.WaitCaughtUp(t.Context(), "orders", 0)
-			require.Equal(t, test.ok, ok, err)
-			require.Equal(t, test.ok, err == nil, err)
-			require.Equal(t, !test.ok, l.reports(status.TargetDeletedRecords))
-
-			latest, err := route.ParseOffsetSpec("latest")
-			require.NoError(t, err)
-			require.NoError(t, l.connector.Commands.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: latest}))
-			caughtUp(t, l.connector, "orders") // the operator has accepted the loss
-			require.False(t, l.reports(status.TargetDeletedRecords))
-		})
-	}
-}
-
 func (l *configFixture) reports(code status.Code) bool {
 	return status.Has(l.connector.Status.Partitions()[0].Conditions, code)
 }
@@ -98,15 +57,6 @@ func newQuietTopic(t *testing.T) *configFixture {
 	l.mirror(nil)
 	caughtUp(t, l.connector, "orders")
 	return l
-}
-
-func TestPeriodicCheckReportsDeletedRecordsWhileTheSourceRetainsThem(t *testing.T) {
-	t.Parallel()
-	l := newQuietTopic(t)
-	require.NoError(t, l.target.DeleteRecords("orders-copy", 0, 1))
-	l.awaitReport(status.TargetDeletedRecords, true)
-	require.NoError(t, l.source.DeleteRecords("orders", 0, 1))
-	l.awaitReport(status.TargetDeletedRecords, false)
 }
 
 func TestPeriodicCheckReportsThatTheTargetDeniesIt(t *testing.T) {

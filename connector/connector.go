@@ -197,6 +197,8 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 	every(timers.PollInterval, c.poller.checkTruncation)
 	every(timers.PollInterval, c.poller.refreshLag)
 	every(c.cfg.LoopInterval, c.targets.checkTargets)
+	writers := &writerMonitor{table: c.table, target: c.deps.Target.Data, readCommitted: c.cfg.readCommitted()}
+	every(timers.PollInterval, writers.check)
 	if c.cfg.PreserveOffsets {
 		alignment := &alignmentMonitor{table: c.table, events: c.deps.Events}
 		every(timers.PollInterval, alignment.check)

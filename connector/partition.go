@@ -50,6 +50,7 @@ type partition struct {
 
 	reportedShift route.Offset // the end of the range in the last offsets_diverged event; NoOffset if it had not ended
 	targetCheck   targetCheck
+	overtakenAt   route.Offset // see targetMonitor.overtaken
 
 	// These fields are used only until the partition is running.
 	resume       recovery.Partition
@@ -103,17 +104,11 @@ func (p *partition) successor() *partition {
 
 // position returns the acknowledged source and target offsets of a running partition.
 func (p *partition) position() recovery.AckedPosition {
-	copied := p.lane.HasCopied() // read first, so that it is never true for older offsets
-	s := p.lane.Status()
 	return recovery.AckedPosition{
-		Source:      p.source,
-		Target:      p.target,
-		TargetID:    p.planned.ID,
-		SourceEnd:   s.Acked,
-		TargetEnd:   s.TargetEnd,
-		Copied:      copied,
-		SourceStart: s.SourceStart,
-		Expired:     p.targetCheck.expired && p.targetCheck.targetEnd == s.TargetEnd,
+		Source:    p.source,
+		Target:    p.target,
+		TargetID:  p.planned.ID,
+		TargetEnd: p.lane.Status().TargetEnd,
 	}
 }
 

@@ -124,7 +124,7 @@ func (m *targetMonitor) outdatedLocked(p *partition, now topics.Snapshot) bool {
 	return now.Configs != nil && (now.KeepsTimestamps() != was.KeepsTimestamps() || now.BatchLimit() != was.BatchLimit())
 }
 
-// checkTargetLoss finds the partitions whose target topic was deleted, recreated, truncated or emptied.
+// checkTargetLoss finds the partitions whose target topic was deleted, recreated or truncated.
 //
 // A partition whose target has a different topic ID is restarted, which applies the target_lost policy immediately. A
 // missing topic or a short log can also be caused by a broker with stale metadata. In those two cases the worker checks
@@ -147,15 +147,30 @@ func (m *targetMonitor) checkTargetLoss(ctx context.Context, target *wire.Metada
 	defer cancel()
 	for position, err := range m.loss.Compare(ctx, target, positions) {
 		p := checked[position.Source]
+		overtaken := m.overtaken(p, position)
 		m.recordTargetCheck(p, position, err)
 		if errors.Is(err, recovery.ErrTargetRecreated) {
 			m.table.mu.Lock()
 			m.drainer.drainLocked(ctx, p)
 			m.table.mu.Unlock()
-		} else if errors.Is(err, recovery.ErrTargetLost) {
+		} else if errors.Is(err, recovery.ErrTargetLost) || overtaken {
 			p.lane.RecheckTarget()
 		}
 	}
+}
+
+// overtaken reports whether the target of an idle partition has grown. It does so once for each acknowledged position. A second
+// deployment that resumes after the target's last record takes over the producer ID, so its batches look like the route's
+// own. Only the producer epoch on the target shows the difference.
+func (m *targetMonitor) overtaken(p *partition, at recovery.AckedPosition) bool {
+	m.table.mu.Lock()
+	defer m.table.mu.Unlock()
+	idle := at.TargetEnd > 0 && p.targetCheck.targetEnd == at.TargetEnd
+	if !idle || at.LogEnd <= at.TargetEnd || p.overtakenAt == at.TargetEnd {
+		return false
+	}
+	p.overtakenAt = at.TargetEnd
+	return true
 }
 
 // confirmNoLoss runs the periodic check for data loss now, for the given source partitions, and returns the first
@@ -197,18 +212,14 @@ func (m *targetMonitor) confirmNoLoss(ctx context.Context, sources []route.Parti
 // targetCheck is the latest result of the check for data loss. It holds only until the target acknowledges another batch.
 type targetCheck struct {
 	targetEnd route.Offset
-	expired   bool        // see recovery.AckedPosition
 	code      status.Code // empty if there is no problem, or if the lane reports it
 	message   string
 }
 
 // recordTargetCheck keeps a result of the check for data loss, so that the status agrees with WaitCaughtUp.
 func (m *targetMonitor) recordTargetCheck(p *partition, at recovery.AckedPosition, err error) {
-	result := targetCheck{targetEnd: at.TargetEnd, expired: at.Expired}
+	result := targetCheck{targetEnd: at.TargetEnd}
 	switch {
-	case errors.Is(err, recovery.ErrTargetEmptied):
-		result.code = status.TargetDeletedRecords
-		result.message = err.Error()
 	case errclass.Of(err) == errclass.Authorization: // an idle partition sends no other request that would show this
 		result.code = status.TargetFailing
 		result.message = err.Error()

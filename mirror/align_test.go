@@ -102,7 +102,7 @@ func TestRecordOfAnotherProducerIsNotTakenForAMarker(t *testing.T) {
 	r.take(2, 3)
 	r.ok(3)
 	require.Equal(t, 1, r.countEvents(events.ForeignWriter))
-	require.Equal(t, []offsets.Gap{{From: 2, To: 3}}, r.commit().ForeignRanges(0))
+	require.Equal(t, []offsets.ForeignRange{{From: 2, To: 3, Copies: 1}}, r.commit().ForeignRanges(0))
 }
 
 func TestRefusedMarkersDoNotStopRecordsAndAreRetried(t *testing.T) {

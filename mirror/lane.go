@@ -149,7 +149,7 @@ func newLane(stream *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lan
 	lane.check = offsetChecker{
 		plan:       &lane.plan,
 		checkpoint: &lane.pos.checkpoint,
-		markers:    &lane.pos.offsets.markers,
+		mapped:     &lane.pos.offsets,
 		report:     &lane.report,
 		shifted:    true,
 	}
@@ -368,7 +368,7 @@ func (l *Lane) activateLocked() {
 // idleLocked reports whether the lane has no pending work, so that it can leave the active set.
 func (l *Lane) idleLocked() bool {
 	switch {
-	case l.closingLocked(), l.pos.dirty, l.pos.reload, l.pos.bumpRequested(), l.merging.backlog:
+	case l.closingLocked(), l.pos.dirty, l.pos.reload, l.pos.bumpRequested(), l.merging.backlog, l.check.unresolved() != nil:
 		return false
 	case l.holds == 0 && (l.in.withheld || l.in.listedEndUnconfirmed()): // the source's end offset must be listed
 		return false

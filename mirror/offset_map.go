@@ -125,6 +125,17 @@ func (t *mapTracker) place(end route.Offset) {
 	}
 }
 
+// dismissCopies notes that the unexpected offsets from a target offset on hold no copies from the previous epoch. It
+// reports whether the map may have changed.
+func (t *mapTracker) dismissCopies(from route.Offset) bool {
+	if t.copiedAt == 0 || t.firstCopy != from {
+		return false
+	}
+	t.copiedAt = 0
+	t.placed.DismissCopies(from)
+	return true
+}
+
 // placeBetweenMarkers gives the pending records those offsets of a target range that hold no marker.
 func (t *mapTracker) placeBetweenMarkers(target, end route.Offset) {
 	for _, r := range t.runs {

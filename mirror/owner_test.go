@@ -267,6 +267,7 @@ func (o *owner) handleResponse(a response) {
 		o.lane.HandleDuplicate()
 	}
 	o.lane.HandleResponse(a.base, a.f)
+	resolveUnexpected(o.lane)
 }
 
 // disconnect loses the connection and fails all batches in flight. The broker still processes the requests that it has

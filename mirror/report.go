@@ -172,67 +172,81 @@ func (r *reporter) targetChanged(first, last route.Offset, message, reason strin
 	r.log.Emit(events.Of(r.source, events.TargetChanged, events.Error, message).Range(first, last).Because(reason))
 }
 
-// codeForeign is Causeway's error code for a target partition to which another producer writes.
-const codeForeign = "FOREIGN_WRITER"
-
 // offsetChecker compares the target offset in each Produce response with the offset that the checkpoint predicts. A
 // broker returns no error for a missing batch, a duplicate in another producer epoch, or another producer's records, so
 // an unexpected offset is the only sign of them. Call the checks before the checkpoint moves past the batch.
 type offsetChecker struct {
 	plan       *Plan
 	checkpoint *offsets.Checkpoint
-	markers    *route.Ranges // see mapTracker
+	mapped     *mapTracker
 	report     *reporter
 	// shifted is true while the checkpoint's target offset may be stale, so that a higher offset does not prove that
 	// there is another producer. The next acknowledgement clears it.
 	shifted bool
+	// These ranges wait for Unexpected.Resolve. One precedes the first batch of the producer epoch.
+	beforeEpoch, withinEpoch unexpectedRange
 }
 
 // expected returns the target offset at which a batch should be stored. It assumes that the target has stored every
 // record sent since the checkpoint, and that no other producer has written to the partition. base is the real offset.
 func (k *offsetChecker) expected(e *entry, base route.Offset) route.Offset {
 	c := k.checkpoint
-	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq)) + k.markers.Count(c.TargetOffset, base)
+	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq)) + k.mapped.markers.Count(c.TargetOffset, base)
+}
+
+// unresolved returns the oldest range that waits for Unexpected.Resolve, or nil.
+func (k *offsetChecker) unresolved() *unexpectedRange {
+	for _, r := range []*unexpectedRange{&k.beforeEpoch, &k.withinEpoch} {
+		if r.From < r.To {
+			return r
+		}
+	}
+	return nil
 }
 
 // othersExpected reports whether the lane is not meant to be the only producer of the target partition.
 func (k *offsetChecker) othersExpected() bool { return k.plan.Shared || k.plan.LoopFilter != nil }
 
-// foreignWriter detects another producer on the target partition: the batch was stored at a higher offset than expected.
-// It emits the foreign_writer event once per lane. It does not check the first batch of a producer epoch, because this
-// route may have written the extra records itself in an earlier epoch.
-func (k *offsetChecker) foreignWriter(e *entry, base route.Offset) *route.PartitionError {
+// foreignWriter suspects another producer on the target partition if a batch was stored at a higher offset than expected.
+// It does not check the first batch of a producer epoch, because this route may have written the extra records itself in
+// an earlier epoch.
+func (k *offsetChecker) foreignWriter(e *entry, base route.Offset) {
 	c := k.checkpoint
-	expected := k.expected(e, base)
-	if base <= expected || k.othersExpected() || k.shifted || !c.Opened || c.TargetOffset < 0 {
-		return nil
+	if base <= k.expected(e, base) || k.othersExpected() || k.shifted || !c.Opened || c.TargetOffset < 0 {
+		return
 	}
-	f := &route.PartitionError{Class: route.Rejected, Code: codeForeign, Err: fmt.Errorf( //nolint:err113 // only displayed
-		"a batch was stored at target offset %d instead of %d, so another producer is writing to %s",
-		base, expected, k.plan.Target)}
-	if r := k.report; r.begin(condForeign) {
-		r.log.Emit(events.Of(r.source, events.ForeignWriter, events.Warning,
-			"another producer is writing to the target partition").
-			Range(c.SourceOffset, c.SourceOffset).Because(f.Error()))
+	if !k.report.has(condForeign) || k.plan.On.ForeignWriter == Halt {
+		k.withinEpoch.extend(c, base)
 	}
-	return f
 }
 
 const messageMissingRecords = "records are missing on the target, although later records were stored"
 
-// missingRecords emits an event if a batch was stored at a lower target offset than expected, which means that earlier
+// missingRecords adds a known gap if a batch was stored at a lower target offset than expected, which means that earlier
 // records are missing. That happens when a broker rejects a batch, expires the producer ID, and then accepts the next
-// batch in flight (ADR 10). The order cannot be restored any more, so the lane continues.
+// batch in flight (ADR 10). It also happens when a worker crashes before it has stored Checkpoint.LostOffsets. The order
+// cannot be restored any more, so the lane continues.
 func (k *offsetChecker) missingRecords(e *entry, base route.Offset) {
 	c := k.checkpoint
-	if lack := k.expected(e, base) - base; lack > 0 && c.Opened && c.TargetOffset >= 0 && base >= 0 {
-		k.report.targetChanged(c.SourceOffset, e.next-1, messageMissingRecords, fmt.Sprintf(
-			"records were copied to the target starting at target offset %d, "+
-				"but %d of these records are now missing on the target", c.TargetOffset, lack))
+	lack := k.expected(e, base) - base
+	// After a restore, a later epoch that is not opened may have started at another checkpoint.
+	if lack <= 0 || !c.Opened && c.ProducerEpoch > 0 || c.TargetOffset < 0 || base < 0 {
+		return
 	}
+
+	k.report.log.AddGap(k.report.source, offsets.Gap{
+		Kind:    offsets.GapSkipped,
+		TopicID: c.SourceTopicID,
+		From:    c.WithMap(&k.mapped.placed).OriginalOf(max(0, c.TargetOffset-lack)),
+		To:      e.next,
+		Inexact: true,
+	})
+	k.report.targetChanged(c.SourceOffset, e.next-1, messageMissingRecords, fmt.Sprintf(
+		"records were copied to the target starting at target offset %d, "+
+			"but %d of these records are now missing on the target", c.TargetOffset, lack))
 }
 
-// epochStart warns about possible duplicates after an epoch bump. It emits an event if the first batch of the new
+// epochStart suspects duplicates after an epoch bump if the first batch of the new
 // producer epoch got a higher target offset than expected. The records in between come from another producer, or from a
 // worker that still used the old epoch: the broker fences the old epoch only once it has stored a batch of the new one.
 //
@@ -245,9 +259,7 @@ func (k *offsetChecker) epochStart(e *entry, base route.Offset) {
 		return
 	}
 	if base > k.expected(e, base) {
-		k.report.duplicatesPossible(c.SourceOffset, c.SourceOffset,
-			"unexpected records were found on the target before the first batch of a new producer epoch; "+
-				"if another worker copied them, some records are stored twice", "")
+		k.beforeEpoch.extend(c, base)
 	}
 }
 

@@ -184,7 +184,17 @@ func (r *rig) take(seq int32, numbers ...int) batch.Batch {
 	return b
 }
 
-func (r *rig) ok(base route.Offset) { r.lane.HandleResponse(base, nil) }
+func (r *rig) ok(base route.Offset) {
+	r.lane.HandleResponse(base, nil)
+	resolveUnexpected(r.lane)
+}
+
+// resolveUnexpected does what the connector does after it has found records at the unexpected offsets of a lane.
+func resolveUnexpected(l *Lane) {
+	if unexpected, found := l.Unexpected(); found {
+		unexpected.Resolve(true)
+	}
+}
 
 func (r *rig) fail(class route.ErrorClass) {
 	r.lane.HandleResponse(route.NoOffset, partitionError(class, "CODE"))

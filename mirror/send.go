@@ -114,11 +114,8 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 	case l.align != nil && !l.acceptOffsetLocked(out.queue.at(index), base):
 		l.failedLocked(errUnexpectedOffset)
 	default:
-		foreign := l.check.foreignWriter(out.queue.at(index), base)
+		l.check.foreignWriter(out.queue.at(index), base)
 		l.ackedLocked(index, base, now) // even with another producer, the batch is stored and must not be sent again
-		if foreign != nil && l.plan.On.ForeignWriter == Halt {
-			l.failedLocked(foreign)
-		}
 	}
 	l.respondedLocked(now)
 }

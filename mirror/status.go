@@ -152,13 +152,6 @@ func (l *Lane) noteProgressLocked() {
 	}
 }
 
-// HasCopied reports whether the target has acknowledged a record of this lane.
-func (l *Lane) HasCopied() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.meter.records > 0
-}
-
 // uncommittedFor returns how long the checkpoint has had changes that are not committed.
 func (l *Lane) uncommittedFor() time.Duration {
 	now := l.stream.now()

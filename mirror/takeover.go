@@ -167,6 +167,8 @@ func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	err := fmt.Errorf( //nolint:err113 // only displayed
 		"the target may have lost records: it stored a new batch at offset %d, "+
 			"although it had already acknowledged all records before offset %d", base, c.TargetOffset)
+	c.LostOffsets = c.TargetOffset - base
+	l.pos.moved()
 	l.report.targetChanged(c.SourceOffset, c.SourceOffset, messageTargetLost, err.Error())
 	return l.applyTargetLostPolicyLocked(route.PartitionError{
 		Class: route.Rejected,

@@ -84,3 +84,20 @@ func TestLostTargetByPolicy(t *testing.T) {
 		other.requireBump(0)
 	}
 }
+
+// The target loses both records, and stores the two batches in flight. Its last sequence then looks right.
+func TestHaltAfterALossSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	plan := Plan{On: Policies{TargetLost: Halt}}
+	r := newRig(t, firstAt(0), plan)
+	r.confirmFirst()
+	r.feed(5, batchSpec{base: 2, numbers: []int{2, 3}}, batchSpec{base: 4, numbers: []int{4}})
+	r.take(2, 2, 3)
+	r.take(4, 4)
+	r.ok(0)
+	r.ok(2)
+
+	restarted := newRig(t, r.commit(), plan)
+	restarted.respond(lastSequence(4))
+	restarted.requireHalted(status.TargetLostRecords, "offset 0")
+}

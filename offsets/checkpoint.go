@@ -58,6 +58,9 @@ type Checkpoint struct {
 	// been no acknowledgement. It is also zero if the worker found unacknowledged records on the target and then
 	// started this producer epoch.
 	AckedAt time.Time `json:"acked_at"`
+	// LostOffsets is how far below TargetOffset the target has stored a later batch, or 0. Further batches can hide that
+	// loss from the next worker, so the partition stays halted until a reset or the policy route.on.target_lost ends it.
+	LostOffsets route.Offset `json:"lost_offsets,omitzero"`
 	// Map is the offset map. If it is zero, the map is derived from the other fields. Read it with Translate.
 	Map Map `json:"offset_map,omitzero"`
 	// Padding is set while the target partition is being padded. SourceOffset and TargetOffset are then -1.
@@ -130,6 +133,7 @@ func (c Checkpoint) Validate() error {
 	atLeast("partition", int64(c.Partition.Partition), 0)
 	atLeast("source_offset", int64(c.SourceOffset), -1)
 	atLeast("target_offset", int64(c.TargetOffset), -1)
+	atLeast("lost_offsets", int64(c.LostOffsets), 0)
 	atLeast("sequence", int64(c.Sequence), 0)
 	atLeast("producer_id", c.ProducerID, -1)
 	atLeast("leader_epoch", int64(c.LeaderEpoch), -1)
@@ -156,6 +160,13 @@ func (c Checkpoint) TargetPartition() int32 {
 		return int32(n)
 	}
 	return c.Partition.Partition
+}
+
+// Rewrites reports whether the records pass through a filter or a transform.
+func (c Checkpoint) Rewrites() bool {
+	handler, _, _ := strings.Cut(c.Fingerprint, TargetMark)
+	handler, _, _ = strings.Cut(handler, "+")
+	return handler != "" && !c.IsSeed()
 }
 
 // Idempotent reports whether the partition is written with a producer ID. Otherwise delivery is at least once.

@@ -25,6 +25,10 @@ const (
 	GapSkipped GapKind = "skipped"
 	// GapForeign holds records that applications wrote to a standby, between mirrored records.
 	GapForeign GapKind = "foreign"
+	// GapDeleted holds records whose copies the standby has deleted before they expired.
+	GapDeleted GapKind = "deleted"
+	// GapSurplus holds copies that the standby should not have: duplicates, and copies of records that the source has lost.
+	GapSurplus GapKind = "surplus"
 )
 
 // Gap is a known gap: a range of offsets whose records one cluster of a route has or had, and the other cluster lacks.
@@ -89,7 +93,7 @@ func WithGaps(known []Gap, added ...Gap) []Gap {
 		case i < len(known):
 			closed = append(closed, g)
 		default:
-			closed = append(closed, g.without(closed)...)
+			closed = append(closed, g.Without(closed)...)
 		}
 	}
 	all := append(joinGaps(closed), open...)
@@ -99,8 +103,8 @@ func WithGaps(known []Gap, added ...Gap) []Gap {
 	return all
 }
 
-// without returns the parts of the gap that none of the others covers.
-func (g Gap) without(others []Gap) (parts []Gap) {
+// Without returns the parts of the gap that none of the others covers.
+func (g Gap) Without(others []Gap) (parts []Gap) {
 	if g.From >= g.To {
 		return nil
 	}
@@ -109,7 +113,7 @@ func (g Gap) without(others []Gap) (parts []Gap) {
 			before, after := g, g
 			before.To = k.From
 			after.From = k.To
-			return append(before.without(others[i+1:]), after.without(others[i+1:])...)
+			return append(before.Without(others[i+1:]), after.Without(others[i+1:])...)
 		}
 	}
 	return []Gap{g}
@@ -170,7 +174,7 @@ func joinCost(a, b Gap) [3]int64 {
 // join returns a gap that covers g and a later gap. It is accepted only if both are. Of two kinds, it has the one that
 // suggests more strongly that the records can still be read.
 func (g Gap) join(next Gap) Gap {
-	kinds := []GapKind{GapTruncated, GapSkipped, GapForeign, GapStranded}
+	kinds := []GapKind{GapTruncated, GapSurplus, GapDeleted, GapSkipped, GapForeign, GapStranded}
 	if slices.Index(kinds, next.Kind) > slices.Index(kinds, g.Kind) {
 		g.Kind = next.Kind
 	}

@@ -169,6 +169,13 @@ func (b *MapBuilder) ExpectCopies(floor route.Offset, records int64) {
 	b.again.until = max(b.again.until, b.end.source+records)
 }
 
+// DismissCopies undoes ExpectCopies for a floor at which the target has turned out to have no records.
+func (b *MapBuilder) DismissCopies(floor route.Offset) {
+	if b.again.floor == int64(floor) {
+		b.again = recopy{}
+	}
+}
+
 // cut removes the records from an offset on. The offset is in the source range of the segments that orient returns.
 // A segment that is not exact cannot be divided, so it is removed as a whole.
 func (b *MapBuilder) cut(offset int64, orient func(segment) segment) {

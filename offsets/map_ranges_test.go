@@ -36,10 +36,10 @@ func TestForeignRangesLieBetweenMirroredRecords(t *testing.T) {
 	}
 	b.MoveTo(15, 124) // at most 2 of these 6 records were mirrored
 	c := Checkpoint{SourceOffset: 15, TargetOffset: 124}.WithMap(&b)
-	all := []Gap{{From: 109, To: 111}, {From: 112, To: 114}, {From: 115, To: 117}, {From: 118, To: 124, Inexact: true}}
-	require.Equal(t, append([]Gap{{From: 0, To: 100, Inexact: true}}, all...), c.ForeignRanges(0))
+	all := []ForeignRange{{From: 109, To: 111}, {From: 112, To: 114}, {From: 115, To: 117}, {From: 118, To: 124, Inexact: true, Copies: 2}}
+	require.Equal(t, append([]ForeignRange{{From: 0, To: 100, Inexact: true}}, all...), c.ForeignRanges(0))
 	require.Equal(t, all, c.ForeignRanges(100))
-	require.Equal(t, append([]Gap{{From: 113, To: 114}}, all[2:]...), c.ForeignRanges(113))
+	require.Equal(t, append([]ForeignRange{{From: 113, To: 114}}, all[2:]...), c.ForeignRanges(113))
 	require.Empty(t, c.ForeignRanges(124))
 }
 
@@ -48,4 +48,29 @@ func TestForeignRangesOmitTheCopiesOfAnEarlierMirror(t *testing.T) {
 	var b MapBuilder
 	b.Add(90, 100, 5)
 	require.Empty(t, Checkpoint{SourceOffset: 95, TargetOffset: 105}.WithMap(&b).ForeignRanges(0))
+}
+
+func TestForeignRangesIncludeWhatAnEarlierMirrorWritesAfterTheStart(t *testing.T) {
+	t.Parallel()
+	var b MapBuilder
+	b.MoveTo(100, 100)
+	b.Add(100, 120, 20)
+	found := Checkpoint{SourceOffset: 120, TargetOffset: 140}.WithMap(&b).ForeignRanges(0)
+	require.Equal(t, []ForeignRange{{From: 100, To: 120}}, found)
+}
+
+func TestCopiedBeforeNeverIncludesARecordThatTheTargetHas(t *testing.T) {
+	t.Parallel()
+	var b MapBuilder
+	b.MoveTo(50, 10) // the start position, and the records that the target had
+	for i := range route.Offset(3) {
+		b.Add(51+3*i, 10+2*i, 2) // each after a transaction marker
+	}
+	b.Cover(79, 26, 8)
+	c := Checkpoint{SourceOffset: 79, TargetOffset: 26}.WithMap(&b)
+	require.EqualValues(t, 50, c.StartPosition())
+	require.Zero(t, c.CopiedBefore(10))
+	for target, to := range map[route.Offset]route.Offset{11: 52, 12: 53, 13: 55, 16: 59, 18: 59, 19: 60, 26: 79, 99: 79} {
+		require.Equal(t, route.Range{From: 51, To: to}, c.CopiedBefore(target), target)
+	}
 }

@@ -45,6 +45,14 @@ func (s segment) locate(source int64) int64 {
 	return s.records - remaining
 }
 
+// knownHole returns the number of source offsets at the start of the segment that are known to have no mirrored record.
+func (s segment) knownHole() int64 {
+	if s.exact {
+		return s.source - s.records
+	}
+	return 0
+}
+
 // forward returns the segment unchanged. It is the counterpart of reversed.
 func (s segment) forward() segment { return s }
 

@@ -161,7 +161,7 @@ func (e *VersionError) Error() string {
 //   - The producer ID, the epoch and the padding must not change, and the source offset must not decrease.
 //   - A sealed checkpoint does not change.
 //   - An owner stays listed until it confirms its own stop, or until the target has stored a newer producer epoch.
-//   - The Opened flag stays true once it is set.
+//   - The Opened flag and LostOffsets stay once they are set.
 //   - AckedAt keeps the later of the two times.
 //   - The Clean flag changes from false to true only if the same worker wrote both checkpoints.
 func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
@@ -184,6 +184,7 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 	}
 
 	next.Opened = next.Opened || old.Opened
+	next.LostOffsets = max(next.LostOffsets, old.LostOffsets)
 	next.Owners = ownersAfter(old, &next)
 	next.Run = ""
 	next.Stopped = false

@@ -126,6 +126,9 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if err = d.loosenGaps(ctx); err != nil {
 		return err
 	}
+	if err = d.storeSurplus(ctx); err != nil {
+		return err
+	}
 	d.next.Sequence = 0
 	d.next.Opened = false
 	d.next.Clean = false

@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -19,17 +20,16 @@ func (d *decision) storeGap(ctx context.Context, g offsets.Gap) error {
 // lostGap returns the source offsets before d.next whose copies the target has lost. kept is the target offset at which
 // the loss starts. The gap starts early if the offset map has no exact entry for that offset.
 func (d *decision) lostGap(kept route.Offset) offsets.Gap {
-	reversed := d.at.ReversedMap(d.at.SourceOffset, d.at.TargetOffset)
-	from := offsets.Checkpoint{
-		SourceOffset: d.at.TargetOffset,
-		TargetOffset: d.at.SourceOffset,
-	}.WithMap(&reversed).Translate(kept).Offset
+	if d.at.LostOffsets > 0 {
+		kept = min(kept, d.at.TargetOffset-d.at.LostOffsets)
+	}
+	from := d.at.OriginalOf(kept)
 	if kept <= 0 || kept >= d.at.TargetOffset { // a log that has grown again does not show where the loss starts
 		from = 0
 	}
 	return offsets.Gap{
 		Kind:    offsets.GapSkipped,
-		From:    max(0, from),
+		From:    from,
 		To:      min(d.at.SourceOffset, d.next.SourceOffset),
 		Inexact: d.next.TargetOffset != 0,
 	}
@@ -53,7 +53,7 @@ func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
 		skipped.Inexact = false
 	case d.at.TargetTopicID.Differs(d.next.TargetTopicID):
 		lost = d.lostGap(0)
-	case d.next.TargetOffset < d.at.TargetOffset && d.at.TargetPartition() == d.target.Partition:
+	case d.at.LostOffsets > 0, d.next.TargetOffset < d.at.TargetOffset && d.at.TargetPartition() == d.target.Partition:
 		lost = d.lostGap(d.next.TargetOffset)
 	}
 
@@ -71,6 +71,34 @@ func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
 		return nil
 	}
 	return d.storeGap(ctx, skipped)
+}
+
+// storeSurplus stores the copies that stay on the target although they no longer correspond to the source from d.next on.
+// Their source topic was recreated, their keys now belong to another partition, or their offsets are copied again.
+func (d *decision) storeSurplus(ctx context.Context) error {
+	surplus := offsets.Gap{
+		Kind:     offsets.GapSurplus,
+		OnTarget: true,
+		TopicID:  d.at.TargetTopicID,
+		To:       d.at.TargetOffset,
+		Inexact:  true,
+	}
+	target := route.Partition{Topic: d.target.Topic, Partition: d.at.TargetPartition()}
+	switch {
+	case !d.at.CurrentMap().HasRecords() || d.at.TargetTopicID.Differs(d.next.TargetTopicID):
+		return nil
+	case d.sourceReplaced || d.at.SourceTopicID.Differs(d.next.SourceTopicID) || target != d.target:
+	case d.next.SourceOffset < d.at.SourceOffset && d.next.TargetOffset >= d.at.TargetOffset: // the target has lost nothing
+		surplus.From = d.at.Translate(d.next.SourceOffset).Offset
+	default:
+		return nil
+	}
+
+	if log, err := logscan.Open(ctx, d.deps.Target, target, false); err == nil { // otherwise the gap starts too early
+		surplus.From = max(surplus.From, log.Start)
+	}
+	d.deps.Events.AddGap(route.Partition{Topic: d.source.Topic, Partition: target.Partition}, surplus)
+	return d.flushEvents(ctx)
 }
 
 // loosenGaps marks the known gaps after d.next as inexact if the checkpoint moves back, because their offsets are about to

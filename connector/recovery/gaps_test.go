@@ -26,6 +26,9 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 	skipped := func(from, to route.Offset, inexact bool) []offsets.Gap {
 		return []offsets.Gap{{Kind: offsets.GapSkipped, From: from, To: to, Inexact: inexact}}
 	}
+	surplus := func(from route.Offset) []offsets.Gap {
+		return []offsets.Gap{{Kind: offsets.GapSurplus, OnTarget: true, From: from, To: 10, Inexact: true}}
+	}
 	aligned := func(c *offsets.Checkpoint) {
 		c.SourceOffset = 14
 		c.TargetOffset = 14
@@ -43,17 +46,26 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 		"reset forward":           {reset: "8", want: skipped(5, 8, false)},
 		"reset after a crash":     {reset: "latest", change: func(c *offsets.Checkpoint) { c.Clean = false }, want: skipped(5, 10, true)},
 		"reset in place":          {reset: "5"},
-		"reset back":              {reset: "1", known: skipped(2, 4, false), want: skipped(2, 4, true)},
-		"reset back after a gap":  {reset: "4", known: skipped(2, 4, false), want: skipped(2, 4, false)},
+		"reset back":              {reset: "1", known: skipped(2, 4, false), want: append(surplus(1), skipped(2, 4, true)...)},
+		"reset back after a gap":  {reset: "4", known: skipped(2, 4, false), want: append(skipped(2, 4, false), surplus(4)...)},
 		"reset, checkpoint lost":  {reset: "8", missing: true, logStart: 2, want: skipped(2, 8, true)},
-		"reset, source recreated": {reset: "3", change: func(c *offsets.Checkpoint) { c.SourceTopicID = other }, want: skipped(0, 3, false)},
+		"reset, source recreated": {reset: "3", change: func(c *offsets.Checkpoint) { c.SourceTopicID = other }, want: append(skipped(0, 3, false), surplus(0)...)},
 		"reset, target recreated": {reset: "3", change: func(c *offsets.Checkpoint) { c.TargetTopicID = other }, want: skipped(0, 3, true)},
 		"all is copied again":     {reset: "earliest", logStart: 2, change: func(c *offsets.Checkpoint) { c.TargetTopicID = other }},
 		"target recreated":        {change: func(c *offsets.Checkpoint) { c.TargetTopicID = other }, want: skipped(0, 5, true)},
 		"target truncated":        {change: aligned, restart: mirror.EpochBump{Cause: mirror.Lost, End: route.NoOffset}, want: skipped(10, 14, true)},
 		"a batch after the loss":  {change: aligned, restart: mirror.EpochBump{Cause: mirror.Lost, End: 7}, want: skipped(7, 14, true)},
 		"source recreated": {
-			change: func(c *offsets.Checkpoint) { c.SourceTopicID = other }, logStart: 2, want: []offsets.Gap{{Kind: offsets.GapTruncated, To: 2}},
+			change: func(c *offsets.Checkpoint) { c.SourceTopicID = other }, logStart: 2,
+			want: append([]offsets.Gap{{Kind: offsets.GapTruncated, To: 2}}, surplus(2)...),
+		},
+		"reset in place after a loss": {
+			reset: "10", want: skipped(7, 10, true),
+			change: func(c *offsets.Checkpoint) {
+				c.SourceOffset = 10
+				c.Sequence = 10
+				c.LostOffsets = 3
+			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -95,6 +107,7 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 			}
 			require.NoError(t, decide(store))
 			require.NotEqual(t, at, f.load())
+			require.Zero(t, f.load().LostOffsets)
 			stored, err := offsets.Gaps(store).Load(t.Context())
 			require.NoError(t, err)
 			for i := range stored["t"] {

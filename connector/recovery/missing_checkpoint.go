@@ -89,9 +89,8 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 	if !d.cfg.StartAtTarget {
 		return status.CheckpointMissing.Haltf(
-			"%w. Restore the state directory, the state topic or the ZooKeeper nodes, or copy the state of another "+
-				"backend with `causeway state migrate`, or start with `--start target` to resume after "+
-				"the target's last record, or run %s",
+			"%w. If a deployment with another name or state still copies the topic, stop this one or exclude the topic. "+
+				"Otherwise restore the state, or copy that of another backend with `causeway state migrate`, or run %s",
 			evidence, route.ResetCommand(d.cfg.Route, d.source, "target|earliest|latest|OFFSET"))
 	}
 	found, err := d.seekAfterTarget(ctx)

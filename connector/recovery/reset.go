@@ -181,6 +181,7 @@ func (d *decision) strayRecords(found searchResult, recreated bool) int64 {
 func (d *decision) reposition(offset route.Offset) {
 	d.seek(offset)
 	d.rebase()
+	d.next.LostOffsets = 0
 	d.next.SourceMarks = route.LogMarks{}
 }
 

@@ -55,6 +55,7 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 		if err := d.moveToTargetEnd(ctx); err != nil {
 			return err
 		}
+		d.next.LostOffsets = 0
 		kept := d.next.TargetOffset
 		if restart.End >= 0 {
 			kept = min(kept, restart.End)

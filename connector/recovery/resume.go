@@ -132,6 +132,7 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	}
 
 	d.next.TargetTopicID = id
+	d.next.LostOffsets = 0
 	d.markReplaced(d.at.TargetTopicID)
 	reason := fmt.Sprintf("the target topic was recreated: its topic ID is %s, and the checkpoint has %s",
 		id, d.at.TargetTopicID)

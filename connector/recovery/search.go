@@ -285,7 +285,7 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 	}
 	if result.ours {
 		result.evidence = fmt.Sprintf(
-			"target partition %s has records that this route wrote, up to offset %d (producer ID %d)",
+			"target partition %s has records that this or another deployment has copied, up to offset %d (producer ID %d)",
 			s.to, result.tail.Offset, result.tail.ProducerID)
 		return result, nil
 	}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -106,35 +105,6 @@ func (m *Manager) describeConfigs(
 	ctx context.Context, adminClient *admin.Client, names []string,
 ) (map[string]map[string]string, map[string]error) {
 	return adminClient.DescribeTopicConfigs(ctx, m.cfg.Policy.Keys(), names...)
-}
-
-// RetainedSince returns a ListOffsets timestamp for a source topic. According to its retention configs, the target
-// should still have all records that are newer than this timestamp. known is false if the topic configs do not
-// determine that timestamp. It is also false if the source denies DescribeConfigs, which is reported separately by a
-// config_conflict event.
-func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Time) (since int64, known bool, err error) {
-	configs, errs := m.describeConfigs(ctx, m.deps.SourceAdmin, []string{source})
-	if rejected(errs[source]) {
-		return 0, false, nil
-	}
-	if errs[source] != nil {
-		return 0, false, fmt.Errorf("source: %w", errs[source])
-	}
-	if m.cfg.Policy.IsReverse() { // the source may keep records longer only because of an override
-		target := m.deps.Handler.TargetName(source)
-		var set sourceSet
-		found := topicconfig.Source{Configs: configs[source]}
-		found = m.readOriginals(ctx, []string{source}, []string{target}).apply(m.cfg.Policy, &set, found, source, target)
-		if rejected(set.err) {
-			return 0, false, nil
-		}
-		if set.err != nil {
-			return 0, false, set.err
-		}
-		configs[source] = found.Configs
-	}
-	since, known = m.cfg.Policy.RetainedSince(configs[source], now)
-	return since, known, nil
 }
 
 // recordCreation stores that this route is about to create topics, so that the controller syncs their configs. Only an

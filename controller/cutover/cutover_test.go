@@ -123,6 +123,10 @@ func (*fakeRoute) All(context.Context) (map[string]lineage.Promotion, error) {
 
 func (*fakeRoute) SelectedPromoted(context.Context, bool) ([]string, error) { return nil, nil }
 
+func (*fakeRoute) MergedTargets(context.Context) (map[string]bool, error) {
+	return map[string]bool{}, nil
+}
+
 func (*fakeRoute) Permit(string, string) error                           { return nil }
 func (*fakeRoute) Targets(context.Context) (map[string]bool, error)      { return map[string]bool{}, nil }
 func (*fakeRoute) Reverse() route.ReverseState                           { return route.ReverseState{} }
@@ -377,10 +381,10 @@ func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 		code   status.Code
 		want   int64
 	}{
-		"intact":          {intact, "orders", status.Throttled, 0},
-		"deleted topic":   {intact, "deleted", status.Throttled, -1},
-		"truncated":       {truncated, "orders", status.Throttled, -1},
-		"deleted records": {intact, "orders", status.TargetDeletedRecords, -1},
+		"intact":        {intact, "orders", status.Throttled, 0},
+		"deleted topic": {intact, "deleted", status.Throttled, -1},
+		"truncated":     {truncated, "orders", status.Throttled, -1},
+		"lost records":  {intact, "orders", status.TargetLostRecords, -1},
 	} {
 		p := status.UnknownPartition(orders())
 		p.RecoveryPointSeconds = 0

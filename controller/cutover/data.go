@@ -114,6 +114,12 @@ func (d planData) Brief() planData {
 
 // describe returns a plan as the API shows it.
 func describe(stored *storedPlan) Plan {
+	totals := stored.Data.Totals
+	findings := slices.Concat(stored.Blockers, stored.Warnings)
+	for i := range findings {
+		totals.noteFinding(findings[i].Code)
+	}
+
 	return Plan{
 		ID:         stored.ID,
 		Options:    stored.Data.Options,
@@ -134,7 +140,7 @@ func describe(stored *storedPlan) Plan {
 		Steps:      stored.Steps,
 		Blockers:   stored.Blockers,
 		Warnings:   stored.Warnings,
-		Totals:     stored.Data.Totals,
+		Totals:     totals,
 		Next:       stored.Data.Next,
 		Report:     stored.Data.Report,
 	}

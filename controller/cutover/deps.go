@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -44,6 +45,8 @@ type Config struct {
 	AddsPartitions bool
 	// SyncsConfigs is route.sync.configs.enabled.
 	SyncsConfigs bool
+	// TopicConfigs is route.sync.configs.
+	TopicConfigs topicconfig.Policy
 	// Spills is true if workers may have spill files that they do not report, for example because they are down.
 	Spills bool
 	// ReadOnly is true if the API of this process cannot start a cutover. A stored plan is then not executed either.
@@ -96,6 +99,8 @@ type Lineage interface {
 	SelectedPromoted(ctx context.Context, allRoutes bool) ([]string, error)
 	// Targets returns the target topics that have a record of any route.
 	Targets(ctx context.Context) (map[string]bool, error)
+	// MergedTargets returns the target topics into which the routes of all deployments copy several source topics.
+	MergedTargets(ctx context.Context) (map[string]bool, error)
 	// DeleteHops removes the route from the records of target topics. They still list the promotions.
 	DeleteHops(ctx context.Context, targets []string) error
 }

@@ -161,7 +161,7 @@ func checkReversal(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return err
 	}
-	try.data.setPartitions(measured.Promoted)
+	try.data.setPartitions(measured.Promoted, measured.Observation)
 	conclusive := checkTailsQuiet(try, measured, env.cfg.Quiet)
 	try.add(check.Gaps(measured.Observation, finding.Warns))
 

@@ -58,6 +58,14 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 	env.promotions = history.NewStore(deps.Store, deps.Route, leading)
 	env.gaps = gaps.NewTable(deps.Store)
 	env.scanner = copyscan.NewScanner(ctx, deps.Source, deps.Target)
+	starts := gaps.NewStartComparer(env.gaps, &gaps.Expiry{
+		Source:        deps.Source,
+		Target:        deps.Target,
+		SourceConfigs: deps.SourceAdmin,
+		TargetConfigs: deps.TargetAdmin,
+		Policy:        cfg.TopicConfigs,
+		Store:         deps.Store,
+	})
 	env.observer = observe.New(cfg.ReadTimeout, observe.Deps{
 		Mirror:     deps.Mirror,
 		Store:      deps.Store,
@@ -67,6 +75,8 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Gaps:       env.gaps.Known,
 
 		AddsPartitions: cfg.AddsPartitions,
+		SharedTargets:  func() map[string]bool { return env.watcher.Standby.SharedTargets() },
+		CompareStarts:  starts.Compare,
 	})
 
 	env.finder = &gaps.Finder{
@@ -84,6 +94,8 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Finder:          env.finder,
 		Selection:       deps.Selection,
 		TargetName:      deps.TargetName,
+		OtherWriters:    func() map[string]route.ID { return env.Topology.Others().Writers },
+		MergedTargets:   func(ctx context.Context) (map[string]bool, error) { return env.Lineage.MergedTargets(ctx) },
 		Busy:            func(topic string) bool { return created.plans.List().Busy(topic) },
 		HandedOver:      func(record *history.Promotion) bool { return env.directions().handedOver(record) },
 		ListedByRebuild: env.scanner.HasListed,
@@ -129,8 +141,12 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 // loadBackoff is the pause after the stored state could not be read.
 const loadBackoff = time.Second
 
-// standbyWatchFactor is the interval of checkStandby, as a multiple of Config.WatchInterval. That check never ends.
-const standbyWatchFactor = 3
+// The pause of watchStandby is a multiple of Config.WatchInterval, because that check never ends. It is longer for a large
+// route, because each check loads all checkpoints.
+const (
+	standbyWatchFactor       = 3
+	standbyPausePerPartition = 6 * time.Millisecond
+)
 
 // run does the work of the term, until ctx ends.
 func (l *leader) run(ctx context.Context) error {
@@ -157,7 +173,7 @@ func (l *leader) run(ctx context.Context) error {
 	loops.Go(func() { env.comparer.Run(ctx) })
 	loops.Go(func() { backoff.Every(ctx, interval, func() { l.readClusterIDs(ctx) }) })
 	loops.Go(func() { backoff.Every(ctx, interval, func() { env.consumers.refresh(ctx) }) })
-	loops.Go(func() { backoff.Every(ctx, standbyWatchFactor*interval, func() { l.checkStandby(ctx) }) })
+	loops.Go(func() { l.watchStandby(ctx) })
 	loops.Go(func() { repeat(ctx, interval, nil, l.checkTargetTopics) })
 	return l.engine.Run(ctx)
 }
@@ -209,9 +225,18 @@ func (l *leader) checkPromoted(ctx context.Context) {
 	l.env.watcher.ReportWrites()
 }
 
-func (l *leader) checkStandby(ctx context.Context) {
-	if err := l.env.watcher.CheckStandby(ctx, false); err != nil {
-		l.log.Debug("failed to check the standby for records of applications; retrying", "error", err)
+// watchStandby looks for foreign records and duplicates on the target, until ctx ends.
+func (l *leader) watchStandby(ctx context.Context) {
+	for pause := time.Duration(0); backoff.Sleep(ctx, max(pause, standbyWatchFactor*l.env.cfg.WatchInterval)); {
+		if err := l.env.watcher.Standby.Check(ctx, false); err != nil {
+			l.log.Debug("failed to check the standby for records of applications; retrying", "error", err)
+		}
+
+		pause = 0
+		mirrored, _ := l.env.observer.LastTopics()
+		for _, topic := range mirrored {
+			pause += time.Duration(topic.Partitions) * standbyPausePerPartition
+		}
 	}
 }
 

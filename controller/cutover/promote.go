@@ -123,7 +123,7 @@ func observeWithForecast(ctx context.Context, env *environment, try *attempt) (*
 		return nil, err
 	}
 	try.data.WithSource = observed.Source.Err == nil
-	try.data.setPartitions(observed.IfPromoted())
+	try.data.setPartitions(observed.IfPromoted(), observed.WithGaps(env.gaps.Known()))
 	return observed.WithGaps(env.gaps.Known()), nil
 }
 
@@ -428,7 +428,7 @@ func storeEndings(
 			TargetPartition: part.Target.Partition,
 			Ending:          part.Ending,
 		}
-		foreign[p.Topic] = append(foreign[p.Topic], part.Ending.Gaps...)
+		foreign[p.Topic] = slices.Concat(foreign[p.Topic], part.Ending.Gaps, part.Ending.Undecided, part.LostRecords())
 	}
 
 	if err := known.Add(ctx, foreign); err != nil {
@@ -456,7 +456,7 @@ func reportOffsets(ctx context.Context, env *environment, try *attempt, observed
 	}
 
 	promoted := env.promotions.State().Select(observed.Selects)
-	try.data.setPartitions(promoted)
+	try.data.setPartitions(promoted, observed.WithGaps(env.gaps.Known()))
 	try.add(check.Gaps(observed.WithGaps(env.gaps.Known()), finding.Warns))
 	checkOffsets(try, &gaps.Measurement{Observation: observed, Promoted: promoted, Boundaries: proven})
 	try.add(check.UnknownTails(promoted, try.procedure.Move.Forced))

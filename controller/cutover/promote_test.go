@@ -34,7 +34,8 @@ func TestFailedSealDelaysOnlyItsTopic(t *testing.T) {
 
 	manager := New(DefaultConfig(), Deps{
 		Registerer: prometheus.NewRegistry(), Store: readOnlyCheckpoints{forward}, Target: target,
-		Selection: forward, Assignment: forward, Lineage: forward, Ignored: func() []status.Ignore { return nil },
+		Selection: forward, Assignment: forward, Lineage: forward, Opposite: forward,
+		Ignored: func() []status.Ignore { return nil },
 	})
 	manager.Lead(ctx)
 	env := manager.active().env

@@ -145,9 +145,15 @@ func (r *Readiness) setForecast(observed *observe.Observation, synced *groupsync
 			cut.Source = max(cut.Source, reported[i].Acked)
 		}
 	}
-	r.Totals.setPartitions(partitionsOf(promoted))
+	r.Totals.setPartitions(withDifferences(partitionsOf(promoted), observed))
+	for i := range r.Problems {
+		r.Totals.noteFinding(r.Problems[i].Code)
+	}
 	r.RecoveryPointRecords = r.Totals.Missing
 	r.RecoveryPointSeconds = status.Sum(reported).RecoveryPointSeconds
+	if status.Has(r.Problems, status.TargetDeletedRecords) {
+		r.RecoveryPointSeconds = -1
+	}
 	r.SourceReachable = observed.Source.Err == nil || observed.Status.SourceReachedBy != ""
 
 	r.GroupSync = synced != nil

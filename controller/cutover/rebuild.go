@@ -109,7 +109,7 @@ func checkRebuild(ctx context.Context, env *environment, try *attempt) error {
 }
 
 func reportTails(_ context.Context, _ *environment, try *attempt) error {
-	try.data.setPartitions(try.reversal.Promoted)
+	try.data.setPartitions(try.reversal.Promoted, try.reversal.Observation)
 	return nil
 }
 

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
@@ -132,10 +134,10 @@ func (r *Report) addGroups(added []groupsync.Group) {
 	r.Groups = slices.SortedFunc(maps.Values(all), func(a, b Group) int { return cmp.Compare(a.Group, b.Group) })
 }
 
-// setPartitions replaces the partitions of some topics in a report.
-func (r *Report) setPartitions(promoted map[string]*history.Promotion) {
+// setPartitions replaces the partitions of some topics in a report. observed is nil if the clusters were not read.
+func (r *Report) setPartitions(promoted map[string]*history.Promotion, observed *observe.Observation) {
 	others := slices.DeleteFunc(slices.Clone(r.Partitions), func(p Partition) bool { return promoted[p.Topic] != nil })
-	r.Partitions = slices.Concat(others, partitionsOf(promoted))
+	r.Partitions = slices.Concat(others, withDifferences(partitionsOf(promoted), observed))
 	slices.SortFunc(r.Partitions, func(a, b Partition) int { return a.source().Compare(b.source()) })
 }
 
@@ -154,18 +156,30 @@ type Totals struct {
 	MissingAtLeast int64 `json:"missing_at_least"`
 	// UnknownPartitions is the number of partitions whose Missing is unknown.
 	UnknownPartitions int `json:"unknown_partitions"`
+	// InGaps is the sum of Partition.InGaps.
+	InGaps int64 `json:"in_gaps,omitempty"`
+	// NotCounted lists the values of Partition.NotCounted, separated by commas.
+	NotCounted string `json:"not_counted,omitempty"`
 }
 
 func (t *Totals) setPartitions(parts []Partition) {
 	t.Partitions = len(parts)
 	t.MissingAtLeast = 0
 	t.UnknownPartitions = 0
+	t.InGaps = 0
+	var omitted []string
 	for i := range parts {
+		t.InGaps += parts[i].InGaps
+		omitted = append(omitted, parts[i].NotCounted...)
 		t.MissingAtLeast += int64(max(0, parts[i].SourceEnd-parts[i].SourceOffset))
 		if parts[i].Missing < 0 {
 			t.UnknownPartitions++
 		}
 	}
+
+	slices.Sort(omitted)
+	t.NotCounted = strings.Join(slices.Compact(omitted), ", ")
+	t.MissingAtLeast += t.InGaps
 	t.Missing = t.MissingAtLeast
 	if t.UnknownPartitions > 0 || len(parts) == 0 {
 		t.Missing = -1
@@ -188,11 +202,22 @@ func (t *Totals) setGroups(groups []Group) {
 func (t *Totals) MissingText() string {
 	switch {
 	case t.Missing >= 0:
-		return human.Plural(t.Missing, "offset")
+		return human.Plural(t.Missing, "offset") + t.MissingNote()
 	case t.MissingAtLeast > 0:
 		return "unknown (at least " + human.Plural(t.MissingAtLeast, "offset") + ")"
 	}
 	return "unknown"
+}
+
+// MissingNote returns the text that must follow the number Missing, or "".
+func (t *Totals) MissingNote() (note string) {
+	if t.InGaps > 0 {
+		note = " (" + human.Count(t.InGaps) + " in known gaps)"
+	}
+	if t.NotCounted != "" {
+		note += ", not counting " + t.NotCounted
+	}
+	return note
 }
 
 // Partition holds the cutover offsets of one source partition. Unknown numbers are -1.
@@ -210,6 +235,10 @@ type Partition struct {
 	// Missing is the number of offsets that are not on the target, including transaction markers and aborted records. It
 	// is unknown if the source could not be read, because the log may have grown beyond SourceEnd.
 	Missing int64 `json:"missing"`
+	// InGaps is the part of Missing that lies before SourceOffset.
+	InGaps int64 `json:"in_gaps,omitempty"`
+	// NotCounted describes what else the target lacks, usually because of the configuration.
+	NotCounted []string `json:"not_counted,omitempty"`
 }
 
 func (p *Partition) source() route.Partition {

@@ -70,7 +70,6 @@ func previewRetire(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return err
 	}
-	try.data.setPartitions(measured.Promoted)
 	both := env.directions()
 	known := map[string][]offsets.Gap{}
 	for name, topic := range try.topics() {
@@ -79,6 +78,7 @@ func previewRetire(ctx context.Context, env *environment, try *attempt) error {
 			try.found.AddTopic(finding.Refuses.On(status.CutoverInProgress), name, "")
 		}
 	}
+	try.data.setPartitions(measured.Promoted, measured.WithGaps(known))
 	try.add(check.Gaps(measured.WithGaps(known), finding.Warns))
 	try.add(check.UnknownTails(measured.Promoted, false))
 

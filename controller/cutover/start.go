@@ -131,7 +131,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 		report, err = d.leader.report(ctx, earlier.ID)
 	} else {
 		d.data.Reverse = false
-		d.data.setPartitions(d.chosen.finished)
+		d.data.setPartitions(d.chosen.finished, nil)
 		d.data.Next = adviceFor(env, &d.data)
 		report = describe(plan.NewDone(d.data, names))
 	}
@@ -257,7 +257,7 @@ func (d *draft) cancelReplaced(ctx context.Context) error {
 }
 
 func (d *draft) acceptsGaps() bool {
-	return slices.Contains(d.req.Accept, status.StrandedRecords) || slices.Contains(d.req.Accept, status.KnownGaps)
+	return slices.ContainsFunc(gaps.Codes(), func(code status.Code) bool { return slices.Contains(d.req.Accept, code) })
 }
 
 // acceptGaps accepts those gaps of some topics whose codes the request accepts.

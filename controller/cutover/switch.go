@@ -563,7 +563,7 @@ func commitUndo(ctx context.Context, env *environment, try *attempt) error {
 }
 
 func reportCommittedUndo(_ context.Context, env *environment, try *attempt) error {
-	try.data.setPartitions(env.promotions.State().Select(try.Plan.Active))
+	try.data.setPartitions(env.promotions.State().Select(try.Plan.Active), nil)
 	return nil
 }
 

@@ -66,7 +66,7 @@ func checkResumable(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return err
 	}
-	try.data.setPartitions(measured.Promoted)
+	try.data.setPartitions(measured.Promoted, measured.Observation)
 	try.add(check.Boundaries(measured))
 	try.measured = measured.Without(try.delayed())
 

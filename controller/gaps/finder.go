@@ -142,22 +142,22 @@ func (f *Finder) FindForeign(
 	}
 
 	endings, failed := boundary.FindEndings(ctx, target, cut)
-	for i := range cut {
-		part := &cut[i]
-		p := cut[i].Checkpoint.Partition
+	cut = slices.DeleteFunc(cut, func(part boundary.CutPartition) bool {
+		return failed[part.Checkpoint.Partition] != nil || listed.Of(part.Target).Err != nil
+	})
+	logs := logscan.OpenAll(ctx, target.Client, slices.Collect(maps.Values(parts)))
+	defer logs.Close()
+	afterCopies, unread := boundary.EachPartition(cut, func(part *boundary.CutPartition) ([]offsets.Gap, error) {
 		log := listed.Of(part.Target)
-		part.Ending = endings[p]
-		if failed[p] == nil && log.Err == nil {
-			gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
-			gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the records after the last copy
-				Kind:      offsets.GapForeign,
-				OnTarget:  true,
-				TopicID:   listed.Topics[part.Target.Topic].ID,
-				Partition: p.Partition,
-				From:      max(log.Start, part.Ending.Next),
-				To:        log.End,
-			})
-		}
+		part.Checkpoint.TargetTopicID = listed.Topics[part.Target.Topic].ID // the topic may have been recreated
+		after := offsets.ForeignRange{From: max(log.Start, endings[part.Checkpoint.Partition].Next), To: log.End}
+		found, _, err := target.ForeignGaps(ctx, logs, part, []offsets.ForeignRange{after})
+		return found, err
+	})
+
+	maps.Copy(failed, unread)
+	for p, found := range afterCopies {
+		gaps[p.Topic] = slices.Concat(gaps[p.Topic], endings[p].Gaps, found)
 	}
 	return gaps, failed, nil
 }

@@ -15,7 +15,7 @@ type Gap struct {
 	Topic        string `json:"topic"`         // the source topic of the route's present direction
 	Cluster      string `json:"cluster"`       // the name of the cluster that has or had the records
 	ClusterTopic string `json:"cluster_topic"` // the name of the topic on that cluster
-	// Code is the condition that the gap causes until it is accepted: stranded_records or known_gaps.
+	// Code is the condition that the gap causes until it is accepted.
 	Code status.Code `json:"code"`
 }
 
@@ -24,7 +24,15 @@ func CodeOf(g *offsets.Gap) status.Code {
 	if !g.OnTarget && (g.Kind == offsets.GapStranded || g.Kind == offsets.GapForeign) {
 		return status.StrandedRecords
 	}
+	if !g.OnTarget && g.Kind == offsets.GapDeleted {
+		return status.TargetDeletedRecords
+	}
 	return status.KnownGaps
+}
+
+// Codes returns the possible results of CodeOf.
+func Codes() []status.Code {
+	return []status.Code{status.StrandedRecords, status.TargetDeletedRecords, status.KnownGaps}
 }
 
 // HasStranded reports whether a gap has the code stranded_records, and is not accepted.

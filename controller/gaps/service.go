@@ -31,7 +31,7 @@ func (s *Service) CheckSource(ctx context.Context) error {
 	// The searches are independent, and each stores what it finds, so all run even if one fails.
 	unmirroredErr := watcher.FindUnmirrored(ctx)
 	sourceErr := watcher.CheckSource(ctx)
-	standbyErr := watcher.CheckStandby(ctx, true)
+	standbyErr := watcher.Standby.Check(ctx, true)
 	return errors.Join(unmirroredErr, sourceErr, standbyErr)
 }
 

@@ -33,6 +33,10 @@ type Deps struct {
 	Selection Selection
 	// TargetName returns the name of a source topic on the target.
 	TargetName func(topic string) string
+	// OtherWriters returns the target topics that other routes of this process write. It does no I/O.
+	OtherWriters func() map[string]route.ID
+	// MergedTargets returns the target topics whose lineage records name several source topics.
+	MergedTargets func(context.Context) (map[string]bool, error)
 	// Busy reports whether a running cutover has work to do for a topic.
 	Busy func(topic string) bool
 	// HandedOver reports whether the opposite direction has the gaps of a topic. The record may be nil.
@@ -48,7 +52,10 @@ type Watcher struct {
 	deps       Deps
 	table      *Table
 	promotions *history.Store
-	reported   map[string]report // by plan and topic
+	// Standby watches the target of the mirrored topics.
+	Standby *Standby
+
+	reported map[string]report // by plan and topic
 }
 
 // report describes the latest source_written_after_cutover event of a topic.
@@ -64,12 +71,13 @@ func NewWatcher(poll time.Duration, deps Deps) *Watcher {
 		deps:       deps,
 		table:      deps.Finder.Table,
 		promotions: deps.Finder.Promotions,
+		Standby:    &Standby{deps: deps},
 		reported:   map[string]report{},
 	}
 }
 
 // CheckSource measures the promoted topics. It skips those that were failed back, because the opposite direction
-// writes to them and runs CheckStandby.
+// writes to them and runs Standby.Check.
 func (w *Watcher) CheckSource(ctx context.Context) error {
 	if err := w.promoteUnmirrored(ctx); err != nil {
 		return err
@@ -175,79 +183,9 @@ func (w *Watcher) promoteUnmirrored(ctx context.Context) error {
 	})
 }
 
-// CheckStandby stores the records that applications have written to the target since a failback or an undo, as known
-// gaps. Unless all is set, it does not read a topic that has such a gap already, because that topic may keep growing.
-//
-// A producer that has missed the cutover writes to the standby. A worker notices that only when it writes to the same
-// partition, which it never does if all producers have missed the cutover.
-func (w *Watcher) CheckStandby(ctx context.Context, all bool) error {
-	before := w.promotions.State()
-	mirrored, _ := w.deps.Observer.LastTopics()
-	topics := map[string]observe.Topic{}
-	for name := range before.Returned {
-		isStandby := mirrored[name].Target != "" && before.Promoted[name] == nil && !w.deps.Busy(name)
-		if isStandby && (all || !w.standbyWritten(before, name)) {
-			topics[name] = mirrored[name]
-		}
-	}
-	if len(topics) == 0 {
-		return nil
-	}
-
-	observed, err := w.deps.Observer.Logs(ctx, topics, observe.TargetOnly)
-	if err != nil {
-		return err
-	}
-	// The workers are read after the logs, so that they have seen the acknowledgements of their own records.
-	verdict, err := w.deps.Observer.Workers(ctx)
-	if err != nil {
-		return err
-	}
-	suspects := mayHaveForeign(observed.WithStatus(verdict, time.Now()))
-	// The next check repeats the read of a partition that has failed.
-	found, _, err := w.deps.Finder.FindForeign(ctx, w.deps.Finder.Target, observed.Target, suspects)
-	if err != nil {
-		return err
-	}
-
-	return w.promotions.Update(ctx, func(now *history.State) (history.Change, error) {
-		for name := range topics {
-			if now.Promoted[name] != nil || now.Returned[name] != before.Returned[name] {
-				delete(found, name) // a cutover has moved the applications in the meantime
-			}
-		}
-		return history.Change{}, w.table.Add(ctx, found)
-	})
-}
-
-// mayHaveForeign returns the target partitions that have other offsets after or between the copies, by source partition.
-func mayHaveForeign(observed *observe.Observation) map[route.Partition]route.Partition {
-	suspects := map[route.Partition]route.Partition{}
-	for _, p := range observed.Partitions {
-		checkpoint, started := observed.Started(p)
-		part := observed.Cut(p)
-		log := observed.Target.Of(part.Target)
-		reported := observed.Reported(p)
-		copiesKnown := started && checkpoint.Idempotent() && !checkpoint.TwoWay()
-		if !copiesKnown || log.Err != nil || !observe.Sending(reported) || observed.TargetLost(p) {
-			continue
-		}
-		if log.End > reported.TargetEnd && reported.TargetEnd >= 0 || part.HasForeignRanges(log.Start) {
-			suspects[p] = part.Target
-		}
-	}
-	return suspects
-}
-
-// standbyWritten reports whether a topic has a gap that CheckStandby has found, and that is not accepted.
+// standbyWritten reports whether a topic has records of producers that have missed a failback or an undo.
 func (w *Watcher) standbyWritten(state *history.State, name string) bool {
-	since := state.Returned[name]
-	if since == nil || state.Promoted[name] != nil {
-		return false
-	}
-	return slices.ContainsFunc(w.table.Known()[name], func(g offsets.Gap) bool {
-		return g.OnTarget && g.Kind == offsets.GapForeign && g.Accepted.IsZero() && g.To > since.Start(g.TopicID, g.Partition)
-	})
+	return state.Returned[name] != nil && state.Promoted[name] == nil && hasForeign(w.table.Known()[name], state.Returned[name])
 }
 
 // own returns the gaps for which this direction is responsible. A failback hands those of a topic to the opposite one.

@@ -1,6 +1,7 @@
 package promotioncopy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -251,22 +252,41 @@ func (l *Lineage) Copied(ctx context.Context) (map[string]bool, error) {
 
 // Targets returns the target topics that have a lineage record of any route, of this deployment or of another one.
 func (l *Lineage) Targets(ctx context.Context) (map[string]bool, error) {
+	targets := map[string]bool{}
+	err := l.eachRecord(ctx, func(target, _ string) { targets[target] = true })
+	return targets, err
+}
+
+// MergedTargets returns the target topics into which the routes of all deployments copy several source topics.
+func (l *Lineage) MergedTargets(ctx context.Context) (map[string]bool, error) {
+	first := map[string]lineage.ClusterTopic{}
+	merged := map[string]bool{}
+	err := l.eachRecord(ctx, func(target, text string) {
+		record, _ := lineage.Parse(text) // an invalid lineage record is empty
+		for i := range record.Hops {
+			first[target] = cmp.Or(first[target], record.Hops[i].From())
+			merged[target] = merged[target] || first[target] != record.Hops[i].From()
+		}
+	})
+	return merged, err
+}
+
+// eachRecord visits the lineage records of all routes. It omits those that the principal may not read.
+func (l *Lineage) eachRecord(ctx context.Context, visit func(target, text string)) error {
 	names, err := l.deps.Target.Groups.Groups(ctx, lineage.GroupPrefix)
 	if ignoreDenial(err) != nil {
-		return nil, err
+		return err
 	}
-
-	targets := map[string]bool{}
 	for _, group := range slices.DeleteFunc(names, func(name string) bool { return !lineage.HoldsRecords(name) }) {
 		stored, err := l.deps.Target.Groups.GroupMetadata(ctx, group)
 		if ignoreDenial(err) != nil {
-			return nil, err
+			return err
 		}
-		for target := range stored {
-			targets[target] = true
+		for target, text := range stored {
+			visit(target, text)
 		}
 	}
-	return targets, nil
+	return nil
 }
 
 // read returns those promotions in the lineage records of a group that concern the route's source and target topics, by

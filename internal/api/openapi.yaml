@@ -1962,6 +1962,8 @@ components:
         missing: {type: integer, format: int64, description: 'The sum over the partitions, or -1 if any value is unknown.'}
         missing_at_least: {type: integer, format: int64, description: 'The offsets up to the last known log end offsets of the source.'}
         unknown_partitions: {type: integer, description: 'The partitions whose value of missing is unknown.'}
+        in_gaps: {type: integer, format: int64, description: 'The sum over the partitions.'}
+        not_counted: {type: string, description: 'The values of the partitions, separated by commas.'}
     CutoverPartition:
       type: object
       description: source_offset and target_offset follow the last mirrored record. source_end is the last known log end offset of the source.
@@ -1974,7 +1976,9 @@ components:
         source_offset: {$ref: '#/components/schemas/Offset'}
         target_offset: {$ref: '#/components/schemas/Offset'}
         source_end: {$ref: '#/components/schemas/Offset'}
-        missing: {type: integer, format: int64, description: 'source_end minus source_offset, or -1 if the source could not be read. It includes transaction markers and aborted records.'}
+        missing: {type: integer, format: int64, description: 'source_end minus source_offset plus in_gaps, or -1 if the logs could not be compared. It includes transaction markers and aborted records.'}
+        in_gaps: {type: integer, format: int64, description: 'The offsets before source_offset that are in known gaps. Of the accepted gaps, only those of the kind deleted count.'}
+        not_counted: {type: array, items: {type: string}, description: 'Describes what else the target lacks, such as the records before the start position.'}
     CutoverGroup:
       type: object
       required: [group, state, reason, skips, repeats]
@@ -2015,8 +2019,8 @@ components:
         topic: {type: string, description: 'The source topic of the present direction of the route.'}
         cluster: {type: string, description: 'The cluster that has or had the records. The partition and the offsets refer to it.'}
         cluster_topic: {type: string, description: 'The name of the topic on that cluster.'}
-        code: {type: string, enum: [stranded_records, known_gaps], description: 'The condition that the gap causes until it is accepted.'}
-        kind: {type: string, enum: [stranded, truncated, skipped, foreign]}
+        code: {type: string, enum: [stranded_records, target_deleted_records, known_gaps], description: 'The condition that the gap causes until it is accepted.'}
+        kind: {type: string, enum: [stranded, truncated, skipped, foreign, deleted, surplus]}
         on_target: {type: boolean, description: 'True if that cluster is now the target. Absent otherwise.'}
         topic_id: {type: string, description: 'Absent if it is unknown.'}
         partition: {type: integer}

@@ -240,7 +240,7 @@ func (c *cutoverCommand) outcome(p *cutover.Plan) error {
 			p.Kind, firstNames(p.Remaining), p.ID)
 	case p.State != planstate.Done:
 		return fmt.Errorf("%s: %s", p.Kind, p.Reason)
-	case c.request.Kind == cutover.Promote && p.Totals.Missing != 0 && !p.Unchanged:
+	case c.request.Kind == cutover.Promote && p.Totals.Missing != p.Totals.InGaps && !p.Unchanged:
 		return fmt.Errorf("the topics are promoted, but %s", missingRecordsText(p))
 	}
 	return nil
@@ -396,7 +396,7 @@ func (c *cutoverCommand) acceptsExported(code status.Code) bool {
 	case c.request.Rebuild:
 		return concernsRecords(code)
 	}
-	return (code == status.StrandedRecords || code == status.KnownGaps) && slices.Contains(c.accept, string(code))
+	return slices.Contains(gaps.Codes(), code) && slices.Contains(c.accept, string(code))
 }
 
 // prepare does what precedes the start: the confirmation, the export, and the acceptance of the exported gaps. It reports
@@ -465,7 +465,7 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 
 	tails := map[route.Partition]route.Offset{}
 	for _, p := range plan.Partitions {
-		if p.Missing != 0 { // otherwise a gap at these offsets belongs to an earlier topic with this name
+		if p.Missing != p.InGaps { // otherwise a gap at these offsets belongs to an earlier topic with this name
 			tails[route.Partition{Topic: p.Topic, Partition: p.Partition}] = p.SourceOffset
 		}
 	}

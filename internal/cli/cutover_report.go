@@ -205,7 +205,7 @@ func planSummary(out *table, plan *cutover.Plan) {
 	missing := "Missing on " + plan.Target + ":"
 	if plan.Kind == cutover.Failback || plan.Kind == cutover.Retire {
 		missing = "Stranded on " + plan.Source + ":"
-	} else if plan.Kind == cutover.Promote && plan.State != planstate.Done {
+	} else if plan.Kind == cutover.Promote && plan.State != planstate.Done && plan.Totals.InGaps == 0 {
 		missing = "Lag:" // a promote waits for these records
 	}
 
@@ -341,7 +341,7 @@ func readinessRows(out *table, readiness *cutover.Readiness, problems []status.C
 		point = seconds(readiness.RecoveryPointSeconds)
 	}
 	if readiness.RecoveryPointRecords >= 0 {
-		point += ", " + human.Plural(readiness.RecoveryPointRecords, "record")
+		point += ", " + human.Plural(readiness.RecoveryPointRecords, "record") + readiness.Totals.MissingNote()
 	}
 	if readiness.GroupSync {
 		groups = exactGroups(readiness.Totals)

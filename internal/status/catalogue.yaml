@@ -471,7 +471,8 @@
     --topic TOPIC --to target --route ROUTE`.
   details: >-
     If all partitions are affected, the process may have started with an empty state directory, or with another
-    `coordination.name` or `offsets.group`. See [Recover from lost
+    `coordination.name` or `offsets.group`. To add a process to a deployment, give it the same name. If the state is lost
+    and no other deployment runs, `--start target` resumes all topics. See [Recover from lost
     checkpoints](../guides/backup.md#recover-from-lost-checkpoints).
   state: halted
   records: true
@@ -619,18 +620,20 @@
   failover: not ready
 - code: target_deleted_records
   severity: error
-  summary: the target has deleted all copied records of partitions, but the source retains some
+  summary: the target has deleted records that the source retains
   remedy: >-
-    Find out what deleted the records. Copy them again with
-    `causeway partitions reset --topic TOPIC --partition N --to earliest --route ROUTE`, or accept the loss with
-    `--to latest` while the partition has no lag.
+    Copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`, or accept the loss with `causeway gaps accept
+    --topics TOPIC --route ROUTE`. After a cutover, save the records first with `causeway gaps export FILE --route ROUTE`.
   details: >-
-    The cause is a DeleteRecords request, or a retention on the target that is shorter than the source's. Declare an
-    intended retention in `route.sync.configs.overrides`. Mirroring continues. The condition also ends when the records
-    expire on the source, or when the partition copies a new record; `causeway verify` still finds the loss then.
-  state: degraded
+    The cause is a DeleteRecords request, or a retention on the target that is or was shorter than the source's. Declare an
+    intended retention in `route.sync.configs.overrides`. Mirroring continues, and `causeway gaps list` shows the offsets.
+    The condition also ends when the records expire on the source.
   records: true
   failover: not ready
+  in:
+    failover:
+      remedy: >-
+        When {source} returns, save the records with `causeway gaps export FILE --route ROUTE`.
 - code: source_failing
   severity: warning
   summary: requests to the source fail

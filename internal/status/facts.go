@@ -192,7 +192,7 @@ func (p *Partition) Halt() *Condition {
 // TargetLost reports whether the target may have lost records that it has acknowledged. The offsets then do not show how
 // much is missing.
 func (p *Partition) TargetLost() bool {
-	return Has(p.Conditions, TargetMayLackRecords) || Has(p.Conditions, TargetLostRecords) || Has(p.Conditions, TargetDeletedRecords)
+	return Has(p.Conditions, TargetMayLackRecords) || Has(p.Conditions, TargetLostRecords)
 }
 
 // Promoted reports whether the partition is no longer mirrored because of a cutover. It needs the result of Evaluate.

@@ -127,6 +127,9 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 		r.LagSeconds = -1
 		r.RecoveryPointSeconds = facts.partialRecoveryPoint(result, now)
 	}
+	if Has(r.Conditions, TargetDeletedRecords) { // the oldest missing record is then not the first one of the lag
+		r.RecoveryPointSeconds = -1
+	}
 	_, blocked := result.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
 	r.FailoverBlockers = facts.Comparison.blockers(ofRoute, now)

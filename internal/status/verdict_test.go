@@ -407,7 +407,7 @@ func TestARetiredRouteHasNoLagAndNeedsNoSource(t *testing.T) {
 
 func TestRecoveryPointIsUnknownWhileTheTargetLacksAcknowledgedRecords(t *testing.T) {
 	t.Parallel()
-	for _, code := range []Code{TargetMayLackRecords, TargetLostRecords, TargetDeletedRecords} {
+	for _, code := range []Code{TargetMayLackRecords, TargetLostRecords} {
 		f := goodFacts()
 		f.Reports["a"].Partitions[0].Add(code, "")
 		s := Evaluate(f, now)

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // Policy holds the exceptions to the rule that a target topic has the configs of its source topic.
@@ -131,27 +130,6 @@ func (p Policy) NeedsSource() bool {
 	return slices.ContainsFunc(append(CopiedKeys(), p.Include...), func(key string) bool {
 		return p.Overrides[key] == "" && !p.excludes(key)
 	})
-}
-
-// RetainedSince returns the oldest record timestamp, in milliseconds, that the target's time-based retention must keep.
-// The timestamp is 0 if all records must be kept. The boolean result is false if the policy or the configs allow the
-// target to delete all records.
-func (p Policy) RetainedSince(source map[string]string, now time.Time) (timestamp int64, known bool) {
-	policy := source[CleanupPolicy]
-	override := p.Overrides[CleanupPolicy]
-	switch {
-	case policy == "", override != "" && parseCleanup(override) != parseCleanup(policy):
-		return 0, false
-	case p.excludes(CleanupPolicy), p.excludes(RetentionMs):
-		return 0, false
-	case !parseCleanup(policy).deletes:
-		return 0, true
-	// Only retention.bytes=0 can empty a partition. Any larger limit keeps at least one segment.
-	case source[RetentionBytes] == "0", p.Overrides[RetentionBytes] == "0":
-		return 0, false
-	}
-	retention, known := limit(source, RetentionMs)
-	return max(0, now.UnixMilli()-min(retention, limitOrUnlimited(p.Overrides, RetentionMs))), known
 }
 
 // DeadLetter returns the Policy and the Source that determine the configs of a dead-letter topic. A dead letter can be

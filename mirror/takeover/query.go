@@ -147,6 +147,8 @@ func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.Quer
 		return m.suspectLoss(now, CodeTopicID, fmt.Sprintf(
 			"the target topic was recreated: its ID is %s, but the checkpoint has %s",
 			result.TopicID, checkpoint.TargetTopicID))
+	case checkpoint.LostOffsets > 0:
+		return m.knownLoss(now, checkpoint)
 	case !checkpoint.Idempotent(): // the end offset can show data loss, but not which records after the checkpoint are stored
 		m.expected = checkpoint.Sequence
 		if result.End < checkpoint.TargetOffset {
@@ -284,6 +286,15 @@ func (m *Machine) sequenceNotFound(now time.Time, checkpoint *offsets.Checkpoint
 func (m *Machine) endsTooEarly(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
 	return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
 		"the target ends at offset %d, but it had acknowledged all records before offset %d", r.End, c.TargetOffset))
+}
+
+// knownLoss halts the partition for a loss that a Produce response has proven, which needs no grace period.
+func (m *Machine) knownLoss(now time.Time, c *offsets.Checkpoint) Decision {
+	err := fmt.Errorf("the target stored a new batch at offset %d, although it had acknowledged all records before offset %d",
+		c.TargetOffset-c.LostOffsets, c.TargetOffset)
+	m.errs.err = &route.PartitionError{Class: route.Order, Code: CodeTargetLost, Err: err}
+	m.Halt(now)
+	return Decision{Action: TargetLost, Err: m.errs.err, Reason: err.Error()}
 }
 
 // suspectLoss handles a query result in which the target lacks records that the checkpoint shows as acknowledged. A

@@ -422,6 +422,7 @@ func (s *comparison) at(source, target route.Offset, built offsets.MapBuilder, r
 	checkpoint.SourceOffset = source
 	checkpoint.TargetOffset = target
 	checkpoint.Sequence = 0
+	checkpoint.LostOffsets = 0
 	checkpoint.Padding = offsets.Padding{}
 	checkpoint.SourceTopicID = s.source.TopicID
 	checkpoint.TargetTopicID = s.target.TopicID

@@ -30,6 +30,8 @@ type Ending struct {
 	Foreign []route.Range `json:"-"`
 	// Gaps holds the known gaps for Foreign, and for such records before the checkpoint.
 	Gaps []offsets.Gap `json:"-"`
+	// Undecided holds the gaps that have no record unless an open transaction commits.
+	Undecided []offsets.Gap `json:"-"`
 	// Last identifies the record before End, so that it can be compared after compaction or retention has removed it. It
 	// is zero if there is no such record.
 	Last RecordID `json:"last,omitzero"`
@@ -61,6 +63,8 @@ type CutPartition struct {
 	Gaps []offsets.Gap
 	// Returned is nil unless a failback or an undo has started the direction. Only FindEndings reads it.
 	Returned *Returned
+	// Shared is true if other source partitions are copied to the target partition too.
+	Shared bool
 }
 
 // FirstUnmirrored estimates the source offset at which the stranded tail starts, without reading the source. The true
@@ -89,33 +93,21 @@ func (p *CutPartition) originalOf(target route.Offset) route.Offset {
 	return max(0, reversed.Translate(target).Offset)
 }
 
-// HasForeignRanges reports whether the offset map has other target offsets between the copies. start is the log start
-// offset of the target.
-func (p *CutPartition) HasForeignRanges(start route.Offset) bool {
-	return len(p.foreignGaps(&Ending{}, start)) > 0
-}
-
-// foreignGaps returns the records that applications have written to the target between mirrored records. A failback
-// starts after them, so the source never gets them. start is the log start offset of the target.
-func (p *CutPartition) foreignGaps(ending *Ending, start route.Offset) (gaps []offsets.Gap) {
+// LostRecords returns the gap for the records that the target lost before it stored later ones. The comparison of the logs
+// does not find them, because it stops at the last record that both logs have.
+func (p *CutPartition) LostRecords() []offsets.Gap {
 	c := &p.Checkpoint
-	if c.TwoWay() || !c.Idempotent() { // another route copies those records, or they may be duplicates
+	if c.LostOffsets == 0 {
 		return nil
 	}
-
-	gaps = c.ForeignRanges(max(start, p.Returned.Start(c.TargetTopicID, c.Partition.Partition)))
-	for i, r := range ending.Foreign {
-		gaps = append(gaps, offsets.Gap{From: r.From, To: r.To, Inexact: i == maxForeignRanges-1})
-	}
-	for i := range gaps {
-		g := &gaps[i]
-		g.Kind = offsets.GapForeign
-		g.OnTarget = true
-		g.TopicID = c.TargetTopicID
-		g.Partition = p.Target.Partition
-		g.To = min(g.To, ending.End)
-	}
-	return gaps
+	return []offsets.Gap{{
+		Kind:      offsets.GapStranded,
+		TopicID:   c.SourceTopicID,
+		Partition: c.Partition.Partition,
+		From:      c.OriginalOf(c.TargetOffset - c.LostOffsets),
+		To:        c.SourceOffset,
+		Inexact:   true,
+	}}
 }
 
 // Returned marks a topic that this direction mirrors because of a failback or an undo.
@@ -177,7 +169,7 @@ func FindEndings(
 	defer logs.Close()
 
 	return EachPartition(parts, func(part *CutPartition) (Ending, error) {
-		ending, err := findEnding(ctx, logs, part, target.Filled)
+		ending, err := findEnding(ctx, logs, part, target)
 		if err != nil {
 			return Ending{}, fmt.Errorf("read target partition %s: %w", part.Target, err)
 		}
@@ -185,7 +177,7 @@ func FindEndings(
 	})
 }
 
-func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, filled bool) (Ending, error) {
+func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, target *Cluster) (Ending, error) {
 	log, err := logs.Log(part.Target, false)
 	switch {
 	case logscan.IsMissing(err):
@@ -196,7 +188,7 @@ func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, fill
 		return Ending{}, nil
 	}
 
-	ending, err := readEnding(ctx, log, &part.Checkpoint, filled)
+	ending, err := readEnding(ctx, log, &part.Checkpoint, target.Filled)
 	if readDenied(err) && !part.Checkpoint.Idempotent() { // at-least-once delivery needs no Read ACL
 		return ending, nil
 	}
@@ -204,26 +196,8 @@ func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, fill
 		return Ending{}, err
 	}
 
-	ending.Gaps = part.foreignGaps(&ending, log.Start)
-	if filled { // the offset map does not distinguish the records of applications from surplus markers
-		ending.Gaps, err = gapsWithRecords(ctx, log, ending.Gaps)
-	}
+	ending.Gaps, ending.Undecided, err = target.ForeignGaps(ctx, logs, part, part.foreignBefore(&ending, log.Start))
 	return ending, err
-}
-
-// gapsWithRecords omits the gaps that have only markers.
-func gapsWithRecords(ctx context.Context, log logscan.Log, gaps []offsets.Gap) ([]offsets.Gap, error) {
-	var kept []offsets.Gap
-	for _, gap := range gaps {
-		err := log.Each(ctx, gap.From, gap.To, func(batch.Batch) (bool, error) {
-			kept = append(kept, gap)
-			return false, nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return kept, nil
 }
 
 func readDenied(err error) bool { return errclass.Of(err) == errclass.Authorization }

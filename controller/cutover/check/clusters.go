@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -98,19 +99,39 @@ func OpenTransactions(open map[route.Partition]route.Offset, effect finding.Effe
 	return found
 }
 
-// Gaps lists the known gaps that are not accepted. The stranded records of the source have the given effect.
-func Gaps(observed *observe.Observation, stranded finding.Effect) (found finding.Set) {
+// Gaps lists the known gaps that are not accepted. Stranded records, and records that the target has deleted, have the given
+// effect. If that is a warning, the deleted records are listed even if they are accepted, because they are the history that
+// an operator gives up with the source.
+func Gaps(observed *observe.Observation, effect finding.Effect) (found finding.Set) {
 	for _, name := range observed.Names() {
 		for _, gap := range observed.Gaps[name] {
 			rule := finding.Warns.On(gaps.CodeOf(&gap))
-			if rule.Code == status.StrandedRecords && stranded != finding.Warns {
-				rule = stranded.On(rule.Code).UnlessAccepted()
+			if rule.Code != status.KnownGaps && effect != finding.Warns {
+				rule = effect.On(rule.Code).UnlessAccepted()
 			}
-			if gap.Accepted.IsZero() {
+			rule.Resolved = !gap.Accepted.IsZero()
+			if !rule.Resolved || rule.Code == status.TargetDeletedRecords && effect == finding.Warns {
 				p := route.Partition{Topic: name, Partition: gap.Partition}
 				found.AddPartition(rule, p, gaps.Describe(&gap, "{source}", "{target}"))
 			}
 		}
+	}
+	return found
+}
+
+// LogStarts waits until it is known whether the records that only the source still has had expired on the target. If they had
+// not, they are a known gap.
+func LogStarts(observed *observe.Observation) (found finding.Set) {
+	for _, p := range observed.Partitions {
+		err := observed.StartsNotCompared[p]
+		if err == nil {
+			continue
+		}
+		effect := finding.Waits
+		if errclass.Of(err) == errclass.Authorization {
+			effect = finding.Refuses
+		}
+		found.AddPartition(effect.On(status.LogStartsNotCompared).UnlessAccepted(), p, err.Error())
 	}
 	return found
 }

@@ -12,6 +12,7 @@ import (
 func Equivalent(observed *observe.Observation) finding.Set {
 	return slices.Concat(
 		Gaps(observed, finding.Fails),
+		LogStarts(observed),
 		SamePartitions(observed),
 		Keys(observed),
 	)

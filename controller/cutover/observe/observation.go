@@ -55,6 +55,10 @@ type Observation struct {
 	// Replacement is set if another cluster is at the source's address. The source then counts as unreachable.
 	Replacement *logscan.Snapshot
 	Filled      bool // see boundary.Cluster
+	// StartsNotCompared has an error for each partition of which it is unknown whether DeletedOnTarget is a loss.
+	StartsNotCompared map[route.Partition]error
+	// SharedTargets has the target topics that are known to receive several source topics, also through other routes.
+	SharedTargets map[string]bool
 	// AddsPartitions is true if the workers add the partitions that a target topic lacks.
 	AddsPartitions bool
 	// Fillers has an error for each unfinished copy that may have filler records. Only Observer.WithFillers sets it.
@@ -180,7 +184,38 @@ func (o *Observation) TargetOf(p route.Partition) route.Partition {
 func (o *Observation) TargetLost(p route.Partition) bool {
 	c, started := o.Started(p)
 	fit := c.Fit(offsets.LogState{}, o.Target.StateOf(o.TargetOf(p))) // a change of the source loses no copied record
-	return o.Reported(p).TargetLost() || started && fit.Target != offsets.LogUnchanged
+	return o.Reported(p).TargetLost() || c.LostOffsets > 0 || started && fit.Target != offsets.LogUnchanged
+}
+
+// DeletedOnTarget returns the offsets that the source still has, and whose copies lie before the log start offset of the
+// target. The range is empty if there are none. known is false unless both logs were read and fit the checkpoint.
+func (o *Observation) DeletedOnTarget(p route.Partition) (deleted offsets.Gap, known bool) {
+	checkpoint, started := o.Started(p)
+	to := o.TargetOf(p)
+	source := o.Source.Of(p)
+	target := o.Target.Of(to)
+	fits := checkpoint.Fit(o.Source.StateOf(p), o.Target.StateOf(to)) == offsets.Fit{}
+	known = started && source.Err == nil && target.Err == nil && fits
+	if !known || target.Start <= 0 {
+		return deleted, known
+	}
+
+	copied := checkpoint.CopiedBefore(target.Start)
+	return offsets.Gap{
+		Kind:      offsets.GapDeleted,
+		TopicID:   checkpoint.SourceTopicID,
+		Partition: p.Partition,
+		From:      max(copied.From, source.Start),
+		To:        copied.To,
+	}, true
+}
+
+// sharesTarget reports whether other source partitions are copied to the same target partition.
+func (o *Observation) sharesTarget(p route.Partition) bool {
+	to := o.TargetOf(p)
+	count := int32(len(o.Target.Topics[to.Topic].Partitions))
+	_, merged := o.Started(route.Partition{Topic: p.Topic, Partition: p.Partition + count})
+	return o.SharedTargets[to.Topic] || to.Partition != p.Partition || count > 0 && merged
 }
 
 // Cut describes a partition for package boundary.
@@ -189,6 +224,7 @@ func (o *Observation) Cut(p route.Partition) boundary.CutPartition {
 		Checkpoint: o.CheckpointOf(p),
 		Target:     o.TargetOf(p),
 		Returned:   o.Promotions.Returned[p.Topic],
+		Shared:     o.sharesTarget(p),
 	}
 }
 
@@ -227,7 +263,8 @@ func (o *Observation) cutoverOffsets(p route.Partition) history.Offsets {
 	}
 	if log := o.Source.Of(p); log.Err == nil {
 		cut.End = log.End
-		cut.Measured = !o.TargetLost(p)
+		sameSource := o.CheckpointOf(p).Fit(o.Source.StateOf(p), offsets.LogState{}).Source == offsets.LogUnchanged
+		cut.Measured = sameSource && !o.TargetLost(p) && o.StartsNotCompared[p] == nil
 	}
 	return cut
 }

@@ -47,6 +47,11 @@ type Deps struct {
 	AddsPartitions bool // see Observation
 	Promotions     func() *history.State
 	Gaps           func() map[string][]offsets.Gap
+	// SharedTargets returns Observation.SharedTargets. It does no I/O.
+	SharedTargets func() map[string]bool
+	// CompareStarts updates the known gaps from the log start offsets of an observation that began at the given time. It
+	// returns Observation.StartsNotCompared.
+	CompareStarts func(context.Context, *Observation, time.Time) map[route.Partition]error
 }
 
 // Observer observes one direction of a route. It is safe for concurrent use.
@@ -174,6 +179,7 @@ func (o *Observer) Committed(ctx context.Context, topics map[string]Topic) (*Obs
 
 // Logs is like All, but does not query the workers.
 func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters Clusters) (*Observation, error) {
+	began := time.Now()
 	observed := &Observation{
 		Topics:     topics,
 		Status:     &status.Status{},
@@ -183,6 +189,7 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		Gaps:       o.deps.Gaps(),
 
 		AddsPartitions: o.deps.AddsPartitions,
+		SharedTargets:  o.deps.SharedTargets(),
 	}
 	names := observed.Names()
 	for _, name := range names {
@@ -217,6 +224,12 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		observed.Source = &logscan.Snapshot{
 			Err: fmt.Errorf("its cluster ID is %s, but the route has copied from cluster %s", id, stored.SourceCluster),
 		}
+	}
+	if observed.Source.Err == nil && observed.Target.Err == nil {
+		limited, cancel := context.WithTimeout(ctx, o.timeout)
+		defer cancel()
+		observed.StartsNotCompared = o.deps.CompareStarts(limited, observed, began)
+		observed.Gaps = o.deps.Gaps()
 	}
 	return observed, ctx.Err()
 }

@@ -4,7 +4,8 @@
 // of packages check and gateways whenever the status is read, so that only the checkpoints and the log offsets can be old.
 //
 // The package guarantees the following:
-//   - The background observation reads no record, queries no worker, and holds no lock while it waits for a cluster.
+//   - The background observation queries no worker, and holds no lock that a failover without the source needs. It reads
+//     records only to confirm that the target has deleted them too early.
 //   - A topic that was not observed recently makes the comparison unknown.
 //   - A difference that only the source can show is kept until both clusters have been read again, or the term ends.
 package standby

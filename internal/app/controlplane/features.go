@@ -185,6 +185,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 	cfg.ReadOnly = c.file.Server.ReadOnly
 	cfg.CreatesTopics = c.file.Topics.Create
 	cfg.AddsPartitions = c.file.Topics.AddsPartitions()
+	cfg.TopicConfigs = c.file.Sync.Configs
 	cfg.SyncsConfigs = c.file.Sync.Configs.Enabled
 
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {

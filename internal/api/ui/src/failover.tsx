@@ -8,7 +8,7 @@ import { ActionButton } from "./dialog";
 import { clock, exact, firstNames, plural, records, recoveryPoint } from "./format";
 import { ConditionLine, headline, sourceIsDown } from "./health";
 import { Denial, Login, useDenial } from "./login";
-import { Explained, PlanOffsets, PlanSummary, Table, Unchanged, exactGroups, planTitle } from "./plan";
+import { Explained, PlanOffsets, PlanSummary, Table, Unchanged, exactGroups, notCounted, planTitle } from "./plan";
 import { usePoll } from "./polling";
 import type { ViewLocation } from "./router";
 
@@ -101,7 +101,7 @@ function ReadinessPanel({ info }: { info: RouteInfo }): JSX.Element {
       <p>{verdicts[route.failover]}</p>
       <dl class="stats">
         <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} />
-        <Stat name={"Not on " + info.target} value={records(r?.recovery_point_records ?? -1)} />
+        <Stat name={"Not on " + info.target} value={records(r?.recovery_point_records ?? -1)} note={notCounted(r?.totals)} />
         <Stat name="Consumer groups" value={!r ? "unknown" : r.group_sync ? exactGroups(r.totals) : "sync is off"} />
         <Stat name="Config and ACL differences" value={exact(r?.differences?.length ?? -1)} />
         {outage && <Stat name="Inventory last read" value={r?.inventory_read_at ? clock(r.inventory_read_at, new Date(now())) : "unknown"} />}

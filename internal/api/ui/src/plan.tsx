@@ -24,6 +24,9 @@ export function planTitle(p: Plan): string {
 
 export const exactGroups = (t: Totals): string => (t.groups === 0 ? "none" : `${exact(t.exact_groups)} of ${exact(t.groups)} exact`);
 
+/** Describes what the target lacks besides the missing offsets. */
+export const notCounted = (t?: Totals): string | undefined => t?.not_counted && `not counting ${t.not_counted}`;
+
 /** Shows the totals, the steps, the blockers, the warnings and the clients that move. */
 export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
   const { totals } = p;
@@ -38,9 +41,9 @@ export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
         {totals.groups > 0 && <Stat name="Records that groups skip" value={exact(totals.skips)} />}
         {totals.groups > 0 && <Stat name="Records that groups repeat" value={exact(totals.repeats)} />}
         <Stat
-          name={!promotes(p) ? `Stranded on ${p.source}` : p.kind === "promote" && p.state !== "done" ? "Lag" : `Missing on ${p.target}`}
+          name={!promotes(p) ? `Stranded on ${p.source}` : p.kind === "promote" && p.state !== "done" && !totals.in_gaps ? "Lag" : `Missing on ${p.target}`}
           value={totals.missing < 0 ? "unknown" : plural(totals.missing, "offset")}
-          note={totals.missing < 0 ? atLeast : undefined}
+          note={totals.missing < 0 ? atLeast : notCounted(totals)}
         />
         {p.state !== "planned" && p.remaining?.[0] && <Stat name="Remaining topics" value={exact(p.remaining.length)} note={firstNames(p.remaining)} />}
       </dl>

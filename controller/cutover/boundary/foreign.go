@@ -1,0 +1,102 @@
+package boundary
+
+import (
+	"context"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Exclusive reports whether the target partition should have exactly one copy of each source record, and nothing else.
+func (p *CutPartition) Exclusive() bool {
+	return p.Checkpoint.Idempotent() && !p.Checkpoint.TwoWay() && !p.Shared
+}
+
+// ForeignRanges returns the other target offsets that the offset map has between the copies. start is the log start offset of
+// the target.
+func (p *CutPartition) ForeignRanges(start route.Offset) []offsets.ForeignRange {
+	c := &p.Checkpoint
+	return c.ForeignRanges(max(start, p.Returned.Start(c.TargetTopicID, c.Partition.Partition)))
+}
+
+// foreignBefore returns the foreign ranges before an ending. A failback starts after them, so the source never gets their
+// records.
+func (p *CutPartition) foreignBefore(ending *Ending, start route.Offset) []offsets.ForeignRange {
+	if !p.Exclusive() {
+		return nil
+	}
+	ranges := p.ForeignRanges(start)
+	for i, r := range ending.Foreign {
+		ranges = append(ranges, offsets.ForeignRange{From: r.From, To: r.To, Inexact: i == maxForeignRanges-1})
+	}
+	for i := range ranges {
+		ranges[i].To = min(ranges[i].To, ending.End)
+	}
+	return ranges
+}
+
+// ForeignGaps returns a gap for each range of a target partition in which consumers find a record of another producer, or a
+// surplus copy. Transaction markers and aborted records are no gaps. The ranges that an open transaction keeps from being
+// read are undecided.
+func (c *Cluster) ForeignGaps(
+	ctx context.Context, logs *logscan.Set, part *CutPartition, ranges []offsets.ForeignRange,
+) (gaps, undecided []offsets.Gap, err error) {
+	log, err := logs.Log(part.Target, c.ReadCommitted)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, foreign := range ranges {
+		gap := offsets.Gap{
+			Kind:      offsets.GapForeign,
+			OnTarget:  true,
+			TopicID:   part.Checkpoint.TargetTopicID,
+			Partition: part.Target.Partition,
+			From:      foreign.From,
+			To:        foreign.To,
+			Inexact:   foreign.Inexact,
+		}
+		kind := offsets.GapForeign
+		if len(gaps) < maxForeignRanges { // a busy producer must not delay a failover
+			if kind, err = kindOf(ctx, log, &part.Checkpoint, foreign); err != nil {
+				return nil, nil, err
+			}
+		}
+
+		if kind != "" {
+			gap.Kind = kind
+			gap.Inexact = gap.Inexact || kind == offsets.GapSurplus
+			gaps = append(gaps, gap)
+		} else if max(gap.From, log.End) < gap.To {
+			undecided = append(undecided, gap)
+		}
+	}
+	return gaps, undecided, nil
+}
+
+// maxCopiesRead limits the copies that kindOf reads in one range. The rest may then have records of other producers.
+const maxCopiesRead = 1 << 17
+
+// kindOf returns the kind of gap that a range is, or "".
+func kindOf(
+	ctx context.Context, log logscan.Log, checkpoint *offsets.Checkpoint, foreign offsets.ForeignRange,
+) (kind offsets.GapKind, err error) {
+	var copies int64
+	err = log.Each(ctx, foreign.From, foreign.To, func(b batch.Batch) (bool, error) {
+		copies += int64(min(foreign.To, b.NextOffset()) - max(foreign.From, b.BaseOffset()))
+		switch {
+		case !checkpoint.Idempotent() || b.ProducerID() != checkpoint.ProducerID:
+			kind = offsets.GapForeign
+		case copies > foreign.Copies:
+			kind = offsets.GapSurplus
+		case copies > maxCopiesRead:
+			kind = offsets.GapForeign
+		}
+		return kind == "", nil
+	})
+	if readDenied(err) {
+		return offsets.GapForeign, nil
+	}
+	return kind, err
+}

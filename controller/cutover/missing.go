@@ -1,0 +1,79 @@
+package cutover
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// The values of Partition.NotCounted.
+const (
+	beforeStart   = "records before the start position"
+	filtered      = "any filtered records"
+	expired       = "old records that the target no longer retains"
+	acceptedGaps  = "accepted gaps"
+	differentKeys = "keys that may differ"
+)
+
+// withDifferences adds what the target lacks before the cutover offsets to partitions, in place. observed may be nil.
+func withDifferences(parts []Partition, observed *observe.Observation) []Partition {
+	for i := 0; observed != nil && i < len(parts); i++ {
+		part := &parts[i]
+		var accepted bool
+		part.InGaps, accepted = offsetsInGaps(observed, part.source(), part.SourceOffset)
+		if part.Missing >= 0 {
+			part.Missing += part.InGaps
+			part.NotCounted = notCounted(observed, part.source(), accepted)
+		}
+	}
+	return parts
+}
+
+// offsetsInGaps counts the offsets before end that are in known gaps, and that the source has not deleted. It omits the
+// accepted gaps that check.Gaps does not list, and reports whether there is one.
+func offsetsInGaps(observed *observe.Observation, p route.Partition, end route.Offset) (count int64, accepted bool) {
+	for _, gap := range observed.Gaps[p.Topic] {
+		size := int64(min(gap.To, end) - max(gap.From, observed.Source.Of(p).Start))
+		switch {
+		case gap.OnTarget || gap.Partition != p.Partition || gap.Kind == offsets.GapTruncated:
+		case size <= 0 || gap.TopicID.Differs(observed.CheckpointOf(p).SourceTopicID):
+		case gap.Accepted.IsZero() || gap.Kind == offsets.GapDeleted:
+			count += size
+		default:
+			accepted = true
+		}
+	}
+	return count, accepted
+}
+
+// notCounted returns Partition.NotCounted.
+func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap bool) (all []string) {
+	checkpoint := observed.CheckpointOf(p)
+	deleted, _ := observed.DeletedOnTarget(p)
+	_, suspect := observed.Keys[p]
+	for text, applies := range map[string]bool{
+		beforeStart:   checkpoint.StartPosition() > observed.Source.Of(p).Start,
+		filtered:      checkpoint.Rewrites(),
+		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0,
+		acceptedGaps:  hasAcceptedGap,
+		differentKeys: suspect,
+	} {
+		if applies {
+			all = append(all, text)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// noteFinding adds a difference to NotCounted that no partition shows.
+func (t *Totals) noteFinding(code status.Code) {
+	const text = "topics without a copy"
+	if code == status.TopicNotMirrored && !strings.HasSuffix(t.NotCounted, text) {
+		t.NotCounted = strings.TrimPrefix(t.NotCounted+", "+text, ", ")
+	}
+}

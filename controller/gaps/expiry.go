@@ -1,0 +1,229 @@
+package gaps
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// ConfigReader reads topic configs. *admin.Client implements it and documents the method.
+type ConfigReader interface {
+	DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (map[string]admin.TopicSettings, map[string]error)
+}
+
+// Expiry decides whether retention explains why the target has deleted records that the source still has.
+//
+// Retention and DeleteRecords both advance the log start offset, so the offsets do not show the cause. But a broker deletes a
+// segment by time only if all its records have expired, and by size only if the rest of the log reaches the limit. Metadata
+// shows both. Records are read only to confirm a loss, because an offset that has not expired can be a transaction marker, or
+// an aborted, filtered or superseded record.
+type Expiry struct {
+	Source, Target               *boundary.Cluster
+	SourceConfigs, TargetConfigs ConfigReader
+	Policy                       topicconfig.Policy
+	Store                        offsets.DocumentStore
+}
+
+// clockSkew is how far the clock of a target broker may be ahead of the leader's clock.
+const clockSkew = time.Minute
+
+// inquiry is a deletion that judge has not decided yet.
+type inquiry struct {
+	*deletion
+
+	allowed   topicconfig.Retention
+	since     int64        // the oldest timestamp that has not expired, or 0
+	unexpired route.Offset // the first source offset with such a timestamp
+}
+
+// decide stores an outcome. After an error, an earlier result for the same offsets stays.
+func (q *inquiry) decide(early bool, err error) {
+	if err == nil || !q.known() {
+		q.outcome = outcome{retention: q.allowed, early: early, err: err}
+	}
+	q.judgedAt = time.Now()
+}
+
+// unchanged reports whether there is an earlier result for the same offsets and the same retention.
+func (q *inquiry) unchanged() bool { return q.known() && q.retention == q.allowed }
+
+// judge sets the outcomes of deletions. Each stage returns those that it cannot decide.
+func (e *Expiry) judge(ctx context.Context, observed *observe.Observation, all []*deletion) {
+	if len(all) == 0 {
+		return
+	}
+	open := e.readRetention(ctx, all)
+	open = e.excuseByTime(ctx, observed.Source, open)
+	open = e.excuseBySize(ctx, observed.Target, open)
+	e.confirm(ctx, observed, open)
+}
+
+func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (open []*inquiry) {
+	targetOf := map[string]string{}
+	for _, one := range all {
+		targetOf[one.source.Topic] = one.target.Topic
+	}
+	names := slices.Collect(maps.Keys(targetOf))
+	targetNames := slices.Compact(slices.Sorted(maps.Values(targetOf)))
+	sources, sourceErrs := e.SourceConfigs.DescribeTopicSettings(ctx, topicconfig.RetentionKeys(), names...)
+	targets, targetErrs := e.TargetConfigs.DescribeTopicSettings(ctx, topicconfig.RetentionKeys(), targetNames...)
+	originals, storeErr := topicconfig.Originals(e.Store).Get(ctx, names)
+
+	now := time.Now().Add(clockSkew)
+	for _, one := range all {
+		name := one.source.Topic
+		next := &inquiry{deletion: one}
+		next.allowed = e.Policy.Retention(sources[name].Effective, targets[one.target.Topic].Effective, originals[name])
+		next.since = next.allowed.KeepsSince(now)
+		switch err := cmp.Or(sourceErrs[name], targetErrs[one.target.Topic], storeErr); {
+		case err != nil:
+			next.decide(false, fmt.Errorf("read the retention: %w", err))
+		case next.unchanged() && !next.early: // records that have expired stay expired
+			next.decide(false, nil)
+		default:
+			open = append(open, next)
+		}
+	}
+	return open
+}
+
+// excuseByTime also notices a source that has deleted the records since the observation, as during a purge.
+func (e *Expiry) excuseByTime(ctx context.Context, source *logscan.Snapshot, all []*inquiry) (open []*inquiry) {
+	leaders := source.Leaders()
+	bySince := map[int64]map[route.Partition]int32{}
+	for _, one := range all {
+		if bySince[one.since] == nil {
+			bySince[one.since] = map[route.Partition]int32{}
+		}
+		bySince[one.since][one.source] = leaders[one.source]
+	}
+	firsts := map[route.Partition]wire.ListedOffset{}
+	for since, parts := range bySince {
+		listed, _ := e.Source.Client.ListOffsets(ctx, parts, cmp.Or(since, wire.AtStart), false) // each has its own error
+		maps.Copy(firsts, listed)
+	}
+
+	for _, one := range all {
+		switch first := firsts[one.source]; {
+		case first.Err != nil:
+			one.decide(false, fmt.Errorf("find the oldest unexpired record on %s: %w", e.Source.Name, first.Err))
+		case first.Offset < 0 || first.Offset >= one.open[len(one.open)-1].To:
+			one.decide(false, nil)
+		default:
+			one.unexpired = first.Offset
+			open = append(open, one)
+		}
+	}
+	return open
+}
+
+func (e *Expiry) excuseBySize(ctx context.Context, target *logscan.Snapshot, all []*inquiry) (open []*inquiry) {
+	leaders := target.Leaders()
+	byLeader := map[int32][]route.Partition{}
+	for _, one := range all {
+		if one.allowed.LimitsSize() {
+			byLeader[leaders[one.target]] = append(byLeader[leaders[one.target]], one.target)
+		}
+	}
+	sizes := map[int32]map[route.Partition]int64{}
+	failed := map[int32]error{}
+	for leader, parts := range byLeader {
+		sizes[leader], failed[leader] = e.Target.Client.LogSizes(ctx, leader, parts)
+	}
+
+	for _, one := range all {
+		leader := leaders[one.target]
+		switch size, listed := sizes[leader][one.target]; {
+		case one.allowed.MayHaveBeenFull(size):
+			one.decide(false, nil)
+		case one.allowed.LimitsSize() && !listed:
+			cause := cmp.Or[error](failed[leader], kerr.NotLeaderForPartition)
+			one.decide(false, fmt.Errorf("read the size of the log on broker %d of %s: %w", leader, e.Target.Name, cause))
+		default:
+			open = append(open, one)
+		}
+	}
+	return open
+}
+
+// confirm reads the source until it finds a record that the target should have.
+func (e *Expiry) confirm(ctx context.Context, observed *observe.Observation, all []*inquiry) {
+	if len(all) == 0 {
+		return
+	}
+	parts := make([]route.Partition, len(all))
+	for i, one := range all {
+		parts[i] = one.source
+	}
+	logs := logscan.OpenAll(ctx, e.Source.Client, parts)
+	defer logs.Close()
+
+	boundary.Concurrently(all, func(one *inquiry) {
+		log, err := logs.Log(one.source, e.Source.ReadCommitted)
+		if err != nil || one.unchanged() {
+			one.decide(one.early, err)
+			return
+		}
+		source := &logscan.Source{Log: log}
+		if e.Source.Records != nil {
+			source.Records = e.Source.Records(one.source.Topic)
+		}
+		one.decide(one.hasLostRecord(ctx, source, observed.CheckpointOf(one.source)))
+	})
+}
+
+// The search for later records of the same keys ends at these limits, and then assumes a loss.
+const (
+	maxLostKeys      = 1 << 14
+	maxSearchRecords = 1 << 20
+)
+
+// hasLostRecord reports whether the target has deleted the copy of a record that has not expired. In a compacted topic, that
+// must be the latest value of its key: a segment can expire once the log cleaner has removed its newer records.
+func (q *inquiry) hasLostRecord(ctx context.Context, source *logscan.Source, checkpoint offsets.Checkpoint) (bool, error) {
+	deleted := func(r *batch.Record) bool {
+		inRange := slices.ContainsFunc(q.open, func(g offsets.Gap) bool { return g.From <= r.Offset && r.Offset < g.To })
+		if !inRange || q.since > 0 && r.Timestamp < q.since {
+			return false
+		}
+		// A two-way mirror does not copy the records that came from the target.
+		return !checkpoint.TwoWay() || checkpoint.Translate(r.Offset) != checkpoint.Translate(r.Offset+1)
+	}
+
+	seed := maphash.MakeSeed()
+	lost := map[uint64]bool{} // the hashes of keys
+	searched := 0
+	end := q.open[len(q.open)-1].To
+	_, err := source.EachRecord(ctx, max(q.unexpired, q.open[0].From), source.End, func(r *batch.Record) bool {
+		key := maphash.Bytes(seed, r.Key)
+		delete(lost, key)
+		if deleted(r) && (r.Value != nil || !q.allowed.Compacts) {
+			lost[key] = true
+		}
+		if len(lost) == 0 {
+			return r.Offset < end
+		}
+		searched++
+		return q.allowed.Compacts && len(lost) < maxLostKeys && searched < maxSearchRecords
+	})
+	if err != nil {
+		return false, fmt.Errorf("source: %w", err)
+	}
+	return len(lost) > 0, nil
+}

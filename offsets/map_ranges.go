@@ -1,0 +1,117 @@
+package offsets
+
+import "github.com/causeway-mirror/causeway/internal/route"
+
+// OriginalOf returns the source offset that corresponds to a target offset, or an earlier one.
+func (c Checkpoint) OriginalOf(target route.Offset) route.Offset {
+	built := c.ReversedMap(c.SourceOffset, c.TargetOffset)
+	reversed := Checkpoint{SourceOffset: c.TargetOffset, TargetOffset: c.SourceOffset}.WithMap(&built)
+	return max(0, reversed.Translate(target).Offset)
+}
+
+// StartPosition returns the source offset at which the route began to copy, or an earlier one.
+func (c Checkpoint) StartPosition() (start route.Offset) {
+	_, encoded := c.CurrentMap().split()
+	for run := range decodeSeries(encoded) {
+		if run.exact || run.records > 0 {
+			break
+		}
+		start += route.Offset(run.source * run.count)
+	}
+	return start
+}
+
+// CopiedBefore returns the source offsets whose copies certainly lie before a target offset. The range can include offsets
+// that were not copied, such as those of transaction markers. Where the map has no exact entries, it ends too early.
+func (c Checkpoint) CopiedBefore(target route.Offset) (copied route.Range) {
+	_, encoded := c.CurrentMap().split()
+	var at position
+	include := func(s segment, to int64) {
+		if copied.To == 0 {
+			copied.From = route.Offset(at.source + s.knownHole())
+		}
+		copied.To = route.Offset(to)
+	}
+
+	for run := range decodeSeries(encoded) {
+		whole := run.count // the segments that end at or before the target offset
+		if run.target > 0 {
+			whole = min(whole, (int64(target)-at.target)/run.target)
+		}
+		if whole > 0 && run.records > 0 {
+			include(run.segment, at.source+whole*run.source)
+		}
+		at = at.after(series{run.segment, whole}.total())
+		if whole == run.count {
+			continue
+		}
+
+		// Each remaining target offset of the segment holds at most one of its records.
+		if before := run.records - (at.target + run.target - int64(target)); before > 0 {
+			include(run.segment, at.source+run.knownHole()+before)
+		}
+		break
+	}
+	return copied
+}
+
+// ForeignRange is a range of target offsets that holds something else than one copy of each source record. Only the log
+// shows whether that is a transaction marker, a duplicate, or a record of another producer.
+type ForeignRange struct {
+	From, To route.Offset
+	// Inexact is true if the source may have some of the records.
+	Inexact bool
+	// Copies is the number of source offsets whose only copy the range may have. For example, a worker crashes after the
+	// target has stored a batch, and the source compacts that batch before the next worker reads it.
+	Copies int64
+}
+
+// ForeignRanges returns the foreign ranges, at or after from, that lie between mirrored records.
+//
+// The offsets that the target had at the start are omitted if the first mirrored record is not the source's first one,
+// because they may hold the copies of an earlier mirror. Otherwise they are one inexact range, because that mirror's
+// records were copied again.
+func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
+	_, encoded := c.CurrentMap().split()
+	var at position
+	start := int64(from)
+	skipped := int64(0) // the source offsets without records that directly precede the segment
+	begun := false
+	add := func(from, to int64, inexact bool, copies int64) {
+		from = max(from, start)
+		if from < to {
+			ranges = append(ranges, ForeignRange{route.Offset(from), route.Offset(to), inexact, copies})
+		}
+	}
+
+	for run := range decodeSeries(encoded) {
+		hole := run.target - run.records
+		end := at.after(run.total())
+		switch {
+		case begun || run.records == 0:
+		case at.source+run.source == run.records:
+			add(0, at.target+hole, true, 0)
+			start = max(start, at.target+hole)
+		case !run.exact || at == position{}: // the hole includes what the target had at the start
+			start = max(start, at.target+hole)
+		}
+		begun = begun || run.records > 0
+
+		switch {
+		case !begun || hole == 0:
+		case run.exact && run.count <= maxGaps:
+			for first := at.target; first < end.target; first += run.target {
+				add(first, first+hole, false, skipped+run.knownHole())
+			}
+		case run.exact, (run.target-run.source)*run.count > max(0, start-at.target):
+			add(at.target, end.target, true, skipped+end.source-at.source)
+		}
+
+		skipped += end.source - at.source
+		if run.target > 0 {
+			skipped = 0
+		}
+		at = end
+	}
+	return ranges
+}

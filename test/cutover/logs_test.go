@@ -1,0 +1,290 @@
+package cutover
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// gapRanges describes each known gap as "KIND CLUSTER FROM-TO".
+func (p *process) gapRanges() (ranges []string) {
+	p.t.Helper()
+	for _, g := range p.gaps() {
+		ranges = append(ranges, fmt.Sprintf("%s %s %d-%d", g.Kind, g.Cluster, g.From, g.To))
+	}
+	return ranges
+}
+
+// deleteOnStandby mirrors ten records, and deletes eight of the copies.
+func (w *world) deleteOnStandby() (m *process, deleted []string) {
+	w.t.Helper()
+	w.a.create("orders", 1)
+	deleted = w.a.produce("orders", 10)[:8]
+	m = w.run()
+	m.caughtUp()
+	require.NoError(w.t, w.b.fake.DeleteRecords("orders", 0, 8))
+	m.awaitVerdict(m.Route, func(s *api.Status) bool {
+		return status.Has(s.Route.Conditions, status.TargetDeletedRecords) && s.Route.RecoveryPointSeconds < 0
+	})
+	return m, deleted
+}
+
+func TestRecordsThatTheStandbyHasDeletedStayReportedAfterAPromote(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m, deleted := w.deleteOnStandby()
+		m.refused(status.TargetDeletedRecords, cutover.Promote)
+		m.succeed("promote", "--yes", "--accept", string(status.TargetDeletedRecords))
+		require.EqualValues(t, 8, m.do(cutover.Promote).Totals.Missing)
+		require.Equal(t, deleted, m.stranded("orders"))
+
+		retired := m.do(cutover.Retire)
+		require.EqualValues(t, 8, retired.Totals.Missing)
+		require.Contains(t, codes(retired.Warnings), status.TargetDeletedRecords)
+	})
+}
+
+func TestFailoverReportsDeletedRecordsWithoutTheSource(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m, _ := w.deleteOnStandby()
+		m.Kill()
+		w.a.lose()
+		plan := w.run().do(cutover.Failover)
+		require.Contains(t, codes(plan.Warnings), status.TargetDeletedRecords)
+		require.EqualValues(t, 8, plan.Totals.MissingAtLeast)
+	})
+}
+
+func TestAcceptedDeletionDoesNotCoverALaterOne(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m, _ := w.deleteOnStandby()
+		require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps()))
+		m.awaitProblems()
+		require.NoError(t, w.b.fake.DeleteRecords("orders", 0, 10))
+		m.awaitProblems(status.TargetDeletedRecords)
+		require.Equal(t, []string{"deleted a 0-8", "deleted a 8-10"}, m.gapRanges())
+
+		require.NoError(t, w.a.fake.DeleteRecords("orders", 0, 10))
+		m.awaitProblems()
+		require.Empty(t, m.gaps())
+	})
+}
+
+func TestDeletedRecordsAreFoundAfterAFailback(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.transact("orders")
+		m := w.run()
+		m.caughtUp()
+		m.promoteAndReverse()
+		require.NoError(t, w.a.fake.DeleteRecords("orders", 0, 9))
+		m.awaitProblems(status.TargetDeletedRecords)
+		require.Equal(t, []string{"deleted b 0-4"}, m.gapRanges())
+	})
+}
+
+// The standby deletes the copies of all records but the last one.
+func TestOnlyRecordsThatHadNotExpiredAreALoss(t *testing.T) {
+	const week = 7 * 24 * time.Hour
+	lost := []status.Code{status.TargetDeletedRecords}
+	type configs = map[string]string
+	for name, test := range map[string]struct {
+		configs      configs
+		route        string
+		keys         string
+		age          time.Duration
+		transactions bool // the markers have not expired
+		sizeDenied   bool
+		want         []status.Code
+	}{
+		"expired":           {keys: "abc", age: week},
+		"unexpired":         {keys: "abc", age: week - time.Hour, want: lost},
+		"kept forever":      {keys: "abc", age: week, configs: configs{"retention.ms": "-1"}, want: lost},
+		"markers":           {keys: "abc", age: week, transactions: true},
+		"filled markers":    {keys: "abc", age: week, transactions: true, route: preserveOffsets},
+		"full":              {keys: "abc", configs: configs{"retention.bytes": "10"}},
+		"not full":          {keys: "abc", configs: configs{"retention.bytes": "100000"}, want: lost},
+		"superseded values": {keys: "aaa", configs: configs{"cleanup.policy": "compact,delete"}},
+		"latest value":      {keys: "aba", configs: configs{"cleanup.policy": "compact,delete"}, want: lost},
+		"size unknown": {
+			keys: "abc", configs: configs{"retention.bytes": "10"}, sizeDenied: true,
+			want: []status.Code{status.LogStartsNotCompared},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.route = test.route
+				require.NoError(t, w.a.fake.CreateTopic("orders", 1, test.configs))
+				for key := range strings.SplitSeq(test.keys, "") {
+					if test.transactions {
+						_, end := w.a.begin("orders", 1)
+						end(kgo.TryAbort)
+					}
+					w.a.Send(&kgo.Record{Topic: "orders", Key: []byte(key), Value: []byte("v"), Timestamp: time.Now().Add(-test.age)})
+				}
+				if test.sizeDenied {
+					w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeLogDirs}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
+				}
+				m := w.run()
+				m.caughtUp()
+				m.awaitProblems()
+
+				require.NoError(t, w.b.fake.DeleteRecords("orders", 0, w.b.EndOffsets("orders")[0]-1))
+				plan, err := m.request(request{Kind: cutover.Promote, DryRun: true})
+				require.NoError(t, err)
+				require.Equal(t, test.want, codes(plan.Blockers))
+				require.Equal(t, test.want == nil, plan.Totals.Missing == 0)
+				require.Equal(t, test.want == nil, plan.Totals.NotCounted != "")
+			})
+		})
+	}
+}
+
+func TestStartPositionAndPaddingAreNoLoss(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = preserveOffsets + "\n  start: latest"
+		w.a.create("orders", 1)
+		w.a.produce("orders", 5)
+		m := w.run()
+		m.caughtUp()
+		w.a.produce("orders", 2)
+		m.caughtUp()
+		totals := m.do(cutover.Promote).Totals
+		require.Zero(t, totals.Missing)
+		require.NotEmpty(t, totals.NotCounted)
+		require.Empty(t, m.gaps())
+	})
+}
+
+func TestSharedTargetPartitionsHaveNoForeignRecords(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics += ", partition_mismatch: modulo, mapping: {east: sales, west: sales}"
+		w.a.create("orders", 3)
+		w.b.create("orders", 2)
+		w.a.create("east", 1)
+		w.a.create("west", 1)
+		m := w.run()
+		for range 3 {
+			w.a.produce("east", 1)
+			w.a.produce("west", 1)
+			w.a.Send(&kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders", Partition: 2})
+			m.caughtUp()
+		}
+		m.awaitProblems(status.PartitionCountsDiffer)
+		m.refused(status.PartitionCountsDiffer, cutover.Promote)
+		m.do(cutover.Promote, "east")
+		m.complete(accepting(cutover.Promote, status.PartitionCountsDiffer))
+		require.Empty(t, m.gaps())
+		require.Equal(t, []int64{6, 0}, w.b.EndOffsets("orders"))
+	})
+}
+
+func TestAbortedTransactionOnTheStandbyIsNoForeignRecord(t *testing.T) {
+	for name, line := range map[string]string{"halt": "on: {foreign_writer: halt}", "identical offsets": preserveOffsets} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.route = line
+				w.a.create("orders", 1)
+				w.a.produce("orders", 3)
+				m := w.run()
+				m.caughtUp()
+				m.promoteAndReverse()
+				for range 2 { // before the first batch of the producer epoch, and after it
+					m.caughtUp()
+					_, end := w.a.begin("orders", 3)
+					require.Empty(t, m.gaps())
+					end(kgo.TryAbort)
+					require.Empty(t, m.gaps())
+					w.b.produce("orders", 1)
+				}
+				w.b.consume("orders", all)
+				m.caughtUp()
+				plan := m.complete(accepting(cutover.Promote, status.OffsetsDiffer))
+				require.Equal(t, 1, plan.Totals.ExactGroups)
+				require.EqualValues(t, 13, w.a.committed("orders"))
+				require.Empty(t, m.gaps())
+				m.requireNoSurprise()
+			})
+		})
+	}
+}
+
+func TestOtherProducerOnTheStandbyIsAGapThatHoldsNoGroup(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.produce("orders", 2)
+		m := w.run()
+		m.caughtUp()
+		w.b.produce("orders", 1)
+		w.a.produce("orders", 2)
+		m.awaitEvent(events.ForeignWriter)
+		m.caughtUp()
+		m.awaitProblems(status.KnownGaps)
+		require.Equal(t, []string{"foreign b 2-3"}, m.gapRanges())
+		w.a.consume("orders", all)
+		w.b.AwaitCommitted(group, "orders", 0, 5)
+	})
+}
+
+func TestDuplicatesOfASecondDeploymentAreAGap(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.produce("orders", 3)
+		first := w.run()
+		first.caughtUp()
+		w.extra = "offsets: {dir: $DIR/second}"
+		w.route = "start: target"
+		second := w.run()
+		second.caughtUp()
+
+		second.succeed("routes", "pause", second.Route)
+		second.awaitVerdict(second.Route, func(s *api.Status) bool { return s.Route.Partitions[status.StatePaused] == 1 })
+		w.a.produce("orders", 2)
+		first.caughtUp()
+		second.succeed("routes", "resume", second.Route)
+		second.caughtUp()
+		require.Len(t, w.b.Values("orders"), 7)
+		second.awaitProblems(status.KnownGaps)
+		require.Equal(t, []string{"surplus b 3-5"}, second.gapRanges())
+		first.awaitVerdict(first.Route, func(s *api.Status) bool { return s.Route.Failover == status.NotReady })
+	})
+}
+
+func TestCopiesOfARecreatedTopicAreAGapUntilTheyExpire(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.transact("orders")
+		m := w.run()
+		m.caughtUp()
+		m.Kill()
+		w.a.transact("orders")
+		m = w.run()
+		m.caughtUp()
+		require.Empty(t, m.gaps(), "a crash leaves no gap")
+
+		m.Kill()
+		_, err := kadm.NewClient(w.a.Client).DeleteTopic(t.Context(), "orders")
+		require.NoError(t, err)
+		w.a.create("orders", 1)
+		m = w.run()
+		m.awaitProblems(status.KnownGaps)
+		require.Equal(t, offsets.GapSurplus, m.gaps()[0].Kind)
+
+		require.NoError(t, w.b.fake.DeleteRecords("orders", 0, 12))
+		testkit.AwaitTrue(t, func() bool { return len(m.gaps()) == 0 })
+	})
+}
