@@ -39,11 +39,12 @@ func adviceFor(env *environment, data *planData) string {
 	}
 
 	renamed := false // the patterns then select other names in the opposite direction
+	rebuilt := data.RebuiltTopics()
 	var copies []string
 	for name, topic := range data.Topics {
 		copies = append(copies, regexp.QuoteMeta(topic.Target))
 		renamed = renamed || used.Reverses && topic.Target != name
-		next.stranded = next.stranded || gaps.HasStranded(both.own.gaps[name])
+		next.stranded = next.stranded || !rebuilt[name] && gaps.HasStranded(both.own.gaps[name])
 	}
 	next.scope.Route = next.id.Name
 	next.scope.Patterns = data.Patterns
@@ -83,10 +84,6 @@ func (a *advice) afterFailback() string {
 		return fmt.Sprintf("Save the records that only %s has with `%s`, and then run `%s`.",
 			a.source, a.scope.Line("gaps export FILE"), a.scope.Line("gaps accept"))
 	}
-	return a.afterRebuild()
-}
-
-func (a *advice) afterRebuild() string {
 	switch moveBack := a.scope.Line("promote --reverse --to " + a.source); {
 	case a.paused:
 		return a.clients("Run", a.target) + a.resumeRoute()
@@ -97,6 +94,13 @@ func (a *advice) afterRebuild() string {
 	default:
 		return fmt.Sprintf("To move the clients back to %s, stop them and run `%s`.", a.source, moveBack)
 	}
+}
+
+func (a *advice) afterRebuild() string {
+	if a.paused {
+		return a.clients("Keep", a.source) + a.resumeRoute()
+	}
+	return fmt.Sprintf("The copy on %s is incomplete until `%s` succeeds.", a.target, a.scope.Line("wait"))
 }
 
 func (a *advice) afterUndo() string {

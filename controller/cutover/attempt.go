@@ -60,10 +60,11 @@ type memory struct {
 }
 
 func newMemory(env *environment, data *planData) *memory {
+	standby, _ := sitesOf(env, !data.procedure().Reverses)
 	return &memory{
 		growth:   cmp.Or(data.growth, &observe.Growth{}),
 		heldEnds: map[route.Partition]route.Offset{},
-		replacer: &topicReplacer{cfg: env.cfg, admin: env.SourceAdmin, source: env.Source, replaced: map[string]int{}},
+		replacer: &topicReplacer{cfg: env.cfg, standby: standby, replaced: map[string]int{}},
 	}
 }
 

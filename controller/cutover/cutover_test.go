@@ -157,13 +157,13 @@ type pair struct {
 	writesLeft       atomic.Int64 // the leader is killed when this reaches 0
 	kill             func()
 
-	sourceAdmin, targetAdmin TopicAdmin   // only a rebuild needs them
+	sourceAdmin, targetAdmin TopicAdmin
 	configs                  ConfigSyncer // may be nil
 }
 
 func newPair(t *testing.T, a, b *boundary.Cluster) *pair {
 	t.Helper()
-	p := &pair{t: t, a: a, b: b}
+	p := &pair{t: t, a: a, b: b, sourceAdmin: fixedConfigs{&oldSource{}}, targetAdmin: fixedConfigs{&oldSource{}}}
 	open := func() *fakeRoute {
 		store, err := storetest.OpenDir(t.TempDir())
 		require.NoError(t, err)

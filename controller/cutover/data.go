@@ -82,6 +82,7 @@ func (d planData) Context() finding.Context {
 		Route:      d.Route,
 		Source:     d.Source,
 		Target:     d.Target,
+		Reverses:   d.procedure().Reverses,
 		Patterns:   d.Patterns,
 		Accepted:   d.Accept,
 		Procedures: d.procedure().Texts,

@@ -123,6 +123,7 @@ type GroupSyncer interface {
 type ConfigSyncer interface {
 	Plan(ctx context.Context) metasync.Plan
 	Release(ctx context.Context, req metasync.Request) (metasync.Released, error)
+	OtherWriters(ctx context.Context, topics []metasync.Topic) (map[string]string, error)
 	Reclaim(ctx context.Context, topics []metasync.Topic) ([]metasync.Change, error)
 }
 
@@ -217,7 +218,7 @@ type Deps struct {
 	Ignored func() []status.Ignore
 	// AddedHeaders returns the headers that the direction appends to the records of a source topic.
 	AddedHeaders func(topic string) []batch.Header
-	// SourceAdmin and TargetAdmin serve a rebuild, which deletes and creates topics on the source.
+	// SourceAdmin and TargetAdmin read topic configs, and let a rebuild delete and create topics.
 	SourceAdmin, TargetAdmin TopicAdmin
 }
 

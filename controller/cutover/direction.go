@@ -9,12 +9,15 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -38,8 +41,8 @@ type direction interface {
 	// A failback and an undo call these methods, in this order.
 	stop(ctx context.Context, topics []string) error
 	seed(ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap) error
-	reclaim(ctx context.Context, topics []string, rebuilt bool) ([]metasync.Change, error)
-	resume(ctx context.Context, partitionCounts map[string]int32) error
+	reclaim(ctx context.Context, topics []string, rebuilt map[string]*history.Rebuild) ([]metasync.Change, error)
+	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild) error
 	startDiscovery(ctx context.Context) error
 	refreshVerdict(ctx context.Context)
 	importPlans(ctx context.Context, plans []*storedPlan) error
@@ -53,6 +56,11 @@ type direction interface {
 		ctx context.Context, target *boundary.Cluster, listed *logscan.Snapshot, parts map[route.Partition]route.Partition,
 	) (map[route.Partition]error, error)
 	topicRecords() offsets.Table[topicconfig.Record]
+	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint) error
+	recordHandler(topic string) func(*batch.Record) (batch.Verdict, error)
+	findCopies(
+		ctx context.Context, target *boundary.Cluster, rebuild *check.Rebuild,
+	) (map[route.Partition]copyscan.Mirrored, error)
 }
 
 // localDirection is a direction that this process leads.
@@ -177,14 +185,16 @@ func (d *localDirection) storeCheckpoints(ctx context.Context, seeds []offsets.C
 }
 
 // reclaim prepares the target topics for mirrored records, and returns the changes that are blocked.
-func (d *localDirection) reclaim(ctx context.Context, names []string, rebuilt bool) ([]metasync.Change, error) {
+func (d *localDirection) reclaim(
+	ctx context.Context, names []string, rebuilt map[string]*history.Rebuild,
+) ([]metasync.Change, error) {
 	if d.env.Configs == nil {
 		return nil, nil
 	}
 	var topics []metasync.Topic
 	for _, name := range names {
 		if target := d.env.TargetName(name); target != "" && d.env.Selection.Permit(name, target) == nil {
-			topics = append(topics, metasync.Topic{Source: name, Target: target, Rebuilt: rebuilt})
+			topics = append(topics, metasync.Topic{Source: name, Target: target, Rebuilt: rebuilt[name] != nil})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
@@ -193,7 +203,9 @@ func (d *localDirection) reclaim(ctx context.Context, names []string, rebuilt bo
 }
 
 // resume ends the promotions of topics, and mirrors them from the checkpoints that seed has stored.
-func (d *localDirection) resume(ctx context.Context, partitionCounts map[string]int32) error {
+func (d *localDirection) resume(
+	ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild,
+) error {
 	ended := map[string]*history.Promotion{}
 	for name := range partitionCounts {
 		ended[name] = nil
@@ -202,6 +214,9 @@ func (d *localDirection) resume(ctx context.Context, partitionCounts map[string]
 		return err
 	}
 	if err := d.env.Assignment.Resume(ctx, partitionCounts); err != nil {
+		return err
+	}
+	if err := d.env.promotions.Put(ctx, history.Change{Rebuilds: rebuilt}); err != nil {
 		return err
 	}
 	return d.listTopics(ctx)
@@ -280,4 +295,57 @@ func (d *localDirection) recordForeign(
 // topicRecords returns what config sync has stored about the target topics.
 func (d *localDirection) topicRecords() offsets.Table[topicconfig.Record] {
 	return topicconfig.Records(d.env.Store)
+}
+
+// recordHandler returns the filter and the transform of a source topic, or nil.
+func (d *localDirection) recordHandler(topic string) func(*batch.Record) (batch.Verdict, error) {
+	if d.env.Source.Records == nil {
+		return nil
+	}
+	return d.env.Source.Records(topic)
+}
+
+// findCopies implements rebuildOwner.mirrored for topics that the direction mirrors. It omits a partition whose checkpoint
+// does not describe the present logs.
+func (d *localDirection) findCopies(
+	ctx context.Context, target *boundary.Cluster, rebuild *check.Rebuild,
+) (map[route.Partition]copyscan.Mirrored, error) {
+	parts := map[route.Partition]route.Partition{}
+	for _, topic := range rebuild.Topics {
+		for _, p := range rebuild.Standby.Partitions(topic.OnStandby) {
+			parts[route.Partition{Topic: topic.OnActive, Partition: p.Partition}] = p
+		}
+	}
+	all := map[route.Partition]copyscan.Mirrored{}
+	foreign, failed, err := d.env.finder.FindForeign(ctx, target, rebuild.Standby, parts)
+	if err != nil || len(parts) == 0 {
+		return all, err
+	}
+
+	// The logs are listed after the checkpoints, so that a running worker does not look like a truncation.
+	stored, _ := boundary.LoadEach(ctx, d.env.Store, slices.Collect(maps.Keys(parts)))
+	active := d.env.observer.Source(ctx, rebuild.ActiveNames(rebuild.Names())...)
+	for p, checkpoint := range stored {
+		to := parts[p]
+		if err = cmp.Or(failed[p], active.Err, active.Offline(p)); err != nil {
+			return nil, fmt.Errorf("find the copies of partition %s: %w", p, err)
+		}
+		fit := checkpoint.Fit(active.StateOf(p), offsets.LogState{TopicID: rebuild.Standby.Topics[to.Topic].ID})
+		merged := len(active.Partitions(p.Topic)) > len(rebuild.Standby.Partitions(to.Topic))
+		if fit.Source != offsets.LogUnchanged || fit.Target != offsets.LogUnchanged || merged {
+			continue
+		}
+
+		except := foreign[p.Topic]
+		if !checkpoint.Idempotent() { // FindForeign omits these ranges, because they may be duplicates
+			for _, other := range checkpoint.ForeignRanges(0) {
+				except = append(slices.Clip(except), offsets.Gap{Partition: to.Partition, From: other.From, To: other.To})
+			}
+		}
+		all[to] = copyscan.Mirrored{
+			Range:  copyscan.MirroredRange(&checkpoint, active.Of(p).Start, rebuild.Standby.Of(to).End),
+			Except: except,
+		}
+	}
+	return all, nil
 }

@@ -10,8 +10,8 @@
 //	promote.go    a planned cutover, also with --reverse
 //	failover.go   a cutover without the source
 //	switch.go     promote, failover and undo for a route with gateways, whose clients keep running
-//	failback.go   mirroring promoted topics back
-//	rebuild.go    a failback that first replaces the topics on the old source
+//	failback.go   mirroring promoted topics back; failback_rebuild.go decides which of them are rebuilt
+//	rebuild.go    copying mirrored topics again; rebuilder.go has the code that it shares with a failback
 //	undo.go       the end of a promotion that no application has used
 //	retire.go     giving up the old source, also as a standby
 //
@@ -33,8 +33,8 @@
 //   - The cutover offsets of a partition are a pair, up to which both logs have the same records. The opposite direction
 //     starts there, with the reversed offset map. No mirrored record is copied back.
 //   - Every other record that only one cluster has is in a known gap (package gaps).
-//   - A rebuild deletes a record only if it has just found a copy on the target, or if the operator has discarded the
-//     record. The topic returns with its own settings.
+//   - A rebuild deletes a record only if it has just found a copy on the active cluster, if that cluster has compacted
+//     the record, or if the operator has discarded it. The topic returns with its own settings.
 //   - The clients of gateways move with all topics, or not at all.
 //   - A number of missing records is exact, or it is -1. It is exact only if the source was read.
 //

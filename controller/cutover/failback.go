@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
@@ -20,40 +19,57 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// failback mirrors promoted topics from the target to the old source, which becomes the standby. It starts at the
-// cutover offsets, so no mirrored record is copied back. The applications stay on the target.
+// failback mirrors promoted topics from the target to the old source, which becomes the standby. The applications stay
+// on the target. A topic continues at its cutover offsets, so that no mirrored record is copied back. If the source would
+// then differ from the target, the topic is rebuilt instead (docs/adr/048-one-repair.md).
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe.
 func failback() *procedure {
+	const mayBeDeleted = "the topics are not mirrored, and those to rebuild may be deleted on {source}, until you repeat the command"
 	return &procedure{
 		Steps: []step{
 			// Starts the opposite direction without topics. The next leader finds that it exists.
 			prepareStep(),
-			// Compares both logs, and waits until the stranded tails have stopped growing. It stores only what it measures.
-			// The next leader compares the logs again.
+			// Compares both logs, decides for each topic, and waits until the stranded tails have stopped growing. It
+			// stores only what it measures. The next leader compares the logs again.
 			{
 				Name:        "check",
 				Description: "Check that {source} is intact and is no longer written",
 				IfStopped:   nothingChanged,
-				Observe:     observeForFailback,
-				Checks:      []stepFunc{pure(check.SameClusters), pure(check.Leaders), checkConsumers, checkReversal},
+				Observe:     anySource(observeForFailback),
+				Checks: []stepFunc{
+					pure(check.Reachable), pure(check.Leaders), checkConsumers, measureTails, decideTopics,
+					checkReversal, checkReplaceable, checkTailsQuiet,
+				},
+			},
+			// Compares a topic, stores its settings, deletes it, and creates it. Each attempt starts from what the clusters
+			// hold. The next leader compares a topic with records again, and creates a missing one from the stored settings.
+			// So does the next failback if this one ends early.
+			{
+				Name:        "delete",
+				Description: "Compare the topics to rebuild, if any, delete them on {source}, and create them again",
+				IfStopped:   mayBeDeleted,
+				Do:          replacePromoted,
+				Preview:     previewDeletion,
 			},
 			// Gives the opposite direction its checkpoints and the known gaps. The topics are not assigned to it yet, so the
 			// next leader can replace both. This is the last step that can time out.
 			{
 				Name:        "offsets",
 				Description: seedDescription,
-				IfStopped:   nothingChanged,
-				Observe:     withOpposite(observePromoted),
-				Rechecks:    failbackChecks(),
-				Do:          seedOpposite,
+				IfStopped:   mayBeDeleted,
+				Observe:     withOpposite(anySource(observePromoted)),
+				Rechecks: []stepFunc{
+					pure(check.Reachable), pure(check.Leaders), measureTails, checkReversal, checkReplaceable, checkTailsQuiet,
+				},
+				Do: seedIfEmpty,
 			},
 			// Stores the failback, and then assigns the topics to the opposite direction. The next leader changes no
 			// checkpoint, and leaves out a topic that the opposite direction has promoted in the meantime.
 			startOppositeStep(),
 		},
 		Select:           selector{Promoted: chooseForFailback, OnTarget: unmirroredForFailback},
-		Observe:          observeForFailback,
+		Observe:          anySource(observeForFailback),
 		CheckRoutes:      checkOpposite,
 		Reverses:         true,
 		AddsTargetTopics: true,
@@ -62,9 +78,18 @@ func failback() *procedure {
 	}
 }
 
+// forcedFailback is a failback that rebuilds all its topics. It also applies to topics that were failed back, because the
+// state of the opposite direction is lost together with the old source.
+func forcedFailback() *procedure {
+	forced := failback()
+	forced.Select.Promoted = chooseForForcedFailback
+	return forced
+}
+
 const seedDescription = "Set the checkpoints for mirroring from {target} to {source}"
 
-// reverseOffsetsStep combines the steps "check" and "offsets" for a failback that directly follows a promote.
+// reverseOffsetsStep combines the steps "check" and "offsets" for a failback that directly follows a promote. It
+// rebuilds no topic.
 func reverseOffsetsStep() step {
 	return step{
 		Name:        "offsets",
@@ -72,7 +97,7 @@ func reverseOffsetsStep() step {
 		IfStopped:   "the topics are promoted, and are not mirrored until you run `causeway failback --route ROUTE`",
 		Texts:       []status.Procedure{status.InFailback},
 		Observe:     withOpposite(observeForFailback),
-		Rechecks:    failbackChecks(),
+		Rechecks:    []stepFunc{pure(check.SameClusters), pure(check.Leaders), measureTails, checkReversal, checkTailsQuiet},
 		Do:          seedOpposite,
 	}
 }
@@ -121,6 +146,17 @@ func withOpposite(read observeFunc) observeFunc {
 	}
 }
 
+// anySource returns a function that accepts a new cluster in place of the source. A full copy needs no old offsets.
+func anySource(read observeFunc) observeFunc {
+	return func(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+		observed, err := read(ctx, env, try)
+		if err != nil {
+			return nil, err
+		}
+		return observed.WithReplacement(), nil
+	}
+}
+
 func observeForFailback(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
 	if err := addTopicsSincePromotion(ctx, env, try); err != nil {
 		return nil, err
@@ -146,26 +182,33 @@ func observePromoted(ctx context.Context, env *environment, try *attempt) (*obse
 	return env.observer.Logs(ctx, topics, observe.BothClusters)
 }
 
-func failbackChecks() []stepFunc {
-	return []stepFunc{pure(check.SameClusters), pure(check.Leaders), checkReversal}
+// measureTails compares the logs, and sets attempt.measured.
+func measureTails(ctx context.Context, env *environment, try *attempt) (err error) {
+	observed := try.undelayed()
+	try.measured, err = env.finder.Measure(ctx, observed.Without(mirroredBack(env.directions(), observed)), gaps.ForSeeding)
+	return err
 }
 
 // checkReversal checks that the opposite direction can start without losing or duplicating a record, and sets the
-// report.
+// report. The report keeps the stranded tails that a rebuild has deleted.
 func checkReversal(ctx context.Context, env *environment, try *attempt) error {
-	mirrored := mirroredBack(env.directions(), try.undelayed())
-	for _, name := range slices.Sorted(maps.Keys(mirrored)) {
-		try.found.AddTopic(finding.Fails.On(status.AlreadyMirroredBack), name, "")
+	measured := try.measured
+	rebuilt := try.data.RebuiltTopics()
+	reversal, found := check.Reversible(measured, env.own.snapshot().mirrored, rebuilt)
+	for _, name := range try.undelayed().Names() {
+		switch {
+		case measured.Selects(name):
+		case rebuilt[name]:
+			reversal.InFull[name] = try.observed.Topics[name]
+		default:
+			try.found.AddTopic(finding.Fails.On(status.AlreadyMirroredBack), name, "")
+		}
 	}
-	measured, err := env.finder.Measure(ctx, try.undelayed().Without(mirrored), gaps.ForSeeding)
-	if err != nil {
-		return err
-	}
-	try.data.setPartitions(measured.Promoted, measured.Observation)
-	conclusive := checkTailsQuiet(try, measured, env.cfg.Quiet)
-	try.add(check.Gaps(measured.Observation, finding.Warns))
 
-	reversal, found := check.Reversible(measured, env.own.snapshot().mirrored, false)
+	kept := maps.Clone(measured.Promoted)
+	maps.DeleteFunc(kept, func(name string, _ *history.Promotion) bool { return rebuilt[name] })
+	try.data.setPartitions(kept, measured.Observation)
+	try.add(check.Gaps(measured.Observation.Without(rebuilt), finding.Warns))
 	try.add(found)
 	try.add(check.Boundaries(reversal.Measurement))
 	try.reversal = reversal.Without(try.delayed())
@@ -174,11 +217,8 @@ func checkReversal(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return fmt.Errorf("read the committed offsets on %s: %w", try.data.Target, err)
 	}
-	try.deleted, found = check.Seeds(try.reversal, purged, env.Route.ID(), time.Now().UTC())
+	try.deleted, found = check.Seeds(try.reversal, purged, time.Now().UTC())
 	try.add(found)
-	if !conclusive {
-		return errWatching
-	}
 	return nil
 }
 
@@ -194,17 +234,18 @@ func mirroredBack(both directions, observed *observe.Observation) map[string]boo
 	return mirrored
 }
 
-// checkTailsQuiet waits for the producers that still write to the old source. It returns false until the source has
-// been observed for long enough. A source that has not grown since the cutover needs no further observation.
-func checkTailsQuiet(try *attempt, measured *gaps.Measurement, quiet time.Duration) bool {
-	growing, conclusive := try.memory.growth.Track(measured.Observation, time.Now(), quiet)
-	try.add(check.Quiet(measured.Observation, growing).UnlessAccepted())
+// checkTailsQuiet waits for the producers that still write to the old source, because their records would stay there, or
+// be deleted by a rebuild. A source that has not grown since the cutover needs no further observation.
+func checkTailsQuiet(_ context.Context, env *environment, try *attempt) error {
+	measured := try.measured
+	growing, conclusive := try.memory.growth.Track(measured.Observation, time.Now(), env.cfg.Quiet)
+	try.add(check.Abandoned(measured.Observation, growing))
 	for p, cut := range history.Partitions(measured.Promoted) {
-		if cut.Missing() != 0 && !measured.Source.Empty(p.Topic) {
-			return conclusive
+		if !conclusive && cut.Missing() != 0 && !measured.Source.Empty(p.Topic) {
+			return errWatching
 		}
 	}
-	return true
+	return nil
 }
 
 // seedOpposite replaces the checkpoints and the gaps of the opposite direction.
@@ -224,18 +265,12 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 		}
 	}
 
-	for name, topic := range reversal.InFull {
-		sealed := cmp.Or(both.opposite.Promoted[topic.Target], &history.Promotion{}).Partitions
-		for n := range int32(max(len(sealed), len(reversal.Target.Partitions(topic.Target)))) {
-			seeds = append(seeds, boundary.FullCopySeed(route.Partition{Topic: topic.Target, Partition: n}))
-		}
-		// The records that only the target has are copied now.
-		known := slices.DeleteFunc(both.gapsOf(name, topic.Target), func(g offsets.Gap) bool { return g.OnTarget })
-		rebuilt := reversal.Promotions.Rebuilt(name)
-		rebuilt.AcceptDeleted(known)
-		known = append(known, rebuilt.LostCopies(reversal.Target, topic.Target)...)
-		abandoned := cmp.Or(reversal.Promoted[name], &history.Promotion{}).AbandonedTails()
-		inherited[topic.Target] = gaps.Flipped(offsets.WithGaps(known, abandoned...))
+	inFull := copiedToSource(both, reversal.Observation, reversal.InFull)
+	for name, topic := range inFull.Topics {
+		sealed := cmp.Or(both.opposite.Promoted[topic.OnActive], &history.Promotion{}).Partitions
+		seeds = append(seeds, fullCopySeeds(reversal.Target, topic.OnActive, len(sealed))...)
+		abandoned := topic.Saved.WithoutDeleted(cmp.Or(reversal.Promoted[name], &history.Promotion{}).AbandonedTails())
+		inherited[topic.OnActive] = offsets.WithGaps(inFull.RemainingGaps(name), gaps.Flipped(abandoned)...)
 	}
 
 	if err := try.opposite.stop(ctx, slices.Sorted(maps.Keys(inherited))); err != nil {
@@ -286,8 +321,14 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 	// The step is repeated after an outage of the target, during which the opposite direction may have failed over.
 	both := env.directions()
 	maps.DeleteFunc(counts, func(target string, _ int32) bool { return both.promotedBack(target, try.Plan.Started) })
+	rebuilt := map[string]*history.Rebuild{}
+	for name := range try.data.RebuiltTopics() {
+		if target := try.data.Topics[name].Target; counts[target] > 0 {
+			rebuilt[target] = progressOf(listed, target, name)
+		}
+	}
 	if len(counts) > 0 {
-		if err = startMirroring(ctx, opposite, try, counts); err != nil {
+		if err = startMirroring(ctx, opposite, try, counts, rebuilt); err != nil {
 			return err
 		}
 		if err = handOverDiscovery(ctx, env, opposite); err != nil {
@@ -340,9 +381,12 @@ func handOver(ctx context.Context, env *environment, try *attempt, opposite dire
 }
 
 // startMirroring prepares the target topics of a direction, and assigns its source topics with the given partition
-// counts. Like release, it continues with a warning if the configs cannot be changed in several attempts.
-func startMirroring(ctx context.Context, in direction, try *attempt, counts map[string]int32) error {
-	blocked, err := in.reclaim(ctx, slices.Collect(maps.Keys(counts)), try.data.Rebuild)
+// counts. Like release, it continues with a warning if the configs cannot be changed in several attempts. rebuilt has
+// those of the topics that are copied again.
+func startMirroring(
+	ctx context.Context, in direction, try *attempt, counts map[string]int32, rebuilt map[string]*history.Rebuild,
+) error {
+	blocked, err := in.reclaim(ctx, slices.Collect(maps.Keys(counts)), rebuilt)
 	if err != nil && try.Failures < releaseAttempts-1 {
 		return err
 	}
@@ -350,7 +394,7 @@ func startMirroring(ctx context.Context, in direction, try *attempt, counts map[
 	if err != nil {
 		try.found.Add(finding.Warns.On(status.TimestampsNotKept), err.Error())
 	}
-	return in.resume(ctx, counts)
+	return in.resume(ctx, counts, rebuilt)
 }
 
 // updateShare makes the route's name select the direction that has work to do, and hides the other one.

@@ -175,6 +175,7 @@ func (l *leader) run(ctx context.Context) error {
 	loops.Go(func() { backoff.Every(ctx, interval, func() { env.consumers.refresh(ctx) }) })
 	loops.Go(func() { l.watchStandby(ctx) })
 	loops.Go(func() { repeat(ctx, interval, nil, l.checkTargetTopics) })
+	loops.Go(func() { backoff.Every(ctx, rebuildPoll, func() { l.checkRebuilds(ctx) }) })
 	return l.engine.Run(ctx)
 }
 
@@ -223,6 +224,12 @@ func (l *leader) checkPromoted(ctx context.Context) {
 		}
 	}
 	l.env.watcher.ReportWrites()
+}
+
+func (l *leader) checkRebuilds(ctx context.Context) {
+	if err := (rebuildWatcher{l.env}).update(ctx); err != nil {
+		l.log.Debug("failed to check the progress of the rebuilt topics; retrying", "error", err)
+	}
 }
 
 // watchStandby looks for foreign records and duplicates on the target, until ctx ends.

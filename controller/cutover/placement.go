@@ -42,7 +42,7 @@ type PlacedTopic struct {
 	Rebuilding bool `json:"rebuilding,omitempty"`
 	// Running is the plan of this direction that still has work to do for the topic.
 	Running PlanRef `json:"running,omitzero"`
-	// Latest is the newest plan of either direction that is done, and that includes the topic.
+	// Latest is the newest plan of either direction that is done, and that includes the topic. A Rebuild does not count.
 	Latest PlanRef `json:"latest,omitzero"`
 }
 
@@ -114,6 +114,9 @@ func stageOf(record *history.Promotion) Stage {
 
 func latestPlan(plans []*storedPlan, topic *PlacedTopic, own route.Direction) PlanRef {
 	for _, stored := range slices.Backward(plans) {
+		if stored.Data.Kind == Rebuild {
+			continue
+		}
 		name := topic.Topic
 		if stored.Data.Direction != own { // a failback has copied the plan from the opposite direction
 			name = topic.TargetTopic

@@ -24,9 +24,11 @@ func procedureFor(options Options) *procedure {
 		return failover()
 	case Failback:
 		if options.Rebuild {
-			return rebuild()
+			return forcedFailback()
 		}
 		return failback()
+	case Rebuild:
+		return rebuild()
 	case Undo:
 		return undo()
 	case Retire:

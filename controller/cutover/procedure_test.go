@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,8 +15,8 @@ func TestStepsOfTheProcedures(t *testing.T) {
 		promote():                     "drain groups stop! record! release!",
 		promoteAndReverse():           "prepare drain groups stop! record! release! offsets start!",
 		failover():                    "drain groups stop! record! release!",
-		failback():                    "prepare check offsets start!",
-		rebuild():                     "prepare check delete offsets start!",
+		failback():                    "prepare check delete offsets start!",
+		rebuild():                     "check delete offsets start",
 		undo():                        "offsets start!",
 		retire():                      "retire!",
 		promoteWithSwitch():           "ready handoff drain stop! record! release! switch!",
@@ -46,12 +47,11 @@ func TestVariantsHaveTheStepsOfTheirProcedure(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		base, variant *procedure
-		merged        string // a step of base whose work another step of the variant does
+		merged        string // the steps of base whose work the variant does in another step, or never does
 	}{
 		"reverse":                {base: promote(), variant: promoteAndReverse()},
 		"reverse of a switch":    {base: promoteWithSwitch(), variant: promoteAndReverseWithSwitch()},
-		"failback in a reverse":  {base: failback(), variant: promoteAndReverse(), merged: "check"},
-		"rebuild":                {base: failback(), variant: rebuild()},
+		"failback in a reverse":  {base: failback(), variant: promoteAndReverse(), merged: "check delete"},
 		"promote with a switch":  {base: promote(), variant: promote().WithGateways(), merged: "groups"},
 		"reverse with a switch":  {base: promoteAndReverse(), variant: promoteAndReverse().WithGateways(), merged: "groups"},
 		"failover with a switch": {base: failover(), variant: failover().WithGateways()},
@@ -59,7 +59,7 @@ func TestVariantsHaveTheStepsOfTheirProcedure(t *testing.T) {
 	} {
 		var want, shared []string
 		for _, s := range row.base.Steps {
-			if s.Name != row.merged {
+			if !slices.Contains(strings.Fields(row.merged), s.Name) {
 				want = append(want, s.Name)
 			}
 		}

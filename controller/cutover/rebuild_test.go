@@ -37,6 +37,7 @@ type oldSource struct {
 	pair        *pair
 	onTarget    map[string]string // the configs of cluster b
 	afterDelete func()
+	isTarget    bool // see newStandby
 }
 
 // fixedConfigs is the TopicAdmin of cluster b.
@@ -56,6 +57,13 @@ func ownSettings() admin.TopicSpec {
 // newPromotedPair returns a pair whose topic is promoted. Two of the five records of cluster a have no copy on b.
 func newPromotedPair(t *testing.T) *oldSource {
 	t.Helper()
+	a := newOldSource(t)
+	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
+	return a
+}
+
+func newOldSource(t *testing.T) *oldSource {
+	t.Helper()
 	fake := kfaketest.NewCluster(t, kfake.NumBrokers(2))
 	cfg := cluster.Config{Name: "a", Bootstrap: fake.ListenAddrs()}
 	a := &oldSource{Client: admin.New(cfg, hclog.NewNullLogger()), t: t, fake: fake, afterDelete: func() {}}
@@ -66,7 +74,6 @@ func newPromotedPair(t *testing.T) *oldSource {
 	a.pair = newPair(t, connect(t, cfg), newCluster(t, 3, 1))
 	a.pair.sourceAdmin = a
 	a.pair.targetAdmin = fixedConfigs{a}
-	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
 	return a
 }
 
@@ -85,7 +92,11 @@ func (a *oldSource) DeleteTopic(ctx context.Context, topic string) error {
 }
 
 func (a *oldSource) logs() *logscan.Snapshot {
-	return logscan.Describe(a.t.Context(), a.pair.a.Client, []string{"orders"}, time.Minute)
+	own := a.pair.a
+	if a.isTarget {
+		own = a.pair.b
+	}
+	return logscan.Describe(a.t.Context(), own.Client, []string{"orders"}, time.Minute)
 }
 
 func (a *oldSource) requireRebuilt(at string) {
@@ -97,7 +108,7 @@ func (a *oldSource) requireRebuilt(at string) {
 	settings, failed := a.DescribeTopicSettings(a.t.Context(), nil, "orders")
 	require.Empty(a.t, failed, at)
 	require.Equal(a.t, ownSettings().Configs, settings["orders"].Overrides, at)
-	require.True(a.t, a.pair.reverse.assigned.Load(), at)
+	require.True(a.t, a.pair.reverse.assigned.Load() != a.isTarget && a.pair.forward.assigned.Load() == a.isTarget, at)
 }
 
 func (a *oldSource) dryRun(req Request) Plan {
@@ -299,4 +310,55 @@ func TestRebuiltTopicIsSyncedOnlyIfItWasBefore(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, created, stored["orders"].Owns(a.logs().Topics["orders"].ID, nil))
 	}
+}
+
+// newStandby returns a pair that has had no cutover, and whose target is the cluster with the settings of its own.
+func newStandby(t *testing.T) (*oldSource, Request) {
+	t.Helper()
+	standby := newOldSource(t)
+	standby.isTarget = true
+	p := standby.pair
+	p.a, p.b = p.b, p.a
+	p.sourceAdmin, p.targetAdmin = p.targetAdmin, p.sourceAdmin
+	return standby, Request{Options: Options{Kind: Rebuild, Accept: []status.Code{status.OnlyCopy}}, Topics: []string{"orders"}}
+}
+
+func TestRebuildOfAMirroredTopicFinishesAfterEveryWrite(t *testing.T) {
+	testkit.NotShort(t)
+	t.Parallel()
+	for writes := int64(1); ; writes++ {
+		standby, req := newStandby(t)
+		standby.afterDelete = standby.pair.forward.wrote
+		standby.pair.writesLeft.Store(writes)
+		plan, survived := standby.pair.lead(req)
+		if !survived {
+			plan, _ = standby.pair.lead(req)
+		}
+		at := fmt.Sprintf("killed after write %d", writes)
+		require.Equal(t, planstate.Done, plan.State, "%s: %s", at, plan.Reason)
+		standby.requireRebuilt(at)
+		if survived {
+			require.Greater(t, writes, int64(10))
+			return
+		}
+	}
+}
+
+func TestRebuildFinishesDespiteAnAcceptedHangingTransaction(t *testing.T) {
+	t.Parallel()
+	a := newOldSource(t)
+	producer := kfaketest.NewClient(t, a.fake, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("hanging"))
+	require.NoError(t, producer.BeginTransaction())
+	require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 1), Timestamp: time.UnixMilli(1)}).FirstErr())
+	a.pair.b = newCluster(t, 6, 1)
+	stored, err := a.pair.forward.Load(t.Context(), []route.Partition{orders()})
+	require.NoError(t, err)
+	afterMarker := offsets.Checkpoint{Partition: orders(), SourceOffset: 7, TargetOffset: 6, ProducerID: 7, ProducerEpoch: 1, LeaderEpoch: -1, Clean: true}
+	require.NoError(t, a.pair.forward.Begin(t.Context(), new(stored[orders()]), afterMarker))
+	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
+
+	require.Contains(t, finding.Messages(a.dryRun(rebuildRequest()).Warnings), "abort --topic orders --partition 0 --start-offset 5")
+	plan := a.pair.run(Options{Kind: Failback, Accept: []status.Code{status.OpenTransaction, status.TopicRebuilt}})
+	require.Empty(t, plan.UniqueRecords)
+	a.requireRebuilt("")
 }

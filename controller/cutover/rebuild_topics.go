@@ -1,19 +1,18 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
-	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -28,12 +27,11 @@ const creationGrace = time.Minute
 // maxReplacements limits how often a leader deletes an empty topic that has other settings than its definition.
 const maxReplacements = 3
 
-// topicReplacer deletes the topics of one rebuild on the source, and creates them again. The workers of the opposite
-// direction could create them too, but they would use the settings of the other cluster.
+// topicReplacer deletes the topics of one plan on the standby, and creates them again. The workers could create them too,
+// but they would use the settings of the active cluster. Its arguments and results have the names of the plan.
 type topicReplacer struct {
-	cfg    Config
-	admin  TopicAdmin
-	source *boundary.Cluster
+	cfg     Config
+	standby site
 
 	replaced   map[string]int // has the topics whose creation was requested, with the number of replacements by finish
 	graceUntil time.Time      // the plan does not time out earlier
@@ -44,19 +42,24 @@ func settingsLost(effect finding.Effect) finding.Rule {
 	return effect.On(status.TopicSettingsLost).UnlessAccepted()
 }
 
-// describe reads the settings of topics that the source has. Each topic is in one of the two results.
+// describe reads the settings of topics that the standby has. Each topic is in one of the two results.
 func (r *topicReplacer) describe(
-	ctx context.Context, source *logscan.Snapshot, names []string,
+	ctx context.Context, rebuild *check.Rebuild, names []string,
 ) (map[string]*history.Definition, map[string]error) {
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
-	defer cancel()
-	all, failed := r.admin.DescribeTopicSettings(ctx, nil, names...)
+	all, unreadable := r.standby.settings(ctx, rebuild.StandbyNames(names))
 
 	found := map[string]*history.Definition{}
-	for name, settings := range all {
-		topic := source.Topics[name]
+	failed := map[string]error{}
+	for _, name := range names {
+		onStandby := rebuild.Topics[name].OnStandby
+		settings := all[onStandby]
+		topic := rebuild.Standby.Topics[onStandby]
+		if unreadable[onStandby] != nil {
+			failed[name] = unreadable[onStandby]
+			continue
+		}
 		if len(topic.Partitions) == 0 {
-			failed[name] = fmt.Errorf("the partitions are unknown: %w", source.Of(route.Partition{Topic: name}).Err)
+			failed[name] = fmt.Errorf("the partitions are unknown: %w", rebuild.Standby.Of(route.Partition{Topic: onStandby}).Err)
 			continue
 		}
 		if settings.HiddenOverride != "" {
@@ -77,14 +80,14 @@ func (r *topicReplacer) describe(
 // definitions returns the definitions from which the topics to delete would be created again. If that is not possible
 // for a topic, it returns a finding with the given effect, and the definition has only an ID.
 func (r *topicReplacer) definitions(
-	ctx context.Context, reversal *check.Reversal, effect finding.Effect,
+	ctx context.Context, rebuild *check.Rebuild, effect finding.Effect,
 ) (map[string]*history.Definition, finding.Set) {
 	var problems finding.Set
-	names := reversal.TopicsToDelete()
-	found, failed := r.describe(ctx, reversal.Source, names)
+	names := rebuild.ToDelete()
+	found, failed := r.describe(ctx, rebuild, names)
 	for name, d := range found {
 		// After an interrupted rebuild, the stored definition may be the only copy of the topic's settings.
-		switch earlier := reversal.Promotions.Rebuilt(name); {
+		switch earlier := rebuild.Topics[name].Saved; {
 		case earlier == nil || earlier.Partitions == 0:
 		case d.ID == earlier.ID && d.ID != route.TopicID{}: // the topic was not deleted
 		case d.MayBeAutomatic() || earlier.Matches(d):
@@ -97,22 +100,23 @@ func (r *topicReplacer) definitions(
 	var specs []admin.TopicSpec
 	for name, d := range found {
 		if d.Partitions > 0 {
-			specs = append(specs, d.Spec(name))
+			specs = append(specs, d.Spec(rebuild.Topics[name].OnStandby))
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
 	defer cancel()
-	maps.Copy(failed, r.admin.TryTopics(ctx, specs...)) // the topics exist, so this checks little more than the ACLs
+	rejected := r.standby.admin.TryTopics(ctx, specs...) // the topics exist, so this checks little more than the ACLs
 
 	for _, name := range names {
-		err := failed[name]
-		if err == nil && int(found[name].ReplicationFactor) > reversal.Source.Brokers {
+		onStandby := rebuild.Topics[name].OnStandby
+		err := cmp.Or(failed[name], rejected[onStandby])
+		if err == nil && int(found[name].ReplicationFactor) > rebuild.Standby.Brokers {
 			err = fmt.Errorf("its replication factor is %d, but the number of live brokers is %d",
-				found[name].ReplicationFactor, reversal.Source.Brokers)
+				found[name].ReplicationFactor, rebuild.Standby.Brokers)
 		}
 		if err != nil {
 			problems.AddTopic(settingsLost(effect), name, err.Error())
-			found[name] = &history.Definition{ID: reversal.Source.Topics[name].ID}
+			found[name] = &history.Definition{ID: rebuild.Standby.Topics[onStandby].ID}
 		}
 	}
 	return found, problems
@@ -120,16 +124,20 @@ func (r *topicReplacer) definitions(
 
 // replace deletes a topic and creates it at once, which leaves little time for a client to cause an automatic creation.
 // The next attempt checks the result. A broker that is still deleting the topic responds that it exists.
-func (r *topicReplacer) replace(ctx context.Context, name string, definition *history.Definition) (found finding.Set) {
-	if err := r.admin.DeleteTopic(ctx, name); err != nil {
+func (r *topicReplacer) replace(
+	ctx context.Context, name, onStandby string, definition *history.Definition,
+) (found finding.Set) {
+	if err := r.standby.admin.DeleteTopic(ctx, onStandby); err != nil {
 		found.AddTopic(finding.Delays.On(status.TopicNotDeleted), name, err.Error())
 		return found
 	}
-	return r.create(ctx, name, definition)
+	return r.create(ctx, name, onStandby, definition)
 }
 
-// create returns a finding if the source rejects the request.
-func (r *topicReplacer) create(ctx context.Context, name string, definition *history.Definition) (found finding.Set) {
+// create returns a finding if the standby rejects the request.
+func (r *topicReplacer) create(
+	ctx context.Context, name, onStandby string, definition *history.Definition,
+) (found finding.Set) {
 	if _, requested := r.replaced[name]; !requested {
 		r.replaced[name] = 0
 		r.graceUntil = time.Now().Add(creationGrace)
@@ -137,7 +145,7 @@ func (r *topicReplacer) create(ctx context.Context, name string, definition *his
 	if definition.Partitions == 0 {
 		return nil
 	}
-	if err := r.admin.CreateTopic(ctx, definition.Spec(name)); err != nil {
+	if err := r.standby.admin.CreateTopic(ctx, definition.Spec(onStandby)); err != nil {
 		found.AddTopic(settingsLost(finding.Delays), name, fmt.Sprintf("%s: %v", definition, err))
 	}
 	return found
@@ -147,16 +155,17 @@ func (r *topicReplacer) create(ctx context.Context, name string, definition *his
 // the default settings. It is then replaced while it is empty, because no config changes a replication factor. A topic
 // with configs of its own is the work of an operator. finish returns errReplacing if it has sent a request.
 func (r *topicReplacer) finish(
-	ctx context.Context, reversal *check.Reversal, records offsets.Table[topicconfig.Record], lossAccepted bool,
+	ctx context.Context, rebuild *check.Rebuild, records offsets.Table[topicconfig.Record], lossAccepted bool,
 ) (found finding.Set, unfinished error) {
 	var existing []string
-	for _, name := range slices.Sorted(maps.Keys(reversal.InFull)) {
-		switch saved := reversal.Promotions.Rebuilt(name); {
-		case saved == nil || saved.Partitions == 0 || !reversal.Source.Empty(name):
-		case !reversal.Source.Missing(route.Partition{Topic: name}):
+	for _, name := range rebuild.Names() {
+		onStandby := rebuild.Topics[name].OnStandby
+		switch saved := rebuild.Topics[name].Saved; {
+		case saved == nil || saved.Partitions == 0 || !rebuild.Standby.Empty(onStandby):
+		case !rebuild.Standby.Missing(route.Partition{Topic: onStandby}):
 			existing = append(existing, name)
 		default:
-			rejected := r.create(ctx, name, saved)
+			rejected := r.create(ctx, name, onStandby, saved)
 			found = append(found, rejected...)
 			if len(rejected) == 0 {
 				unfinished = errReplacing
@@ -164,29 +173,32 @@ func (r *topicReplacer) finish(
 		}
 	}
 
-	present, failed := r.describe(ctx, reversal.Source, existing)
-	var created []string
+	present, failed := r.describe(ctx, rebuild, existing)
+	created := map[string]string{} // by the name on the standby
 	for _, name := range existing {
-		switch saved := reversal.Promotions.Rebuilt(name); {
+		onStandby := rebuild.Topics[name].OnStandby
+		switch saved := rebuild.Topics[name].Saved; {
 		case failed[name] != nil:
 			found.AddTopic(settingsLost(finding.Delays), name, failed[name].Error())
 		case saved.Matches(present[name]):
-			created = append(created, name)
+			created[onStandby] = name
 		case !present[name].MayBeAutomatic(), r.replaced[name] >= maxReplacements, lossAccepted:
 			found.AddTopic(settingsLost(finding.Delays), name, saved.DescribeChange(present[name]))
 		default:
 			r.replaced[name]++
 			backoff.Sleep(ctx, r.cfg.Quiet) // a producer that has caused the creation is about to write
-			if logscan.Describe(ctx, r.source.Client, []string{name}, r.cfg.ReadTimeout).Empty(name) {
-				found = append(found, r.replace(ctx, name, saved)...)
+			if r.standby.logs(ctx, onStandby).Empty(onStandby) {
+				found = append(found, r.replace(ctx, name, onStandby, saved)...)
 			}
 			unfinished = errReplacing
 		}
 	}
 
 	// Config sync changes only the topics that its direction has created, and recognizes them by their IDs.
-	err := records.Update(ctx, created, func(name string, _ topicconfig.Record, _ bool) (topicconfig.Record, bool) {
-		saved := reversal.Promotions.Rebuilt(name)
+	topics := slices.Collect(maps.Keys(created))
+	err := records.Update(ctx, topics, func(topic string, _ topicconfig.Record, _ bool) (topicconfig.Record, bool) {
+		name := created[topic]
+		saved := rebuild.Topics[name].Saved
 		record := saved.Record
 		if record.Owns(saved.ID, saved.Configs) {
 			record.Created = present[name].ID
@@ -194,7 +206,7 @@ func (r *topicReplacer) finish(
 		return record, true
 	})
 	if err != nil {
-		return found, fmt.Errorf("store which topics the route has created on %s: %w", r.source.Name, err)
+		return found, fmt.Errorf("store which topics the route has created on %s: %w", r.standby.Name, err)
 	}
 	return found, unfinished
 }

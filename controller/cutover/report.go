@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
@@ -43,7 +44,7 @@ type Plan struct {
 	WholeRoute bool `json:"whole_route"`
 	// Gateways lists the IDs of the gateways that were registered at the start, if the plan moves their clients.
 	Gateways []string `json:"gateways,omitempty"`
-	// Compared is true if all topics that a rebuild deletes were compared with the target before the plan started.
+	// Compared is true if all topics that a rebuild deletes were compared with the active cluster before the plan started.
 	// Otherwise UniqueRecords may be incomplete.
 	Compared bool `json:"compared,omitempty"`
 
@@ -86,6 +87,17 @@ func (p *Plan) Obstacles() (refusing, waiting []status.Code) {
 	return slices.Compact(refusing), slices.Compact(waiting)
 }
 
+// Rebuilds reports whether the plan rebuilds any topic.
+func (p *Plan) Rebuilds() bool { return p.RebuildsAll() || len(p.RebuiltTopics()) > 0 }
+
+// Standby returns the cluster on which a rebuild or a failback deletes topics.
+func (p *Plan) Standby() string {
+	if p.Kind == Rebuild {
+		return p.Target
+	}
+	return p.Source
+}
+
 // Report holds the long lists of a plan. A dry run has a forecast, and a plan that has started has the results so far.
 // Lists of plans omit the report.
 type Report struct {
@@ -95,9 +107,29 @@ type Report struct {
 	Changes []Difference `json:"changes,omitempty"`
 	// Clients lists the clients of the gateways, and what the cutover means for each.
 	Clients []clientswitch.Move `json:"clients,omitempty"`
-	// UniqueRecords lists the records that a rebuild deletes although the target has no copy of them, sorted. A plan that
+	// Decisions states what a failback or a rebuild does with each topic, sorted. It omits a topic that cannot be read yet.
+	Decisions []check.Decision `json:"decisions,omitempty"`
+	// UniqueRecords lists the records that a rebuild deletes although the active cluster has no copy of them, sorted. A plan that
 	// has started deletes no other such record.
 	UniqueRecords []copyscan.UniqueRange `json:"unique_records,omitempty"`
+}
+
+// RebuiltTopics returns the topics that are rebuilt according to Decisions.
+func (r *Report) RebuiltTopics() map[string]bool {
+	rebuilt := map[string]bool{}
+	for _, decision := range r.Decisions {
+		if decision.Action == check.Rebuilt {
+			rebuilt[decision.Topic] = true
+		}
+	}
+	return rebuilt
+}
+
+// setDecisions replaces the decisions for some topics.
+func (r *Report) setDecisions(decisions []check.Decision) {
+	all := slices.Concat(decisions, r.Decisions)
+	slices.SortStableFunc(all, func(a, b check.Decision) int { return cmp.Compare(a.Topic, b.Topic) })
+	r.Decisions = slices.CompactFunc(all, func(a, b check.Decision) bool { return a.Topic == b.Topic })
 }
 
 // addGroups adds where groups resume to a report, which may have the groups for other topics.

@@ -23,6 +23,8 @@ const (
 	Failover Kind = "failover"
 	// Failback mirrors promoted topics in the opposite direction.
 	Failback Kind = "failback"
+	// Rebuild deletes the copies of mirrored topics on the target, and copies the topics again. It moves no client.
+	Rebuild Kind = "rebuild"
 	// Undo ends a promotion and resumes mirroring, if no application has written to the target.
 	Undo Kind = "undo"
 	// Retire declares the move of promoted topics final, and accepts their known gaps. Their old source is then no longer
@@ -44,8 +46,16 @@ type Options struct {
 	Accept []status.Code `json:"accept,omitempty"`
 	// Reverse adds a failback to a Promote, so that the source becomes the standby.
 	Reverse bool `json:"reverse,omitempty"`
-	// Rebuild makes a Failback delete the topics on the source, and copy them again in full.
+	// Rebuild makes a Failback rebuild all its topics, and not only those that need it.
 	Rebuild bool `json:"rebuild,omitempty"`
+}
+
+// RebuildsAll reports whether the operator has requested the rebuild of all selected topics.
+func (o Options) RebuildsAll() bool { return o.Kind == Rebuild || o.Rebuild }
+
+// MayRebuild reports whether a plan with these options may delete topics.
+func (o Options) MayRebuild() bool {
+	return o.RebuildsAll() || o.Kind == Failback && slices.Contains(o.Accept, status.TopicRebuilt)
 }
 
 // Request asks for a cutover.
@@ -94,7 +104,7 @@ func (r *Request) Validate() error {
 		return &route.InvalidError{
 			Key:    "kind",
 			Value:  r.Kind,
-			Reason: "must be promote, failover, failback, undo or retire",
+			Reason: "must be promote, failover, failback, rebuild, undo or retire",
 		}
 	case r.TimeoutSeconds < 0 || r.TimeoutSeconds > maxTimeout.Seconds():
 		return &route.InvalidError{Key: "timeout_seconds", Value: r.TimeoutSeconds, Reason: "must be from 0 to 86400"}
@@ -106,7 +116,9 @@ func (r *Request) Validate() error {
 		return &route.InvalidError{Key: "reverse", Value: r.Reverse, Reason: "applies only to a promote"}
 	case r.Rebuild && r.Kind != Failback:
 		return &route.InvalidError{Key: "rebuild", Value: r.Rebuild, Reason: "applies only to a failback"}
-	case len(r.Discard) > 0 && !r.Rebuild:
+	case r.Kind == Rebuild && len(r.Topics) == 0:
+		return &route.InvalidError{Key: "topics", Value: "", Reason: "is required for a rebuild"}
+	case len(r.Discard) > 0 && !r.MayRebuild():
 		return &route.InvalidError{
 			Key:    "discard",
 			Value:  human.Plural(len(r.Discard), "range"),

@@ -74,7 +74,10 @@ func chooseForFailback(both directions, _ string, record *history.Promotion) cho
 	return wrongDirection
 }
 
-func chooseForRebuild(both directions, _ string, record *history.Promotion) choice {
+// chooseForRebuild leaves the refusal of a promoted topic to check.OnlyCopies.
+func chooseForRebuild(directions, string, *history.Promotion) choice { return includeTopic }
+
+func chooseForForcedFailback(both directions, _ string, record *history.Promotion) choice {
 	// A rebuild that has ended early leaves the topic stopped in the opposite direction.
 	stillStandby := both.opposite != nil && !both.promotedBack(record.Target, record.At)
 	if record.Failback == "" || !both.oppositeExists || stillStandby {

@@ -71,6 +71,9 @@ func (d directions) dropped(name string) bool {
 	if d.opposite == nil || record.Failback == "" || d.own.plans.Busy(name) || d.opposite.plans.Busy(record.Target) {
 		return false
 	}
+	if d.opposite.StoppedByRebuild(record.Target) { // that direction reports it
+		return false
+	}
 	back := d.opposite.Promoted[record.Target]
 	return (back == nil || back.Failback != "") && d.opposite.excluded(record.Target)
 }

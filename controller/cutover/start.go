@@ -236,7 +236,7 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 	}
 
 	if data := &planned.Data; !data.procedure().KeepsForecast {
-		data.Report = Report{Clients: data.Clients, UniqueRecords: data.UniqueRecords}
+		data.Report = Report{Clients: data.Clients, Decisions: data.Decisions, UniqueRecords: data.UniqueRecords}
 		planned.Warnings = d.notes.List(data.Context(), finding.Warns, finding.Waits)
 	}
 	timeout := cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.leader.env.cfg.Timeout)
@@ -257,6 +257,9 @@ func (d *draft) cancelReplaced(ctx context.Context) error {
 }
 
 func (d *draft) acceptsGaps() bool {
+	if d.req.Kind == Rebuild { // its codes concern the records of the target, and its plan lists those
+		return false
+	}
 	return slices.ContainsFunc(gaps.Codes(), func(code status.Code) bool { return slices.Contains(d.req.Accept, code) })
 }
 

@@ -168,7 +168,7 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 		counts[p.Topic] = max(counts[p.Topic], p.Partition+1)
 		starts[p.source()] = p.SourceOffset
 	}
-	if err := startMirroring(ctx, env.own, try, counts); err != nil {
+	if err := startMirroring(ctx, env.own, try, counts, nil); err != nil {
 		return err
 	}
 

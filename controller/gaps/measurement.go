@@ -43,6 +43,13 @@ func (m *Measurement) SourceRecreated(name string) bool {
 	return m.Source == m.Replacement || m.Source.Recreated(name, m.Promoted[name].SourceID)
 }
 
+// Hanging reports whether a transaction that is open on the source hides mirrored records, so that the boundary is
+// unknown. The workers have seen the end of that transaction, so the source has lost its marker (KIP-664).
+func (m *Measurement) Hanging(p route.Partition) bool {
+	log := m.Source.Of(p)
+	return m.Failed[p] != nil && log.Err == nil && log.LastStable < min(log.End, m.CheckpointOf(p).SourceOffset)
+}
+
 // prepare resets the measurement of a topic, and returns the partitions whose boundaries must be compared.
 func (m *Measurement) prepare(name string, why Purpose) (unproven []boundary.CutPartition) {
 	record := m.Promoted[name]

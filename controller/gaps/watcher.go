@@ -1,10 +1,12 @@
 package gaps
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
@@ -55,7 +57,8 @@ type Watcher struct {
 	// Standby watches the target of the mirrored topics.
 	Standby *Standby
 
-	reported map[string]report // by plan and topic
+	reported map[string]report                          // by plan and topic
+	hanging  atomic.Pointer[map[route.Partition]string] // the hanging transactions at the latest CheckSource
 }
 
 // report describes the latest source_written_after_cutover event of a topic.
@@ -96,8 +99,32 @@ func (w *Watcher) CheckSource(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.deps.Finder.Measure(ctx, observed, ForGrowth)
-	return err
+	measured, err := w.deps.Finder.Measure(ctx, observed, ForGrowth)
+	if err != nil {
+		return err
+	}
+
+	hanging := map[route.Partition]string{}
+	for _, p := range measured.Partitions {
+		if measured.Hanging(p) {
+			hanging[p] = measured.Source.DescribeOpenTransaction(p)
+		}
+	}
+	w.hanging.Store(&hanging)
+	return nil
+}
+
+// HangingTransactions returns a condition for each promoted partition whose stranded tail is unknown because of a hanging
+// transaction. It does no I/O.
+func (w *Watcher) HangingTransactions(state *history.State) (all []status.Condition) {
+	hanging := *cmp.Or(w.hanging.Load(), &map[route.Partition]string{})
+	for _, p := range slices.SortedFunc(maps.Keys(hanging), route.Partition.Compare) {
+		if record := state.Promoted[p.Topic]; record != nil && !record.Settled() {
+			message := fmt.Sprintf("partition %s has lost the marker of the transaction %s", p, hanging[p])
+			all = append(all, status.OpenTransaction.Of(status.ScopeTopic, p.Topic, message))
+		}
+	}
+	return all
 }
 
 // reportInterval is the minimum time between two source_written_after_cutover events of a topic.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/internal/writers"
 )
@@ -312,4 +313,27 @@ func (s *Syncer) observeConfigs(ctx context.Context) (complete bool) {
 		return false
 	}
 	return len(r.withStatus(Waiting)) == 0
+}
+
+// OtherWriters names a route of any deployment that also writes a target topic, by that topic. The result is empty if the
+// principal may not read the needs of other routes.
+func (s *Syncer) OtherWriters(ctx context.Context, topics []Topic) (map[string]string, error) {
+	now, err := s.read(ctx, func() []Topic { return topics }, true)
+	if err != nil {
+		return nil, err
+	}
+	published, err := s.registry.Read(ctx)
+	if err != nil && !needsOperator(err) {
+		return nil, err
+	}
+
+	routes := map[string]string{}
+	for _, topic := range topics {
+		sources := []route.TopicID{now.source.Topics[topic.Source].ID}
+		own := s.registry.Identify(topicconfig.Need{}, sources, now.target.Topics[topic.Target].ID)
+		for _, other := range published.Others(topic.Target, own) {
+			routes[topic.Target] = fmt.Sprintf("%s (according to the consumer group %s)", other.Route, other.Group)
+		}
+	}
+	return routes, nil
 }

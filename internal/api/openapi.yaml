@@ -1739,13 +1739,13 @@ components:
       type: object
       required: [kind]
       properties:
-        kind: {type: string, enum: [promote, failover, failback, undo, retire]}
+        kind: {type: string, enum: [promote, failover, failback, rebuild, undo, retire]}
         to: {type: string, nullable: true, description: 'The cluster that the clients use after a promote or a failover. It may be omitted only while the topics are active on the configured source, and then means the configured target. Otherwise the request is refused with destination_required.'}
         topics: {type: array, nullable: true, items: {type: string}, description: 'Regular expressions that match whole source topic names. Each must match a topic. The default is the whole route.'}
         timeout_seconds: {type: number, nullable: true, minimum: 0, maximum: 86400, description: 'The time limit for the steps that change nothing. 0 means 300.'}
         accept: {type: array, nullable: true, items: {type: string}, description: 'The codes of acceptable blockers that become warnings. stranded_records and known_gaps also accept the gaps that are known when the plan starts.'}
         reverse: {type: boolean, nullable: true, description: 'Add a failback to a promote, so that the source becomes the standby.'}
-        rebuild: {type: boolean, nullable: true, description: 'Make a failback delete the topics on the source, and copy them again in full.'}
+        rebuild: {type: boolean, nullable: true, description: 'Make a failback rebuild all its topics, and not only those that need it. The kind rebuild applies to mirrored topics instead, and requires topics.'}
         discard: {type: array, nullable: true, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The entries of unique_records of a dry run that a rebuild may delete, for example because they were exported. If it is present, accept covers no other record.'}
         dry_run: {type: boolean, nullable: true, description: 'Return the plan and change nothing. The viewer role is sufficient.'}
         resolve_only: {type: boolean, nullable: true, description: 'End a dry run when its destination is known, without reading the clusters. A request with that destination is safe to retry.'}
@@ -1782,7 +1782,7 @@ components:
       required: [id, kind, reverse, direction]
       properties:
         id: {type: string}
-        kind: {type: string, enum: [promote, failover, failback, undo, retire]}
+        kind: {type: string, enum: [promote, failover, failback, rebuild, undo, retire]}
         reverse: {type: boolean}
         direction: {type: string, enum: [forward, reverse]}
     CutoverList:
@@ -1797,7 +1797,7 @@ components:
       required: [id, kind, state, reason, direction, source, target, whole_route, topics, remaining, steps, blockers, warnings, totals, next]
       properties:
         id: {type: string, description: 'Empty for a dry run.'}
-        kind: {type: string, enum: [promote, failover, failback, undo, retire]}
+        kind: {type: string, enum: [promote, failover, failback, rebuild, undo, retire]}
         to: {type: string, description: The destination of a promote or a failover.}
         unchanged: {type: boolean, description: 'True if the request changes nothing, because its topics are in the requested state. The other fields may be those of the earlier plan.'}
         patterns: {type: array, items: {type: string}, description: 'The patterns of the request, for the names on source.'}
@@ -1825,8 +1825,17 @@ components:
         changes: {type: array, items: {$ref: '#/components/schemas/Difference'}, description: 'The ACLs and topic configs that a promotion changes on the target.'}
         gateways: {type: array, items: {type: string}, description: 'The IDs of the gateways at the start. Absent unless the plan moves their clients.'}
         clients: {type: array, items: {$ref: '#/components/schemas/GatewayClient'}}
-        compared: {type: boolean, description: 'True if all topics that a rebuild deletes were compared with the target before the plan started. Repeat a dry run while it has the warning comparing_records.'}
-        unique_records: {type: array, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The records that a rebuild deletes although the target has no copy. POST /api/v1/gaps/records reads them after a dry run.'}
+        compared: {type: boolean, description: 'True if all topics that a rebuild deletes were compared with the active cluster before the plan started. Repeat a dry run while it has the warning comparing_records.'}
+        unique_records: {type: array, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The records that a rebuild deletes although the active cluster has no copy. POST /api/v1/gaps/records reads them after a dry run.'}
+        decisions: {type: array, items: {$ref: '#/components/schemas/TopicDecision'}, description: 'What a failback or a rebuild does with each topic.'}
+    TopicDecision:
+      type: object
+      required: [topic, action, reason]
+      properties:
+        topic: {type: string}
+        action: {type: string, enum: [continue, rebuild, copy], description: 'A topic continues at its cutover offsets, is deleted on the standby and copied in full, or is copied for the first time.'}
+        codes: {type: array, items: {type: string}, description: 'The risks of continuing. If the topic continues, the request has accepted all of them.'}
+        reason: {type: string}
     UniqueRange:
       type: object
       required: [topic, partition, from, to, records, code]
@@ -1837,6 +1846,7 @@ components:
         from: {type: integer, format: int64}
         to: {type: integer, format: int64, description: The offset after the range.}
         records: {type: integer, format: int64, description: The number of records without a copy. The range can also have other records.}
+        on_target: {type: boolean, nullable: true, description: 'True if the target of the plan has the records. The topic is always named as on the source.'}
         code: {type: string, enum: [stranded_records, only_copy]}
     GatewayList:
       type: object
@@ -2082,7 +2092,8 @@ components:
       properties:
         records: {type: array, items: {$ref: '#/components/schemas/GapRecord'}}
         next: {$ref: '#/components/schemas/Offset'}
-        deleted: {type: integer, format: int64, description: 'The offsets in the range of the page whose records the cluster no longer has.'}
+        deleted: {type: integer, format: int64, description: The number of offsets that the log no longer covers.}
+        compacted: {type: integer, format: int64, description: The number of offsets within the log whose records the log cleaner has removed.}
     GapRecord:
       type: object
       required: [cluster, topic, partition, offset, timestamp, key, value, headers]

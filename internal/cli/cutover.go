@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -32,6 +34,8 @@ import (
 const (
 	// cutoverPoll is the interval at which the progress of a cutover is read.
 	cutoverPoll = 100 * time.Millisecond
+	// exportPoll is the pause between the dry runs of a command that waits before its export.
+	exportPoll = 2 * time.Second
 	// leaderChangeTimeout is how long a cutover command retries while no leader responds.
 	leaderChangeTimeout = 2 * time.Minute
 	// deadlineGracePeriod is how long a command follows a plan after its deadline. A step that makes changes never times out.
@@ -60,7 +64,10 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	command := &cutoverCommand{stdout: stdout, stderr: stderr}
 	command.request.Kind = kind
 	cmd := &cobra.Command{Use: string(kind), Args: argsFromUsage}
-	withClient(cmd, func(ctx context.Context, mirror *client.Client, _ []string) error {
+	withClient(cmd, func(ctx context.Context, mirror *client.Client, names []string) error {
+		for _, name := range names { // only a rebuild has arguments
+			command.topics.texts = append(command.topics.texts, regexp.QuoteMeta(name))
+		}
 		if err := command.parse(); err != nil {
 			return err
 		}
@@ -79,11 +86,16 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	case cutover.Failover:
 		cmd.Short = "Move topics to the standby after the active cluster is lost"
 	case cutover.Failback:
-		cmd.Short = "Mirror promoted topics back to the old source, starting at the cutover offsets"
+		cmd.Short = "Mirror promoted topics back to the old source, and rebuild those that need it"
 		set.BoolVar(&command.request.Rebuild, "rebuild", false,
-			"delete the topics on the old source, and copy them again in full")
+			"rebuild all selected topics, also those that could continue at their cutover offsets")
 		set.StringVar(&command.exportFile, "export-stranded", "",
 			"first write the records that only the old source has to `FILE`, as JSON lines")
+	case cutover.Rebuild:
+		cmd.Use += " TOPIC..."
+		cmd.Short = "Delete the copy of topics on the standby, and copy them again"
+		set.StringVar(&command.exportFile, "export-stranded", "",
+			"first write the records that only the standby has to `FILE`, as JSON lines")
 	case cutover.Undo:
 		cmd.Short = "End a promotion and resume mirroring, if no application has written to the target"
 	case cutover.Retire:
@@ -94,7 +106,9 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 		set.StringVar(&command.request.To, "to", "",
 			"name of the `CLUSTER` that the clients will use; required unless the topics are on the route's source")
 	}
-	command.topics.flag(set)
+	if kind != cutover.Rebuild {
+		command.topics.flag(set)
+	}
 	set.DurationVar(&command.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the clients and the mirror")
 	set.StringSliceVar(&command.accept, "accept", nil,
 		"continue despite the blockers with these codes, as `CODE,...`; --dry-run shows the codes")
@@ -151,7 +165,7 @@ func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
 	}
 
 	shown := false
-	if !c.yes || c.exportFile != "" || c.request.Rebuild {
+	if !c.yes || c.exportFile != "" || c.request.MayRebuild() {
 		forecast, err := c.forecast(ctx, mirror)
 		if err != nil {
 			return err
@@ -355,7 +369,10 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (c
 	}
 
 	report := cutoverReport{Plan: plan}
-	exported := func(f finding.Finding) bool { return f.Acceptable && c.acceptsExported(f.Code) }
+	exported := func(f finding.Finding) bool {
+		deleted := c.exportFile != "" && plan.Rebuilds() && concernsRecords(f.Code)
+		return f.Acceptable && (deleted || c.acceptsExported(f.Code))
+	}
 	for _, blocker := range report.Blockers {
 		if exported(blocker) {
 			report.Warnings = append(report.Warnings, finding.Exported(blocker, c.exportFile))
@@ -376,27 +393,61 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (c
 }
 
 // completeDryRun repeats a dry run until the server has compared the records of a rebuild. Each request waits for a while.
+// Before an export, it also waits until the stranded tails can be read.
 func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Client) (cutover.Plan, error) {
 	progress := stepProgress{w: c.stderr}
-	for {
+	for deadline := time.Now().Add(c.timeout); ; {
 		plan, err := c.start(ctx, mirror, true)
-		comparing := slices.IndexFunc(plan.Warnings, func(f finding.Finding) bool { return f.Code == status.ComparingRecords })
-		if err != nil || comparing < 0 {
+		if err != nil || plan.State != planstate.Planned {
 			return plan, err
 		}
-		progress.note(plan.Warnings[comparing].Message, time.Now())
+
+		comparing := slices.IndexFunc(plan.Warnings, func(f finding.Finding) bool { return f.Code == status.ComparingRecords })
+		unreadable := slices.IndexFunc(plan.Warnings, hidesRecords)
+		refused := slices.ContainsFunc(plan.Blockers, func(f finding.Finding) bool { return !concernsRecords(f.Code) })
+		switch {
+		case comparing >= 0:
+			progress.note(plan.Warnings[comparing].Message, time.Now())
+		case unreadable < 0 || refused || c.exportFile == "" || c.request.DryRun || time.Now().After(deadline):
+			return plan, nil
+		default:
+			progress.note("waiting before the export: "+plan.Warnings[unreadable].Condition.String(), time.Now())
+			backoff.Sleep(ctx, exportPoll) // the next request reports the end of ctx
+		}
 	}
 }
 
-// acceptsExported reports whether the command accepts the records with a code after it has exported them.
+// hidesRecords reports whether a plan would wait for something that also prevents a complete export. That is normal
+// directly after the restart of a cluster.
+func hidesRecords(f finding.Finding) bool {
+	codes := []status.Code{status.OpenTransaction, status.SourcePartitionOffline, status.TargetPartitionOffline}
+	return f.Effect != finding.Warns && slices.Contains(codes, f.Code)
+}
+
+// acceptsExported reports whether the command accepts the gaps with a code after it has exported them.
 func (c *cutoverCommand) acceptsExported(code status.Code) bool {
-	switch {
-	case c.exportFile == "":
-		return false
-	case c.request.Rebuild:
-		return concernsRecords(code)
+	return c.exportFile != "" && slices.Contains(gaps.Codes(), code) && slices.Contains(c.accept, string(code))
+}
+
+// withoutExport returns the command line that gives up the records of a plan, instead of exporting them.
+func (c *cutoverCommand) withoutExport(routeName string, plan *cutover.Plan) string {
+	line := "failback"
+	scope := cmdline.Scope{Route: routeName, Patterns: c.request.Topics}
+	if c.request.Kind == cutover.Rebuild {
+		line = "topics rebuild " + strings.Join(plan.Topics, " ")
+	} else if c.request.Rebuild {
+		line += " --rebuild"
 	}
-	return slices.Contains(gaps.Codes(), code) && slices.Contains(c.accept, string(code))
+
+	accepted := slices.Clone(c.accept)
+	for i := range plan.UniqueRecords {
+		accepted = append(accepted, string(plan.UniqueRecords[i].Code))
+	}
+	if len(accepted) > 0 {
+		slices.Sort(accepted)
+		line += " --accept " + strings.Join(slices.Compact(accepted), ",")
+	}
+	return scope.Line(line)
 }
 
 // prepare does what precedes the start: the confirmation, the export, and the acceptance of the exported gaps. It reports
@@ -404,7 +455,10 @@ func (c *cutoverCommand) acceptsExported(code status.Code) bool {
 func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, plan *cutover.Plan) (shown bool, err error) {
 	planned := plan.State == planstate.Planned
 	if planned && len(plan.Blockers) > 0 {
-		_, err = c.exportStranded(ctx, mirror, plan)
+		// The log cleaner may remove records before the next command, which could then not replace the file.
+		if !hasFinding(plan.Blockers, status.TopicRebuilt) {
+			_, err = c.exportStranded(ctx, mirror, plan)
+		}
 		printFindings(c.stderr, "blocker", plan.Blockers)
 		return false, errors.Join(refusedBecause(plan.Blockers), err)
 	}
@@ -428,10 +482,10 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 
 	exported, err := c.exportStranded(ctx, mirror, plan)
 	if err != nil {
-		return shown, fmt.Errorf("%w; nothing was changed. To continue without a complete export, omit --export-stranded",
-			err)
+		return shown, fmt.Errorf("%w; nothing was changed. To continue without a complete export, omit --export-stranded: `%s`",
+			err, c.withoutExport(mirror.Route, plan))
 	}
-	if plan.Rebuild && planned {
+	if c.request.MayRebuild() && planned {
 		// No blocker is left, so each listed record is exported or accepted. An empty list also excludes later records.
 		c.request.Discard = append([]copyscan.UniqueRange{}, plan.UniqueRecords...)
 	}
@@ -440,14 +494,37 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 
 // exportStranded exports the gaps that the source of a plan has in its topics, and returns them. It does nothing without
 // --export-stranded. It also writes no file if the plan is refused before the source is read, because an empty file would
-// claim that no record is stranded. For a rebuild, it exports the unique records instead, and returns no gaps.
+// claim that no record is stranded. For a rebuilt topic, it exports the unique records instead of the gaps.
 func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Client, plan *cutover.Plan) ([]routed[gaps.Gap], error) {
 	unread := hasFinding(plan.Blockers, status.SourceUnreachable, status.SourceReplaced)
 	if c.exportFile == "" || len(plan.Topics) == 0 || unread {
 		return nil, nil
 	}
-	if c.request.Rebuild {
-		return nil, exportUniqueRecords(ctx, mirror, plan, c.exportFile, c.stderr)
+
+	var export recordExport
+	if plan.Rebuilds() {
+		if proceed, err := uniqueRecordsReadable(plan, c.exportFile, c.stderr); !proceed {
+			return nil, err
+		}
+		export = append(export, uniqueRecordsPart(mirror.RouteID(), plan, c.stderr))
+	}
+	knownGaps, err := strandedGaps(ctx, mirror, plan)
+	if err != nil {
+		return nil, err
+	}
+	part := gapsPart(knownGaps, c.stderr)
+	if err = append(export, part).write(ctx, mirror, c.exportFile, c.stderr); err != nil {
+		return nil, err
+	}
+	return part.gaps, nil
+}
+
+// strandedGaps returns the gaps that the source of a plan has in the topics that are not rebuilt.
+func strandedGaps(ctx context.Context, mirror *client.Client, plan *cutover.Plan) ([]routed[gaps.Gap], error) {
+	rebuilt := plan.RebuiltTopics()
+	continuing := slices.DeleteFunc(slices.Clone(plan.Topics), func(name string) bool { return rebuilt[name] })
+	if plan.RebuildsAll() || len(continuing) == 0 {
+		return nil, nil
 	}
 
 	directions := []route.ID{mirror.RouteID()}
@@ -470,7 +547,7 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		}
 	}
 
-	knownGaps, err := readGaps(ctx, mirror, directions, func(g *gaps.Gap) bool {
+	return readGaps(ctx, mirror, directions, func(g *gaps.Gap) bool {
 		// The tail of this cutover is included although it is accepted, so that a repeated command writes the same file.
 		start, known := tails[route.Partition{Topic: g.ClusterTopic, Partition: g.Partition}]
 		tail := g.Kind == offsets.GapStranded && known && g.To > start
@@ -478,17 +555,14 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		lost := g.To < 0 && slices.ContainsFunc(plan.Warnings, func(f finding.Finding) bool {
 			return f.Code == status.TopicMissing && slices.Contains(f.Subjects, g.ClusterTopic)
 		})
-		ofPlan := g.Cluster == plan.Source && slices.Contains(plan.Topics, g.ClusterTopic)
+		ofPlan := g.Cluster == plan.Source && slices.Contains(continuing, g.ClusterTopic)
 		return ofPlan && (g.Accepted.IsZero() || tail) && !lost
 	})
-	if err != nil {
-		return nil, err
-	}
-	return exportGaps(ctx, mirror, knownGaps, c.exportFile, c.stderr)
 }
 
 func (c *cutoverCommand) showPlan(plan *cutover.Plan) {
 	t := newTable(c.stderr)
+	decisionRows(t, plan)
 	moveRows(t, plan.Clients)
 	planSummary(t, plan)
 	planSteps(t, plan)

@@ -40,7 +40,7 @@ func (r *cutoverReport) refusal(out output, stderr io.Writer) error {
 		return fmt.Errorf("the %s would be refused because of %s", r.Kind, human.Plural(len(blockers), "blocker"))
 	case len(waiting) > 0:
 		return fmt.Errorf("the %s would wait because of %s, and may time out", r.Kind, joinCodes(waiting))
-	case r.Rebuild && !r.Compared:
+	case r.Rebuilds() && !r.Compared:
 		return errors.New("the rebuild would wait for the topics that could not be compared")
 	}
 	return nil
@@ -109,6 +109,7 @@ func (r *cutoverReport) rows(out *table) {
 	if r.State == planstate.Planned || r.State == planstate.Done || r.Next != "" { // otherwise the offsets are an outdated forecast
 		partitionOffsets(out, &r.Plan)
 		uniqueRows(out, &r.Plan)
+		decisionRows(out, &r.Plan)
 		groupOffsets(out, &r.Plan)
 		differenceRows(out, "CHANGE ON "+r.Target, r.Changes)
 		moveRows(out, r.Clients)
@@ -185,6 +186,8 @@ func (r *cutoverReport) warningsAndProblems() (warnings []finding.Finding, probl
 // heading says what a plan does, from which cluster to which.
 func heading(plan *cutover.Plan) string {
 	switch {
+	case plan.Kind == cutover.Rebuild:
+		return fmt.Sprintf("rebuild: delete the topics on %s, and copy them from %s again", plan.Target, plan.Source)
 	case plan.Rebuild:
 		return fmt.Sprintf("failback: delete the topics on %s, and mirror them in full from %s to %[1]s",
 			plan.Source, plan.Target)
@@ -239,11 +242,11 @@ func planSummary(out *table, plan *cutover.Plan) {
 	}
 
 	notCompared := plan.Unchanged && plan.Totals.Missing == 0
-	if !notCompared && (partitions != "" || plan.Kind != cutover.Failback && plan.Kind != cutover.Retire) {
+	if !notCompared && (partitions != "" || plan.Kind.HasDestination() || plan.Kind == cutover.Undo) {
 		out.row(missing, plan.Totals.MissingText())
 	}
-	if plan.Rebuild {
-		out.row("Only on "+plan.Source+":", uniqueText(plan))
+	if plan.Rebuilds() {
+		out.row("Only on "+plan.Standby()+":", uniqueText(plan))
 	}
 }
 
@@ -251,6 +254,8 @@ func planSummary(out *table, plan *cutover.Plan) {
 func uniqueText(p *cutover.Plan) string {
 	count := human.Plural(countUnique(p), "record")
 	switch {
+	case p.Compared && !p.RebuildsAll():
+		return count + " in the rebuilt topics"
 	case p.Compared:
 		return count
 	case p.State == planstate.Planned:
@@ -259,11 +264,22 @@ func uniqueText(p *cutover.Plan) string {
 	return "at most " + count + " that the rebuild may delete"
 }
 
+func decisionRows(t *table, p *cutover.Plan) {
+	if len(p.Decisions) == 0 {
+		return
+	}
+	t.row("TOPIC", "ACTION", "REASON")
+	for _, decision := range p.Decisions {
+		t.row(decision.Topic, string(decision.Action), decision.Reason)
+	}
+	t.row("")
+}
+
 func uniqueRows(t *table, p *cutover.Plan) {
 	if len(p.UniqueRecords) == 0 {
 		return
 	}
-	t.row("ONLY ON "+p.Source, "FIRST", "LAST", "RECORDS", "CODE")
+	t.row("ONLY ON "+p.Standby(), "FIRST", "LAST", "RECORDS", "CODE")
 	for _, r := range p.UniqueRecords {
 		t.row(fmt.Sprintf("%s-%d", r.Topic, r.Partition), human.Count(r.From), human.Count(r.To-1), human.Count(r.Records),
 			string(r.Code))
@@ -287,7 +303,7 @@ func partitionOffsets(out *table, p *cutover.Plan) {
 		return
 	}
 	missing := "ONLY ON " + p.Source
-	if p.Rebuild { // uniqueRows has all such records
+	if p.Rebuilds() { // uniqueRows has all such records
 		missing = "STRANDED"
 	}
 

@@ -133,11 +133,11 @@ func newGapsExport(stderr io.Writer) *cobra.Command {
 			if err != nil {
 				return "", err
 			}
-			knownGaps, err = exportGaps(ctx, c, knownGaps, args[0], stderr)
-			if err != nil {
+			part := gapsPart(knownGaps, stderr)
+			if err = (recordExport{part}).write(ctx, c, args[0], stderr); err != nil {
 				return "", err
 			}
-			return human.Plural(len(knownGaps), "gap") + " exported", nil
+			return human.Plural(len(part.gaps), "gap") + " exported", nil
 		},
 	}.command()
 }
@@ -217,11 +217,8 @@ func acceptGaps(ctx context.Context, c *client.Client, knownGaps []routed[gaps.G
 	return nil
 }
 
-// exportGaps writes the records of gaps to a file, with one JSON object for each record. It returns the gaps
-// that the file covers.
-func exportGaps(
-	ctx context.Context, apiClient *client.Client, knownGaps []routed[gaps.Gap], path string, messages io.Writer,
-) ([]routed[gaps.Gap], error) {
+// gapsPart returns the export of those gaps that have had records.
+func gapsPart(knownGaps []routed[gaps.Gap], messages io.Writer) exportPart {
 	knownGaps = slices.DeleteFunc(knownGaps, func(one routed[gaps.Gap]) bool {
 		g := &one.item
 		if g.Kind == offsets.GapTruncated {
@@ -232,66 +229,75 @@ func exportGaps(
 		return g.Kind == offsets.GapTruncated
 	})
 
-	check := func(_, deleted int64) error {
+	check := func(read exportCounts) error {
+		if read.compacted > 0 {
+			fmt.Fprintf(messages, "compaction has removed %s of the gaps; their keys have newer records, or were deleted\n",
+				human.Plural(read.compacted, "offset"))
+		}
 		incomplete := unknownEnds(knownGaps)
-		if deleted > 0 {
+		if read.deleted > 0 {
 			incomplete = errors.Join(incomplete,
-				fmt.Errorf("the cluster has already deleted %s of the gaps", human.Plural(deleted, "offset")))
+				fmt.Errorf("the cluster has already deleted %s of the gaps", human.Plural(read.deleted, "offset")))
 		}
 		return incomplete
 	}
-	if err := (recordExport{knownGaps, check}).write(ctx, apiClient, path, messages); err != nil {
-		return nil, err
-	}
-	return knownGaps, nil
+	return exportPart{knownGaps, check}
 }
 
-// exportUniqueRecords writes the records that the dry run of a rebuild has listed to a file, like exportGaps.
-func exportUniqueRecords(
-	ctx context.Context, apiClient *client.Client, plan *cutover.Plan, path string, messages io.Writer,
-) error {
+// uniqueRecordsReadable reports whether a plan lists all records that it would delete, and has deleted none yet. If not,
+// the error is nil only if the command needs no export.
+func uniqueRecordsReadable(plan *cutover.Plan, path string, messages io.Writer) (bool, error) {
 	_, err := os.Stat(path)
 	fileExists := err == nil
 	switch {
 	case plan.State != planstate.Planned && fileExists: // the operator has repeated the command
 		fmt.Fprintf(messages, "%s: the rebuild has started already, so the existing file was kept\n", path)
-		return nil
+		return false, nil
+	case plan.State != planstate.Planned && len(plan.UniqueRecords) == 0:
+		return true, nil
+	case plan.State == planstate.Done:
+		fmt.Fprintf(messages, "%s was not written, because the rebuild %s is done already\n", path, plan.ID)
+		return false, nil
 	case plan.State != planstate.Planned:
-		return fmt.Errorf("%s was not written, because the rebuild %s has started already", path, plan.ID)
+		return false, fmt.Errorf("%s was not written, because the rebuild %s has started already", path, plan.ID)
 	case !plan.Compared && len(plan.Blockers) > 0: // the caller reports them
-		return nil
+		return false, nil
 	case !plan.Compared:
 		printFindings(messages, "warning", plan.Warnings)
-		return fmt.Errorf("%s was not written, because some topics could not be compared", path)
+		return false, fmt.Errorf("%s was not written, because some topics could not be compared", path)
 	}
+	return true, nil
+}
 
+// uniqueRecordsPart returns the export of the records that the dry run of a rebuild has listed.
+func uniqueRecordsPart(direction route.ID, plan *cutover.Plan, messages io.Writer) exportPart {
 	var ranges []routed[gaps.Gap]
 	for i := range plan.UniqueRecords {
 		r := &plan.UniqueRecords[i]
 		gap := gaps.Gap{
 			Gap:          r.Gap(),
 			Topic:        r.Topic,
-			Cluster:      plan.Source,
+			Cluster:      plan.Standby(),
 			ClusterTopic: r.Topic,
 			Code:         status.StrandedRecords,
 		}
-		ranges = append(ranges, routed[gaps.Gap]{id: apiClient.RouteID(), item: gap})
+		ranges = append(ranges, routed[gaps.Gap]{id: direction, item: gap})
 	}
 
-	// The ranges come from the present logs, so offsets without a record are no loss. A compacted topic has many of them.
-	check := func(records, _ int64) error {
+	// The ranges come from the present logs. The log cleaner may have removed superseded records since the listing.
+	check := func(read exportCounts) error {
 		listed := countUnique(plan)
-		if records < listed {
+		if read.records < listed && (read.deleted > 0 || read.records+read.compacted < listed) {
 			return fmt.Errorf("%s had %s a moment ago, but has deleted some of them",
-				plan.Source, human.Plural(listed, "record"))
+				plan.Standby(), human.Plural(listed, "record"))
 		}
-		if records > listed {
-			fmt.Fprintf(messages, "%s: the export also has %s that %s has, because they lie between the others\n",
-				path, human.Plural(records-listed, "record"), plan.Target)
+		if read.records > listed {
+			fmt.Fprintf(messages, "the export also has %s that the rebuild does not lose, because they lie between the others\n",
+				human.Plural(read.records-listed, "record"))
 		}
 		return nil
 	}
-	return recordExport{ranges, check}.write(ctx, apiClient, path, messages)
+	return exportPart{ranges, check}
 }
 
 func countUnique(plan *cutover.Plan) (records int64) {
@@ -301,12 +307,18 @@ func countUnique(plan *cutover.Plan) (records int64) {
 	return records
 }
 
-// recordExport is the content of an export file.
-type recordExport struct {
+// recordExport is the content of an export file, which has one JSON object for each record.
+type recordExport []exportPart
+
+// exportPart holds ranges of one kind.
+type exportPart struct {
 	gaps []routed[gaps.Gap]
-	// check gets the results of copyGaps, and returns why the export is incomplete.
-	check func(records, deleted int64) error
+	// check returns why the export of the ranges is incomplete.
+	check func(exportCounts) error
 }
+
+// exportCounts is the sum of some boundary.GapPage.
+type exportCounts struct{ records, deleted, compacted int64 }
 
 // write writes the records to a file, which appears only after all pages have been read. An incomplete export is an
 // error, and never replaces a file.
@@ -317,12 +329,20 @@ func (e recordExport) write(ctx context.Context, c *client.Client, path string, 
 	}
 	defer func() { _ = os.Remove(file.Name()) }() // fails after the rename
 	buffer := bufio.NewWriter(file)
-	records, deleted, err := copyGaps(ctx, c, e.gaps, json.NewEncoder(buffer))
+	var records int64
+	var incomplete error
+	for _, part := range e {
+		var read exportCounts
+		if read, err = copyGaps(ctx, c, part.gaps, json.NewEncoder(buffer)); err != nil {
+			break
+		}
+		records += read.records
+		incomplete = errors.Join(incomplete, part.check(read))
+	}
 	// The file is closed after an error too. It gets its final name only if all steps have succeeded.
 	if err = errors.Join(err, buffer.Flush(), file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("failed to export the records to %s; run the command again: %w", path, err)
 	}
-	incomplete := e.check(records, deleted)
 
 	// An earlier export may have the only copy of records that have been deleted or accepted since.
 	existing, err := os.Stat(path)
@@ -371,13 +391,14 @@ func eachLine(path string, do func(line []byte)) error {
 	return lines.Err()
 }
 
-// copyGaps returns the number of written records, and the number of offsets that the clusters no longer have.
+// copyGaps writes the records of gaps.
 func copyGaps(
 	ctx context.Context, apiClient *client.Client, knownGaps []routed[gaps.Gap], to *json.Encoder,
-) (records, deleted int64, err error) {
+) (read exportCounts, err error) {
 	write := func(page boundary.GapPage) error {
-		records += int64(len(page.Records))
-		deleted += page.Deleted
+		read.records += int64(len(page.Records))
+		read.deleted += page.Deleted
+		read.compacted += page.Compacted
 		for i := range page.Records {
 			if err := to.Encode(&page.Records[i]); err != nil {
 				return err
@@ -389,9 +410,9 @@ func copyGaps(
 	for i := range knownGaps {
 		if g := &knownGaps[i].item; g.To >= 0 {
 			if err = apiClient.ForDirection(knownGaps[i].id).GapRecords(ctx, *g, write); err != nil {
-				return records, deleted, fmt.Errorf("partition %s on %s: %w", gapPartition(g), g.Cluster, err)
+				return read, fmt.Errorf("partition %s on %s: %w", gapPartition(g), g.Cluster, err)
 			}
 		}
 	}
-	return records, deleted, nil
+	return read, nil
 }

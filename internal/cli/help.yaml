@@ -135,6 +135,14 @@ causeway topics list:
     causeway topics list --excluded
 causeway topics pause:
   examples: causeway topics pause orders
+causeway topics rebuild:
+  text: |
+    The command first reads the topics on both clusters. Records that exist only on the standby block it until you export
+    or accept them. The topics keep their partitions, replication factor and configs. They are copied from their log start
+    offsets, whatever `route.start` says. The route is not ready for a failover until the copy has caught up.
+  examples: |
+    causeway topics rebuild orders --dry-run
+    causeway topics rebuild orders users --export-stranded only-on-standby.jsonl
 causeway topics remove:
   examples: causeway topics remove orders
 causeway topics resume:
@@ -163,11 +171,12 @@ causeway failback:
   text: |
     The command waits until the producers on the old source have stopped, and gives up after `--timeout`.
 
-    `--rebuild` first reads the topics on both clusters. Records that exist only on the old source block it until you
-    export or accept them. The topics keep their partitions, replication factor and configs.
+    The plan says for each topic whether it continues at its cutover offsets, or is rebuilt because its keys or offsets
+    would differ. A rebuild deletes the topic on the old source, and needs `--accept topic_rebuilt`. Records that exist
+    only there block it until you export or accept them.
   examples: |
     causeway failback --dry-run
-    causeway failback --export-stranded stranded.jsonl --accept stranded_records
+    causeway failback --export-stranded stranded.jsonl --accept stranded_records,topic_rebuilt
     causeway failback --rebuild --topics orders --export-stranded orders.jsonl
 causeway failover:
   text: |

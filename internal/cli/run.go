@@ -122,7 +122,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	}
 	section("Start a mirror", newDemo(stdout, stderr), newCheck(stdout, stderr), newConfig(stdout), newRun(stdout, stderr))
 	section("Inspect a mirror", newStatus(), newEvents(), newWait(), newVerify(stdout, stderr), newSync())
-	section("Choose what is mirrored", newRoutes(), newTopics(), newPartitions(), newGroups(stderr))
+	section("Choose what is mirrored", newRoutes(), newTopics(stdout, stderr), newPartitions(), newGroups(stderr))
 	section("Move clients to the other cluster",
 		newCutover(cutover.Promote, stdout, stderr), newCutover(cutover.Failover, stdout, stderr),
 		newCutover(cutover.Failback, stdout, stderr),

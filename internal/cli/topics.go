@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,16 +12,17 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-func newTopics() *cobra.Command {
+func newTopics(stdout, stderr io.Writer) *cobra.Command {
 	return group("topics", "List and manage mirrored topics",
 		newTopicsList(), newTopicsDescribe(), newTopicsAdd(), newTopicsExpand(),
-		newTopicsLimit(),
+		newTopicsLimit(), newCutover(cutover.Rebuild, stdout, stderr),
 		mutation{
 			use:     "remove TOPIC",
 			short:   "Stop mirroring a topic until it is added again",

@@ -89,6 +89,9 @@ func (p *topicPatterns) requireKnown(ctx context.Context, c *client.Client, topi
 // argsFromUsage checks that exactly the positional arguments in the command's Use line were passed.
 func argsFromUsage(cmd *cobra.Command, args []string) error {
 	names := strings.Fields(cmd.Use)[1:]
+	for strings.HasSuffix(cmd.Use, "...") && len(names) < len(args) { // the last argument may be repeated
+		names = append(names, names[len(names)-1])
+	}
 	var errs []error
 	for _, name := range names[min(len(args), len(names)):] {
 		errs = append(errs, fmt.Errorf("%s: is required", name))

@@ -12,6 +12,8 @@ import (
 const (
 	topicsPlaceholder = " --topics TOPIC"
 	routePlaceholder  = " --route ROUTE"
+	// RebuildPlaceholder is the command that takes the names of topics as its arguments.
+	RebuildPlaceholder = "topics rebuild TOPIC"
 )
 
 // maxTopics is the number of topics that one command names.
@@ -50,7 +52,8 @@ var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
 
 // Complete replaces the placeholders of the commands that a text has in backquotes, and limits them to Patterns.
 func (s Scope) Complete(text string) string {
-	if n := len(s.names()); n > maxTopics && strings.Contains(text, topicsPlaceholder) {
+	namesTopics := strings.Contains(text, topicsPlaceholder) || strings.Contains(text, RebuildPlaceholder)
+	if n := len(s.names()); n > maxTopics && namesTopics {
 		text = strings.TrimSuffix(text, ".") + fmt.Sprintf(". The command names the first %d of %d topics.", maxTopics, n)
 	}
 	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
@@ -73,13 +76,13 @@ func (s Scope) fill(line string) string {
 	if len(s.Topics) == 0 {
 		return line
 	}
+	line = strings.Replace(line, RebuildPlaceholder, "topics rebuild "+strings.Join(s.firstNames(), " "), 1)
 	return strings.Replace(line, topicsPlaceholder, s.topicsFlag(), 1)
 }
 
 // topicsFlag returns the flag that selects exactly the topics, or the first maxTopics of them.
 func (s Scope) topicsFlag() string {
-	names := s.names()
-	list := strings.Join(names[:min(len(names), maxTopics)], ",")
+	list := strings.Join(s.firstNames(), ",")
 	if pattern := regexp.QuoteMeta(list); pattern != list { // a dot would also match the names of other topics
 		return " --topics '" + pattern + "'"
 	}
@@ -87,6 +90,11 @@ func (s Scope) topicsFlag() string {
 }
 
 func (s Scope) names() []string { return slices.Compact(slices.Sorted(slices.Values(s.Topics))) }
+
+func (s Scope) firstNames() []string {
+	names := s.names()
+	return names[:min(len(names), maxTopics)]
+}
 
 // Commands returns the command lines that a text has in backquotes.
 func Commands(text string) (lines []string) {

@@ -77,7 +77,7 @@ const (
 	InReverse  Procedure = "reverse" // promote --reverse
 	InFailover Procedure = "failover"
 	InFailback Procedure = "failback"
-	InRebuild  Procedure = "rebuild"
+	InRebuild  Procedure = "rebuild" // topics rebuild
 	InUndo     Procedure = "undo"
 	InRetire   Procedure = "retire"
 	InHold     Procedure = "hold" // the gateways have paused their clients
@@ -99,6 +99,7 @@ const (
 	CaseTargetOffset       Case = "target_offset"        // another client has committed the group's offset on the target
 	CaseUnreadGap          Case = "unread_gap"           // the group has not read a known gap on the target
 	CaseUsedOnTarget       Case = "used_on_target"       // clients of the group have used the target before a failover
+	CaseDeleted            Case = "deleted"              // a failback would delete the records
 	CaseExported           Case = "exported"             // the command exports the records before it starts
 )
 
@@ -110,7 +111,8 @@ type Text struct {
 
 // General returns the text for a reader who has no particular cutover in mind.
 func (t Text) General() Text {
-	names := strings.NewReplacer("{source}", "the source", "{target}", "the target", "{name}", "NAME")
+	names := strings.NewReplacer("{source}", "the source", "{target}", "the target", "{name}", "NAME",
+		"{standby}", "the standby", "{active}", "the active cluster")
 	return Text{Summary: names.Replace(t.Summary), Remedy: names.Replace(t.Remedy)}
 }
 

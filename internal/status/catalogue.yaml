@@ -5,6 +5,8 @@
 # the route or the connector that a finding is about. It also completes `--topics TOPIC`, and adds the `--topics` of the
 # request to the commands that would otherwise apply to the whole route.
 #
+# {standby} is the cluster on which a rebuild deletes topics, and {active} is the cluster from which it copies them.
+#
 # In a remedy, ROUTE stands for the name of the route. A command that changes something must have it, because a
 # deployment may have several routes. A promote or a failover also has `--to SOURCE` or `--to TARGET`.
 #
@@ -84,6 +86,9 @@
   explains: [source_broker_unreachable, source_partition_offline, source_failing, discovery_failed, nothing_mirrored,
     group_sync_failed, sync_failed]
   in:
+    rebuild:
+      remedy: >-
+        A rebuild copies the topics from {source}, so repeat the command when that cluster is reachable.
     cutover:
       summary: "{source} is unreachable"
     failback:
@@ -262,12 +267,14 @@
     cutover:
       summary: "{source} has records that {target} lacks"
     rebuild:
-      summary: the rebuild deletes stranded records that only {source} has
+      summary: the rebuild deletes stranded records that only {standby} has
       remedy: >-
-        Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such
-        records appear after an export, stop the producers on {source}, and export to a new file. If {target} is
-        deleting or compacting the copies, raise its retention or `min.compaction.lag.ms` for the time of the rebuild.
+        Save them first with `causeway topics rebuild TOPIC --export-stranded FILE --route ROUTE`.
   cases:
+    deleted: >-
+      The rebuild deletes them. Save them first with
+      `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such records
+      appear after an export, stop the producers on {standby}, and export to a new file.
     exported: The command saves them to {file} first.
 - code: known_gaps
   severity: info
@@ -343,6 +350,29 @@
     When the old source is reachable, save these records with `causeway gaps export FILE --route ROUTE`.
   records: true
   failover: not ready
+- code: rebuild_interrupted
+  severity: warning
+  summary: a rebuild has ended early, so topics are not mirrored
+  remedy: >-
+    Run `causeway topics rebuild TOPIC --route ROUTE` again.
+  details: >-
+    `causeway cutovers describe ID` shows why it has ended. If it has not deleted the old copy,
+    `causeway topics add TOPIC` continues that copy instead.
+  records: true
+  failover: not ready
+- code: rebuild_incomplete
+  severity: info
+  summary: topics are being rebuilt, so their copy on {target} is incomplete
+  remedy: >-
+    Wait until the copy has caught up.
+  records: true
+  failover: not ready
+  promote_warns: true
+  in:
+    failover:
+      remedy: >-
+        Applications find only the records that were copied so far, and groups may have no committed offsets in these
+        topics. The other records stay on {source}.
 
 # Halted partitions. A halted partition is retried every 10 seconds, and at once with `causeway partitions retry`.
 - code: acl_missing
@@ -1165,9 +1195,7 @@
       # A plan replaces a warning with a later one that has the same summary. `promote --reverse` must keep both.
       summary: records get different offsets on {source} and {target}
       remedy: >-
-        Group sync translates the offsets. `causeway failback --rebuild --topics TOPIC --route ROUTE` makes them
-        identical again. If this failback restores the configured direction, run that command in its place, or after the
-        next promotion.
+        Group sync translates the offsets. Afterwards, `causeway topics rebuild TOPIC --route ROUTE` makes them identical.
     undo:
       remedy: >-
         Group sync translates the offsets. Of the clients of gateways, only group members can move safely. To keep
@@ -1348,11 +1376,13 @@
   severity: error
   summary: topics were deleted or recreated, so their recorded offsets are invalid
   remedy: >-
-    Copy such a topic again in full: with
-    `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE` before a cutover, and with
-    `causeway failback --rebuild --topics TOPIC --route ROUTE` after it. `causeway topics remove TOPIC --route ROUTE`
-    gives it up.
+    Copy such a topic again in full with `causeway topics rebuild TOPIC --route ROUTE`. To keep the records on the
+    target, use `causeway partitions reset --topic TOPIC --partition N --to POSITION --route ROUTE` instead.
+    `causeway topics remove TOPIC --route ROUTE` gives the topic up.
   in:
+    failover:
+      remedy: >-
+        None. A later failback rebuilds these topics.
     failback:
       remedy: >-
         Copy them in full with `causeway failback --rebuild --topics TOPIC --route ROUTE`.
@@ -1433,10 +1463,8 @@
       remedy: >-
         Select only promoted topics. If the clients are to move to {target}, first run
         `causeway promote --to TARGET --route ROUTE` or `causeway failover --to TARGET --route ROUTE`.
-    rebuild:
-      remedy: >-
-        If {source} was replaced, first fail over all topics that the route still mirrors from it. Otherwise select only
-        promoted topics.
+        If {source} was replaced, first fail over all topics that the route still mirrors from it. To copy a mirrored
+        topic again, run `causeway topics rebuild TOPIC --route ROUTE`.
 - code: failback_impossible
   severity: error
   summary: the topics cannot be mirrored from {target} to {source}
@@ -1461,9 +1489,18 @@
         Resolve the cause, or select the other topics with `--topics`. Instead of a failback,
         `causeway cutovers undo --route ROUTE` resumes mirroring to {target}, and
         `causeway cutovers retire --route ROUTE` makes the move final.
-    rebuild:
-      remedy: >-
-        Resolve the cause, or select the other topics with `--topics`.
+- code: rebuild_impossible
+  severity: error
+  summary: the topics cannot be rebuilt on {standby}
+  remedy: >-
+    Resolve the cause, or name only the other topics.
+  cases:
+    promoted: To copy them to {source} in full, run `causeway failback --rebuild --topics TOPIC --route ROUTE`.
+- code: standby_in_use
+  severity: error
+  summary: consumer groups read topics that the rebuild deletes on {standby}
+  remedy: >-
+    Stop their members on {standby}. A member that has crashed expires after its session timeout.
 - code: already_done
   severity: warning
   summary: topics are skipped, because this cutover is already done for them
@@ -1575,21 +1612,31 @@
     partition. New records get the higher offsets, so the application would skip them.
 - code: topic_rebuilt
   severity: warning
-  summary: the rebuild deletes topics on the old source, with their committed offsets
+  summary: topics are deleted on {standby} with their committed offsets, and are copied from {active} in full
   remedy: >-
-    None. The rebuild creates the topics again, with their own partitions, replication factor and configs.
+    Run `causeway failback --export-stranded FILE --accept stranded_records,topic_rebuilt --route ROUTE`.
+  details: >-
+    The topics return with their own partitions, replication factor and configs. The plan has the reason for each topic.
+    If you accept the codes of its reasons, the topic continues at its cutover offsets instead. That is not possible if
+    the old source has lost the topic.
 - code: only_copy
   severity: error
-  summary: the rebuild deletes records that {target} lacks or is about to delete
+  summary: the rebuild deletes records that {active} lacks or is about to delete
   remedy: >-
-    Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such
-    records appear after an export, stop the producers on {source}, and export to a new file. If {target} is deleting or
-    compacting the copies, raise its retention or `min.compaction.lag.ms` for the time of the rebuild. A failback
-    without `--rebuild` keeps the records.
+    Save them first with `causeway topics rebuild TOPIC --export-stranded FILE --route ROUTE`. If such records appear
+    after an export, stop the producers on {standby}, pause the topics, and export to a new file. If {active} is deleting
+    the records, raise its retention for the time of the rebuild.
   details: >-
-    The rebuild compares the key, value, headers and timestamp of every record. Typical causes are `route.start`, a filter, and a
-    shorter retention or compaction on the other cluster. A copy that a shorter `retention.ms` is about to delete does not count.
-    Stranded records have the code `stranded_records` instead.
+    The rebuild compares the key, value, headers and timestamp of every record. Typical causes are `route.start`, a filter, a
+    producer on the standby, and a shorter retention on the active cluster. A copy that a shorter `retention.ms` is about
+    to delete does not count. If both topics are compacted, a mirrored record that the log cleaner has removed from the
+    active cluster is no loss. Stranded records have the code `stranded_records` instead.
+  in:
+    failback:
+      remedy: >-
+        Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE --route ROUTE`. If such
+        records appear after an export, stop the producers on {standby}, and export to a new file. If {active} is
+        deleting the copies, raise its retention for the time of the rebuild.
   cases:
     exported: The command saves them to {file} first.
 - code: comparing_records
@@ -1708,25 +1755,29 @@
     None. Their topic no longer exists.
 - code: copies_may_expire
   severity: warning
-  summary: "{target} has the only copy until the rebuild has caught up, and may delete records earlier than {source}"
+  summary: "{active} has the only copy until the rebuild has caught up, and may delete records earlier than {standby}"
   remedy: >-
-    If that can happen during the copy, raise these configs on {target} for that time. If the configs cannot be read,
+    If that can happen during the copy, raise these configs on {active} for that time. If the configs cannot be read,
     fix the cause that the message names.
 - code: size_limit_lower
   severity: warning
-  summary: "{source} may reject large records that {target} has"
+  summary: "{standby} may reject large records that {active} has"
   remedy: >-
-    If a partition halts for that reason, raise the config on {source}.
+    If a partition halts for that reason, raise the config on {standby}.
 - code: topic_not_deleted
   severity: warning
-  summary: "{source} cannot delete topics"
+  summary: "{standby} cannot delete topics"
   remedy: >-
     Fix the cause that the message names.
 - code: written_during_rebuild
   severity: error
-  summary: producers have written to {source} since the topics were deleted
+  summary: producers have written to {standby} since the topics were deleted
   remedy: >-
     Stop them, and run `causeway failback --rebuild --topics TOPIC --route ROUTE`.
+  in:
+    rebuild:
+      remedy: >-
+        Stop them, and run `causeway topics rebuild TOPIC --route ROUTE`.
 
 # Findings about the clients of gateways.
 - code: group_bypasses_gateway

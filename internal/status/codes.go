@@ -106,6 +106,10 @@ const (
 	CopiesMayExpire       Code = "copies_may_expire"
 	SizeLimitLower        Code = "size_limit_lower"
 	TopicNotDeleted       Code = "topic_not_deleted"
+	RebuildImpossible     Code = "rebuild_impossible"
+	RebuildIncomplete     Code = "rebuild_incomplete"
+	RebuildInterrupted    Code = "rebuild_interrupted"
+	StandbyInUse          Code = "standby_in_use"
 	WrittenDuringRebuild  Code = "written_during_rebuild"
 )
 

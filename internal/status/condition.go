@@ -143,7 +143,11 @@ func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Cond
 		c := &grouped[i]
 		e := grouped[i].Code.Entry()
 		c.Summary = c.summary(now)
-		c.Remedy = commands.Complete(e.Remedy)
+		scope := commands
+		if strings.Contains(e.Remedy, cmdline.RebuildPlaceholder) {
+			scope.Topics = c.SourceTopics()
+		}
+		c.Remedy = scope.Complete(e.Remedy)
 		c.Failover = e.Failover
 	}
 	return grouped

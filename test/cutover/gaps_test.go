@@ -91,7 +91,8 @@ func TestRebuildRestoresIdenticalOffsetsAfterAStrandedTail(t *testing.T) {
 		m := w.run()
 		m.failOverEarly()
 		stranded, fresh := w.a.produce("orders", 2), w.b.transact("orders")
-		require.Contains(t, codes(m.do(cutover.Failback).Warnings), status.OffsetsDiffer)
+		m.refused(status.TopicRebuilt, cutover.Failback)
+		require.Contains(t, codes(m.complete(accepting(cutover.Failback, status.OffsetsDiffer)).Warnings), status.OffsetsDiffer)
 		w.a.AwaitValues("orders", slices.Concat(mirrored, stranded, fresh))
 		m.awaitProblems(status.KnownGaps, status.OffsetsDiffer)
 

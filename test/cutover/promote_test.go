@@ -164,7 +164,7 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 		w.a.restore()
 		testkit.Await(t, func() error { _, err := w.a.Admin.DeleteTopic(t.Context(), "paused"); return err })
 		w.a.create("paused", 1)
-		m.refused(status.TopicRecreated, cutover.Failback, "paused")
+		m.refused(status.TopicRebuilt, cutover.Failback, "paused")
 	})
 }
 

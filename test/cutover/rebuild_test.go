@@ -2,10 +2,8 @@ package cutover
 
 import (
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -63,15 +60,7 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 		require.NoError(t, json.Unmarshal(m.succeed("failback", "--rebuild", "--export-stranded", file, "--yes", "-o", "json"), &plan))
 		require.Subset(t, codes(plan.Warnings), []status.Code{status.TopicRebuilt, status.PartitionsAdded, status.CopiesMayExpire})
 		require.Len(t, plan.UniqueRecords, 2)
-		lines, err := os.ReadFile(file)
-		require.NoError(t, err)
-		var exported []string
-		for line := range strings.Lines(string(lines)) {
-			var r boundary.GapRecord
-			require.NoError(t, json.Unmarshal([]byte(line), &r))
-			exported = append(exported, string(r.Value))
-		}
-		require.Equal(t, slices.Concat(history, stranded), exported)
+		require.Equal(t, slices.Concat(history, stranded), valuesInExport(t, file))
 
 		w.a.AwaitValues("orders", mirrored)
 		require.Equal(t, timestampsOf(w.b.Records("orders")), timestampsOf(w.a.Records("orders")))

@@ -262,6 +262,27 @@ func (tr *trip) killUnderLoad(t *testing.T) {
 	}
 }
 
+func TestJavaGroupProcessesEveryRecordOnceAfterARebuildInEachDirection(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	tr := newTrip(t, kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4))
+	tr.startMember(t, "", "causeway", "run", "--name", kafkatest.Name(t, "mirror"))
+	active, standby := tr.a, tr.b
+	for _, destination := range []string{"b", "a"} {
+		tr.produce(t, active)
+		tr.consume(t, active, 1, 7, txnRecords, 2*txnRecords)
+		tr.awaitMirror()
+		report := tr.command(t, "topics", "rebuild", tr.dense, tr.transactional)
+		require.Len(t, report.RebuiltTopics(), 2)
+		require.Empty(t, report.UniqueRecords)
+
+		tr.awaitReadiness(t)
+		require.Equal(t, 1, tr.cutover(t, "promote", "--reverse", "--to", destination).Totals.ExactGroups)
+		active, standby = standby, active
+	}
+	tr.requireEveryRecordOnce(t)
+}
+
 func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

@@ -145,6 +145,8 @@ func TestDisasterRecoveryGuide(t *testing.T) {
 	require.Contains(t, s.ReadFile("gaps.jsonl"), `"offset":146`)
 	s.step("rebuild")
 	s.Run(wait)
+	s.step("repair")
+	s.Run(wait)
 	s.requireEqualTopics(t)
 	require.Empty(t, s.Unused(), "commands that no test runs")
 }

@@ -139,6 +139,8 @@ type comparison struct {
 	source logscan.Source
 	target logscan.Log
 	filled bool // see Cluster.Filled
+	// unconfirmed is true if rewind has kept the checkpoint, although compaction has removed its evidence.
+	unconfirmed bool
 }
 
 const (
@@ -216,6 +218,10 @@ func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset)
 // worker that has continued after one of the logs had lost records.
 func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset) (Boundary, error) {
 	b, err := s.find(ctx, limit)
+	if s.unconfirmed && !b.Inexact {
+		b.Inexact = true
+		b.Reason = reasonRemoved
+	}
 	unfenced := len(s.Checkpoint.Owners.List()) > 0
 	at := &b.Checkpoint
 	if err == nil && !b.Inexact && (unfenced || at.TargetOffset < s.Ending.End) {
@@ -339,6 +345,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 	pairs := pairing{source: limit, target: translate(limit)}
 	unproven := false // a source record after the last pair has no copy
 	doubtful := false // such a record may have had a copy
+	var cleaned cleanerEvidence
 	start := s.firstComparable()
 	size := route.Offset(1)
 	for to := limit; to > start && len(pairs.runs) == 0; size = min(8*size, maxCompared) {
@@ -371,6 +378,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 			unproven = true
 			doubtful = doubtful || pairs.doubtful
 		}
+		cleaned.add(&pairs, s.Ending.Last)
 		to = from
 	}
 
@@ -378,6 +386,11 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 	case !unproven && limit == checkpoint.SourceOffset:
 		// The source shows no truncation, and its newest record before the checkpoint has a copy, if there is such a
 		// record. The checkpoint is correct.
+		return found, false, nil
+	case cleaned.explains() && limit == checkpoint.SourceOffset && !s.lostBeforeCheckpoint() && !checkpoint.TwoWay():
+		// Both log cleaners have run, and nothing suggests a truncation. The last pair may be at the start of the log, and
+		// a stranded tail from there would consist of mirrored records.
+		s.unconfirmed = true
 		return found, false, nil
 	case !unproven && len(pairs.runs) == 0:
 		// The source was truncated to limit, and has no earlier record to compare, for example because of retention.
@@ -406,6 +419,20 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 	}
 	return s.at(pairs.source, pairs.target, checkpoint.MapBuilder(), reason, doubtful), true, nil
 }
+
+// cleanerEvidence shows whether compaction explains the source records before the checkpoint that have no copy.
+type cleanerEvidence struct{ sourceRemoved, contradicted bool }
+
+// add adds a compared range. A record that was written after a truncation of the source is newer than the last copy.
+func (e *cleanerEvidence) add(pairs *pairing, lastCopy RecordID) {
+	e.sourceRemoved = e.sourceRemoved || pairs.sourceRemoved
+	for _, unpaired := range pairs.records[pairs.paired:] {
+		older := lastCopy.Digest != 0 && 0 <= unpaired.Timestamp && unpaired.Timestamp <= lastCopy.Timestamp
+		e.contradicted = e.contradicted || !older || pairs.removed == 0
+	}
+}
+
+func (e *cleanerEvidence) explains() bool { return e.sourceRemoved && !e.contradicted }
 
 // at returns the boundary at a pair of offsets. No mirrored record may lie between the end of the map and the pair.
 func (s *comparison) at(source, target route.Offset, built offsets.MapBuilder, reason string, inexact bool) Boundary {

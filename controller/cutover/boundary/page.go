@@ -16,8 +16,10 @@ type GapPage struct {
 	Records []GapRecord `json:"records"`
 	// Next is the offset at which the next page starts, or -1 after the last page.
 	Next route.Offset `json:"next"`
-	// Deleted is the number of offsets in the page's range whose records the cluster no longer has.
+	// Deleted is the number of offsets in the page's range that the log no longer covers.
 	Deleted int64 `json:"deleted"`
+	// Compacted is the number of offsets within the log whose records the log cleaner has removed.
+	Compacted int64 `json:"compacted,omitempty"`
 }
 
 // GapRecord is a committed record that only one cluster has. JSON encodes the bytes in base64.
@@ -89,7 +91,9 @@ func (c *Cluster) ReadGap(
 			return nil
 		})
 	})
-	page.Deleted = max(0, int64(end-from)-seen-int64(len(page.Records)))
+	inLog := int64(max(0, min(end, log.End)-max(from, log.Start)))
+	page.Deleted = int64(end-from) - inLog
+	page.Compacted = max(0, inLog-seen-int64(len(page.Records)))
 	return page, err
 }
 

@@ -55,5 +55,6 @@ func TestExportCountsEveryRemovedRecord(t *testing.T) {
 	page, err := l.ReadGap(t.Context(), p, route.TopicID{}, 0, 8)
 	require.NoError(t, err)
 	require.Len(t, page.Records, 3)
-	require.EqualValues(t, 4, page.Deleted, "one deleted, one compacted and two truncated records")
+	require.EqualValues(t, 3, page.Deleted, "one deleted and two truncated records")
+	require.EqualValues(t, 1, page.Compacted)
 }

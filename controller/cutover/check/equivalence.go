@@ -11,6 +11,7 @@ import (
 // effects are those for a promote.
 func Equivalent(observed *observe.Observation) finding.Set {
 	return slices.Concat(
+		RebuildsComplete(observed),
 		Gaps(observed, finding.Fails),
 		LogStarts(observed),
 		SamePartitions(observed),

@@ -1,12 +1,14 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -49,29 +51,26 @@ func (r *Reversal) LateStarts() map[route.Partition]route.Offset {
 	return starts
 }
 
-// Deletes reports whether a rebuild deletes a topic on the source. The source keeps a topic that the target lacks.
-func (r *Reversal) Deletes(name string) bool {
-	return !r.Source.Empty(name) && !r.Target.Missing(route.Partition{Topic: r.InFull[name].Target})
-}
-
-// TopicsToDelete returns the topics that a rebuild has yet to delete, sorted.
-func (r *Reversal) TopicsToDelete() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.InFull)), func(name string) bool { return !r.Deletes(name) })
-}
-
-// Reversible checks that each topic has a target topic of its own, and decides whether it is copied in full. mirrored
-// holds the topics that the direction still mirrors. With allInFull, no topic continues at its cutover offsets.
-func Reversible(measured *gaps.Measurement, mirrored map[string]observe.Topic, allInFull bool) (*Reversal, finding.Set) {
-	sources := map[string]int{} // by target topic
+// sourceCounts returns the number of mirrored and promoted source topics of each target topic.
+func sourceCounts(state *history.State, mirrored map[string]observe.Topic) map[string]int {
+	sources := map[string]int{}
 	for name, topic := range mirrored {
-		if measured.Promotions.Promoted[name] == nil {
+		if state.Promoted[name] == nil {
 			sources[topic.Target]++
 		}
 	}
-	for _, record := range measured.Promotions.Promoted {
+	for _, record := range state.Promoted {
 		sources[record.Target]++
 	}
+	return sources
+}
 
+// Reversible checks that each topic has a target topic of its own, and that the topics which are not rebuilt can do
+// without that. mirrored holds the topics that the direction still mirrors.
+func Reversible(
+	measured *gaps.Measurement, mirrored map[string]observe.Topic, rebuilt map[string]bool,
+) (*Reversal, finding.Set) {
+	sources := sourceCounts(measured.Promotions, mirrored)
 	var found finding.Set
 	inFull := map[string]observe.Topic{}
 	omitted := map[string]bool{}
@@ -88,7 +87,7 @@ func Reversible(measured *gaps.Measurement, mirrored map[string]observe.Topic, a
 		case measured.Target.Missing(route.Partition{Topic: topic.Target}):
 			inFull[name] = topic
 			found.AddTopic(finding.Warns.On(status.TopicMissing), name, "")
-		case allInFull || record == nil && measured.Source.Empty(name):
+		case rebuilt[name] || record == nil && measured.Source.Empty(name):
 			inFull[name] = topic
 		case record == nil || measured.SourceRecreated(name):
 			found.AddTopic(finding.Fails.On(status.TopicRecreated), name, "on {source}")
@@ -106,15 +105,10 @@ func Reversible(measured *gaps.Measurement, mirrored map[string]observe.Topic, a
 
 // Seeds checks the partitions that continue at their cutover offsets. It also returns the ranges that the target has
 // deleted before they could be copied, as accepted gaps by source topic. purged holds the target partitions whose
-// application has deleted such a range itself. id is that of the direction.
+// application has deleted such a range itself.
 func Seeds(
-	reversal *Reversal, purged map[route.Partition]bool, id route.ID, now time.Time,
+	reversal *Reversal, purged map[route.Partition]bool, now time.Time,
 ) (deleted map[string][]offsets.Gap, found finding.Set) {
-	shifted := finding.Warns.On(status.OffsetsDiffer)
-	if id.Direction == route.Forward { // a reverse direction is removed after its failback, so the remedy must not name it
-		shifted = shifted.AboutRoute(id)
-	}
-
 	deleted = map[string][]offsets.Gap{}
 	for _, partition := range reversal.Partitions {
 		seed, exists := reversal.SeedOf(partition)
@@ -144,7 +138,7 @@ func Seeds(
 			continue
 		}
 		if shifts := seedShifts(&seed, reversal.Target.Of(seed.Partition).Start); shifts != "" {
-			found.AddPartition(shifted, partition, shifts)
+			found.AddPartition(finding.Warns.On(status.OffsetsDiffer), partition, shifts)
 		}
 	}
 	return deleted, found
@@ -163,6 +157,60 @@ func PartitionCounts(observed *observe.Observation, addsPartitions bool) (found 
 		}
 		if want := len(observed.Target.Partitions(observed.Topics[name].Target)); 0 < have && have < want {
 			found.AddTopic(finding.Warns.On(code), name, fmt.Sprintf("from %d to %d on {source}", have, want))
+		}
+	}
+	return found
+}
+
+// Abandoned is like Quiet, for a source that the applications have left. No producer may be left to end a transaction, so
+// the finding has the command that aborts it.
+func Abandoned(observed *observe.Observation, growing map[route.Partition]bool) finding.Set {
+	found := Quiet(observed, growing).Without(status.OpenTransaction)
+	for _, p := range slices.SortedFunc(maps.Keys(observed.OpenTransactions()), route.Partition.Compare) {
+		found.AddPartition(finding.Waits.On(status.OpenTransaction), p, observed.Source.DescribeOpenTransaction(p))
+	}
+	return found.UnlessAccepted()
+}
+
+// OldSourceFacts is what OldSource needs to know apart from the logs.
+type OldSourceFacts struct {
+	AllPromoted   bool // the direction mirrors no topic
+	OppositeKnown bool // this process leads the opposite direction
+	// PromotedBack holds the topics that the opposite direction has promoted since, so that applications use the source.
+	PromotedBack map[string]bool
+	// Unreadable holds the errors of the search for records of applications, by source partition.
+	Unreadable map[route.Partition]error
+}
+
+// OldSource checks that the source is only the standby of the topics that a failback rebuilds.
+func OldSource(measured *gaps.Measurement, rebuild *Rebuild, facts OldSourceFacts) (found finding.Set) {
+	if measured.Replacement != nil && !facts.AllPromoted {
+		found.Add(finding.Fails.On(status.NotPromoted), "{source} was replaced, but the route still mirrors topics from it")
+	}
+	impossible := finding.Fails.On(status.FailbackImpossible)
+	for _, name := range rebuild.Names() {
+		record := measured.Promotions.Promoted[name]
+		unread := record != nil && len(record.AbandonedTails()) > 0 && !record.Rebuilt.Deleted()
+		if unread && measured.Source.Recreated(name, record.SourceID) {
+			found.AddTopic(finding.Warns.On(status.StrandedUnrecoverable), name, "")
+		}
+		switch {
+		case facts.PromotedBack[name]:
+			found.AddTopic(impossible, name, "it was promoted to {source} in the meantime")
+		case !rebuild.Deletes(name):
+			continue
+		case record == nil || record.Failback != "" && !facts.OppositeKnown && !record.StandbyRetired():
+			found.AddTopic(impossible, name,
+				"{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
+		case record.MergesPartitions():
+			found.AddTopic(impossible, name, "partitions were mirrored to other numbers, so their keys would not return to them")
+		}
+
+		for _, p := range measured.Source.Partitions(name) {
+			// A rebuild needs no cutover offsets, and Abandoned reports the transaction that hides them.
+			if cause := cmp.Or(facts.Unreadable[p], measured.Failed[p]); cause != nil && !measured.Hanging(p) {
+				found.AddPartition(finding.Delays.On(status.LogsNotCompared), p, cause.Error())
+			}
 		}
 	}
 	return found

@@ -42,7 +42,7 @@ func RunningGroups(observed *observe.Observation) finding.Set {
 
 // LastKnownGroups checks that the groups skip no record on the target. It waits only for what needs no source.
 func LastKnownGroups(observed *observe.Observation) finding.Set {
-	return groupRisks(observed, false, riskInFailover)
+	return groupRisks(withoutEmptied(observed), false, riskInFailover)
 }
 
 // riskInPromote waits for the risks that time resolves, and refuses the others.

@@ -1,73 +1,216 @@
 package check
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// RebuildFacts is what Replaceable needs to know apart from the logs.
-type RebuildFacts struct {
-	CreatesTopics bool // route.topics.create
-	AllPromoted   bool // the direction mirrors no topic
-	OppositeKnown bool // this process leads the opposite direction
-	// PromotedBack holds the topics that the opposite direction has promoted since, so that applications use the source.
-	PromotedBack map[string]bool
-	// Unreadable holds the errors of the search for records of applications, by source partition.
-	Unreadable map[route.Partition]error
+// Rebuild describes topics that are deleted on the standby, and are copied from the active cluster again.
+type Rebuild struct {
+	Standby, Active *logscan.Snapshot
+	// OnTarget is true if the standby is the target of the plan. In a failback, it is the source.
+	OnTarget bool
+	// Topics is by the name on the source of the plan.
+	Topics map[string]RebuiltTopic
 }
 
-// Replaceable checks that the topics on the source can be replaced. Their records and settings have separate checks.
-func Replaceable(reversal *Reversal, facts RebuildFacts) (found finding.Set) {
-	if reversal.Replacement != nil && !facts.AllPromoted {
-		found.Add(finding.Fails.On(status.NotPromoted), "{source} was replaced, but the route still mirrors topics from it")
-	}
-	impossible := finding.Fails.On(status.FailbackImpossible)
-	for _, name := range slices.Sorted(maps.Keys(reversal.InFull)) {
-		record := reversal.Promotions.Promoted[name]
-		if record != nil && len(record.AbandonedTails()) > 0 && reversal.Source.Recreated(name, record.SourceID) {
-			found.AddTopic(finding.Warns.On(status.StrandedUnrecoverable), name, "")
-		}
-		switch {
-		case facts.PromotedBack[name]:
-			found.AddTopic(impossible, name, "it was promoted to {source} in the meantime")
-		case !reversal.Deletes(name):
-			continue
-		case record == nil || record.Failback != "" && !facts.OppositeKnown && !record.StandbyRetired():
-			found.AddTopic(impossible, name,
-				"{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
-		case record.MergesPartitions():
-			found.AddTopic(impossible, name, "partitions were mirrored to other numbers, so their keys would not return to them")
-		case !facts.CreatesTopics:
-			found.AddTopic(impossible, name,
-				"route.topics.create is false, so the rebuild may not create the topic; recreate it on {source} yourself")
-		}
+// RebuiltTopic is one topic of a Rebuild.
+type RebuiltTopic struct {
+	OnStandby, OnActive string // its names
+	// Saved is the definition that this plan or an earlier one has stored, or nil.
+	Saved *history.Definition
+	// Gaps holds the known gaps, with the standby as their source.
+	Gaps []offsets.Gap
+}
 
-		found.AddTopic(finding.Warns.On(status.TopicRebuilt), name, "")
-		for _, p := range reversal.Source.Partitions(name) {
-			if cause := cmp.Or(facts.Unreadable[p], reversal.Failed[p], reversal.Source.Offline(p)); cause != nil {
-				found.AddPartition(finding.Delays.On(status.LogsNotCompared), p, cause.Error())
+// Without returns the rebuild of the other topics.
+func (r *Rebuild) Without(topics map[string]bool) *Rebuild {
+	next := *r
+	next.Topics = maps.Clone(r.Topics)
+	maps.DeleteFunc(next.Topics, func(name string, _ RebuiltTopic) bool { return topics[name] })
+	return &next
+}
+
+// Names returns the keys of Topics, sorted.
+func (r *Rebuild) Names() []string { return slices.Sorted(maps.Keys(r.Topics)) }
+
+// StandbyNames returns the names of some topics on the standby.
+func (r *Rebuild) StandbyNames(names []string) (onStandby []string) {
+	for _, name := range names {
+		onStandby = append(onStandby, r.Topics[name].OnStandby)
+	}
+	return onStandby
+}
+
+// ActiveNames returns the names of some topics on the active cluster.
+func (r *Rebuild) ActiveNames(names []string) (onActive []string) {
+	for _, name := range names {
+		onActive = append(onActive, r.Topics[name].OnActive)
+	}
+	return onActive
+}
+
+// Deletes reports whether a topic has yet to be deleted. The standby keeps a topic that the active cluster lacks.
+func (r *Rebuild) Deletes(name string) bool {
+	topic := r.Topics[name]
+	return !r.Standby.Empty(topic.OnStandby) && !r.Active.Missing(route.Partition{Topic: topic.OnActive})
+}
+
+// ToDelete returns the topics that have yet to be deleted, sorted.
+func (r *Rebuild) ToDelete() []string {
+	return slices.DeleteFunc(r.Names(), func(name string) bool { return !r.Deletes(name) })
+}
+
+// GapsOnStandby returns the gaps whose records the present topic of the standby has.
+func (r *Rebuild) GapsOnStandby(name string) []offsets.Gap {
+	topic := r.Topics[name]
+	return slices.DeleteFunc(slices.Clone(topic.Gaps), func(g offsets.Gap) bool {
+		return g.OnTarget || r.Standby.Recreated(topic.OnStandby, g.TopicID)
+	})
+}
+
+// Stranded returns the gaps whose records are listed with the code stranded_records.
+func (r *Rebuild) Stranded(name string) []offsets.Gap {
+	return slices.DeleteFunc(r.GapsOnStandby(name), func(g offsets.Gap) bool {
+		// The code of a foreign record must not depend on whether the mirror has noticed the record yet.
+		foundByMirror := r.OnTarget && g.Kind == offsets.GapForeign && g.Accepted.IsZero()
+		return foundByMirror || gaps.CodeOf(&g) != status.StrandedRecords
+	})
+}
+
+// RemainingGaps returns the gaps that a topic has after it was copied in full, with the active cluster as their source.
+func (r *Rebuild) RemainingGaps(name string) []offsets.Gap {
+	topic := r.Topics[name]
+	known := slices.DeleteFunc(slices.Clone(topic.Gaps), func(g offsets.Gap) bool { return g.OnTarget }) // copied now
+	known = topic.Saved.WithoutDeleted(known)
+	return gaps.Flipped(offsets.WithGaps(known, topic.Saved.LostCopies(r.Active, topic.OnActive)...))
+}
+
+// Replaceable checks what every rebuild needs. The records and the settings of the topics have separate checks. The rule
+// impossible is for a topic that the rebuild must not delete.
+func Replaceable(rebuild *Rebuild, createsTopics bool, impossible finding.Rule) (found finding.Set) {
+	for _, name := range rebuild.ToDelete() {
+		if !createsTopics {
+			found.AddTopic(impossible, name,
+				"route.topics.create is false, so the rebuild may not create the topic; recreate it on {standby} yourself")
+		}
+		for _, p := range rebuild.Standby.Partitions(rebuild.Topics[name].OnStandby) {
+			if err := rebuild.Standby.Offline(p); err != nil {
+				named := route.Partition{Topic: name, Partition: p.Partition}
+				found.AddPartition(finding.Delays.On(status.LogsNotCompared), named, err.Error())
 			}
 		}
 	}
 	return found
 }
 
-// RebuiltConfigs warns if the records of a topic may not return to the source, because the target deletes them earlier
-// than the source would, or because the source rejects their size. The arguments are the effective configs.
-func RebuiltConfigs(name string, source, target map[string]string) (found finding.Set) {
-	for _, c := range topicconfig.Deleting(conflicts(source, target)) {
+// Unread checks that no group has members on the standby that read a topic to delete. members is by group.
+func Unread(rebuild *Rebuild, members map[string][]groups.Member, rule finding.Rule) (found finding.Set) {
+	topics := rebuild.StandbyNames(rebuild.ToDelete())
+	for _, group := range slices.Sorted(maps.Keys(members)) {
+		read := slices.IndexFunc(topics, func(topic string) bool {
+			return slices.ContainsFunc(members[group], func(m groups.Member) bool { return slices.Contains(m.Topics, topic) })
+		})
+		if read >= 0 {
+			found.AddGroup(rule, group, "topic "+topics[read])
+		}
+	}
+	return found
+}
+
+// OnlyCopies checks that each target topic is the copy of one mirrored source topic, and of nothing else. mirrored holds
+// all topics of the direction. writers names another route that writes a target topic, by that topic.
+func OnlyCopies(
+	observed *observe.Observation, mirrored map[string]observe.Topic, writers map[string]string,
+) (found finding.Set) {
+	impossible := finding.Fails.On(status.RebuildImpossible)
+	sources := sourceCounts(observed.Promotions, mirrored)
+	for _, name := range observed.Names() {
+		first := route.Partition{Topic: name}
+		switch target := observed.Topics[name].Target; {
+		case observed.Promotions.Promoted[name] != nil:
+			promoted := impossible
+			promoted.Case = status.CasePromoted
+			found.AddTopic(promoted, name, "it was promoted, so applications use it on {target}")
+		case target == "" || mirrored[name].Target != target:
+			found.AddTopic(impossible, name, "it is not mirrored, or its target topic is unknown")
+		case observed.Source.Missing(first):
+			found.AddTopic(impossible, name, "it does not exist on {active}, so {standby} has the only copy")
+		case sources[target] > 1:
+			found.AddTopic(impossible, name, "it shares its target topic with another topic")
+		case writers[target] != "":
+			found.AddTopic(impossible, name, "route "+writers[target]+" also writes its target topic")
+		case observed.CheckpointOf(first).TwoWay():
+			found.AddTopic(impossible, name, "it is mirrored in both directions, so applications use it on both clusters")
+		}
+	}
+	return found
+}
+
+// RebuildsComplete reports the topics whose new copy has not caught up.
+func RebuildsComplete(observed *observe.Observation) (found finding.Set) {
+	for _, name := range observed.Names() {
+		if rebuild := observed.Promotions.RebuildOf(name); rebuild != nil && !CopiedAgain(name, rebuild, observed.Status) {
+			found.AddTopic(finding.Waits.On(status.RebuildIncomplete), name, "")
+		}
+	}
+	return found
+}
+
+// withoutEmptied omits the topics that a rebuild has stopped, or has not started to copy. No group offset can be translated
+// for them. That must not block a failover, which warns of these topics with RebuildsComplete.
+func withoutEmptied(observed *observe.Observation) *observe.Observation {
+	emptied := map[string]bool{}
+	for _, p := range observed.Partitions {
+		_, started := observed.Started(p)
+		if rebuild := observed.Promotions.RebuildOf(p.Topic); rebuild != nil && (rebuild.Stopped || !started) {
+			emptied[p.Topic] = true
+		}
+	}
+	return observed.Without(emptied)
+}
+
+// CopiedAgain reports whether the target has acknowledged the records that the source had at the start of the new copy.
+func CopiedAgain(name string, rebuild *history.Rebuild, workers *status.Status) bool {
+	for n, end := range rebuild.Ends {
+		reported := observe.StatusOf(workers, route.Partition{Topic: name, Partition: int32(n)})
+		withoutLag := observe.Sending(reported) && reported.LagRecords == 0 // the source may have lost records since
+		if reported.Padding != nil || reported.Acked < end && !withoutLag {
+			return false
+		}
+	}
+	return !rebuild.Stopped
+}
+
+// CompactedAlike reports whether the log cleaner of the standby would remove the records that the log cleaner of the
+// active cluster removes. The arguments are the effective configs.
+func CompactedAlike(standby, active map[string]string) bool {
+	keepsHistory := slices.ContainsFunc(conflicts(standby, active), func(c topicconfig.Conflict) bool {
+		return c.Key == topicconfig.MinCompactionLagMs
+	})
+	return topicconfig.Compacts(standby) && topicconfig.Compacts(active) && !keepsHistory
+}
+
+// RebuiltConfigs warns if the records of a topic may not return to the standby, because the active cluster deletes them
+// earlier than the standby would, or because the standby rejects their size. The arguments are the effective configs.
+func RebuiltConfigs(name string, standby, active map[string]string) (found finding.Set) {
+	for _, c := range topicconfig.Deleting(conflicts(standby, active)) {
 		found.AddTopic(finding.Warns.On(status.CopiesMayExpire), name, c.Key+"="+c.Value)
 	}
-	for _, c := range conflicts(target, source) {
+	for _, c := range conflicts(active, standby) {
 		if c.Key == topicconfig.MaxMessageBytes {
 			found.AddTopic(finding.Warns.On(status.SizeLimitLower), name, c.Key+"="+c.Value)
 		}
@@ -81,34 +224,34 @@ func conflicts(from, to map[string]string) []topicconfig.Conflict {
 	return topicconfig.Policy{}.Conflicts(sources, topicconfig.Target{Partitions: 1, Configs: to})
 }
 
-// maxExpiryMargin is how long a copy must at least remain on the target, so that the rebuild can copy it back. The
+// maxExpiryMargin is how long a copy must at least remain on the active cluster, so that the rebuild can copy it back. The
 // margin is a quarter of the retention if that is shorter.
 const maxExpiryMargin = time.Hour
 
-// ExpiredBefore returns the timestamp before which a copy expires too soon to count. It is 0 unless the target topic
-// has a shorter retention.ms than the source topic.
-func ExpiredBefore(source, target map[string]string, now time.Time) int64 {
-	sourceAge, sourceExpires := topicconfig.TimeRetention(source)
-	targetAge, targetExpires := topicconfig.TimeRetention(target)
-	if !targetExpires || sourceExpires && targetAge >= sourceAge {
+// ExpiredBefore returns the timestamp before which a copy expires too soon to count. It is 0 unless the active topic
+// has a shorter retention.ms than the standby topic.
+func ExpiredBefore(standby, active map[string]string, now time.Time) int64 {
+	standbyAge, standbyExpires := topicconfig.TimeRetention(standby)
+	activeAge, activeExpires := topicconfig.TimeRetention(active)
+	if !activeExpires || standbyExpires && activeAge >= standbyAge {
 		return 0
 	}
-	margin := min(maxExpiryMargin, targetAge/4)
-	return now.Add(margin - targetAge).UnixMilli()
+	margin := min(maxExpiryMargin, activeAge/4)
+	return now.Add(margin - activeAge).UnixMilli()
 }
 
 // Discarded holds the ranges that the operator allows a rebuild to delete, by source partition.
 type Discarded map[route.Partition][]offsets.Gap
 
-// NewDiscarded returns the given ranges, and those stranded gaps, by topic, that the operator has accepted earlier.
-// An inexact gap does not count, because it can also hold the mirrored records that the target has deleted.
-func NewDiscarded(ranges []copyscan.UniqueRange, stranded map[string][]offsets.Gap) Discarded {
+// NewDiscarded returns the given ranges, and those stranded gaps that the operator has accepted earlier.
+// An inexact gap does not count, because it can also hold the mirrored records that the active cluster has deleted.
+func NewDiscarded(ranges []copyscan.UniqueRange, rebuild *Rebuild) Discarded {
 	all := Discarded{}
 	for _, r := range ranges {
 		all[r.Source()] = append(all[r.Source()], r.Gap())
 	}
-	for name, known := range stranded {
-		for _, gap := range known {
+	for name := range rebuild.Topics {
+		for _, gap := range rebuild.Stranded(name) {
 			if !gap.Accepted.IsZero() && !gap.Inexact {
 				p := route.Partition{Topic: name, Partition: gap.Partition}
 				all[p] = append(all[p], gap)
@@ -124,11 +267,11 @@ func (d Discarded) covers(r *copyscan.UniqueRange) bool {
 	})
 }
 
-// UniqueRecords lists the records that only the source has. They block a rebuild unless they are discarded, or their
+// UniqueRecords lists the records that only the standby has. They block a rebuild unless they are discarded, or their
 // code is accepted.
 func UniqueRecords(ranges []copyscan.UniqueRange, allowed Discarded) (found finding.Set) {
 	for _, r := range ranges {
-		rule := finding.Fails.On(r.Code).UnlessAccepted()
+		rule := deletionOf(&r).UnlessAccepted()
 		if allowed.covers(&r) {
 			rule = finding.Rule{Code: r.Code, Effect: finding.Warns, Resolved: true}
 		}
@@ -142,8 +285,16 @@ func UniqueRecords(ranges []copyscan.UniqueRange, allowed Discarded) (found find
 func UnlistedRecords(ranges []copyscan.UniqueRange, allowed Discarded) (found finding.Set) {
 	for _, r := range ranges {
 		if !allowed.covers(&r) {
-			found.AddPartition(finding.Fails.On(r.Code), r.Source(), r.Describe()+", neither exported nor accepted")
+			found.AddPartition(deletionOf(&r), r.Source(), r.Describe()+", neither exported nor accepted")
 		}
 	}
 	return found
+}
+
+func deletionOf(r *copyscan.UniqueRange) finding.Rule {
+	rule := finding.Fails.On(r.Code)
+	if !r.OnTarget {
+		rule.Case = status.CaseDeleted
+	}
+	return rule
 }

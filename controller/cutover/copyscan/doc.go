@@ -1,4 +1,4 @@
-// Package copyscan finds the records of a source topic of which the target has no copy, before a rebuild deletes the
+// Package copyscan finds the records on the standby of which the active cluster has no copy, before a rebuild deletes the
 // topic (docs/adr/043-irreversible-changes.md).
 //
 // The known gaps cannot show that. A record can be on only one cluster without ever having been a gap, for example

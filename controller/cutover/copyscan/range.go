@@ -9,10 +9,11 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// UniqueRange is a range of offsets on the source that has records of which the target has no copy.
+// UniqueRange is a range of offsets on the standby that has records of which the active cluster has no copy.
 type UniqueRange struct {
-	Topic     string        `json:"topic"`
-	TopicID   route.TopicID `json:"topic_id,omitzero"` // zero if the brokers have no topic IDs
+	Topic     string        `json:"topic"`               // the name on the source of the plan
+	OnTarget  bool          `json:"on_target,omitempty"` // the standby is the target of the plan
+	TopicID   route.TopicID `json:"topic_id,omitzero"`   // zero if the brokers have no topic IDs
 	Partition int32         `json:"partition"`
 	From      route.Offset  `json:"from"`
 	To        route.Offset  `json:"to"` // the offset after the range
@@ -24,7 +25,14 @@ type UniqueRange struct {
 
 // Gap returns the range in the form that gaps.Service.GapRecords takes.
 func (r *UniqueRange) Gap() offsets.Gap {
-	return offsets.Gap{Kind: offsets.GapStranded, TopicID: r.TopicID, Partition: r.Partition, From: r.From, To: r.To}
+	return offsets.Gap{
+		Kind:      offsets.GapStranded,
+		OnTarget:  r.OnTarget,
+		TopicID:   r.TopicID,
+		Partition: r.Partition,
+		From:      r.From,
+		To:        r.To,
+	}
 }
 
 // Valid reports whether a scan can have returned the range.

@@ -38,7 +38,7 @@ const (
 	ForDeletion = "deletion"
 )
 
-// Scanner compares the records of source partitions with those of the target. A scan reads both logs in full, which can
+// Scanner compares the records of the standby with those of the active cluster. A scan reads both logs in full, which can
 // take longer than a request or an attempt at a step. It therefore runs in the background, and callers poll for its
 // result.
 type Scanner struct {
@@ -54,10 +54,23 @@ type Scanner struct {
 
 // Input describes one partition to compare.
 type Input struct {
-	Source, Target route.Partition // they have the same number
-	ExpiredBefore  int64           // see logscan.CopySearch
-	AddedHeaders   []batch.Header
-	Stranded       []offsets.Gap // they decide only the code of a range
+	Standby, Active route.Partition // they have the same number
+	OnTarget        bool            // the standby is the target of the direction
+	Stranded        []offsets.Gap   // they decide the code of a range
+	Mirrored        Mirrored        // empty unless both topics are compacted
+
+	// logscan.CopySearch describes these fields.
+	ExpiredBefore int64
+	AddedHeaders  []batch.Header
+	Transform     func(*batch.Record) (batch.Verdict, error)
+}
+
+// Source returns the partition on the source of the direction, by which a plan names it.
+func (i *Input) Source() route.Partition {
+	if i.OnTarget {
+		return i.Active
+	}
+	return i.Standby
 }
 
 // Result is the result for one partition, with the state of the logs for which it is valid.
@@ -67,9 +80,9 @@ type Result struct {
 	Err    error
 	Unique []UniqueRange
 
-	sourceID, targetID route.TopicID
-	sourceEnd          route.Offset
-	Copies             route.Range // the target offsets that have the copies; empty if there are none
+	standbyID, activeID route.TopicID
+	standbyEnd          route.Offset
+	Copies              route.Range // the offsets of the copies on the active cluster; empty if there are none
 }
 
 type scan struct {
@@ -116,7 +129,7 @@ func (s *Scanner) Poll(ctx context.Context, purpose string, inputs []Input) ([]R
 	var key strings.Builder
 	key.WriteString(purpose)
 	for i := range inputs {
-		fmt.Fprint(&key, " ", inputs[i].Source)
+		fmt.Fprint(&key, " ", inputs[i].OnTarget, inputs[i].Standby)
 	}
 
 	one := s.join(key.String(), inputs)
@@ -131,7 +144,7 @@ func (s *Scanner) Poll(ctx context.Context, purpose string, inputs []Input) ([]R
 	byTopic := map[string][]UniqueRange{}
 	for i := range one.results {
 		r := &one.results[i]
-		byTopic[r.Source.Topic] = append(byTopic[r.Source.Topic], r.Unique...)
+		byTopic[r.Source().Topic] = append(byTopic[r.Source().Topic], r.Unique...)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,26 +201,30 @@ func (s *Scanner) scanAll(ctx context.Context, one *scan, inputs []Input) {
 	partitions.Wait()
 }
 
-// scanPartition sets a result. It opens the source first, because the opposite direction may still be copying records
-// to it.
+// scanPartition sets a result. It opens the standby first, because workers may still be copying records to it.
 func (s *Scanner) scanPartition(ctx context.Context, result *Result, progress func(records int64)) error {
-	all, err := s.source.Open(ctx, result.Source, false)
-	if err != nil {
-		return fmt.Errorf("source partition %s: %w", result.Source, err)
+	standby := s.source
+	active := s.target
+	if result.OnTarget {
+		standby, active = active, standby
 	}
-	readable, err := s.source.Open(ctx, result.Source, s.source.ReadCommitted)
+	all, err := standby.Open(ctx, result.Standby, false)
 	if err != nil {
-		return fmt.Errorf("source partition %s: %w", result.Source, err)
+		return fmt.Errorf("partition %s on %s: %w", result.Standby, standby.Name, err)
 	}
-	other, err := s.target.Open(ctx, result.Target, s.target.ReadCommitted)
+	readable, err := standby.Open(ctx, result.Standby, standby.ReadCommitted)
+	if err != nil {
+		return fmt.Errorf("partition %s on %s: %w", result.Standby, standby.Name, err)
+	}
+	other, err := active.Open(ctx, result.Active, active.ReadCommitted)
 	if logscan.IsMissing(err) {
 		other = logscan.Log{}
 	} else if err != nil {
-		return fmt.Errorf("target partition %s: %w", result.Target, err)
+		return fmt.Errorf("partition %s on %s: %w", result.Active, active.Name, err)
 	}
-	result.sourceID = all.TopicID
-	result.sourceEnd = all.End
-	result.targetID = other.TopicID
+	result.standbyID = all.TopicID
+	result.standbyEnd = all.End
+	result.activeID = other.TopicID
 
 	ranges := rangeBuilder{result: result}
 	search := logscan.CopySearch{
@@ -215,6 +232,8 @@ func (s *Scanner) scanPartition(ctx context.Context, result *Result, progress fu
 		Other:         other,
 		AddedHeaders:  result.AddedHeaders,
 		ExpiredBefore: result.ExpiredBefore,
+		Transform:     result.Transform,
+		Dispensable:   result.Mirrored.has,
 		Window:        scanWindow,
 		Progress:      progress,
 	}
@@ -222,11 +241,11 @@ func (s *Scanner) scanPartition(ctx context.Context, result *Result, progress fu
 		return err
 	}
 
-	// An open transaction hides the records after the last stable offset, including committed ones. None of them is
-	// mirrored.
+	// An open transaction hides the records after the last stable offset, including committed ones. They have copies
+	// if the transaction is open only because the standby has lost its commit marker.
 	all.Start = max(all.Start, readable.End)
 	search.Log = all
-	search.Other = logscan.Log{}
+	search.Other.Start = max(other.Start, result.Copies.To)
 	return search.Run(ctx, ranges.add)
 }
 
@@ -239,7 +258,11 @@ type rangeBuilder struct {
 
 func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 	result := b.result
-	if copyOffset != route.NoOffset {
+	gap := gapAt(result.Stranded, offset)
+	// An inexact gap can have mirrored records. The log cleaner may remove their copies at any time, and the deletion
+	// would then find records that the plan has not listed.
+	unreliable := gap >= 0 && result.Stranded[gap].Inexact && result.Mirrored.To > 0
+	if copyOffset != route.NoOffset && !unreliable {
 		if result.Copies.To == 0 || copyOffset < result.Copies.From {
 			result.Copies.From = copyOffset
 		}
@@ -248,13 +271,13 @@ func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 		return
 	}
 
-	gap := slices.IndexFunc(result.Stranded, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
 	startsRange := len(result.Unique) == 0 || gap != b.gap || b.sawCopy && len(result.Unique) < maxUniqueRanges
 	if startsRange {
 		next := UniqueRange{
-			Topic:     result.Source.Topic,
-			TopicID:   result.sourceID,
-			Partition: result.Source.Partition,
+			Topic:     result.Source().Topic,
+			OnTarget:  result.OnTarget,
+			TopicID:   result.standbyID,
+			Partition: result.Standby.Partition,
 			From:      offset,
 			Code:      status.OnlyCopy,
 		}
@@ -270,17 +293,17 @@ func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 	b.sawCopy = false
 }
 
-// StillValid reports whether the source has no new record, and the target has deleted no copy. The offsets do not show
-// what the target has compacted since the scan, so the plan warns if it compacts earlier than the source.
-func (r *Result) StillValid(source, target *logscan.Snapshot) bool {
-	own := source.Of(r.Source)
-	if own.Err != nil || source.Recreated(r.Source.Topic, r.sourceID) || own.End != r.sourceEnd {
+// StillValid reports whether the standby has no new record, and the active cluster has deleted no copy. The offsets do
+// not show what the active cluster has compacted since the scan, so the plan warns if it compacts earlier.
+func (r *Result) StillValid(standby, active *logscan.Snapshot) bool {
+	own := standby.Of(r.Standby)
+	if own.Err != nil || standby.Recreated(r.Standby.Topic, r.standbyID) || own.End != r.standbyEnd {
 		return false
 	}
-	if r.Copies.To == 0 {
+	if r.Copies.To == 0 && r.Mirrored.To == 0 {
 		return true
 	}
-	other := target.Of(r.Target)
-	sameTopic := other.Err == nil && !target.Recreated(r.Target.Topic, r.targetID)
-	return sameTopic && other.Start <= r.Copies.From && other.End >= r.Copies.To
+	other := active.Of(r.Active)
+	sameTopic := other.Err == nil && !active.Recreated(r.Active.Topic, r.activeID)
+	return sameTopic && (r.Copies.To == 0 || other.Start <= r.Copies.From && other.End >= r.Copies.To)
 }

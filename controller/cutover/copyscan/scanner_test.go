@@ -45,7 +45,7 @@ func TestScanContinuesAfterItsCallerHasGivenUp(t *testing.T) {
 	s := NewScanner(ctx, newCluster(t, 5, 1), newCluster(t, 3, 1))
 	defer s.Wait()
 	defer end()
-	inputs := []Input{{Source: orders(), Target: orders()}}
+	inputs := []Input{{Standby: orders(), Active: orders()}}
 
 	for range concurrentScans { // no scan can proceed
 		s.slots <- struct{}{}
@@ -71,8 +71,8 @@ func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
 		}
 	}
 	r := Result{
-		Input:    Input{Source: orders(), Target: orders()},
-		sourceID: route.TopicID{1}, targetID: route.TopicID{2}, sourceEnd: 5, Copies: route.Range{From: 10, To: 15},
+		Input:     Input{Standby: orders(), Active: orders()},
+		standbyID: route.TopicID{1}, activeID: route.TopicID{2}, standbyEnd: 5, Copies: route.Range{From: 10, To: 15},
 	}
 	require.True(t, r.StillValid(logsOf(1, 2, 5), logsOf(2, 10, 99)))
 	require.False(t, r.StillValid(logsOf(1, 0, 6), logsOf(2, 10, 99)), "the source has grown")

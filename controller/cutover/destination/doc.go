@@ -3,7 +3,7 @@
 //
 // A promote or a failover names the cluster that the clients will use. The inbound direction mirrors to that cluster,
 // and the outbound direction mirrors from it; see move.go. A failback, an undo or a retirement applies to the direction
-// that has promoted the topics; see promoted.go and retire.go.
+// that has promoted the topics, and a rebuild to the direction that mirrors them; see promoted.go and retire.go.
 //
 // # Guarantees
 //

@@ -25,7 +25,7 @@ type candidate struct {
 	relevance relevance
 }
 
-// findPromoted decides about a failback or an undo.
+// findPromoted decides about a failback, a rebuild or an undo.
 func findPromoted(asked query, forward, reverse side) (Decision, error) {
 	order := []side{forward, reverse}
 	if !forward.Listed {
@@ -87,6 +87,9 @@ func relevanceOf(asked query, topic placed) relevance {
 	if topic.Running.Kind == kind {
 		return hasWork
 	}
+	if kind == cutover.Rebuild {
+		return relevanceOfRebuild(topic)
+	}
 
 	switch topic.Stage {
 	case cutover.StagePromoted, cutover.StageRetired:
@@ -101,6 +104,17 @@ func relevanceOf(asked query, topic placed) relevance {
 		if same && !asked.req.Rebuild && topic.Running.ID == "" {
 			return ended
 		}
+	}
+	return notPromoted
+}
+
+// relevanceOfRebuild prefers the direction that mirrors a topic. The direction that has promoted it refuses the request.
+func relevanceOfRebuild(topic placed) relevance {
+	switch {
+	case topic.Stage == cutover.StageMirrored:
+		return hasWork
+	case topic.Stage == cutover.StageFailedBack && !topic.Rebuilding:
+		return failedBack
 	}
 	return notPromoted
 }

@@ -48,13 +48,14 @@ func Messages(all []Finding) string {
 type Context struct {
 	Route          string   // the name of the route, for commands whose scope names no other
 	Source, Target string   // the names of the clusters
+	Reverses       bool     // the source becomes the standby
 	Patterns       []string // of the request; they limit the commands that name no topics
 	Accepted       []status.Code
 	// Procedures selects the texts of the catalogue; see status.Entry.TextIn.
 	Procedures []status.Procedure
 }
 
-// Fill replaces the placeholders {source} and {target} of a text, and completes its commands.
+// Fill replaces the placeholders for the clusters in a text, and completes its commands.
 func (c Context) Fill(text string, scope cmdline.Scope) string {
 	scope.Route = cmp.Or(scope.Route, c.Route)
 	scope.Patterns = c.Patterns
@@ -64,7 +65,13 @@ func (c Context) Fill(text string, scope cmdline.Scope) string {
 }
 
 func (c Context) withClusters(text string) string {
-	return strings.NewReplacer("{source}", "cluster "+c.Source, "{target}", "cluster "+c.Target).Replace(text)
+	source := "cluster " + c.Source
+	target := "cluster " + c.Target
+	roles := []string{"{active}", source, "{standby}", target}
+	if c.Reverses {
+		roles = []string{"{active}", target, "{standby}", source}
+	}
+	return strings.NewReplacer(append(roles, "{source}", source, "{target}", target)...).Replace(text)
 }
 
 // plainName matches the group IDs that are safe in a command line. A client can choose any ID.

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Definition is what a topic of the source consists of, apart from its records.
+// Definition is what a topic of the standby consists of, apart from its records.
 type Definition struct {
 	ID route.TopicID `json:"topic_id,omitzero"`
 	// Partitions is 0 until the settings are stored, or if the operator has accepted their loss. The rebuild then does
@@ -23,9 +22,9 @@ type Definition struct {
 	Partitions        int32             `json:"partitions,omitempty"`
 	ReplicationFactor int16             `json:"replication_factor,omitempty"`
 	Configs           map[string]string `json:"configs,omitempty"` // those that are set on the topic itself
-	// Record is what the opposite direction has stored about the topic. Config sync deletes it together with the topic.
+	// Record is what the copying direction has stored about the topic. Config sync deletes it together with the topic.
 	Record topicconfig.Record `json:"record,omitzero"`
-	// Copies holds the target offsets of the copies that have allowed the deletion, by partition. It is empty before that.
+	// Copies holds the offsets of the copies that have allowed the deletion, by partition. It is empty before that.
 	Copies []route.Range `json:"copies,omitempty"`
 
 	Effective map[string]string `json:"-"` // Configs with the defaults of the brokers; it is not stored
@@ -83,34 +82,31 @@ func (d *Definition) EffectiveConfigs() map[string]string {
 	return topicconfig.With(d.Effective, d.Configs)
 }
 
-// AcceptDeleted accepts the gaps that the deleted topic had, in place. Their records were exported or accepted before
-// the deletion. d may be nil.
-func (d *Definition) AcceptDeleted(gaps []offsets.Gap) {
-	if d == nil || len(d.Copies) == 0 { // the rebuild has deleted nothing
-		return
-	}
-	for i := range gaps {
-		g := &gaps[i]
-		if g.Kind != offsets.GapTruncated && !g.TopicID.Differs(d.ID) {
-			g.Accepted = cmp.Or(g.Accepted, time.Now().UTC())
-		}
-	}
+// Deleted reports whether the rebuild has compared the topic, and may therefore have deleted it. d may be nil.
+func (d *Definition) Deleted() bool { return d != nil && len(d.Copies) > 0 }
+
+// WithoutDeleted removes the gaps whose records the deleted topic had, in place. Those records were exported or accepted
+// before the deletion. The standby counts as the source of the gaps. d may be nil.
+func (d *Definition) WithoutDeleted(gaps []offsets.Gap) []offsets.Gap {
+	return slices.DeleteFunc(gaps, func(g offsets.Gap) bool {
+		return d.Deleted() && !g.OnTarget && g.Kind != offsets.GapTruncated && !g.TopicID.Differs(d.ID)
+	})
 }
 
-// LostCopies returns the gaps for the copies that the target has deleted since the deletion on the source, for example
-// while there was no leader. The opposite direction starts at the log start offset, so it would not notice them. d may
-// be nil.
-func (d *Definition) LostCopies(target *logscan.Snapshot, topic string) (gaps []offsets.Gap) {
+// LostCopies returns the gaps for the copies that the active cluster has deleted since the deletion on the standby, for
+// example while there was no leader. The new copy starts at the log start offset, so the workers would not notice them.
+// The standby counts as the source of the gaps. d may be nil.
+func (d *Definition) LostCopies(active *logscan.Snapshot, topic string) (gaps []offsets.Gap) {
 	if d == nil {
 		return nil
 	}
 	for n, copies := range d.Copies {
-		log := target.Of(route.Partition{Topic: topic, Partition: int32(n)})
+		log := active.Of(route.Partition{Topic: topic, Partition: int32(n)})
 		if log.Err == nil && copies.From < min(log.Start, copies.To) {
 			gaps = append(gaps, offsets.Gap{
 				Kind:      offsets.GapTruncated,
 				OnTarget:  true,
-				TopicID:   target.Topics[topic].ID,
+				TopicID:   active.Topics[topic].ID,
 				Partition: int32(n),
 				From:      copies.From,
 				To:        min(log.Start, copies.To),

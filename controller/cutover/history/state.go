@@ -30,6 +30,7 @@ func defaultPatterns(r route.Route) Patterns {
 type State struct {
 	Promoted map[string]*Promotion
 	Returned map[string]*boundary.Returned
+	Rebuilds map[string]*Rebuild
 	Patterns Patterns
 	// Unrelated holds the topics that the target had at the first promotion, that the route's patterns match, and that
 	// are no copies. It is by target topic. TargetListed is true once they are stored.
@@ -50,6 +51,7 @@ func (s *State) with(change Change) *State {
 		Patterns:     cmp.Or(change.Patterns, s.Patterns),
 		Unrelated:    unrelated,
 		TargetListed: s.TargetListed || change.TargetListed,
+		Rebuilds:     changed(s.Rebuilds, change.Rebuilds),
 	}
 }
 

@@ -23,12 +23,14 @@ const (
 	keyUnrelated = "unrelated/"
 	keyListed    = "target-listed" // a whole key
 	keyRoute     = "route"         // a whole key
+	keyRebuild   = "rebuild/"
 )
 
 // row is a row of the table. One field is set. The zero value deletes the row.
 type row struct {
 	Promoted *Promotion         `json:"promoted,omitempty"`
 	Returned *boundary.Returned `json:"returned,omitempty"`
+	Rebuild  *Rebuild           `json:"rebuild,omitempty"`
 	Patterns Patterns           `json:"patterns,omitempty"`
 	Set      bool               `json:"set,omitempty"` // for a key that needs no value
 }
@@ -50,6 +52,9 @@ func (c Change) rows() map[string]row {
 	}
 	if c.TargetListed {
 		rows[keyListed] = row{Set: true}
+	}
+	for name, rebuild := range c.Rebuilds {
+		rows[keyRebuild+name] = row{Rebuild: rebuild}
 	}
 	if c.Patterns != "" {
 		rows[keyRoute] = row{Patterns: c.Patterns}
@@ -94,6 +99,7 @@ func (s *Store) loadOver(ctx context.Context, base *State) error {
 		Patterns:     rows[keyRoute].Patterns,
 		Unrelated:    map[string]bool{},
 		TargetListed: rows[keyListed].Set,
+		Rebuilds:     map[string]*Rebuild{},
 	}
 	for key, r := range rows {
 		if name, found := strings.CutPrefix(key, keyPromoted); found && r.Promoted != nil {
@@ -102,6 +108,8 @@ func (s *Store) loadOver(ctx context.Context, base *State) error {
 			change.Returned[name] = r.Returned
 		} else if name, found := strings.CutPrefix(key, keyUnrelated); found {
 			change.Unrelated[name] = true
+		} else if name, found := strings.CutPrefix(key, keyRebuild); found {
+			change.Rebuilds[name] = r.Rebuild
 		}
 	}
 	for p, cut := range Partitions(change.Promoted) {

@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,11 +81,21 @@ func (o *Observer) Topics(ctx context.Context) (map[string]Topic, error) {
 		return nil, err
 	}
 	defer o.listing.Unlock()
+	before := o.deps.Promotions() // a rebuild can stop or resume a topic during the listing
 	mirrored, err := o.deps.Mirror.Topics(ctx)
-	if err == nil {
-		o.mirrored.Store(&mirrored)
+	if err != nil {
+		return nil, err
 	}
-	return mirrored, err
+
+	for _, state := range []*history.State{before, o.deps.Promotions()} {
+		for name, rebuild := range state.Rebuilds {
+			if state.StoppedByRebuild(name) {
+				mirrored[name] = cmp.Or(mirrored[name], Topic{Target: rebuild.Target, Partitions: int32(len(rebuild.Ends))})
+			}
+		}
+	}
+	o.mirrored.Store(&mirrored)
+	return mirrored, nil
 }
 
 // LastTopics returns the latest result of Topics, and whether there is one. It does no I/O.

@@ -23,6 +23,11 @@ type CopySearch struct {
 	AddedHeaders []batch.Header
 	// ExpiredBefore is a timestamp in milliseconds. An older record has no copy, because Other is about to delete it.
 	ExpiredBefore int64
+	// Transform, if set, is what the mirror applies to a record of Other before it writes the record to Log.
+	Transform func(*batch.Record) (batch.Verdict, error)
+	// Dispensable, if set, selects the records of Log that need no copy. Run omits such a record if it has none. The
+	// function may change the record.
+	Dispensable func(*batch.Record) bool
 	// Window is the number of records of each log that are kept in memory. Each takes about 100 bytes.
 	Window int
 	// Progress, if set, is called with the number of records of each batch that is read from either log.
@@ -33,7 +38,7 @@ type CopySearch struct {
 // usually reads both logs once.
 func (s CopySearch) Run(ctx context.Context, visit func(offset, copyOffset route.Offset)) error {
 	own := &window{search: &s, log: s.Log, next: s.Log.Start}
-	other := &window{search: &s, log: s.Other, next: s.Other.Start}
+	other := &window{search: &s, isOther: true, log: s.Other, next: s.Other.Start}
 	var behind *window // the window that must advance until the two overlap again; nil if that is not known
 
 	for {
@@ -60,7 +65,7 @@ func (s CopySearch) Run(ctx context.Context, visit func(offset, copyOffset route
 			continue
 		}
 		for _, r := range own.take(len(own.records)) {
-			visit(r.offset, route.NoOffset)
+			r.report(route.NoOffset, visit)
 		}
 	}
 }
@@ -71,9 +76,10 @@ func (s *CopySearch) visitPaired(own, other *window, visit func(offset, copyOffs
 	copies, ownPaired, otherPaired := pair(own.records, other.records)
 	for i, r := range own.take(ownPaired) {
 		if s.expires(r) {
-			copies[i] = route.NoOffset
+			visit(r.offset, route.NoOffset)
+		} else {
+			r.report(copies[i], visit)
 		}
-		visit(r.offset, copies[i])
 	}
 	other.take(otherPaired)
 	return ownPaired > 0
@@ -106,8 +112,15 @@ type content struct {
 }
 
 type hashedRecord struct {
-	offset  route.Offset
-	content content
+	offset      route.Offset
+	content     content
+	dispensable bool
+}
+
+func (r hashedRecord) report(copyOffset route.Offset, visit func(offset, copyOffset route.Offset)) {
+	if copyOffset != route.NoOffset || !r.dispensable {
+		visit(r.offset, copyOffset)
+	}
 }
 
 // pair returns the offset of a copy for as many records as possible, and route.NoOffset for the rest. It also returns the
@@ -136,6 +149,7 @@ func pair(records, others []hashedRecord) (copies []route.Offset, paired, others
 type window struct {
 	search  *CopySearch
 	log     Log
+	isOther bool
 	records []hashedRecord
 	next    route.Offset // the first offset that has not been read
 }
@@ -167,11 +181,26 @@ func (w *window) fill(ctx context.Context) error {
 		return true, batch.Each(b, func(r *batch.Record) error {
 			// A batch can have records before the log start offset, and no consumer can read those.
 			if r.Offset >= from && r.Offset < w.log.End {
-				w.records = append(w.records, hashedRecord{r.Offset, w.search.contentOf(b, *r)})
+				w.records = append(w.records, w.hash(b, r))
 			}
 			return nil
 		})
 	})
+}
+
+// hash may change the record.
+func (w *window) hash(b batch.Batch, r *batch.Record) hashedRecord {
+	search := w.search
+	hashed := hashedRecord{offset: r.Offset, content: search.contentOf(b, *r)}
+	switch {
+	case !w.isOther:
+		hashed.dispensable = search.Dispensable != nil && search.Dispensable(r)
+	case search.Transform != nil:
+		if verdict, err := search.Transform(r); err == nil && verdict == batch.Changed {
+			hashed.content = search.contentOf(b, *r)
+		}
+	}
+	return hashed
 }
 
 // overlapsLater reports whether a record after this window has a copy in the other window.

@@ -3,6 +3,7 @@ package logscan
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -18,7 +19,8 @@ import (
 type Snapshot struct {
 	Err       error // the cluster is unreachable
 	ClusterID string
-	Brokers   int // the number of live brokers
+	Brokers   int                   // the number of live brokers
+	Addresses map[int32]wire.Broker // of the live brokers, by ID
 	Topics    map[string]wire.TopicMetadata
 	Offsets   map[route.Partition]wire.LogOffsets
 }
@@ -71,6 +73,14 @@ func (s *Snapshot) Leaders() map[route.Partition]int32 {
 	return (&wire.Metadata{Topics: s.Topics}).Leaders(slices.Collect(maps.Keys(s.Topics)))
 }
 
+// DescribeOpenTransaction names the oldest open transaction of a partition, with the command that aborts it (KIP-664).
+func (s *Snapshot) DescribeOpenTransaction(p route.Partition) string {
+	leader, _ := (&wire.Metadata{Brokers: s.Addresses, Topics: s.Topics}).Leader(p) // it has just listed the offsets
+	return fmt.Sprintf("from offset %d; if it is hanging, run "+
+		"`kafka-transactions.sh --bootstrap-server %s abort --topic %s --partition %d --start-offset %[1]d`",
+		s.Of(p).LastStable, s.Addresses[leader].Addr, p.Topic, p.Partition)
+}
+
 // Empty reports whether a topic is missing, or has never had a record.
 func (s *Snapshot) Empty(topic string) bool {
 	return s.Missing(route.Partition{Topic: topic}) || len(s.Partitions(topic)) > 0 &&
@@ -90,6 +100,7 @@ func Describe(ctx context.Context, client *wire.Client, topics []string, timeout
 	return &Snapshot{
 		ClusterID: m.ClusterID,
 		Brokers:   len(m.Brokers),
+		Addresses: m.Brokers,
 		Topics:    m.Topics,
 		Offsets:   client.LogOffsets(ctx, m.Leaders(topics)),
 	}

@@ -34,11 +34,16 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
   failback: {
     options: { kind: "failback" },
     verb: "Fail back",
-    effect: `Mirrors promoted topics from ${target} to ${source}, starting at the cutover offsets. Clients stay where they are.`,
+    effect: `Mirrors promoted topics from ${target} to ${source}. The plan says for each topic whether it continues or is rebuilt. Clients stay where they are.`,
   },
   rebuild: {
-    options: { kind: "failback", rebuild: true },
+    options: { kind: "rebuild" },
     verb: "Rebuild",
+    effect: `Deletes the copy of the named topics on the standby, and copies them again. The plan lists the records that only the standby has; the CLI can export them.`,
+  },
+  "failback-rebuild": {
+    options: { kind: "failback", rebuild: true },
+    verb: "Fail back and rebuild",
     effect: `Deletes promoted topics on ${source}, and copies them from ${target} in full. The plan lists the records that only ${source} has; the CLI can export them.`,
   },
   undo: {
@@ -55,7 +60,8 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
 
 /** Returns the request that starts a plan. A rebuild may delete exactly the records that the plan shows. */
 function confirmed(request: CutoverRequest, plan: Plan): CutoverRequest {
-  return plan.rebuild ? { ...request, discard: plan.unique_records ?? [] } : request;
+  const mayRebuild = plan.kind === "rebuild" || plan.rebuild || request.accept?.includes("topic_rebuilt");
+  return mayRebuild ? { ...request, discard: plan.unique_records ?? [] } : request;
 }
 
 const reportLink = (id: string): string => "#/failover?id=" + encodeURIComponent(id);
@@ -189,7 +195,7 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
             </select>
           </label>
           <label>
-            Topics <input name="topics" placeholder="regex; empty for all" autocomplete="off" spellcheck={false} />
+            Topics <input name="topics" placeholder={name === "rebuild" ? "regex" : "regex; empty for all"} required={name === "rebuild"} autocomplete="off" spellcheck={false} />
           </label>
           <label>
             Timeout in seconds <input name="timeout" type="number" min="1" max="86400" defaultValue="300" required />

@@ -17,6 +17,7 @@ export function planTitle(p: Plan): string {
     promote: `Promote from ${p.source} to ${p.target}${p.reverse ? ", and reverse" : ""}`,
     failover: `Failover from ${p.source} to ${p.target}`,
     failback: `${p.rebuild ? "Rebuild" : "Failback"} from ${p.target} to ${p.source}`,
+    rebuild: `Rebuild from ${p.source} to ${p.target}`,
     undo: `Undo the move to ${p.target}`,
     retire: `Retire the topics on ${p.source}`,
   }[p.kind];
@@ -35,18 +36,21 @@ export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
     <>
       <dl class="stats">
         <Stat name="Topics" value={exact(totals.topics)} note={firstNames(p.topics)} />
-        <Stat name="Partitions" value={exact(totals.partitions)} />
+        {p.kind !== "rebuild" && <Stat name="Partitions" value={exact(totals.partitions)} />}
         {promotes(p) && <Stat name="Consumer groups" value={exactGroups(totals)} />}
         {p.gateways?.[0] && <Stat name="Gateways" value={exact(p.gateways.length)} note={firstNames(p.gateways)} />}
         {totals.groups > 0 && <Stat name="Records that groups skip" value={exact(totals.skips)} />}
         {totals.groups > 0 && <Stat name="Records that groups repeat" value={exact(totals.repeats)} />}
-        <Stat
-          name={!promotes(p) ? `Stranded on ${p.source}` : p.kind === "promote" && p.state !== "done" && !totals.in_gaps ? "Lag" : `Missing on ${p.target}`}
-          value={totals.missing < 0 ? "unknown" : plural(totals.missing, "offset")}
-          note={totals.missing < 0 ? atLeast : notCounted(totals)}
-        />
+        {p.kind !== "rebuild" && (
+          <Stat
+            name={!promotes(p) ? `Stranded on ${p.source}` : p.kind === "promote" && p.state !== "done" && !totals.in_gaps ? "Lag" : `Missing on ${p.target}`}
+            value={totals.missing < 0 ? "unknown" : plural(totals.missing, "offset")}
+            note={totals.missing < 0 ? atLeast : notCounted(totals)}
+          />
+        )}
         {p.state !== "planned" && p.remaining?.[0] && <Stat name="Remaining topics" value={exact(p.remaining.length)} note={firstNames(p.remaining)} />}
       </dl>
+      <Table head={["Topic", "Action", "Reason"]} rows={(p.decisions ?? []).map((d) => [d.topic, d.action, d.reason])} />
       <ol class="steps">
         {p.steps.map((s) => (
           <li key={s.name}>
@@ -116,7 +120,7 @@ export function PlanOffsets({ of: p }: { of: Plan }): JSX.Element {
   return (
     <>
       <Table title="Cutover offsets" head={[`On ${p.source}`, `Offset on ${p.source}`, `On ${p.target}`, `Offset on ${p.target}`, promotes(p) ? "Missing" : "Stranded"]} rows={partitions} />
-      <Table title={`Records that only ${p.source} has`} head={["Partition", "First offset", "Last offset", "Records", "Code"]} rows={unique} />
+      <Table title={`Records that only ${p.kind === "rebuild" ? p.target : p.source} has`} head={["Partition", "First offset", "Last offset", "Records", "Code"]} rows={unique} />
       <Table title="Consumer groups" head={["Group", "Partition", `Offset on ${p.source}`, `Resumes on ${p.target} at`, "Skips", "Repeats", "State"]} rows={groups} />
     </>
   );

@@ -1,0 +1,296 @@
+package cutover
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// This file has the part of a failback that decides which topics are rebuilt, and passes them to the rebuilder.
+
+// decideTopics decides for each topic whether it continues or is rebuilt. The later steps follow the stored decisions.
+func decideTopics(ctx context.Context, env *environment, try *attempt) error {
+	measured := try.measured
+	try.data.setPartitions(measured.Promoted, measured.Observation)
+
+	var decisions []check.Decision
+	if try.data.Rebuild {
+		for _, name := range try.undelayed().Names() {
+			decisions = append(decisions, check.Requested(name))
+		}
+	} else {
+		decisions = decideFromClusters(ctx, env, try)
+	}
+	try.data.setDecisions(decisions)
+	if found := check.Decided(decisions, try.data.Rebuild); try.started() {
+		try.add(found)
+	} else {
+		try.note(found) // it then precedes the blockers for the records, which are only its consequences
+	}
+	return nil
+}
+
+func decideFromClusters(ctx context.Context, env *environment, try *attempt) (decisions []check.Decision) {
+	measured := try.measured
+	source, target := sitesOf(env, false)
+	onTarget, failed := target.settings(ctx, observe.TargetsOf(measured.Topics))
+	var onSource map[string]admin.TopicSettings
+	if measured.Replacement == nil {
+		onSource, _ = source.settings(ctx, measured.Names()) // the configs of the target almost always decide alone
+	}
+
+	texts := try.data.Context()
+	for _, name := range measured.Names() {
+		copyName := measured.Topics[name].Target
+		decision := check.Decide(measured, name, check.DecisionFacts{
+			SourceConfigs: onSource[name].Effective,
+			TargetConfigs: onTarget[copyName].Effective,
+			Accepted:      try.data.Accept,
+			Now:           time.Now(),
+		})
+		decision.Reason = texts.Fill(decision.Reason, cmdline.Scope{})
+		decisions = append(decisions, decision)
+
+		err := failed[copyName]
+		if err == nil || decision.Action != check.Continues || measured.Target.Missing(route.Partition{Topic: copyName}) {
+			continue
+		}
+		rule := finding.Delays.On(status.KeysNotCompared).UnlessAccepted()
+		if errclass.Of(err) == errclass.Authorization || errors.Is(err, errclass.ErrUnsupported) { // waiting is useless
+			rule = finding.Warns.On(status.KeysNotCompared)
+		}
+		try.found.AddTopic(rule, name, "its cleanup.policy on {target} is unknown: "+err.Error())
+	}
+	return decisions
+}
+
+// rebuilderOfPromoted returns the rebuilder for the topics that a failback rebuilds, and that are not delayed.
+func rebuilderOfPromoted(env *environment, try *attempt) *rebuilder {
+	rebuilt := try.data.RebuiltTopics()
+	topics := try.undelayed().Topics
+	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return !rebuilt[name] })
+	described := copiedToSource(env.directions(), try.observed, topics)
+
+	// A hanging transaction keeps a stranded tail from being measured, so it is no stored gap.
+	for name, topic := range described.Topics {
+		if record := try.measured.Promoted[name]; record != nil && !try.measured.SourceRecreated(name) {
+			topic.Gaps = append(topic.Gaps, record.UnknownTails()...)
+			described.Topics[name] = topic
+		}
+	}
+	return &rebuilder{Rebuild: described, env: env, try: try, owner: promotedTopics{env, try}, copying: try.opposite}
+}
+
+// copiedToSource describes topics that a failback copies in full.
+func copiedToSource(both directions, observed *observe.Observation, topics map[string]observe.Topic) *check.Rebuild {
+	described := &check.Rebuild{Standby: observed.Source, Active: observed.Target, Topics: map[string]check.RebuiltTopic{}}
+	for name, topic := range topics {
+		described.Topics[name] = check.RebuiltTopic{
+			OnStandby: name,
+			OnActive:  topic.Target,
+			Saved:     observed.Promotions.Rebuilt(name),
+			Gaps:      both.gapsOf(name, topic.Target),
+		}
+	}
+	return described
+}
+
+// checkReplaceable checks that the topics to rebuild can be deleted on the source.
+func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err error) {
+	rebuilt := rebuilderOfPromoted(env, try)
+	if len(rebuilt.Topics) == 0 {
+		return nil
+	}
+	opposite, _ := env.opposite()
+	known := check.OldSourceFacts{OppositeKnown: opposite != nil, PromotedBack: map[string]bool{}}
+	if opposite != nil {
+		if known.Unreadable, err = recordForeignOnSource(ctx, env, opposite, rebuilt.Rebuild); err != nil {
+			return err
+		}
+	}
+
+	both := env.directions()
+	known.AllPromoted = both.own.mirrorsNothing()
+	for name, topic := range rebuilt.Topics {
+		record := try.observed.Promotions.Promoted[name]
+		known.PromotedBack[name] = record != nil && both.promotedBack(topic.OnActive, record.At)
+		if both.opposite != nil && both.opposite.StoppedByRebuild(topic.OnActive) { // that direction has the settings
+			try.found.AddTopic(finding.Fails.On(status.RebuildInterrupted), name, "")
+		}
+	}
+	try.add(check.OldSource(try.measured, rebuilt.Rebuild, known))
+
+	// A broker that has restarted still lists the members from before the outage, so the plan waits for them.
+	rebuilt.checkStandby(ctx, finding.Fails.On(status.FailbackImpossible), finding.Waits.On(status.StandbyInUse).UnlessAccepted())
+	return nil
+}
+
+// recordForeignOnSource stores the records that applications have written to the source since a failback, as gaps of
+// the opposite direction. That direction may not have found them yet, and a rebuild lists them as stranded. It returns
+// the errors of single source partitions.
+func recordForeignOnSource(
+	ctx context.Context, env *environment, opposite direction, rebuild *check.Rebuild,
+) (map[route.Partition]error, error) {
+	both := env.directions()
+	back := map[route.Partition]route.Partition{}
+	for _, name := range rebuild.ToDelete() {
+		target := rebuild.Topics[name].OnActive
+		record := both.own.Promoted[name]
+		if record == nil || record.Failback == "" || both.promotedBack(target, record.At) {
+			continue
+		}
+		for _, p := range rebuild.Standby.Partitions(name) {
+			back[route.Partition{Topic: target, Partition: p.Partition}] = p
+		}
+	}
+
+	failed, err := opposite.recordForeign(ctx, env.Source, rebuild.Standby, back)
+	unreadable := map[route.Partition]error{}
+	for p, cause := range failed {
+		unreadable[back[p]] = cause
+	}
+	return unreadable, err
+}
+
+func previewDeletion(ctx context.Context, env *environment, try *attempt) error {
+	if len(try.data.RebuiltTopics()) > 0 {
+		rebuilderOfPromoted(env, try).preview(ctx)
+	}
+	return nil
+}
+
+// replacePromoted deletes the topics to rebuild on the source, and creates them again. The other topics advance first, so
+// that a long comparison does not leave them without a second copy.
+func replacePromoted(ctx context.Context, env *environment, try *attempt) (err error) {
+	decided := try.data.RebuiltTopics()
+	names := slices.DeleteFunc(try.Names(), func(name string) bool { return !decided[name] })
+	if len(names) < len(try.Names()) {
+		postpone(try, names)
+		return nil
+	}
+
+	if try.observed, err = withOpposite(anySource(observePromoted))(ctx, env, try); err != nil {
+		return err
+	}
+	try.add(check.Reachable(try.observed))
+	if try.blocked() {
+		return nil
+	}
+	if try.measured, err = env.finder.Measure(ctx, try.observed, gaps.ForGrowth); err != nil {
+		return err
+	}
+	if err = checkReplaceable(ctx, env, try); err != nil {
+		return err
+	}
+	return rebuilderOfPromoted(env, try).replace(ctx)
+}
+
+// seedIfEmpty is seedOpposite, unless a producer has written to one of the rebuilt topics.
+func seedIfEmpty(ctx context.Context, env *environment, try *attempt) error {
+	rebuilt := rebuilderOfPromoted(env, try)
+	rebuilt.checkEmpty()
+	if try.blocked() {
+		return nil
+	}
+	if err := seedOpposite(ctx, env, try); err != nil || len(rebuilt.Topics) == 0 {
+		return err
+	}
+	if err := rebuilt.forgetSources(ctx, env.own); err != nil {
+		return err
+	}
+	// These gaps would apply again if the opposite direction lost its state.
+	return env.gaps.Change(ctx, rebuilt.Names(), func(name string, known []offsets.Gap) []offsets.Gap {
+		return rebuilt.Topics[name].Saved.WithoutDeleted(known)
+	})
+}
+
+// promotedTopics implements rebuildOwner for the topics of a failback.
+type promotedTopics struct {
+	env *environment
+	try *attempt
+}
+
+func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error {
+	// If the plan ends early, the status must show that these topics are no longer mirrored.
+	err := o.env.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
+		begun := map[string]*history.Promotion{}
+		for name := range rebuild.Topics {
+			if record := state.Promoted[name]; record != nil && record.Failback != "" && record.Rebuilt == nil {
+				begun[name] = record.Clone()
+				begun[name].Rebuilt = &history.Definition{ID: rebuild.Standby.Topics[name].ID}
+			}
+		}
+		return history.Change{Promoted: begun}, nil
+	})
+	if err != nil {
+		return err
+	}
+
+	targets := rebuild.ActiveNames(rebuild.Names())
+	var parts []route.Partition
+	for _, target := range targets {
+		parts = append(parts, rebuild.Active.Partitions(target)...)
+	}
+	if err = o.try.opposite.stop(ctx, targets); err != nil {
+		return err
+	}
+	if err = o.env.Assignment.Rebind(ctx); err != nil {
+		return err
+	}
+	return o.try.opposite.seal(ctx, targets, parts)
+}
+
+func (o promotedTopics) withDefinitions(
+	state *history.State, definitions map[string]*history.Definition,
+) (history.Change, error) {
+	changed := map[string]*history.Promotion{}
+	for name, definition := range definitions {
+		if state.Promoted[name] == nil {
+			return history.Change{}, finding.Refusal(o.try.data.Route, status.NotPromoted, name)
+		}
+		changed[name] = state.Promoted[name].Clone()
+		changed[name].Rebuilt = definition
+	}
+	return history.Change{Promoted: changed}, nil
+}
+
+func (o promotedTopics) mirrored(ctx context.Context, rebuild *check.Rebuild) (map[route.Partition]copyscan.Mirrored, error) {
+	measured := o.try.measured
+	all := map[route.Partition]copyscan.Mirrored{}
+	notFailedBack := map[string]bool{}
+	for p, cut := range history.Partitions(measured.Promoted) {
+		notFailedBack[p.Topic] = true
+		_, selected := rebuild.Topics[p.Topic]
+		checkpoint, started := measured.Started(p)
+		if !selected || !started || !cut.Proven || measured.SourceRecreated(p.Topic) || measured.TargetLost(p) {
+			continue
+		}
+		to := measured.TargetOf(p)
+		reversed := (&boundary.Boundary{Checkpoint: checkpoint}).ReverseSeed(to, 0, checkpoint.SourceOffset)
+		all[p] = copyscan.Mirrored{Range: copyscan.MirroredRange(&reversed, rebuild.Active.Of(to).Start, cut.Source)}
+	}
+
+	opposite, _ := o.env.opposite()
+	if opposite == nil {
+		return all, nil
+	}
+	copies, err := opposite.findCopies(ctx, o.env.Source, rebuild.Without(notFailedBack))
+	maps.Copy(all, copies)
+	return all, err
+}

@@ -1,0 +1,85 @@
+package cutover
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// rebuildPoll is the interval of rebuildWatcher.update, which does no I/O unless a topic is being rebuilt.
+const rebuildPoll = 500 * time.Millisecond
+
+// rebuildWatcher follows the rebuilt topics of a direction after their plans have ended.
+type rebuildWatcher struct{ env *environment }
+
+// update ends the rebuilds that are complete or obsolete.
+func (w rebuildWatcher) update(ctx context.Context) error {
+	before := w.env.own.snapshot()
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(before.Rebuilds)), before.plans.Busy)
+	if len(names) == 0 {
+		return nil
+	}
+	mirrored, err := w.env.observer.Topics(ctx)
+	if err != nil {
+		return err
+	}
+	workers, err := w.env.observer.Workers(ctx)
+	if err != nil {
+		return err
+	}
+
+	changed := map[string]*history.Rebuild{}
+	for _, name := range names {
+		_, isMirrored := mirrored[name]
+		switch rebuild := before.Rebuilds[name]; {
+		case !isMirrored, before.Promoted[name] != nil, check.CopiedAgain(name, rebuild, workers):
+			changed[name] = nil
+		case !rebuild.Stopped:
+		case !before.excluded(name): // an operator has added the topic again
+			changed[name] = &history.Rebuild{Target: rebuild.Target, Ends: rebuild.Ends}
+		}
+	}
+	return w.env.promotions.Update(ctx, func(now *history.State) (history.Change, error) {
+		maps.DeleteFunc(changed, func(name string, _ *history.Rebuild) bool {
+			return now.Rebuilds[name] != before.Rebuilds[name] || w.env.own.snapshot().plans.Busy(name)
+		})
+		return history.Change{Rebuilds: changed}, nil
+	})
+}
+
+// rebuildConditions returns a condition for each topic that is being rebuilt.
+func rebuildConditions(own *snapshot) (all []status.Condition) {
+	for _, name := range slices.Sorted(maps.Keys(own.Rebuilds)) {
+		if own.StoppedByRebuild(name) && !own.plans.Busy(name) {
+			all = append(all, status.RebuildInterrupted.Of(status.ScopeTopic, name, ""))
+		} else if own.RebuildOf(name) != nil {
+			all = append(all, status.RebuildIncomplete.Of(status.ScopeTopic, name, ""))
+		}
+	}
+	return all
+}
+
+// restoreDeleted creates the target topics that a rebuild had deleted when a failover canceled it. The applications would
+// otherwise find no topic, or one with the defaults of the brokers. It sends no request for other topics.
+func restoreDeleted(ctx context.Context, env *environment, try *attempt) {
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	for _, name := range try.Names() {
+		rebuild := cmp.Or(env.promotions.State().Rebuilds[name], &history.Rebuild{})
+		saved := rebuild.Definition
+		if saved == nil || saved.Partitions == 0 || env.Selection.Permit(name, rebuild.Target) != nil {
+			continue
+		}
+		if err := env.TargetAdmin.CreateTopic(ctx, saved.Spec(rebuild.Target)); err != nil { // an existing topic is no error
+			try.found.AddTopic(finding.Warns.On(status.TopicSettingsLost), name, fmt.Sprintf("%s: %v", saved, err))
+		}
+	}
+}

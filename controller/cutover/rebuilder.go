@@ -1,0 +1,422 @@
+package cutover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// rebuilder deletes topics on the standby and creates them again, during one attempt of a rebuild or a failback. It
+// deletes only the records that the active cluster has or has compacted, and those that the plan lists
+// (docs/adr/043-irreversible-changes.md).
+type rebuilder struct {
+	*check.Rebuild
+
+	env     *environment
+	try     *attempt
+	owner   rebuildOwner
+	copying direction // it mirrors to the standby; the dry run of a failback has none
+}
+
+// rebuildOwner is the part of a rebuild that depends on whether its topics are mirrored or promoted.
+type rebuildOwner interface {
+	// stop returns nil when no worker writes to the topics on the standby.
+	stop(ctx context.Context, rebuild *check.Rebuild) error
+	// withDefinitions returns the change that stores check.RebuiltTopic.Saved.
+	withDefinitions(state *history.State, definitions map[string]*history.Definition) (history.Change, error)
+	// mirrored describes the mirrored records, apart from the known gaps, by partition of the standby.
+	mirrored(ctx context.Context, rebuild *check.Rebuild) (map[route.Partition]copyscan.Mirrored, error)
+}
+
+// site is a cluster with its admin client.
+type site struct {
+	*boundary.Cluster
+
+	admin   TopicAdmin
+	timeout time.Duration
+}
+
+// sitesOf returns the clusters of a rebuild. onTarget is check.Rebuild.OnTarget.
+func sitesOf(env *environment, onTarget bool) (standby, active site) {
+	source := site{env.Source, env.SourceAdmin, env.cfg.ReadTimeout}
+	target := site{env.Target, env.TargetAdmin, env.cfg.ReadTimeout}
+	if onTarget {
+		return target, source
+	}
+	return source, target
+}
+
+func (s site) logs(ctx context.Context, topics ...string) *logscan.Snapshot {
+	return logscan.Describe(ctx, s.Client, topics, s.timeout)
+}
+
+func (s site) settings(ctx context.Context, topics []string) (map[string]admin.TopicSettings, map[string]error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	return s.admin.DescribeTopicSettings(ctx, nil, topics...)
+}
+
+// members returns the members of all consumer groups that the principal may describe.
+func (s site) members(ctx context.Context) (map[string][]groups.Member, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	listing, listErr := s.Groups.List(ctx)
+	members, describeErr := s.Groups.Members(ctx, listing)
+	if err := cmp.Or(listErr, listing.Err, describeErr); err != nil && errclass.Of(err) != errclass.Authorization {
+		return nil, fmt.Errorf("describe the consumer groups on %s: %w", s.Name, err)
+	}
+	return members, nil
+}
+
+// omitDelayed leaves out the topics that the findings so far delay.
+func (r *rebuilder) omitDelayed() { r.Rebuild = r.Without(r.try.delayed()) }
+
+// checkStandby checks that the topics can be replaced, and that no consumer group reads them on the standby.
+func (r *rebuilder) checkStandby(ctx context.Context, impossible, inUse finding.Rule) {
+	r.try.add(check.Replaceable(r.Rebuild, r.env.cfg.CreatesTopics, impossible))
+	standby, _ := sitesOf(r.env, r.OnTarget)
+	// The group client rejects a cluster that has replaced the source, until the direction is bound to it.
+	if len(r.ToDelete()) == 0 || r.try.observed.Replacement != nil {
+		return
+	}
+	members, err := standby.members(ctx)
+	if err != nil {
+		inUse.Effect = finding.Waits
+		r.try.found.Add(inUse, "unknown: "+err.Error())
+	}
+	r.try.add(check.Unread(r.Rebuild, members, inUse))
+}
+
+// preview checks that the topics can return with their settings and their records, and lists the records that the
+// rebuild would lose.
+func (r *rebuilder) preview(ctx context.Context) {
+	try := r.try
+	definitions, found := try.memory.replacer.definitions(ctx, r.Rebuild, finding.Refuses)
+	try.add(found)
+	_, active := sitesOf(r.env, r.OnTarget)
+	settings, failed := active.settings(ctx, r.ActiveNames(r.ToDelete()))
+
+	expiredBefore := map[string]int64{}
+	for _, name := range r.ToDelete() {
+		if !r.env.cfg.SyncsConfigs && definitions[name].ChangesTimestamps() {
+			try.notes.AddTopic(finding.Refuses.On(status.TimestampsNotKept).UnlessAccepted(), name, "")
+		}
+		onActive := r.Topics[name].OnActive
+		if failed[onActive] != nil {
+			detail := "its configs cannot be read: " + failed[onActive].Error()
+			try.notes.AddTopic(finding.Refuses.On(status.CopiesMayExpire).UnlessAccepted(), name, detail)
+			continue
+		}
+		own := definitions[name].EffectiveConfigs()
+		try.note(check.RebuiltConfigs(name, own, settings[onActive].Effective))
+		expiredBefore[name] = check.ExpiredBefore(own, settings[onActive].Effective, time.Now())
+	}
+	r.listUniqueRecords(ctx, expiredBefore)
+}
+
+// listUniqueRecords adds the records that only the standby has to a new plan.
+func (r *rebuilder) listUniqueRecords(ctx context.Context, expiredBefore map[string]int64) {
+	try := r.try
+	purpose := copyscan.ForDeletion
+	if try.request.DryRun {
+		purpose = copyscan.ForDryRun
+	}
+	discard := try.request.Discard
+	if discard != nil { // more copies expire every moment, so the listing would never match the export
+		expiredBefore = nil
+	}
+	results, err := r.scan(ctx, purpose, expiredBefore)
+	if plan.IsProgress(err) {
+		try.found.Add(finding.Warns.On(status.ComparingRecords), err.Error())
+	} else if err != nil {
+		try.found.Add(finding.Waits.On(status.LogsNotCompared), err.Error())
+	}
+	delayed := try.delayed()
+	try.data.Compared = err == nil && len(delayed) == 0
+
+	var ranges []copyscan.UniqueRange
+	for i := range results {
+		if !delayed[results[i].Source().Topic] {
+			ranges = append(ranges, results[i].Unique...)
+		}
+	}
+	// The same offsets on the other cluster are other records, and old brokers have no topic IDs that would show it.
+	discard = slices.DeleteFunc(slices.Clone(discard), func(listed copyscan.UniqueRange) bool {
+		return !try.Plan.Active(listed.Topic) || listed.OnTarget != r.OnTarget
+	})
+	allowed := check.NewDiscarded(discard, r.Rebuild)
+	if discard != nil {
+		try.note(check.UnlistedRecords(ranges, allowed))
+		ranges = discard
+	}
+	try.data.UniqueRecords = ranges
+	try.note(check.UniqueRecords(ranges, allowed))
+}
+
+// scan compares the topics to delete with the active cluster. It returns a plan.ProgressError if that takes longer than
+// Config.ReadTimeout, and the next call continues the scan. A topic that cannot be read gets a finding that delays it.
+// expiredBefore holds the results of check.ExpiredBefore by topic, and may be nil.
+func (r *rebuilder) scan(ctx context.Context, purpose string, expiredBefore map[string]int64) ([]copyscan.Result, error) {
+	if len(r.ToDelete()) == 0 {
+		return nil, nil
+	}
+	mirrored, err := r.owner.mirrored(ctx, r.compacted(ctx))
+	if err != nil {
+		return nil, err
+	}
+
+	var inputs []copyscan.Input
+	for _, name := range r.ToDelete() {
+		for _, p := range r.Standby.Partitions(r.Topics[name].OnStandby) {
+			input := r.inputFor(name, p, mirrored[p])
+			input.ExpiredBefore = expiredBefore[name]
+			inputs = append(inputs, input)
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, r.env.cfg.ReadTimeout)
+	defer cancel()
+	results, err := r.env.scanner.Poll(ctx, purpose, inputs)
+	for i := range results {
+		if cause := results[i].Err; cause != nil {
+			r.try.found.AddPartition(finding.Delays.On(status.LogsNotCompared), results[i].Source(), cause.Error())
+		}
+	}
+	return results, err
+}
+
+// compacted returns the topics to delete that both clusters are known to compact.
+func (r *rebuilder) compacted(ctx context.Context) *check.Rebuild {
+	standby, active := sitesOf(r.env, r.OnTarget)
+	own, _ := standby.settings(ctx, r.StandbyNames(r.ToDelete())) // without the configs, more records are listed
+	other, _ := active.settings(ctx, r.ActiveNames(r.ToDelete()))
+	omitted := map[string]bool{}
+	for name, topic := range r.Topics {
+		omitted[name] = !check.CompactedAlike(own[topic.OnStandby].Effective, other[topic.OnActive].Effective)
+	}
+	return r.Without(omitted)
+}
+
+// inputFor describes a partition of the standby for the scanner.
+func (r *rebuilder) inputFor(name string, p route.Partition, mirrored copyscan.Mirrored) copyscan.Input {
+	elsewhere := func(g offsets.Gap) bool { return g.Partition != p.Partition }
+	mirrored.Except = slices.DeleteFunc(slices.Concat(mirrored.Except, r.GapsOnStandby(name)), elsewhere)
+	input := copyscan.Input{
+		Standby:      p,
+		Active:       route.Partition{Topic: r.Topics[name].OnActive, Partition: p.Partition},
+		OnTarget:     r.OnTarget,
+		Stranded:     slices.DeleteFunc(r.Stranded(name), elsewhere),
+		Mirrored:     mirrored,
+		AddedHeaders: r.env.addedHeaders(name, r.try.data.Topics[name].Target),
+	}
+
+	fromStandby := r.env.own
+	if r.OnTarget {
+		input.Transform = r.env.own.recordHandler(name)
+		fromStandby, _ = r.env.opposite()
+	}
+	if fromStandby != nil {
+		input.Mirrored.Filter = fromStandby.recordHandler(p.Topic)
+	}
+	return input
+}
+
+var (
+	errReplacing = errors.New("waiting until the topics are deleted and created again")
+	errChanged   = errors.New("comparing the topics again, because one of them has changed during the comparison")
+)
+
+// replace deletes the topics on the standby, and creates them again. A topic advances when it is empty and has its own
+// settings.
+func (r *rebuilder) replace(ctx context.Context) error {
+	try := r.try
+	definitions, found := try.memory.replacer.definitions(ctx, r.Rebuild, finding.Delays)
+	try.add(found)
+	r.omitDelayed()
+	if try.blocked() || len(r.Topics) == 0 {
+		return nil
+	}
+
+	if err := r.stopWorkers(ctx); err != nil {
+		return err
+	}
+	found, err := try.memory.replacer.finish(ctx, r.Rebuild, r.copying.topicRecords(), try.accepts(status.TopicSettingsLost))
+	try.add(found)
+	if err != nil {
+		return err
+	}
+
+	// The empty topics advance first, because a blocker of another topic would end the plan for them too.
+	r.omitDelayed()
+	if remaining := r.ToDelete(); len(remaining) < len(r.Topics) {
+		postpone(try, remaining)
+		return nil
+	}
+	return r.deleteCompared(ctx, definitions)
+}
+
+// postpone lets the other topics advance before some topics are compared.
+func postpone(try *attempt, names []string) {
+	for _, name := range names {
+		try.found.AddTopic(finding.Delays.On(status.ComparingRecords), name, "")
+	}
+}
+
+// stopWorkers keeps the standby from growing during the comparison.
+func (r *rebuilder) stopWorkers(ctx context.Context) error {
+	if err := r.owner.stop(ctx, r.Rebuild); err != nil {
+		return err
+	}
+	standby, _ := sitesOf(r.env, r.OnTarget)
+	topics := r.StandbyNames(r.Names())
+	stopped := standby.logs(ctx, topics...)
+	for _, topic := range topics {
+		if stopped.Empty(topic) != r.Standby.Empty(topic) { // a worker has written its first records before it stopped
+			return errChanged
+		}
+	}
+	return nil
+}
+
+// deleteCompared compares the topics that have records, and deletes them. No other function deletes such a topic.
+func (r *rebuilder) deleteCompared(ctx context.Context, definitions map[string]*history.Definition) error {
+	try := r.try
+	results, err := r.scan(ctx, copyscan.ForDeletion, nil)
+	if err != nil {
+		return err
+	}
+	allowed := check.NewDiscarded(try.data.UniqueRecords, r.Rebuild)
+	byTopic := map[string][]copyscan.Result{}
+	for i := range results {
+		try.add(check.UnlistedRecords(results[i].Unique, allowed))
+		name := results[i].Source().Topic
+		byTopic[name] = append(byTopic[name], results[i])
+	}
+	r.omitDelayed()
+	if try.blocked() || len(r.ToDelete()) == 0 {
+		return nil
+	}
+
+	if err = r.saveDefinitions(ctx, definitions, byTopic); err != nil {
+		return err
+	}
+	unfinished := errReplacing // the next attempt checks the result
+	for _, name := range r.ToDelete() {
+		if r.unchangedSince(ctx, r.Topics[name], byTopic[name]) {
+			try.add(try.memory.replacer.replace(ctx, name, r.Topics[name].OnStandby, definitions[name]))
+		} else {
+			unfinished = errChanged
+		}
+	}
+	return unfinished
+}
+
+// unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions are
+// still valid.
+func (r *rebuilder) unchangedSince(ctx context.Context, topic check.RebuiltTopic, results []copyscan.Result) bool {
+	standby, active := sitesOf(r.env, r.OnTarget)
+	onActive := active.logs(ctx, topic.OnActive)
+	onStandby := standby.logs(ctx, topic.OnStandby)
+	for i := range results {
+		if !results[i].StillValid(onStandby, onActive) {
+			return false
+		}
+	}
+	return len(results) > 0 && len(onStandby.Partitions(topic.OnStandby)) == len(results)
+}
+
+// saveDefinitions stores the definitions of the topics to delete.
+func (r *rebuilder) saveDefinitions(
+	ctx context.Context, definitions map[string]*history.Definition, results map[string][]copyscan.Result,
+) error {
+	records, err := r.copying.topicRecords().Get(ctx, r.StandbyNames(r.ToDelete()))
+	if err != nil {
+		return fmt.Errorf("read which topics the route has created on the standby: %w", err)
+	}
+
+	all := map[string]*history.Definition{}
+	for _, name := range r.ToDelete() {
+		saved := *definitions[name]
+		if definitions[name] != r.Topics[name].Saved { // otherwise it describes the topic that was deleted earlier
+			saved.Record = records[r.Topics[name].OnStandby]
+			for i := range results[name] {
+				saved.Copies = append(saved.Copies, results[name][i].Copies)
+			}
+		}
+		all[name] = &saved
+	}
+	return r.env.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
+		return r.owner.withDefinitions(state, all)
+	})
+}
+
+// checkEmpty fails the plan if a producer has written to one of the new topics.
+func (r *rebuilder) checkEmpty() {
+	r.omitDelayed()
+	for _, name := range r.ToDelete() {
+		r.try.found.AddTopic(finding.Fails.On(status.WrittenDuringRebuild), name, "")
+	}
+}
+
+// forgetSources makes config sync forget the old topic IDs. It would otherwise take the rebuild for a source topic that
+// was recreated by mistake, and hold back config changes to protect records that both clusters have. fromStandby is the
+// direction that copies from the standby after the next cutover, and may be nil.
+func (r *rebuilder) forgetSources(ctx context.Context, fromStandby direction) error {
+	forget := func(_ string, record topicconfig.Record, stored bool) (topicconfig.Record, bool) {
+		record.Sources = nil
+		return record, stored
+	}
+	emptied := slices.DeleteFunc(r.Names(), func(name string) bool { return !r.Standby.Empty(r.Topics[name].OnStandby) })
+	if len(emptied) == 0 {
+		return nil
+	}
+	err := r.copying.topicRecords().Update(ctx, r.StandbyNames(emptied), forget)
+	if err == nil && fromStandby != nil {
+		err = fromStandby.topicRecords().Update(ctx, r.ActiveNames(emptied), forget)
+	}
+	if err != nil {
+		return fmt.Errorf("store that the topics were rebuilt: %w", err)
+	}
+	return nil
+}
+
+// fullCopySeeds returns the checkpoints with which a topic of the active cluster is copied from its log start offsets.
+// They also replace the checkpoints of the known partitions that the topic no longer has.
+func fullCopySeeds(active *logscan.Snapshot, topic string, knownPartitions int) (seeds []offsets.Checkpoint) {
+	for n := range int32(max(knownPartitions, len(active.Partitions(topic)))) {
+		seeds = append(seeds, boundary.FullCopySeed(route.Partition{Topic: topic, Partition: n}))
+	}
+	return seeds
+}
+
+// progressOf returns the state of a new copy that has to reach the present end of a topic of the active cluster.
+func progressOf(active *logscan.Snapshot, onActive, onStandby string) *history.Rebuild {
+	progress := &history.Rebuild{Target: onStandby}
+	for _, p := range active.Partitions(onActive) {
+		end := active.Of(p).LastStable
+		if active.Of(p).Err != nil { // the copy is then complete when it has no lag
+			end = math.MaxInt64
+		}
+		progress.Ends = append(progress.Ends, end)
+	}
+	return progress
+}
