@@ -25,7 +25,8 @@ import (
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe.
 func failback() *procedure {
-	const mayBeDeleted = "the topics are not mirrored, and those to rebuild may be deleted on {source}, until you repeat the command"
+	const mayBeDeleted = "the topics to rebuild may be deleted on {source}, and the topics may not be mirrored until you run " +
+		"the command again"
 	return &procedure{
 		Steps: []step{
 			// Starts the opposite direction without topics. The next leader finds that it exists.

@@ -131,7 +131,7 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 		record := try.observed.Promotions.Promoted[name]
 		known.PromotedBack[name] = record != nil && both.promotedBack(topic.OnActive, record.At)
 		if both.opposite != nil && both.opposite.StoppedByRebuild(topic.OnActive) { // that direction has the settings
-			try.found.AddTopic(finding.Fails.On(status.RebuildInterrupted), name, "")
+			try.found.AddTopic(finding.Fails.On(status.RebuildInterrupted).UnlessAccepted(), name, "")
 		}
 	}
 	try.add(check.OldSource(try.measured, rebuilt.Rebuild, known))

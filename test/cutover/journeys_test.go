@@ -150,7 +150,7 @@ func TestRetirementGivesUpTheStandby(t *testing.T) {
 				holds(t, func() bool { return slices.Equal(copied, w.a.Values("new")) })
 				m.awaitStatus(status.StateRetired, 0)
 
-				m.succeed("failback", "--rebuild", "--yes")
+				m.succeed("failback", "--accept", "topic_rebuilt", "--yes")
 				w.a.AwaitValues("new", w.b.Values("new"))
 				m.awaitRoutes("default b>a")
 				m.awaitStatus(status.StateMirroring, 0)

@@ -286,3 +286,23 @@ func TestFailbackWaitsForOpenTransactionsAndKeepsOffsetsIdentical(t *testing.T) 
 		m.awaitStatus(status.StateMirroring, 0)
 	})
 }
+
+func TestCompactedRecordsThatWereNeverMirroredAreListed(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = "start: latest"
+		w.a.createChangelog("table", "86400000")
+		beforeStart := w.a.Values("table")
+		m := w.run()
+		m.caughtUp()
+		w.a.updateKeys("table", "second", "x", "y")
+		m.failOverEarly()
+		stranded := w.a.updateKeys("table", "y")
+		w.b.updateKeys("table", "x", "y", "z")
+		w.b.fake.Compact()
+
+		m.refuses(status.OnlyCopy, accepting(cutover.Failback, status.StrandedRecords, status.TopicRebuilt))
+		file := filepath.Join(t.TempDir(), "stranded.jsonl")
+		m.failBackAsInTheGuide(file)
+		require.Equal(t, slices.Concat(beforeStart, stranded), valuesInExport(t, file))
+	})
+}

@@ -94,7 +94,9 @@ func (r *Rebuild) Stranded(name string) []offsets.Gap {
 // RemainingGaps returns the gaps that a topic has after it was copied in full, with the active cluster as their source.
 func (r *Rebuild) RemainingGaps(name string) []offsets.Gap {
 	topic := r.Topics[name]
-	known := slices.DeleteFunc(slices.Clone(topic.Gaps), func(g offsets.Gap) bool { return g.OnTarget }) // copied now
+	// The records that only the active cluster has are copied now. Only a failback keeps the gaps that report the losses of
+	// the old source.
+	known := slices.DeleteFunc(slices.Clone(topic.Gaps), func(g offsets.Gap) bool { return g.OnTarget || r.OnTarget })
 	known = topic.Saved.WithoutDeleted(known)
 	return gaps.Flipped(offsets.WithGaps(known, topic.Saved.LostCopies(r.Active, topic.OnActive)...))
 }

@@ -15,6 +15,7 @@ import (
 // was deleted, so the record is no loss. The logs alone cannot show that, because a deleted key leaves no trace after
 // delete.retention.ms.
 type Mirrored struct {
+	// Range may start too late if the offset map is thinned. It then also starts at the first record that has a copy.
 	route.Range
 
 	// Except holds the offsets in the range that were never mirrored.
@@ -39,14 +40,14 @@ func MirroredRange(checkpoint *offsets.Checkpoint, activeStart, end route.Offset
 		}
 	}
 	if first.Precision != offsets.Exact {
-		return route.Range{}
+		return route.Range{From: end, To: end}
 	}
 	return route.Range{From: first.Offset, To: end}
 }
 
-// has may change the record.
-func (m *Mirrored) has(r *batch.Record) bool {
-	if r.Offset < m.From || r.Offset >= m.To || gapAt(m.Except, r.Offset) >= 0 {
+// mayHave does not check the start of the range. It may change the record.
+func (m *Mirrored) mayHave(r *batch.Record) bool {
+	if r.Offset >= m.To || gapAt(m.Except, r.Offset) >= 0 {
 		return false
 	}
 	if m.Filter == nil {

@@ -233,7 +233,7 @@ func (s *Scanner) scanPartition(ctx context.Context, result *Result, progress fu
 		AddedHeaders:  result.AddedHeaders,
 		ExpiredBefore: result.ExpiredBefore,
 		Transform:     result.Transform,
-		Dispensable:   result.Mirrored.has,
+		Dispensable:   result.Mirrored.mayHave,
 		Window:        scanWindow,
 		Progress:      progress,
 	}
@@ -258,11 +258,16 @@ type rangeBuilder struct {
 
 func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 	result := b.result
+	if copyOffset == logscan.NoCopyNeeded && (offset >= result.Mirrored.From || result.Copies.To > 0) {
+		b.sawCopy = true
+		return
+	}
+
 	gap := gapAt(result.Stranded, offset)
 	// An inexact gap can have mirrored records. The log cleaner may remove their copies at any time, and the deletion
 	// would then find records that the plan has not listed.
 	unreliable := gap >= 0 && result.Stranded[gap].Inexact && result.Mirrored.To > 0
-	if copyOffset != route.NoOffset && !unreliable {
+	if copyOffset >= 0 && !unreliable {
 		if result.Copies.To == 0 || copyOffset < result.Copies.From {
 			result.Copies.From = copyOffset
 		}

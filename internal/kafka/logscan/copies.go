@@ -25,8 +25,7 @@ type CopySearch struct {
 	ExpiredBefore int64
 	// Transform, if set, is what the mirror applies to a record of Other before it writes the record to Log.
 	Transform func(*batch.Record) (batch.Verdict, error)
-	// Dispensable, if set, selects the records of Log that need no copy. Run omits such a record if it has none. The
-	// function may change the record.
+	// Dispensable, if set, selects the records of Log that need no copy. It may change the record.
 	Dispensable func(*batch.Record) bool
 	// Window is the number of records of each log that are kept in memory. Each takes about 100 bytes.
 	Window int
@@ -34,8 +33,11 @@ type CopySearch struct {
 	Progress func(records int64)
 }
 
-// Run calls visit for each record of Log, in order, with the offset of its copy in Other, or with route.NoOffset. It
-// usually reads both logs once.
+// NoCopyNeeded replaces route.NoOffset for a record that CopySearch.Dispensable has selected.
+const NoCopyNeeded route.Offset = -2
+
+// Run calls visit for each record of Log, in order, with the offset of its copy in Other, or with route.NoOffset or
+// NoCopyNeeded. It usually reads both logs once.
 func (s CopySearch) Run(ctx context.Context, visit func(offset, copyOffset route.Offset)) error {
 	own := &window{search: &s, log: s.Log, next: s.Log.Start}
 	other := &window{search: &s, isOther: true, log: s.Other, next: s.Other.Start}
@@ -118,9 +120,10 @@ type hashedRecord struct {
 }
 
 func (r hashedRecord) report(copyOffset route.Offset, visit func(offset, copyOffset route.Offset)) {
-	if copyOffset != route.NoOffset || !r.dispensable {
-		visit(r.offset, copyOffset)
+	if copyOffset == route.NoOffset && r.dispensable {
+		copyOffset = NoCopyNeeded
 	}
+	visit(r.offset, copyOffset)
 }
 
 // pair returns the offset of a copy for as many records as possible, and route.NoOffset for the rest. It also returns the
