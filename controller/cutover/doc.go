@@ -38,7 +38,7 @@
 //   - The clients of gateways move with all topics, or not at all.
 //   - A number of missing records is exact, or it is -1. It is exact only if the source was read.
 //
-// The package sets no verdict. Manager.Facts reports the promoted partitions and the gaps to package status, and the
-// readiness view shows that package's result. A cutover also reads both logs itself, because the status can be a few
-// seconds old.
+// The package sets no verdict. Manager.Facts reports the promoted partitions and the gaps to package status, and
+// Manager.Comparison reports what the checks of a failover find (package standby). In turn, a promote and a failover report
+// the other limits of the readiness (preflight.go). See docs/adr/046-one-set-of-rules.md.
 package cutover

@@ -14,6 +14,7 @@ causeway check:
   text: |
     The check changes nothing. It covers connections, certificates, broker versions, ACLs, topic configs, loops, clocks
     and disk space, so run it where the mirror will run. It exits with 1 if it finds an error, but not for a warning.
+    It also warns of what limits the failover readiness, with the codes of `causeway status`.
   examples: causeway check --config causeway.yaml
 causeway config import:
   text: |

@@ -3,6 +3,7 @@ package cutover
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -53,6 +54,25 @@ func TestStatusAndDryRunAgreeOnTheBlockersOfAFailover(t *testing.T) {
 		g.serves(clientswitch.Client{Produces: []string{"local"}})
 		m.agreeOnBlockers()
 		m.do(cutover.Failover)
+	})
+}
+
+func TestComparisonOutlastsAnOutageOfTheSource(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.b.create("orders", 2)
+		m := w.run()
+		m.caughtUp()
+		require.Equal(t, []status.Code{status.PartitionCountsDiffer}, conditionCodes(m.currentVerdict().Conditions))
+
+		w.a.lose()
+		since := time.Now()
+		verdict := m.awaitVerdict(m.Route, func(s *api.Status) bool {
+			require.Empty(t, s.Route.FailoverBlockers)
+			return time.Since(since) > 40*time.Second // longer than an observation is valid
+		}).Route
+		require.Equal(t, []status.Code{status.SourceUnreachable, status.PartitionCountsDiffer}, conditionCodes(verdict.Conditions))
+		require.Contains(t, codes(m.do(cutover.Failover).Warnings), status.PartitionCountsDiffer)
 	})
 }
 

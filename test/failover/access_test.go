@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -120,12 +121,13 @@ func (app *tenant) awaitStandby(want ...status.Code) {
 }
 
 func warning(report *plans.Plan, code status.Code) string {
+	var messages []string
 	for i := range report.Warnings {
 		if report.Warnings[i].Code == code {
-			return report.Warnings[i].Message
+			messages = append(messages, report.Warnings[i].Message)
 		}
 	}
-	return ""
+	return strings.Join(messages, "; ")
 }
 
 func TestApplicationWithPrefixedACLsKeepsItsPermissionsAndItsConfigs(t *testing.T) {

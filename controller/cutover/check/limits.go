@@ -100,6 +100,8 @@ func effectOnPromote(limit *status.Condition) finding.Effect {
 		return finding.Warns
 	case entry.State == "":
 		return finding.Refuses
+	case entry.Records && entry.State == status.StateDegraded: // Drained names one cause, which may be the lag
+		return finding.Waits
 	case limit.Scope == status.ScopePartition: // Drained decides from the state of the partition and from both logs
 		return finding.Warns
 	}

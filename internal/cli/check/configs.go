@@ -117,16 +117,18 @@ func (p *checker) checkConflicts(pair *topicPair) {
 	shared := p.writes[pair.Target]
 	target.Configs = shared.afterJoining(pair, sources, target)
 	for _, conflict := range p.file.Sync.Configs.SharedWith(shared.others).Conflicts(sources, target) {
+		var code status.Code
 		level := Warning
 		hint := topicconfig.IntendedHint
 		switch {
 		case conflict.Effect == topicconfig.DeletesEarlier:
+			code = status.ConfigConflict
 			level = Error
 		case conflict.Effect == topicconfig.RejectsAll && !p.file.AtLeastOnce():
 			level = Error
 			hint = route.AtLeastOnceHint
 		}
-		p.addWithCode(status.ConfigConflict, result{
+		p.addWithCode(code, result{
 			Severity: level,
 			Key:      "target " + conflict.Key,
 			Value:    conflict.Value,
