@@ -173,7 +173,7 @@ func (r *cutoverReport) warningsAndProblems() (warnings []finding.Finding, probl
 	replaced := map[int]bool{}
 	for _, w := range r.Warnings {
 		at := slices.IndexFunc(problems, func(p status.Condition) bool { return p.Code == w.Code && p.Scope == w.Scope })
-		if at >= 0 && w.Effect == finding.Warns && !replaced[at] {
+		if at >= 0 && !w.Effect.AtLeast(finding.Delays) && !replaced[at] {
 			replaced[at] = true
 			problems[at] = w.Condition
 		} else {

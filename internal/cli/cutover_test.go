@@ -129,7 +129,9 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		}
 		return f.plan(r, f.result)
 	})
-	handle("GET /api/v1/readiness", func(http.ResponseWriter, *http.Request) any { return cutover.Readiness{RecoveryPointRecords: 1234} })
+	handle("GET /api/v1/readiness", func(http.ResponseWriter, *http.Request) any {
+		return cutover.Readiness{Failover: status.Ready, RecoveryPointRecords: 1234}
+	})
 	handle("GET /api/v1/gaps", func(http.ResponseWriter, *http.Request) any {
 		if f.gaps == nil {
 			return api.List[gaps.Gap]{Items: []gaps.Gap{strandedGap("orders", 42)}}

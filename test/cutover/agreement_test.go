@@ -61,6 +61,8 @@ func TestComparisonOutlastsAnOutageOfTheSource(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.a.create("orders", 1)
 		w.b.create("orders", 2)
+		w.a.produce("orders", 2)
+		w.a.consume("orders", 1)
 		m := w.run()
 		m.caughtUp()
 		require.Equal(t, []status.Code{status.PartitionCountsDiffer}, conditionCodes(m.currentVerdict().Conditions))
