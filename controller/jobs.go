@@ -32,6 +32,7 @@ type Job interface {
 type FeatureJobs struct {
 	Cutovers       Job
 	Inventory      Job
+	Keys           Job
 	LineageRenewal Job
 	GroupSync      Job
 	ConfigSync     Job
@@ -59,6 +60,7 @@ func (t *Term) jobs(cfg *Config, deps *Deps) []namedJob {
 		{"backup", periodicIf(cfg.Backup.Dir != "", cfg.Backup.Interval, cfg.Backup.Interval, backups.Write)},
 		{"cutovers", deps.Jobs.Cutovers},
 		{"inventory", deps.Jobs.Inventory},
+		{"keys", deps.Jobs.Keys},
 		{"markers", deps.Jobs.LineageRenewal},
 		{"groups", deps.Jobs.GroupSync},
 		{"sync", deps.Jobs.ConfigSync},

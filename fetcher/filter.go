@@ -15,6 +15,7 @@ import (
 func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (end route.Position, err error) {
 	l.batches = l.batches[:0]
 	l.marks = route.LogMarks{}
+	l.compacted = false
 	l.aborted.Reset(rp.AbortedTransactions, l.f.cfg.ReadCommitted)
 	end = route.Position{Offset: from, LeaderEpoch: -1}
 	for rest := rp.RecordBatches; ; {
@@ -45,6 +46,8 @@ func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (
 				Reason: "overlaps the previous batch",
 			}
 		}
+		// Only the fetcher can distinguish removed records from markers and aborted transactions.
+		l.compacted = l.compacted || current.LacksOffsetsFrom(end.Offset)
 		end = route.Position{Offset: current.NextOffset(), LeaderEpoch: current.LeaderEpoch()}
 		l.marks.Last = markOf(current)
 		if l.marks.First.IsZero() {

@@ -55,6 +55,7 @@ type loop struct {
 	aborted     wire.Aborted
 	batches     []batch.Batch  // reused for each partition of a response
 	marks       route.LogMarks // the first and the last batch of one partition's response
+	compacted   bool           // the log cleaner has removed records from the range of one partition's response
 	ranges      []outOfRange   // OFFSET_OUT_OF_RANGE partitions of the current response
 	epochChecks []epochCheck   // pending OffsetForLeaderEpoch checks, collected by queryLanes
 }

@@ -115,6 +115,7 @@ func (l *loop) handlePartition(partSlot *slot, rp *kmsg.FetchResponseTopicPartit
 	l.progress.batches += len(l.batches)
 	l.progress.add(end.Offset > from, end.Offset < partSlot.limit)
 	if end.Offset > from {
+		extent.Compacted = l.compacted
 		if !partSlot.m.append(l, delivery{partSlot.generation, sl, l.batches, end, extent, l.marks}) {
 			l.drop(partSlot) // another fetch loop owns the partition now and fetches these records again
 			return

@@ -180,6 +180,7 @@ func (l *Lane) Extent(x route.LogOffsets) {
 // source error, it reports the recovery.
 func (l *Lane) sourceRespondedLocked(now time.Time, x route.LogOffsets) {
 	l.in.responded(x)
+	l.pos.fetched(now, x.Compacted, l.in.end() >= 0 && l.in.position >= l.in.end())
 	l.pos.updateLag(now, l.in.reportedEnd())
 	if l.report.end(condDeleted) {
 		l.report.begin(condHalted) // so that partition_recovered is emitted

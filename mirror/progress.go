@@ -56,6 +56,18 @@ func (p *progress) advance(e *entry, targetEnd route.Offset) {
 	c.TargetOffset = targetEnd
 }
 
+// fetched updates the continuity after a fetch response. The change needs no commit of its own, because it matters only
+// when the checkpoint passes the fetched range.
+func (p *progress) fetched(now time.Time, compacted, atEnd bool) {
+	c := &p.checkpoint
+	if compacted {
+		c.Continuity = c.Continuity.Compacted(now)
+	}
+	if atEnd {
+		c.Continuity = c.Continuity.CaughtUp(now)
+	}
+}
+
 // passHole extends the offset map over offsets without records, up to the checkpoint's source offset. The checkpoint's
 // target offset passes the markers that fill them.
 func (p *progress) passHole() {

@@ -29,6 +29,9 @@ func (l *Lane) Status() status.Partition {
 	report.TargetEnd = c.TargetOffset
 	report.BytesPerSecond = l.meter.meanAt(now)
 	report.LastError = l.report.lastError
+	if !c.Continuity.Complete() {
+		report.Continuity = c.Continuity
+	}
 	l.setLagLocked(&report, now)
 	if l.meter.bytes > 0 {
 		report.RecordsPerSecond = report.BytesPerSecond / l.meter.bytesPerRecord()

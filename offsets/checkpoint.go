@@ -63,6 +63,8 @@ type Checkpoint struct {
 	LostOffsets route.Offset `json:"lost_offsets,omitzero"`
 	// Map is the offset map. If it is zero, the map is derived from the other fields. Read it with Translate.
 	Map Map `json:"offset_map,omitzero"`
+	// Continuity shows whether the keys of a compacted partition may differ.
+	Continuity route.Continuity `json:"continuity,omitzero"`
 	// Padding is set while the target partition is being padded. SourceOffset and TargetOffset are then -1.
 	Padding Padding `json:"padding,omitzero"`
 	// Owners lists the runs of the partition that have not confirmed their stop. A cutover must fence them on the target.

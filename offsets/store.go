@@ -163,6 +163,7 @@ func (e *VersionError) Error() string {
 //   - An owner stays listed until it confirms its own stop, or until the target has stored a newer producer epoch.
 //   - The Opened flag and LostOffsets stay once they are set.
 //   - AckedAt keeps the later of the two times.
+//   - Continuity keeps the compacted ranges that either worker has fetched.
 //   - The Clean flag changes from false to true only if the same worker wrote both checkpoints.
 func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 	switch {
@@ -185,6 +186,7 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 
 	next.Opened = next.Opened || old.Opened
 	next.LostOffsets = max(next.LostOffsets, old.LostOffsets)
+	next.Continuity = old.Continuity.Merge(next.Continuity)
 	next.Owners = ownersAfter(old, &next)
 	next.Run = ""
 	next.Stopped = false

@@ -129,6 +129,7 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if err = d.storeSurplus(ctx); err != nil {
 		return err
 	}
+	d.next.Continuity = d.nextContinuity()
 	d.next.Sequence = 0
 	d.next.Opened = false
 	d.next.Clean = false

@@ -62,6 +62,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			SourceTopicID: a.pair.Source.ID,
 			TargetTopicID: a.pair.Target.ID,
 			Fingerprint:   a.fingerprint(part.Source),
+			Continuity:    a.firstContinuity(part),
 			Writer:        a.cfg.Worker, Clean: true, // nothing has been sent yet
 		}
 		if first.ProducerID, err = a.firstProducerID(ctx, part.Source, part.targetEnd); err != nil {

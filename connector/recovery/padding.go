@@ -215,6 +215,7 @@ func afterPadding(checkpoint offsets.Checkpoint, result padding.Result) offsets.
 	checkpoint.TargetOffset = result.End
 	checkpoint.LeaderEpoch = result.LeaderEpoch
 	checkpoint.AckedAt = time.Now() // the partition has held copied records now; see mayPad
+	checkpoint.Continuity = checkpoint.Continuity.Compacted(time.Now())
 	if result.Inexact {
 		built.Cover(checkpoint.SourceOffset, checkpoint.TargetOffset, int64(result.Copied))
 	} else {

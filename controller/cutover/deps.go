@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
@@ -207,6 +208,7 @@ type Deps struct {
 	Groups         GroupSyncer
 	Configs        ConfigSyncer
 	Inventory      Inventory
+	Keys           *keys.Job
 	Opposite       Opposite
 	// TargetName returns the name of a source topic on the target.
 	TargetName func(topic string) string

@@ -67,6 +67,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Store:         deps.Store,
 	})
 	env.observer = observe.New(cfg.ReadTimeout, observe.Deps{
+		Keys:       deps.Keys,
 		Mirror:     deps.Mirror,
 		Store:      deps.Store,
 		Source:     deps.Source,

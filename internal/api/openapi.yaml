@@ -1558,6 +1558,10 @@ components:
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         risk: {type: string, description: Why data may be missing from the target even if the partition is running. Usually empty.}
         offsets: {type: string, enum: [identical, different, unknown], description: 'With route.preserve_offsets, whether the records of a running partition have the same offsets on the target as on the source.'}
+        continuity:
+          type: object
+          description: The evidence from which the leader derives keys_not_compared. Absent if the worker has copied every offset.
+          additionalProperties: true
         offsets_reason: {type: string, description: Why the offsets are not identical.}
         shifted_offsets:
           type: array

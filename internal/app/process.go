@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -71,6 +72,7 @@ type Process struct {
 	monitor        *network.Monitor  // watches the Kafka connections of all routes
 	resources      *worker.Resources // the memory and spill limits of the workers
 	pool           controller.Pool   // balances all routes over the same workers
+	keyBudget      *keys.Budget
 
 	starting atomic.Pointer[string] // why the process has not finished starting; see awaitStartup
 
@@ -93,6 +95,7 @@ func newProcess(file *config.File, prog Program) *Process {
 		self:      coordination.NewProcess(),
 		peers:     api.NewPeerTransport(file.Server.TLS.CAFile, file.Server.TLS.PeerName),
 		resources: worker.NewResources(file),
+		keyBudget: keys.NewBudget(keys.DefaultConfig(int64(file.Worker.Memory))),
 	}
 	process.monitor = network.NewMonitor(network.DefaultMonitorConfig(), process.log.Named("network"))
 	process.starting.Store(new("the process is starting"))

@@ -200,6 +200,7 @@ func (p *Process) buildController(hosted *Route) (*controlplane.Controller, erro
 		Transport:   p.toWorkers,
 		Routes:      p.routes,
 		Pool:        &p.pool,
+		KeyBudget:   p.keyBudget,
 		ResetError:  p.program.ResetError,
 		Owners:      hosted.check.Owners,
 	}

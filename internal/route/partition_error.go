@@ -64,6 +64,8 @@ func (f *PartitionError) Unwrap() error { return f.Err }
 // read_committed consumer reads only up to LastStable.
 type LogOffsets struct {
 	Start, LastStable, End Offset
+	// Compacted is true if the offsets accompany a fetched range from which the log cleaner has removed records.
+	Compacted bool
 }
 
 // Position is the next offset to fetch from a source log, together with the leader epoch of the preceding record. The

@@ -54,7 +54,8 @@ type Partition struct {
 	missingTo         route.Offset // end of the offset range that must be refetched because it is missing on disk; 0 if none
 	missingGeneration uint32       // the lane's generation when missingTo was set; a rewind changes the generation, so missingTo is ignored
 	logOffsets        route.LogOffsets
-	disk              Spilled // size and end offset of the spill files, updated by each call of step
+	attachedAt        route.Offset // the end of the spilled offsets when the lane was attached
+	disk              Spilled      // size and end offset of the spill files, updated by each call of step
 	closed            bool
 }
 
@@ -187,6 +188,7 @@ func (p *Partition) Attach(lane Lane) {
 	p.mu.Lock()
 	if !p.closed {
 		p.lane = lane
+		p.attachedAt = p.next.Offset
 		if p.logOffsets.End >= 0 {
 			lane.Extent(p.logOffsets) // an incremental fetch session does not repeat unchanged offsets (KIP-227)
 		}
@@ -348,6 +350,7 @@ func (p *Partition) Append(
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.logOffsets = extent
+	p.logOffsets.Compacted = false // it describes only this response
 	kind := generation & (1<<kinds - 1)
 	generation >>= kinds
 	switch {

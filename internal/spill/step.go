@@ -361,7 +361,7 @@ func (p *Partition) commitAcked(acked route.Offset) error {
 // could read its next frame.
 func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity int) (more bool, err error) {
 	var (
-		drained = drainedBatches{part: p, lane: lane, generation: generation}
+		drained = drainedBatches{part: p, lane: lane, generation: generation, from: at}
 		size    int
 	)
 	defer p.take.Drop() // the lane has its own references to the batches
@@ -413,6 +413,7 @@ type drainedBatches struct {
 
 	in      *slab.Slab
 	batches []batch.Batch
+	from    route.Offset   // the position of the lane before the batches
 	next    route.Position // position after the latest item; zero if there was none
 	records int64
 	bytes   int64
@@ -444,18 +445,25 @@ func (d *drainedBatches) deliver() {
 		d.in = slab.Copy(d.in, d.batches)
 		defer d.in.Release()
 	}
-	d.lane.Append(d.generation, d.in, d.batches, d.next, d.part.sourceOffsets())
+	hasHoles := d.records < int64(d.next.Offset-d.from)
+	d.lane.Append(d.generation, d.in, d.batches, d.next, d.part.sourceOffsets(d.from, hasHoles))
+	d.from = d.next.Offset
 	d.in = nil
 	d.batches = d.batches[:0]
 	d.records = 0
 	d.bytes = 0
 }
 
-// sourceOffsets returns the latest known log offsets of the source.
-func (p *Partition) sourceOffsets() route.LogOffsets {
+// sourceOffsets returns the latest known log offsets of the source, for spilled batches that start at an offset.
+//
+// The lane learns of a compacted range when that range is fetched. For a range that was spilled before the lane existed,
+// the files do not show the cause of a hole, so it counts as compaction.
+func (p *Partition) sourceOffsets(from route.Offset, hasHoles bool) route.LogOffsets {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.logOffsets
+	latest := p.logOffsets
+	latest.Compacted = hasHoles && from < p.attachedAt
+	return latest
 }
 
 // markMissing makes the lane fetch the offset range [at, next) from the source instead of the disk. The records in that

@@ -123,6 +123,9 @@ type Partition struct {
 	Committed        route.Offset `json:"committed"`  // the source offset of the stored checkpoint
 	TargetEnd        route.Offset `json:"target_end"` // the target offset after this route's last record
 
+	// Continuity is that of the worker's checkpoint, which may not be stored yet. It is zero while it is complete.
+	Continuity route.Continuity `json:"continuity,omitzero"`
+
 	LagRecords int64   `json:"lag_records"`
 	LagBytes   int64   `json:"lag_bytes"` // estimated from the mean record size
 	LagSeconds float64 `json:"lag_seconds"`

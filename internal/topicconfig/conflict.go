@@ -108,6 +108,15 @@ func RemovesTombstonesWithin(configs map[string]string, lag time.Duration) bool 
 	return Compacts(configs) && limitOrUnlimited(configs, DeleteRetentionMs) < lag.Milliseconds()
 }
 
+// TombstoneRetention returns the delete.retention.ms of a topic, or 0 if it is unknown.
+func TombstoneRetention(configs map[string]string) time.Duration {
+	ms, _ := limit(configs, DeleteRetentionMs)
+	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+}
+
+// Deletes reports whether the cleanup.policy of a topic includes the deletion of old segments.
+func Deletes(configs map[string]string) bool { return parseCleanup(configs[CleanupPolicy]).deletes }
+
 // TimeRetention returns the age at which a topic may delete a record. limited is false if it keeps records of any age.
 func TimeRetention(configs map[string]string) (age time.Duration, limited bool) {
 	ms := limitOrUnlimited(configs, RetentionMs)

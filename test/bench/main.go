@@ -48,6 +48,7 @@ func parts() []part {
 		{"filter", (*testEnv).filter},
 		{"padding", (*testEnv).padding},
 		{"compacted", (*testEnv).compacted},
+		{"keys", (*testEnv).keys},
 		{"holes", (*testEnv).holes},
 		{"transactions", (*testEnv).transactions},
 		{"transactions-wan", (*testEnv).transactionsWAN},

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -441,6 +442,7 @@ func (s *comparison) at(source, target route.Offset, built offsets.MapBuilder, r
 	built.Thin(offsets.MaxMapBytes)
 	if source != checkpoint.SourceOffset {
 		checkpoint.LeaderEpoch = -1
+		checkpoint.Continuity = checkpoint.Continuity.Interrupted(time.Now())
 	}
 	if source < checkpoint.SourceOffset {
 		checkpoint.SourceMarks = route.LogMarks{}

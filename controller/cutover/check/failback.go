@@ -37,7 +37,15 @@ func (r *Reversal) Without(topics map[string]bool) *Reversal {
 func (r *Reversal) SeedOf(p route.Partition) (seed offsets.Checkpoint, exists bool) {
 	at := r.Boundaries[p]
 	to := r.TargetOf(p)
-	return at.ReverseSeed(to, r.Target.Of(to).Start, r.Source.Of(p).End), r.Target.Of(to).Err == nil
+	seed = at.ReverseSeed(to, r.Target.Of(to).Start, r.Source.Of(p).End)
+
+	// The opposite direction compares the keys, unless they were equal at the cutover and it omits no record.
+	cut := &at.Checkpoint
+	proven := !r.UnprovenKeys[p] && cut.Continuity == r.CheckpointOf(p).Continuity
+	seamless := seed.SourceOffset == cut.TargetOffset && seed.TargetOffset == cut.SourceOffset && !at.Inexact
+	from := route.OffsetPair{Source: seed.SourceOffset, Target: seed.TargetOffset}
+	seed.Continuity = cut.Continuity.Reversed(from, proven && seamless)
+	return seed, r.Target.Of(to).Err == nil
 }
 
 // LateStarts returns the log start offsets of the target partitions that begin after their cutover offsets.

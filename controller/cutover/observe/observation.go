@@ -50,6 +50,8 @@ type Observation struct {
 	Gaps        map[string][]offsets.Gap
 	// Keys has the compacted partitions that are suspect, or whose keys differ.
 	Keys map[route.Partition]keys.Verdict
+	// UnprovenKeys also has the partitions that would be suspect if their topic were compacted.
+	UnprovenKeys map[route.Partition]bool
 
 	Source, Target *logscan.Snapshot
 	// Replacement is set if another cluster is at the source's address. The source then counts as unreachable.

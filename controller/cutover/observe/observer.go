@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -44,6 +45,7 @@ type Store interface {
 type Deps struct {
 	Mirror         Mirror
 	Store          Store
+	Keys           *keys.Job
 	Source, Target *boundary.Cluster
 	AddsPartitions bool // see Observation
 	Promotions     func() *history.State
@@ -140,7 +142,9 @@ func (o *Observer) All(ctx context.Context, topics map[string]Topic, clusters Cl
 	if err != nil {
 		return nil, err
 	}
-	return observed.WithStatus(verdict, start), nil
+	observed = observed.WithStatus(verdict, start)
+	o.assessKeys(observed)
+	return observed, nil
 }
 
 // Background is like All, but it uses the latest reports of the workers, and does not wait for a source that is known to
@@ -242,6 +246,7 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		observed.StartsNotCompared = o.deps.CompareStarts(limited, observed, began)
 		observed.Gaps = o.deps.Gaps()
 	}
+	o.readKeys(ctx, observed)
 	return observed, ctx.Err()
 }
 

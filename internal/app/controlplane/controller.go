@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
+	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
 	"github.com/causeway-mirror/causeway/controller/monitor"
@@ -65,6 +66,8 @@ type Deps struct {
 	Binding *coordination.Binding
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
 	Pool *controller.Pool
+	// KeyBudget limits the key comparisons of all routes in the process.
+	KeyBudget *keys.Budget
 }
 
 // Store is the route's checkpoint store. The stores of all backends implement it.
@@ -97,6 +100,7 @@ type Controller struct {
 	cutovers  *cutover.Manager       // nil without both clusters and the checkpoint store
 	lineage   *promotioncopy.Lineage // nil if cutovers is nil
 	inventory *inventory.Job         // nil if cutovers is nil
+	keys      *keys.Job              // nil if cutovers is nil
 	groups    *groupsync.Syncer      // nil if group sync is off
 	configs   *metasync.Syncer       // nil with config.Compat.ClustersOnly
 }

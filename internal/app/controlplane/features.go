@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
+	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/promotioncopy"
 	"github.com/causeway-mirror/causeway/controller/reports"
@@ -41,6 +42,7 @@ func (c *Controller) buildFeatures() {
 		c.configs = c.newConfigSync()
 	}
 	c.inventory = c.newInventory()
+	c.keys = c.newKeys()
 
 	c.cutovers = c.newCutovers()
 	c.neighbors.Own.Cutovers = c.cutovers
@@ -51,6 +53,7 @@ func (c *Controller) featureJobs() controller.FeatureJobs {
 	jobs := controller.FeatureJobs{
 		Cutovers:  cutoverJob{c.cutovers},
 		Inventory: controller.Loop(c.inventory.Run),
+		Keys:      c.keys,
 		LineageRenewal: controller.Periodic{
 			First:    reports.PollInterval,
 			Interval: promotioncopy.RenewInterval,
@@ -177,6 +180,22 @@ func (c *Controller) newInventory() *inventory.Job {
 	}, deps)
 }
 
+// newKeys builds the comparison of the keys of compacted topics.
+func (c *Controller) newKeys() *keys.Job {
+	name := c.file.RouteName()
+	return keys.New(keys.Deps{
+		Log:           c.deps.Log.Named("keys"),
+		Registerer:    c.deps.Registry,
+		Route:         name,
+		Source:        keys.Cluster{Name: name.Source, Client: c.deps.Source.Control, Configs: c.deps.Source.Admin},
+		Target:        keys.Cluster{Name: name.Target, Client: c.deps.Target.Control, Configs: c.deps.Target.Admin},
+		ReadCommitted: c.readCommitted(),
+		Store:         c.deps.Store,
+		Mirror:        keysMirror{name.ID(), &c.deps, c.topics, c.workers, c.newOpposite()},
+		Budget:        c.deps.KeyBudget,
+	})
+}
+
 // newCutovers builds promote, failover and failback. Call it after the other features have been built.
 func (c *Controller) newCutovers() *cutover.Manager {
 	cfg := cutover.DefaultConfig()
@@ -212,6 +231,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 			Filled:        c.file.PreserveOffsets,
 		},
 		Inventory:      c.inventory,
+		Keys:           c.keys,
 		Mirror:         adapter,
 		Selection:      adapter,
 		Assignment:     adapter,

@@ -34,8 +34,9 @@ type pair struct {
 	startUnknown bool
 	// sourceLags means that the mirror copies from the target to the source. The end offsets are then queried in the
 	// opposite order, and the comparison stops at targetEnd.
-	sourceLags             bool
-	sourceGaps, targetGaps []gap
+	sourceLags                   bool
+	sourceGaps, targetGaps       []gap
+	sourceCutover, targetCutover cutoverOffset // only for a compacted partition
 	// olderAllowed means that the source has deleted a prefix of its log, so the target may have older records than the
 	// source.
 	olderAllowed bool

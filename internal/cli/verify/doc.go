@@ -2,6 +2,6 @@
 //
 // It decodes records with franz-go and not with the mirror's own decoder, so that a bug in the mirror cannot hide
 // itself. It allows for retention and compaction, which run independently on the two clusters, and it reports a target
-// topic that will delete data earlier than its source. The route's known gaps are listed, and are not differences.
-// It writes nothing.
+// topic that will delete data earlier than its source. The route's known gaps are listed. They are differences only
+// if they change the latest value of a key in a compacted topic. The package writes nothing.
 package verify

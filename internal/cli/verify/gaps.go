@@ -17,6 +17,14 @@ type gap struct {
 	inexact  bool
 }
 
+// cutoverOffset is where the records of applications begin in a promoted partition.
+type cutoverOffset struct {
+	promoted bool
+	offset   int64
+}
+
+func (c cutoverOffset) passedBy(offset int64) bool { return c.promoted && offset >= c.offset }
+
 // gapsOf returns the known gaps of a partition of this cluster, sorted by offset, and adds them to the result. A gap
 // whose end is unknown ends at end. Gaps of a deleted topic with the same name are ignored.
 func (s *side) gapsOf(known []gaps.Gap, p route.Partition, end int64, found *Result) (knownGaps []gap) {
@@ -52,13 +60,13 @@ func (v *verification) applyHistory(source, target *side, partitions *pair, foun
 	standby := partitions.target
 	from := partitions.targetFrom
 	end := &partitions.targetEnd
-	knownGaps := &partitions.targetGaps
+	cutover := &partitions.targetCutover
 	latest := v.promotionOf(partitions.source.Topic)
 	if latest.Reversed {
 		standby = partitions.source
 		from = partitions.sourceFrom
 		end = &partitions.sourceEnd
-		knownGaps = &partitions.sourceGaps
+		cutover = &partitions.sourceCutover
 	}
 
 	switch ends := latest.Offsets; {
@@ -66,10 +74,7 @@ func (v *verification) applyHistory(source, target *side, partitions *pair, foun
 		partitions.sourceLags = latest.Reversed
 	case partitions.retention.compacted:
 		// Compaction deletes mirrored records that applications have replaced, so such a log cannot be cut.
-		cutover := int64(ends[standby.Partition])
-		*knownGaps = append(slices.DeleteFunc(*knownGaps, func(g gap) bool {
-			return g.from > cutover
-		}), gap{from: cutover, to: noEnd})
+		*cutover = cutoverOffset{promoted: true, offset: int64(ends[standby.Partition])}
 	default:
 		*end = min(*end, max(from, int64(ends[standby.Partition])))
 	}

@@ -130,6 +130,8 @@ func TestVerifyFindsEveryDifferenceOutsideGeneratedGaps(t *testing.T) {
 			require.NoError(t, producers[side].ProduceSync(t.Context(), records...).FirstErr())
 		}
 		found := runWith(t, clusters, topic, cfg)
+		// In a compacted topic, a key that only one cluster has is a difference even if it is in a gap.
+		damaged = damaged || compacted && slices.ContainsFunc(slices.Concat(logs[:]...), func(g generated) bool { return !g.shared })
 		require.Equal(t, !damaged, found.Equal, "seed %d: %s\n%v\n%v", seed, found, logs[0], logs[1])
 		require.Equal(t, cfg.Gaps, found.Gaps, "seed %d", seed)
 		if !damaged {
@@ -156,6 +158,8 @@ func TestVerifyAfterCutovers(t *testing.T) {
 		{name: "promoted back", a: "a=1 n=1 n=2", b: "a=1 s=1", reversed: true, cutover: 1, tail: 1, equal: true},
 		{name: "promoted back, record lost", a: "a=1 n=1", b: "a=1 b=1 s=1", reversed: true, cutover: 1, tail: 2},
 		{name: "promoted table", a: "a=1 b=1", b: "a=1 b=1 a=2 n=1", compact: true, cutover: 2, tail: none, equal: true},
+		{name: "table with a stranded value", a: "a=1 a=2", b: "a=1 n=1", compact: true, cutover: 1, tail: 1},
+		{name: "stranded value, written again", a: "a=1 a=2", b: "a=1 a=3", compact: true, cutover: 1, tail: 1, equal: true},
 		{name: "promoted table, key lost", a: "a=1 b=1", b: "a=1 a=2", compact: true, cutover: 1, tail: none},
 	} {
 		topic, active := "t"+strconv.Itoa(i), 0

@@ -132,6 +132,9 @@ func (p *pair) findMirrorStart(ctx context.Context, source, target *side) error 
 	r := target.read(p.target, p.targetFrom, p.targetGaps...)
 	r.compacted = p.retention.compacted
 	first, _, err := r.peekShared(ctx, p.targetEnd)
+	if err == nil && p.targetCutover.passedBy(first.Offset) {
+		err = io.EOF // the record is no copy
+	}
 	if err != nil {
 		expected, sourceErr := p.firstSource(ctx, source, func(*kgo.Record) bool { return true })
 		p.sourceStart = p.sourceEnd

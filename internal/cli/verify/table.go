@@ -22,7 +22,7 @@ type keyState struct {
 	present           bool
 	live              bool // the key has a record, and it is not a tombstone
 	appendTime        bool // the broker has set the timestamp
-	inGap             bool // the record is in a known gap
+	afterCutover      bool // an application has written the record to the promoted topic
 }
 
 // row holds the latest source record and the latest target record for one key of a compacted partition.
@@ -61,8 +61,8 @@ type tableComparison struct {
 func compareTables(ctx context.Context, source, target *side, p pair) (outcome, error) {
 	t := &tableComparison{
 		pair:  p,
-		from:  source.read(p.source, p.sourceFrom, p.sourceGaps...),
-		to:    target.read(p.target, p.targetFrom, p.targetGaps...),
+		from:  source.read(p.source, p.sourceFrom),
+		to:    target.read(p.target, p.targetFrom),
 		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
 		rows:  map[keyHash]*row{},
 		out:   outcome{tables: 1},
@@ -102,8 +102,8 @@ func (t *tableComparison) addSource(rec *kgo.Record) error {
 	}
 	r := t.row(want)
 	r.source = t.state(want)
-	r.source.inGap, _ = t.from.inGap(rec.Offset)
-	if !r.source.inGap && rec.Offset >= t.sourceStart {
+	r.source.afterCutover = t.sourceCutover.passedBy(rec.Offset)
+	if !r.source.afterCutover && rec.Offset >= t.sourceStart {
 		t.out.records++
 		t.out.bytes += int64(len(want.Key) + len(want.Value))
 	}
@@ -112,7 +112,7 @@ func (t *tableComparison) addSource(rec *kgo.Record) error {
 
 func (t *tableComparison) setTarget(entry *row, rec *kgo.Record) error {
 	entry.target = t.state(rec)
-	entry.target.inGap, _ = t.to.inGap(rec.Offset)
+	entry.target.afterCutover = t.targetCutover.passedBy(rec.Offset)
 	entry.unverifiable = rec.Key == nil
 	if entry.source.present || entry.unverifiable || t.filter == nil {
 		// A record without a key is unverifiable, because the log cleaner removes all such records.
@@ -134,8 +134,8 @@ func (t *tableComparison) setTarget(entry *row, rec *kgo.Record) error {
 // of retention (cleanup.policy=compact,delete). Retention deletes only the start of a log. A missing record is
 // therefore tolerated only if it is older than all records that both clusters still have.
 //
-// A key whose latest record is in a known gap cannot be checked, because compaction may have removed the record before
-// it.
+// A key whose latest record follows a cutover cannot be checked, because compaction may have removed the record before
+// it. A known gap excuses no key: applications read the whole topic, so the gap changes their data for good.
 func (t *tableComparison) keepDifferences() {
 	firstSource := int64(noEnd)
 	firstTarget := int64(noEnd)
@@ -158,7 +158,7 @@ func (t *tableComparison) keepDifferences() {
 		case r.source.present && r.source.offset < t.sourceStart:
 			// The key was last written before the start of the comparison.
 		case !r.source.present && !t.since.IsZero() && r.target.timestamp < t.since.UnixMilli():
-		case r.source.inGap || r.target.inGap:
+		case r.source.afterCutover || r.target.afterCutover:
 			t.out.unchecked++
 		case !r.source.present && t.olderAllowed && r.target.offset < firstTarget:
 			t.out.older++

@@ -88,10 +88,10 @@ type Result struct {
 	Difference string `json:"first_difference"`
 	// BeforeStart lists the source offsets that were not compared, because they precede the start of the comparison.
 	BeforeStart []Range `json:"before_start,omitempty"`
-	// Gaps lists the known gaps of the compared partitions. Their records are not differences.
+	// Gaps lists the known gaps of the compared partitions. They are differences only in a compacted partition.
 	Gaps []gaps.Gap `json:"known_gaps,omitempty"`
 	// Unchecked counts the records of inexact gaps for which no copy was confirmed. In a compacted partition, it counts
-	// the differing keys whose latest record is in a gap or follows a cutover.
+	// the differing keys whose latest record follows a cutover.
 	Unchecked int64 `json:"unchecked,omitempty"`
 	// GapsUnknown is the reason why the comparison did not have the known gaps.
 	GapsUnknown string `json:"known_gaps_unknown,omitempty"`

@@ -217,6 +217,15 @@ func (b Batch) Dense() bool {
 	return !b.legacy() && b.Records() > 0 && int64(b.Records()) == int64(b.LastOffsetDelta())+1
 }
 
+// LacksOffsetsFrom reports whether an offset between from and the end of the batch has no record. The header of a
+// compressed legacy message has only its last offset, so the result for such a message is false.
+func (b Batch) LacksOffsetsFrom(from route.Offset) bool {
+	if b.legacy() {
+		return b.Codec() == None && b.BaseOffset() > from
+	}
+	return b.BaseOffset() > from || !b.Dense()
+}
+
 // Abort reports whether the batch is a transaction abort marker.
 func (b Batch) Abort() bool {
 	if !b.Control() {

@@ -1,0 +1,52 @@
+package recovery
+
+import (
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+// firstContinuity returns the continuity of a partition's first checkpoint. The records in a shared target partition are
+// expected to be those of its other sources.
+func (a *attempt) firstContinuity(part newPartition) route.Continuity {
+	first := route.Continuity{
+		BeganMs: time.Now().UnixMilli(),
+		Equal:   part.targetEnd == 0 || a.pair.SharesTarget(part.Source) || a.cfg.DropLoops,
+		From:    route.OffsetPair{Source: part.start, Target: part.targetEnd},
+	}
+	if part.skips {
+		first.Start.Source = part.start
+	}
+	return first
+}
+
+// nextContinuity returns the continuity of d.next in a new producer epoch. A new copy begins unless the partition resumes
+// at the same offsets of the same logs.
+func (d *decision) nextContinuity() route.Continuity {
+	sameSource := !d.sourceReplaced && !d.at.SourceTopicID.Differs(d.next.SourceTopicID)
+	sameTarget := !d.at.TargetTopicID.Differs(d.next.TargetTopicID) && d.at.TargetPartition() == d.next.TargetPartition()
+	sameOffsets := d.at.SourceOffset == d.next.SourceOffset && d.at.TargetOffset == d.next.TargetOffset
+	// After a divergence at the checkpoint, the target may have later records that the source has lost.
+	diverged := d.part.Restart.Cause == mirror.Diverged || d.part.Restart.Cause == mirror.CopyAgain
+	if sameSource && sameTarget && sameOffsets && !diverged {
+		return d.at.Continuity
+	}
+
+	next := d.at.Continuity.Interrupted(time.Now())
+	next.Start.Source = min(next.Start.Source, d.next.SourceOffset)
+	if !sameSource {
+		next.Start = route.OffsetPair{}
+	}
+	if !sameTarget {
+		next.Start.Target = 0
+	}
+	empty := d.next.TargetOffset == 0
+	if empty && d.at.Foreign { // the offset that the other program has stored is the start position
+		next.Start.Source = d.next.SourceOffset
+	}
+	// Only a new target topic is certain to be empty, because records may have been in flight. The source records that
+	// it does not get are known gaps.
+	next.Equal = empty && !sameTarget
+	return next
+}

@@ -1,0 +1,39 @@
+package observe
+
+import (
+	"context"
+
+	"github.com/causeway-mirror/causeway/controller/keys"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// readKeys sets the verdicts on the keys in a new observation. It reads no record.
+func (o *Observer) readKeys(ctx context.Context, observed *Observation) {
+	if withSource := observed.Source.Err == nil; withSource || observed.Target.Err == nil {
+		o.deps.Keys.Refresh(ctx, keyFacts(observed), withSource)
+	}
+	o.assessKeys(observed)
+}
+
+// assessKeys is like readKeys, but does no I/O. Call it again when a copy has got a newer status or newer gaps.
+func (o *Observer) assessKeys(observed *Observation) {
+	observed.Keys, observed.UnprovenKeys = o.deps.Keys.Assess(keyFacts(observed))
+}
+
+func keyFacts(observed *Observation) *keys.Facts {
+	facts := &keys.Facts{
+		Targets:     make(map[string]string, len(observed.Topics)),
+		Checkpoints: observed.Checkpoints,
+		Gaps:        observed.Gaps,
+		Reported:    map[route.Partition]route.Continuity{},
+	}
+	for name, topic := range observed.Topics {
+		facts.Targets[name] = topic.Target
+	}
+	for i := range observed.Status.Partitions {
+		if p := &observed.Status.Partitions[i]; p.Continuity.BeganMs != 0 && observed.Selects(p.Topic) {
+			facts.Reported[p.Source()] = p.Continuity
+		}
+	}
+	return facts
+}

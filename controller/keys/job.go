@@ -1,0 +1,175 @@
+package keys
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Topic describes a mirrored source topic.
+type Topic struct {
+	Target     string
+	Partitions int32
+}
+
+// Filter is the filter of a topic. It is nil if all records are mirrored.
+type Filter func(*batch.Record) (batch.Verdict, error)
+
+// Mirror describes what a direction copies.
+type Mirror interface {
+	// Topics returns the mirrored topics. It does no I/O.
+	Topics() map[string]Topic
+	// Filters returns the filter of a source topic, and the filter with which the opposite direction reads its target topic.
+	Filters(topic, target string) (own, opposite Filter)
+	// Shared reports whether other partitions or routes are mirrored into the target partition of a source partition.
+	Shared(p route.Partition, target Topic) bool
+	// CommitCheckpoints makes the workers store their checkpoints now.
+	CommitCheckpoints(ctx context.Context)
+	// Checkpoints loads the stored checkpoints. It omits those that are corrupt.
+	Checkpoints(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+}
+
+// Deps are the dependencies of a Job.
+type Deps struct {
+	Log            hclog.Logger
+	Registerer     prometheus.Registerer
+	Route          route.Route
+	Source, Target Cluster
+	ReadCommitted  bool
+	Store          offsets.DocumentStore
+	Mirror         Mirror
+	Budget         *Budget
+}
+
+// Job tracks and compares the compacted partitions of one direction, on the leader. It is safe for concurrent use.
+type Job struct {
+	deps    Deps
+	current atomic.Pointer[term] // nil unless this process is the leader
+	records atomic.Int64         // read by all comparisons
+}
+
+// New returns a Job. It does no I/O.
+func New(deps Deps) *Job {
+	job := &Job{deps: deps}
+	deps.Registerer.MustRegister(newCollector(job))
+	return job
+}
+
+// Start implements controller.Job.
+func (j *Job) Start(ctx context.Context, _ func(error)) func() {
+	started := newTerm(&j.deps, &j.records)
+	j.current.Store(started)
+	return func() {
+		defer j.current.Store(nil)
+		started.run(ctx)
+	}
+}
+
+// Facts is the part of an observation on which the verdicts depend.
+type Facts struct {
+	Targets     map[string]string // the target topics, by source topic
+	Checkpoints map[route.Partition]offsets.Checkpoint
+	Gaps        map[string][]offsets.Gap
+	// Reported has the continuities that the workers report, which can be newer than the checkpoints.
+	Reported map[route.Partition]route.Continuity
+}
+
+// exposures returns the partitions that have an exposure.
+func (f *Facts) exposures() map[route.Partition]exposure {
+	all := map[route.Partition]exposure{}
+	for p, reported := range f.Reported {
+		all[p] = exposure{Continuity: reported}
+	}
+	for p, checkpoint := range f.Checkpoints {
+		if checkpoint.SourceOffset < 0 {
+			continue
+		}
+		delete(all, p)
+		checkpoint.Continuity = checkpoint.Continuity.Merge(f.Reported[p])
+		if exposed := exposureOf(&checkpoint, f.Gaps[p.Topic]); !exposed.none() {
+			all[p] = exposed
+		}
+	}
+	return all
+}
+
+const (
+	// freshPolicy is the age up to which Refresh reuses the configs of a topic that has an exposure.
+	freshPolicy = time.Second
+	// failoverTimeout limits a Refresh without the source.
+	failoverTimeout = time.Second
+)
+
+// Refresh reads the stored results and the topic configs that Assess needs. After a failure, Assess reports the
+// partitions with an exposure as suspect.
+func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
+	current := j.current.Load()
+	if current == nil {
+		return
+	}
+	read := current.policies.read
+	timeout := readTimeout
+	if !withSource {
+		read = current.policies.readFromTarget
+		timeout = failoverTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	exposed := map[string]bool{}
+	for p := range facts.exposures() {
+		exposed[p.Topic] = true
+	}
+	if len(exposed) > 0 {
+		_ = current.ledger.load(ctx) // the next call tries again
+	}
+
+	needed := map[string]string{}
+	for topic, target := range facts.Targets {
+		readAt := current.policies.of(topic).readAt
+		missing := readAt.IsZero() && (withSource || exposed[topic])
+		outdated := withSource && exposed[topic] && time.Since(readAt) >= freshPolicy
+		if missing || outdated {
+			needed[topic] = target
+		}
+	}
+	read(ctx, needed)
+}
+
+// Assess returns the verdicts on the compacted partitions whose keys are not known to be equal. unproven also has the
+// partitions that would get a verdict if their topic were compacted. It does no I/O.
+func (j *Job) Assess(facts *Facts) (verdicts map[route.Partition]Verdict, unproven map[route.Partition]bool) {
+	current := j.current.Load()
+	if current == nil { // a term without results proves nothing
+		current = newTerm(&j.deps, &j.records)
+	}
+
+	verdicts = map[route.Partition]Verdict{}
+	unproven = map[route.Partition]bool{}
+	for p, exposed := range facts.exposures() {
+		verdict, tracked := current.ledger.judge(p, exposed)
+		if verdict == (Verdict{}) {
+			continue
+		}
+		unproven[p] = true
+
+		known := current.policies.of(p.Topic)
+		if known.readAt.IsZero() && verdict.Differing == 0 {
+			verdict.Detail = "the cleanup.policy of the topic is not known yet"
+		} else if !known.readAt.IsZero() && !known.compacts(exposed) {
+			continue
+		}
+		verdicts[p] = verdict
+		if !tracked && !facts.Checkpoints[p].Sealed {
+			current.requestRound()
+		}
+	}
+	return verdicts, unproven
+}

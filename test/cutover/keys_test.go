@@ -1,0 +1,231 @@
+package cutover
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+const (
+	users           = "users"
+	briefTombstones = "cleanup.policy=compact delete.retention.ms=0"
+)
+
+// setUsers writes a batch for each KEY=VALUE, and a tombstone for each KEY. No test changes the first key of a topic,
+// because the embedded log cleaner would advance the log start offset.
+func (s *site) setUsers(records string) {
+	s.t.Helper()
+	for text := range strings.FieldsSeq(records) {
+		key, value, live := strings.Cut(text, "=")
+		record := &kgo.Record{Topic: users, Key: []byte(key)}
+		if live {
+			record.Value = []byte(value)
+		}
+		s.Send(record)
+	}
+}
+
+// compactAfter is like setUsers, and then runs the log cleaner, which ignores the last batch.
+func (s *site) compactAfter(records string) {
+	s.t.Helper()
+	s.setUsers(records + " last=1")
+	s.fake.Compact()
+}
+
+// countScans counts the Fetch requests for offset 0, where a comparison starts.
+func (s *site) countScans() *atomic.Int64 {
+	var count atomic.Int64
+	s.fake.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		for _, topic := range req.(*kmsg.FetchRequest).Topics {
+			if topic.Partitions[0].FetchOffset == 0 {
+				count.Add(1)
+			}
+		}
+		return nil, nil, false
+	})
+	return &count
+}
+
+func (p *process) readinessNow() status.Route {
+	return p.awaitVerdict(p.Route, func(*api.Status) bool { return true }).Route
+}
+
+// stayReady requires that the route becomes ready, and is ready at each of the next seconds.
+func (p *process) stayReady(everySecond func()) {
+	p.t.Helper()
+	p.awaitProblems()
+	for range 12 {
+		everySecond()
+		testkit.Sleep(p.t.Context(), time.Second)
+		now := p.readinessNow()
+		require.Equal(p.t, status.Ready, now.Failover, now.Conditions)
+	}
+}
+
+func TestMissedTombstonesAreNeverReady(t *testing.T) {
+	for name, miss := range map[string]func(w *world, m *process) *process{
+		"stopped": func(w *world, m *process) *process {
+			m.Stop()
+			w.a.alter(users, "delete.retention.ms", "0")
+			w.a.compactAfter("a b")
+			w.a.alter(users, "delete.retention.ms", "86400000")
+			return w.run()
+		},
+		"paused": func(w *world, m *process) *process {
+			require.NoError(w.t, m.post("topics/users/pause", nil))
+			w.a.alter(users, "delete.retention.ms", "0")
+			testkit.Sleep(w.t.Context(), 6*time.Second)
+			w.a.compactAfter("a b")
+			require.NoError(w.t, m.post("topics/users/resume", nil))
+			return m
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.a.createWith(users, "cleanup.policy=compact")
+				w.a.setUsers("first=1 a=1 b=1 c=1")
+				m := w.run()
+				m.caughtUp()
+				m.awaitProblems()
+
+				m = miss(w, m)
+				m.caughtUp()
+				m.awaitVerdict(m.Route, func(s *api.Status) bool {
+					require.Equal(t, status.NotReady, s.Route.Failover)
+					return status.Has(s.Route.Conditions, status.KeysDiffer)
+				})
+				m.refused(status.KeysDiffer, cutover.Promote)
+
+				w.a.setUsers("a b=2")
+				m.awaitProblems()
+				m.do(cutover.Promote)
+			})
+		})
+	}
+}
+
+// missTombstone returns a process that has just started, and whose target has a key that the source has deleted.
+func (w *world) missTombstone() *process {
+	w.a.createWith(users, briefTombstones)
+	w.a.setUsers("first=1 a=1 b=1")
+	m := w.run()
+	m.caughtUp()
+	m.Stop()
+	w.a.compactAfter("a")
+	return w.run()
+}
+
+func TestFailoverWarnsOfStoredKeyDifference(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.missTombstone()
+		m.refused(status.KeysDiffer, cutover.Promote)
+		testkit.Sleep(t.Context(), time.Second)
+		m.Kill()
+		w.a.lose()
+		require.Contains(t, codes(w.run().do(cutover.Failover).Warnings), status.KeysDiffer)
+	})
+}
+
+func TestKeyDifferenceSurvivesAChangeOfDirection(t *testing.T) {
+	simulate(t, func(_ *testing.T, w *world) {
+		m := w.missTombstone()
+		m.refused(status.KeysDiffer, cutover.Promote)
+		m.complete(request{Kind: cutover.Promote, Reverse: true, Accept: []status.Code{status.KeysDiffer}})
+		m.refused(status.KeysDiffer, cutover.Promote)
+	})
+}
+
+func TestStrandedTailMakesKeysDiffer(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith(users, "cleanup.policy=compact")
+		w.a.setUsers("first=1 a=1 b=1")
+		m := w.run()
+		m.failOverEarly()
+		w.a.setUsers("a b=stranded")
+		m.complete(accepting(cutover.Failback, status.KeysDiffer))
+		require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps()))
+		m.refused(status.KeysDiffer, cutover.Promote)
+		require.Equal(t, 1, m.command("verify", "--config", w.configFile()).Code)
+	})
+}
+
+func TestCopyOfAnotherMirrorIsCompared(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = "start: latest"
+		w.topics = "include: [users], mapping: {orders: copy}"
+		w.a.createWith(users, "cleanup.policy=compact")
+		w.b.createWith(users, "cleanup.policy=compact")
+		w.a.setUsers("first=1 a=2 b=1")
+		w.b.setUsers("first=1 a=1")
+		m := w.run()
+		m.caughtUp()
+		m.refused(status.KeysDiffer, cutover.Promote)
+
+		w.a.setUsers("a=3") // key b precedes the configured start
+		m.awaitProblems()
+		w.a.create("orders", 1)
+		require.NoError(t, m.post("topics", map[string]string{"topic": "orders"}))
+	})
+}
+
+func TestNoRecordIsReadWithoutASuspectPartition(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith(users, "cleanup.policy=compact")
+		w.a.compactAfter("first=1 a=1 a=2 b=1")
+		onB := w.b.countScans()
+		m := w.run()
+		m.caughtUp()
+		onB.Store(0)
+		m.stayReady(func() {})
+
+		require.NoError(t, m.post("topics/users/pause", nil))
+		testkit.Sleep(t.Context(), time.Second)
+		w.a.compactAfter("a=3 a=4")
+		require.NoError(t, m.post("topics/users/resume", nil))
+		m.stayReady(func() {})
+		m.do(cutover.Promote)
+		require.Zero(t, onB.Load(), "the first copy and the pause were shorter than delete.retention.ms")
+	})
+}
+
+func TestMirrorThatSeesEveryOffsetIsNeverSuspect(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith(users, briefTombstones)
+		w.a.setUsers("first=1")
+		m := w.run()
+		m.caughtUp()
+		producer := w.a.Connect(kgo.TransactionalID("users"))
+		defer producer.Close()
+		serial := 0
+		transact := func() {
+			serial++
+			require.NoError(t, producer.BeginTransaction())
+			record := &kgo.Record{Topic: users, Key: []byte("a"), Value: fmt.Append(nil, serial)}
+			require.NoError(t, producer.ProduceSync(t.Context(), record).FirstErr())
+			require.NoError(t, producer.EndTransaction(t.Context(), serial%3 != 0))
+		}
+		onB := w.b.countScans()
+		m.stayReady(transact)
+		m.Stop()
+		transact()
+		m = w.run()
+		m.stayReady(transact)
+		require.Zero(t, onB.Load())
+
+		m.promoteAndReverse()
+		onB.Store(0) // a cutover reads the last records
+		m.stayReady(func() { w.b.setUsers("a b=1") })
+		require.Zero(t, onB.Load())
+	})
+}
