@@ -37,7 +37,7 @@ type testLog struct {
 func newTestLog(t *testing.T, into *reader, records string) *testLog {
 	t.Helper()
 	log := &testLog{t: t, fake: kfaketest.NewCluster(t)}
-	into.configs = map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "0"}
+	into.configs = map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "0", "retention.ms": "-1"}
 	require.NoError(t, log.fake.CreateTopic("users", 1, into.configs))
 	log.producer = kfaketest.NewClient(t, log.fake, kgo.DefaultProduceTopic("users"), kgo.ProducerLinger(0))
 	client, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: log.fake.ListenAddrs()}, hclog.NewNullLogger())

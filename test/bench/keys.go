@@ -95,7 +95,7 @@ func (l *testEnv) measureKeys(ctx context.Context, run keysRun) (took time.Durat
 	if err != nil {
 		return 0, 0, err
 	}
-	used, err := usageOf(mirror.PID())
+	used, err := usageOf(mirror.Pid())
 	return time.Since(began), used.peak, errors.Join(err, mirror.Kill())
 }
 

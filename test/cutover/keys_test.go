@@ -43,7 +43,8 @@ func (s *site) compactAfter(records string) {
 	s.fake.Compact()
 }
 
-// countScans counts the Fetch requests for offset 0, where a comparison starts.
+// countScans counts the Fetch requests for offset 0, where a comparison starts. Use it on the source, because an embedded
+// target reads its own log to respond to DescribeProducers.
 func (s *site) countScans() *atomic.Int64 {
 	var count atomic.Int64
 	s.fake.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -164,6 +165,8 @@ func TestCopyOfAnotherMirrorIsCompared(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.route = "start: latest"
 		w.topics = "include: [users], mapping: {orders: copy}"
+		w.a.create("orders", 1)
+		w.a.produce("orders", 1)
 		w.a.createWith(users, "cleanup.policy=compact")
 		w.b.createWith(users, "cleanup.policy=compact")
 		w.a.setUsers("first=1 a=2 b=1")
@@ -174,8 +177,9 @@ func TestCopyOfAnotherMirrorIsCompared(t *testing.T) {
 
 		w.a.setUsers("a=3") // key b precedes the configured start
 		m.awaitProblems()
-		w.a.create("orders", 1)
+		require.Empty(t, w.b.Values("copy"))
 		require.NoError(t, m.post("topics", map[string]string{"topic": "orders"}))
+		w.b.AwaitValues("copy", w.a.Values("orders"))
 	})
 }
 
@@ -183,19 +187,18 @@ func TestNoRecordIsReadWithoutASuspectPartition(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.a.createWith(users, "cleanup.policy=compact")
 		w.a.compactAfter("first=1 a=1 a=2 b=1")
-		onB := w.b.countScans()
 		m := w.run()
 		m.caughtUp()
-		onB.Store(0)
+		onA := w.a.countScans()
 		m.stayReady(func() {})
 
 		require.NoError(t, m.post("topics/users/pause", nil))
-		testkit.Sleep(t.Context(), time.Second)
+		testkit.Sleep(t.Context(), 10*time.Second)
 		w.a.compactAfter("a=3 a=4")
 		require.NoError(t, m.post("topics/users/resume", nil))
 		m.stayReady(func() {})
+		require.Zero(t, onA.Load(), "the first copy and the pause were shorter than delete.retention.ms")
 		m.do(cutover.Promote)
-		require.Zero(t, onB.Load(), "the first copy and the pause were shorter than delete.retention.ms")
 	})
 }
 
@@ -215,16 +218,16 @@ func TestMirrorThatSeesEveryOffsetIsNeverSuspect(t *testing.T) {
 			require.NoError(t, producer.ProduceSync(t.Context(), record).FirstErr())
 			require.NoError(t, producer.EndTransaction(t.Context(), serial%3 != 0))
 		}
-		onB := w.b.countScans()
+		onA := w.a.countScans()
 		m.stayReady(transact)
 		m.Stop()
 		transact()
 		m = w.run()
 		m.stayReady(transact)
-		require.Zero(t, onB.Load())
+		require.Zero(t, onA.Load())
 
 		m.promoteAndReverse()
-		onB.Store(0) // a cutover reads the last records
+		onB := w.b.countScans()
 		m.stayReady(func() { w.b.setUsers("a b=1") })
 		require.Zero(t, onB.Load())
 	})
