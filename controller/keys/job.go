@@ -2,6 +2,7 @@ package keys
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -53,6 +55,10 @@ type Job struct {
 	deps    Deps
 	current atomic.Pointer[term] // nil unless this process is the leader
 	records atomic.Int64         // read by all comparisons
+
+	mu         sync.Mutex
+	reported   map[route.Partition]route.Continuity // replaced, and never changed
+	reportedAt time.Time
 }
 
 // New returns a Job. It does no I/O.
@@ -77,23 +83,47 @@ type Facts struct {
 	Targets     map[string]string // the target topics, by source topic
 	Checkpoints map[route.Partition]offsets.Checkpoint
 	Gaps        map[string][]offsets.Gap
-	// Reported has the continuities that the workers report, which can be newer than the checkpoints.
-	Reported map[route.Partition]route.Continuity
+}
+
+// Notice passes the workers' reports, whose continuities can be newer than the stored checkpoints. Call it before each
+// verdict that uses the lag of these reports. It does no I/O.
+func (j *Job) Notice(reports map[string]*status.Report, at time.Time) {
+	latest := map[route.Partition]route.Continuity{}
+	for _, report := range reports {
+		for i := range report.Partitions {
+			if p := &report.Partitions[i]; p.Continuity.BeganMs != 0 {
+				latest[p.Source()] = latest[p.Source()].Merge(p.Continuity)
+			}
+		}
+	}
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !at.Before(j.reportedAt) {
+		j.reported = latest
+		j.reportedAt = at
+	}
 }
 
 // exposures returns the partitions that have an exposure.
-func (f *Facts) exposures() map[route.Partition]exposure {
+func (j *Job) exposures(facts *Facts) map[route.Partition]exposure {
+	j.mu.Lock()
+	reported := j.reported
+	j.mu.Unlock()
+
 	all := map[route.Partition]exposure{}
-	for p, reported := range f.Reported {
-		all[p] = exposure{Continuity: reported}
+	for p, continuity := range reported {
+		if facts.Targets[p.Topic] != "" {
+			all[p] = exposure{Continuity: continuity}
+		}
 	}
-	for p, checkpoint := range f.Checkpoints {
-		if checkpoint.SourceOffset < 0 {
+	for p, checkpoint := range facts.Checkpoints {
+		if checkpoint.SourceOffset < 0 || facts.Targets[p.Topic] == "" {
 			continue
 		}
 		delete(all, p)
-		checkpoint.Continuity = checkpoint.Continuity.Merge(f.Reported[p])
-		if exposed := exposureOf(&checkpoint, f.Gaps[p.Topic]); !exposed.none() {
+		checkpoint.Continuity = checkpoint.Continuity.Merge(reported[p])
+		if exposed := exposureOf(&checkpoint, facts.Gaps[p.Topic]); !exposed.none() {
 			all[p] = exposed
 		}
 	}
@@ -124,7 +154,7 @@ func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
 	defer cancel()
 
 	exposed := map[string]bool{}
-	for p := range facts.exposures() {
+	for p := range j.exposures(facts) {
 		exposed[p.Topic] = true
 	}
 	if len(exposed) > 0 {
@@ -153,7 +183,7 @@ func (j *Job) Assess(facts *Facts) (verdicts map[route.Partition]Verdict, unprov
 
 	verdicts = map[route.Partition]Verdict{}
 	unproven = map[route.Partition]bool{}
-	for p, exposed := range facts.exposures() {
+	for p, exposed := range j.exposures(facts) {
 		verdict, tracked := current.ledger.judge(p, exposed)
 		if verdict == (Verdict{}) {
 			continue

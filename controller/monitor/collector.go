@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
+	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/reports"
@@ -66,6 +67,7 @@ type Deps struct {
 	Groups         *groupsync.Syncer
 	Configs        *metasync.Syncer
 	Inventory      *inventory.Job
+	Keys           *keys.Job
 }
 
 // Collector collects the facts about a route, and leaves the verdict to status.Evaluate. It is safe for concurrent use.
@@ -290,6 +292,7 @@ func (c *Collector) addCutovers(facts *status.Facts, assigned []string) {
 		return
 	}
 
+	c.deps.Keys.Notice(facts.Reports, facts.CompleteAt)
 	facts.Comparison = c.deps.Cutovers.Comparison(assigned)
 	promoted, ofRoute := c.deps.Cutovers.Facts(assigned)
 	if c.deps.StateOnSource && len(assigned) > 0 {

@@ -54,7 +54,7 @@ var metricSections = []metricSection{
 		intro: "The leader exports these metrics. `kind` is `configs` or `acls`.",
 	},
 	{
-		title: "Cutovers", prefixes: "promoted|cutover|stranded|source_written|gateways", optional: true,
+		title: "Cutovers", prefixes: "promoted|cutover|stranded|source_written|gateways|keys", optional: true,
 		intro: "The leader exports these metrics.",
 	},
 	{

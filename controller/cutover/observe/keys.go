@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/causeway-mirror/causeway/controller/keys"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // readKeys sets the verdicts on the keys in a new observation. It reads no record.
@@ -15,7 +14,7 @@ func (o *Observer) readKeys(ctx context.Context, observed *Observation) {
 	o.assessKeys(observed)
 }
 
-// assessKeys is like readKeys, but does no I/O. Call it again when a copy has got a newer status or newer gaps.
+// assessKeys is like readKeys, but does no I/O.
 func (o *Observer) assessKeys(observed *Observation) {
 	observed.Keys, observed.UnprovenKeys = o.deps.Keys.Assess(keyFacts(observed))
 }
@@ -25,15 +24,9 @@ func keyFacts(observed *Observation) *keys.Facts {
 		Targets:     make(map[string]string, len(observed.Topics)),
 		Checkpoints: observed.Checkpoints,
 		Gaps:        observed.Gaps,
-		Reported:    map[route.Partition]route.Continuity{},
 	}
 	for name, topic := range observed.Topics {
 		facts.Targets[name] = topic.Target
-	}
-	for i := range observed.Status.Partitions {
-		if p := &observed.Status.Partitions[i]; p.Continuity.BeganMs != 0 && observed.Selects(p.Topic) {
-			facts.Reported[p.Source()] = p.Continuity
-		}
 	}
 	return facts
 }

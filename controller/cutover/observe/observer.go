@@ -142,9 +142,7 @@ func (o *Observer) All(ctx context.Context, topics map[string]Topic, clusters Cl
 	if err != nil {
 		return nil, err
 	}
-	observed = observed.WithStatus(verdict, start)
-	o.assessKeys(observed)
-	return observed, nil
+	return observed.WithStatus(verdict, start), nil
 }
 
 // Background is like All, but it uses the latest reports of the workers, and does not wait for a source that is known to
@@ -178,6 +176,7 @@ func (o *Observer) Updated(observed *Observation) *Observation {
 	next := observed.Without(promoted)
 	next.Promotions = state
 	next.Gaps = o.deps.Gaps()
+	o.assessKeys(next)
 	return next
 }
 

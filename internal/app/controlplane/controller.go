@@ -287,6 +287,7 @@ func (c *Controller) newMonitor() *monitor.Collector {
 		Groups:         c.groups,
 		Configs:        c.configs,
 		Inventory:      c.inventory,
+		Keys:           c.keys,
 	})
 }
 
