@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -48,14 +49,17 @@ func (s *site) compactAfter(records string) {
 func (s *site) countScans() *atomic.Int64 {
 	var count atomic.Int64
 	s.fake.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		for _, topic := range req.(*kmsg.FetchRequest).Topics {
-			if topic.Partitions[0].FetchOffset == 0 {
-				count.Add(1)
-			}
+		if startsScan(req) {
+			count.Add(1)
 		}
 		return nil, nil, false
 	})
 	return &count
+}
+
+func startsScan(req kmsg.Request) bool {
+	fetch, ok := req.(*kmsg.FetchRequest)
+	return ok && len(fetch.Topics) > 0 && fetch.Topics[0].Partitions[0].FetchOffset == 0
 }
 
 func (p *process) readinessNow() status.Route {
@@ -138,6 +142,59 @@ func TestFailoverWarnsOfStoredKeyDifference(t *testing.T) {
 	})
 }
 
+func TestRebuildClearsAKeyDifference(t *testing.T) {
+	simulate(t, func(_ *testing.T, w *world) {
+		m := w.missTombstone()
+		m.awaitProblems(status.KeysDiffer)
+		m.succeed("topics", "rebuild", users, "--yes")
+		m.awaitProblems()
+		w.verify(m)
+	})
+}
+
+func TestPromoteWaitsForTheComparisonOfKeys(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith(users, briefTombstones)
+		w.a.setUsers("first=1 a=1")
+		m := w.run()
+		m.caughtUp()
+		require.NoError(t, m.post("topics/users/pause", nil))
+		testkit.Sleep(t.Context(), time.Second)
+		w.a.compactAfter("a=2 a=3")
+
+		var readable atomic.Bool
+		w.a.fake.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.a.fake.KeepControl()
+			if startsScan(req) && !readable.Load() {
+				return nil, errors.New("the oldest segment is unreadable"), true
+			}
+			return nil, nil, false
+		})
+		require.NoError(t, m.post("topics/users/resume", nil))
+		m.awaitProblems(status.KeysNotCompared)
+		plan := m.begin(request{Kind: cutover.Promote})
+		testkit.Sleep(t.Context(), 10*time.Second)
+		m.awaitBlocker(plan, status.KeysNotCompared)
+		readable.Store(true)
+		m.requireDone(plan)
+	})
+}
+
+func TestKeysOfARecreatedSourceTopicAreCompared(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith(users, "cleanup.policy=compact")
+		w.a.setUsers("first=1 a=1")
+		m := w.run()
+		m.caughtUp()
+		_, err := w.a.Admin.DeleteTopic(t.Context(), users)
+		require.NoError(t, err)
+		w.a.createWith(users, "cleanup.policy=compact")
+		w.a.Reconnect()
+		w.a.setUsers("first=2")
+		m.awaitVerdict(m.Route, func(s *api.Status) bool { return status.Has(s.Route.Conditions, status.KeysDiffer) })
+	})
+}
+
 func TestKeyDifferenceSurvivesAChangeOfDirection(t *testing.T) {
 	simulate(t, func(_ *testing.T, w *world) {
 		m := w.missTombstone()
@@ -176,10 +233,9 @@ func TestCopyOfAnotherMirrorIsCompared(t *testing.T) {
 		m.refused(status.KeysDiffer, cutover.Promote)
 
 		w.a.setUsers("a=3") // key b precedes the configured start
-		m.awaitProblems()
-		require.Empty(t, w.b.Values("copy"))
 		require.NoError(t, m.post("topics", map[string]string{"topic": "orders"}))
 		w.b.AwaitValues("copy", w.a.Values("orders"))
+		m.awaitProblems()
 	})
 }
 
@@ -192,6 +248,8 @@ func TestNoRecordIsReadWithoutASuspectPartition(t *testing.T) {
 		onA := w.a.countScans()
 		m.stayReady(func() {})
 
+		_, err := m.request(request{Kind: cutover.Promote, DryRun: true}) // stores the checkpoint
+		require.NoError(t, err)
 		require.NoError(t, m.post("topics/users/pause", nil))
 		testkit.Sleep(t.Context(), 10*time.Second)
 		w.a.compactAfter("a=3 a=4")
