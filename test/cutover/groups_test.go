@@ -90,10 +90,13 @@ func TestPromoteWaitsForMembersOnTheTarget(t *testing.T) {
 		m := w.runWithGroup()
 		leave := w.b.joinGroup("orders")
 		w.a.consume("orders", all)
+		w.a.joinGroup("orders")
 		plan := m.begin(request{Kind: cutover.Promote, Reverse: true})
 		m.awaitBlocker(plan, status.GroupRepeatsRecords)
 		leave()
-		require.Equal(t, 1, m.requireDone(plan).Totals.ExactGroups)
+		plan = m.requireDone(plan)
+		require.Equal(t, 1, plan.Totals.ExactGroups)
+		require.NotContains(t, codes(plan.Warnings), status.GroupRepeatsRecords)
 		require.Empty(t, w.b.consume("orders", all))
 	})
 }
@@ -176,7 +179,7 @@ func TestGroupOnBothClustersBlocksAFailback(t *testing.T) {
 func TestFailbackIsRefusedIfMembersOnTheOldSourceDoNotExpire(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m := w.runWithGroup()
-		w.a.joinGroup("orders")
+		w.a.joinGroup("orders", kgo.ServerSideBalancer())
 		m.failOverEarly()
 		require.Equal(t, planstate.TimedOut, m.finish(m.begin(request{Kind: cutover.Failback, TimeoutSeconds: 45})).State)
 		require.Equal(t, planstate.Failed, m.finish(m.begin(request{Kind: cutover.Failback})).State)
