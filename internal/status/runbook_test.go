@@ -62,6 +62,7 @@ var procedureNames = map[Procedure]string{
 	InFailback: "a failback",
 	InRebuild:  "a rebuild",
 	InUndo:     "an undo",
+	InRetire:   "a retirement",
 	InHold:     "a client switch",
 	InCancel:   "a cancellation",
 }
