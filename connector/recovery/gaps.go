@@ -84,18 +84,27 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 		Inexact:  true,
 	}
 	target := route.Partition{Topic: d.target.Topic, Partition: d.at.TargetPartition()}
+	reset := d.part.Reset.Load()
 	switch {
-	case !d.at.CurrentMap().HasRecords() || d.at.TargetTopicID.Differs(d.next.TargetTopicID):
+	case d.at.TargetOffset < 0 || d.at.TargetTopicID.Differs(d.next.TargetTopicID):
 		return nil
 	case d.sourceReplaced || d.at.SourceTopicID.Differs(d.next.SourceTopicID) || target != d.target:
+	case reset != nil && reset.To.IsTarget() && !d.repeatsStrays: // the checkpoint moves back only over offsets without copies
+		return nil
 	case d.next.SourceOffset < d.at.SourceOffset && d.next.TargetOffset >= d.at.TargetOffset: // the target has lost nothing
 		surplus.From = d.at.Translate(d.next.SourceOffset).Offset
 	default:
 		return nil
 	}
 
-	if log, err := logscan.Open(ctx, d.deps.Target, target, false); err == nil { // otherwise the gap starts too early
+	if !d.at.CurrentMap().HasRecords() {
+		surplus.From = d.at.TargetOffset
+	}
+	if log, err := logscan.Open(ctx, d.deps.Target, target, false); err == nil { // otherwise the checkpoint must suffice
 		surplus.From = max(surplus.From, log.Start)
+		if !d.at.Clean { // copies may follow the checkpoint
+			surplus.To = log.End
+		}
 	}
 	d.deps.Events.AddGap(route.Partition{Topic: d.source.Topic, Partition: target.Partition}, surplus)
 	return d.flushEvents(ctx)

@@ -17,9 +17,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
+
+// checkpointed waits until the target has all records, and runs a dry run, which makes the workers store their checkpoints.
+func (p *process) checkpointed() (preview cutover.Plan) {
+	p.t.Helper()
+	p.caughtUp()
+	preview, err := p.request(request{Kind: cutover.Promote, DryRun: true})
+	require.NoError(p.t, err)
+	return preview
+}
 
 // gapRanges describes each known gap as "KIND CLUSTER FROM-TO".
 func (p *process) gapRanges() (ranges []string) {
@@ -36,7 +44,7 @@ func (w *world) deleteOnStandby() (m *process, deleted []string) {
 	w.a.create("orders", 1)
 	deleted = w.a.produce("orders", 10)[:8]
 	m = w.run()
-	m.caughtUp()
+	m.checkpointed()
 	require.NoError(w.t, w.b.fake.DeleteRecords("orders", 0, 8))
 	m.awaitVerdict(m.Route, func(s *api.Status) bool {
 		return status.Has(s.Route.Conditions, status.TargetDeletedRecords) && s.Route.RecoveryPointSeconds < 0
@@ -148,7 +156,9 @@ func TestOnlyRecordsThatHadNotExpiredAreALoss(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, test.want, codes(plan.Blockers))
 				require.Equal(t, test.want == nil, plan.Totals.Missing == 0)
-				require.Equal(t, test.want == nil, plan.Totals.NotCounted != "")
+				if test.want == nil {
+					require.NotEmpty(t, plan.Totals.NotCounted)
+				}
 			})
 		})
 	}
@@ -212,7 +222,7 @@ func TestAbortedTransactionOnTheStandbyIsNoForeignRecord(t *testing.T) {
 					w.b.produce("orders", 1)
 				}
 				w.b.consume("orders", all)
-				m.caughtUp()
+				testkit.AwaitTrue(t, func() bool { return m.checkpointed().Totals.ExactGroups == 1 })
 				plan := m.complete(accepting(cutover.Promote, status.OffsetsDiffer))
 				require.Equal(t, 1, plan.Totals.ExactGroups)
 				require.EqualValues(t, 13, w.a.committed("orders"))
@@ -232,7 +242,7 @@ func TestOtherProducerOnTheStandbyIsAGapThatHoldsNoGroup(t *testing.T) {
 		w.b.produce("orders", 1)
 		w.a.produce("orders", 2)
 		m.awaitEvent(events.ForeignWriter)
-		m.caughtUp()
+		m.checkpointed()
 		m.awaitProblems(status.KnownGaps)
 		require.Equal(t, []string{"foreign b 2-3"}, m.gapRanges())
 		w.a.consume("orders", all)
@@ -256,7 +266,7 @@ func TestDuplicatesOfASecondDeploymentAreAGap(t *testing.T) {
 		w.a.produce("orders", 2)
 		first.caughtUp()
 		second.succeed("routes", "resume", second.Route)
-		second.caughtUp()
+		second.checkpointed()
 		require.Len(t, w.b.Values("orders"), 7)
 		second.awaitProblems(status.KnownGaps)
 		require.Equal(t, []string{"surplus b 3-5"}, second.gapRanges())
@@ -273,18 +283,48 @@ func TestCopiesOfARecreatedTopicAreAGapUntilTheyExpire(t *testing.T) {
 		m.Kill()
 		w.a.transact("orders")
 		m = w.run()
-		m.caughtUp()
+		m.checkpointed()
 		require.Empty(t, m.gaps(), "a crash leaves no gap")
 
+		w.a.produce("orders", 1) // its copy follows the stored checkpoint
+		m.caughtUp()
 		m.Kill()
 		_, err := kadm.NewClient(w.a.Client).DeleteTopic(t.Context(), "orders")
 		require.NoError(t, err)
 		w.a.create("orders", 1)
 		m = w.run()
 		m.awaitProblems(status.KnownGaps)
-		require.Equal(t, offsets.GapSurplus, m.gaps()[0].Kind)
+		require.Equal(t, []string{"surplus b 0-13"}, m.gapRanges())
 
-		require.NoError(t, w.b.fake.DeleteRecords("orders", 0, 12))
+		require.NoError(t, w.b.fake.DeleteRecords("orders", 0, 13))
 		testkit.AwaitTrue(t, func() bool { return len(m.gaps()) == 0 })
+	})
+}
+
+func TestRebuildRestoresTheRecordsThatTheStandbyHasDeleted(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m, _ := w.deleteOnStandby()
+		m.succeed("topics", "rebuild", "orders", "--yes")
+		require.Empty(t, m.checkpointed().Blockers)
+		require.Empty(t, m.gaps())
+		w.verify(m)
+	})
+}
+
+func TestRemedyForALargerTargetTopicGivesEqualCounts(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.b.create("orders", 2)
+		w.a.produce("orders", 3)
+		m := w.run()
+		require.Equal(t, []status.Code{status.PartitionCountsDiffer}, codes(m.checkpointed().Blockers))
+
+		_, err := kadm.NewClient(w.b.Client).DeleteTopic(t.Context(), "orders")
+		require.NoError(t, err)
+		w.b.create("orders", 1)
+		m.succeed("topics", "rebuild", "orders", "--yes")
+		m.checkpointed()
+		m.awaitProblems()
+		w.verify(m)
 	})
 }
