@@ -65,6 +65,7 @@ func TestComparisonOutlastsAnOutageOfTheSource(t *testing.T) {
 		w.a.consume("orders", 1)
 		m := w.run()
 		m.caughtUp()
+		w.b.AwaitCommitted(group, "orders", 0, 1)
 		require.Equal(t, []status.Code{status.PartitionCountsDiffer}, conditionCodes(m.currentVerdict().Conditions))
 
 		w.a.lose()

@@ -34,6 +34,9 @@ const (
 	// tolerance is how long reads of the target may fail before the status shows it. The election of a partition leader
 	// during a rolling restart ends sooner.
 	tolerance = 3 * time.Second
+	// outageTolerance applies if no broker of the target responds. The probes of the process report that sooner, and a
+	// route must not be healthy while its failover is blocked by an outage.
+	outageTolerance = 10 * time.Second
 	// observeTimeout limits one observation. Each cluster has a shorter limit.
 	observeTimeout = time.Minute
 	// grace is added to the validity of an observation. It covers the timeouts of a cluster that does not respond.
@@ -101,7 +104,11 @@ func (c *Comparer) Run(ctx context.Context) {
 		} else if failingSince.IsZero() {
 			failingSince = began
 		}
-		if failingSince.IsZero() || time.Since(failingSince) >= tolerance {
+		limit := tolerance
+		if observed.Target.Err != nil {
+			limit = outageTolerance
+		}
+		if failingSince.IsZero() || time.Since(failingSince) >= limit {
 			c.Record(observed)
 		}
 	}
