@@ -61,12 +61,10 @@ func TestComparisonOutlastsAnOutageOfTheSource(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.a.create("orders", 1)
 		w.b.create("orders", 2)
-		w.a.produce("orders", 2)
-		w.a.consume("orders", 1)
 		m := w.run()
 		m.caughtUp()
-		w.b.AwaitCommitted(group, "orders", 0, 1)
-		require.Equal(t, []status.Code{status.PartitionCountsDiffer}, conditionCodes(m.currentVerdict().Conditions))
+		before := []status.Code{status.PartitionCountsDiffer, status.GroupPatternUnmatched}
+		require.Equal(t, before, conditionCodes(m.currentVerdict().Conditions))
 
 		w.a.lose()
 		since := time.Now()
@@ -74,7 +72,7 @@ func TestComparisonOutlastsAnOutageOfTheSource(t *testing.T) {
 			require.Empty(t, s.Route.FailoverBlockers)
 			return time.Since(since) > 40*time.Second // longer than an observation is valid
 		}).Route
-		require.Equal(t, []status.Code{status.SourceUnreachable, status.PartitionCountsDiffer}, conditionCodes(verdict.Conditions))
+		require.Equal(t, append([]status.Code{status.SourceUnreachable}, before...), conditionCodes(verdict.Conditions))
 		require.Contains(t, codes(m.do(cutover.Failover).Warnings), status.PartitionCountsDiffer)
 	})
 }
