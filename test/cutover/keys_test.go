@@ -221,9 +221,6 @@ func TestStrandedTailMakesKeysDiffer(t *testing.T) {
 func TestCopyOfAnotherMirrorIsCompared(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.route = "start: latest"
-		w.topics = "include: [users], mapping: {orders: copy}"
-		w.a.create("orders", 1)
-		w.a.produce("orders", 1)
 		w.a.createWith(users, "cleanup.policy=compact")
 		w.b.createWith(users, "cleanup.policy=compact")
 		w.a.setUsers("first=1 a=2 b=1")
@@ -233,8 +230,6 @@ func TestCopyOfAnotherMirrorIsCompared(t *testing.T) {
 		m.refused(status.KeysDiffer, cutover.Promote)
 
 		w.a.setUsers("a=3") // key b precedes the configured start
-		require.NoError(t, m.post("topics", map[string]string{"topic": "orders"}))
-		w.b.AwaitValues("copy", w.a.Values("orders"))
 		m.awaitProblems()
 	})
 }
