@@ -54,7 +54,7 @@ type Deps struct {
 type Job struct {
 	deps    Deps
 	current atomic.Pointer[term] // nil unless this process is the leader
-	records atomic.Int64         // read by all comparisons
+	records prometheus.Counter   // read by all comparisons
 
 	mu         sync.Mutex
 	reported   map[route.Partition]route.Continuity // replaced, and never changed
@@ -63,14 +63,14 @@ type Job struct {
 
 // New returns a Job. It does no I/O.
 func New(deps Deps) *Job {
-	job := &Job{deps: deps}
+	job := &Job{deps: deps, records: newRecordCounter(deps.Route.ID().Name)}
 	deps.Registerer.MustRegister(newCollector(job))
 	return job
 }
 
 // Start implements controller.Job.
 func (j *Job) Start(ctx context.Context, _ func(error)) func() {
-	started := newTerm(&j.deps, &j.records)
+	started := newTerm(&j.deps, j.records)
 	j.current.Store(started)
 	return func() {
 		defer j.current.Store(nil)
@@ -178,7 +178,7 @@ func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
 func (j *Job) Assess(facts *Facts) (verdicts map[route.Partition]Verdict, unproven map[route.Partition]bool) {
 	current := j.current.Load()
 	if current == nil { // a term without results proves nothing
-		current = newTerm(&j.deps, &j.records)
+		current = newTerm(&j.deps, j.records)
 	}
 
 	verdicts = map[route.Partition]Verdict{}

@@ -2,6 +2,15 @@ package keys
 
 import "github.com/prometheus/client_golang/prometheus"
 
+func newRecordCounter(routeName string) prometheus.Counter {
+	labels := prometheus.Labels{"route": routeName}
+	return prometheus.NewCounter(prometheus.CounterOpts{
+		Name:        "causeway_keys_scanned_records_total",
+		Help:        "Records that key comparisons have read from both clusters.",
+		ConstLabels: labels,
+	})
+}
+
 // newCollector computes the metrics when they are scraped. Only the leader exports them.
 func newCollector(job *Job) prometheus.CollectorFunc {
 	labels := prometheus.Labels{"route": job.deps.Route.ID().Name}
@@ -12,15 +21,13 @@ func newCollector(job *Job) prometheus.CollectorFunc {
 		"Keys of a compacted topic whose latest values differ. Absent while that is unknown.", topic, labels)
 	remaining := prometheus.NewDesc("causeway_keys_scan_remaining_offsets",
 		"Offsets of both clusters that the running scans of a compacted topic have yet to read.", topic, labels)
-	records := prometheus.NewDesc("causeway_keys_scanned_records_total",
-		"Records that key comparisons have read from both clusters.", nil, labels)
 
 	return func(out chan<- prometheus.Metric) {
 		current := job.current.Load()
 		if current == nil {
 			return
 		}
-		out <- prometheus.MustNewConstMetric(records, prometheus.CounterValue, float64(job.records.Load()))
+		out <- job.records
 		for name, sum := range current.ledger.totalsByTopic() {
 			out <- prometheus.MustNewConstMetric(suspect, prometheus.GaugeValue, float64(sum.suspect), name)
 			out <- prometheus.MustNewConstMetric(remaining, prometheus.GaugeValue, float64(sum.remaining), name)

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -33,14 +35,14 @@ type term struct {
 
 	policies *policies
 	ledger   *ledger
-	records  *atomic.Int64
+	records  prometheus.Counter
 
 	wakeRound    chan struct{}
 	wakeComparer [sizeClasses]chan struct{}
 	needsCommit  atomic.Bool // the next round needs the latest checkpoints
 }
 
-func newTerm(deps *Deps, records *atomic.Int64) *term {
+func newTerm(deps *Deps, records prometheus.Counter) *term {
 	cache := &policies{source: deps.Source, target: deps.Target, byTopic: map[string]policy{}}
 	return &term{
 		Deps:     deps,
@@ -232,7 +234,7 @@ func (t *term) compare(ctx context.Context, c *comparison, class sizeClass) (dif
 	c.shared = c.checkpoint.TwoWay() || t.Mirror.Shared(p, Topic{target, int32(len(listed.Partitions(target)))})
 	c.awaitMirror = func(ctx context.Context, offset route.Offset) error { return t.awaitMirror(ctx, p, offset) }
 	c.throttle = func(ctx context.Context, records, bytes int64) {
-		t.records.Add(records)
+		t.records.Add(float64(records))
 		t.Budget.charge(ctx, records, bytes)
 	}
 
