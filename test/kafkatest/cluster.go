@@ -44,6 +44,8 @@ type Options struct {
 	Heap string
 	// JavaOptions are added to the command line of each broker's JVM.
 	JavaOptions []string
+	// ClusterID is the ID of a KRaft cluster: 16 bytes in URL-safe base64 without padding. Default: a new ID.
+	ClusterID string
 	// Snapshot is a directory that Cluster.Snapshot wrote. The cluster starts with its data.
 	Snapshot string
 }
@@ -185,6 +187,9 @@ func (c *Cluster) useZooKeeper() bool {
 // kraftID returns the cluster ID for KRaft, which is any 16 bytes in base64. Each cluster has its own, because a mirror
 // compares cluster IDs. The fixed prefix keeps the ID from starting with a hyphen, which would look like an option.
 func (c *Cluster) kraftID() string {
+	if c.opts.ClusterID != "" {
+		return c.opts.ClusterID
+	}
 	sum := sha256.Sum256([]byte(c.root))
 	return base64.RawURLEncoding.EncodeToString(append([]byte("Causeway"), sum[:8]...))
 }

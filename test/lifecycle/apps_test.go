@@ -257,6 +257,10 @@ func (w *world) rewind(t *topic, name string) {
 }
 
 func (w *world) commit(t *topic, s *site, group string, partition int, offset int64) {
+	if m := w.committer(t, s, group); m != nil {
+		w.commitAsMember(m, t, partition, offset)
+		return
+	}
 	var offsets kadm.Offsets
 	offsets.AddOffset(w.nameOn(s, t), int32(partition), offset, -1)
 	w.retry(func(ctx context.Context) error { return s.admin.CommitAllOffsets(ctx, group, offsets) })

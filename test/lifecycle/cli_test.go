@@ -58,7 +58,7 @@ func (w *world) writeConfig(patterns ...string) {
 	text := fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%q]}
   target: {name: b, bootstrap: [%q]}
-  topics: {include: [%s], rename: %q, discover_interval: 10s, replication_factor: %d, overrides: %s}
+  topics: {include: [%s], rename: %q, discover_interval: %s, replication_factor: %d, overrides: %s}
   sync: {groups: {include: ["g.*"], outputs: {%s}}, acls: {enabled: %t}, configs: %s}
   start: %s
   on: {oversized: %s}
@@ -68,7 +68,7 @@ worker: {memory: 2GiB, commit_interval: %s, streams: 1, fetchers: 1}
 controller: {rebalance: {settle_time: 1s}}
 coordination: {backend: kafka, session_timeout: 10s}
 `, w.sites[0].address, w.sites[1].address, strings.Join(append(patterns, choose("pattern", "t.*", "t1, t2")), ", "),
-		choose("rename", "copy.{topic}", "{topic}"), replicas, w.topicOverrides(),
+		choose("rename", "copy.{topic}", "{topic}"), w.discoverInterval(), replicas, w.topicOverrides(),
 		choose("processor", processor+`: [".*t2"]`, ""), w.has("acls"), w.configPolicy(),
 		choose("start-latest", "latest", choose("start-time", "24h", "earliest")), choose("size-limit", "skip", "halt"),
 		w.has("same-offsets"),
@@ -129,6 +129,28 @@ server: {listen: "127.0.0.1:8090"}
 
 	return []string{"run", "--config", file}
 }
+
+// neighborCommands returns the arguments that run the deployment of the neighborTopic, and those that promote the topic.
+func (w *world) neighborCommands(reverses bool) (start []string, commands [][]string) {
+	const address = "127.0.0.1:8091"
+	text := fmt.Sprintf(`route:
+  source: {name: a, bootstrap: [%q]}
+  target: {name: b, bootstrap: [%q]}
+  topics: {include: [%s]}
+worker: {memory: 2GiB, streams: 1, fetchers: 1}
+coordination: {backend: kafka, name: neighbor}
+`, w.sites[0].address, w.sites[1].address, neighborTopic)
+	file := w.path("neighbor.yaml")
+	require.NoError(w.t, os.WriteFile(file, []byte(text), 0o600))
+
+	return []string{"run", "--config", file, "--listen", address}, [][]string{
+		{"wait", "--timeout", "1m", "--api", "http://" + address},
+		{"promote", "--yes", "--timeout", "1m", fmt.Sprint("--reverse=", reverses), "--api", "http://" + address},
+	}
+}
+
+// neighborAlarm matches a warning or an error in a log that names the neighborTopic.
+var neighborAlarm = regexp.MustCompile(`(WARN|ERROR).*` + neighborTopic + `.*`)
 
 func (w *world) gatewayArgs(g *gateway) []string {
 	api := []string{apiService}
@@ -463,14 +485,6 @@ func (w *world) syncGroup(group string) {
 	w.causeway("groups", "sync", group, "--route", routeName)
 }
 
-func (w *world) forceGroupSync(t *topic) {
-	for _, group := range groups {
-		if t.replicated() {
-			w.causeway("groups", "sync", group, "--force", "--topics", w.sourceName(t), "--route", routeName)
-		}
-	}
-}
-
 func (w *world) resetTo(t *topic, r remedy) bool {
 	args := []string{"partitions", "reset", "--yes", "--route", routeName, "--topic", w.sourceName(t), "--to", r.position}
 	if r.partition != "" {
@@ -493,6 +507,10 @@ var (
 )
 
 const (
+	aclNotOnTarget      = "acl_not_on_target"
+	failedOver          = "failed_over"
+	groupOnBothClusters = "group_on_both_clusters"
+	writtenAfterCutover = "source_written_after_cutover"
 	destinationRequired = "destination_required"
 	strandedRecords     = "stranded_records"
 	onlyCopy            = "only_copy"
@@ -584,32 +602,60 @@ func (w *world) exactGroups(t *topic) exactness {
 
 // cutoverResult is the outcome of a cutover command.
 type cutoverResult struct {
-	done, hung bool
-	disturbed  bool
-	output     string
-	topics     []string // by their names in the model
-	codes      []string // of the blockers
-	acceptable []string // the codes, if the operator can accept all blockers
-	remedies   []remedy
-	stopped    bool     // the topics may not be mirrored until the operator repeats the rebuild
-	purged     bool     // the export has failed, because records of a gap were deleted
-	inexact    []string // the topics for which a blocker announces duplicates
-	exported   []string // the IDs of the exported records; nil without an export
+	done, hung  bool
+	disturbed   bool
+	output      string
+	topics      []string // by their names in the model
+	blockers    []condition
+	codes       []string // of the blockers
+	refusedWith []string // the codes that the command has printed, if it has started no plan
+	acceptable  []string // the codes, if the operator can accept all blockers
+	remedies    []remedy
+	stopped     bool     // the topics may not be mirrored until the operator repeats the rebuild
+	purged      bool     // the export has failed, because records of a gap were deleted
+	inexact     []string // the topics for which a blocker announces duplicates
+	exported    []string // the IDs of the exported records; nil without an export
 }
 
-func (w *world) cutoverCommand(kind string, s selection, accept []string) func() cutoverResult {
+// cutoverArgs returns a command line. A failback writes its export to a file, unless that is "".
+func (w *world) cutoverArgs(kind string, s selection, accept []string, export string) []string {
 	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", "20s", "-o", "json"}, w.cutoverFlags(kind, s))
 	if promotes(kind) {
 		args = append(args, "--to", w.destination(s))
 	}
-	preview, export := w.command(slices.Concat(args, []string{"--dry-run"})...), w.path(w.unique("export"))
-	if (kind == failback || kind == rebuild) && !w.withoutExport {
+	if (kind == failback || kind == rebuild) && !w.withoutExport && export != "" {
 		args = append(args, "--export-stranded", export)
 	}
 	if len(accept) > 0 {
 		args = append(args, "--accept", strings.Join(accept, ","))
 	}
-	command := w.command(args...)
+	return args
+}
+
+// dryRun runs a command with --dry-run. Its export does not count as a saved copy of a record.
+func (w *world) dryRun(kind string, s selection, accept []string) (report plan) {
+	args := append(w.cutoverArgs(kind, s, accept, w.path(w.unique("dry-run"))), "--dry-run")
+	_ = json.Unmarshal(w.command(args...)().stdout, &report) // the report then has no state
+	return report
+}
+
+var printedBlocker = regexp.MustCompile(`(?m)^blocker: .*\((\w+)\)$`)
+
+// refusalCodes returns the codes with which a command was refused.
+func refusalCodes(out output) (codes []string) {
+	if len(out.stdout) > 0 { // the report of a plan
+		return nil
+	}
+	for _, match := range printedBlocker.FindAllStringSubmatch(out.text, -1) {
+		codes = append(codes, match[1])
+	}
+	return codes
+}
+
+func (w *world) cutoverCommand(kind string, s selection, accept []string) func() cutoverResult {
+	export := w.path(w.unique("export"))
+	preview := w.command(append(w.cutoverArgs(kind, s, nil, ""), "--dry-run")...)
+	command := w.command(w.cutoverArgs(kind, s, accept, export)...)
 	return func() cutoverResult {
 		out, p := command(), plan{}
 		_ = json.Unmarshal(out.stdout, &p) // a refused command prints no report
@@ -617,6 +663,8 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		if !result.done && !out.hung && len(p.Blockers) == 0 {
 			_ = json.Unmarshal(preview().stdout, &p)
 		}
+		result.blockers = p.Blockers
+		result.refusedWith = refusalCodes(out)
 		for _, b := range p.Blockers {
 			result.codes, result.remedies = append(result.codes, b.Code), append(result.remedies, w.remediesOf(s.route, b)...)
 			if b.Code == "cutover_offsets_inexact" {
@@ -774,6 +822,7 @@ const unknownLag = -1
 
 type routeStatus struct {
 	failover      string
+	possible      bool          // a failover would succeed
 	lag           int64         // includes the records that an open transaction holds back
 	recoveryPoint time.Duration // negative if it is unknown
 	limits        []string      // the codes that limit the readiness
@@ -788,6 +837,7 @@ func (w *world) status() status {
 				Route struct {
 					Failover      string
 					Conditions    []condition
+					Possible      bool    `json:"failover_possible"`
 					Lag           int64   `json:"lag_records"`
 					HeldBack      int64   `json:"held_back_records"`
 					RecoveryPoint float64 `json:"recovery_point_seconds"`
@@ -801,7 +851,7 @@ func (w *world) status() status {
 	for _, one := range list.Routes {
 		r := one.Status.Route
 		route := &routeStatus{
-			failover: r.Failover, lag: r.Lag, conditions: r.Conditions,
+			failover: r.Failover, possible: r.Possible, lag: r.Lag, conditions: r.Conditions,
 			recoveryPoint: time.Duration(r.RecoveryPoint * float64(time.Second)),
 		}
 		if r.Lag != unknownLag {
@@ -877,9 +927,6 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	r := remedy{route: route, intent: manualFixes[c.Code]}
 	if strings.Contains(c.Message, "cutovers retire") { // the operator has tried to add the topic again
 		r.intent = retire
-	}
-	if strings.Contains(c.Message, "if the other route no longer exists") { // its source was replaced
-		r.intent = forceSync
 	}
 	if strings.Contains(c.Message, "the source lists no ACL at all") { // it was replaced, and became active before an ACL sync
 		r.intent = createACL

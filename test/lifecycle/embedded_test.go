@@ -65,7 +65,7 @@ func startEmbedded(t *testing.T, n *simulation.Network, s *site, id string) clus
 	e.transactions = map[string]*transactionState{}
 	e.failing = map[kmsg.Key]time.Time{}
 	var err error
-	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id),
+	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.GroupMaxSessionTimeout(runningSession),
 		kfake.ListenFn(func(_, _ string) (net.Listener, error) { return e.private.Listen(apps, s.address), nil }))
 	require.NoError(t, err)
 	e.listener = n.Listen(s.name, s.address)
@@ -330,6 +330,9 @@ func (e *embedded) handle(request kmsg.Request) kmsg.Response {
 		defer e.wakeFetches()
 		return e.writeMarkers(request)
 	case *kmsg.EndTxnRequest:
+		if request.TransactionalID == offsetsTransaction { // kfake has the offsets
+			return nil
+		}
 		e.appendMarkers(request.ProducerID, request.ProducerEpoch+1, request.Commit) // KIP-890
 		return &kmsg.EndTxnResponse{ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch + 1}
 	}

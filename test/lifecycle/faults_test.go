@@ -23,6 +23,7 @@ func (w *world) heal() {
 	}
 	w.faults, w.repairs = nil, nil
 	w.endTransaction("commit")
+	w.endPendingOffsets()
 }
 
 // outage loses a cluster, which returns with its data at the next heal.
@@ -31,6 +32,7 @@ func (w *world) outage(s *site, state simulation.LinkState) {
 	w.net.Set(s.name, "*", state)
 	w.addFault("outage-"+s.name, func() {
 		s.down = false
+		w.crashMembers(s)
 		w.net.Set(s.name, "*", simulation.Up)
 	})
 }
@@ -153,6 +155,8 @@ func (w *world) replace(s *site) {
 		return
 	}
 	w.endTransaction("abort")
+	w.endPendingOffsets()
+	w.members = slices.DeleteFunc(w.members, func(m *member) bool { return m.site == s })
 	s.client.Close()
 	s.cluster.close()
 	w.net.Reset(s.name)
@@ -160,6 +164,7 @@ func (w *world) replace(s *site) {
 	for _, t := range w.topics {
 		t.noteDeleted(s)
 		t.note("replaced", s)
+		delete(t.unsynced, s)
 	}
 }
 
@@ -177,12 +182,20 @@ const settleTime = 25 * time.Second
 func (w *world) settle() status {
 	time.Sleep(max(0, time.Until(w.lagEnd)) + settleTime)
 	w.checkProgress()
+	w.forgetExpiredMembers()
+	w.steady = true
+	if w.has("slow-discovery") && len(w.faults) == 0 { // checkReadiness starts a discovery
+		w.observe()
+		w.checkTopicsCopied(w.status())
+	}
 	if w.settled = len(w.faults) == 0; w.settled {
 		w.checkReadiness()
 	}
 	w.observe()
 	status := w.status()
+	w.checkTopicsCopied(status)
 	w.checkStatus(status)
+	w.checkAlarms(status)
 	w.checkGaps(status)
 	w.aclsSynced = w.aclsSynced || w.settled
 	for _, t := range w.topics {

@@ -101,7 +101,7 @@ func parseNamed(t *testing.T, name, text string) namedScenario {
 
 func generateAll(first, last uint64) (all []namedScenario) {
 	for seed := first; seed <= last; seed++ {
-		all = append(all, namedScenario{withRepetitions(generate(seed), seed), fmt.Sprint("seed-", seed)})
+		all = append(all, namedScenario{withRepetitions(withMistakes(generate(seed), seed), seed), fmt.Sprint("seed-", seed)})
 	}
 	return all
 }

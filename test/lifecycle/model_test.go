@@ -31,6 +31,12 @@ type model struct {
 	racing        bool        // a step is running within a cutover
 	withoutExport bool        // the operator repeats a failback without --export-stranded
 	crashed       bool        // a process was killed
+
+	members          []*member
+	offsets          *pendingOffsets // nil unless a transaction has offsets
+	hasNeighbor      bool            // another deployment has promoted its topic
+	steady           bool            // nothing has changed for a while, although faults may last
+	verdictsCompared int             // how often the status, a dry run and a failover were compared
 }
 
 // record is a record that an application has produced.
@@ -90,7 +96,10 @@ type topic struct {
 	inexact         bool // the mirror has reported that a gap may include mirrored records
 	shifted         bool // a cutover has reported that the offsets are no longer identical
 	undrained       bool // a cutover may have left an aborted transaction on the old source
+	planned         bool // the latest promotion was not a failover
+	raced           bool // an application may have written during a cutover command
 	transactional   bool
+	unsynced        map[*site]bool  // the clusters with an ACL that the mirror does not sync
 	stranded        []entry         // the records that the latest promotion has left behind
 	revoked         map[string]bool // access that was revoked on the active cluster
 	ownACLs         map[string]bool // access that was changed on the standby
@@ -118,7 +127,7 @@ func newModel(active *site) model {
 		m.topics = append(m.topics, &topic{
 			name: name, route: forward, active: active, groups: newGroups(), on: map[*site]*replica{active: {}, active.other: {}},
 			offline: map[*site]bool{}, revoked: map[string]bool{}, ownACLs: map[string]bool{},
-			possessions: newPossessions(),
+			possessions: newPossessions(), unsynced: map[*site]bool{},
 		})
 	}
 	return m

@@ -59,15 +59,20 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	if kind == failover && len(w.faults) > 0 {
 		time.Sleep(15 * time.Second) // nobody decides on a failover at once
 		w.observe()
+		w.steady = w.steady || w.has("dry-runs")
 	}
+	w.stopConsumers(kind, s)
 	expected := w.mustSucceed(kind, s)
 	source := s.topic.active
 	mirrored := s.topic.phase == mirroring
 	w.accepted = nil
-	w.withoutExport = kind == rebuild && w.has("no-export")
+	w.withoutExport = kind == rebuild && w.has("no-export") || kind == failback && w.has("bare-failback")
 	check := w.expectBlockers(kind, s)
 	result = w.attempt(kind, s, nil, synced)
 	check(result)
+	if kind == failover {
+		w.checkMovedGroups(s, result)
+	}
 	if slices.ContainsFunc(result.codes, topicBlockers.MatchString) && w.alignPartitions() {
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
@@ -111,7 +116,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 // is refused while a process reaches the source.
 func (w *world) expectBlockers(kind string, s selection) func(cutoverResult) {
 	topics := slices.DeleteFunc(w.selected(s), func(t *topic) bool { return !t.on[t.active].exists() })
-	known := len(topics) > 0 && w.clients == nil && w.transaction == nil &&
+	known := len(topics) > 0 && w.clients == nil && w.transaction == nil && w.offsets == nil && len(w.members) == 0 &&
 		!slices.ContainsFunc(topics, func(t *topic) bool { return !t.ready })
 	splitsApplication := w.has("processor") && !s.whole
 	owesPromote := (kind == promote || kind == reverse) && len(w.faults) == 0 && !splitsApplication
@@ -171,9 +176,15 @@ func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
 
 // mustSucceed reports whether nothing stands in the way of a cutover, except blockers that the operator can accept.
 func (w *world) mustSucceed(kind string, s selection) bool {
+	if kind == retire && w.mustRetire(s) {
+		return true
+	}
 	for _, t := range w.selected(s) {
+		if t.had("replaced-standby") || t.had("replaced") && kind != rebuild && !t.had("rebuilt") {
+			return false
+		}
 		if t == s.topic && !t.on[t.active].exists() || (t.phase == mirroring) != promotes(kind) || t.active != s.topic.active ||
-			t.removed || t.stopped || t.paused && (kind == promote || kind == reverse) || kind == undo && hasOwnRecords(t) || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
+			t.removed || t.stopped || t.paused && (kind == promote || kind == reverse) || kind == undo && hasOwnRecords(t) || t.had("lost", "deleted", "created-standby", "created-old") {
 			return false
 		}
 	}
@@ -198,6 +209,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		w.abandonStranded(s)
 	}
 
+	read := w.readForecast(kind, s, accept)
 	before := map[*topic]replicas{} // a rebuild deletes the exported records
 	w.pending = pendingCutover{selection: s, synced: synced, disturbed: w.postponed != nil, started: time.Now(), before: before}
 	for _, t := range w.selected(s) {
@@ -230,6 +242,8 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	<-finished
 	w.logf("%s", result.output)
+	w.checkAgreement(read, result)
+	w.steady = w.steady && len(result.refusedWith) > 0
 	if !result.done {
 		w.lastRefusal = result.output
 	}
@@ -360,6 +374,7 @@ func (w *world) learnCutovers() {
 			future.note("created", future.active.other)
 		}
 	}
+	w.followMigration()
 }
 
 // applyCutover checks a cutover that has finished for a topic, and updates the model.
@@ -369,6 +384,9 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	}
 	if c.kind == rebuild || (c.kind == failback || c.kind == reverse) && t.phase != mirroring {
 		w.checkAddedPartitions(t, c)
+	}
+	if (c.kind == failback || c.kind == rebuild) && t.phase != mirroring {
+		w.checkMembersAtFailback(t, c)
 	}
 	switch {
 	case c.kind == retire && t.phase == promoted:
@@ -539,13 +557,13 @@ const (
 	alignConfig = "align config"
 	alterConfig = "kafka-configs.sh --alter"
 	createTopic = "create topic"
-	forceSync   = "groups sync --force"
 	createACL   = "create ACL"
 	abortTxn    = "kafka-transactions.sh abort"
 )
 
 // follow carries out a remedy. If a failback is refused, the operator follows the remedies of its blockers.
 func (w *world) follow(r remedy, nested bool) {
+	w.steady = w.steady && (r.intent == failback || r.intent == rebuild)
 	if r.intent == resumeRoute {
 		w.setRoutePaused(false)
 	}
@@ -571,8 +589,6 @@ func (w *world) follow(r remedy, nested bool) {
 			if t.removed {
 				w.addTopic(t)
 			}
-		case forceSync:
-			w.forceGroupSync(t)
 		case createACL:
 			w.grant(t, t.active, principals[0], "read")
 			w.read(true)

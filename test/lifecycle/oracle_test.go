@@ -209,6 +209,10 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 		t.note("stranded", t.active)
 	}
 	w.checkFlawless(t, c)
+	w.checkPendingOffsets(t, c)
+	w.checkUnsyncedAccess(t, c)
+	t.planned = c.kind != failover
+	t.raced = t.raced || c.changed
 	if tx := w.transaction; tx != nil && tx.topic == t && tx.site == t.active {
 		for _, r := range tx.hidden { // checkGaps checks them when the transaction has ended
 			r.inGap, t.stranded = true, append(t.stranded, entry{r, -1})
@@ -365,6 +369,8 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 		w.violate(3, "exact-group-skips", t, "after the %s, %s skips %v of partition %d", c.kind, name, skipped, i)
 	case len(repeated) > 0 && exact && current && !t.recopied:
 		w.violate(3, "exact-group-repeats", t, "after the %s, %s repeats %v of partition %d", c.kind, name, repeated, i)
+	case len(repeated) > 0 && c.kind != failover && !c.changed && !t.recopied && !w.hasAccepted(groupBlockers):
+		w.violate(3, "promote-repeats", t, "%s repeats %v of partition %d, and no blocker was accepted", name, repeated, i)
 	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.changed || c.kind == failover && !t.groups[name].known:
 	case committed && (c.kind != failover || !t.had("rewound")):
 		w.violate(3, "group-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
@@ -507,7 +513,7 @@ func (w *world) checkStatus(status status) {
 		}
 	}
 	for _, t := range w.topics {
-		if status.healthy && t.phase == promoted && !t.moving && !t.removed && t.on[t.active].exists() {
+		if status.healthy && t.phase == promoted && !t.planned && !t.moving && !t.removed && t.on[t.active].exists() {
 			w.violate(4, "healthy-but-promoted", t, "nothing copies the topic")
 		}
 		if status.healthy {
@@ -558,6 +564,7 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 	if w.has("same-offsets") {
 		w.checkOffsets(t)
 	}
+	w.checkMembersReported(t, route)
 	exact := w.exactGroups(t)
 	for name := range t.groups {
 		for i, p := range t.on[t.active].partitions {
@@ -574,6 +581,9 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 		return
 	}
 	w.checkCopied("ready", t)
+	if locksOut(t) && w.settled {
+		w.violate(4, "ready-but-locked-out", t, "%s lacks an ACL", t.active.other.name)
+	}
 	for _, g := range t.groups {
 		for r, unread := range g.unread {
 			reported := r.inGap || w.omits(t.active, r)
@@ -653,7 +663,11 @@ func (w *world) checkRecovery() {
 	}
 	const rounds = 10 // a partition waits two minutes for the records that its target has lost, and again after the restart
 	for round := range rounds + 1 {
+		w.correctApplications()
 		status := w.settle()
+		if round == 0 && !w.over() {
+			w.compareVerdicts()
+		}
 		allDeleted := slices.Equal(status.problems(), []string{"nothing_mirrored"}) && !slices.ContainsFunc(w.topics, (*topic).replicated)
 		if w.over() || allDeleted {
 			return
@@ -665,8 +679,8 @@ func (w *world) checkRecovery() {
 			return
 		}
 		w.followRemedies()
-		if round == 2 {
-			w.restart() // the runbook's repair after the loss of a state topic
+		if round == 2 && w.topics[0].had("replaced-standby") {
+			w.restart() // the runbook's repair after the loss of a state topic that is in use
 		}
 	}
 	if w.clients != nil {
@@ -700,6 +714,9 @@ func (w *world) checkCorrectSetup() {
 			}
 			w.violate(4, "correct-but-not-ready/"+strings.Join(route.limits, "+"), t, "%s", status)
 		}
+	}
+	if w.verdictsCompared == 0 {
+		w.compareVerdicts()
 	}
 	for _, t := range w.topics {
 		if t.replicated() {
@@ -748,7 +765,7 @@ func (w *world) mayDiffer(t *topic) bool {
 }
 
 func (w *world) mayLimitReadiness(t *topic) bool {
-	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "replaced", "configured") ||
+	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "configured") ||
 		w.has("processor") && (w.topics[0].route != w.topics[1].route || !w.topics[1].replicated()) ||
 		slices.Contains(slices.Collect(maps.Values(t.ownACLs)), true)
 }

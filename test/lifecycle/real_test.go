@@ -1,6 +1,8 @@
 package lifecycle
 
 import (
+	"encoding/base64"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -22,9 +24,10 @@ type realCluster struct {
 	listeners []net.Listener
 }
 
-func startReal(t *testing.T, n *simulation.Network, s *site, _ string) cluster {
+func startReal(t *testing.T, n *simulation.Network, s *site, id string) cluster {
 	t.Helper()
-	r := &realCluster{t: t, kafka: kafkatest.Start(t, kafkatest.Options{Heap: "256m", Config: map[string]string{
+	id = base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%-16s", id))
+	r := &realCluster{t: t, kafka: kafkatest.Start(t, kafkatest.Options{Heap: "256m", ClusterID: id, Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
 		"broker.session.timeout.ms": "15000", // a busy machine must not fence the only broker
 		// The step `clean` applies the retention, so that the oracle knows who has deleted a record.

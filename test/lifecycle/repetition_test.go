@@ -12,6 +12,8 @@ import (
 var keepsRepetition = strings.Fields(`repeat produce consume produce-wrong consume-wrong transact rewind traffic wait verify
 	settle heal restart kill kill-leader freeze freeze-leader outage cut lag grant revoke configure backup sync-group`)
 
+var cutoverActions = strings.Fields("promote reverse failover failback rebuild undo retire")
+
 // repeatable is a cutover command that has succeeded.
 type repeatable struct {
 	selection
@@ -24,12 +26,11 @@ type repeatable struct {
 // so it does not change the other steps of a seed.
 func withRepetitions(s scenario, seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), scenario: scenario{options: s.options}}
-	cutovers := strings.Fields("promote reverse failover failback rebuild undo retire")
 	percent := 0
 	for _, st := range s.steps {
 		g.steps = append(g.steps, st)
 		switch {
-		case slices.Contains(cutovers, st[0]):
+		case slices.Contains(cutoverActions, st[0]):
 			percent = 50
 		case slices.Contains(keepsRepetition, st[0]):
 			percent = min(percent, 20)

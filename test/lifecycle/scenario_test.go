@@ -92,8 +92,8 @@ func parseScenario(text string) (scenario, error) {
 }
 
 func optionNames() []string {
-	names := []string{"processor", "second-deployment"}
-	for _, o := range slices.Concat(options, gatewayOptions, settingOptions) {
+	names := []string{"processor", "second-deployment", "journey"}
+	for _, o := range slices.Concat(options, gatewayOptions, applicationOptions, settingOptions) {
 		names = append(names, o.name)
 	}
 	for _, s := range shortfalls {
@@ -166,6 +166,10 @@ func generate(seed uint64) scenario {
 		}
 	}
 	g.maybe(60, "consume", g.focus)
+	if seed%2 == 0 {
+		g.journey()
+		return g.scenario
+	}
 	for range g.IntN(3) {
 		if topics, mirrored := g.cutover(); !mirrored {
 			g.add(g.pick([]string{"failback", "failback", "failback", "failback", "rebuild", "undo"}), topics)

@@ -120,11 +120,6 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 		w.mayRepeat[memberClient] = unsettled
 		w.failedOver = time.Now()
 	}
-	// If a group moves back to a cluster with a stranded tail that it has not read, it starts at that tail
-	// and repeats the later records.
-	if t.had("stranded") && c.warnsOf("known_gaps", t) && c.memberOutcome == "may_repeat" {
-		w.mayRepeat[memberClient] = unsettled
-	}
 	if w.hasAccepted(offsetBlockers) {
 		w.maySkip[assignedClient], w.mayRepeat[assignedClient] = unsettled, unsettled
 	}

@@ -27,6 +27,7 @@ const apps = simulation.Apps
 // site is one of the two clusters.
 type site struct {
 	name, address string
+	id            string // the cluster ID
 	other         *site
 	cluster       cluster
 	client        *kgo.Client
@@ -142,6 +143,7 @@ func (w *world) perform(st step) {
 	if !slices.Contains(keepsRepetition, a.name) {
 		w.repeatable = nil
 	}
+	w.steady = w.steady && slices.Contains(cutoverActions, a.name)
 	a.do(w, arguments{w, st[1:]})
 	if a.actor != operator {
 		w.settled = false
@@ -228,7 +230,10 @@ func (w *world) close() {
 }
 
 func (w *world) startSite(s *site) {
-	s.cluster = w.startCluster(w.t, w.net, s, w.unique("cluster-"))
+	if s.id == "" || !w.has("same-cluster-id") {
+		s.id = w.unique("cluster-")
+	}
+	s.cluster = w.startCluster(w.t, w.net, s, s.id)
 	s.client = w.newClient(s)
 	s.admin = kadm.NewClient(s.client)
 }
@@ -320,6 +325,7 @@ func (w *world) supervise() {
 
 // restart stops each process with SIGTERM, and starts it again.
 func (w *world) restart() {
+	w.steady = false
 	for _, p := range w.processes {
 		if p.stop != nil && !p.frozen {
 			p.stop()

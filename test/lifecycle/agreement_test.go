@@ -1,0 +1,120 @@
+package lifecycle
+
+// This file has property 12: the status, the dry run and the command agree.
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// forecast is what the operator has read just before a cutover command.
+type forecast struct {
+	selection
+
+	kind    string
+	accepts bool
+	route   *routeStatus // nil unless the command moves exactly the topics that the status of a direction covers
+	dryRun  plan
+}
+
+// readForecast returns nil if the clusters or the mirror may be changing. A dry run also refreshes what the mirror knows,
+// so a command that directly follows a change must run without one.
+func (w *world) readForecast(kind string, s selection, accept []string) *forecast {
+	expiring := slices.ContainsFunc(w.members, func(m *member) bool { return !m.running() })
+	if !w.steady || w.postponed != nil || w.moving() || expiring || time.Now().Before(w.lagEnd) {
+		return nil
+	}
+
+	read := &forecast{selection: s, kind: kind, accepts: len(accept) > 0}
+	mirrored := !slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.phase != mirroring || t.stopped })
+	if promotes(kind) && s.whole && mirrored && !read.accepts {
+		read.route = w.status().routes[s.route]
+	}
+	read.dryRun = w.dryRun(kind, s, accept)
+	w.logf("the dry run has the blockers %v and the warnings %v", codesOf(read.dryRun.Blockers), codesOf(read.dryRun.Warnings))
+	return read
+}
+
+// codesOf returns the sorted codes of some conditions.
+func codesOf(conditions []condition) (codes []string) {
+	for _, c := range conditions {
+		codes = append(codes, c.Code)
+	}
+	slices.Sort(codes)
+	return slices.Compact(codes)
+}
+
+// without returns the codes that are not among the others.
+func without(codes []string, others ...string) []string {
+	return slices.DeleteFunc(slices.Clone(codes), func(code string) bool { return slices.Contains(others, code) })
+}
+
+// disagreement names the codes that only one of two lists has. It is empty if they agree.
+func disagreement(first, second []string) string {
+	return strings.Join(slices.Concat(without(first, second...), without(second, first...)), "+")
+}
+
+// checkAgreement compares a forecast, which may be nil, with the result of its command.
+func (w *world) checkAgreement(read *forecast, result cutoverResult) {
+	if read == nil || read.dryRun.State != "planned" || result.hung {
+		return
+	}
+	w.checkDryRun(read, result)
+	if read.route == nil {
+		return
+	}
+
+	listed := codesOf(slices.Concat(read.dryRun.Blockers, read.dryRun.Warnings))
+	for _, c := range read.route.conditions {
+		if c.Failover == notReady && !slices.Contains(listed, c.Code) && len(read.dryRun.Partitions) > 0 {
+			w.violate(12, "not-ready-but-not-in-plan/"+c.Code, read.topic, "the %s lists only %v: %s", read.kind, listed, c.Message)
+		}
+	}
+	if read.kind == failover {
+		w.checkFailoverVerdict(read, result)
+	}
+}
+
+// checkDryRun checks that a command is refused with exactly the blockers of its dry run. A plan that has started may
+// only time out because of something that the dry run has announced.
+func (w *world) checkDryRun(read *forecast, result cutoverResult) {
+	blockers := codesOf(read.dryRun.Blockers)
+	if differing := disagreement(blockers, result.refusedWith); differing != "" {
+		w.violate(12, "dry-run-differs/"+read.kind+"/"+differing, read.topic, "the dry run has the blockers %v: %s", blockers, result.output)
+	}
+
+	// A dry run cannot know how the running clients and the gateways will respond to a hold.
+	surprises := without(result.codes, codesOf(read.dryRun.Warnings)...)
+	if len(blockers) == 0 && !result.done && len(surprises) > 0 && w.clients == nil {
+		w.violate(12, "dry-run-misses/"+read.kind+"/"+strings.Join(surprises, "+"), read.topic, "%s", result.output)
+	}
+}
+
+// checkFailoverVerdict checks what the status says about a failover. The status assumes that the source is lost.
+func (w *world) checkFailoverVerdict(read *forecast, result cutoverResult) {
+	w.verdictsCompared++
+	blockers := without(codesOf(read.dryRun.Blockers), sourceReachable)
+	switch {
+	case read.route.possible && len(blockers) > 0:
+		w.violate(12, "possible-but-refused/"+strings.Join(blockers, "+"), read.topic, "%s", result.output)
+	case !read.route.possible && result.done:
+		w.violate(12, "impossible-but-done", read.topic, "the status had %v: %s", read.route.limits, result.output)
+	}
+}
+
+// compareVerdicts tries a failover of each direction that mirrors all its topics. No fault is left, so the command is
+// refused, and changes nothing.
+func (w *world) compareVerdicts() {
+	for _, direction := range []string{forward, backward} {
+		i := slices.IndexFunc(w.topics, func(t *topic) bool { return t.route == direction && t.replicated() })
+		if i < 0 || !w.steady {
+			continue
+		}
+		s := w.topics[i].selection(true)
+		if !slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.phase != mirroring }) {
+			w.accepted = nil
+			w.attempt(failover, s, nil, w.aclsSynced)
+		}
+	}
+}
