@@ -117,7 +117,7 @@ func actions() []action {
 		return func(w *world, a arguments) { w.cutOver(kind, a.selection(), a.is("accept")) }
 	}
 	consumer := with(groups, []string{"all", "all", "p0", "p1"}, amounts)
-	return slices.Concat(gatewayActions(), standbyActions(), journeyActions(), []action{
+	return slices.Concat(gatewayActions(), standbyActions(), variationActions(), journeyActions(), []action{
 		{"promote", operator, 1, with(some, accept), cutOver(promote)},
 		{"reverse", operator, 1, with(some, accept), cutOver(reverse)},
 		{"failover", operator, 1, with(some, accept), cutOver(failover)},

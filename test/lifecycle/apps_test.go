@@ -95,17 +95,20 @@ func (w *world) encode(r *record, topic string) *kgo.Record {
 // write produces a batch to each partition. adjust may be nil.
 func (w *world) write(client *kgo.Client, t *topic, s *site, count int, adjust func(*record)) (written []*record) {
 	var batch []*kgo.Record
-	for p := range t.on[s].partitions {
+	for p := range t.on[s].partitionCount {
 		for range count {
 			r := &record{id: w.unique("r"), origin: s, stray: s != t.active, aborted: true, partition: p, generation: t.generation}
-			r.key = fmt.Sprint("k", w.serial%4)
+			r.key = w.nextKey()
 			r.topic = t.name
-			r.tombstone = w.has("drop-tombstones") && w.serial%3 == 0
+			r.tombstone = w.hasAny("drop-tombstones", "tombstones") && w.serial%3 == 0
 			r.private = w.has("header-filter") && w.serial%5 < 2
 			if adjust != nil {
 				adjust(r)
 			}
 			w.records[r.id], written = r, append(written, r)
+			if r.tombstone {
+				w.noteTombstone(r)
+			}
 			batch = append(batch, w.encode(r, w.nameOn(s, t)))
 		}
 	}
@@ -192,6 +195,9 @@ func (w *world) endTransaction(end string) {
 func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 	output, processes := w.topics[1], w.has("processor") && name == processor && t == w.topics[0] && s == t.active
 	if !usable(t, s) || processes && (!usable(output, s) || output.active != s) {
+		return
+	}
+	if w.sharesTarget() && s == w.sites[1] { // one committed offset would stand for several partitions of the model
 		return
 	}
 	g := t.groups[name]
@@ -317,17 +323,24 @@ func (w *world) purge(t *topic, s *site, count int) {
 	for _, p := range t.on[s].partitions {
 		starts = append(starts, min(p.start+int64(count), p.stable))
 	}
-	w.deleteRecords(t, s, starts)
+	reason := whileStandby
+	if s == t.active {
+		reason = whileActive
+	}
+	w.deleteRecords(t, s, starts, reason)
 	t.removedOn = s
 }
 
 // deleteRecords moves the log start offset of each partition.
-func (w *world) deleteRecords(t *topic, s *site, starts []int64) {
+func (w *world) deleteRecords(t *topic, s *site, starts []int64, reason deletion) {
 	var offsets kadm.Offsets
 	for i, p := range t.on[s].partitions {
 		offsets.AddOffset(w.nameOn(s, t), int32(i), starts[i], -1)
 		for _, e := range p.entries {
-			e.purged = e.purged || e.offset < starts[i]
+			if e.offset < starts[i] {
+				e.purged = true
+				t.deletions[copyID{e.record, t.on[s].id}] = reason
+			}
 		}
 	}
 	_, err := s.admin.DeleteRecords(w.t.Context(), offsets)

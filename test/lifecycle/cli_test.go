@@ -1,6 +1,6 @@
 package lifecycle
 
-// This file has all command lines, the configuration file, and all parsing of the product's output.
+// This file has all command lines, and all parsing of the product's output.
 
 import (
 	"bytes"
@@ -41,77 +41,6 @@ func opposite(direction string) string {
 const commandTimeout = 90 * time.Second
 
 func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
-
-func (w *world) writeConfig(patterns ...string) {
-	choose := func(option, with, without string) string {
-		if w.has(option) {
-			return with
-		}
-		return without
-	}
-	// A franz-go member stores its ID as the metadata of its offsets, and does not need it again.
-	ignored := choose("processor", "stateful_application", choose("gateway", "offset_metadata_dropped", ""))
-	replicas := 0
-	if w.has("standby-replicas") {
-		replicas = w.sites[1].cluster.replicas(standbyReplicas)
-	}
-	text := fmt.Sprintf(`route:
-  source: {name: a, bootstrap: [%q]}
-  target: {name: b, bootstrap: [%q]}
-  topics: {include: [%s], rename: %q, discover_interval: %s, replication_factor: %d, overrides: %s}
-  sync: {groups: {include: ["g.*"], outputs: {%s}}, acls: {enabled: %t}, configs: %s}
-  start: %s
-  on: {oversized: %s}
-  preserve_offsets: %t
-  readiness: {ignore: [%s]}
-worker: {memory: 2GiB, commit_interval: %s, streams: 1, fetchers: 1}
-controller: {rebalance: {settle_time: 1s}}
-coordination: {backend: kafka, session_timeout: 10s}
-`, w.sites[0].address, w.sites[1].address, strings.Join(append(patterns, choose("pattern", "t.*", "t1, t2")), ", "),
-		choose("rename", "copy.{topic}", "{topic}"), w.discoverInterval(), replicas, w.topicOverrides(),
-		choose("processor", processor+`: [".*t2"]`, ""), w.has("acls"), w.configPolicy(),
-		choose("start-latest", "latest", choose("start-time", "24h", "earliest")), choose("size-limit", "skip", "halt"),
-		w.has("same-offsets"),
-		ignored, choose("slow-commits", "10m", "5s"))
-	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), []byte(text), 0o600))
-}
-
-// topicOverrides returns route.topics.overrides. An entry for t3 would be reported until that topic exists.
-func (w *world) topicOverrides() string {
-	var conditions, parts []string
-	if w.has("key-filter") {
-		conditions = append(conditions, `key: {matches: "^k[0-2]$"}`)
-	}
-	if w.has("header-filter") {
-		conditions = append(conditions, "header: {name: "+audienceHeader+", matches: public}")
-	}
-	if w.has("drop-tombstones") {
-		conditions = append(conditions, "tombstones: drop")
-	}
-
-	if len(conditions) > 0 {
-		parts = append(parts, "filter: {"+strings.Join(conditions, ", ")+"}")
-	}
-	if w.has("add-headers") {
-		parts = append(parts, "transform: {add_headers: {origin: a}}")
-	}
-	if len(parts) == 0 {
-		return "{}"
-	}
-	return fmt.Sprintf("{t1: {%[1]s}, t2: {%[1]s}}", strings.Join(parts, ", "))
-}
-
-// configPolicy returns route.sync.configs.
-func (w *world) configPolicy() []byte {
-	policy, err := json.Marshal(map[string]any{
-		"include":         []string{"segment.ms"},
-		"exclude":         w.excludedConfigs(),
-		"overrides":       w.overrides(),
-		"existing_topics": w.has("sync-existing"),
-	})
-	require.NoError(w.t, err)
-	return policy
-}
 
 // secondDeployment returns the arguments that run a deployment with one topic.
 func (w *world) secondDeployment(source, target string) []string {
@@ -568,8 +497,6 @@ type partitionID struct {
 	topic     string // the name on the cluster a
 	partition int
 }
-
-func modelName(topic string) string { return strings.TrimPrefix(topic, "copy.") }
 
 func modelNames(topics []string) (names []string) {
 	for _, topic := range topics {

@@ -282,7 +282,8 @@ func (e *embedded) refreshLocked(topic string, replicas int) {
 	config := func(key string) string { return *cmp.Or(info.Configs[key], new("")) }
 	for _, l := range e.logs[info.TopicID] {
 		l.appendTime = config(timestampType) == "LogAppendTime"
-		l.sizeLimit, _ = strconv.Atoi(config("max.message.bytes")) // 0 if it is not set
+		l.sizeLimit, _ = strconv.Atoi(config("max.message.bytes"))                                      // 0 if it is not set
+		l.deleteRetention, _ = time.ParseDuration(cmp.Or(config(deleteRetentionMs), "86400000") + "ms") // it is a number
 	}
 }
 

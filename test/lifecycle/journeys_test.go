@@ -159,7 +159,7 @@ var mistakes = []mistake{
 // withMistakes adds the applicationOptions and up to two kinds of mistakes. It has its own random numbers, so it does not
 // change the other steps of a seed.
 func withMistakes(s scenario, seed uint64) scenario {
-	if s.hasAny("gateway", "second-deployment") {
+	if s.has("gateway") || s.sharesTarget() {
 		return s
 	}
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 2)), scenario: scenario{options: s.options}}

@@ -101,7 +101,10 @@ func parseNamed(t *testing.T, name, text string) namedScenario {
 
 func generateAll(first, last uint64) (all []namedScenario) {
 	for seed := first; seed <= last; seed++ {
-		all = append(all, namedScenario{withRepetitions(withMistakes(generate(seed), seed), seed), fmt.Sprint("seed-", seed)})
+		s := withDataOptions(generate(seed), seed)
+		s = withMistakes(s, seed)
+		s = withRepetitions(s, seed)
+		all = append(all, namedScenario{s, fmt.Sprint("seed-", seed)})
 	}
 	return all
 }

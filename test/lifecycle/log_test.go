@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"encoding/binary"
 	"hash/crc32"
-	"slices"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -19,6 +18,7 @@ const (
 	appendTimeBit    = 0x08
 	transactionalBit = 0x10
 	controlBit       = 0x20
+	deleteHorizonBit = 0x40
 )
 
 // partitionLog is a partition of an embedded cluster.
@@ -34,9 +34,10 @@ type partitionLog struct {
 	producers map[int64]producerState
 	aborted   []abortedTransaction
 
-	replicas   int  // only reported
-	appendTime bool // message.timestamp.type is LogAppendTime
-	sizeLimit  int  // max.message.bytes, or 0 if the topic does not set it
+	replicas        int  // only reported
+	appendTime      bool // message.timestamp.type is LogAppendTime
+	sizeLimit       int  // max.message.bytes, or 0 if the topic does not set it
+	deleteRetention time.Duration
 }
 
 // producerState is what a partition knows about a producer (KIP-664).
@@ -217,31 +218,6 @@ func (l *partitionLog) appendMarker(producer int64, epoch int16, coordinatorEpoc
 		FirstTimestamp: now, MaxTimestamp: now,
 	}, []kmsg.Record{marker}))
 	return code
-}
-
-// compact removes each record whose key has a later record. Like the log cleaner, it keeps the offsets and sequences of a
-// batch, and the last batch of each producer. It does not clean transactional batches.
-func (l *partitionLog) compact() {
-	keys, producers := map[string]bool{}, map[int64]bool{}
-	for i, b := range slices.Backward(slices.Clone(l.batches)) {
-		if b.Attributes&transactionalBit != 0 {
-			continue
-		}
-		records := batchRecords(b)
-		var kept []kmsg.Record
-		for _, r := range slices.Backward(records) {
-			if !keys[string(r.Key)] {
-				kept = slices.Insert(kept, 0, r)
-			}
-			keys[string(r.Key)] = true
-		}
-		l.batches[i] = withRecords(b, kept)
-		if len(kept) == 0 && producers[b.ProducerID] {
-			l.batches = slices.Delete(l.batches, i, i+1)
-		}
-		producers[b.ProducerID] = true
-	}
-	l.replay()
 }
 
 // withRecords returns the batch with other records, without compression.

@@ -19,12 +19,18 @@ type possessions struct {
 	holdings    map[string]holding // by the ID of a record or of a message
 	definitions map[*site]*definition
 	chosen      map[setting]bool // the configs that the applications have given the topic on either cluster
+	deletions   map[copyID]deletion
 	// removedOn is the cluster from which the scenario itself has removed records since the last read, or nil.
 	removedOn *site
 }
 
 func newPossessions() possessions {
-	return possessions{holdings: map[string]holding{}, definitions: map[*site]*definition{}, chosen: map[setting]bool{}}
+	return possessions{
+		holdings:    map[string]holding{},
+		definitions: map[*site]*definition{},
+		chosen:      map[setting]bool{},
+		deletions:   map[copyID]deletion{},
+	}
 }
 
 // holding has all stored copies of a record.
@@ -137,7 +143,7 @@ func (w *world) wasCompacted(t *topic, id string, c storedCopy) bool {
 	if w.records[id] == nil || r.id != c.topicID || !r.hasPolicy("compact") || !w.isIntended(t, c.site, cleanupPolicy) {
 		return false
 	}
-	return slices.ContainsFunc(r.partition(c.partition).entries, func(later entry) bool {
+	return w.mayHaveExpired(t, w.records[id]) || slices.ContainsFunc(r.partition(c.partition).entries, func(later entry) bool {
 		return later.offset > c.offset && later.key == w.records[id].key
 	})
 }
@@ -230,15 +236,15 @@ func (w *world) checkDefinition(t *topic, s *site) {
 		return
 	}
 	if t.definitions[s] == nil {
-		t.definitions[s] = &definition{partitions: len(now.partitions), replicas: now.replicas}
+		t.definitions[s] = &definition{partitions: now.partitionCount, replicas: now.replicas}
 	}
 
 	own := t.definitions[s]
 	inUse := s == t.active && !t.moving && !w.racing
-	if len(now.partitions) < own.partitions || len(now.partitions) > own.partitions && inUse {
-		w.violate(10, "partitions-changed", t, "%s had %d partitions, and has %d", s.name, own.partitions, len(now.partitions))
+	if now.partitionCount < own.partitions || now.partitionCount > own.partitions && (inUse || w.has("modulo")) {
+		w.violate(10, "partitions-changed", t, "%s had %d partitions, and has %d", s.name, own.partitions, now.partitionCount)
 	}
-	own.partitions = len(now.partitions) // a standby grows with its source; see checkAddedPartitions
+	own.partitions = now.partitionCount // a standby grows with its source; see checkAddedPartitions
 
 	if now.replicas != own.replicas {
 		w.violate(10, "replication-factor-changed", t, "%s had %d replicas, and has %d", s.name, own.replicas, now.replicas)

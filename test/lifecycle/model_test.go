@@ -19,6 +19,7 @@ import (
 type model struct {
 	topics        []*topic
 	records       map[string]*record
+	secondRecords []string        // the IDs of the records in the secondSource
 	cutovers      map[string]bool // the IDs of the finished cutovers that the model includes
 	accepted      []string        // the blockers of the latest cutover that the operator has accepted
 	givenUp       []uniqueRange   // the records that a dry run has listed under the codes that the latest command accepts
@@ -57,6 +58,7 @@ type record struct {
 	firstOffset int64         // on its origin
 	timestamp   time.Time     // on its origin, once the oracle has read it there
 	age         time.Duration // of the timestamp that the producer has set
+	deleted     time.Time     // when the first tombstone for it was written
 	tombstone   bool
 	private     bool // it has the header that the filter drops
 	large       bool // it exceeds the size limit of the cluster b
@@ -98,6 +100,7 @@ type topic struct {
 	undrained       bool // a cutover may have left an aborted transaction on the old source
 	planned         bool // the latest promotion was not a failover
 	raced           bool // an application may have written during a cutover command
+	undone          bool // an undo may have left a fence or an aborted transaction on the standby
 	transactional   bool
 	unsynced        map[*site]bool  // the clusters with an ACL that the mirror does not sync
 	stranded        []entry         // the records that the latest promotion has left behind
@@ -170,23 +173,17 @@ func (t *topic) replicated() bool {
 	return t.phase == mirroring && !t.removed && !t.moving && t.on[t.active].exists()
 }
 
-func (w *world) nameOn(s *site, t *topic) string {
-	if w.has("rename") && s == w.sites[1] {
-		return "copy." + t.name
-	}
-	return t.name
-}
-
 type replicas map[*site]*replica
 
 // replica is a topic as a client has read it from one cluster.
 type replica struct {
-	id           [16]byte
-	partitions   []*partition
-	replicas     int
-	configs      map[string]string // including the broker's defaults
-	topicConfigs map[string]string // those that are set on the topic
-	access       map[string]bool   // by "PRINCIPAL OPERATION"
+	id             [16]byte
+	partitions     []*partition
+	partitionCount int // less than the number of partitions if they are shared; see separate
+	replicas       int
+	configs        map[string]string // including the broker's defaults
+	topicConfigs   map[string]string // those that are set on the topic
+	access         map[string]bool   // by "PRINCIPAL OPERATION"
 }
 
 func (r *replica) exists() bool { return len(r.partitions) > 0 }
@@ -203,6 +200,7 @@ type partition struct {
 	start, stable, end int64
 	entries            []entry             // the committed records
 	messages           []storedMessage     // the committed records of the running clients
+	secondRecords      []string            // the IDs of the records of the second deployment
 	timestamps         map[int64]time.Time // of the entries, by offset
 	commits            map[string]int64
 }
@@ -303,6 +301,11 @@ func (w *world) readReplica(t *topic, s *site, all settings) *replica {
 		}
 		return r.readConfigs(ctx, s, name)
 	})
+
+	r.partitionCount = len(r.partitions)
+	if s == w.sites[1] {
+		w.separate(t, r)
+	}
 	return r
 }
 
@@ -355,6 +358,8 @@ func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]
 				}
 			} else if m := w.clients.find(r.Value); m != nil {
 				p.messages = append(p.messages, storedMessage{m, r.Offset})
+			} else if slices.Contains(w.secondRecords, string(r.Value)) {
+				p.secondRecords = append(p.secondRecords, string(r.Value))
 			}
 		}
 		if p.stable, p.end = fetched.LastStableOffset, fetched.HighWatermark; fetched.Err != nil || after >= p.stable || after == next {

@@ -94,8 +94,11 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		}
 		result = w.attempt(kind, s, result.acceptable, synced)
 	}
-	purged := func(t *topic) bool { return w.compacted(t) || t.had("purged", "deleted", "replaced", "lost") }
-	if result.purged && slices.ContainsFunc(w.selected(s), purged) {
+	purged := func(t *topic) bool { return t.had("purged", "deleted", "replaced", "lost") }
+	if result.purged {
+		if !slices.ContainsFunc(w.selected(s), purged) { // compaction removes only what a later record replaces
+			w.violate(5, "export-fails-without-deletion/"+kind, s.topic, "%s", result.output)
+		}
 		w.withoutExport, w.accepted = true, append(w.accepted, strandedRecords, onlyCopy, "known_gaps")
 		giveUpGaps(w.selected(s))
 		result = w.attempt(kind, s, w.accepted, synced)

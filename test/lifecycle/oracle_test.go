@@ -164,6 +164,9 @@ func (w *world) lacking(t *topic, s *site, i int) (missing []entry) {
 
 // compactable reports whether the log cleaner may remove the first of some entries.
 func (w *world) compactable(t *topic, entries []entry) bool {
+	if w.mayHaveExpired(t, entries[0].record) {
+		return true
+	}
 	return w.compacted(t) && slices.ContainsFunc(entries[1:], func(later entry) bool { return later.key == entries[0].key })
 }
 
@@ -204,6 +207,7 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 func (w *world) checkCutover(t *topic, c *cutover) {
 	from, to := t.on[t.active], t.on[t.active.other]
 	w.checkPromotedOffsets(t, c)
+	w.checkCutoverEquivalence(t, c)
 	w.checkSwitch(t, c)
 	if t.stranded = w.unmirrored(t); len(t.stranded) > 0 {
 		t.note("stranded", t.active)
@@ -281,7 +285,7 @@ func (w *world) checkFlawless(t *topic, c *cutover) {
 	}
 
 	// The mirror treats the records of another producer on the standby as possible copies.
-	if c.kind == failover || t.recopied || t.had("written") {
+	if c.kind == failover || t.recopied || t.had("written") || w.sharesTarget() {
 		return
 	}
 	for name := range t.groups {
@@ -333,6 +337,7 @@ func (w *world) checkUndo(t *topic, c *cutover) {
 	}
 	from, to := t.on[t.active], t.on[t.active.other]
 	t.move(mirroring)
+	t.undone = true
 	// The changes that applications have made in between are now changes of a standby.
 	for _, access := range w.accesses() {
 		t.ownACLs[access] = t.ownACLs[access] || from.access[access] != to.access[access]
@@ -430,6 +435,7 @@ func (w *world) checkGaps(status status) {
 				w.checkGapsOn(t, t.active, gaps, status.healthy)
 				w.checkGapsOn(t, t.active.other, gaps, status.healthy)
 				w.checkDeletedRecords(t, gaps)
+				w.checkForeignGaps(t, gaps)
 			}
 		}
 	}
@@ -500,7 +506,7 @@ func (w *world) checkVerify(t *topic, caughtUp bool) {
 	complete := caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired
 	if equal {
 		w.checkCopied("equal", t)
-	} else if complete && !w.mayDiffer(t) && !w.differsInReverse(t) && !w.hasUnknownStart(t) {
+	} else if complete && !w.mayDiffer(t) && !w.sharesTarget() && !w.differsInReverse(t) && !w.hasUnknownStart(t) {
 		w.violate(4, fmt.Sprint("verify-rejects-correct-copy/", min(t.generation, 3), "-cutovers"), t, "%s", output)
 	}
 }
@@ -521,6 +527,7 @@ func (w *world) checkStatus(status status) {
 		}
 		if route := status.routes[t.route]; t.replicated() && !t.stopped && route != nil {
 			w.checkRoute(t, route)
+			w.checkEquivalence(t, route)
 		}
 	}
 }
@@ -661,6 +668,7 @@ func (w *world) checkRecovery() {
 			w.addTopic(t)
 		}
 	}
+	w.retireShared()
 	const rounds = 10 // a partition waits two minutes for the records that its target has lost, and again after the restart
 	for round := range rounds + 1 {
 		w.correctApplications()
@@ -704,6 +712,7 @@ func (w *world) checkCorrectSetup() {
 	}
 	w.read(true)
 	status := w.settle()
+	w.checkSecondSource()
 	for _, t := range w.topics {
 		w.checkVerify(t, true)
 	}
@@ -745,6 +754,9 @@ var lastCutovers = map[string][]string{
 // checkLastCutover shows where the groups and the ACLs are.
 func (w *world) checkLastCutover(t *topic) {
 	choices := lastCutovers[t.name]
+	if w.sharesTarget() {
+		choices = []string{"promote all accept"}
+	}
 	last, err := parseScenario(";" + choices[len(w.steps)%len(choices)])
 	require.NoError(w.t, err)
 	for _, st := range last.steps {
@@ -760,6 +772,9 @@ func (w *world) checkLastCutover(t *topic) {
 
 // mayDiffer reports whether an application or a fault may have made the copy differ from the topic, other than by a stranded tail.
 func (w *world) mayDiffer(t *topic) bool {
+	if len(w.differences(t, nil)) > 0 {
+		return true
+	}
 	return w.offsetsMayDiffer(t) || t.had("written", "lost", "deleted", "purged", "reset", "grown-standby", "grown-old",
 		"configured-standby", "configured-old", "created-standby", "created-old")
 }
@@ -775,7 +790,7 @@ func (w *world) offsetsMayDiffer(t *topic) bool {
 	if !w.has("same-offsets") {
 		return false
 	}
-	if t.shifted || t.had("written", "lost", "deleted", "reset", "created-standby", "created-old") {
+	if t.shifted || w.sharesTarget() || t.had("written", "marker", "lost", "deleted", "reset", "created-standby", "created-old") {
 		return true
 	}
 

@@ -29,7 +29,8 @@ func startReal(t *testing.T, n *simulation.Network, s *site, id string) cluster 
 	id = base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%-16s", id))
 	r := &realCluster{t: t, kafka: kafkatest.Start(t, kafkatest.Options{Heap: "256m", ClusterID: id, Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
-		"broker.session.timeout.ms": "15000", // a busy machine must not fence the only broker
+		"broker.session.timeout.ms":       "15000", // a busy machine must not fence the only broker
+		"log.cleaner.min.cleanable.ratio": "0.001",
 		// The step `clean` applies the retention, so that the oracle knows who has deleted a record.
 		"log.initial.task.delay.ms": "86400000", "log.retention.check.interval.ms": "86400000",
 	}})}

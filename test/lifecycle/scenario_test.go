@@ -93,8 +93,15 @@ func parseScenario(text string) (scenario, error) {
 
 func optionNames() []string {
 	names := []string{"processor", "second-deployment", "journey"}
-	for _, o := range slices.Concat(options, gatewayOptions, applicationOptions, settingOptions) {
+	for _, o := range slices.Concat(options, gatewayOptions, applicationOptions, settingOptions,
+		wireOptions, namingOptions, compactionOptions) {
 		names = append(names, o.name)
+	}
+	for _, v := range variations {
+		names = append(names, strings.Fields(v.options)...)
+	}
+	for _, way := range sharings {
+		names = append(names, strings.Fields(way)...)
 	}
 	for _, s := range shortfalls {
 		names = append(names, strings.Fields(s.options)...)

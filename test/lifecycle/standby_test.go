@@ -3,6 +3,7 @@ package lifecycle
 // This file has the options and the actions with which the standby holds less than its source, or has other settings.
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,6 +51,7 @@ var shortfalls = []shortfall{
 	{"existing-target existing-retention exclude-retention", "clean"},
 	{"existing-target existing-compacts", "clean"}, // cleanup.policy is excluded
 	{"size-limit", "produce-large"},                // route.on.oversized is skip
+	{"size-limit dead-letter", "produce-large"},
 	{"", "skip"},
 	{"", "purge"},
 	{"add-headers", ""}, // nothing is missing
@@ -121,7 +123,7 @@ func (s scenario) excludedConfigs() []string {
 
 // keepsOwnConfigs reports whether the two topics can have different configs that the route may not change.
 func (s scenario) keepsOwnConfigs() bool {
-	return !s.has("sync-existing") && s.hasAny("own-append-time", "existing-target", "more-partitions")
+	return !s.has("sync-existing") && s.hasAny("own-append-time", "existing-target", "more-partitions", "fewer-partitions")
 }
 
 // hasHistory reports whether the topics have records before the mirror starts.
@@ -185,7 +187,13 @@ func (w *world) newDefinition(t *topic, s *site) *definition {
 	}
 	if w.has("compacted") && t == w.topics[0] {
 		d.configs[cleanupPolicy] = "compact"
-		d.configs["segment.ms"] = "1000"
+		d.configs["segment.ms"] = fmt.Sprint(segmentTime.Milliseconds())
+	}
+	if w.has("expiring") {
+		d.configs[deleteRetentionMs] = fmt.Sprint(deleteRetention.Milliseconds())
+	}
+	if w.has("equal-retention") {
+		d.configs[retentionMs] = equalRetention
 	}
 	if w.hasHistory() || w.has("own-settings") {
 		d.configs[retentionMs] = "-1"
@@ -219,7 +227,7 @@ func (w *world) prepareTopic(t *topic) {
 			r.beforeStart = w.has("start-latest")
 		}
 	}
-	if !w.hasAny("existing-target", "more-partitions") {
+	if !w.hasAny("existing-target", "more-partitions", "fewer-partitions") {
 		return
 	}
 
@@ -227,6 +235,8 @@ func (w *world) prepareTopic(t *topic) {
 	if w.has("more-partitions") {
 		d.partitions++
 		t.note("grown", source.other)
+	} else if w.has("fewer-partitions") {
+		d.partitions = 1
 	}
 	if w.has("existing-retention") {
 		d.configs[retentionMs] = "12000"
@@ -238,15 +248,14 @@ func (w *world) prepareTopic(t *topic) {
 	w.createAs(t, source.other, d)
 }
 
-// startSecondDeployment lets another deployment mirror an empty topic with a short retention into the copy of t1.
+// startSecondDeployment lets another deployment mirror a topic with a short retention into the copy of t1.
 func (w *world) startSecondDeployment() {
-	const name = "other"
 	source := w.sites[0]
-	_, err := source.admin.CreateTopic(w.t.Context(), 1, 1, map[string]*string{retentionMs: new(secondRetention)}, name)
+	_, err := source.admin.CreateTopic(w.t.Context(), 1, 1, map[string]*string{retentionMs: new(secondRetention)}, secondSource)
 	require.NoError(w.t, err)
 
-	args := w.secondDeployment(name, w.nameOn(source.other, w.topics[0]))
-	w.stopSecond = w.startProcess(w.host(name), args...).Terminate
+	args := w.secondDeployment(secondSource, w.nameOn(source.other, w.topics[0]))
+	w.stopSecond = w.startProcess(w.host(secondSource), args...).Terminate
 }
 
 // produceLarge writes records that the cluster a accepts, and that the mirror skips.
@@ -288,6 +297,12 @@ func (r *replica) expiresSoon(partition int, offset int64) bool {
 	return r.hasPolicy("delete") && maxAge >= 0 && age.Milliseconds() > maxAge/2
 }
 
+// isOlderThanRetention reports whether the retention.ms allows the deletion of a record with a timestamp.
+func (r *replica) isOlderThanRetention(timestamp time.Time) bool {
+	maxAge, _ := strconv.ParseInt(r.configs[retentionMs], 10, 64) // brokers always report it
+	return maxAge >= 0 && time.Since(timestamp).Milliseconds() > maxAge
+}
+
 // clean applies the retention and the compaction that a topic has now, whoever has set them. The brokers never check the
 // retention themselves, so that the scenario decides when records expire.
 func (w *world) clean(t *topic, s *site) {
@@ -315,19 +330,20 @@ func (w *world) clean(t *topic, s *site) {
 	if !expired {
 		return
 	}
-	w.deleteRecords(t, s, starts)
+	reason := whileStandby
 	if w.isIntended(t, s, cleanupPolicy) && w.isIntended(t, s, retentionMs) && w.isIntended(t, s, retentionBytes) {
+		reason = byRetention
 		t.removedOn = s
 	}
+	w.deleteRecords(t, s, starts, reason)
 }
 
 // firstRetained returns the log start offset after retention has run. Each record counts as a segment of 100 bytes.
 func firstRetained(r *replica, p *partition) int64 {
-	maxAge, _ := strconv.ParseInt(r.configs[retentionMs], 10, 64) // brokers report both configs
-	maxBytes, _ := strconv.Atoi(r.configs[retentionBytes])
+	maxBytes, _ := strconv.Atoi(r.configs[retentionBytes]) // brokers always report it
 	start := p.start
 	for i, e := range p.entries {
-		tooOld := maxAge >= 0 && time.Since(p.timestamps[e.offset]).Milliseconds() > maxAge
+		tooOld := r.isOlderThanRetention(p.timestamps[e.offset])
 		tooMuch := maxBytes >= 0 && (len(p.entries)-i)*100 > maxBytes
 		if !tooOld && !tooMuch {
 			break
@@ -399,6 +415,7 @@ func (g *generator) generateWithSecondDeployment() scenario {
 	g.options = append(g.options, "second-deployment")
 	for range 2 + g.IntN(3) {
 		g.add("produce", "t1")
+		g.add("produce-second")
 		g.add("settle")
 		g.add("purge", "t1", "active")
 		g.add(g.pick([]string{"restart", "reload", "wait"}))

@@ -124,6 +124,7 @@ func (w *world) performOrPostpone(st step, pause time.Duration) {
 	w.perform(st)
 	time.Sleep(pause)
 	w.observe()
+	w.runCleaners()
 }
 
 func (w *world) clearPostponed() {

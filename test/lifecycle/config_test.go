@@ -1,0 +1,126 @@
+package lifecycle
+
+// This file turns the options of a scenario into the configuration file.
+
+import (
+	"encoding/json"
+	"os"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+)
+
+// section is a part of the configuration file.
+type section map[string]any
+
+// set sets a key such as route.on.oversized.
+func (s section) set(key string, value any) {
+	name, rest, nested := strings.Cut(key, ".")
+	if !nested {
+		s[name] = value
+		return
+	}
+
+	inner, exists := s[name].(section)
+	if !exists {
+		inner = section{}
+		s[name] = inner
+	}
+	inner.set(rest, value)
+}
+
+// configKey is a key that an option sets. Every scenario has the empty option.
+type configKey struct {
+	option, key string
+	value       any
+}
+
+// configKeys returns the keys of all options. A later entry replaces an earlier one.
+func (w *world) configKeys(patterns []string) []configKey {
+	return []configKey{
+		{"", "route.source", section{"name": "a", "bootstrap": []string{w.sites[0].address}}},
+		{"", "route.target", section{"name": "b", "bootstrap": []string{w.sites[1].address}}},
+		{"", "route.topics.include", append([]string{"t1", "t2"}, patterns...)},
+		{"", "route.topics.discover_interval", w.discoverInterval().String()},
+		{"", "route.sync.groups.include", []string{"g.*"}},
+		{"", "route.sync.configs.include", []string{"segment.ms"}},
+		{"", "route.sync.configs.exclude", w.excludedConfigs()},
+		{"", "route.sync.configs.overrides", w.overrides()},
+		{"", "worker", section{"memory": "2GiB", "streams": 1, "fetchers": 1}},
+		{"", "controller.rebalance.settle_time", "1s"},
+		{"", "coordination", section{"backend": "kafka", "session_timeout": "10s"}},
+
+		{"pattern", "route.topics.include", append([]string{"t.*"}, patterns...)},
+		{"rename", "route.topics.rename", "copy.{topic}"},
+		{"rename-matching", "route.topics.rename", "to-{target}.{topic}"},
+		{"mapping", "route.topics.mapping.t2", mappedTopic},
+		{"fan-in", "route.topics.mapping.t2", w.nameOn(w.sites[1], w.topics[0])},
+		{"modulo", "route.topics.partition_mismatch", "modulo"},
+		{"no-create", "route.topics.create", false},
+		{"standby-replicas", "route.topics.replication_factor", w.sites[1].cluster.replicas(standbyReplicas)},
+
+		{"key-filter", "route.topics.overrides.TOPIC.filter.key.matches", "^k[^3]$"},
+		{"header-filter", "route.topics.overrides.TOPIC.filter.header", section{"name": audienceHeader, "matches": "public"}},
+		{"drop-tombstones", "route.topics.overrides.TOPIC.filter.tombstones", "drop"},
+		{"add-headers", "route.topics.overrides.TOPIC.transform.add_headers.origin", "a"},
+
+		{"acls", "route.sync.acls.enabled", true},
+		{"sync-existing", "route.sync.configs.existing_topics", true},
+		// A franz-go member stores its ID as the metadata of its offsets, and does not need it again.
+		{"gateway", "route.readiness.ignore", []string{"offset_metadata_dropped"}},
+		{"processor", "route.readiness.ignore", []string{"stateful_application"}},
+		{"processor", "route.sync.groups.outputs." + processor, []string{".*t2"}},
+
+		{"start-target", "route.start", "target"},
+		{"start-time", "route.start", "24h"},
+		{"start-latest", "route.start", "latest"},
+		{"size-limit", "route.on.oversized", "skip"},
+		{"dead-letter", "route.on.oversized", "dead-letter"},
+		{"dead-letter", "route.dead_letter.topic", "dead-letters"},
+		{"same-offsets", "route.preserve_offsets", true},
+		{"recompress", "route.target_codecs", []string{"snappy"}},
+		{"progress-group", "route.progress_group", "progress"},
+
+		{"slow-commits", "worker.commit_interval", "10m"},
+		{"keep-batches", "worker.merge_batches", false},
+	}
+}
+
+// writeConfig writes the configuration file. The route also includes the given patterns.
+func (w *world) writeConfig(patterns ...string) {
+	file := section{}
+	for _, one := range w.configKeys(patterns) {
+		if one.option != "" && !w.has(one.option) {
+			continue
+		}
+		for _, t := range w.topics[:2] { // an override for t3 would be reported until that topic exists
+			file.set(strings.Replace(one.key, "TOPIC", t.name, 1), one.value)
+		}
+	}
+
+	text, err := json.MarshalIndent(file, "", "  ") // JSON is valid YAML
+	require.NoError(w.t, err)
+	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), text, 0o600))
+}
+
+// mappedTopic is the copy of t2 with the option "mapping".
+const mappedTopic = "mapped.t2"
+
+func (w *world) nameOn(s *site, t *topic) string {
+	switch {
+	case s == w.sites[0]:
+		return t.name
+	case w.has("fan-in") && t == w.topics[1]:
+		return w.nameOn(s, w.topics[0])
+	case w.has("mapping") && t == w.topics[1]:
+		return mappedTopic
+	case w.has("rename-matching"):
+		return "to-b." + t.name
+	case w.has("rename"):
+		return "copy." + t.name
+	}
+	return t.name
+}
+
+// modelName returns the name that a topic has on the cluster a.
+func modelName(topic string) string { return topic[strings.LastIndex(topic, ".")+1:] }

@@ -1,0 +1,215 @@
+package lifecycle
+
+// This file has property 11: a good verdict means that applications would find the same data on the other cluster.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The codes of the findings that report a difference between the clusters.
+const (
+	targetDeletedRecords  = "target_deleted_records"
+	partitionCountsDiffer = "partition_counts_differ"
+	keysDiffer            = "keys_differ"
+	keysNotCompared       = "keys_not_compared"
+)
+
+// difference is something that an application would notice if it moved to the standby. The records that the mirror has
+// not copied are the subject of the properties 1 and 4.
+type difference struct {
+	code      string // of the finding that reports it
+	cause     string // only tells the classes of violations apart
+	partition int
+	detail    string
+	// optional is true if a finding is neither required nor false, because another report or a user's action covers it.
+	optional bool
+}
+
+// differences compares the clusters. The gaps are those that a cutover reports.
+func (w *world) differences(t *topic, gaps map[partitionID]offsetRange) []difference {
+	active := t.on[t.active]
+	standby := t.on[t.active.other]
+	if !active.exists() || !standby.exists() {
+		return nil
+	}
+
+	all := countDifferences(active, standby)
+	for i := range active.partitions {
+		all = append(all, w.deletedOnStandby(t, i)...)
+		all = append(all, w.differentKeys(t, i, gaps[partitionID{t.name, i}])...)
+	}
+	return all
+}
+
+// countDifferences compares the partition counts, from which a producer computes the partition of a key.
+func countDifferences(active, standby *replica) []difference {
+	if active.partitionCount == standby.partitionCount {
+		return nil
+	}
+
+	found := difference{code: partitionCountsDiffer, cause: "more"}
+	if standby.partitionCount < active.partitionCount {
+		found.cause = "fewer"
+	}
+	found.detail = fmt.Sprintf("the standby has %d partitions instead of %d", standby.partitionCount, active.partitionCount)
+	return []difference{found}
+}
+
+// deletedOnStandby returns the records of the active cluster that precede the log start offset of the standby.
+func (w *world) deletedOnStandby(t *topic, i int) (all []difference) {
+	standby := t.on[t.active.other]
+	for _, e := range t.on[t.active].partition(i).entries {
+		removal, deleted := t.deletions[copyID{e.record, standby.id}]
+		if !deleted || removal == byRetention || standby.partition(i).has(e.record) {
+			continue
+		}
+
+		// Nothing shows whether a record was deleted early once the retention would have deleted it too.
+		retained := standby.configs[retentionBytes] == "-1" && !standby.isOlderThanRetention(e.timestamp)
+		all = append(all, difference{
+			code: targetDeletedRecords, cause: "purged", partition: i,
+			detail:   fmt.Sprintf("the standby has deleted %v of partition %d", e, i),
+			optional: !retained || removal == whileActive,
+		})
+	}
+	return all
+}
+
+// copyID identifies a record in one topic of one cluster.
+type copyID struct {
+	record  *record
+	topicID [16]byte
+}
+
+// deletion says why the log start offset has passed a record.
+type deletion int
+
+const (
+	byRetention  deletion = iota // under configs that a user has chosen
+	whileActive                  // by an application that no longer needs the record
+	whileStandby                 // by mistake
+)
+
+// differentKeys returns the keys of a compacted topic that have different latest values on the clusters.
+func (w *world) differentKeys(t *topic, i int, gap offsetRange) (all []difference) {
+	active := t.on[t.active]
+	standby := t.on[t.active.other]
+	if !active.hasPolicy("compact") && !standby.hasPolicy("compact") {
+		return nil
+	}
+
+	log := active.partition(i)
+	want := log.table()
+	got := standby.partition(i).table()
+	either := maps.Clone(want)
+	maps.Copy(either, got)
+
+	// A key differs by configuration, or until the mirror has caught up, or because of a reported gap.
+	covered := func(r *record) bool {
+		uncopied := !r.copied && r.origin == t.active
+		inGap := gap.from <= r.firstOffset && r.firstOffset < gap.to
+		pending := r.generation == t.generation && log.has(r)
+		return r.origin == w.sites[0] && w.omits(r.origin, r) || w.filters(r) || r.skipped || uncopied && (inGap || pending)
+	}
+	readable := log.stable == log.end && standby.partition(i).stable == standby.partition(i).end
+	isTable := active.hasPolicy("compact") && standby.hasPolicy("compact")
+
+	for _, key := range slices.Sorted(maps.Keys(either)) {
+		if want[key] == got[key] {
+			continue
+		}
+		history := w.recordsOfKey(either[key])
+		deleted := &record{id: "deleted"}
+		all = append(all, difference{
+			code: keysDiffer, cause: whyKeyDiffers(t, history), partition: i,
+			detail: fmt.Sprintf("the key %s of partition %d is %s on the active cluster, and %s on the standby",
+				key, i, cmp.Or(want[key], deleted).id, cmp.Or(got[key], deleted).id),
+			optional: !readable || !isTable || slices.ContainsFunc(history, covered),
+		})
+	}
+	return all
+}
+
+// whyKeyDiffers names the likely cause of a difference.
+func whyKeyDiffers(t *topic, history []*record) string {
+	switch {
+	case t.had("deleted", "lost"):
+		return "lost-records"
+	case slices.ContainsFunc(history, func(r *record) bool { return r.stray }):
+		return "foreign-record"
+	case slices.ContainsFunc(history, func(r *record) bool { return r.inGap }):
+		return "stranded-tail"
+	}
+	return "expired-tombstone"
+}
+
+// checkEquivalence checks that a settled route is ready only without a difference, and that it reports no false one.
+func (w *world) checkEquivalence(t *topic, route *routeStatus) {
+	if !w.settled {
+		return
+	}
+
+	found := w.differences(t, nil)
+	for _, d := range found {
+		if route.failover == ready && !d.optional {
+			w.violate(11, "ready-hides/"+d.code+"/"+d.cause, t, "%s", d.detail)
+		}
+	}
+
+	if t.had("lost", "deleted", "replaced") || t.paused || w.transaction != nil {
+		return
+	}
+	for _, c := range route.conditions {
+		compares := slices.Contains([]string{targetDeletedRecords, partitionCountsDiffer, keysDiffer}, c.Code)
+		exists := slices.ContainsFunc(found, func(d difference) bool { return d.code == c.Code })
+		named := slices.Contains(topicName.FindAllString(strings.Join(c.Subjects, " "), -1), t.name)
+		if compares && named && !exists && c.Severity != "info" {
+			w.violate(11, "false-difference/"+c.Code, t, "%s", c.Message)
+		}
+	}
+}
+
+// checkCutoverEquivalence checks that a promote or a failover has a finding for each difference, and that it reports no
+// missing offsets only if the standby lacks no record. The topic has not moved yet.
+func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
+	if c.changed || c.kind == failover && !c.synced { // a failover knows only what the mirror has seen before
+		return
+	}
+
+	found := w.differences(t, c.gaps)
+	if before := c.before[t]; c.kind == reverse && before != nil && before[t.active].exists() && t.on[t.active.other].exists() {
+		// The opposite direction may have added partitions to the old source by now.
+		found = append(found, countDifferences(before[t.active], t.on[t.active.other])...)
+	}
+
+	for _, d := range found {
+		if d.optional {
+			continue
+		}
+		reported := c.warnsOf(d.code, t) || d.code == keysDiffer && (c.warnsOf(keysNotCompared, t) || c.warnsOfLoss)
+		if !reported {
+			w.violate(11, c.kind+"-hides/"+d.code+"/"+d.cause, t, "%s", d.detail)
+		}
+		gap, listed := c.gaps[partitionID{t.name, d.partition}]
+		if d.code == targetDeletedRecords && listed && gap.from == gap.to {
+			w.violate(11, "missing-0-is-false/"+c.kind, t, "%s", d.detail)
+		}
+	}
+}
+
+// checkForeignGaps checks that the mirror calls neither its own records nor a transaction marker the records of another producer.
+func (w *world) checkForeignGaps(t *topic, gaps []knownGap) {
+	written := t.had("written", "created", "lost", "deleted", "reset", "stranded") || t.undone
+	if written || w.has("second-deployment") || w.crashed && (w.compacted(t) || t.had("purged")) {
+		return
+	}
+	for _, g := range gaps {
+		if g.Kind == "foreign" && modelName(g.Topic) == t.name {
+			w.violate(11, "false-difference/foreign-gap", t, "no producer has written to the standby, but there is the gap %+v", g)
+		}
+	}
+}
