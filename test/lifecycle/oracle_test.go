@@ -164,7 +164,7 @@ func (w *world) lacking(t *topic, s *site, i int) (missing []entry) {
 
 // compactable reports whether the log cleaner may remove the first of some entries.
 func (w *world) compactable(t *topic, entries []entry) bool {
-	if w.mayHaveExpired(t, entries[0].record) {
+	if entries[0].copied && w.mayHaveExpired(t, entries[0].record) {
 		return true
 	}
 	return w.compacted(t) && slices.ContainsFunc(entries[1:], func(later entry) bool { return later.key == entries[0].key })
