@@ -48,7 +48,7 @@ func (s scenario) discoverInterval() time.Duration {
 	return 10 * time.Second
 }
 
-// journey adds up to three of the procedures that the guides describe, and often gives up the standby at the end.
+// journey adds one or two of the procedures that the guides describe, and often gives up the standby at the end.
 func (g *generator) journey() {
 	g.options = append(g.options, "journey")
 	if !g.has("pattern") && g.chance(50) {
@@ -96,11 +96,14 @@ func (g *generator) migration() {
 
 // disaster loses the active cluster, which returns with its data or empty.
 func (g *generator) disaster() {
+	group := g.pick(groups)
+	g.progress(group)
 	g.maybe(70, "settle")
 	g.loseSource()
 	g.add("failover", "all", "accept")
-	g.maybe(70, "produce", g.focus)
-	g.maybe(50, "consume", g.focus)
+	if g.chance(70) {
+		g.progress(group)
+	}
 
 	back := "failback"
 	if g.chance(50) {
@@ -108,6 +111,9 @@ func (g *generator) disaster() {
 		back = "rebuild"
 	}
 	g.add("heal")
+	if g.chance(25) {
+		g.startWithOldSite(group)
+	}
 	g.noise(1)
 	g.maybe(70, "settle")
 	g.add(back, "all", "accept")
@@ -173,9 +179,13 @@ func withMistakes(s scenario, seed uint64) scenario {
 
 	for i, st := range s.steps {
 		interrupts := slices.ContainsFunc(s.steps[max(0, i-2):i], step.postpones)
+		next := st[0]
+		if st.postpones() && i+2 < len(s.steps) { // the mistake precedes the interruption of a cutover
+			next = s.steps[i+2][0]
+		}
 		length := len(g.steps)
 		for _, kind := range enabled {
-			if slices.Contains(mistakes[kind].before, st[0]) && !interrupts && g.chance(60) {
+			if slices.Contains(mistakes[kind].before, next) && !interrupts && g.chance(60) {
 				mistakes[kind].add(g, group)
 			}
 		}
@@ -185,7 +195,7 @@ func withMistakes(s scenario, seed uint64) scenario {
 			g.maybe(40, "settle")
 		}
 		g.steps = append(g.steps, st)
-		if mistaken {
+		if mistaken && !st.postpones() {
 			g.maybe(40, "stop-misplaced")
 		}
 	}
@@ -195,7 +205,7 @@ func withMistakes(s scenario, seed uint64) scenario {
 // progress lets a group read new records.
 func (g *generator) progress(group string) {
 	g.add("produce", g.focus)
-	g.add("consume", g.focus, "active", group, "all")
+	g.add("consume", g.focus, "active", group, "all", g.pick([]string{"x1", "x9", "x9"}))
 }
 
 func (g *generator) startOnStandby(group string) {
