@@ -29,6 +29,9 @@
 //     lists a range only if the other cluster lacks one of its records, or is about to delete it. A topic keeps its replication
 //     factor, its partitions and its own configs, a cutover announces the partitions that it adds, and no setting that the
 //     route has for b appears on a.
+//  11. If a route is ready, or a cutover has no finding for a topic, applications find the same records, partition count and
+//     latest value of each key on the standby, apart from configured differences. A report of 0 missing offsets is true. The
+//     status reports no difference that does not exist, and calls no marker and no copy the record of another producer.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`. If a
 // route was ready then, and applications have only used it normally since, no report excuses a flaw: a promote has no blocker,
@@ -65,18 +68,41 @@
 //
 //	short-retention own-settings; produce t1 active x3; settle; clean t1 standby; promote all careful; rebuild all careful
 //
-// These ways to hold less are not generated:
+// Each scenario then gets further options and steps at random points (variation_test.go): renames, other partition counts,
+// an equal retention that the clusters apply at different times, DeleteRecords and late abort markers on the standby, and
+// compaction with tombstones. The step `expire` runs the log cleaner before and after delete.retention.ms. The mirror often
+// misses such steps, because it is stopped, paused or cut off.
 //
-//   - route.on with `dead-letter`, or `skip` for refused records. The mirror skips the record as it does with `oversized: skip`.
-//   - route.on with `continue` for target_lost and diverged. The same records are missing until the operator resets the partition.
-//   - route.loops `drop`. It needs two routes that write at the same time, so no cluster is the active one.
-//   - A second source that writes records to the target topic. With the option `second-deployment`, that source is empty, and
-//     has a shorter retention.
-//   - `partition_mismatch: modulo`. The oracle expects each record in the partition with its own number.
-//   - Tombstones that expire. The embedded log cleaner keeps them.
-//   - A replaced cluster b with `start: latest`. The oracle cannot know the offsets at which the route starts again.
+//	compacted expiring; produce t1 active x3; stop-mirror; delete-keys t1 x1; expire t1 active; heal; promote all careful
+//
+// In every tenth seed, several sources write to one target partition: two topics of the route, two deployments, or two
+// partitions with `modulo`. Such a topic has no failback, so the scenario has at most one cutover.
 //
 // A rejection by `verify` is not checked if a filter, added headers or LogAppendTime apply to records that came from b.
+//
+// # Configuration that is not drawn
+//
+// config_test.go lists the keys that the options set. These other keys and values also affect the data:
+//
+//   - route.isolation `read_uncommitted` and route.delivery `at-least-once`. They give up property 2, and the oracle finds a
+//     record by its only offset.
+//   - route.loops `drop`, `routes` and `runtime_routes`. The model has two clusters, and one of them is active for each topic.
+//   - route.on.refused. The embedded brokers reject a record only for its size. Its policies are those of route.on.oversized.
+//   - route.on.oversized `raise`. It changes a topic config, which the oracle cannot tell from a violation of property 10.
+//   - route.on.deleted, diverged, foreign_writer, recreated, target_lost and truncated. The faults are drawn, but only with
+//     the default policies. The oracle learns of intended losses and duplicates from the operator's `partitions reset`.
+//   - route.topics.exclude and route.sync.groups.exclude. The model has no topic or group that must stay behind.
+//   - route.topics.mapping_file. It fills the same table as route.topics.mapping.
+//   - route.topics.rename with a suffix. The oracle finds the topics in messages and prefixed ACLs by the ends of their names.
+//   - route.topics.create `false`, except with `modulo`, and route.sync.configs.enabled `false`. The operator would have to
+//     repeat each change of a topic on the standby.
+//   - route.start with a point in time, which a duration also yields; `target` with the records of another mirror; and
+//     `latest` with a replaced cluster b. In the last two cases, the oracle cannot know where the route starts.
+//   - route.readiness.ignore, apart from two codes. It turns off the verdicts that the test checks.
+//   - worker.spill. A killed process shares the test's file system, so it would still change its files.
+//   - route.limits, the limits of a topic, worker.max_request_size and worker.memory. The scenarios write too little to reach
+//     them. The step `lag` stands for a slow mirror.
+//   - coordination.backend and offsets. The state is always on the target, because the simulation has no ZooKeeper.
 //
 // # Search, replay and shrink
 //
@@ -115,6 +141,8 @@
 //	oracle_test.go    the properties 1 to 6
 //	switch_test.go    the properties 7 to 9, for gateways_test.go and the running clients of clients_test.go
 //	loss_test.go      the property 10, for the options, actions and scenarios of standby_test.go
+//	equivalence_test.go  the property 11, for variation_test.go, compaction_test.go and sharing_test.go
+//	config_test.go    the configuration file
 //	world_test.go     one run, with its processes
-//	embedded_test.go, log_test.go, coordinator_test.go, real_test.go  the two kinds of clusters
+//	embedded_test.go, log_test.go, cleaner_test.go, coordinator_test.go, real_test.go  the two kinds of clusters
 package lifecycle

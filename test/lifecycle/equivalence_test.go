@@ -203,7 +203,7 @@ func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
 
 // checkForeignGaps checks that the mirror calls neither its own records nor a transaction marker the records of another producer.
 func (w *world) checkForeignGaps(t *topic, gaps []knownGap) {
-	written := t.had("written", "created", "lost", "deleted", "reset", "stranded") || t.undone
+	written := t.had("written", "created", "lost", "deleted", "reset") || t.undone
 	if written || w.has("second-deployment") || w.crashed && (w.compacted(t) || t.had("purged")) {
 		return
 	}

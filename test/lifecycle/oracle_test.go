@@ -193,7 +193,8 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 		original, onActive := from.find(e.record)
 		passed := onActive && original.offset < from.commits[name]
 		again := slices.ContainsFunc(to.entries, func(later entry) bool { return later.record == e.record && later.offset >= position })
-		absent := e.purged || !onActive && w.omits(t.active.other, e.record)
+		compacted := e.copied && w.compacted(t) // the record that has replaced it may be in a gap
+		absent := e.purged || !onActive && (compacted || w.omits(t.active.other, e.record))
 		if e.offset < position && g.unread[e.record] && !passed && !again && !absent && !w.compactable(t, to.entries[at:]) {
 			skipped = append(skipped, e)
 		} else if e.offset >= position && passed && !e.stray {

@@ -46,7 +46,7 @@ var variations = []variation{
 	{20, "compacted", []string{"produce t1; compact t1 active; compact t1 standby", "compact t1", "delete-keys t1"}},
 	{12, "equal-retention", []string{"produce TOPIC; settle; clean TOPIC standby", "clean TOPIC"}},
 	{12, "", []string{"purge TOPIC standby"}},
-	{15, "", []string{"late-marker TOPIC", "late-marker TOPIC; produce TOPIC"}},
+	{15, "late-markers", []string{"late-marker TOPIC", "wait; late-marker TOPIC; produce TOPIC"}},
 	{8, "", []string{"grow TOPIC standby", "grow TOPIC"}},
 	{6, "two-partitions fewer-partitions", nil}, // the mirror adds the missing partition
 }
@@ -159,7 +159,7 @@ func (g *generator) vary(v variation) {
 
 // insert lets a function add steps at a random point, but not between `during` or `at` and their cutover.
 func (g *generator) insert(add func()) {
-	at := 1 + g.IntN(len(g.steps))
+	at := 1 + max(g.IntN(len(g.steps)), g.IntN(len(g.steps))) // more can go wrong after the first cutover
 	for slices.ContainsFunc(g.steps[max(0, at-2):at], step.postpones) {
 		at--
 	}
