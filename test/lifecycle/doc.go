@@ -10,7 +10,8 @@
 //  2. No record is stored twice, and the mirror writes nothing to the active cluster of a topic.
 //  3. A group that is reported as exact neither skips nor repeats. No group skips a record unless the operator has accepted
 //     a blocker. Only applications change the committed offsets on the active cluster. The committed offsets of an
-//     application that reads, processes and writes are never ahead of its results, on either cluster.
+//     application that reads, processes and writes are never ahead of its results, on either cluster. A planned promote
+//     repeats no record, and a failback feeds no group that runs on both clusters, unless the operator has accepted that.
 //  4. Every good verdict is true, and a correct, quiet setup gets a good verdict. That covers `wait`, `verify`, healthy,
 //     ready, lag 0, the gaps, the export, and the ACLs and configs of the active cluster.
 //  5. No command hangs or is refused without a reason. When the faults end, the remedies lead back to a healthy route.
@@ -32,6 +33,10 @@
 //  11. If a route is ready, or a cutover has no finding for a topic, applications find the same records, partition count and
 //     latest value of each key on the standby, apart from configured differences. A report of 0 missing offsets is true. The
 //     status reports no difference that does not exist, and calls no marker and no copy the record of another producer.
+//  12. While nothing changes, the status, the dry run and the command agree on whether a cutover is possible, and on its
+//     codes. The plan names everything that makes the route not ready. Each run compares them when its faults have ended.
+//  13. Every journey can be finished. New topics have a copy after a migration, a standby can be retired while it is off, and
+//     a replaced source needs no restart. A stranded tail, a planned promote and another deployment raise no alarm.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`. If a
 // route was ready then, and applications have only used it normally since, no report excuses a flaw: a promote has no blocker,
@@ -74,6 +79,13 @@
 // misses such steps, because it is stopped, paused or cut off.
 //
 //	compacted expiring; produce t1 active x3; stop-mirror; delete-keys t1 x1; expire t1 active; heal; promote all careful
+//
+// Every sixth seed is a journey of the guides: a rehearsal, a migration topic by topic, a disaster after which the source
+// returns with its data or empty, and a retirement. In the scenarios without gateways, applications also make mistakes before
+// the cutovers. They start on the standby, crash without leaving their group, leave offsets in an open transaction, or get an
+// ACL that is not synced. With the step `neighbor`, another deployment promotes a topic of its own.
+//
+//	members; produce t1 active x3; consume t1 active g1 all x1; outage t1 active hang; join t1 standby g1; failover all careful
 //
 // In every tenth seed, several sources write to one target partition: two topics of the route, two deployments, or two
 // partitions with `modulo`. Such a topic has no failback, so the scenario has at most one cutover.
@@ -128,8 +140,9 @@
 //
 // A killed process is cut off and then stopped. A frozen process is cut off by links that deliver its bytes later, but its
 // timers still run. Each cluster has one broker, and every topic has one replica. An embedded cluster only reports a higher
-// replication factor. On real brokers, the steps `offline`, `lag` and `fail` do nothing. The step `consume` commits offsets
-// without joining the group. The running clients use neither TLS nor SASL, and commit no offsets in transactions.
+// replication factor. On real brokers, the steps `offline`, `lag` and `fail` do nothing. Outside the gateways, a group has at
+// most one member on each cluster, with the classic protocol.
+// The running clients use neither TLS nor SASL, and commit no offsets in transactions.
 //
 // # Files
 //
@@ -142,6 +155,8 @@
 //	switch_test.go    the properties 7 to 9, for gateways_test.go and the running clients of clients_test.go
 //	loss_test.go      the property 10, for the options, actions and scenarios of standby_test.go
 //	equivalence_test.go  the property 11, for variation_test.go, compaction_test.go and sharing_test.go
+//	agreement_test.go  the property 12
+//	outcomes_test.go  the property 13, for journeys_test.go and members_test.go
 //	config_test.go    the configuration file
 //	world_test.go     one run, with its processes
 //	embedded_test.go, log_test.go, cleaner_test.go, coordinator_test.go, real_test.go  the two kinds of clusters
