@@ -65,7 +65,7 @@ func startEmbedded(t *testing.T, n *simulation.Network, s *site, id string) clus
 	e.transactions = map[string]*transactionState{}
 	e.failing = map[kmsg.Key]time.Time{}
 	var err error
-	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id),
+	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.GroupMaxSessionTimeout(runningSession),
 		kfake.ListenFn(func(_, _ string) (net.Listener, error) { return e.private.Listen(apps, s.address), nil }))
 	require.NoError(t, err)
 	e.listener = n.Listen(s.name, s.address)
@@ -282,7 +282,8 @@ func (e *embedded) refreshLocked(topic string, replicas int) {
 	config := func(key string) string { return *cmp.Or(info.Configs[key], new("")) }
 	for _, l := range e.logs[info.TopicID] {
 		l.appendTime = config(timestampType) == "LogAppendTime"
-		l.sizeLimit, _ = strconv.Atoi(config("max.message.bytes")) // 0 if it is not set
+		l.sizeLimit, _ = strconv.Atoi(config("max.message.bytes"))                                      // 0 if it is not set
+		l.deleteRetention, _ = time.ParseDuration(cmp.Or(config(deleteRetentionMs), "86400000") + "ms") // it is a number
 	}
 }
 
@@ -330,6 +331,9 @@ func (e *embedded) handle(request kmsg.Request) kmsg.Response {
 		defer e.wakeFetches()
 		return e.writeMarkers(request)
 	case *kmsg.EndTxnRequest:
+		if request.TransactionalID == offsetsTransaction { // kfake has the offsets
+			return nil
+		}
 		e.appendMarkers(request.ProducerID, request.ProducerEpoch+1, request.Commit) // KIP-890
 		return &kmsg.EndTxnResponse{ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch + 1}
 	}

@@ -164,6 +164,9 @@ func (w *world) lacking(t *topic, s *site, i int) (missing []entry) {
 
 // compactable reports whether the log cleaner may remove the first of some entries.
 func (w *world) compactable(t *topic, entries []entry) bool {
+	if entries[0].copied && w.mayHaveExpired(t, entries[0].record) {
+		return true
+	}
 	return w.compacted(t) && slices.ContainsFunc(entries[1:], func(later entry) bool { return later.key == entries[0].key })
 }
 
@@ -190,7 +193,8 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 		original, onActive := from.find(e.record)
 		passed := onActive && original.offset < from.commits[name]
 		again := slices.ContainsFunc(to.entries, func(later entry) bool { return later.record == e.record && later.offset >= position })
-		absent := e.purged || !onActive && w.omits(t.active.other, e.record)
+		compacted := e.copied && w.compacted(t) // the record that has replaced it may be in a gap
+		absent := e.purged || !onActive && (compacted || w.omits(t.active.other, e.record))
 		if e.offset < position && g.unread[e.record] && !passed && !again && !absent && !w.compactable(t, to.entries[at:]) {
 			skipped = append(skipped, e)
 		} else if e.offset >= position && passed && !e.stray {
@@ -204,11 +208,16 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 func (w *world) checkCutover(t *topic, c *cutover) {
 	from, to := t.on[t.active], t.on[t.active.other]
 	w.checkPromotedOffsets(t, c)
+	w.checkCutoverEquivalence(t, c)
 	w.checkSwitch(t, c)
 	if t.stranded = w.unmirrored(t); len(t.stranded) > 0 {
 		t.note("stranded", t.active)
 	}
 	w.checkFlawless(t, c)
+	w.checkPendingOffsets(t, c)
+	w.checkUnsyncedAccess(t, c)
+	t.planned = c.kind != failover
+	t.raced = t.raced || c.changed
 	if tx := w.transaction; tx != nil && tx.topic == t && tx.site == t.active {
 		for _, r := range tx.hidden { // checkGaps checks them when the transaction has ended
 			r.inGap, t.stranded = true, append(t.stranded, entry{r, -1})
@@ -277,7 +286,7 @@ func (w *world) checkFlawless(t *topic, c *cutover) {
 	}
 
 	// The mirror treats the records of another producer on the standby as possible copies.
-	if c.kind == failover || t.recopied || t.had("written") {
+	if c.kind == failover || t.recopied || t.had("written") || w.sharesTarget() {
 		return
 	}
 	for name := range t.groups {
@@ -329,6 +338,7 @@ func (w *world) checkUndo(t *topic, c *cutover) {
 	}
 	from, to := t.on[t.active], t.on[t.active.other]
 	t.move(mirroring)
+	t.undone = true
 	// The changes that applications have made in between are now changes of a standby.
 	for _, access := range w.accesses() {
 		t.ownACLs[access] = t.ownACLs[access] || from.access[access] != to.access[access]
@@ -365,6 +375,8 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 		w.violate(3, "exact-group-skips", t, "after the %s, %s skips %v of partition %d", c.kind, name, skipped, i)
 	case len(repeated) > 0 && exact && current && !t.recopied:
 		w.violate(3, "exact-group-repeats", t, "after the %s, %s repeats %v of partition %d", c.kind, name, repeated, i)
+	case len(repeated) > 0 && c.kind != failover && !c.changed && !t.recopied && !w.hasAccepted(groupBlockers):
+		w.violate(3, "promote-repeats", t, "%s repeats %v of partition %d, and no blocker was accepted", name, repeated, i)
 	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.changed || c.kind == failover && !t.groups[name].known:
 	case committed && (c.kind != failover || !t.had("rewound")):
 		w.violate(3, "group-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
@@ -424,6 +436,7 @@ func (w *world) checkGaps(status status) {
 				w.checkGapsOn(t, t.active, gaps, status.healthy)
 				w.checkGapsOn(t, t.active.other, gaps, status.healthy)
 				w.checkDeletedRecords(t, gaps)
+				w.checkForeignGaps(t, gaps)
 			}
 		}
 	}
@@ -494,7 +507,7 @@ func (w *world) checkVerify(t *topic, caughtUp bool) {
 	complete := caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired
 	if equal {
 		w.checkCopied("equal", t)
-	} else if complete && !w.mayDiffer(t) && !w.differsInReverse(t) && !w.hasUnknownStart(t) {
+	} else if complete && !w.mayDiffer(t) && !w.sharesTarget() && !w.differsInReverse(t) && !w.hasUnknownStart(t) {
 		w.violate(4, fmt.Sprint("verify-rejects-correct-copy/", min(t.generation, 3), "-cutovers"), t, "%s", output)
 	}
 }
@@ -507,7 +520,7 @@ func (w *world) checkStatus(status status) {
 		}
 	}
 	for _, t := range w.topics {
-		if status.healthy && t.phase == promoted && !t.moving && !t.removed && t.on[t.active].exists() {
+		if status.healthy && t.phase == promoted && !t.planned && !t.moving && !t.removed && t.on[t.active].exists() {
 			w.violate(4, "healthy-but-promoted", t, "nothing copies the topic")
 		}
 		if status.healthy {
@@ -515,6 +528,7 @@ func (w *world) checkStatus(status status) {
 		}
 		if route := status.routes[t.route]; t.replicated() && !t.stopped && route != nil {
 			w.checkRoute(t, route)
+			w.checkEquivalence(t, route)
 		}
 	}
 }
@@ -558,6 +572,7 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 	if w.has("same-offsets") {
 		w.checkOffsets(t)
 	}
+	w.checkMembersReported(t, route)
 	exact := w.exactGroups(t)
 	for name := range t.groups {
 		for i, p := range t.on[t.active].partitions {
@@ -574,6 +589,9 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 		return
 	}
 	w.checkCopied("ready", t)
+	if locksOut(t) && w.settled {
+		w.violate(4, "ready-but-locked-out", t, "%s lacks an ACL", t.active.other.name)
+	}
 	for _, g := range t.groups {
 		for r, unread := range g.unread {
 			reported := r.inGap || w.omits(t.active, r)
@@ -651,9 +669,14 @@ func (w *world) checkRecovery() {
 			w.addTopic(t)
 		}
 	}
+	w.retireShared()
 	const rounds = 10 // a partition waits two minutes for the records that its target has lost, and again after the restart
 	for round := range rounds + 1 {
+		w.correctApplications()
 		status := w.settle()
+		if round == 0 && !w.over() {
+			w.compareVerdicts()
+		}
 		allDeleted := slices.Equal(status.problems(), []string{"nothing_mirrored"}) && !slices.ContainsFunc(w.topics, (*topic).replicated)
 		if w.over() || allDeleted {
 			return
@@ -665,8 +688,8 @@ func (w *world) checkRecovery() {
 			return
 		}
 		w.followRemedies()
-		if round == 2 {
-			w.restart() // the runbook's repair after the loss of a state topic
+		if round == 2 && w.topics[0].had("replaced-standby") {
+			w.restart() // the runbook's repair after the loss of a state topic that is in use
 		}
 	}
 	if w.clients != nil {
@@ -690,6 +713,7 @@ func (w *world) checkCorrectSetup() {
 	}
 	w.read(true)
 	status := w.settle()
+	w.checkSecondSource()
 	for _, t := range w.topics {
 		w.checkVerify(t, true)
 	}
@@ -700,6 +724,9 @@ func (w *world) checkCorrectSetup() {
 			}
 			w.violate(4, "correct-but-not-ready/"+strings.Join(route.limits, "+"), t, "%s", status)
 		}
+	}
+	if w.verdictsCompared == 0 {
+		w.compareVerdicts()
 	}
 	for _, t := range w.topics {
 		if t.replicated() {
@@ -728,6 +755,9 @@ var lastCutovers = map[string][]string{
 // checkLastCutover shows where the groups and the ACLs are.
 func (w *world) checkLastCutover(t *topic) {
 	choices := lastCutovers[t.name]
+	if w.sharesTarget() {
+		choices = []string{"promote all accept"}
+	}
 	last, err := parseScenario(";" + choices[len(w.steps)%len(choices)])
 	require.NoError(w.t, err)
 	for _, st := range last.steps {
@@ -743,12 +773,15 @@ func (w *world) checkLastCutover(t *topic) {
 
 // mayDiffer reports whether an application or a fault may have made the copy differ from the topic, other than by a stranded tail.
 func (w *world) mayDiffer(t *topic) bool {
+	if len(w.differences(t, nil)) > 0 {
+		return true
+	}
 	return w.offsetsMayDiffer(t) || t.had("written", "lost", "deleted", "purged", "reset", "grown-standby", "grown-old",
 		"configured-standby", "configured-old", "created-standby", "created-old")
 }
 
 func (w *world) mayLimitReadiness(t *topic) bool {
-	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "replaced", "configured") ||
+	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "configured") ||
 		w.has("processor") && (w.topics[0].route != w.topics[1].route || !w.topics[1].replicated()) ||
 		slices.Contains(slices.Collect(maps.Values(t.ownACLs)), true)
 }
@@ -758,7 +791,7 @@ func (w *world) offsetsMayDiffer(t *topic) bool {
 	if !w.has("same-offsets") {
 		return false
 	}
-	if t.shifted || t.had("written", "lost", "deleted", "reset", "created-standby", "created-old") {
+	if t.shifted || w.sharesTarget() || t.had("written", "marker", "lost", "deleted", "reset", "created-standby", "created-old") {
 		return true
 	}
 

@@ -92,9 +92,16 @@ func parseScenario(text string) (scenario, error) {
 }
 
 func optionNames() []string {
-	names := []string{"processor", "second-deployment"}
-	for _, o := range slices.Concat(options, gatewayOptions, settingOptions) {
+	names := []string{"processor", "second-deployment", "journey"}
+	for _, o := range slices.Concat(options, gatewayOptions, applicationOptions, settingOptions,
+		wireOptions, namingOptions, compactionOptions) {
 		names = append(names, o.name)
+	}
+	for _, v := range variations {
+		names = append(names, strings.Fields(v.options)...)
+	}
+	for _, way := range sharings {
+		names = append(names, strings.Fields(way)...)
 	}
 	for _, s := range shortfalls {
 		names = append(names, strings.Fields(s.options)...)
@@ -166,6 +173,10 @@ func generate(seed uint64) scenario {
 		}
 	}
 	g.maybe(60, "consume", g.focus)
+	if seed%2 == 0 {
+		g.journey()
+		return g.scenario
+	}
 	for range g.IntN(3) {
 		if topics, mirrored := g.cutover(); !mirrored {
 			g.add(g.pick([]string{"failback", "failback", "failback", "failback", "rebuild", "undo"}), topics)
