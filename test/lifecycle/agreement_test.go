@@ -67,7 +67,8 @@ func (w *world) checkAgreement(read *forecast, result cutoverResult) {
 
 	listed := codesOf(slices.Concat(read.dryRun.Blockers, read.dryRun.Warnings))
 	for _, c := range read.route.conditions {
-		if c.Failover == notReady && !slices.Contains(listed, c.Code) && len(read.dryRun.Partitions) > 0 {
+		limits := c.Failover == notReady && c.Code != failoverBlocked // that condition only repeats the blockers
+		if limits && !slices.Contains(listed, c.Code) && len(read.dryRun.Partitions) > 0 {
 			w.violate(12, "not-ready-but-not-in-plan/"+c.Code, read.topic, "the %s lists only %v: %s", read.kind, listed, c.Message)
 		}
 	}
@@ -94,10 +95,13 @@ func (w *world) checkDryRun(read *forecast, result cutoverResult) {
 // checkFailoverVerdict checks what the status says about a failover. The status assumes that the source is lost.
 func (w *world) checkFailoverVerdict(read *forecast, result cutoverResult) {
 	w.verdictsCompared++
-	blockers := without(codesOf(read.dryRun.Blockers), sourceReachable)
+	waiting := slices.DeleteFunc(slices.Clone(read.dryRun.Warnings), func(c condition) bool { return c.Effect == "warns" })
+	obstacles := without(codesOf(slices.Concat(read.dryRun.Blockers, waiting)), sourceReachable)
+	differing := disagreement(read.route.blockers, obstacles)
 	switch {
-	case read.route.possible && len(blockers) > 0:
-		w.violate(12, "possible-but-refused/"+strings.Join(blockers, "+"), read.topic, "%s", result.output)
+	case differing != "" || read.route.possible != (len(obstacles) == 0):
+		w.violate(12, "status-differs/"+differing, read.topic, "the status has the blockers %v, and the dry run has %v: %s",
+			read.route.blockers, obstacles, result.output)
 	case !read.route.possible && result.done:
 		w.violate(12, "impossible-but-done", read.topic, "the status had %v: %s", read.route.limits, result.output)
 	}

@@ -225,7 +225,7 @@ func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 		}
 		batch = batch[:min(count, len(batch))]
 		for _, e := range batch {
-			g.unread[e.record] = g.unread[e.record] && !right
+			g.unread[e.record] = g.unread[e.record] && !right && !t.active.down // the consumer has moved early
 		}
 		if processes {
 			w.process(batch, output)

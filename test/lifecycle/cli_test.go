@@ -437,6 +437,10 @@ var (
 
 const (
 	aclNotOnTarget      = "acl_not_on_target"
+	failoverBlocked     = "failover_blocked"
+	groupNotSynced      = "group_not_synced"
+	groupRepeats        = "group_repeats_records"
+	topicNotMirrored    = "topic_not_mirrored"
 	failedOver          = "failed_over"
 	groupOnBothClusters = "group_on_both_clusters"
 	writtenAfterCutover = "source_written_after_cutover"
@@ -448,9 +452,9 @@ const (
 )
 
 type condition struct {
-	Code, Severity, Message, Remedy, Failover string
-	Subjects                                  []string
-	Acceptable                                bool
+	Code, Severity, Message, Remedy, Failover, Effect string
+	Subjects                                          []string
+	Acceptable                                        bool
 }
 
 type groupReport struct {
@@ -638,6 +642,11 @@ func (c *cutover) warnsOf(code string, t *topic) bool {
 	return slices.Contains(topicName.FindAllString(strings.Join(c.warnings[code], " "), -1), t.name)
 }
 
+// warnsOfGroup reports whether the report says that a group may skip records.
+func (c *cutover) warnsOfGroup(name string) bool {
+	return strings.Contains(strings.Join(c.warnings["group_skips_records"], " "), name)
+}
+
 // leavesBehind reports whether the cutover has not waited for a gateway.
 func (c *cutover) leavesBehind(g *gateway) bool {
 	return strings.Contains(strings.Join(c.warnings["gateway_unresponsive"], " "), ":"+g.port())
@@ -750,6 +759,7 @@ const unknownLag = -1
 type routeStatus struct {
 	failover      string
 	possible      bool          // a failover would succeed
+	blockers      []string      // of a failover
 	lag           int64         // includes the records that an open transaction holds back
 	recoveryPoint time.Duration // negative if it is unknown
 	limits        []string      // the codes that limit the readiness
@@ -764,10 +774,11 @@ func (w *world) status() status {
 				Route struct {
 					Failover      string
 					Conditions    []condition
-					Possible      bool    `json:"failover_possible"`
-					Lag           int64   `json:"lag_records"`
-					HeldBack      int64   `json:"held_back_records"`
-					RecoveryPoint float64 `json:"recovery_point_seconds"`
+					Possible      bool     `json:"failover_possible"`
+					Blockers      []string `json:"failover_blockers"`
+					Lag           int64    `json:"lag_records"`
+					HeldBack      int64    `json:"held_back_records"`
+					RecoveryPoint float64  `json:"recovery_point_seconds"`
 				}
 			}
 		}
@@ -778,7 +789,7 @@ func (w *world) status() status {
 	for _, one := range list.Routes {
 		r := one.Status.Route
 		route := &routeStatus{
-			failover: r.Failover, possible: r.Possible, lag: r.Lag, conditions: r.Conditions,
+			failover: r.Failover, possible: r.Possible, blockers: r.Blockers, lag: r.Lag, conditions: r.Conditions,
 			recoveryPoint: time.Duration(r.RecoveryPoint * float64(time.Second)),
 		}
 		if r.Lag != unknownLag {
@@ -823,7 +834,7 @@ func (s status) problems() (codes []string) {
 func (s status) remedies() (all []remedy) {
 	for _, name := range slices.Sorted(maps.Keys(s.routes)) {
 		for _, c := range s.routes[name].conditions {
-			if c.Severity != "info" || c.Code == "known_gaps" {
+			if c.Severity != "info" || c.Code == "promoted" || c.Code == topicNotMirrored || c.Code == "known_gaps" {
 				all = append(all, s.w.remediesOf(name, c)...)
 			}
 		}
@@ -854,6 +865,9 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	r := remedy{route: route, intent: manualFixes[c.Code]}
 	if strings.Contains(c.Message, "cutovers retire") { // the operator has tried to add the topic again
 		r.intent = retire
+	}
+	if c.Code == topicNotMirrored {
+		r.intent = copyBack
 	}
 	if strings.Contains(c.Message, "the source lists no ACL at all") { // it was replaced, and became active before an ACL sync
 		r.intent = createACL

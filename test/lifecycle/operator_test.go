@@ -55,6 +55,9 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	if kind == rebuild {
 		s = s.forRebuild()
 	}
+	if kind == retire && s.topic.phase == mirroring { // its state is on the cluster that stays
+		s.route = forward
+	}
 	synced := len(w.faults) <= 1 && w.aclsSynced
 	if kind == failover && len(w.faults) > 0 {
 		time.Sleep(15 * time.Second) // nobody decides on a failover at once
@@ -364,11 +367,11 @@ func (w *world) learnCutovers() {
 			}
 		}
 	}
-	// An undo of the last promoted topic also resumes the discovery.
+	// An undo also resumes the discovery.
 	future := w.topics[2]
 	givenUp := slices.ContainsFunc(finished, func(c cutover) bool { return c.kind == undo && c.warnsOf("topic_created_on_target", future) })
 	if future.phase == promoted && (givenUp || !future.on[future.active].exists()) && !future.on[future.active.other].exists() &&
-		!slices.ContainsFunc(w.topics[:2], func(t *topic) bool { return t.phase == promoted && t.route == future.route }) {
+		slices.ContainsFunc(finished, func(c cutover) bool { return c.kind == undo && len(c.remaining) < len(c.topics) }) {
 		for _, e := range w.unmirrored(future) {
 			e.stray = true
 		}
@@ -392,7 +395,8 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 		w.checkMembersAtFailback(t, c)
 	}
 	switch {
-	case c.kind == retire && t.phase == promoted:
+	case c.kind == retire && (t.phase == promoted || t.phase == mirroring && t.route == backward):
+		t.route = c.route
 		t.phase = retired
 		giveUpGaps([]*topic{t})
 	case c.kind == undo && t.phase != mirroring:
@@ -560,6 +564,7 @@ const (
 	alignConfig = "align config"
 	alterConfig = "kafka-configs.sh --alter"
 	createTopic = "create topic"
+	copyBack    = "failback --topics"
 	createACL   = "create ACL"
 	abortTxn    = "kafka-transactions.sh abort"
 )
@@ -592,6 +597,8 @@ func (w *world) follow(r remedy, nested bool) {
 			if t.removed {
 				w.addTopic(t)
 			}
+		case copyBack:
+			w.copyBack(t)
 		case createACL:
 			w.grant(t, t.active, principals[0], "read")
 			w.read(true)

@@ -375,8 +375,9 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 		w.violate(3, "exact-group-skips", t, "after the %s, %s skips %v of partition %d", c.kind, name, skipped, i)
 	case len(repeated) > 0 && exact && current && !t.recopied:
 		w.violate(3, "exact-group-repeats", t, "after the %s, %s repeats %v of partition %d", c.kind, name, repeated, i)
-	case len(repeated) > 0 && c.kind != failover && !c.changed && !t.recopied && !w.hasAccepted(groupBlockers):
+	case len(repeated) > 0 && c.kind != failover && !c.changed && !t.recopied && !w.acceptsRepeats():
 		w.violate(3, "promote-repeats", t, "%s repeats %v of partition %d, and no blocker was accepted", name, repeated, i)
+	case c.kind == failover && w.usedStandby(t, name) && c.warnsOfGroup(name): // a client must not block a failover
 	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.changed || c.kind == failover && !t.groups[name].known:
 	case committed && (c.kind != failover || !t.had("rewound")):
 		w.violate(3, "group-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
@@ -670,7 +671,7 @@ func (w *world) checkRecovery() {
 		}
 	}
 	w.retireShared()
-	const rounds = 10 // a partition waits two minutes for the records that its target has lost, and again after the restart
+	const rounds = 10 // a partition waits two minutes for the records that its target has lost
 	for round := range rounds + 1 {
 		w.correctApplications()
 		status := w.settle()
@@ -688,9 +689,6 @@ func (w *world) checkRecovery() {
 			return
 		}
 		w.followRemedies()
-		if round == 2 && w.topics[0].had("replaced-standby") {
-			w.restart() // the runbook's repair after the loss of a state topic that is in use
-		}
 	}
 	if w.clients != nil {
 		w.checkLastSwitch()

@@ -27,6 +27,15 @@ func (w *world) followMigration() {
 	future.route = first.route
 }
 
+// copyBack follows the remedy for a new topic that no direction mirrors. The cluster that has it becomes its active cluster.
+func (w *world) copyBack(t *topic) {
+	if t.phase == mirroring && !t.on[t.active].exists() {
+		t.move(promoted)
+		t.planned = true
+	}
+	w.cutOver(failback, t.selection(false), true)
+}
+
 // checkTopicsCopied checks that every matching topic of the active cluster has a copy if the route is ready.
 func (w *world) checkTopicsCopied(verdict status) {
 	for _, t := range w.topics {
