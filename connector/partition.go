@@ -50,7 +50,7 @@ type partition struct {
 
 	reportedShift route.Offset // the end of the range in the last offsets_diverged event; NoOffset if it had not ended
 	targetCheck   targetCheck
-	overtakenAt   route.Offset // see targetMonitor.overtaken
+	idleGrowthAt  route.Offset // see targetMonitor.grewWhileIdle
 
 	// These fields are used only until the partition is running.
 	resume       recovery.Partition

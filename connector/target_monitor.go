@@ -147,29 +147,29 @@ func (m *targetMonitor) checkTargetLoss(ctx context.Context, target *wire.Metada
 	defer cancel()
 	for position, err := range m.loss.Compare(ctx, target, positions) {
 		p := checked[position.Source]
-		overtaken := m.overtaken(p, position)
+		grewWhileIdle := m.grewWhileIdle(p, position)
 		m.recordTargetCheck(p, position, err)
 		if errors.Is(err, recovery.ErrTargetRecreated) {
 			m.table.mu.Lock()
 			m.drainer.drainLocked(ctx, p)
 			m.table.mu.Unlock()
-		} else if errors.Is(err, recovery.ErrTargetLost) || overtaken {
+		} else if errors.Is(err, recovery.ErrTargetLost) || grewWhileIdle {
 			p.lane.RecheckTarget()
 		}
 	}
 }
 
-// overtaken reports whether the target of an idle partition has grown. It does so once for each acknowledged position. A second
+// grewWhileIdle reports whether the target of an idle partition has grown. It does so once for each acknowledged position. A second
 // deployment that resumes after the target's last record takes over the producer ID, so its batches look like the route's
 // own. Only the producer epoch on the target shows the difference.
-func (m *targetMonitor) overtaken(p *partition, at recovery.AckedPosition) bool {
+func (m *targetMonitor) grewWhileIdle(p *partition, at recovery.AckedPosition) bool {
 	m.table.mu.Lock()
 	defer m.table.mu.Unlock()
 	idle := at.TargetEnd > 0 && p.targetCheck.targetEnd == at.TargetEnd
-	if !idle || at.LogEnd <= at.TargetEnd || p.overtakenAt == at.TargetEnd {
+	if !idle || at.LogEnd <= at.TargetEnd || p.idleGrowthAt == at.TargetEnd {
 		return false
 	}
-	p.overtakenAt = at.TargetEnd
+	p.idleGrowthAt = at.TargetEnd
 	return true
 }
 

@@ -60,7 +60,7 @@ type memory struct {
 }
 
 func newMemory(env *environment, data *planData) *memory {
-	standby, _ := sitesOf(env, !data.procedure().Reverses)
+	standby, _ := rebuildClusters(env, !data.procedure().Reverses)
 	return &memory{
 		growth:   cmp.Or(data.growth, &observe.Growth{}),
 		heldEnds: map[route.Partition]route.Offset{},

@@ -48,9 +48,9 @@ func (w *consumerWatcher) refresh(ctx context.Context) {
 	own := w.env.own.snapshot()
 	var copies []groupsync.Copy
 	for name, topic := range own.mirrored {
-		vacated := own.Returned[name] != nil
-		if own.Promoted[name] == nil && (vacated || w.env.Groups != nil) {
-			copies = append(copies, groupsync.Copy{Active: name, Standby: topic.Target, Vacated: vacated})
+		afterCutover := own.Returned[name] != nil
+		if own.Promoted[name] == nil && (afterCutover || w.env.Groups != nil) {
+			copies = append(copies, groupsync.Copy{Active: name, Standby: topic.Target, AfterCutover: afterCutover})
 		}
 	}
 	_, _ = w.mirrored.find(ctx, own.Returned, copies)
@@ -68,7 +68,7 @@ func (w *consumerWatcher) findInPromoted(ctx context.Context, further map[string
 	}
 	var copies []groupsync.Copy
 	for name, topic := range topics {
-		copies = append(copies, groupsync.Copy{Active: topic.Target, Standby: name, Vacated: true})
+		copies = append(copies, groupsync.Copy{Active: topic.Target, Standby: name, AfterCutover: true})
 	}
 	return w.promoted.find(ctx, own.Returned, copies)
 }

@@ -38,7 +38,8 @@ func decideTopics(ctx context.Context, env *environment, try *attempt) error {
 		decisions = decideFromClusters(ctx, env, try)
 	}
 	try.data.setDecisions(decisions)
-	if found := check.Decided(decisions, try.data.Rebuild); try.started() {
+	found := check.Decided(decisions, try.data.Rebuild)
+	if try.started() {
 		try.add(found)
 	} else {
 		try.note(found) // it then precedes the blockers for the records, which are only its consequences
@@ -48,7 +49,7 @@ func decideTopics(ctx context.Context, env *environment, try *attempt) error {
 
 func decideFromClusters(ctx context.Context, env *environment, try *attempt) (decisions []check.Decision) {
 	measured := try.measured
-	source, target := sitesOf(env, false)
+	source, target := rebuildClusters(env, false)
 	onTarget, failed := target.settings(ctx, observe.TargetsOf(measured.Topics))
 	var onSource map[string]admin.TopicSettings
 	if measured.Replacement == nil {

@@ -76,7 +76,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Gaps:       env.gaps.Known,
 
 		AddsPartitions: cfg.AddsPartitions,
-		SharedTargets:  func() map[string]bool { return env.watcher.Standby.SharedTargets() },
+		SharedTargets:  func() map[string]bool { return env.watcher.Foreign.SharedTargets() },
 		CompareStarts:  starts.Compare,
 	})
 
@@ -236,7 +236,7 @@ func (l *leader) checkRebuilds(ctx context.Context) {
 // watchStandby looks for foreign records and duplicates on the target, until ctx ends.
 func (l *leader) watchStandby(ctx context.Context) {
 	for pause := time.Duration(0); backoff.Sleep(ctx, max(pause, standbyWatchFactor*l.env.cfg.WatchInterval)); {
-		if err := l.env.watcher.Standby.Check(ctx, false); err != nil {
+		if err := l.env.watcher.Foreign.Check(ctx, false); err != nil {
 			l.log.Debug("failed to check the standby for records of applications; retrying", "error", err)
 		}
 

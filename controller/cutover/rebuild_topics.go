@@ -31,7 +31,7 @@ const maxReplacements = 3
 // but they would use the settings of the active cluster. Its arguments and results have the names of the plan.
 type topicReplacer struct {
 	cfg     Config
-	standby site
+	standby adminCluster
 
 	replaced   map[string]int // has the topics whose creation was requested, with the number of replacements by finish
 	graceUntil time.Time      // the plan does not time out earlier

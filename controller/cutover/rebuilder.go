@@ -47,42 +47,42 @@ type rebuildOwner interface {
 	mirrored(ctx context.Context, rebuild *check.Rebuild) (map[route.Partition]copyscan.Mirrored, error)
 }
 
-// site is a cluster with its admin client.
-type site struct {
+// adminCluster is a cluster with its admin client.
+type adminCluster struct {
 	*boundary.Cluster
 
 	admin   TopicAdmin
 	timeout time.Duration
 }
 
-// sitesOf returns the clusters of a rebuild. onTarget is check.Rebuild.OnTarget.
-func sitesOf(env *environment, onTarget bool) (standby, active site) {
-	source := site{env.Source, env.SourceAdmin, env.cfg.ReadTimeout}
-	target := site{env.Target, env.TargetAdmin, env.cfg.ReadTimeout}
+// rebuildClusters returns the clusters of a rebuild. onTarget is check.Rebuild.OnTarget.
+func rebuildClusters(env *environment, onTarget bool) (standby, active adminCluster) {
+	source := adminCluster{env.Source, env.SourceAdmin, env.cfg.ReadTimeout}
+	target := adminCluster{env.Target, env.TargetAdmin, env.cfg.ReadTimeout}
 	if onTarget {
 		return target, source
 	}
 	return source, target
 }
 
-func (s site) logs(ctx context.Context, topics ...string) *logscan.Snapshot {
-	return logscan.Describe(ctx, s.Client, topics, s.timeout)
+func (c adminCluster) logs(ctx context.Context, topics ...string) *logscan.Snapshot {
+	return logscan.Describe(ctx, c.Client, topics, c.timeout)
 }
 
-func (s site) settings(ctx context.Context, topics []string) (map[string]admin.TopicSettings, map[string]error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+func (c adminCluster) settings(ctx context.Context, topics []string) (map[string]admin.TopicSettings, map[string]error) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	return s.admin.DescribeTopicSettings(ctx, nil, topics...)
+	return c.admin.DescribeTopicSettings(ctx, nil, topics...)
 }
 
 // members returns the members of all consumer groups that the principal may describe.
-func (s site) members(ctx context.Context) (map[string][]groups.Member, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+func (c adminCluster) members(ctx context.Context) (map[string][]groups.Member, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	listing, listErr := s.Groups.List(ctx)
-	members, describeErr := s.Groups.Members(ctx, listing)
+	listing, listErr := c.Groups.List(ctx)
+	members, describeErr := c.Groups.Members(ctx, listing)
 	if err := cmp.Or(listErr, listing.Err, describeErr); err != nil && errclass.Of(err) != errclass.Authorization {
-		return nil, fmt.Errorf("describe the consumer groups on %s: %w", s.Name, err)
+		return nil, fmt.Errorf("describe the consumer groups on %s: %w", c.Name, err)
 	}
 	return members, nil
 }
@@ -93,7 +93,7 @@ func (r *rebuilder) omitDelayed() { r.Rebuild = r.Without(r.try.delayed()) }
 // checkStandby checks that the topics can be replaced, and that no consumer group reads them on the standby.
 func (r *rebuilder) checkStandby(ctx context.Context, impossible, inUse finding.Rule) {
 	r.try.add(check.Replaceable(r.Rebuild, r.env.cfg.CreatesTopics, impossible))
-	standby, _ := sitesOf(r.env, r.OnTarget)
+	standby, _ := rebuildClusters(r.env, r.OnTarget)
 	// The group client rejects a cluster that has replaced the source, until the direction is bound to it.
 	if len(r.ToDelete()) == 0 || r.try.observed.Replacement != nil {
 		return
@@ -112,7 +112,7 @@ func (r *rebuilder) preview(ctx context.Context) {
 	try := r.try
 	definitions, found := try.memory.replacer.definitions(ctx, r.Rebuild, finding.Refuses)
 	try.add(found)
-	_, active := sitesOf(r.env, r.OnTarget)
+	_, active := rebuildClusters(r.env, r.OnTarget)
 	settings, failed := active.settings(ctx, r.ActiveNames(r.ToDelete()))
 
 	expiredBefore := map[string]int64{}
@@ -206,7 +206,7 @@ func (r *rebuilder) scan(ctx context.Context, purpose string, expiredBefore map[
 
 // compacted returns the topics to delete that both clusters are known to compact.
 func (r *rebuilder) compacted(ctx context.Context) *check.Rebuild {
-	standby, active := sitesOf(r.env, r.OnTarget)
+	standby, active := rebuildClusters(r.env, r.OnTarget)
 	own, _ := standby.settings(ctx, r.StandbyNames(r.ToDelete())) // without the configs, more records are listed
 	other, _ := active.settings(ctx, r.ActiveNames(r.ToDelete()))
 	omitted := map[string]bool{}
@@ -286,7 +286,7 @@ func (r *rebuilder) stopWorkers(ctx context.Context) error {
 	if err := r.owner.stop(ctx, r.Rebuild); err != nil {
 		return err
 	}
-	standby, _ := sitesOf(r.env, r.OnTarget)
+	standby, _ := rebuildClusters(r.env, r.OnTarget)
 	topics := r.StandbyNames(r.Names())
 	stopped := standby.logs(ctx, topics...)
 	for _, topic := range topics {
@@ -333,7 +333,7 @@ func (r *rebuilder) deleteCompared(ctx context.Context, definitions map[string]*
 // unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions are
 // still valid.
 func (r *rebuilder) unchangedSince(ctx context.Context, topic check.RebuiltTopic, results []copyscan.Result) bool {
-	standby, active := sitesOf(r.env, r.OnTarget)
+	standby, active := rebuildClusters(r.env, r.OnTarget)
 	onActive := active.logs(ctx, topic.OnActive)
 	onStandby := standby.logs(ctx, topic.OnStandby)
 	for i := range results {

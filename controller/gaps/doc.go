@@ -4,7 +4,7 @@
 //   - Finder reads the logs. It finds the stranded tails of promoted topics, and the records that applications have
 //     written to a standby.
 //   - StartComparer finds the records that the target has deleted before they expired.
-//   - Watcher and Standby repeat the searches of Finder. Watcher reports the gaps that are not accepted to the status.
+//   - Watcher and ForeignWatcher repeat the searches of Finder. Watcher reports the gaps that are not accepted to the status.
 //   - Service lists, exports and accepts gaps for the API.
 //
 // A gap is stored before the cutover offsets that imply it, so a crash never leaves a missing record unreported.

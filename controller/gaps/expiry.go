@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// ConfigReader reads topic configs. *admin.Client implements it and documents the method.
-type ConfigReader interface {
+// SettingsReader reads topic configs. *admin.Client implements it and documents the method.
+type SettingsReader interface {
 	DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (map[string]admin.TopicSettings, map[string]error)
 }
 
@@ -35,7 +35,7 @@ type ConfigReader interface {
 // an aborted, filtered or superseded record.
 type Expiry struct {
 	Source, Target               *boundary.Cluster
-	SourceConfigs, TargetConfigs ConfigReader
+	SourceConfigs, TargetConfigs SettingsReader
 	Policy                       topicconfig.Policy
 	Store                        offsets.DocumentStore
 }
@@ -43,8 +43,8 @@ type Expiry struct {
 // clockSkew is how far the clock of a target broker may be ahead of the leader's clock.
 const clockSkew = time.Minute
 
-// inquiry is a deletion that judge has not decided yet.
-type inquiry struct {
+// expiryCheck is a deletion that classify has not decided yet.
+type expiryCheck struct {
 	*deletion
 
 	allowed   topicconfig.Retention
@@ -53,28 +53,28 @@ type inquiry struct {
 }
 
 // decide stores an outcome. After an error, an earlier result for the same offsets stays.
-func (q *inquiry) decide(early bool, err error) {
-	if err == nil || !q.known() {
-		q.outcome = outcome{retention: q.allowed, early: early, err: err}
+func (c *expiryCheck) decide(early bool, err error) {
+	if err == nil || !c.known() {
+		c.outcome = outcome{retention: c.allowed, early: early, err: err}
 	}
-	q.judgedAt = time.Now()
+	c.checkedAt = time.Now()
 }
 
 // unchanged reports whether there is an earlier result for the same offsets and the same retention.
-func (q *inquiry) unchanged() bool { return q.known() && q.retention == q.allowed }
+func (c *expiryCheck) unchanged() bool { return c.known() && c.retention == c.allowed }
 
-// judge sets the outcomes of deletions. Each stage returns those that it cannot decide.
-func (e *Expiry) judge(ctx context.Context, observed *observe.Observation, all []*deletion) {
+// classify sets the outcomes of deletions. Each stage returns those that it cannot decide.
+func (e *Expiry) classify(ctx context.Context, observed *observe.Observation, all []*deletion) {
 	if len(all) == 0 {
 		return
 	}
-	open := e.readRetention(ctx, all)
-	open = e.excuseByTime(ctx, observed.Source, open)
-	open = e.excuseBySize(ctx, observed.Target, open)
-	e.confirm(ctx, observed, open)
+	undecided := e.readRetention(ctx, all)
+	undecided = e.checkRetentionMs(ctx, observed.Source, undecided)
+	undecided = e.checkRetentionBytes(ctx, observed.Target, undecided)
+	e.confirm(ctx, observed, undecided)
 }
 
-func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (open []*inquiry) {
+func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (undecided []*expiryCheck) {
 	targetOf := map[string]string{}
 	for _, one := range all {
 		targetOf[one.source.Topic] = one.target.Topic
@@ -88,7 +88,7 @@ func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (open []*in
 	now := time.Now().Add(clockSkew)
 	for _, one := range all {
 		name := one.source.Topic
-		next := &inquiry{deletion: one}
+		next := &expiryCheck{deletion: one}
 		next.allowed = e.Policy.Retention(sources[name].Effective, targets[one.target.Topic].Effective, originals[name])
 		next.since = next.allowed.KeepsSince(now)
 		switch err := cmp.Or(sourceErrs[name], targetErrs[one.target.Topic], storeErr); {
@@ -97,14 +97,14 @@ func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (open []*in
 		case next.unchanged() && !next.early: // records that have expired stay expired
 			next.decide(false, nil)
 		default:
-			open = append(open, next)
+			undecided = append(undecided, next)
 		}
 	}
-	return open
+	return undecided
 }
 
-// excuseByTime also notices a source that has deleted the records since the observation, as during a purge.
-func (e *Expiry) excuseByTime(ctx context.Context, source *logscan.Snapshot, all []*inquiry) (open []*inquiry) {
+// checkRetentionMs also notices a source that has deleted the records since the observation, as during a purge.
+func (e *Expiry) checkRetentionMs(ctx context.Context, source *logscan.Snapshot, all []*expiryCheck) (undecided []*expiryCheck) {
 	leaders := source.Leaders()
 	bySince := map[int64]map[route.Partition]int32{}
 	for _, one := range all {
@@ -123,17 +123,17 @@ func (e *Expiry) excuseByTime(ctx context.Context, source *logscan.Snapshot, all
 		switch first := firsts[one.source]; {
 		case first.Err != nil:
 			one.decide(false, fmt.Errorf("find the oldest unexpired record on %s: %w", e.Source.Name, first.Err))
-		case first.Offset < 0 || first.Offset >= one.open[len(one.open)-1].To:
+		case first.Offset < 0 || first.Offset >= one.unexplained[len(one.unexplained)-1].To:
 			one.decide(false, nil)
 		default:
 			one.unexpired = first.Offset
-			open = append(open, one)
+			undecided = append(undecided, one)
 		}
 	}
-	return open
+	return undecided
 }
 
-func (e *Expiry) excuseBySize(ctx context.Context, target *logscan.Snapshot, all []*inquiry) (open []*inquiry) {
+func (e *Expiry) checkRetentionBytes(ctx context.Context, target *logscan.Snapshot, all []*expiryCheck) (undecided []*expiryCheck) {
 	leaders := target.Leaders()
 	byLeader := map[int32][]route.Partition{}
 	for _, one := range all {
@@ -156,14 +156,14 @@ func (e *Expiry) excuseBySize(ctx context.Context, target *logscan.Snapshot, all
 			cause := cmp.Or[error](failed[leader], kerr.NotLeaderForPartition)
 			one.decide(false, fmt.Errorf("read the size of the log on broker %d of %s: %w", leader, e.Target.Name, cause))
 		default:
-			open = append(open, one)
+			undecided = append(undecided, one)
 		}
 	}
-	return open
+	return undecided
 }
 
 // confirm reads the source until it finds a record that the target should have.
-func (e *Expiry) confirm(ctx context.Context, observed *observe.Observation, all []*inquiry) {
+func (e *Expiry) confirm(ctx context.Context, observed *observe.Observation, all []*expiryCheck) {
 	if len(all) == 0 {
 		return
 	}
@@ -174,7 +174,7 @@ func (e *Expiry) confirm(ctx context.Context, observed *observe.Observation, all
 	logs := logscan.OpenAll(ctx, e.Source.Client, parts)
 	defer logs.Close()
 
-	boundary.Concurrently(all, func(one *inquiry) {
+	boundary.Concurrently(all, func(one *expiryCheck) {
 		log, err := logs.Log(one.source, e.Source.ReadCommitted)
 		if err != nil || one.unchanged() {
 			one.decide(one.early, err)
@@ -196,10 +196,10 @@ const (
 
 // hasLostRecord reports whether the target has deleted the copy of a record that has not expired. In a compacted topic, that
 // must be the latest value of its key: a segment can expire once the log cleaner has removed its newer records.
-func (q *inquiry) hasLostRecord(ctx context.Context, source *logscan.Source, checkpoint offsets.Checkpoint) (bool, error) {
+func (c *expiryCheck) hasLostRecord(ctx context.Context, source *logscan.Source, checkpoint offsets.Checkpoint) (bool, error) {
 	deleted := func(r *batch.Record) bool {
-		inRange := slices.ContainsFunc(q.open, func(g offsets.Gap) bool { return g.From <= r.Offset && r.Offset < g.To })
-		if !inRange || q.since > 0 && r.Timestamp < q.since {
+		inRange := slices.ContainsFunc(c.unexplained, func(g offsets.Gap) bool { return g.From <= r.Offset && r.Offset < g.To })
+		if !inRange || c.since > 0 && r.Timestamp < c.since {
 			return false
 		}
 		// A two-way mirror does not copy the records that came from the target.
@@ -209,18 +209,18 @@ func (q *inquiry) hasLostRecord(ctx context.Context, source *logscan.Source, che
 	seed := maphash.MakeSeed()
 	lost := map[uint64]bool{} // the hashes of keys
 	searched := 0
-	end := q.open[len(q.open)-1].To
-	_, err := source.EachRecord(ctx, max(q.unexpired, q.open[0].From), source.End, func(r *batch.Record) bool {
+	end := c.unexplained[len(c.unexplained)-1].To
+	_, err := source.EachRecord(ctx, max(c.unexpired, c.unexplained[0].From), source.End, func(r *batch.Record) bool {
 		key := maphash.Bytes(seed, r.Key)
 		delete(lost, key)
-		if deleted(r) && (r.Value != nil || !q.allowed.Compacts) {
+		if deleted(r) && (r.Value != nil || !c.allowed.Compacts) {
 			lost[key] = true
 		}
 		if len(lost) == 0 {
 			return r.Offset < end
 		}
 		searched++
-		return q.allowed.Compacts && len(lost) < maxLostKeys && searched < maxSearchRecords
+		return c.allowed.Compacts && len(lost) < maxLostKeys && searched < maxSearchRecords
 	})
 	if err != nil {
 		return false, fmt.Errorf("source: %w", err)

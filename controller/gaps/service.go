@@ -31,7 +31,7 @@ func (s *Service) CheckSource(ctx context.Context) error {
 	// The searches are independent, and each stores what it finds, so all run even if one fails.
 	unmirroredErr := watcher.FindUnmirrored(ctx)
 	sourceErr := watcher.CheckSource(ctx)
-	standbyErr := watcher.Standby.Check(ctx, true)
+	standbyErr := watcher.Foreign.Check(ctx, true)
 	return errors.Join(unmirroredErr, sourceErr, standbyErr)
 }
 

@@ -37,14 +37,14 @@ type deletion struct {
 	source, target route.Partition
 	observedAt     time.Time
 	whole          offsets.Gap
-	open           []offsets.Gap // the parts that are neither accepted nor in another gap
+	unexplained    []offsets.Gap // the parts that are neither accepted nor in another gap
 
 	outcome
 }
 
-// outcome is the result of Expiry.judge. The zero value means that there is none yet.
+// outcome is the result of Expiry.classify. The zero value means that there is none yet.
 type outcome struct {
-	judgedAt  time.Time
+	checkedAt time.Time
 	retention topicconfig.Retention
 	early     bool // a record had not expired
 	err       error
@@ -53,15 +53,15 @@ type outcome struct {
 // A result is reused while the offsets stay the same. After these intervals, the retention may have changed, records may have
 // expired, or an error may have ended.
 const (
-	rejudgeInterval = time.Minute
+	recheckInterval = time.Minute
 	retryInterval   = time.Second
 )
 
-func (o *outcome) known() bool { return !o.judgedAt.IsZero() && o.err == nil }
+func (o *outcome) known() bool { return !o.checkedAt.IsZero() && o.err == nil }
 
 func (o *outcome) due() bool {
-	age := time.Since(o.judgedAt)
-	return age >= rejudgeInterval || o.err != nil && age >= retryInterval
+	age := time.Since(o.checkedAt)
+	return age >= recheckInterval || o.err != nil && age >= retryInterval
 }
 
 // Compare implements observe.Deps.CompareStarts. It does no I/O if the target has deleted nothing that the source has.
@@ -77,7 +77,7 @@ func (c *StartComparer) Compare(ctx context.Context, observed *observe.Observati
 		switch {
 		case one.err != nil:
 			failed[one.source] = one.err
-		case err != nil && len(one.open) > 0 && (one.early || !one.known()):
+		case err != nil && len(one.unexplained) > 0 && (one.early || !one.known()):
 			failed[one.source] = err
 		}
 	}
@@ -100,7 +100,7 @@ func deletionsOf(observed *observe.Observation, began time.Time) (found []*delet
 		// Kafka Streams has purged the topic while it was running on the target, and has read those records.
 		returnedAt := observed.Promotions.Returned[p.Topic].Start(observed.Target.Topics[one.target.Topic].ID, p.Partition)
 		if !groups.IsRepartition(p.Topic) || observed.Target.Of(one.target).Start > returnedAt {
-			one.open = whole.Without(slices.DeleteFunc(slices.Clone(stored), one.replaces(observed)))
+			one.unexplained = whole.Without(slices.DeleteFunc(slices.Clone(stored), one.replaces(observed)))
 		}
 		found = append(found, one)
 	}
@@ -136,16 +136,16 @@ func (c *StartComparer) update(ctx context.Context, observed *observe.Observatio
 			one.outcome = previous.outcome
 			continue
 		}
-		if previous != nil && slices.Equal(previous.open, one.open) {
+		if previous != nil && slices.Equal(previous.unexplained, one.unexplained) {
 			one.outcome = previous.outcome
 		}
-		if len(one.open) > 0 && one.due() {
+		if len(one.unexplained) > 0 && one.due() {
 			due = append(due, one)
 		}
 		c.results[one.source] = one
 		byTopic[one.source.Topic] = append(byTopic[one.source.Topic], one)
 	}
-	c.expiry.judge(ctx, observed, due)
+	c.expiry.classify(ctx, observed, due)
 
 	maps.DeleteFunc(byTopic, func(topic string, all []*deletion) bool {
 		stored := c.table.Known()[topic]

@@ -54,8 +54,8 @@ type Watcher struct {
 	deps       Deps
 	table      *Table
 	promotions *history.Store
-	// Standby watches the target of the mirrored topics.
-	Standby *Standby
+	// Foreign watches the target of the mirrored topics.
+	Foreign *ForeignWatcher
 
 	reported map[string]report                          // by plan and topic
 	hanging  atomic.Pointer[map[route.Partition]string] // the hanging transactions at the latest CheckSource
@@ -74,13 +74,13 @@ func NewWatcher(poll time.Duration, deps Deps) *Watcher {
 		deps:       deps,
 		table:      deps.Finder.Table,
 		promotions: deps.Finder.Promotions,
-		Standby:    &Standby{deps: deps},
+		Foreign:    &ForeignWatcher{deps: deps},
 		reported:   map[string]report{},
 	}
 }
 
 // CheckSource measures the promoted topics. It skips those that were failed back, because the opposite direction
-// writes to them and runs Standby.Check.
+// writes to them and runs Foreign.Check.
 func (w *Watcher) CheckSource(ctx context.Context) error {
 	if err := w.promoteUnmirrored(ctx); err != nil {
 		return err

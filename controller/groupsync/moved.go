@@ -19,8 +19,8 @@ const SessionLimit = time.Minute
 
 const reasonMovedAlready = "the group has moved to the target, and continues at its own offset there"
 
-// whereabouts is what a leader has seen of the clusters on which a group runs.
-type whereabouts struct {
+// moveEvidence is what a leader has seen of the clusters on which a group runs.
+type moveEvidence struct {
 	// onTargetSince is the time since which the group has had members on the target, or zero.
 	onTargetSince time.Time
 	// ranOnSource holds when the group last had members or a new commit in each source topic.
@@ -33,8 +33,8 @@ type whereabouts struct {
 	stale bool
 }
 
-func newWhereabouts() whereabouts {
-	return whereabouts{
+func newMoveEvidence() moveEvidence {
+	return moveEvidence{
 		ranOnSource:  map[string]time.Time{},
 		inSync:       map[route.Partition]bool{},
 		leftInOutage: map[route.Partition]bool{},
@@ -71,7 +71,7 @@ func (p *plan) hasLiveMembers() bool {
 
 // hasMoved reports whether the application has moved to a target partition, and updates the evidence for that.
 func (p *plan) hasMoved(source, target route.Partition, facts *situation) bool {
-	seen := &p.memory.whereabouts
+	seen := &p.memory.moveEvidence
 	if facts.current < 0 || facts.written != nil || facts.force {
 		delete(seen.leftInOutage, source)
 		return false

@@ -14,8 +14,8 @@ import (
 // Copy is a topic of the active cluster whose records are copied to the standby, or would be after a failback.
 type Copy struct {
 	Active, Standby string // the names on the two clusters
-	// Vacated is true if a cutover has moved the applications away from the standby.
-	Vacated bool
+	// AfterCutover is true if a cutover has moved the applications away from the standby.
+	AfterCutover bool
 }
 
 // Overlap is a group that processes the records of a topic on both clusters.
@@ -32,10 +32,10 @@ type Overlap struct {
 // the previous one, so call Find every few seconds. It is not safe for concurrent use.
 //
 // A group overlaps if it consumes a copy on the standby, and one of the following holds:
-//   - The standby is vacated, and the group has consumers or offsets in the original. The application may be stopped on
+//   - The standby was active before a cutover, and the group has consumers or offsets in the original. The application may be stopped on
 //     the active cluster, but the standby's consumers would still repeat its work.
 //   - Group sync selects the group, the group consumes the original too, and no route mirrors in the other direction. In
-//     the other cases, it is common that each site has its own consumers under the same group ID.
+//     the other cases, it is common that each cluster has its own consumers under the same group ID.
 type OverlapFinder struct {
 	active, standby activityTracker
 	synced          func(group string) bool
@@ -49,30 +49,30 @@ func NewOverlapFinder(active, standby Cluster, synced func(group string) bool) *
 // Find returns the overlaps, sorted by group. After an error, the result has those of the groups that could be read.
 func (f *OverlapFinder) Find(ctx context.Context, copies []Copy) ([]Overlap, error) {
 	byStandby := map[string][]Copy{}
-	vacated := false
+	afterCutover := false
 	for _, c := range copies {
 		byStandby[c.Standby] = append(byStandby[c.Standby], c)
-		vacated = vacated || c.Vacated
+		afterCutover = afterCutover || c.AfterCutover
 	}
 
 	standby, standbyErr := f.standby.update(ctx, func(group string, listed groups.Listed) bool {
-		return vacated || f.synced(group) && listed.State != "Empty"
+		return afterCutover || f.synced(group) && listed.State != "Empty"
 	})
 	maps.DeleteFunc(f.standby.known, func(key groupTopic, _ *activity) bool { return byStandby[key.topic] == nil })
-	suspects := map[string]bool{}
+	candidates := map[string]bool{}
 	for key, seen := range f.standby.known {
 		if seen.consumes() {
-			suspects[key.group] = true
+			candidates[key.group] = true
 		}
 	}
-	if len(suspects) == 0 {
+	if len(candidates) == 0 {
 		f.active.known = nil
 		return nil, standbyErr
 	}
 
-	active, activeErr := f.active.update(ctx, func(group string, _ groups.Listed) bool { return suspects[group] })
+	active, activeErr := f.active.update(ctx, func(group string, _ groups.Listed) bool { return candidates[group] })
 	found := f.compare(byStandby)
-	undecided := func(o Overlap) bool { return !o.Vacated }
+	undecided := func(o Overlap) bool { return !o.AfterCutover }
 	if slices.ContainsFunc(found, undecided) && hasCopiesFrom(ctx, f.active.cluster, active, standby.ClusterID) {
 		found = slices.DeleteFunc(found, undecided)
 	}
@@ -85,7 +85,7 @@ func (f *OverlapFinder) compare(byStandby map[string][]Copy) (found []Overlap) {
 			onActive := f.active.known[groupTopic{key.group, c.Active}]
 			switch {
 			case !onStandby.consumes() || onActive == nil:
-			case c.Vacated:
+			case c.AfterCutover:
 				found = append(found, Overlap{c, key.group, onStandby.hosts, onStandby.live})
 			case f.synced(key.group) && onActive.consumes():
 				found = append(found, Overlap{c, key.group, onStandby.hosts, onStandby.live && onActive.live})

@@ -36,26 +36,26 @@ func TestGroupsOnBothClusters(t *testing.T) {
 	}
 
 	for name, row := range map[string]struct {
-		vacated, selected bool
-		steps             steps // an observation follows each step
-		want              string
+		afterCutover, selected bool
+		steps                  steps // an observation follows each step
+		want                   string
 	}{
-		"listed after a restart":   {true, false, steps{onStandby("orders"), idle}, mayExpire},
-		"outlasts its session":     {true, false, steps{onStandby("orders"), wait}, live},
-		"second restart":           {true, false, steps{onStandby("orders"), wait, outage(errDown), outage(nil)}, mayExpire},
-		"member commits":           {true, false, steps{onStandby("orders"), commit}, live},
-		"member joins":             {true, false, steps{idle, onStandby(), onStandby("orders")}, live},
-		"other topic":              {true, true, steps{onStandby("audit"), wait}, none},
-		"rebalance, other topic":   {true, true, steps{onStandby("audit"), wait, onStandby()}, mayExpire},
-		"only on the standby":      {true, true, steps{local, onStandby("orders"), wait}, none},
-		"reset":                    {true, true, steps{idle, commit}, none},
-		"commits without members":  {true, true, steps{idle, commit, commit, commit}, live},
-		"such commits have ended":  {true, true, steps{idle, commit, commit, commit, wait}, none},
-		"commits of group sync":    {true, true, steps{idle, synced, synced, synced}, none},
-		"moved before the cutover": {false, true, steps{onStandby("orders"), wait}, none},
-		"both before the cutover":  {false, true, steps{onBoth, wait}, live},
-		"one group for each site":  {false, false, steps{onBoth, wait}, none},
-		"two-way mirror":           {false, true, steps{twoWay, onBoth, wait}, none},
+		"listed after a restart":     {true, false, steps{onStandby("orders"), idle}, mayExpire},
+		"outlasts its session":       {true, false, steps{onStandby("orders"), wait}, live},
+		"second restart":             {true, false, steps{onStandby("orders"), wait, outage(errDown), outage(nil)}, mayExpire},
+		"member commits":             {true, false, steps{onStandby("orders"), commit}, live},
+		"member joins":               {true, false, steps{idle, onStandby(), onStandby("orders")}, live},
+		"other topic":                {true, true, steps{onStandby("audit"), wait}, none},
+		"rebalance, other topic":     {true, true, steps{onStandby("audit"), wait, onStandby()}, mayExpire},
+		"only on the standby":        {true, true, steps{local, onStandby("orders"), wait}, none},
+		"reset":                      {true, true, steps{idle, commit}, none},
+		"commits without members":    {true, true, steps{idle, commit, commit, commit}, live},
+		"such commits have ended":    {true, true, steps{idle, commit, commit, commit, wait}, none},
+		"commits of group sync":      {true, true, steps{idle, synced, synced, synced}, none},
+		"moved before the cutover":   {false, true, steps{onStandby("orders"), wait}, none},
+		"both before the cutover":    {false, true, steps{onBoth, wait}, live},
+		"one group for each cluster": {false, false, steps{onBoth, wait}, none},
+		"two-way mirror":             {false, true, steps{twoWay, onBoth, wait}, none},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -67,7 +67,7 @@ func TestGroupsOnBothClusters(t *testing.T) {
 				for _, step := range row.steps {
 					step(r)
 					var err error
-					found, err = finder.Find(t.Context(), []Copy{{Active: "orders", Standby: "orders", Vacated: row.vacated}})
+					found, err = finder.Find(t.Context(), []Copy{{Active: "orders", Standby: "orders", AfterCutover: row.afterCutover}})
 					require.Equal(t, r.target.err, err)
 				}
 				if row.want == none {

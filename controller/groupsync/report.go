@@ -28,7 +28,7 @@ func (r *round) publish() *Status {
 
 	for name, remembered := range term.groups {
 		if _, observed := slices.BinarySearch(r.names, name); !observed { // all its topics are promoted
-			remembered.whereabouts = newWhereabouts()
+			remembered.moveEvidence = newMoveEvidence()
 		}
 	}
 

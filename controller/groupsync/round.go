@@ -22,7 +22,7 @@ import (
 // memory is what the syncer remembers about a group between rounds.
 type memory struct {
 	application
-	whereabouts
+	moveEvidence
 
 	commits  map[route.Partition]commit // the last known source offsets; nil if they have never been read
 	written  syncRecords                // the latest sync records that were seen, even if they no longer apply
@@ -264,7 +264,7 @@ func (r *round) track(name string) bool {
 	group := r.term.groups[name]
 	if group == nil {
 		group = &memory{current: r.start, written: syncRecords{}, results: results{advanced: r.start}, reported: reported{}}
-		group.whereabouts = newWhereabouts()
+		group.moveEvidence = newMoveEvidence()
 		group.named = r.cfg.Groups.Outputs(name)
 		group.unknown = "its topics have not been read from the source"
 	}

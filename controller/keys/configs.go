@@ -24,11 +24,11 @@ type policy struct {
 
 // compacts reports whether a partition is compacted. A compacted range that a worker has fetched is evidence too, if the
 // configs are unknown or older.
-func (p policy) compacts(e exposure) bool {
+func (p policy) compacts(risk keyRisk) bool {
 	if p.configs == nil {
-		return e.CompactedMs > 0
+		return risk.CompactedMs > 0
 	}
-	return topicconfig.Compacts(p.configs) || e.CompactedMs > p.readAt.UnixMilli()
+	return topicconfig.Compacts(p.configs) || risk.CompactedMs > p.readAt.UnixMilli()
 }
 
 // policies caches the policies of the source topics. It is safe for concurrent use.

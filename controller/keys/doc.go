@@ -5,8 +5,8 @@
 //
 // Three things can make keys differ: a copy that began at an unknown state of the target, a fetch of a range from which
 // the log cleaner had removed records, and a known gap. Workers record the first two in the checkpoint
-// (route.Continuity). Together, the three are the exposure of a partition. A partition is suspect unless it has no
-// exposure, or a stored result covers its exposure (verdict.go). Nothing has to be written to make a partition suspect,
+// (route.Continuity). Together, the three are the risk of a partition. A partition is suspect unless it has no
+// risk, or a stored result covers its risk (verdict.go). Nothing has to be written to make a partition suspect,
 // so no crash can lose a suspicion.
 //
 // A compacted range is harmless if the mirror lags by less than delete.retention.ms. The leader measures that, and then

@@ -105,16 +105,16 @@ func (j *Job) Notice(reports map[string]*status.Report, at time.Time) {
 	}
 }
 
-// exposures returns the partitions that have an exposure.
-func (j *Job) exposures(facts *Facts) map[route.Partition]exposure {
+// risks returns the partitions that have a risk.
+func (j *Job) risks(facts *Facts) map[route.Partition]keyRisk {
 	j.mu.Lock()
 	reported := j.reported
 	j.mu.Unlock()
 
-	all := map[route.Partition]exposure{}
+	all := map[route.Partition]keyRisk{}
 	for p, continuity := range reported {
 		if facts.Targets[p.Topic] != "" {
-			all[p] = exposure{Continuity: continuity}
+			all[p] = keyRisk{Continuity: continuity}
 		}
 	}
 	for p, checkpoint := range facts.Checkpoints {
@@ -123,22 +123,22 @@ func (j *Job) exposures(facts *Facts) map[route.Partition]exposure {
 		}
 		delete(all, p)
 		checkpoint.Continuity = checkpoint.Continuity.Merge(reported[p])
-		if exposed := exposureOf(&checkpoint, facts.Gaps[p.Topic]); !exposed.none() {
-			all[p] = exposed
+		if risk := riskOf(&checkpoint, facts.Gaps[p.Topic]); !risk.none() {
+			all[p] = risk
 		}
 	}
 	return all
 }
 
 const (
-	// freshPolicy is the age up to which Refresh reuses the configs of a topic that has an exposure.
+	// freshPolicy is the age up to which Refresh reuses the configs of a topic that has a risk.
 	freshPolicy = time.Second
 	// failoverTimeout limits a Refresh without the source.
 	failoverTimeout = time.Second
 )
 
 // Refresh reads the stored results and the topic configs that Assess needs. After a failure, Assess reports the
-// partitions with an exposure as suspect.
+// partitions with a risk as suspect.
 func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
 	current := j.current.Load()
 	if current == nil {
@@ -153,19 +153,19 @@ func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	exposed := map[string]bool{}
-	for p := range j.exposures(facts) {
-		exposed[p.Topic] = true
+	atRisk := map[string]bool{}
+	for p := range j.risks(facts) {
+		atRisk[p.Topic] = true
 	}
-	if len(exposed) > 0 {
-		_ = current.ledger.load(ctx) // the next call tries again
+	if len(atRisk) > 0 {
+		_ = current.partitions.load(ctx) // the next call tries again
 	}
 
 	needed := map[string]string{}
 	for topic, target := range facts.Targets {
 		readAt := current.policies.of(topic).readAt
-		missing := readAt.IsZero() && (withSource || exposed[topic])
-		outdated := withSource && exposed[topic] && time.Since(readAt) >= freshPolicy
+		missing := readAt.IsZero() && (withSource || atRisk[topic])
+		outdated := withSource && atRisk[topic] && time.Since(readAt) >= freshPolicy
 		if missing || outdated {
 			needed[topic] = target
 		}
@@ -183,8 +183,8 @@ func (j *Job) Assess(facts *Facts) (verdicts map[route.Partition]Verdict, unprov
 
 	verdicts = map[route.Partition]Verdict{}
 	unproven = map[route.Partition]bool{}
-	for p, exposed := range j.exposures(facts) {
-		verdict, tracked := current.ledger.judge(p, exposed)
+	for p, risk := range j.risks(facts) {
+		verdict, tracked := current.partitions.verdictOf(p, risk)
 		if verdict == (Verdict{}) {
 			continue
 		}
@@ -193,7 +193,7 @@ func (j *Job) Assess(facts *Facts) (verdicts map[route.Partition]Verdict, unprov
 		known := current.policies.of(p.Topic)
 		if known.readAt.IsZero() && verdict.Differing == 0 {
 			verdict.Detail = "the cleanup.policy of the topic is not known yet"
-		} else if !known.readAt.IsZero() && !known.compacts(exposed) {
+		} else if !known.readAt.IsZero() && !known.compacts(risk) {
 			continue
 		}
 		verdicts[p] = verdict

@@ -28,7 +28,7 @@ func newCollector(job *Job) prometheus.CollectorFunc {
 			return
 		}
 		out <- job.records
-		for name, sum := range current.ledger.totalsByTopic() {
+		for name, sum := range current.partitions.totalsByTopic() {
 			out <- prometheus.MustNewConstMetric(suspect, prometheus.GaugeValue, float64(sum.suspect), name)
 			out <- prometheus.MustNewConstMetric(remaining, prometheus.GaugeValue, float64(sum.remaining), name)
 			if sum.suspect == 0 || sum.differing > 0 {

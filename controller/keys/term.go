@@ -33,9 +33,9 @@ const (
 type term struct {
 	*Deps
 
-	policies *policies
-	ledger   *ledger
-	records  prometheus.Counter
+	policies   *policies
+	partitions *partitionStates
+	records    prometheus.Counter
 
 	wakeRound    chan struct{}
 	wakeComparer [sizeClasses]chan struct{}
@@ -47,7 +47,7 @@ func newTerm(deps *Deps, records prometheus.Counter) *term {
 	return &term{
 		Deps:     deps,
 		policies: cache,
-		ledger: &ledger{
+		partitions: &partitionStates{
 			table:    resultTable(deps.Store),
 			policies: cache,
 			unsaved:  map[string]result{},
@@ -96,7 +96,7 @@ func (t *term) round(ctx context.Context) error {
 	topics := t.compactedTopics(ctx)
 	readings := map[route.Partition]*reading{}
 	if len(topics) > 0 {
-		if err := t.ledger.load(ctx); err != nil {
+		if err := t.partitions.load(ctx); err != nil {
 			return err
 		}
 		var err error
@@ -106,13 +106,13 @@ func (t *term) round(ctx context.Context) error {
 		t.readSource(ctx, readings)
 	}
 
-	if t.ledger.update(readings) {
+	if t.partitions.update(readings) {
 		t.needsCommit.Store(true)
 	}
 	for _, wake := range t.wakeComparer {
 		backoff.Wake(wake)
 	}
-	return t.ledger.save(ctx)
+	return t.partitions.save(ctx)
 }
 
 // compactedTopics returns the mirrored topics that are compacted, or whose configs neither cluster shows.
@@ -156,10 +156,10 @@ func (t *term) readState(ctx context.Context, topics map[string]Topic) (map[rout
 
 	readings := map[route.Partition]*reading{}
 	for p, checkpoint := range checkpoints {
-		exposed := exposureOf(&checkpoint, gaps[p.Topic])
+		risk := riskOf(&checkpoint, gaps[p.Topic])
 		mirrored := checkpoint.SourceOffset >= 0 && !checkpoint.Sealed
-		if mirrored && t.policies.of(p.Topic).compacts(exposed) {
-			readings[p] = &reading{checkpoint: checkpoint, exposed: exposed, target: topics[p.Topic].Target}
+		if mirrored && t.policies.of(p.Topic).compacts(risk) {
+			readings[p] = &reading{checkpoint: checkpoint, risk: risk, target: topics[p.Topic].Target}
 		}
 	}
 	return readings, nil
@@ -196,13 +196,13 @@ func (t *term) readSource(ctx context.Context, readings map[route.Partition]*rea
 func (t *term) compareNext(ctx context.Context, class sizeClass) bool {
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
-	next := t.ledger.begin(class, cancel)
+	next := t.partitions.begin(class, cancel)
 	if next == nil {
 		return false
 	}
 
 	found, err := t.compare(running, next, class)
-	t.ledger.finish(next, found, err)
+	t.partitions.finish(next, found, err)
 	p := next.checkpoint.Partition
 	if err == nil {
 		t.Log.Info("compared the keys of a compacted partition",
@@ -211,7 +211,7 @@ func (t *term) compareNext(ctx context.Context, class sizeClass) bool {
 	return ctx.Err() == nil
 }
 
-// compare completes a comparison from ledger.begin, and runs it within the budget.
+// compare completes a comparison from partitionStates.begin, and runs it within the budget.
 func (t *term) compare(ctx context.Context, c *comparison, class sizeClass) (difference, error) {
 	p := c.source.partition
 	target := c.target.partition.Topic

@@ -14,13 +14,13 @@ import (
 // tracker follows one compacted partition during a term of leadership.
 type tracker struct {
 	checkpoint offsets.Checkpoint
-	exposed    exposure
+	risk       keyRisk
 	target     string       // the name of the target topic
 	sourceEnd  route.Offset // the latest that was listed
 	size       route.Offset // the number of source offsets
 	lag        lagWindow
 
-	// compareFrom is the end of the source when the exposure last grew in a harmful way. Until the checkpoint has reached
+	// compareFrom is the end of the source when the risk last grew in a harmful way. Until the checkpoint has reached
 	// it, a worker may still hold a value whose tombstone it has missed.
 	compareFrom route.Offset
 	running     *comparison
@@ -36,12 +36,12 @@ type attempt struct {
 	err       error
 }
 
-// explains reports whether an exposure exceeds the tracked one at most by compacted ranges without a removed tombstone.
-func (t *tracker) explains(e exposure, now time.Time, tombstoneRetention time.Duration) bool {
+// explains reports whether a risk exceeds the tracked one at most by compacted ranges without a removed tombstone.
+func (t *tracker) explains(risk keyRisk, now time.Time, tombstoneRetention time.Duration) bool {
 	if t.lag.within(now, tombstoneRetention) {
-		e.CompactedMs = 0
+		risk.CompactedMs = 0
 	}
-	return resultFor(t.exposed, difference{}).covers(e)
+	return resultFor(t.risk, difference{}).covers(risk)
 }
 
 func (t *tracker) caughtUp() bool { return t.checkpoint.SourceOffset >= t.compareFrom }

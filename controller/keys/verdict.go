@@ -16,42 +16,42 @@ type Verdict struct {
 	Detail string
 }
 
-// exposure is everything that may have made the keys of a partition differ.
-type exposure struct {
+// keyRisk is everything that may have made the keys of a partition differ.
+type keyRisk struct {
 	route.Continuity
 
 	gapOffsets int64 // the total length of the known gaps since the copy began
 }
 
-func exposureOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) exposure {
-	exposed := exposure{Continuity: checkpoint.Continuity}
+func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
+	risk := keyRisk{Continuity: checkpoint.Continuity}
 	for _, gap := range gaps {
 		sameLog := gap.Partition == checkpoint.Partition.Partition && !gap.TopicID.Differs(checkpoint.SourceTopicID)
-		began := exposed.From.Source
+		began := risk.From.Source
 		if gap.OnTarget {
 			sameLog = gap.Partition == checkpoint.TargetPartition() && !gap.TopicID.Differs(checkpoint.TargetTopicID)
-			began = exposed.From.Target
+			began = risk.From.Target
 		}
 		if end := max(gap.To, gap.From+1); sameLog && end > began { // the end of a stranded tail can be unknown
-			exposed.gapOffsets += int64(end - gap.From)
+			risk.gapOffsets += int64(end - gap.From)
 		}
 	}
-	return exposed
+	return risk
 }
 
 // none reports whether the keys are equal whatever the configs of the topic are.
-func (e exposure) none() bool { return e.Complete() && e.gapOffsets == 0 }
+func (risk keyRisk) none() bool { return risk.Complete() && risk.gapOffsets == 0 }
 
 // harmless is like none, but also accepts the compacted ranges of a first copy that was fast enough. A tombstone stays
 // for delete.retention.ms after the log cleaner has removed the key's values (KIP-534). A reader that has seen such a
 // value therefore also sees the tombstone, if it needs less than that time for the whole log.
-func (e exposure) harmless(tombstoneRetention time.Duration) bool {
-	inFirstCopy := e.CaughtUpMs == 0 || e.CompactedMs <= e.CaughtUpMs
-	inTime := e.CompactedMs-e.BeganMs < tombstoneRetention.Milliseconds()
-	return e.none() || e.Equal && e.gapOffsets == 0 && inFirstCopy && inTime
+func (risk keyRisk) harmless(tombstoneRetention time.Duration) bool {
+	inFirstCopy := risk.CaughtUpMs == 0 || risk.CompactedMs <= risk.CaughtUpMs
+	inTime := risk.CompactedMs-risk.BeganMs < tombstoneRetention.Milliseconds()
+	return risk.none() || risk.Equal && risk.gapOffsets == 0 && inFirstCopy && inTime
 }
 
-// result is the stored knowledge about the keys of a partition. Its first three fields are the exposure that it covers.
+// result is the stored knowledge about the keys of a partition. Its first three fields are the risk that it covers.
 type result struct {
 	BeganMs     int64 `json:"began_ms"`
 	CompactedMs int64 `json:"compacted_ms,omitzero"`
@@ -77,23 +77,23 @@ func resultTable(store offsets.DocumentStore) offsets.Table[result] {
 	return offsets.Table[result]{Store: store, Name: "keys"}
 }
 
-func resultFor(e exposure, found difference) result {
-	return result{BeganMs: e.BeganMs, CompactedMs: e.CompactedMs, GapOffsets: e.gapOffsets, difference: found}
+func resultFor(risk keyRisk, found difference) result {
+	return result{BeganMs: risk.BeganMs, CompactedMs: risk.CompactedMs, GapOffsets: risk.gapOffsets, difference: found}
 }
 
-func (r result) covers(e exposure) bool {
-	return r.BeganMs == e.BeganMs && e.CompactedMs <= r.CompactedMs && e.gapOffsets <= r.GapOffsets
+func (r result) covers(risk keyRisk) bool {
+	return r.BeganMs == risk.BeganMs && risk.CompactedMs <= r.CompactedMs && risk.gapOffsets <= r.GapOffsets
 }
 
-// cause explains why a result does not cover an exposure.
-func (r result) cause(e exposure) string {
-	if r.BeganMs != e.BeganMs {
+// cause explains why a result does not cover a risk.
+func (r result) cause(risk keyRisk) string {
+	if r.BeganMs != risk.BeganMs {
 		r = result{}
 	}
 	switch {
-	case e.gapOffsets > r.GapOffsets:
+	case risk.gapOffsets > r.GapOffsets:
 		return "it has a known gap"
-	case !e.Equal && r.BeganMs == 0:
+	case !risk.Equal && r.BeganMs == 0:
 		return "mirroring began or resumed on a target that already had records"
 	}
 	return "the log cleaner may have removed tombstones before they were mirrored"

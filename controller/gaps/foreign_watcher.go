@@ -16,30 +16,30 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Standby finds the records on the target that are not the one copy of a source record. They come from a producer that has
+// ForeignWatcher finds the records on the target that are not the one copy of a source record. They come from a producer that has
 // missed a cutover, from a second deployment, or from a worker that could not avoid duplicates. It is safe for concurrent use.
 //
 // A worker notices another producer only when it writes to the same partition, which it never does if all producers have
 // missed the cutover.
-type Standby struct {
+type ForeignWatcher struct {
 	deps Deps
 
 	mu       sync.Mutex
-	merged   map[string]bool             // the latest result of Deps.MergedTargets
-	examined map[route.Partition]suspect // what was read already
+	merged   map[string]bool               // the latest result of Deps.MergedTargets
+	examined map[route.Partition]candidate // what was read already
 }
 
-// suspect is a target partition that has other offsets between or after the copies.
-type suspect struct {
+// candidate is a target partition that has other offsets between or after the copies.
+type candidate struct {
 	topic  route.TopicID
 	ranges []offsets.ForeignRange
 }
 
 // SharedTargets implements observe.Deps.SharedTargets.
-func (s *Standby) SharedTargets() map[string]bool {
-	state := s.deps.Finder.Promotions.State()
+func (w *ForeignWatcher) SharedTargets() map[string]bool {
+	state := w.deps.Finder.Promotions.State()
 	targetOf := map[string]string{}
-	mirrored, _ := s.deps.Observer.LastTopics()
+	mirrored, _ := w.deps.Observer.LastTopics()
 	for name, topic := range mirrored {
 		targetOf[name] = topic.Target
 	}
@@ -47,44 +47,44 @@ func (s *Standby) SharedTargets() map[string]bool {
 		targetOf[name] = record.Target
 	}
 
-	writers := s.deps.OtherWriters()
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	writers := w.deps.OtherWriters()
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	shared := map[string]bool{}
 	for name, target := range targetOf {
 		_, seen := shared[target]
 		// After a failback, the lineage records can still name a cluster that was replaced.
-		shared[target] = seen || writers[target].Name != "" || s.merged[target] && state.Returned[name] == nil
+		shared[target] = seen || writers[target].Name != "" || w.merged[target] && state.Returned[name] == nil
 	}
 	return shared
 }
 
 // Check stores the gaps that it finds. It reads only the partitions whose offsets show that there may be one. Unless all is
 // set, it omits a topic that has foreign records already, because that topic may keep growing.
-func (s *Standby) Check(ctx context.Context, all bool) error {
-	finder := s.deps.Finder
+func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
+	finder := w.deps.Finder
 	before := finder.Promotions.State()
-	mirrored, _ := s.deps.Observer.LastTopics()
+	mirrored, _ := w.deps.Observer.LastTopics()
 	topics := maps.Clone(mirrored)
 	maps.DeleteFunc(topics, func(name string, topic observe.Topic) bool {
-		isStandby := topic.Target != "" && before.Promoted[name] == nil && !s.deps.Busy(name)
+		isStandby := topic.Target != "" && before.Promoted[name] == nil && !w.deps.Busy(name)
 		return !isStandby || !all && hasForeign(finder.Table.Known()[name], before.Returned[name])
 	})
 	if len(topics) == 0 {
 		return nil
 	}
 
-	observed, err := s.deps.Observer.Logs(ctx, topics, observe.TargetOnly)
+	observed, err := w.deps.Observer.Logs(ctx, topics, observe.TargetOnly)
 	if err != nil {
 		return err
 	}
 	// The workers are read after the logs, so that they have seen the acknowledgements of their own records.
-	verdict, err := s.deps.Observer.Workers(ctx)
+	verdict, err := w.deps.Observer.Workers(ctx)
 	if err != nil {
 		return err
 	}
-	suspects := suspectsOf(observed.WithStatus(verdict, time.Now()))
-	unread, err := s.toRead(ctx, observed, suspects)
+	candidates := candidatesOf(observed.WithStatus(verdict, time.Now()))
+	unread, err := w.toRead(ctx, observed, candidates)
 	if err != nil || len(unread) == 0 {
 		return err
 	}
@@ -103,46 +103,46 @@ func (s *Standby) Check(ctx context.Context, all bool) error {
 		return err
 	}
 
-	maps.DeleteFunc(suspects, func(p route.Partition, _ suspect) bool { // the next check reads these again
+	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { // the next check reads these again
 		log := observed.Target.Of(observed.TargetOf(p))
 		return failed[p] != nil || log.LastStable < log.End
 	})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.examined = suspects
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.examined = candidates
 	return nil
 }
 
-// toRead returns the target partitions of the suspects that have changed, unless other deployments merge topics there.
-func (s *Standby) toRead(
-	ctx context.Context, observed *observe.Observation, suspects map[route.Partition]suspect,
+// toRead returns the target partitions of the candidates that have changed, unless other deployments merge topics there.
+func (w *ForeignWatcher) toRead(
+	ctx context.Context, observed *observe.Observation, candidates map[route.Partition]candidate,
 ) (map[route.Partition]route.Partition, error) {
 	unread := map[route.Partition]route.Partition{}
-	s.mu.Lock()
-	for p, now := range suspects {
-		if earlier := s.examined[p]; earlier.topic != now.topic || !slices.Equal(earlier.ranges, now.ranges) {
+	w.mu.Lock()
+	for p, now := range candidates {
+		if earlier := w.examined[p]; earlier.topic != now.topic || !slices.Equal(earlier.ranges, now.ranges) {
 			unread[p] = observed.TargetOf(p)
 		}
 	}
-	s.mu.Unlock()
+	w.mu.Unlock()
 	if len(unread) == 0 {
 		return unread, nil
 	}
 
-	merged, err := s.deps.MergedTargets(ctx)
+	merged, err := w.deps.MergedTargets(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list the routes that write to %s: %w", s.deps.Route.Target, err)
+		return nil, fmt.Errorf("list the routes that write to %s: %w", w.deps.Route.Target, err)
 	}
-	s.mu.Lock()
-	s.merged = merged
-	s.mu.Unlock()
-	shared := s.SharedTargets()
+	w.mu.Lock()
+	w.merged = merged
+	w.mu.Unlock()
+	shared := w.SharedTargets()
 	maps.DeleteFunc(unread, func(_, target route.Partition) bool { return shared[target.Topic] })
 	return unread, nil
 }
 
-func suspectsOf(observed *observe.Observation) map[route.Partition]suspect {
-	suspects := map[route.Partition]suspect{}
+func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
+	candidates := map[route.Partition]candidate{}
 	for _, p := range observed.Partitions {
 		_, started := observed.Started(p)
 		part := observed.Cut(p)
@@ -161,10 +161,10 @@ func suspectsOf(observed *observe.Observation) map[route.Partition]suspect {
 			ranges = append(ranges, offsets.ForeignRange{From: reported.TargetEnd, To: log.End})
 		}
 		if len(ranges) > 0 {
-			suspects[p] = suspect{topic: part.Checkpoint.TargetTopicID, ranges: ranges}
+			candidates[p] = candidate{topic: part.Checkpoint.TargetTopicID, ranges: ranges}
 		}
 	}
-	return suspects
+	return candidates
 }
 
 // hasForeign reports whether other producers have written to the target since the direction has started, and whether that is

@@ -13,10 +13,10 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// ledger has the results and the trackers of one term of leadership. It is safe for concurrent use.
+// partitionStates has the results and the trackers of one term of leadership. It is safe for concurrent use.
 //
 // A result counts before it is stored. If the leader dies in between, the partition is suspect again.
-type ledger struct {
+type partitionStates struct {
 	table    offsets.Table[result]
 	policies *policies
 
@@ -27,130 +27,130 @@ type ledger struct {
 }
 
 // load reads the stored results, unless it has done so before. Corrupt results count as absent.
-func (l *ledger) load(ctx context.Context) error {
-	l.mu.Lock()
-	loaded := l.results != nil
-	l.mu.Unlock()
+func (s *partitionStates) load(ctx context.Context) error {
+	s.mu.Lock()
+	loaded := s.results != nil
+	s.mu.Unlock()
 	if loaded {
 		return nil
 	}
 
-	stored, err := l.table.Load(ctx)
+	stored, err := s.table.Load(ctx)
 	if err != nil && !errors.Is(err, offsets.ErrCorrupt) {
 		return fmt.Errorf("read the results of key comparisons: %w", err)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.results == nil {
-		l.results = maps.Collect(maps.All(stored))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.results == nil {
+		s.results = maps.Collect(maps.All(stored))
 	}
 	return nil
 }
 
 // save stores the results that have changed. Only one goroutine may call it.
-func (l *ledger) save(ctx context.Context) error {
-	l.mu.Lock()
-	rows := maps.Clone(l.unsaved)
-	l.mu.Unlock()
+func (s *partitionStates) save(ctx context.Context) error {
+	s.mu.Lock()
+	rows := maps.Clone(s.unsaved)
+	s.mu.Unlock()
 
 	replace := func(key string, _ result, _ bool) (result, bool) { return rows[key], true }
-	if err := l.table.Update(ctx, slices.Collect(maps.Keys(rows)), replace); err != nil {
+	if err := s.table.Update(ctx, slices.Collect(maps.Keys(rows)), replace); err != nil {
 		return fmt.Errorf("store the results of key comparisons: %w", err)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	maps.DeleteFunc(l.unsaved, func(key string, latest result) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.unsaved, func(key string, latest result) bool {
 		saved, found := rows[key]
 		return found && saved == latest
 	})
 	return nil
 }
 
-func (l *ledger) putLocked(p route.Partition, next result) {
-	if old, found := l.results[p.String()]; !found || old != next {
-		l.results[p.String()] = next
-		l.unsaved[p.String()] = next
+func (s *partitionStates) putLocked(p route.Partition, next result) {
+	if old, found := s.results[p.String()]; !found || old != next {
+		s.results[p.String()] = next
+		s.unsaved[p.String()] = next
 	}
 }
 
-// knownLocked returns what is known about the keys at an exposure. If known is false, the partition needs a comparison,
+// knownLocked returns what is known about the keys at a risk. If known is false, the partition needs a comparison,
 // and found is the outcome of an earlier comparison of the same copy.
-func (l *ledger) knownLocked(p route.Partition, e exposure) (found difference, known bool) {
-	retention := l.policies.of(p.Topic).tombstoneRetention
-	if t := l.trackers[p]; t != nil && t.explains(e, time.Now(), retention) {
-		e = t.exposed
+func (s *partitionStates) knownLocked(p route.Partition, risk keyRisk) (found difference, known bool) {
+	retention := s.policies.of(p.Topic).tombstoneRetention
+	if t := s.trackers[p]; t != nil && t.explains(risk, time.Now(), retention) {
+		risk = t.risk
 	}
-	stored, exists := l.results[p.String()]
-	if exists && stored.BeganMs == e.BeganMs {
+	stored, exists := s.results[p.String()]
+	if exists && stored.BeganMs == risk.BeganMs {
 		found = stored.difference
 	}
-	return found, exists && stored.covers(e) || e.harmless(retention)
+	return found, exists && stored.covers(risk) || risk.harmless(retention)
 }
 
-// judge returns the verdict on a partition, which is zero if its keys are equal. tracked is false if the latest round
-// has not seen the exposure.
-func (l *ledger) judge(p route.Partition, e exposure) (verdict Verdict, tracked bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	t := l.trackers[p]
-	switch found, known := l.knownLocked(p, e); {
+// verdictOf returns the verdict on a partition, which is zero if its keys are equal. tracked is false if the latest round
+// has not seen the risk.
+func (s *partitionStates) verdictOf(p route.Partition, risk keyRisk) (verdict Verdict, tracked bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.trackers[p]
+	switch found, known := s.knownLocked(p, risk); {
 	case found.Differing > 0:
 		verdict = Verdict{Differing: found.Differing, Detail: found.String()}
 	case !known:
-		verdict.Detail = l.results[p.String()].cause(e) + "; " + t.progress()
+		verdict.Detail = s.results[p.String()].cause(risk) + "; " + t.progress()
 	}
-	return verdict, t != nil && resultFor(t.exposed, difference{}).covers(e)
+	return verdict, t != nil && resultFor(t.risk, difference{}).covers(risk)
 }
 
 // reading is what a round has read about a compacted partition. The source was read after the checkpoint.
 type reading struct {
 	checkpoint offsets.Checkpoint
-	exposed    exposure
+	risk       keyRisk
 	target     string
 	logStart   route.Offset
 	source     sample // zero if the offsets or the configs of the source could not be read
 }
 
 // update replaces the tracked partitions. It reports whether a suspect partition waits for its checkpoint.
-func (l *ledger) update(readings map[route.Partition]*reading) (waiting bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for p, t := range l.trackers {
+func (s *partitionStates) update(readings map[route.Partition]*reading) (waiting bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p, t := range s.trackers {
 		if readings[p] == nil {
 			t.stop()
-			delete(l.trackers, p)
+			delete(s.trackers, p)
 		}
 	}
 	for p, read := range readings {
 		if !read.source.at.IsZero() {
-			known := l.trackLocked(p, read)
-			waiting = waiting || !known && !l.trackers[p].caughtUp()
+			known := s.trackLocked(p, read)
+			waiting = waiting || !known && !s.trackers[p].caughtUp()
 		}
 	}
 	return waiting
 }
 
 // trackLocked updates the tracker of a partition, and extends its result over harmless compacted ranges.
-func (l *ledger) trackLocked(p route.Partition, read *reading) (known bool) {
-	found, known := l.knownLocked(p, read.exposed)
-	if _, stored := l.results[p.String()]; known && (stored || !read.exposed.none()) {
-		l.putLocked(p, resultFor(read.exposed, found))
+func (s *partitionStates) trackLocked(p route.Partition, read *reading) (known bool) {
+	found, known := s.knownLocked(p, read.risk)
+	if _, stored := s.results[p.String()]; known && (stored || !read.risk.none()) {
+		s.putLocked(p, resultFor(read.risk, found))
 	}
 
-	t := l.trackers[p]
-	if t == nil || !t.explains(read.exposed, time.Now(), read.source.retention) {
+	t := s.trackers[p]
+	if t == nil || !t.explains(read.risk, time.Now(), read.source.retention) {
 		next := &tracker{compareFrom: read.source.end}
 		if t != nil {
 			t.stop()
 		}
-		if t != nil && t.exposed.BeganMs == read.exposed.BeganMs {
+		if t != nil && t.risk.BeganMs == read.risk.BeganMs {
 			next.lag = t.lag
 		}
 		t = next
-		l.trackers[p] = t
+		s.trackers[p] = t
 	}
 	t.checkpoint = read.checkpoint
-	t.exposed = read.exposed
+	t.risk = read.risk
 	t.target = read.target
 	t.sourceEnd = read.source.end
 	t.size = read.source.end - read.logStart
@@ -168,12 +168,12 @@ const (
 )
 
 // dueLocked reports whether a comparison of a partition should start now.
-func (l *ledger) dueLocked(p route.Partition, t *tracker) bool {
+func (s *partitionStates) dueLocked(p route.Partition, t *tracker) bool {
 	if t.running != nil || !t.caughtUp() {
 		return false
 	}
 	pause := time.Since(t.last.ended)
-	switch found, known := l.knownLocked(p, t.exposed); {
+	switch found, known := s.knownLocked(p, t.risk); {
 	case !known:
 		return pause >= max(roundInterval, min(t.last.took, time.Minute))
 	case found.Differing == 0, pause < recheckFactor*t.last.took:
@@ -185,12 +185,12 @@ func (l *ledger) dueLocked(p route.Partition, t *tracker) bool {
 }
 
 // begin returns the next comparison of a size class, or nil. cancel is called if the comparison becomes useless.
-func (l *ledger) begin(class sizeClass, cancel context.CancelFunc) *comparison {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (s *partitionStates) begin(class sizeClass, cancel context.CancelFunc) *comparison {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var next *tracker
-	for p, t := range l.trackers {
-		if classOf(t.size) == class && (next == nil || t.precedes(next)) && l.dueLocked(p, t) {
+	for p, t := range s.trackers {
+		if classOf(t.size) == class && (next == nil || t.precedes(next)) && s.dueLocked(p, t) {
 			next = t
 		}
 	}
@@ -207,31 +207,31 @@ func (l *ledger) begin(class sizeClass, cancel context.CancelFunc) *comparison {
 }
 
 // finish records the end of a comparison.
-func (l *ledger) finish(c *comparison, found difference, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (s *partitionStates) finish(c *comparison, found difference, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	p := c.checkpoint.Partition
-	t := l.trackers[p]
+	t := s.trackers[p]
 	if t == nil || t.running != c {
 		return
 	}
 	t.running = nil
 	t.last = attempt{ended: time.Now(), took: c.took, sourceEnd: t.last.sourceEnd, err: err}
 	if err == nil {
-		l.putLocked(p, resultFor(t.exposed, found))
+		s.putLocked(p, resultFor(t.risk, found))
 	}
 }
 
 // totals are the metrics of a topic.
 type totals struct{ suspect, differing, remaining int64 }
 
-func (l *ledger) totalsByTopic() map[string]totals {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (s *partitionStates) totalsByTopic() map[string]totals {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	all := map[string]totals{}
-	for p, t := range l.trackers {
+	for p, t := range s.trackers {
 		sum := all[p.Topic]
-		found, known := l.knownLocked(p, t.exposed)
+		found, known := s.knownLocked(p, t.risk)
 		sum.differing += found.Differing
 		if !known {
 			sum.suspect++
