@@ -123,6 +123,7 @@ func actions() []action {
 		{"failover", operator, 1, with(some, accept), cutOver(failover)},
 		{"failback", operator, 1, with(some, accept), cutOver(failback)},
 		{"rebuild", operator, 1, with(some, accept), cutOver(rebuild)},
+		{"rebuild-copy", operator, 0, with(some, accept), cutOver(rebuildCopy)},
 		{"undo", operator, 1, with(some, accept), cutOver(undo)},
 		{"retire", operator, 1, with(some), cutOver(retire)},
 		{"repeat", operator, 0, with([]string{"with-to", "with-to", "without-to"}), func(w *world, a arguments) {

@@ -323,11 +323,7 @@ func (w *world) purge(t *topic, s *site, count int) {
 	for _, p := range t.on[s].partitions {
 		starts = append(starts, min(p.start+int64(count), p.stable))
 	}
-	reason := whileStandby
-	if s == t.active {
-		reason = whileActive
-	}
-	w.deleteRecords(t, s, starts, reason)
+	w.deleteRecords(t, s, starts, early)
 	t.removedOn = s
 }
 

@@ -109,11 +109,6 @@ func startOf(phase string) *regexp.Regexp {
 	return regexp.MustCompile(`"phase":\s*"` + phase + `"`)
 }
 
-// continuedAfterLoss reports whether a worker has logged that it continues although the target lacks records of a topic.
-func (w *world) continuedAfterLoss(t *topic) bool {
-	return regexp.MustCompile(`although later records were stored: .* topic=\S*` + t.name).MatchString(w.logs.String())
-}
-
 // reportedUnmatchedRecords reports whether a worker has logged that it copies records of a topic again, because its
 // takeover could not compare them with the target.
 func (w *world) reportedUnmatchedRecords(t *topic) bool {
@@ -218,6 +213,9 @@ func (w *world) selectionFlags(s selection) (flags []string) {
 
 // cutoverFlags is like selectionFlags, but keeps a command for all topics of a direction away from the other direction.
 func (w *world) cutoverFlags(kind string, s selection) []string {
+	if kind == rebuildCopy {
+		return w.topicArguments(s)
+	}
 	flags := w.selectionFlags(s)
 	repeatsFailback := kind == rebuild && s.topic.phase == mirroring
 	concernsOther := slices.ContainsFunc(w.topics, func(t *topic) bool {
@@ -237,6 +235,17 @@ func (w *world) cutoverFlags(kind string, s selection) []string {
 		}
 	}
 	return append(flags, "--topics", strings.Join(names, "|"))
+}
+
+// topicArguments names the selected topics for a command that has no --topics.
+func (w *world) topicArguments(s selection) []string {
+	args := []string{"--route", routeName}
+	for _, t := range w.selected(s) {
+		if t == s.topic || t.replicated() {
+			args = append(args, w.sourceName(t))
+		}
+	}
+	return args
 }
 
 // destination returns the value of --to.
@@ -354,11 +363,11 @@ func (u uniqueRange) has(t *topic, c storedCopy) bool {
 }
 
 // listUniqueRecords returns what the dry run of a rebuild lists.
-func (w *world) listUniqueRecords(s selection) []uniqueRange {
+func (w *world) listUniqueRecords(kind string, s selection, accept []string) []uniqueRange {
 	var report struct {
 		Unique []uniqueRange `json:"unique_records"`
 	}
-	args := slices.Concat(strings.Fields(rebuild), []string{"--dry-run", "-o", "json"}, w.cutoverFlags(rebuild, s))
+	args := append(w.cutoverArgs(kind, s, accept, ""), "--dry-run")
 	_ = json.Unmarshal(w.command(args...)().stdout, &report) // the operator has then seen no list
 	w.logf("the dry run lists %+v", report.Unique)
 	return report.Unique
@@ -424,8 +433,8 @@ func (w *world) resetTo(t *topic, r remedy) bool {
 
 // The codes of the blockers and warnings that announce a loss of records, of a group's position, or of access.
 var (
-	recordBlockers = regexp.MustCompile(`records_missing|spill_not_written|producer_without_acks|log_truncated|rewound|recreated|halted|lost|diverged`)
-	gapBlockers    = regexp.MustCompile(`stranded_records|known_gaps|log_truncated`)
+	recordBlockers = regexp.MustCompile(`records_missing|may_lack_records|rebuild_in|spill_not_written|producer_without_acks|log_truncated|rewound|recreated|halted|lost|diverged`)
+	gapBlockers    = regexp.MustCompile(`stranded_records|known_gaps|log_truncated|target_deleted_records`)
 	groupBlockers  = regexp.MustCompile(`^group_`)
 	accessBlockers = regexp.MustCompile(`^acl_|^access_`)
 	offsetBlockers = regexp.MustCompile(`^(offsets_differ|consumer_outside_group)$`)
@@ -446,6 +455,9 @@ const (
 	writtenAfterCutover = "source_written_after_cutover"
 	destinationRequired = "destination_required"
 	strandedRecords     = "stranded_records"
+	offsetsDiffer       = "offsets_differ"
+	offsetsInexact      = "cutover_offsets_inexact"
+	topicRebuilt        = "topic_rebuilt"
 	onlyCopy            = "only_copy"
 	sourceReachable     = "source_reachable"
 	stillWritten        = "source_still_written"
@@ -473,6 +485,7 @@ type plan struct {
 	Topics, Remaining  []string
 	Blockers, Warnings []condition
 	Groups             []groupReport
+	Decisions          decisions
 	Clients            []struct {
 		ID      string `json:"client_id"`
 		Outcome string
@@ -482,6 +495,7 @@ type plan struct {
 		Partition    int
 		SourceOffset int64 `json:"source_offset"`
 		Missing      int64
+		InGaps       int64 `json:"in_gaps"`
 	}
 }
 
@@ -489,6 +503,8 @@ func (p *plan) command() string {
 	switch {
 	case p.Reverse:
 		return reverse
+	case p.Kind == "rebuild":
+		return rebuildCopy
 	case p.Rebuild:
 		return rebuild
 	case p.Kind == "undo", p.Kind == "retire":
@@ -538,6 +554,7 @@ type cutoverResult struct {
 	output      string
 	topics      []string // by their names in the model
 	blockers    []condition
+	decisions   decisions
 	codes       []string // of the blockers
 	refusedWith []string // the codes that the command has printed, if it has started no plan
 	acceptable  []string // the codes, if the operator can accept all blockers
@@ -554,7 +571,7 @@ func (w *world) cutoverArgs(kind string, s selection, accept []string, export st
 	if promotes(kind) {
 		args = append(args, "--to", w.destination(s))
 	}
-	if (kind == failback || kind == rebuild) && !w.withoutExport && export != "" {
+	if mayRebuild(kind) && !w.withoutExport && export != "" {
 		args = append(args, "--export-stranded", export)
 	}
 	if len(accept) > 0 {
@@ -594,11 +611,12 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		if !result.done && !out.hung && len(p.Blockers) == 0 {
 			_ = json.Unmarshal(preview().stdout, &p)
 		}
+		result.decisions = p.Decisions
 		result.blockers = p.Blockers
 		result.refusedWith = refusalCodes(out)
 		for _, b := range p.Blockers {
 			result.codes, result.remedies = append(result.codes, b.Code), append(result.remedies, w.remediesOf(s.route, b)...)
-			if b.Code == "cutover_offsets_inexact" {
+			if b.Code == offsetsInexact {
 				result.inexact = topicName.FindAllString(strings.Join(b.Subjects, " "), -1)
 			}
 		}
@@ -630,6 +648,8 @@ type cutover struct {
 	promoted      []string // the remaining topics of a `promote --reverse` that are promoted
 	patterns      bool     // it also covers the topics that do not exist yet
 	gaps          map[partitionID]offsetRange
+	missing       map[partitionID]int64 // also counts the known gaps before the cutover offset
+	decisions     decisions
 	sourceUnknown bool // the source could not be read, so it may also have other topics and partitions
 	warnsOfLoss   bool // the report says that the target may lack other records too
 	exact         exactness
@@ -699,6 +719,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 		c := cutover{
 			kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining), patterns: p.WholeRoute,
 			gaps: map[partitionID]offsetRange{}, exact: exactness{}, warnings: map[string][]string{},
+			missing: map[partitionID]int64{}, decisions: p.Decisions,
 		}
 		for _, one := range promotions.Items {
 			if one.Plan == p.ID {
@@ -706,7 +727,8 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 			}
 		}
 		for _, one := range p.Partitions {
-			gap := offsetRange{one.SourceOffset, one.SourceOffset + one.Missing}
+			gap := offsetRange{one.SourceOffset, one.SourceOffset + one.Missing - one.InGaps}
+			c.missing[partitionID{modelName(one.Topic), one.Partition}] = one.Missing
 			if one.Missing < 0 {
 				gap.to, c.sourceUnknown = math.MaxInt64, true
 			}
@@ -834,7 +856,7 @@ func (s status) problems() (codes []string) {
 func (s status) remedies() (all []remedy) {
 	for _, name := range slices.Sorted(maps.Keys(s.routes)) {
 		for _, c := range s.routes[name].conditions {
-			if c.Severity != "info" || c.Code == "promoted" || c.Code == topicNotMirrored || c.Code == "known_gaps" {
+			if c.Severity != "info" || c.Code == "promoted" || c.Code == topicNotMirrored || c.Code == "known_gaps" || c.Code == keysDiffer {
 				all = append(all, s.w.remediesOf(name, c)...)
 			}
 		}
@@ -843,7 +865,7 @@ func (s status) remedies() (all []remedy) {
 }
 
 var (
-	remedyCommand = regexp.MustCompile("causeway (failback --rebuild|failback|routes resume|topics resume|topics remove|partitions reset|gaps accept)")
+	remedyCommand = regexp.MustCompile("causeway (failback --rebuild|failback|routes resume|topics rebuild|topics resume|topics remove|partitions reset|gaps accept)")
 	configCommand = regexp.MustCompile(`kafka-configs.sh \S+ \S+ --alter --topic (\S+) --add-config '([^=]+)=\[?([^]']+)`)
 	resetPosition = regexp.MustCompile(`--to (target|earliest|latest|\d+)`)
 	topicName     = regexp.MustCompile(`\bt\d`)

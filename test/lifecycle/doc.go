@@ -87,6 +87,10 @@
 //
 //	members; produce t1 active x3; consume t1 active g1 all x1; outage t1 active hang; join t1 standby g1; failover all careful
 //
+// The step `rebuild-copy` is `topics rebuild`, in whichever direction mirrors the topic. If a failback needs a rebuild, the
+// operator accepts that, or with the option `avoids-rebuilds` the risks of continuing. A failback must not rebuild a topic
+// whose history gives no reason for it. Violations count under property 10.
+//
 // In every tenth seed, several sources write to one target partition: two topics of the route, two deployments, or two
 // partitions with `modulo`. Such a topic has no failback, so the scenario has at most one cutover.
 //
@@ -118,11 +122,10 @@
 //
 // # Search, replay and shrink
 //
-// Without flags, the test runs the scenarios that once failed (testdata/regressions.txt) and the first seeds. It ignores
-// one class of violations; see openBug.
+// Without flags, the test runs the scenarios that once failed (testdata/regressions.txt) and the first seeds.
 //
 //	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
-//	go test ./test/lifecycle -seeds 1-200 -shrink 0 -known 'no-way-out'  # ignore these classes instead; print scenarios in full
+//	go test ./test/lifecycle -seeds 1-200 -shrink 0 -known 'no-way-out'  # ignore these classes; print scenarios in full
 //	go test ./test/lifecycle -seeds 1-200 -with same-offsets             # only the scenarios with an option
 //	go test ./test/lifecycle -run 'Lifecycle$/regressions.txt:13$'       # the regression in that line
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
@@ -157,6 +160,7 @@
 //	equivalence_test.go  the property 11, for variation_test.go, compaction_test.go and sharing_test.go
 //	agreement_test.go  the property 12
 //	outcomes_test.go  the property 13, for journeys_test.go and members_test.go
+//	rebuild_test.go   `topics rebuild`, and the decisions of a failback
 //	config_test.go    the configuration file
 //	world_test.go     one run, with its processes
 //	embedded_test.go, log_test.go, cleaner_test.go, coordinator_test.go, real_test.go  the two kinds of clusters

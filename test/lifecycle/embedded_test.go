@@ -322,6 +322,8 @@ func (e *embedded) handle(request kmsg.Request) kmsg.Response {
 		return e.offsetForLeaderEpoch(request)
 	case *kmsg.DescribeProducersRequest:
 		return e.describeProducers(request)
+	case *kmsg.DescribeLogDirsRequest:
+		return e.describeLogDirs(request)
 	case *kmsg.DeleteRecordsRequest:
 		return e.deleteRecords(request)
 	case *kmsg.ProduceRequest:
@@ -509,6 +511,23 @@ func (e *embedded) describeProducers(request *kmsg.DescribeProducersRequest) kms
 		response.Topics = append(response.Topics, topic)
 	}
 	return response
+}
+
+// describeLogDirs treats a log as one segment, so its size includes the batches before the log start offset.
+func (e *embedded) describeLogDirs(request *kmsg.DescribeLogDirsRequest) kmsg.Response {
+	dir := kmsg.NewDescribeLogDirsResponseDir()
+	for _, t := range request.Topics {
+		topic := kmsg.DescribeLogDirsResponseDirTopic{Topic: t.Topic}
+		for p, l := range e.logs[e.ids[t.Topic]] {
+			out := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: int32(p)}
+			for _, b := range l.batches {
+				out.Size += int64(len(b.AppendTo(nil)))
+			}
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		dir.Topics = append(dir.Topics, topic)
+	}
+	return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}
 }
 
 func (e *embedded) deleteRecords(request *kmsg.DeleteRecordsRequest) kmsg.Response {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The codes of the findings that report a difference between the clusters.
@@ -59,6 +60,9 @@ func countDifferences(active, standby *replica) []difference {
 	return []difference{found}
 }
 
+// clockSkew is how far the mirror allows the clock of a broker to be ahead; see failure-policies.md.
+const clockSkew = time.Minute
+
 // deletedOnStandby returns the records of the active cluster that precede the log start offset of the standby.
 func (w *world) deletedOnStandby(t *topic, i int) (all []difference) {
 	standby := t.on[t.active.other]
@@ -69,11 +73,11 @@ func (w *world) deletedOnStandby(t *topic, i int) (all []difference) {
 		}
 
 		// Nothing shows whether a record was deleted early once the retention would have deleted it too.
-		retained := standby.configs[retentionBytes] == "-1" && !standby.isOlderThanRetention(e.timestamp)
+		retained := standby.configs[retentionBytes] == "-1" && !standby.isOlderThanRetention(e.timestamp.Add(-clockSkew))
 		all = append(all, difference{
 			code: targetDeletedRecords, cause: "purged", partition: i,
 			detail:   fmt.Sprintf("the standby has deleted %v of partition %d", e, i),
-			optional: !retained || removal == whileActive,
+			optional: !retained || removal == accepted,
 		})
 	}
 	return all
@@ -89,10 +93,18 @@ type copyID struct {
 type deletion int
 
 const (
-	byRetention  deletion = iota // under configs that a user has chosen
-	whileActive                  // by an application that no longer needs the record
-	whileStandby                 // by mistake
+	byRetention deletion = iota // under configs that a user has chosen
+	early                       // by DeleteRecords, or under a retention that no user has chosen
+	accepted                    // early, and the operator has accepted that
 )
+
+func (t *topic) acceptDeletions() {
+	for id, reason := range t.deletions {
+		if reason == early {
+			t.deletions[id] = accepted
+		}
+	}
+}
 
 // differentKeys returns the keys of a compacted topic that have different latest values on the clusters.
 func (w *world) differentKeys(t *topic, i int, gap offsetRange) (all []difference) {
@@ -134,6 +146,8 @@ func (w *world) differentKeys(t *topic, i int, gap offsetRange) (all []differenc
 	return all
 }
 
+const strandedTail = "stranded-tail"
+
 // whyKeyDiffers names the likely cause of a difference.
 func whyKeyDiffers(t *topic, history []*record) string {
 	switch {
@@ -142,7 +156,7 @@ func whyKeyDiffers(t *topic, history []*record) string {
 	case slices.ContainsFunc(history, func(r *record) bool { return r.stray }):
 		return "foreign-record"
 	case slices.ContainsFunc(history, func(r *record) bool { return r.inGap }):
-		return "stranded-tail"
+		return strandedTail
 	}
 	return "expired-tombstone"
 }
@@ -194,8 +208,8 @@ func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
 		if !reported {
 			w.violate(11, c.kind+"-hides/"+d.code+"/"+d.cause, t, "%s", d.detail)
 		}
-		gap, listed := c.gaps[partitionID{t.name, d.partition}]
-		if d.code == targetDeletedRecords && listed && gap.from == gap.to {
+		missing, listed := c.missing[partitionID{t.name, d.partition}]
+		if d.code == targetDeletedRecords && listed && missing == 0 {
 			w.violate(11, "missing-0-is-false/"+c.kind, t, "%s", d.detail)
 		}
 	}
@@ -210,6 +224,31 @@ func (w *world) checkForeignGaps(t *topic, gaps []knownGap) {
 	for _, g := range gaps {
 		if g.Kind == "foreign" && modelName(g.Topic) == t.name {
 			w.violate(11, "false-difference/foreign-gap", t, "no producer has written to the standby, but there is the gap %+v", g)
+		}
+	}
+}
+
+// checkCompared checks that no comparison and no rebuild is left unfinished when a healthy route has been quiet.
+func (w *world) checkCompared(status status) {
+	for _, route := range status.routes {
+		for _, code := range route.limits {
+			if status.healthy && (strings.HasSuffix(code, "_not_compared") || code == "rebuild_incomplete") {
+				w.violate(11, "never-finishes/"+code, nil, "%s", status)
+			}
+		}
+	}
+}
+
+// learnLosses notes the records that the standby has lost, and that the mirror lists as skipped. A worker halts after such
+// a loss. If it is killed before it has stored that, the next worker continues after the loss, and reports a gap.
+func (w *world) learnLosses() {
+	for _, t := range w.topics {
+		if !w.crashed || !t.had("lost-newest-standby") || len(w.unmirrored(t)) == 0 {
+			continue
+		}
+		gaps, _ := w.listGaps(t.route)
+		for _, e := range w.unmirrored(t) {
+			e.inGap = slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Kind == "skipped" && g.has(t, t.active, e) })
 		}
 	}
 }

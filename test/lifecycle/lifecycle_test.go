@@ -23,7 +23,7 @@ var (
 	seedRange    = flag.String("seeds", "", "run only the seeds `FIRST-LAST`, or one seed")
 	scenarioText = flag.String("scenario", "", "replay a printed `scenario`")
 	shrinkLimit  = flag.Int("shrink", 1, "shrink this many scenarios of each class of violations")
-	knownClasses = flag.String("known", openBug, "ignore the classes of violations that this `regexp` matches")
+	knownClasses = flag.String("known", "", "ignore the classes of violations that this `regexp` matches")
 	realFor      = flag.Duration("real-for", 0, "run scenarios on real brokers for this long")
 	processCount = flag.Int("processes", 0, "run every scenario with 1 or 3 processes (default: the seed decides)")
 	withOption   = flag.String("with", "", "run only the scenarios that have this `option`")

@@ -16,20 +16,22 @@ const raceWindow = 50 * time.Millisecond
 
 // possessions is what the clusters hold of one topic.
 type possessions struct {
-	holdings    map[string]holding // by the ID of a record or of a message
-	definitions map[*site]*definition
-	chosen      map[setting]bool // the configs that the applications have given the topic on either cluster
-	deletions   map[copyID]deletion
+	holdings     map[string]holding // by the ID of a record or of a message
+	definitions  map[*site]*definition
+	chosen       map[setting]bool // the configs that the applications have given the topic on either cluster
+	deletions    map[copyID]deletion
+	compactedIDs map[[16]byte]bool // the topics that were compacted when they were last read
 	// removedOn is the cluster from which the scenario itself has removed records since the last read, or nil.
 	removedOn *site
 }
 
 func newPossessions() possessions {
 	return possessions{
-		holdings:    map[string]holding{},
-		definitions: map[*site]*definition{},
-		chosen:      map[setting]bool{},
-		deletions:   map[copyID]deletion{},
+		holdings:     map[string]holding{},
+		definitions:  map[*site]*definition{},
+		chosen:       map[setting]bool{},
+		deletions:    map[copyID]deletion{},
+		compactedIDs: map[[16]byte]bool{},
 	}
 }
 
@@ -110,8 +112,12 @@ func (w *world) checkLosses(t *topic) {
 		for _, c := range before.copies {
 			switch {
 			case slices.Contains(now.copies, c):
-			case c.site == t.removedOn || w.wasCompacted(t, id, c):
+			case w.wasCompacted(t, id, c):
+				w.records[id].compactedOn = c.site
 				now.since = time.Now()
+			case c.site == t.removedOn:
+				now.since = time.Now()
+			case w.isSuperseded(t, id, c):
 			case isHidden(t, c):
 				now.copies = append(now.copies, c)
 			default:
@@ -146,6 +152,13 @@ func (w *world) wasCompacted(t *topic, id string, c storedCopy) bool {
 	return w.mayHaveExpired(t, w.records[id]) || slices.ContainsFunc(r.partition(c.partition).entries, func(later entry) bool {
 		return later.offset > c.offset && later.key == w.records[id].key
 	})
+}
+
+// isSuperseded reports whether a rebuild has deleted a mirrored record that the log cleaner of the active cluster had removed
+// already. That is no loss if both topics are compacted.
+func (w *world) isSuperseded(t *topic, id string, c storedCopy) bool {
+	r := w.records[id]
+	return r != nil && r.copied && r.compactedOn == c.site.other && t.on[c.site].id != c.topicID && t.compactedIDs[c.topicID]
 }
 
 // isIntended reports whether a user has chosen the current value of a config, on a topic or in the route's configuration.
@@ -238,6 +251,8 @@ func (w *world) checkDefinition(t *topic, s *site) {
 	if t.definitions[s] == nil {
 		t.definitions[s] = &definition{partitions: now.partitionCount, replicas: now.replicas}
 	}
+
+	t.compactedIDs[now.id] = now.hasPolicy("compact")
 
 	own := t.definitions[s]
 	inUse := s == t.active && !t.moving && !w.racing

@@ -59,6 +59,7 @@ type record struct {
 	timestamp   time.Time     // on its origin, once the oracle has read it there
 	age         time.Duration // of the timestamp that the producer has set
 	deleted     time.Time     // when the first tombstone for it was written
+	compactedOn *site         // the cluster whose log cleaner has removed it last, or nil
 	tombstone   bool
 	private     bool // it has the header that the filter drops
 	large       bool // it exceeds the size limit of the cluster b
@@ -103,6 +104,7 @@ type topic struct {
 	undone          bool // an undo may have left a fence or an aborted transaction on the standby
 	transactional   bool
 	unsynced        map[*site]bool  // the clusters with an ACL that the mirror does not sync
+	stoppedBy       string          // the kind of the command that has stopped the topic
 	stranded        []entry         // the records that the latest promotion has left behind
 	revoked         map[string]bool // access that was revoked on the active cluster
 	ownACLs         map[string]bool // access that was changed on the standby

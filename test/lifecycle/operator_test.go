@@ -14,13 +14,14 @@ import (
 
 // The kinds of cutovers, as their commands.
 const (
-	promote  = "promote"
-	reverse  = "promote --reverse"
-	failover = "failover"
-	failback = "failback"
-	rebuild  = "failback --rebuild"
-	undo     = "cutovers undo"
-	retire   = "cutovers retire"
+	promote     = "promote"
+	reverse     = "promote --reverse"
+	failover    = "failover"
+	failback    = "failback"
+	rebuild     = "failback --rebuild"
+	rebuildCopy = "topics rebuild"
+	undo        = "cutovers undo"
+	retire      = "cutovers retire"
 )
 
 func promotes(kind string) bool { return kind == promote || kind == reverse || kind == failover }
@@ -69,7 +70,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	source := s.topic.active
 	mirrored := s.topic.phase == mirroring
 	w.accepted = nil
-	w.withoutExport = kind == rebuild && w.has("no-export") || kind == failback && w.has("bare-failback")
+	w.withoutExport = (kind == rebuild || kind == rebuildCopy) && w.has("no-export") || kind == failback && w.has("bare-failback")
 	check := w.expectBlockers(kind, s)
 	result = w.attempt(kind, s, nil, synced)
 	check(result)
@@ -87,6 +88,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	if accept && len(result.acceptable) > 0 {
 		expected = expected && !result.disturbed // the fault may still last
 		w.accepted = result.acceptable
+		w.acceptRisks(s, result)
 		if w.hasAccepted(gapBlockers) {
 			giveUpGaps(w.selected(s))
 		}
@@ -95,7 +97,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 				t.inexact, t.recopied = true, true
 			}
 		}
-		result = w.attempt(kind, s, result.acceptable, synced)
+		result = w.attempt(kind, s, w.accepted, synced)
 	}
 	purged := func(t *topic) bool { return t.had("purged", "deleted", "replaced", "lost") }
 	if result.purged {
@@ -152,8 +154,8 @@ func (w *world) rebuildAccepting(s selection, code string) {
 }
 
 // review lets the operator read the dry run of a rebuild, and give up the records that it lists under the accepted codes.
-func (w *world) review(s selection, accept []string) {
-	listed := w.listUniqueRecords(s)
+func (w *world) review(kind string, s selection, accept []string) {
+	listed := w.listUniqueRecords(kind, s, accept)
 	w.read(false)
 	if len(w.faults) == 0 && s.topic.phase != mirroring { // otherwise the logs may have changed since the dry run
 		w.checkListed(listed)
@@ -182,6 +184,9 @@ func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
 
 // mustSucceed reports whether nothing stands in the way of a cutover, except blockers that the operator can accept.
 func (w *world) mustSucceed(kind string, s selection) bool {
+	if kind == rebuildCopy {
+		return w.canRebuildCopy(s)
+	}
 	if kind == retire && w.mustRetire(s) {
 		return true
 	}
@@ -208,8 +213,8 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	if !w.moving() { // otherwise the previous command continues on the server
 		w.givenUp = nil
 	}
-	if kind == rebuild && len(accept) > 0 {
-		w.review(s, accept)
+	if mayRebuild(kind) && len(accept) > 0 && (kind != failback || slices.Contains(accept, topicRebuilt)) {
+		w.review(kind, s, accept)
 	}
 	if kind == failback && w.withoutExport && slices.Contains(accept, strandedRecords) {
 		w.abandonStranded(s)
@@ -255,7 +260,10 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	for _, t := range w.selected(s) {
 		t.moving = true
-		t.stopped = t.stopped || result.stopped && t.phase == mirroring
+		if result.stopped && t.phase == mirroring && kind != failback && slices.Contains(result.topics, t.name) {
+			t.stopped = true
+			t.stoppedBy = kind
+		}
 	}
 	w.settled, result.disturbed = false, w.pending.disturbed
 	w.aclsSynced = w.aclsSynced && !result.done
@@ -263,12 +271,12 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		if result.done && !result.disturbed && slices.Contains(result.topics, t.name) && result.exported != nil {
 			now := t.on
 			t.on = on
-			w.checkExport(t, result.exported, kind == rebuild)
+			w.checkExport(t, result.exported, result.decisions.about(t).rebuilds())
 			t.on = now
 		}
 	}
 	w.observe()
-	if result.done && !result.disturbed && slices.Contains(result.topics, s.topic.name) {
+	if result.done && !result.disturbed && slices.Contains(result.topics, s.topic.name) && kind != rebuildCopy {
 		w.repeatable = again
 	}
 	if w.clients != nil && kind == reverse && w.lastBypass.IsZero() && !s.topic.had("written") && slices.Contains(result.codes, stillWritten) {
@@ -309,7 +317,7 @@ func (w *world) interrupt(kind string) {
 // race performs a step within a cutover. The reads show whether a rebuild has deleted a topic before the step, within the
 // raceWindow, or later.
 func (w *world) race(kind string, st step) {
-	if kind != rebuild {
+	if !mayRebuild(kind) {
 		w.perform(st)
 		return
 	}
@@ -356,7 +364,10 @@ func (w *world) learnCutovers() {
 			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):
 				w.checkCutover(t, &c)
 			case slices.Contains(c.remaining, t.name):
-				t.stopped = t.stopped || c.afterDelete // the topic may not be mirrored until the rebuild is repeated
+				if c.afterDelete { // the topic may not be mirrored until the rebuild is repeated
+					t.stopped = true
+					t.stoppedBy = c.kind
+				}
 			case skipped(t):
 			case unnamed && keepsPromotion && !slices.Contains(c.topics, t.name): // only the last failback includes it
 				if t.phase == mirroring {
@@ -391,6 +402,9 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	if c.kind == rebuild || (c.kind == failback || c.kind == reverse) && t.phase != mirroring {
 		w.checkAddedPartitions(t, c)
 	}
+	if c.kind == failback && t.phase != mirroring {
+		w.checkDecision(t, c)
+	}
 	if (c.kind == failback || c.kind == rebuild) && t.phase != mirroring {
 		w.checkMembersAtFailback(t, c)
 	}
@@ -402,18 +416,11 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	case c.kind == undo && t.phase != mirroring:
 		w.checkUndo(t, c)
 		t.stopped = false
-	case c.kind == rebuild:
-		w.checkRebuilt(t, c)
+	case c.kind == rebuildCopy:
+		w.noteRebuilt(t, c)
+	case c.kind == rebuild || c.decisions.about(t).rebuilds():
+		w.noteRebuilt(t, c)
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
-		for _, p := range t.on[t.active].partitions {
-			for _, e := range p.entries {
-				e.inGap, e.copied = false, false
-				e.beforeStart = false
-			}
-		}
-		forgetPurged(t)
-		t.stopped = false
-		t.note("rebuilt", t.active.other)
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
 		t.stopped = false
@@ -421,7 +428,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	// The new standby can be too long because of a stranded tail, which may be an aborted transaction, or because of a fence.
 	t.undrained = t.undrained || c.kind == failover || c.disturbed
 	explained := c.kind == undo || t.had("stranded") || t.undrained && t.transactional
-	t.shifted = t.shifted && c.kind != rebuild || explained && c.warnsOf("offsets_differ", t)
+	t.shifted = t.shifted || explained && c.warnsOf("offsets_differ", t)
 	t.removed = t.removed || c.warnsOf("topic_on_both_clusters", t) // the route leaves it out
 }
 
@@ -486,6 +493,7 @@ func (w *world) abandonStranded(s selection) {
 // giveUpGaps lets the groups skip the records that are in gaps.
 func giveUpGaps(topics []*topic) {
 	for _, t := range topics {
+		t.acceptDeletions()
 		for _, g := range t.groups {
 			maps.DeleteFunc(g.unread, func(r *record, _ bool) bool { return r.inGap || !t.on[t.active].partition(r.partition).has(r) })
 		}
@@ -529,7 +537,7 @@ func (w *world) followRemedies() {
 	status := w.status()
 	for _, t := range w.topics {
 		if t.stopped {
-			w.cutOver(rebuild, t.selection(false), true)
+			w.repeatRebuild(t)
 		}
 	}
 
@@ -604,6 +612,10 @@ func (w *world) follow(r remedy, nested bool) {
 			w.read(true)
 		case retire:
 			w.giveUp(t)
+		case rebuildCopy:
+			if !t.replicated() || !w.cutOver(rebuildCopy, t.selection(false), true).done {
+				w.acceptGaps(t.selection(false)) // the alternative for deleted records
+			}
 		case acceptGaps:
 			w.acceptGaps(t.selection(false))
 		case failback, rebuild:

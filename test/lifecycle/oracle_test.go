@@ -18,18 +18,8 @@ type violation struct {
 	history  []string // of the topic, which tells different faults of one class apart
 }
 
-// openBug is the class of a fault that is not fixed yet, and that the flag -known ignores by default. A partition that has
-// halted with target_lost_records continues after a restart if the source has a later batch. Only an event reports the loss.
-//
-//	; produce t1 active x1; settle; lose-newest t1 standby x1; produce t1 active x1; produce t1 active x1; restart
-const openBug = "continued-after-loss"
-
 func (w *world) violate(property int, class string, t *topic, format string, args ...any) {
 	v := violation{property: property, class: class, detail: fmt.Sprintf(format, args...)}
-	missingRecordExplains := property != 2 && property <= 6 // it explains no duplicate, deletion or fault of a switch
-	if missingRecordExplains && t != nil && t.had("lost-newest-standby") && w.continuedAfterLoss(t) {
-		v.class = openBug
-	}
 	if t != nil {
 		v.detail, v.history = t.name+": "+v.detail, slices.Compact(slices.Sorted(slices.Values(t.history)))
 	}
@@ -46,6 +36,7 @@ func (w *world) observe() {
 	if w.moving() {
 		w.learnCutovers()
 	}
+	w.learnLosses()
 	w.checkGateways()
 }
 
@@ -712,6 +703,7 @@ func (w *world) checkCorrectSetup() {
 	w.read(true)
 	status := w.settle()
 	w.checkSecondSource()
+	w.checkCompared(status)
 	for _, t := range w.topics {
 		w.checkVerify(t, true)
 	}

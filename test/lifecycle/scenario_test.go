@@ -92,7 +92,7 @@ func parseScenario(text string) (scenario, error) {
 }
 
 func optionNames() []string {
-	names := []string{"processor", "second-deployment", "journey"}
+	names := []string{"processor", "second-deployment", "journey", "rebuilds-copy", "avoids-rebuilds"}
 	for _, o := range slices.Concat(options, gatewayOptions, applicationOptions, settingOptions,
 		wireOptions, namingOptions, compactionOptions) {
 		names = append(names, o.name)

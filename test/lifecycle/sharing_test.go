@@ -100,7 +100,7 @@ func (g *generator) generateWithSharedTarget() scenario {
 
 	disturbances := []string{
 		"kill", "kill", "freeze", "restart", "reload", "stop-mirror", "cut", "outage", "lag", "fail", "transact", "rewind",
-		"wait", "purge t1 active", "offline t1 active",
+		"wait", "rebuild-copy", "purge t1 active", "offline t1 active",
 	}
 	if g.has("modulo") {
 		disturbances = append(disturbances, slices.Repeat([]string{"grow t1 active"}, 5)...)

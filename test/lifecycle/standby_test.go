@@ -96,7 +96,7 @@ func (s scenario) overrides() map[string]string {
 	overrides := map[string]string{}
 	for option, override := range map[string]setting{
 		"short-retention":  {retentionMs, "10000"},
-		"small-retention":  {retentionBytes, "200"},
+		"small-retention":  {retentionBytes, "60"},
 		"standby-compacts": {cleanupPolicy, "compact"},
 		"append-time":      {timestampType, "LogAppendTime"},
 		"size-limit":       {"max.message.bytes", strconv.Itoa(standbySizeLimit)},
@@ -130,6 +130,8 @@ func (s scenario) keepsOwnConfigs() bool {
 func (s scenario) hasHistory() bool {
 	return s.hasAny("start-latest", "start-time", "exclude-retention")
 }
+
+func (s scenario) hasFilter() bool { return s.hasAny("key-filter", "header-filter", "drop-tombstones") }
 
 // filters reports whether the route's filter drops a record.
 func (s scenario) filters(r *record) bool {
@@ -330,7 +332,7 @@ func (w *world) clean(t *topic, s *site) {
 	if !expired {
 		return
 	}
-	reason := whileStandby
+	reason := early
 	if w.isIntended(t, s, cleanupPolicy) && w.isIntended(t, s, retentionMs) && w.isIntended(t, s, retentionBytes) {
 		reason = byRetention
 		t.removedOn = s
@@ -338,13 +340,13 @@ func (w *world) clean(t *topic, s *site) {
 	w.deleteRecords(t, s, starts, reason)
 }
 
-// firstRetained returns the log start offset after retention has run. Each record counts as a segment of 100 bytes.
+// firstRetained returns the log start offset after retention has run. Each record counts as a segment of 30 bytes.
 func firstRetained(r *replica, p *partition) int64 {
 	maxBytes, _ := strconv.Atoi(r.configs[retentionBytes]) // brokers always report it
 	start := p.start
 	for i, e := range p.entries {
 		tooOld := r.isOlderThanRetention(p.timestamps[e.offset])
-		tooMuch := maxBytes >= 0 && (len(p.entries)-i)*100 > maxBytes
+		tooMuch := maxBytes >= 0 && (len(p.entries)-i)*30 > maxBytes
 		if !tooOld && !tooMuch {
 			break
 		}

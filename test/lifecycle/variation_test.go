@@ -97,6 +97,9 @@ func withDataOptions(s scenario, seed uint64) scenario {
 		g.exclude("recompress")
 	}
 	if g.has("gateway") {
+		if g.chance(10) {
+			g.insert(func() { g.add("rebuild-copy") })
+		}
 		return g.scenario
 	}
 
@@ -115,6 +118,14 @@ func withDataOptions(s scenario, seed uint64) scenario {
 	}
 	if g.has("compacted") {
 		g.choose(compactionOptions)
+	}
+
+	if g.chance(30) {
+		g.require("rebuilds-copy")
+		g.insert(g.rebuildCopySteps)
+	}
+	if g.chance(30) {
+		g.require("avoids-rebuilds")
 	}
 
 	g.options = slices.Compact(slices.Sorted(slices.Values(g.options)))

@@ -109,7 +109,7 @@ func (w *world) keepLogs(t *testing.T) {
 
 func (w *world) over() bool {
 	return slices.ContainsFunc(w.violations, func(v violation) bool {
-		return v.property == 2 || v.property == 7 || v.class == openBug || w.last(v)
+		return v.property == 2 || v.property == 7 || w.last(v)
 	})
 }
 
