@@ -358,6 +358,15 @@ func TestRebuildFinishesDespiteAnAcceptedHangingTransaction(t *testing.T) {
 	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
 
 	require.Contains(t, finding.Messages(a.dryRun(rebuildRequest()).Warnings), "abort --topic orders --partition 0 --start-offset 5")
+	ctx, stop := context.WithCancel(t.Context())
+	running := a.pair.start(ctx)
+	testkit.AwaitTrue(t, func() bool {
+		_, conditions := a.pair.forward.manager.Facts(nil)
+		return status.Has(conditions, status.OpenTransaction)
+	})
+	stop()
+	running.Wait()
+
 	plan := a.pair.run(Options{Kind: Failback, Accept: []status.Code{status.OpenTransaction, status.TopicRebuilt}})
 	require.Empty(t, plan.UniqueRecords)
 	a.requireRebuilt("")

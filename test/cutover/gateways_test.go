@@ -199,6 +199,8 @@ func TestGatewaysFollowARouteOnZooKeeper(t *testing.T) {
 	g := m.gateway("one")
 	for i, to := range []string{"b", "a"} {
 		m.caughtUp()
+		m.do(cutover.Rebuild, "orders")
+		m.caughtUp()
 		m.promoteAndReverse()
 		require.Equal(t, []route.Offset{3}, g.forwardsTo(to, int32(i+1)).Topics["orders"].Offsets)
 	}

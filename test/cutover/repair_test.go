@@ -306,3 +306,65 @@ func TestCompactedRecordsThatWereNeverMirroredAreListed(t *testing.T) {
 		require.Equal(t, slices.Concat(beforeStart, stranded), valuesInExport(t, file))
 	})
 }
+
+func TestRebuildRepairsEachLossOfTheTargetWithIdenticalOffsets(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = preserveOffsets
+		topics := []string{"deleted", "purged", "recreated"}
+		for _, topic := range topics {
+			w.a.create(topic, 1)
+			w.a.transact(topic)
+		}
+		w.a.consume("purged", 1)
+		m := w.run()
+		m.caughtUp()
+		require.NoError(t, w.b.fake.DeleteRecords("purged", 0, 9))
+		_, err := w.b.Admin.DeleteTopics(t.Context(), "deleted", "recreated")
+		require.NoError(t, err)
+		w.b.create("recreated", 1)
+		w.a.produce("deleted", 1)
+		m.awaitVerdict(m.Route, func(s *api.Status) bool {
+			return s.Route.Partitions[status.StateHalted] > 0 && status.Has(s.Route.Conditions, status.TargetDeletedRecords)
+		})
+
+		m.succeed(append([]string{"topics", "rebuild", "--yes"}, topics...)...)
+		m.caughtUp()
+		w.b.Reconnect()
+		for _, topic := range topics {
+			require.Equal(t, w.a.byOffset(topic), w.b.byOffset(topic))
+		}
+		w.b.AwaitCommitted(group, "purged", 0, 1)
+		m.awaitProblems()
+		require.Empty(t, m.gaps())
+	})
+}
+
+func TestRebuildKeepsATopicThatAnotherDeploymentWrites(t *testing.T) {
+	simulate(t, func(_ *testing.T, w *world) {
+		var m *process
+		for _, topic := range []string{"east", "west"} {
+			w.a.create(topic, 1)
+			w.a.produce(topic, 1)
+			w.topics = fmt.Sprintf("include: [%s], mapping: {%[1]s: both}", topic)
+			w.extra = "offsets: {dir: $DIR/" + topic + "}"
+			m = w.run()
+			m.caughtUp()
+		}
+		m.refused(status.RebuildImpossible, cutover.Rebuild, "west")
+	})
+}
+
+func TestGatewaysKeepTheirTopicIDsAfterARebuild(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m, g := w.withGateway()
+		public := w.a.fake.TopicInfo("orders").TopicID
+		for i, to := range []*site{w.b, w.a} {
+			m.do(cutover.Rebuild, "orders")
+			m.caughtUp()
+			m.promoteAndReverse()
+			topic := g.forwardsTo(to.name, int32(i+1)).Topics["orders"]
+			require.EqualValues(t, public, topic.PublicID)
+			require.EqualValues(t, to.fake.TopicInfo("orders").TopicID, topic.ID)
+		}
+	})
+}
