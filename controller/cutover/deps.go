@@ -193,7 +193,7 @@ type Others struct {
 	Unknown error
 }
 
-// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs and Inventory may be nil.
+// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs, Inventory and Keys may be nil.
 type Deps struct {
 	Log            hclog.Logger
 	Registerer     prometheus.Registerer

@@ -8,6 +8,9 @@ import (
 
 // readKeys sets the verdicts on the keys in a new observation. It reads no record.
 func (o *Observer) readKeys(ctx context.Context, observed *Observation) {
+	if o.deps.Keys == nil {
+		return
+	}
 	if withSource := observed.Source.Err == nil; withSource || observed.Target.Err == nil {
 		o.deps.Keys.Refresh(ctx, keyFacts(observed), withSource)
 	}
@@ -16,7 +19,9 @@ func (o *Observer) readKeys(ctx context.Context, observed *Observation) {
 
 // assessKeys is like readKeys, but does no I/O.
 func (o *Observer) assessKeys(observed *Observation) {
-	observed.Keys, observed.UnprovenKeys = o.deps.Keys.Assess(keyFacts(observed))
+	if o.deps.Keys != nil {
+		observed.Keys, observed.UnprovenKeys = o.deps.Keys.Assess(keyFacts(observed))
+	}
 }
 
 func keyFacts(observed *Observation) *keys.Facts {
