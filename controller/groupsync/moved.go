@@ -109,7 +109,7 @@ func (p *plan) markMembers() {
 		case p.hasLiveMembers():
 			row.cause = CauseLiveMembers
 		default: // the application may be moving, or its members from before a cutover may be expiring
-			row.routine = !row.ReadOnSource
+			row.routine = !row.ReadOnSource && row.Skips == 0
 		}
 	}
 }
