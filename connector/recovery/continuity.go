@@ -11,10 +11,10 @@ import (
 func (a *attempt) firstContinuity(part newPartition) route.Continuity {
 	// With modulo and in a two-way mirror, the target is expected to have other records. SharesTarget alone is not enough,
 	// because it is also true for a mapping whose target topic only might have another source.
-	folded := a.pair.SharesTarget(part.Source) && len(a.pair.Source.Partitions) > len(a.pair.Target.Partitions)
+	modulo := a.pair.SharesTarget(part.Source) && len(a.pair.Source.Partitions) > len(a.pair.Target.Partitions)
 	first := route.Continuity{
 		BeganMs: time.Now().UnixMilli(),
-		Equal:   part.targetEnd == 0 || folded || a.cfg.DropLoops,
+		Equal:   part.targetEnd == 0 || modulo || a.cfg.DropLoops,
 		From:    route.OffsetPair{Source: part.start, Target: part.targetEnd},
 	}
 	if part.skips {

@@ -294,7 +294,7 @@ func startOppositeStep() step {
 		CancelWhenOverdue: true,
 		Do:                startOpposite,
 		Preview: func(_ context.Context, env *environment, try *attempt) error {
-			try.note(check.PartitionCounts(try.observed, env.cfg.AddsPartitions))
+			try.note(check.PartitionsToAdd(try.observed, env.cfg.AddsPartitions))
 			return nil
 		},
 	}

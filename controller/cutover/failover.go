@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -139,14 +138,8 @@ func syncAndObserveTarget(ctx context.Context, env *environment, try *attempt) (
 // checkSourceLost refuses the start of a failover while the source is reachable, unless the operator accepts that. It
 // also keeps the recovery points, which the workers no longer report after the next step.
 func checkSourceLost(_ context.Context, env *environment, try *attempt) error {
-	accepted := try.data.Accept
-	if try.started() { // the first step has waited for the spill files until the deadline
-		accepted = append(slices.Clip(accepted), status.SpillNotWritten)
-	}
-	try.add(check.SourceLost(try.observed, accepted))
-	if try.started() {
-		try.found = try.found.Without(status.SpillNotWritten)
-	}
+	flushed := try.started()
+	try.add(check.SourceLost(try.observed, try.data.Accept, flushed))
 	try.add(env.comparer.Earlier(try.undelayed()).Except(try.found).AsWarnings())
 	try.memory.complete = try.undelayed().CompleteUntil()
 	return nil

@@ -255,11 +255,11 @@ func (m *Manager) Compare(ctx context.Context) {
 	}
 }
 
-// Notice renews the observation of Comparison soon if a verdict differs from the previous one. It does no I/O, and m may
+// HandleVerdict renews the observation of Comparison soon if a verdict differs from the previous one. It does no I/O, and m may
 // be nil.
-func (m *Manager) Notice(verdict *status.Route) {
+func (m *Manager) HandleVerdict(verdict *status.Route) {
 	if current := m.loaded(); current != nil {
-		current.env.comparer.Notice(verdict)
+		current.env.comparer.HandleVerdict(verdict)
 	}
 }
 

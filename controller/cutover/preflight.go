@@ -51,7 +51,7 @@ func checkFailoverLimits(_ context.Context, env *environment, try *attempt) erro
 	return nil
 }
 
-// applicationLimits returns the limits that depend on the selection of the topics. Nothing ends them but an operator.
+// applicationLimits returns the limits that depend on the selection of the topics. Only an operator can end them.
 func applicationLimits(env *environment, try *attempt) finding.Set {
 	found := check.Limits(try.observed, check.Applications(try.observed, env.Ignored()), try.data.WholeRoute)
 	for i := range found {

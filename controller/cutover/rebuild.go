@@ -113,7 +113,7 @@ func checkOnlyCopies(ctx context.Context, env *environment, try *attempt) error 
 	if err != nil {
 		return err
 	}
-	try.add(check.OnlyCopies(observed, mirrored, writers))
+	try.add(check.ExclusiveTargets(observed, mirrored, writers))
 	if try.found.Has(status.RebuildImpossible) {
 		return nil
 	}

@@ -103,7 +103,7 @@ func (r *rebuilder) checkStandby(ctx context.Context, impossible, inUse finding.
 		inUse.Effect = finding.Waits
 		r.try.found.Add(inUse, "unknown: "+err.Error())
 	}
-	r.try.add(check.Unread(r.Rebuild, members, inUse))
+	r.try.add(check.NoConsumers(r.Rebuild, members, inUse))
 }
 
 // preview checks that the topics can return with their settings and their records, and lists the records that the

@@ -103,7 +103,8 @@ func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (undecided 
 	return undecided
 }
 
-// checkRetentionMs also notices a source that has deleted the records since the observation, as during a purge.
+// checkRetentionMs decides the deletions whose records had all expired. It also notices a source that has deleted the
+// records since the observation, as during a purge.
 func (e *Expiry) checkRetentionMs(ctx context.Context, source *logscan.Snapshot, all []*expiryCheck) (undecided []*expiryCheck) {
 	leaders := source.Leaders()
 	bySince := map[int64]map[route.Partition]int32{}
@@ -133,6 +134,7 @@ func (e *Expiry) checkRetentionMs(ctx context.Context, source *logscan.Snapshot,
 	return undecided
 }
 
+// checkRetentionBytes decides the deletions that the size of the target log explains.
 func (e *Expiry) checkRetentionBytes(ctx context.Context, target *logscan.Snapshot, all []*expiryCheck) (undecided []*expiryCheck) {
 	leaders := target.Leaders()
 	byLeader := map[int32][]route.Partition{}

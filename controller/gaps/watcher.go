@@ -80,7 +80,7 @@ func NewWatcher(poll time.Duration, deps Deps) *Watcher {
 }
 
 // CheckSource measures the promoted topics. It skips those that were failed back, because the opposite direction
-// writes to them and runs Foreign.Check.
+// writes to them and runs ForeignWatcher.Check.
 func (w *Watcher) CheckSource(ctx context.Context) error {
 	if err := w.promoteUnmirrored(ctx); err != nil {
 		return err

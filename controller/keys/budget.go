@@ -45,8 +45,8 @@ type Budget struct {
 	cfg   Config
 	slots [sizeClasses]backoff.Mutex
 
-	mu        sync.Mutex
-	paidUntil time.Time // when the rates allow the records that have been read
+	mu             sync.Mutex
+	throttledUntil time.Time // when the rates allow the records that have been read
 }
 
 // NewBudget returns a Budget.
@@ -64,16 +64,16 @@ func (b *Budget) maxKeys(class sizeClass) int {
 // minPause keeps small batches from starting a timer each.
 const minPause = 20 * time.Millisecond
 
-// charge counts records that have been read, and waits until the rates allow more.
-func (b *Budget) charge(ctx context.Context, records, bytes int64) {
+// throttle counts records that have been read, and waits until the rates allow more.
+func (b *Budget) throttle(ctx context.Context, records, bytes int64) {
 	seconds := max(float64(records)/float64(b.cfg.RecordsPerSecond), float64(bytes)/float64(b.cfg.BytesPerSecond))
 	now := time.Now()
 	b.mu.Lock()
-	if b.paidUntil.Before(now) {
-		b.paidUntil = now
+	if b.throttledUntil.Before(now) {
+		b.throttledUntil = now
 	}
-	b.paidUntil = b.paidUntil.Add(time.Duration(seconds * float64(time.Second)))
-	pause := b.paidUntil.Sub(now)
+	b.throttledUntil = b.throttledUntil.Add(time.Duration(seconds * float64(time.Second)))
+	pause := b.throttledUntil.Sub(now)
 	b.mu.Unlock()
 
 	if pause >= minPause {

@@ -85,9 +85,9 @@ type Facts struct {
 	Gaps        map[string][]offsets.Gap
 }
 
-// Notice passes the workers' reports, whose continuities can be newer than the stored checkpoints. Call it before each
+// SetReports passes the workers' reports, whose continuities can be newer than the stored checkpoints. Call it before each
 // verdict that uses the lag of these reports. It does no I/O.
-func (j *Job) Notice(reports map[string]*status.Report, at time.Time) {
+func (j *Job) SetReports(reports map[string]*status.Report, at time.Time) {
 	latest := map[route.Partition]route.Continuity{}
 	for _, report := range reports {
 		for i := range report.Partitions {

@@ -235,7 +235,7 @@ func (t *term) compare(ctx context.Context, c *comparison, class sizeClass) (dif
 	c.awaitMirror = func(ctx context.Context, offset route.Offset) error { return t.awaitMirror(ctx, p, offset) }
 	c.throttle = func(ctx context.Context, records, bytes int64) {
 		t.records.Add(float64(records))
-		t.Budget.charge(ctx, records, bytes)
+		t.Budget.throttle(ctx, records, bytes)
 	}
 
 	slot := &t.Budget.slots[class]

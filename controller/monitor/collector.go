@@ -138,7 +138,7 @@ func (c *Collector) Status() *status.Status {
 	s := status.Evaluate(&facts, now)
 	if !s.Route.Partial {
 		c.Remember(s.Route, now)
-		c.deps.Cutovers.Notice(&s.Route)
+		c.deps.Cutovers.HandleVerdict(&s.Route)
 	}
 	if slices.ContainsFunc(s.Route.Conditions, startingOrMoving) {
 		c.deps.Workers.PollSoon()
@@ -292,7 +292,7 @@ func (c *Collector) addCutovers(facts *status.Facts, assigned []string) {
 		return
 	}
 
-	c.deps.Keys.Notice(facts.Reports, facts.CompleteAt)
+	c.deps.Keys.SetReports(facts.Reports, facts.CompleteAt)
 	facts.Comparison = c.deps.Cutovers.Comparison(assigned)
 	promoted, ofRoute := c.deps.Cutovers.Facts(assigned)
 	if c.deps.StateOnSource && len(assigned) > 0 {

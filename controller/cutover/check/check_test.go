@@ -69,7 +69,7 @@ func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
 		}
 		require.Equal(t, c.remaining, remaining, name)
 
-		SourceLost(observed, nil)
+		SourceLost(observed, nil, false)
 		require.Equal(t, build(), observed, "a check has changed its input")
 	}
 }
@@ -78,7 +78,7 @@ func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
 	t.Parallel()
 	blockers := func(reachedBy string, sourceErr error, accept ...status.Code) []finding.Finding {
 		o := &observe.Observation{Status: &status.Status{SourceReachedBy: reachedBy}, Source: &logscan.Snapshot{Err: sourceErr}, Target: &logscan.Snapshot{}}
-		return SourceLost(o, accept).List(finding.Context{Accepted: accept}, finding.Waits, finding.Fails)
+		return SourceLost(o, accept, false).List(finding.Context{Accepted: accept}, finding.Waits, finding.Fails)
 	}
 	refused := blockers("b", context.DeadlineExceeded)
 	require.Len(t, refused, 1)
@@ -99,7 +99,7 @@ func TestFillersBetweenRecordsDelayOnlyTheirTopic(t *testing.T) {
 		observed.Source = &logscan.Snapshot{Err: observe.ErrNotRead}
 		observed.Checkpoints[orders()] = checkpoint
 		observed.Fillers = map[route.Partition]error{orders(): filler}
-		found := SourceLost(observed, accepted)
+		found := SourceLost(observed, accepted, false)
 		require.Equal(t, filler != nil, found.Delayed(accepted)["orders"])
 		require.False(t, found.Blocks(accepted) || found.Delayed(accepted)["bills"])
 	}

@@ -6,4 +6,19 @@
 //
 // If a finding delays a topic, the caller gives the later checks an observation without that topic. Their findings
 // would only be consequences, and would keep all topics waiting.
+//
+// # When the standby is equivalent
+//
+// An application that moves to the standby must find the following. Each item names the check that decides, and the
+// source of its evidence.
+//
+//   - Every topic that the route's patterns match: checkUnmirrored in package cutover, from both topic lists.
+//   - Every record that the active cluster still has: [Drained] compares the checkpoints with the log end offsets.
+//     [Gaps] and [LogStarts] report the earlier differences that package gaps has found. [RebuildsComplete] reports
+//     a copy that was deleted on purpose.
+//   - Each key in the partition that its producer will choose: [SamePartitions], from both partition counts.
+//   - The same latest value for each key of a compacted topic: [Keys], from the verdicts of package keys.
+//   - Each group at its next record: [Groups], or [LastKnownGroups] in a failover, from groupsync.Group.Risks.
+//   - Each group on only one cluster: [OneCluster], from groupsync.OverlapFinder.
+//   - Its ACLs, users, configs and schemas: [Limits], from the conditions of package inventory.
 package check

@@ -152,8 +152,8 @@ func Seeds(
 	return deleted, found
 }
 
-// PartitionCounts announces what the opposite direction does with topics that have fewer partitions on the source.
-func PartitionCounts(observed *observe.Observation, addsPartitions bool) (found finding.Set) {
+// PartitionsToAdd announces what the opposite direction does with topics that have fewer partitions on the source.
+func PartitionsToAdd(observed *observe.Observation, addsPartitions bool) (found finding.Set) {
 	code := status.PartitionsMissing
 	if addsPartitions {
 		code = status.PartitionsAdded

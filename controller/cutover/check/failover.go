@@ -13,7 +13,8 @@ import (
 )
 
 // SourceLost checks that the source is unreachable and that a failover is possible, and warns of missing records.
-func SourceLost(observed *observe.Observation, accepted []status.Code) (found finding.Set) {
+// See Failover for flushed.
+func SourceLost(observed *observe.Observation, accepted []status.Code, flushed bool) (found finding.Set) {
 	reachable := finding.Refuses.On(status.SourceReachable).UnlessAccepted()
 	worker := observed.Status.SourceReachedBy
 	if err := observed.Source.Err; err == nil {
@@ -21,15 +22,16 @@ func SourceLost(observed *observe.Observation, accepted []status.Code) (found fi
 	} else if worker != "" && !errors.Is(err, observe.ErrNotRead) {
 		found.Add(reachable, "worker "+worker+" reaches it, but the leader does not")
 	}
-	found = append(found, Failover(observed, accepted)...)
+	found = append(found, Failover(observed, accepted, flushed)...)
 
 	others := observed.Without(found.Delayed(accepted))
 	return slices.Concat(found, missingRecords(others), Equivalent(others).AsWarnings())
 }
 
 // Failover reports what would refuse or delay a failover if the source were lost. The status shows the same result, so
-// every such rule belongs here, or in gateways.CheckSwitch.
-func Failover(observed *observe.Observation, accepted []status.Code) finding.Set {
+// every such rule belongs here, or in gateways.CheckSwitch. flushed is true after the first step of a failover, which
+// has waited for the spill files and has reported those that remain.
+func Failover(observed *observe.Observation, accepted []status.Code, flushed bool) finding.Set {
 	found := Target(observed)
 	if len(found) > 0 {
 		return found
@@ -50,8 +52,10 @@ func Failover(observed *observe.Observation, accepted []status.Code) finding.Set
 		}
 	}
 
-	for _, p := range observed.Partitions { // the lag of the first step ends by itself, but a pause does not
-		found = append(found, Flushed(observed.Reported(p), route.NoOffset, finding.Delays, false)...)
+	if !flushed {
+		for _, p := range observed.Partitions { // the lag of the first step ends by itself, but a pause does not
+			found = append(found, Flushed(observed.Reported(p), route.NoOffset, finding.Delays, false)...)
+		}
 	}
 	return append(found, LastKnownGroups(observed.Without(found.Delayed(accepted)))...)
 }

@@ -11,36 +11,37 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Limits reports the conditions that limit the readiness of the observed topics, with their effects on a promote.
-// wholeRoute is true if the cutover also concerns the configured topics that are not mirrored.
+// Limits turns the conditions that limit the readiness into findings for the observed topics, with their effects on a
+// promote. wholeRoute is true if the cutover also concerns the configured topics that are not mirrored.
 func Limits(observed *observe.Observation, conditions []status.Condition, wholeRoute bool) (found finding.Set) {
-	// While a partition starts, its target topic and its ACLs may not exist yet.
 	starting := slices.ContainsFunc(observed.Partitions, func(p route.Partition) bool {
 		return observed.Reported(p).State == status.StateStarting
 	})
 	filling := fillingHoles(observed)
-	unmirrored := func(name string) bool {
-		return len(observed.Status.Of(name)) == 0 && observed.Promotions.Promoted[name] == nil
-	}
 
 	for i := range conditions {
 		limit := &conditions[i]
-		topics, limited := topicsConcerned(observed, limit)
+		if superseded(observed, limit.Code) {
+			continue
+		}
+
+		// A condition of other topics does not concern this cutover. The exception is a configured topic that is not
+		// mirrored: no cutover can select that topic, so no cutover would report it.
+		topics, specific := topicsConcerned(observed, limit)
 		selected := slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !observed.Selects(name) })
+		ofOtherTopics := specific && len(selected) == 0
+		ofUnmirroredTopic := ofOtherTopics && limit.Scope == status.ScopeTopic && anyUnmirrored(observed, topics)
+		if ofOtherTopics && !ofUnmirroredTopic {
+			continue
+		}
+
 		effect := effectOnPromote(limit)
 		switch {
-		case superseded(observed, limit.Code):
-			continue
-		case !limited || len(selected) > 0:
-		case limit.Scope != status.ScopeTopic || !slices.ContainsFunc(topics, unmirrored):
-			continue
-		case !wholeRoute:
+		case ofUnmirroredTopic && !wholeRoute:
 			effect = finding.Warns
-		}
-		if limit.Code == status.OffsetsDiffer && filling[cmp.Or(limit.Subjects...)] {
+		case limit.Code == status.OffsetsDiffer && filling[cmp.Or(limit.Subjects...)]:
 			effect = finding.Warns
-		}
-		if starting && effect == finding.Refuses {
+		case starting && effect == finding.Refuses: // a target topic and its ACLs may not exist yet
 			effect = finding.Waits
 		}
 
@@ -55,12 +56,20 @@ func Limits(observed *observe.Observation, conditions []status.Condition, wholeR
 	return found
 }
 
+// anyUnmirrored reports whether one of the topics is neither assigned nor promoted.
+func anyUnmirrored(observed *observe.Observation, topics []string) bool {
+	return slices.ContainsFunc(topics, func(name string) bool {
+		return len(observed.Status.Of(name)) == 0 && observed.Promotions.Promoted[name] == nil
+	})
+}
+
 // fillingHoles returns the partitions whose offsets differ only until the worker has written its markers. With
 // transactions, that is the case all the time. Drained counts these offsets as lag.
 func fillingHoles(observed *observe.Observation) map[string]bool {
 	filling := map[string]bool{}
 	for _, p := range observed.Partitions {
-		if reported := observed.Reported(p); reported.Offsets == status.AlignmentUnknown && len(reported.ShiftedOffsets) == 0 {
+		reported := observed.Reported(p)
+		if reported.Offsets == status.AlignmentUnknown && len(reported.ShiftedOffsets) == 0 {
 			filling[p.String()] = true
 		}
 	}
@@ -73,8 +82,8 @@ func superseded(observed *observe.Observation, code status.Code) bool {
 	return compared || code == status.SourceUnreachable || code == status.TargetUnreachable
 }
 
-// topicsConcerned returns the source topics of a condition. limited is false if it may concern any topic.
-func topicsConcerned(observed *observe.Observation, limit *status.Condition) (topics []string, limited bool) {
+// topicsConcerned returns the source topics of a condition. specific is false if it may concern any topic.
+func topicsConcerned(observed *observe.Observation, limit *status.Condition) (topics []string, specific bool) {
 	if topics = limit.SourceTopics(); len(topics) > 0 {
 		return topics, true
 	}
@@ -99,10 +108,13 @@ func effectOnPromote(limit *status.Condition) finding.Effect {
 	case entry.Failover == status.ReadyWithLimits || entry.PromoteWarns:
 		return finding.Warns
 	case entry.State == "":
+		// The mirror is running normally, so waiting changes nothing. An example is an ACL that the target lacks.
 		return finding.Refuses
-	case entry.Records && entry.State == status.StateDegraded: // Drained names one cause, which may be the lag
+	case entry.Records && entry.State == status.StateDegraded:
+		// The target may lack records. Drained names only one cause for each partition, and that may be the lag.
 		return finding.Waits
-	case limit.Scope == status.ScopePartition: // Drained decides from the state of the partition and from both logs
+	case limit.Scope == status.ScopePartition:
+		// Drained decides from the state of the partition and from both logs. A paused partition may have no lag.
 		return finding.Warns
 	}
 	return finding.Waits // the route is starting, or is retrying a request

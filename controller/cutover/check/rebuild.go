@@ -119,8 +119,8 @@ func Replaceable(rebuild *Rebuild, createsTopics bool, impossible finding.Rule) 
 	return found
 }
 
-// Unread checks that no group has members on the standby that read a topic to delete. members is by group.
-func Unread(rebuild *Rebuild, members map[string][]groups.Member, rule finding.Rule) (found finding.Set) {
+// NoConsumers checks that no group has members on the standby that read a topic to delete. members is by group.
+func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member, rule finding.Rule) (found finding.Set) {
 	topics := rebuild.StandbyNames(rebuild.ToDelete())
 	for _, group := range slices.Sorted(maps.Keys(members)) {
 		read := slices.IndexFunc(topics, func(topic string) bool {
@@ -133,9 +133,9 @@ func Unread(rebuild *Rebuild, members map[string][]groups.Member, rule finding.R
 	return found
 }
 
-// OnlyCopies checks that each target topic is the copy of one mirrored source topic, and of nothing else. mirrored holds
+// ExclusiveTargets checks that each target topic is the copy of one mirrored source topic, and of nothing else. mirrored holds
 // all topics of the direction. writers names another route that writes a target topic, by that topic.
-func OnlyCopies(
+func ExclusiveTargets(
 	observed *observe.Observation, mirrored map[string]observe.Topic, writers map[string]string,
 ) (found finding.Set) {
 	impossible := finding.Fails.On(status.RebuildImpossible)

@@ -188,9 +188,9 @@ func (c *Comparer) observeSoon() {
 	backoff.Wake(c.wake)
 }
 
-// Notice requests an observation if the limits of the readiness have changed. For example, partitions have started, or an
+// HandleVerdict requests an observation if the limits of the readiness have changed. For example, partitions have started, or an
 // outage has ended. It does no I/O.
-func (c *Comparer) Notice(verdict *status.Route) {
+func (c *Comparer) HandleVerdict(verdict *status.Route) {
 	var codes []status.Code
 	for i := range verdict.Conditions {
 		if condition := &verdict.Conditions[i]; condition.Failover != "" {
@@ -251,7 +251,7 @@ func (c *Comparer) blockers(observed *observe.Observation) (found finding.Set) {
 		found.Add(finding.Refuses.On(status.NothingMirrored), "")
 		return found
 	}
-	found = check.Failover(observed, nil)
+	found = check.Failover(observed, nil, false)
 	if check.Unreachable(found) {
 		return found
 	}
