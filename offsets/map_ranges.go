@@ -4,9 +4,13 @@ import "github.com/causeway-mirror/causeway/internal/route"
 
 // OriginalOf returns the source offset that corresponds to a target offset, or an earlier one.
 func (c Checkpoint) OriginalOf(target route.Offset) route.Offset {
-	built := c.ReversedMap(c.SourceOffset, c.TargetOffset)
-	reversed := Checkpoint{SourceOffset: c.TargetOffset, TargetOffset: c.SourceOffset}.WithMap(&built)
-	return max(0, reversed.Translate(target).Offset)
+	return max(0, c.Reversed().Translate(target).Offset)
+}
+
+// Reversed returns a checkpoint whose Translate maps target offsets to source offsets. It has only the offsets and the map.
+func (c Checkpoint) Reversed() Checkpoint {
+	built := c.ReversedMap(c.SourceOffset, max(0, c.TargetOffset))
+	return Checkpoint{SourceOffset: c.TargetOffset, TargetOffset: c.SourceOffset}.WithMap(&built)
 }
 
 // StartPosition returns the source offset at which the route began to copy, or an earlier one.

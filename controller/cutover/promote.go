@@ -570,9 +570,6 @@ func applyWithheld(ctx context.Context, env *environment, try *attempt, req meta
 
 	released, err := env.Configs.Release(ctx, req) // the result also lists what has changed before an error
 	for i := range released.Changes {
-		if released.Changes[i].Status == metasync.Pending && !req.DryRun {
-			released.Changes[i].Status = metasync.Applied
-		}
 		try.data.Changes = append(try.data.Changes, differenceOf(&released.Changes[i]))
 	}
 	try.add(unapplied(status.ConfigDiffers, released.Unapplied))

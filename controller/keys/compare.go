@@ -143,8 +143,7 @@ func (c *comparison) openLogs(ctx context.Context) (err error) {
 	}
 
 	forward := c.checkpoint
-	reversedMap := forward.ReversedMap(forward.SourceOffset, max(0, forward.TargetOffset))
-	reversed := offsets.Checkpoint{SourceOffset: forward.TargetOffset, TargetOffset: forward.SourceOffset}.WithMap(&reversedMap)
+	reversed := forward.Reversed()
 	if c.target.unshared, err = c.source.lacks(ctx, &forward, forward.Continuity.Start.Target); err != nil {
 		return err
 	}

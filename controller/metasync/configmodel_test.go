@@ -82,7 +82,7 @@ func (w *configWorld) cutover() {
 	request.DryRun = false
 	released, err := s.Release(ctx, request)
 	require.NoError(w.t, err)
-	require.Equal(w.t, planned, released)
+	require.Equal(w.t, asApplied(planned), released)
 	require.Subset(w.t, descriptions(plan), descriptions(released.Unapplied))
 	require.Equal(w.t, descriptions(slices.DeleteFunc(plan, func(c Change) bool { return c.Status != Withheld })), descriptions(released.Changes))
 

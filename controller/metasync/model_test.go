@@ -304,7 +304,7 @@ func (w *world) cutover(from int, names []string, withSource bool) Released {
 	request.Cutover, request.DryRun = strconv.Itoa(len(w.steps)), false
 	released, err := w.syncers[from].Release(w.t.Context(), request)
 	require.NoError(w.t, err)
-	require.Equal(w.t, planned.Changes, released.Changes)
+	require.Equal(w.t, asApplied(planned).Changes, released.Changes)
 	require.Equal(w.t, planned.Warnings, released.Warnings)
 	if whole && synced {
 		withheld := slices.DeleteFunc(plan.Changes, func(c Change) bool { return c.Status != Withheld })

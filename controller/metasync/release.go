@@ -28,8 +28,7 @@ type Request struct {
 // Released is the result of Release.
 type Released struct {
 	// Changes are the ACLs that were created or deleted and the configs that were set. A repeated call omits those of the
-	// earlier call. They are listed as Pending, as in the dry run.
-	// A config that the route overrides is listed as Skipped.
+	// earlier call. They are Applied, or Pending in a dry run. A config that the route overrides is Skipped.
 	Changes []Change
 	// Unapplied are the changes that an operator has to make. Each has a Reason.
 	Unapplied []Change
@@ -44,10 +43,7 @@ type Released struct {
 func (result *Released) add(changes []Change, dryRun bool) {
 	for _, c := range pointers(changes) {
 		switch {
-		case c.Status == Applied, c.Status == Pending && dryRun:
-			result.Changes = append(result.Changes, *c)
-			result.Changes[len(result.Changes)-1].Status = Pending
-		case c.Reason == overridden:
+		case c.Status == Applied, c.Status == Pending && dryRun, c.Reason == overridden:
 			result.Changes = append(result.Changes, *c)
 		case c.lost && c.Kind == ACLs:
 			result.Warnings = append(result.Warnings, status.PrefixNotReleased.Of(status.ScopeResource, c.Name, c.Reason))

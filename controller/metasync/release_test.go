@@ -359,3 +359,14 @@ func TestConfigThatTheTargetRejectsIsListedBeforeAndAfterAFailover(t *testing.T)
 	require.Equal(t, []string{"blocked:segment.bytes=7000000"}, statuses(f.promote(false).Unapplied))
 	require.Equal(t, "600000", f.targetConfigs()["segment.ms"])
 }
+
+// asApplied returns the result that a dry run predicts.
+func asApplied(planned Released) Released {
+	planned.Changes = slices.Clone(planned.Changes)
+	for _, c := range pointers(planned.Changes) {
+		if c.Status == Pending {
+			c.Status = Applied
+		}
+	}
+	return planned
+}

@@ -11,6 +11,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
+// KindPromote is Promotion.Kind after a planned cutover.
+const KindPromote = "promote"
+
 // Promotion is the stored state of a promoted topic.
 type Promotion struct {
 	Target     string        `json:"target"`
@@ -54,7 +57,7 @@ func (p *Promotion) Rebuilding() bool {
 func (p *Promotion) Settled() bool { return p.Failback != "" || !p.Retired.IsZero() }
 
 // Planned reports whether a promote has moved the topic, so that the source had no stranded tail.
-func (p *Promotion) Planned() bool { return p.Kind == "promote" }
+func (p *Promotion) Planned() bool { return p.Kind == KindPromote }
 
 // StandbyRetired reports whether the topic was retired after its failback. The opposite direction has written to the
 // source since the cutover, so the cutover offsets are outdated.
