@@ -2,7 +2,6 @@ package cutover
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -21,7 +20,10 @@ const (
 
 // withDifferences adds what the target lacks before the cutover offsets to partitions, in place. observed may be nil.
 func withDifferences(parts []Partition, observed *observe.Observation) []Partition {
-	for i := 0; observed != nil && i < len(parts); i++ {
+	if observed == nil {
+		return parts
+	}
+	for i := range parts {
 		part := &parts[i]
 		var accepted bool
 		part.InGaps, accepted = offsetsInGaps(observed, part.source(), part.SourceOffset)
@@ -54,13 +56,13 @@ func offsetsInGaps(observed *observe.Observation, p route.Partition, end route.O
 func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap bool) (all []string) {
 	checkpoint := observed.CheckpointOf(p)
 	deleted, _ := observed.DeletedOnTarget(p)
-	_, suspect := observed.Keys[p]
+	_, mayDiffer := observed.Keys[p]
 	for text, applies := range map[string]bool{
 		beforeStart:   checkpoint.StartPosition() > observed.Source.Of(p).Start,
 		filtered:      checkpoint.Rewrites(),
 		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0,
 		acceptedGaps:  hasAcceptedGap,
-		differentKeys: suspect,
+		differentKeys: mayDiffer,
 	} {
 		if applies {
 			all = append(all, text)
@@ -73,7 +75,7 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 // noteFinding adds a difference to NotCounted that no partition shows.
 func (t *Totals) noteFinding(code status.Code) {
 	const text = "topics without a copy"
-	if code == status.TopicNotMirrored && !strings.HasSuffix(t.NotCounted, text) {
-		t.NotCounted = strings.TrimPrefix(t.NotCounted+", "+text, ", ")
+	if code == status.TopicNotMirrored && !slices.Contains(t.NotCounted, text) {
+		t.NotCounted = append(slices.Clip(t.NotCounted), text)
 	}
 }

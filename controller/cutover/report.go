@@ -190,8 +190,8 @@ type Totals struct {
 	UnknownPartitions int `json:"unknown_partitions"`
 	// InGaps is the sum of Partition.InGaps.
 	InGaps int64 `json:"in_gaps,omitempty"`
-	// NotCounted lists the values of Partition.NotCounted, separated by commas.
-	NotCounted string `json:"not_counted,omitempty"`
+	// NotCounted lists the values of Partition.NotCounted, and the differences that no partition shows.
+	NotCounted []string `json:"not_counted,omitempty"`
 }
 
 func (t *Totals) setPartitions(parts []Partition) {
@@ -210,7 +210,7 @@ func (t *Totals) setPartitions(parts []Partition) {
 	}
 
 	slices.Sort(omitted)
-	t.NotCounted = strings.Join(slices.Compact(omitted), ", ")
+	t.NotCounted = slices.Compact(omitted)
 	t.MissingAtLeast += t.InGaps
 	t.Missing = t.MissingAtLeast
 	if t.UnknownPartitions > 0 || len(parts) == 0 {
@@ -246,8 +246,8 @@ func (t *Totals) MissingNote() (note string) {
 	if t.InGaps > 0 {
 		note = " (" + human.Count(t.InGaps) + " in known gaps)"
 	}
-	if t.NotCounted != "" {
-		note += ", not counting " + t.NotCounted
+	if len(t.NotCounted) > 0 {
+		note += ", not counting " + strings.Join(t.NotCounted, ", ")
 	}
 	return note
 }

@@ -1977,7 +1977,7 @@ components:
         missing_at_least: {type: integer, format: int64, description: 'The offsets up to the last known log end offsets of the source.'}
         unknown_partitions: {type: integer, description: 'The partitions whose value of missing is unknown.'}
         in_gaps: {type: integer, format: int64, description: 'The sum over the partitions.'}
-        not_counted: {type: string, description: 'The values of the partitions, separated by commas.'}
+        not_counted: {type: array, items: {type: string}, description: 'The values of all partitions, and whether topics have no copy.'}
     CutoverPartition:
       type: object
       description: source_offset and target_offset follow the last mirrored record. source_end is the last known log end offset of the source.

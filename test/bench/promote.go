@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -126,7 +127,7 @@ func (l *testEnv) cutOverOnce(ctx context.Context, c cutoverCase, name string, t
 		var r cutover.Readiness
 		text, err := m.request(ctx, http.MethodGet, "/api/v1/readiness")
 		err = errors.Join(err, json.Unmarshal([]byte(text), &r))
-		return r.Totals == want && r.RecoveryPointRecords == 0, err
+		return reflect.DeepEqual(r.Totals, want) && r.RecoveryPointRecords == 0, err
 	})
 	if err = errors.Join(err, l.commitOwnTopics(ctx, name, topics, promoteRecords/2)); err == nil && c.lose != nil {
 		// Without the source, it is unknown whether the logs have grown and whether the groups have advanced.
@@ -177,7 +178,7 @@ func (l *testEnv) timeCutover(ctx context.Context, c cutoverCase, m syncedMirror
 	out, err := command.Output()
 	took := time.Since(start)
 	var plan cutover.Plan
-	if err = errors.Join(err, json.Unmarshal(out, &plan)); err != nil || plan.Totals != want {
+	if err = errors.Join(err, json.Unmarshal(out, &plan)); err != nil || !reflect.DeepEqual(plan.Totals, want) {
 		return 0, errors.Join(err, fmt.Errorf("the command reported %+v: %s", plan.Totals, &messages))
 	}
 	l.logf("%s: the checks took %s", c.event, plan.Started.Sub(start))

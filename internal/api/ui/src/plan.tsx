@@ -26,7 +26,7 @@ export function planTitle(p: Plan): string {
 export const exactGroups = (t: Totals): string => (t.groups === 0 ? "none" : `${exact(t.exact_groups)} of ${exact(t.groups)} exact`);
 
 /** Describes what the target lacks besides the missing offsets. */
-export const notCounted = (t?: Totals): string | undefined => t?.not_counted && `not counting ${t.not_counted}`;
+export const notCounted = (t?: Totals): string | undefined => t?.not_counted && `not counting ${t.not_counted.join(", ")}`;
 
 /** Shows the totals, the steps, the blockers, the warnings and the clients that move. */
 export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
