@@ -140,6 +140,7 @@ func checkOnlyCopies(ctx context.Context, env *environment, try *attempt) error 
 }
 
 // otherWriters names another route that writes a target topic, by that topic. With an error, the result is incomplete.
+// A deletion cannot rely on Observation.SharedTargets, which may be old and does not show a failed read.
 func otherWriters(ctx context.Context, env *environment, observed *observe.Observation) (map[string]string, error) {
 	others := env.Topology.Others()
 	writers := map[string]string{}

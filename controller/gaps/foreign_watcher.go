@@ -35,7 +35,8 @@ type candidate struct {
 	ranges []offsets.ForeignRange
 }
 
-// SharedTargets implements observe.Deps.SharedTargets.
+// SharedTargets returns the target topics that receive several source topics: from this direction, from another route of
+// this process, or from another deployment. All comparisons of the clusters use this result. It does no I/O.
 func (w *ForeignWatcher) SharedTargets() map[string]bool {
 	state := w.deps.Finder.Promotions.State()
 	targetOf := map[string]string{}
@@ -57,6 +58,18 @@ func (w *ForeignWatcher) SharedTargets() map[string]bool {
 		shared[target] = seen || writers[target].Name != "" || w.merged[target] && state.Returned[name] == nil
 	}
 	return shared
+}
+
+// ReadLineage updates the part of SharedTargets that concerns other deployments.
+func (w *ForeignWatcher) ReadLineage(ctx context.Context) error {
+	merged, err := w.deps.MergedTargets(ctx)
+	if err != nil {
+		return fmt.Errorf("list the routes that write to %s: %w", w.deps.Route.Target, err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.merged = merged
+	return nil
 }
 
 // Check stores the gaps that it finds. It reads only the partitions whose offsets show that there may be one. Unless all is
@@ -129,13 +142,9 @@ func (w *ForeignWatcher) toRead(
 		return unread, nil
 	}
 
-	merged, err := w.deps.MergedTargets(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list the routes that write to %s: %w", w.deps.Route.Target, err)
+	if err := w.ReadLineage(ctx); err != nil {
+		return nil, err
 	}
-	w.mu.Lock()
-	w.merged = merged
-	w.mu.Unlock()
 	shared := w.SharedTargets()
 	maps.DeleteFunc(unread, func(_, target route.Partition) bool { return shared[target.Topic] })
 	return unread, nil

@@ -30,8 +30,8 @@ type Mirror interface {
 	Topics() map[string]Topic
 	// Filters returns the filter of a source topic, and the filter with which the opposite direction reads its target topic.
 	Filters(topic, target string) (own, opposite Filter)
-	// Shared reports whether other partitions or routes are mirrored into the target partition of a source partition.
-	Shared(p route.Partition, target Topic) bool
+	// SharedTargets returns the target topics that receive several source topics, through any route.
+	SharedTargets(ctx context.Context) (map[string]bool, error)
 	// CommitCheckpoints makes the workers store their checkpoints now.
 	CommitCheckpoints(ctx context.Context)
 	// Checkpoints loads the stored checkpoints. It omits those that are corrupt.

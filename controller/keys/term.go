@@ -224,6 +224,13 @@ func (t *term) compare(ctx context.Context, c *comparison, class sizeClass) (dif
 		return difference{}, fmt.Errorf("list the offsets on cluster %s: %w", t.Target.Name, err)
 	}
 	targetConfigs, _ := t.Target.describe(ctx, target) // without them, any deleted prefix counts as retention
+	sharedTargets, err := t.Mirror.SharedTargets(ctx)
+	if err != nil {
+		return difference{}, fmt.Errorf("list the shared topics on cluster %s: %w", t.Target.Name, err)
+	}
+	// With modulo, the source partitions that are a multiple of the target's partition count apart share a partition.
+	targetCount := int32(len(listed.Partitions(target)))
+	modulo := p.Partition >= targetCount || p.Partition+targetCount < t.Mirror.Topics()[p.Topic].Partitions
 
 	c.source.cluster = t.Source
 	c.source.configs = t.policies.of(p.Topic).configs
@@ -231,7 +238,7 @@ func (t *term) compare(ctx context.Context, c *comparison, class sizeClass) (dif
 	c.target.configs = targetConfigs[target]
 	c.source.filter, c.target.filter = t.Mirror.Filters(p.Topic, target)
 	c.readCommitted = t.ReadCommitted
-	c.shared = c.checkpoint.TwoWay() || t.Mirror.Shared(p, Topic{target, int32(len(listed.Partitions(target)))})
+	c.shared = c.checkpoint.TwoWay() || sharedTargets[target] || modulo
 	c.awaitMirror = func(ctx context.Context, offset route.Offset) error { return t.awaitMirror(ctx, p, offset) }
 	c.throttle = func(ctx context.Context, records, bytes int64) {
 		t.records.Add(float64(records))

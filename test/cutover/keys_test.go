@@ -285,3 +285,20 @@ func TestMirrorThatSeesEveryOffsetIsNeverSuspect(t *testing.T) {
 		require.Zero(t, onB.Load())
 	})
 }
+
+func TestKeysOfAnotherDeploymentDoNotDiffer(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith("admins", "cleanup.policy=compact")
+		w.a.Send(&kgo.Record{Topic: "admins", Key: []byte("root"), Value: []byte("1")})
+		w.a.createWith(users, "cleanup.policy=compact")
+		w.a.setUsers("first=1 a=1")
+		w.topics = "include: [admins], mapping: {admins: people}"
+		w.run().caughtUp()
+
+		w.topics = "include: [users], mapping: {users: people}"
+		w.extra = "offsets: {dir: $DIR/second}"
+		second := w.run()
+		second.caughtUp()
+		second.stayReady(func() {})
+	})
+}

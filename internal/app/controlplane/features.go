@@ -191,7 +191,7 @@ func (c *Controller) newKeys() *keys.Job {
 		Target:        keys.Cluster{Name: name.Target, Client: c.deps.Target.Control, Configs: c.deps.Target.Admin},
 		ReadCommitted: c.readCommitted(),
 		Store:         c.deps.Store,
-		Mirror:        keysMirror{name.ID(), &c.deps, c.topics, c.workers, c.newOpposite()},
+		Mirror:        keysMirror{name.ID(), &c.deps, c.topics, c.workers, func() *cutover.Manager { return c.cutovers }},
 		Budget:        c.deps.KeyBudget,
 	})
 }

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
 	"github.com/causeway-mirror/causeway/controller/reports"
-	"github.com/causeway-mirror/causeway/controller/topology"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -20,7 +20,7 @@ type keysMirror struct {
 	deps     *Deps
 	topics   *mirrored.Topics
 	workers  *reports.Poller
-	opposite *topology.Opposite
+	cutovers func() *cutover.Manager // it is built after the job
 }
 
 // Topics implements keys.Mirror.
@@ -41,19 +41,9 @@ func (m keysMirror) Filters(topic, target string) (own, opposite keys.Filter) {
 	return mappingOf(m.deps.Handler, topic).Records, opposite
 }
 
-// Shared implements keys.Mirror.
-func (m keysMirror) Shared(p route.Partition, target keys.Topic) bool {
-	if _, written := m.opposite.Others().Writers[target.Target]; written {
-		return true
-	}
-	topics := m.Topics()
-	for name, other := range topics {
-		if name != p.Topic && other.Target == target.Target {
-			return true
-		}
-	}
-	// With modulo, the source partitions that are a multiple of the target's partition count apart share a partition.
-	return p.Partition >= target.Partitions || p.Partition+target.Partitions < topics[p.Topic].Partitions
+// SharedTargets implements keys.Mirror.
+func (m keysMirror) SharedTargets(ctx context.Context) (map[string]bool, error) {
+	return m.cutovers().SharedTargets(ctx)
 }
 
 // CommitCheckpoints implements keys.Mirror.
