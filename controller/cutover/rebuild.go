@@ -29,7 +29,7 @@ import (
 func rebuild() *procedure {
 	const mayBeDeleted = "the topics may be deleted on {target}, and may not be mirrored until you run " +
 		"`causeway topics rebuild TOPIC --route ROUTE` again"
-	checks := []stepFunc{pure(check.Reachable), pure(check.Leaders), checkOnlyCopies}
+	checks := []stepFunc{pure(check.Reachable), pure(check.Leaders), checkExclusiveTargets}
 	return &procedure{
 		Steps: []step{
 			// Changes nothing.
@@ -102,8 +102,8 @@ func rebuilderOfCopies(env *environment, try *attempt) *rebuilder {
 	}
 }
 
-// checkOnlyCopies checks that no application and no other route uses the target topics.
-func checkOnlyCopies(ctx context.Context, env *environment, try *attempt) error {
+// checkExclusiveTargets checks that no application and no other route uses the target topics.
+func checkExclusiveTargets(ctx context.Context, env *environment, try *attempt) error {
 	observed := try.undelayed()
 	writers, err := otherWriters(ctx, env, observed)
 	if err != nil {

@@ -74,7 +74,7 @@ func chooseForFailback(both directions, _ string, record *history.Promotion) cho
 	return wrongDirection
 }
 
-// chooseForRebuild leaves the refusal of a promoted topic to check.OnlyCopies.
+// chooseForRebuild leaves the refusal of a promoted topic to check.ExclusiveTargets.
 func chooseForRebuild(directions, string, *history.Promotion) choice { return includeTopic }
 
 func chooseForForcedFailback(both directions, _ string, record *history.Promotion) choice {
