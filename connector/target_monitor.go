@@ -159,9 +159,9 @@ func (m *targetMonitor) checkTargetLoss(ctx context.Context, target *wire.Metada
 	}
 }
 
-// grewWhileIdle reports whether the target of an idle partition has grown. It does so once for each acknowledged position. A second
-// deployment that resumes after the target's last record takes over the producer ID, so its batches look like the route's
-// own. Only the producer epoch on the target shows the difference.
+// grewWhileIdle reports whether the target of an idle partition has grown. It does so once for each acknowledged
+// position. A second deployment that resumes after the target's last record takes over the producer ID, so its batches
+// look like the route's own. Only the producer epoch on the target shows the difference.
 func (m *targetMonitor) grewWhileIdle(p *partition, at recovery.AckedPosition) bool {
 	m.table.mu.Lock()
 	defer m.table.mu.Unlock()

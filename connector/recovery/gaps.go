@@ -89,7 +89,8 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 	case d.at.TargetOffset < 0 || d.at.TargetTopicID.Differs(d.next.TargetTopicID):
 		return nil
 	case d.sourceReplaced || d.at.SourceTopicID.Differs(d.next.SourceTopicID) || target != d.target:
-	case reset != nil && reset.To.IsTarget() && !d.repeatsStrays: // the checkpoint moves back only over offsets without copies
+	case reset != nil && reset.To.IsTarget() && !d.repeatsStrays:
+		// The checkpoint moves back only over offsets without copies.
 		return nil
 	case d.next.SourceOffset < d.at.SourceOffset && d.next.TargetOffset >= d.at.TargetOffset: // the target has lost nothing
 		surplus.From = d.at.Translate(d.next.SourceOffset).Offset

@@ -58,7 +58,9 @@ func (w *consumerWatcher) refresh(ctx context.Context) {
 }
 
 // findInPromoted observes the topics that await a failback, and some further topics.
-func (w *consumerWatcher) findInPromoted(ctx context.Context, further map[string]observe.Topic) ([]groupsync.Overlap, error) {
+func (w *consumerWatcher) findInPromoted(
+	ctx context.Context, further map[string]observe.Topic,
+) ([]groupsync.Overlap, error) {
 	own := w.env.own.snapshot()
 	topics := maps.Collect(maps.All(further))
 	for name, record := range own.Promoted {

@@ -44,8 +44,8 @@ func failback() *procedure {
 				},
 			},
 			// Compares a topic, stores its settings, deletes it, and creates it. Each attempt starts from what the clusters
-			// hold. The next leader compares a topic with records again, and creates a missing one from the stored settings.
-			// So does the next failback if this one ends early.
+			// hold. The next leader compares a topic with records again, and creates a missing one from the stored
+			// settings. So does the next failback if this one ends early.
 			{
 				Name:        "delete",
 				Description: "Compare the topics to rebuild, if any, delete them on {source}, and create them again",

@@ -138,7 +138,8 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 	try.add(check.OldSource(try.measured, rebuilt.Rebuild, known))
 
 	// A broker that has restarted still lists the members from before the outage, so the plan waits for them.
-	rebuilt.checkStandby(ctx, finding.Fails.On(status.FailbackImpossible), finding.Waits.On(status.StandbyInUse).UnlessAccepted())
+	inUse := finding.Waits.On(status.StandbyInUse).UnlessAccepted()
+	rebuilt.checkStandby(ctx, finding.Fails.On(status.FailbackImpossible), inUse)
 	return nil
 }
 
@@ -271,7 +272,9 @@ func (o promotedTopics) withDefinitions(
 	return history.Change{Promoted: changed}, nil
 }
 
-func (o promotedTopics) mirrored(ctx context.Context, rebuild *check.Rebuild) (map[route.Partition]copyscan.Mirrored, error) {
+func (o promotedTopics) mirrored(
+	ctx context.Context, rebuild *check.Rebuild,
+) (map[route.Partition]copyscan.Mirrored, error) {
 	measured := o.try.measured
 	all := map[route.Partition]copyscan.Mirrored{}
 	notFailedBack := map[string]bool{}

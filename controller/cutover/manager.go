@@ -255,8 +255,8 @@ func (m *Manager) Compare(ctx context.Context) {
 	}
 }
 
-// HandleVerdict renews the observation of Comparison soon if a verdict differs from the previous one. It does no I/O, and m may
-// be nil.
+// HandleVerdict renews the observation of Comparison soon if a verdict differs from the previous one. It does no I/O,
+// and m may be nil.
 func (m *Manager) HandleVerdict(verdict *status.Route) {
 	if current := m.loaded(); current != nil {
 		current.env.comparer.HandleVerdict(verdict)

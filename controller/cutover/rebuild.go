@@ -41,9 +41,9 @@ func rebuild() *procedure {
 				Checks:      checks,
 				Do:          awaitProducers,
 			},
-			// Stops a topic, compares it, stores its settings, deletes it, and creates it. Each attempt starts from what the
-			// clusters hold. The next leader compares a topic with records again, and creates a missing one from the stored
-			// settings. So does the next rebuild if this one ends early.
+			// Stops a topic, compares it, stores its settings, deletes it, and creates it. Each attempt starts from
+			// what the clusters hold. The next leader compares a topic with records again, and creates a missing one
+			// from the stored settings. So does the next rebuild if this one ends early.
 			{
 				Name:        "delete",
 				Description: "Stop mirroring the topics, compare them, delete them on {target}, and create them again",
@@ -185,7 +185,8 @@ func previewRebuild(ctx context.Context, env *environment, try *attempt) error {
 	try.note(check.Decided(try.data.Decisions, true))
 
 	for _, p := range try.observed.Partitions { // the new copy does not use the spill files
-		if reported := try.observed.Reported(p); reported.SpilledBytes > 0 && reported.Acked < try.observed.Source.Of(p).Start {
+		reported := try.observed.Reported(p)
+		if reported.SpilledBytes > 0 && reported.Acked < try.observed.Source.Of(p).Start {
 			try.notes.AddPartition(finding.Refuses.On(status.SpillNotWritten).UnlessAccepted(), p, "")
 		}
 	}
@@ -286,7 +287,9 @@ func (mirroredTopics) withDefinitions(
 	return history.Change{Rebuilds: changed}, nil
 }
 
-func (m mirroredTopics) mirrored(ctx context.Context, rebuild *check.Rebuild) (map[route.Partition]copyscan.Mirrored, error) {
+func (m mirroredTopics) mirrored(
+	ctx context.Context, rebuild *check.Rebuild,
+) (map[route.Partition]copyscan.Mirrored, error) {
 	// A source that has lost records and has grown again fits the checkpoint. Only the worker knows of that loss.
 	diverged := map[string]bool{}
 	for _, p := range m.observed.Partitions {

@@ -59,7 +59,8 @@ func (r *topicReplacer) describe(
 			continue
 		}
 		if len(topic.Partitions) == 0 {
-			failed[name] = fmt.Errorf("the partitions are unknown: %w", rebuild.Standby.Of(route.Partition{Topic: onStandby}).Err)
+			failed[name] = fmt.Errorf("the partitions are unknown: %w",
+				rebuild.Standby.Of(route.Partition{Topic: onStandby}).Err)
 			continue
 		}
 		if settings.HiddenOverride != "" {

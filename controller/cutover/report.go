@@ -109,8 +109,8 @@ type Report struct {
 	Clients []clientswitch.Move `json:"clients,omitempty"`
 	// Decisions states what a failback or a rebuild does with each topic, sorted. It omits a topic that cannot be read yet.
 	Decisions []check.Decision `json:"decisions,omitempty"`
-	// UniqueRecords lists the records that a rebuild deletes although the active cluster has no copy of them, sorted. A plan that
-	// has started deletes no other such record.
+	// UniqueRecords lists the records that a rebuild deletes although the active cluster has no copy of them, sorted. A
+	// plan that has started deletes no other such record.
 	UniqueRecords []copyscan.UniqueRange `json:"unique_records,omitempty"`
 }
 

@@ -34,7 +34,9 @@ func retire() *procedure {
 				Preview:     previewRetire,
 			},
 		},
-		Select:        selector{Promoted: chooseForRetire, OnTarget: discoveredByReverse, BeforeFailback: true, NotInPromotion: true},
+		Select: selector{
+			Promoted: chooseForRetire, OnTarget: discoveredByReverse, BeforeFailback: true, NotInPromotion: true,
+		},
 		Observe:       observePromoted,
 		KeepsForecast: true,
 		Texts:         []status.Procedure{status.InRetire},

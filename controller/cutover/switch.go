@@ -181,7 +181,8 @@ func readyStep() step {
 		Description: "Wait until the lag is low, and the gateways and the consumer groups are ready",
 		Observe:     observeRunning,
 		Checks: []stepFunc{
-			pure(check.Drained), checkRunningGroups, checkDiscovered, checkUnmirrored, checkClientsAndBypass, recheckBlockingLimits,
+			pure(check.Drained), checkRunningGroups, checkDiscovered, checkUnmirrored,
+			checkClientsAndBypass, recheckBlockingLimits,
 		},
 		Do:      awaitReady,
 		Preview: previewReady,

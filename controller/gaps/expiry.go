@@ -24,15 +24,17 @@ import (
 
 // SettingsReader reads topic configs. *admin.Client implements it and documents the method.
 type SettingsReader interface {
-	DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (map[string]admin.TopicSettings, map[string]error)
+	DescribeTopicSettings(
+		ctx context.Context, names []string, topics ...string,
+	) (map[string]admin.TopicSettings, map[string]error)
 }
 
 // Expiry decides whether retention explains why the target has deleted records that the source still has.
 //
-// Retention and DeleteRecords both advance the log start offset, so the offsets do not show the cause. But a broker deletes a
-// segment by time only if all its records have expired, and by size only if the rest of the log reaches the limit. Metadata
-// shows both. Records are read only to confirm a loss, because an offset that has not expired can be a transaction marker, or
-// an aborted, filtered or superseded record.
+// Retention and DeleteRecords both advance the log start offset, so the offsets do not show the cause. But a broker
+// deletes a segment by time only if all its records have expired, and by size only if the rest of the log reaches the
+// limit. Metadata shows both. Records are read only to confirm a loss, because an offset that has not expired can be a
+// transaction marker, or an aborted, filtered or superseded record.
 type Expiry struct {
 	Source, Target               *boundary.Cluster
 	SourceConfigs, TargetConfigs SettingsReader
@@ -105,7 +107,9 @@ func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (undecided 
 
 // checkRetentionMs decides the deletions whose records had all expired. It also notices a source that has deleted the
 // records since the observation, as during a purge.
-func (e *Expiry) checkRetentionMs(ctx context.Context, source *logscan.Snapshot, all []*expiryCheck) (undecided []*expiryCheck) {
+func (e *Expiry) checkRetentionMs(
+	ctx context.Context, source *logscan.Snapshot, all []*expiryCheck,
+) (undecided []*expiryCheck) {
 	leaders := source.Leaders()
 	bySince := map[int64]map[route.Partition]int32{}
 	for _, one := range all {
@@ -135,7 +139,9 @@ func (e *Expiry) checkRetentionMs(ctx context.Context, source *logscan.Snapshot,
 }
 
 // checkRetentionBytes decides the deletions that the size of the target log explains.
-func (e *Expiry) checkRetentionBytes(ctx context.Context, target *logscan.Snapshot, all []*expiryCheck) (undecided []*expiryCheck) {
+func (e *Expiry) checkRetentionBytes(
+	ctx context.Context, target *logscan.Snapshot, all []*expiryCheck,
+) (undecided []*expiryCheck) {
 	leaders := target.Leaders()
 	byLeader := map[int32][]route.Partition{}
 	for _, one := range all {
@@ -196,11 +202,15 @@ const (
 	maxSearchRecords = 1 << 20
 )
 
-// hasLostRecord reports whether the target has deleted the copy of a record that has not expired. In a compacted topic, that
-// must be the latest value of its key: a segment can expire once the log cleaner has removed its newer records.
-func (c *expiryCheck) hasLostRecord(ctx context.Context, source *logscan.Source, checkpoint offsets.Checkpoint) (bool, error) {
+// hasLostRecord reports whether the target has deleted the copy of a record that has not expired. In a compacted topic,
+// that must be the latest value of its key: a segment can expire once the log cleaner has removed its newer records.
+func (c *expiryCheck) hasLostRecord(
+	ctx context.Context, source *logscan.Source, checkpoint offsets.Checkpoint,
+) (bool, error) {
 	deleted := func(r *batch.Record) bool {
-		inRange := slices.ContainsFunc(c.unexplained, func(g offsets.Gap) bool { return g.From <= r.Offset && r.Offset < g.To })
+		inRange := slices.ContainsFunc(c.unexplained, func(g offsets.Gap) bool {
+			return g.From <= r.Offset && r.Offset < g.To
+		})
 		if !inRange || c.since > 0 && r.Timestamp < c.since {
 			return false
 		}

@@ -16,8 +16,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// ForeignWatcher finds the records on the target that are not the one copy of a source record. They come from a producer that has
-// missed a cutover, from a second deployment, or from a worker that could not avoid duplicates. It is safe for concurrent use.
+// ForeignWatcher finds the records on the target that are not the one copy of a source record. They come from a
+// producer that has missed a cutover, from a second deployment, or from a worker that could not avoid duplicates. It is
+// safe for concurrent use.
 //
 // A worker notices another producer only when it writes to the same partition, which it never does if all producers have
 // missed the cutover.
@@ -176,8 +177,8 @@ func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
 	return candidates
 }
 
-// hasForeign reports whether other producers have written to the target since the direction has started, and whether that is
-// not accepted. since may be nil.
+// hasForeign reports whether other producers have written to the target since the direction has started, and whether
+// that is not accepted. since may be nil.
 func hasForeign(known []offsets.Gap, since *boundary.Returned) bool {
 	return slices.ContainsFunc(known, func(g offsets.Gap) bool {
 		return g.OnTarget && g.Kind == offsets.GapForeign && g.Accepted.IsZero() && g.To > since.Start(g.TopicID, g.Partition)

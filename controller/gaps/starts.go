@@ -14,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// StartComparer finds the records that the target has deleted before they expired, and stores them as known gaps. A failover
-// can therefore report them without the source. It is safe for concurrent use.
+// StartComparer finds the records that the target has deleted before they expired, and stores them as known gaps. A
+// failover can therefore report them without the source. It is safe for concurrent use.
 //
 // Unlike other gaps, these can end: the records expire on the source too, or are copied again. The gaps of a promoted topic
 // no longer change, because its applications may delete records on the target.
@@ -50,8 +50,8 @@ type outcome struct {
 	err       error
 }
 
-// A result is reused while the offsets stay the same. After these intervals, the retention may have changed, records may have
-// expired, or an error may have ended.
+// A result is reused while the offsets stay the same. After these intervals, the retention may have changed, records
+// may have expired, or an error may have ended.
 const (
 	recheckInterval = time.Minute
 	retryInterval   = time.Second
@@ -65,7 +65,9 @@ func (o *outcome) due() bool {
 }
 
 // Compare implements observe.Deps.CompareStarts. It does no I/O if the target has deleted nothing that the source has.
-func (c *StartComparer) Compare(ctx context.Context, observed *observe.Observation, began time.Time) map[route.Partition]error {
+func (c *StartComparer) Compare(
+	ctx context.Context, observed *observe.Observation, began time.Time,
+) map[route.Partition]error {
 	found := deletionsOf(observed, began)
 	if len(found) == 0 {
 		return nil
@@ -107,8 +109,9 @@ func deletionsOf(observed *observe.Observation, began time.Time) (found []*delet
 	return found
 }
 
-// replaces returns a function that reports whether the comparison decides on a stored gap again. An accepted gap stays until
-// it has ended, so that it cannot hide the deletion of a later copy. Surplus copies end when the target deletes them.
+// replaces returns a function that reports whether the comparison decides on a stored gap again. An accepted gap stays
+// until it has ended, so that it cannot hide the deletion of a later copy. Surplus copies end when the target deletes
+// them.
 func (d *deletion) replaces(observed *observe.Observation) func(offsets.Gap) bool {
 	return func(g offsets.Gap) bool {
 		if g.OnTarget {

@@ -212,7 +212,8 @@ func (w *Watcher) promoteUnmirrored(ctx context.Context) error {
 
 // standbyWritten reports whether a topic has records of producers that have missed a failback or an undo.
 func (w *Watcher) standbyWritten(state *history.State, name string) bool {
-	return state.Returned[name] != nil && state.Promoted[name] == nil && hasForeign(w.table.Known()[name], state.Returned[name])
+	return state.Returned[name] != nil && state.Promoted[name] == nil &&
+		hasForeign(w.table.Known()[name], state.Returned[name])
 }
 
 // own returns the gaps for which this direction is responsible. A failback hands those of a topic to the opposite one.

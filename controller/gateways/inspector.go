@@ -165,7 +165,8 @@ func (in *Inspector) CheckFailover(observed *observe.Observation, moves func(top
 		return nil
 	}
 	view.anySurvey = view.now.Sub(view.surveyedAt) < surveyTimeout // a dry run would still wait for the new surveys
-	found, _ := CheckSwitch(surveyedClients(view, observed, Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: moves}))
+	failover := Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: moves}
+	found, _ := CheckSwitch(surveyedClients(view, observed, failover))
 	return found
 }
 

@@ -183,7 +183,8 @@ func (v *View) Abandoned() []string {
 // Unsurveyed lists the responsive gateways that have not sent the survey that was last requested.
 func (v *View) Unsurveyed() []string {
 	return v.where(func(c *contact) bool {
-		return !v.silent(c.Instance) && !v.ahead(&c.Report) && (v.survey(c) == nil || c.Survey.ID != v.surveyID && !v.anySurvey)
+		return !v.silent(c.Instance) && !v.ahead(&c.Report) &&
+			(v.survey(c) == nil || c.Survey.ID != v.surveyID && !v.anySurvey)
 	})
 }
 

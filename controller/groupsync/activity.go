@@ -137,7 +137,9 @@ func (t *activityTracker) add(name string, listed groups.Listed, members []group
 }
 
 // clientCommits returns the entries in which a client other than group sync has changed an offset.
-func (t *activityTracker) clientCommits(ctx context.Context, read *side, before map[groupTopic]*activity) map[groupTopic]bool {
+func (t *activityTracker) clientCommits(
+	ctx context.Context, read *side, before map[groupTopic]*activity,
+) map[groupTopic]bool {
 	for name, fetched := range read.offsets {
 		maps.DeleteFunc(fetched.Offsets, func(p route.Partition, c groups.Committed) bool {
 			previous := before[groupTopic{name, p.Topic}]

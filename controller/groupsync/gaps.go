@@ -76,7 +76,8 @@ func (r *round) findGaps(source route.Partition, partition *sourcePartition) (fo
 		switch {
 		case gap.Kind == offsets.GapSurplus: // no group needs these records
 		case gap.OnTarget && gap.Kind == offsets.GapForeign && !r.cutovers.FailedBack[source.Topic]:
-			// The applications have never used this cluster, and its own producers must not keep their groups from advancing.
+			// The applications have never used this cluster, and its own producers must not keep their groups from
+			// advancing.
 		case gap.OnTarget && gap.Partition == partition.target.Partition && !gap.TopicID.Differs(r.target.topics[partition.target.Topic].ID):
 			if !accepted {
 				found.onTarget = found.onTarget.with(offsetsOf)

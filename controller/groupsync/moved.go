@@ -76,7 +76,8 @@ func (p *plan) hasMoved(source, target route.Partition, facts *situation) bool {
 		delete(seen.leftInOutage, source)
 		return false
 	}
-	// A commit alone could be a reset. Members, or a position in the records of the target's producers, show an application.
+	// A commit alone could be a reset. Members, or a position in the records of the target's producers, show an
+	// application.
 	hadMembers := p.target.reads(p.name, target.Topic) || !seen.onTargetSince.IsZero()
 	if p.stale && seen.inSync[target] && (hadMembers || p.passedCopies(source, facts)) {
 		seen.leftInOutage[source] = true

@@ -80,7 +80,9 @@ func (g *Group) conditions(promoted map[string]bool) (conditions []status.Condit
 		return conditions // the group does not concern this route
 	}
 	for _, risk := range g.Risks() {
-		relevant := len(risk.Topics) == 0 || slices.ContainsFunc(risk.Topics, func(name string) bool { return !promoted[name] })
+		relevant := len(risk.Topics) == 0 || slices.ContainsFunc(risk.Topics, func(name string) bool {
+			return !promoted[name]
+		})
 		if relevant && !risk.Routine && !status.Has(conditions, risk.Code) {
 			conditions = append(conditions, risk.Code.Of(status.ScopeGroup, g.Group, "group "+g.Group+" "+risk.Detail))
 		}

@@ -43,7 +43,11 @@ type OverlapFinder struct {
 
 // NewOverlapFinder returns a finder. synced reports whether group sync selects a group.
 func NewOverlapFinder(active, standby Cluster, synced func(group string) bool) *OverlapFinder {
-	return &OverlapFinder{active: activityTracker{cluster: active}, standby: activityTracker{cluster: standby}, synced: synced}
+	return &OverlapFinder{
+		active:  activityTracker{cluster: active},
+		standby: activityTracker{cluster: standby},
+		synced:  synced,
+	}
 }
 
 // Find returns the overlaps, sorted by group. After an error, the result has those of the groups that could be read.

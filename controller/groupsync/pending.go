@@ -47,7 +47,9 @@ func (r *round) readPending(ctx context.Context) {
 			maps.Copy(merged, r.source.offsets[name].Offsets)
 			maps.Copy(merged, stable.Offsets)
 			stable.Offsets = merged
-			stable.Pending = slices.DeleteFunc(stable.Pending, func(p route.Partition) bool { return r.ignores(name, p.Topic) })
+			stable.Pending = slices.DeleteFunc(stable.Pending, func(p route.Partition) bool {
+				return r.ignores(name, p.Topic)
+			})
 		}
 		r.source.offsets[name] = stable
 	}

@@ -282,7 +282,8 @@ func (p *plan) combine(sources []route.Partition, all []offsets.Translation) off
 // the new cluster, so the source offset covers all records up to where this direction has resumed.
 func (p *plan) adoptFormerSource(source route.Partition, facts *situation) {
 	partition := p.partition(source)
-	if facts.written == nil || facts.written.cluster == facts.want.cluster || !partition.failedBack || p.cutovers.Returned == nil {
+	if facts.written == nil || facts.written.cluster == facts.want.cluster ||
+		!partition.failedBack || p.cutovers.Returned == nil {
 		return
 	}
 	if facts.current <= p.cutovers.Returned(source, partition.checkpoint.TargetTopicID) {

@@ -96,7 +96,9 @@ func permanent(err error) bool {
 
 // ConfigReader reads topic configs. *admin.Client implements it and documents the method.
 type ConfigReader interface {
-	DescribeTopicConfigs(ctx context.Context, names []string, topics ...string) (map[string]map[string]string, map[string]error)
+	DescribeTopicConfigs(
+		ctx context.Context, names []string, topics ...string,
+	) (map[string]map[string]string, map[string]error)
 }
 
 // Cluster is the source or the target of a direction.

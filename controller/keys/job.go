@@ -28,7 +28,8 @@ type Filter func(*batch.Record) (batch.Verdict, error)
 type Mirror interface {
 	// Topics returns the mirrored topics. It does no I/O.
 	Topics() map[string]Topic
-	// Filters returns the filter of a source topic, and the filter with which the opposite direction reads its target topic.
+	// Filters returns the filter of a source topic, and the filter with which the opposite direction reads its target
+	// topic.
 	Filters(topic, target string) (own, opposite Filter)
 	// SharedTargets returns the target topics that receive several source topics, through any route.
 	SharedTargets(ctx context.Context) (map[string]bool, error)

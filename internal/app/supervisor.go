@@ -196,7 +196,8 @@ func (sv *supervisor) reconcileLocked(ctx context.Context) {
 	wanted := sv.defs.entries()
 	for id, s := range sv.slots {
 		entry, exists := wanted[id]
-		// A worker checks a topic only before it starts it. Without a leader, only a restart of the direction stops a topic.
+		// A worker checks a topic only before it starts it. Without a leader, only a restart of the direction stops a
+		// topic.
 		pending := sv.defs.retirementOf(&entry.Spec).Pending
 		stopsTopics := len(pending) > 0 && !slices.Equal(pending, s.pending)
 		s.pending = pending

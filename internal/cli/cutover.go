@@ -402,7 +402,9 @@ func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Clie
 			return plan, err
 		}
 
-		comparing := slices.IndexFunc(plan.Warnings, func(f finding.Finding) bool { return f.Code == status.ComparingRecords })
+		comparing := slices.IndexFunc(plan.Warnings, func(f finding.Finding) bool {
+			return f.Code == status.ComparingRecords
+		})
 		unreadable := slices.IndexFunc(plan.Warnings, hidesRecords)
 		refused := slices.ContainsFunc(plan.Blockers, func(f finding.Finding) bool { return !concernsRecords(f.Code) })
 		switch {

@@ -199,7 +199,8 @@ func readinessText(verdict *status.Route, target string) string {
 	case verdict.FailoverPossible:
 		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + " would succeed now"
 	default:
-		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + withDetail(" would fail now", joinCodes(verdict.FailoverBlockers))
+		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) +
+			withDetail(" would fail now", joinCodes(verdict.FailoverBlockers))
 	}
 	return text
 }

@@ -81,9 +81,10 @@
 //	compacted expiring; produce t1 active x3; stop-mirror; delete-keys t1 x1; expire t1 active; heal; promote all careful
 //
 // Every sixth seed is a journey of the guides: a rehearsal, a migration topic by topic, a disaster after which the source
-// returns with its data or empty, and a retirement. In the scenarios without gateways, applications also make mistakes before
-// the cutovers. They start on the standby, crash without leaving their group, leave offsets in an open transaction, or get an
-// ACL that is not synced. With the step `neighbor`, another deployment promotes a topic of its own.
+// returns with its data or empty, and a retirement. In the scenarios without gateways, applications also make mistakes
+// before the cutovers. They start on the standby, crash without leaving their group, leave offsets in an open
+// transaction, or get an ACL that is not synced. With the step `neighbor`, another deployment promotes a topic of its
+// own.
 //
 //	members; produce t1 active x3; consume t1 active g1 all x1; outage t1 active hang; join t1 standby g1; failover all careful
 //
@@ -143,9 +144,9 @@
 //
 // A killed process is cut off and then stopped. A frozen process is cut off by links that deliver its bytes later, but its
 // timers still run. Each cluster has one broker, and every topic has one replica. An embedded cluster only reports a higher
-// replication factor. On real brokers, the steps `offline`, `lag` and `fail` do nothing. Outside the gateways, a group has at
-// most one member on each cluster, with the classic protocol.
-// The running clients use neither TLS nor SASL, and commit no offsets in transactions.
+// replication factor. On real brokers, the steps `offline`, `lag` and `fail` do nothing. Outside the gateways, a group
+// has at most one member on each cluster, with the classic protocol. The running clients use neither TLS nor SASL, and
+// commit no offsets in transactions.
 //
 // # Files
 //

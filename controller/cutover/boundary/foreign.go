@@ -14,8 +14,8 @@ func (p *CutPartition) Exclusive() bool {
 	return p.Checkpoint.Idempotent() && !p.Checkpoint.TwoWay() && !p.Shared
 }
 
-// ForeignRanges returns the other target offsets that the offset map has between the copies. start is the log start offset of
-// the target.
+// ForeignRanges returns the other target offsets that the offset map has between the copies. start is the log start
+// offset of the target.
 func (p *CutPartition) ForeignRanges(start route.Offset) []offsets.ForeignRange {
 	c := &p.Checkpoint
 	return c.ForeignRanges(max(start, p.Returned.Start(c.TargetTopicID, c.Partition.Partition)))

@@ -99,9 +99,9 @@ func OpenTransactions(open map[route.Partition]route.Offset, effect finding.Effe
 	return found
 }
 
-// Gaps lists the known gaps that are not accepted. Stranded records, and records that the target has deleted, have the given
-// effect. If that is a warning, the deleted records are listed even if they are accepted, because they are the history that
-// an operator gives up with the source.
+// Gaps lists the known gaps that are not accepted. Stranded records, and records that the target has deleted, have the
+// given effect. If that is a warning, the deleted records are listed even if they are accepted, because they are the
+// history that an operator gives up with the source.
 func Gaps(observed *observe.Observation, effect finding.Effect) (found finding.Set) {
 	for _, name := range observed.Names() {
 		for _, gap := range observed.Gaps[name] {
@@ -119,8 +119,8 @@ func Gaps(observed *observe.Observation, effect finding.Effect) (found finding.S
 	return found
 }
 
-// LogStarts waits until it is known whether the records that only the source still has had expired on the target. If they had
-// not, they are a known gap.
+// LogStarts waits until it is known whether the records that only the source still has had expired on the target. If
+// they had not, they are a known gap.
 func LogStarts(observed *observe.Observation) (found finding.Set) {
 	for _, p := range observed.Partitions {
 		err := observed.StartsNotCompared[p]

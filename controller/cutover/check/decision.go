@@ -60,7 +60,8 @@ func Decide(measured *gaps.Measurement, name string, facts DecisionFacts) Decisi
 	}
 	switch {
 	case measured.Replacement != nil:
-		return lost(status.SourceReplaced, "another cluster is at the address of {source}, with the ID "+measured.Source.ClusterID)
+		return lost(status.SourceReplaced,
+			"another cluster is at the address of {source}, with the ID "+measured.Source.ClusterID)
 	case measured.Target.Missing(route.Partition{Topic: measured.Topics[name].Target}):
 		return Decision{Topic: name, Action: Continues, Reason: "it does not exist on {target}, so nothing is copied"}
 	case record == nil && measured.Promotions.Promoted[name] != nil:

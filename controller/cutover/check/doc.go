@@ -20,5 +20,7 @@
 //   - The same latest value for each key of a compacted topic: [Keys], from the verdicts of package keys.
 //   - Each group at its next record: [Groups], or [LastKnownGroups] in a failover, from groupsync.Group.Risks.
 //   - Each group on only one cluster: [OneCluster], from groupsync.OverlapFinder.
-//   - Its ACLs, users, configs and schemas: [Limits], from the conditions of package inventory.
+//   - Its ACLs, users and configs: [Limits], from the conditions of package inventory.
+//
+// No check knows a schema registry. Its topic is compared like any other, if the route mirrors it.
 package check

@@ -211,7 +211,8 @@ func OldSource(measured *gaps.Measurement, rebuild *Rebuild, facts OldSourceFact
 			found.AddTopic(impossible, name,
 				"{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
 		case record.MergesPartitions():
-			found.AddTopic(impossible, name, "partitions were mirrored to other numbers, so their keys would not return to them")
+			found.AddTopic(impossible, name,
+				"partitions were mirrored to other numbers, so their keys would not return to them")
 		}
 
 		for _, p := range measured.Source.Partitions(name) {

@@ -100,7 +100,9 @@ func groupRisks(
 				continue
 			}
 			listed = append(listed, rule)
-			item := finding.Item{Rule: rule, Scope: status.ScopeGroup, Subject: group.Group, Detail: risk.Detail, Topics: risk.Topics}
+			item := finding.Item{
+				Rule: rule, Scope: status.ScopeGroup, Subject: group.Group, Detail: risk.Detail, Topics: risk.Topics,
+			}
 			found = append(found, item)
 		}
 	}

@@ -124,7 +124,9 @@ func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member, rule find
 	topics := rebuild.StandbyNames(rebuild.ToDelete())
 	for _, group := range slices.Sorted(maps.Keys(members)) {
 		read := slices.IndexFunc(topics, func(topic string) bool {
-			return slices.ContainsFunc(members[group], func(m groups.Member) bool { return slices.Contains(m.Topics, topic) })
+			return slices.ContainsFunc(members[group], func(m groups.Member) bool {
+				return slices.Contains(m.Topics, topic)
+			})
 		})
 		if read >= 0 {
 			found.AddGroup(rule, group, "topic "+topics[read])
@@ -133,8 +135,8 @@ func NoConsumers(rebuild *Rebuild, members map[string][]groups.Member, rule find
 	return found
 }
 
-// ExclusiveTargets checks that each target topic is the copy of one mirrored source topic, and of nothing else. mirrored holds
-// all topics of the direction. writers names another route that writes a target topic, by that topic.
+// ExclusiveTargets checks that each target topic is the copy of one mirrored source topic, and of nothing else.
+// mirrored holds all topics of the direction. writers names another route that writes a target topic, by that topic.
 func ExclusiveTargets(
 	observed *observe.Observation, mirrored map[string]observe.Topic, writers map[string]string,
 ) (found finding.Set) {

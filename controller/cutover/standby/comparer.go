@@ -188,8 +188,8 @@ func (c *Comparer) observeSoon() {
 	backoff.Wake(c.wake)
 }
 
-// HandleVerdict requests an observation if the limits of the readiness have changed. For example, partitions have started, or an
-// outage has ended. It does no I/O.
+// HandleVerdict requests an observation if the limits of the readiness have changed. For example, partitions have
+// started, or an outage has ended. It does no I/O.
 func (c *Comparer) HandleVerdict(verdict *status.Route) {
 	var codes []status.Code
 	for i := range verdict.Conditions {

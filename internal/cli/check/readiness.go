@@ -81,7 +81,8 @@ func (s *clusterInfo) snapshot(ctx context.Context, topics []string) *logscan.Sn
 
 // syncMayCover reports whether a sync or a cutover may resolve an item. That depends on the route's state.
 func (p *checker) syncMayCover(item status.Condition) bool {
-	isACL := item.Scope == status.ScopeResource && (item.Code == status.ACLNotOnTarget || item.Code == status.AccessNotRestricted)
+	isACL := item.Scope == status.ScopeResource &&
+		(item.Code == status.ACLNotOnTarget || item.Code == status.AccessNotRestricted)
 	return isACL && p.file.Sync.ACLs.Enabled || item.Code == status.ConfigDiffers && p.file.Sync.Configs.Enabled
 }
 
@@ -97,7 +98,9 @@ func (p *checker) reportReadiness() {
 	limits = status.Group(limits, commands, time.Time{})
 
 	if p.running != nil { // the file may have changes that the mirror has not loaded, so both results count
-		limits = slices.DeleteFunc(limits, func(c status.Condition) bool { return status.Has(p.running.Conditions, c.Code) })
+		limits = slices.DeleteFunc(limits, func(c status.Condition) bool {
+			return status.Has(p.running.Conditions, c.Code)
+		})
 		limits = slices.Concat(p.running.Conditions, limits)
 	}
 	for _, limit := range limits {

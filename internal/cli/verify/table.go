@@ -135,7 +135,8 @@ func (t *tableComparison) setTarget(entry *row, rec *kgo.Record) error {
 // therefore tolerated only if it is older than all records that both clusters still have.
 //
 // A key whose latest record follows a cutover cannot be checked, because compaction may have removed the record before
-// it. A key also differs if a known gap is the cause: applications read the whole topic, so the gap changes their data for good.
+// it. A key also differs if a known gap is the cause: applications read the whole topic, so the gap changes their data
+// for good.
 func (t *tableComparison) keepDifferences() {
 	firstSource := int64(noEnd)
 	firstTarget := int64(noEnd)

@@ -89,7 +89,8 @@ func (c *Client) describeClassic(ctx context.Context, to caller, names []string,
 			for _, t := range assignment.Topics {
 				topics = append(topics, t.Topic)
 			}
-			members[g.Group] = append(members[g.Group], Member{member.MemberID, member.ClientID, hostOf(member.ClientHost), topics})
+			members[g.Group] = append(members[g.Group],
+				Member{member.MemberID, member.ClientID, hostOf(member.ClientHost), topics})
 		}
 	}
 	return err
@@ -107,7 +108,8 @@ func (c *Client) describeConsumers(ctx context.Context, to caller, names []strin
 			for _, t := range member.TargetAssignment.TopicPartitions {
 				topics = append(topics, t.Topic)
 			}
-			members[g.Group] = append(members[g.Group], Member{member.MemberID, member.ClientID, hostOf(member.ClientHost), topics})
+			members[g.Group] = append(members[g.Group],
+				Member{member.MemberID, member.ClientID, hostOf(member.ClientHost), topics})
 		}
 	}
 	return err
