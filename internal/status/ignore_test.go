@@ -52,7 +52,9 @@ func TestOnlyItemsOfTheInventoryCanBeIgnored(t *testing.T) {
 		return err.Error()
 	})
 	for _, e := range Catalogue() {
-		if e.Ignorable && (e.Severity != Info || e.Records || e.State != "") {
+		// Consumers on both clusters can be intended. Every other warning is a fault.
+		isFault := e.Severity != Info && e.Code != GroupOnBothClusters
+		if e.Ignorable && (isFault || e.Records || e.State != "") {
 			t.Errorf("%s affects the health, and must not be ignorable", e.Code)
 		}
 	}

@@ -65,7 +65,11 @@ func randomFacts(r *rand.Rand) *Facts {
 		code, since := pick(r, Catalogue()).Code, now.Add(-time.Duration(r.IntN(600))*time.Second)
 		report := f.Reports[pick(r, slices.Sorted(maps.Keys(f.Reports)))]
 		reported, expected := &report.Partitions[r.IntN(len(topics))], &f.Expected[r.IntN(len(f.Expected))]
-		switch _, o := f.pickObservation(r); r.IntN(8) {
+		_, o := f.pickObservation(r)
+		if o == &f.Comparison.Differences && code.Entry().Severity != Info {
+			continue // differences limit only the readiness, and so does a missing comparison
+		}
+		switch r.IntN(8) {
 		case 0:
 			o.Conditions = append(o.Conditions, code.OfRoute("").From(since))
 		case 1:
@@ -185,6 +189,9 @@ func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
 			}
 			after := Evaluate(f, at)
 			was := badness(before)
+			if Has(before.Route.Conditions, TargetDeletedRecords) && !Has(after.Route.Conditions, TargetDeletedRecords) {
+				delete(was, "recovery point") // no other fact shows the loss, so the recovery point is that of the checkpoint
+			}
 			for part, is := range badness(after) {
 				if is < was[part] {
 					t.Fatalf("seed %d: %q improves %q:\nbefore: %v\nafter:  %v", seed, change, part, before.Route.Conditions, after.Route.Conditions)
