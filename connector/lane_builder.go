@@ -43,7 +43,7 @@ func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, part *part
 		KeepAppendTime: target.KeepsTimestamps(),
 		MaxBatchBytes:  target.BatchLimit(),
 	}
-	plan.Align = b.cfg.PreserveOffsets && !plan.Shared
+	plan.Align = b.cfg.PreserveOffsets && pair.CanKeepOffsets(part.source)
 	if pair.NoZstd {
 		plan.Codecs = plan.Codecs.WithoutZstd()
 	}

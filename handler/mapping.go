@@ -254,9 +254,12 @@ type Alignment struct {
 // it uses only the configuration and the partition counts. Call Align again after partitions are added to either topic,
 // because both results can change.
 func (a Alignment) Target(p int32) (target int32, shared bool) {
-	target = p % a.target
-	alone := p < a.target && int64(p)+int64(a.target) >= int64(a.source)
-	return target, a.topicShared || !alone
+	return p % a.target, a.topicShared || a.Folded(p)
+}
+
+// Folded reports whether another partition of the same source topic has the same target partition as partition p.
+func (a Alignment) Folded(p int32) bool {
+	return p >= a.target || int64(p)+int64(a.target) < int64(a.source)
 }
 
 // Align maps source partition i to target partition i. The target topic may have more partitions than the source topic.

@@ -32,7 +32,7 @@ func (a *attempt) mayPad(c offsets.Checkpoint) bool {
 	stored := a.stored[c.Partition] // after a failback or a lost checkpoint, only an offset map shows the records
 	unused := c.TargetOffset == 0 ||
 		c.TargetOffset > 0 && c.AckedAt.IsZero() && !stored.Opened && !stored.Map.HasRecords() && !c.Map.HasRecords()
-	return a.cfg.PreserveOffsets && unused && c.TargetOffset <= c.SourceOffset && !a.pair.SharesTarget(c.Partition)
+	return a.cfg.PreserveOffsets && unused && c.TargetOffset <= c.SourceOffset && a.pair.CanKeepOffsets(c.Partition)
 }
 
 // mayHaveManyHoles reports whether the target topic is compacted, and the source has enough offsets after a checkpoint to

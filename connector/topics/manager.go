@@ -231,6 +231,10 @@ func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Meta
 		return nil, err
 	}
 
+	if err = m.findMerged(ctx, pairs); err != nil {
+		return nil, err
+	}
+
 	noZstd := m.noZstd(ctx, target)
 	failed := map[string]error{}
 	for _, p := range pairs {
@@ -301,6 +305,7 @@ type Pair struct {
 	// NoZstd is set if the target's brokers are too old for zstd.
 	NoZstd bool
 
+	merged  bool  // another source topic has the same target topic; see findMerged
 	growErr error // why partitions could not be added to the target topic
 }
 
@@ -310,7 +315,12 @@ func (p *Pair) TargetOf(source route.Partition) route.Partition {
 	return route.Partition{Topic: p.Mapping.Target, Partition: number}
 }
 
-// SharesTarget reports whether other source partitions are copied into the same target partition.
+// CanKeepOffsets reports whether a source partition is the only one that is copied into its target partition now.
+func (p *Pair) CanKeepOffsets(source route.Partition) bool {
+	return !p.merged && !p.Alignment.Folded(source.Partition)
+}
+
+// SharesTarget reports whether other source partitions may be copied into the same target partition, now or later.
 func (p *Pair) SharesTarget(source route.Partition) bool {
 	_, shared := p.Alignment.Target(source.Partition)
 	return shared

@@ -100,6 +100,31 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 	return sources
 }
 
+// findMerged sets Pair.merged. With the mapping {orders: sales}, a source topic named sales would have the same target
+// topic. It counts only if it exists, because otherwise no topic with a mapping could keep its offsets.
+func (m *Manager) findMerged(ctx context.Context, pairs []*Pair) error {
+	namesakes := map[string]*Pair{}
+	for _, p := range pairs {
+		mapped, renamed := m.deps.Handler.Sources(p.Mapping.Target)
+		p.merged = slices.ContainsFunc(mapped, func(name string) bool { return name != p.Mapping.Source })
+		if !p.merged && len(renamed) > 0 && renamed[0] != p.Mapping.Source {
+			namesakes[renamed[0]] = p
+		}
+	}
+	if len(namesakes) == 0 {
+		return nil
+	}
+
+	meta, err := m.deps.Source.Metadata(ctx, slices.Collect(maps.Keys(namesakes))...)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	for name, p := range namesakes {
+		p.merged = len(meta.Topics[name].Partitions) > 0
+	}
+	return nil
+}
+
 // describeConfigs returns the configs that a topicconfig.Policy needs, or an error, for every topic.
 func (m *Manager) describeConfigs(
 	ctx context.Context, adminClient *admin.Client, names []string,
