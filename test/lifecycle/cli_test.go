@@ -885,7 +885,8 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 
 	text := c.Message + "`" + c.Remedy
 	r := remedy{route: route, intent: manualFixes[c.Code]}
-	if strings.Contains(c.Message, "cutovers retire") { // the operator has tried to add the topic again
+	// The operator has tried to add the topic again, and prefers a rebuild if the message offers one.
+	if strings.Contains(c.Message, "cutovers retire") && !strings.Contains(c.Message, rebuild+" --topics") {
 		r.intent = retire
 	}
 	if c.Code == topicNotMirrored {

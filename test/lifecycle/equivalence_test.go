@@ -68,7 +68,9 @@ func (w *world) deletedOnStandby(t *topic, i int) (all []difference) {
 	standby := t.on[t.active.other]
 	for _, e := range t.on[t.active].partition(i).entries {
 		removal, deleted := t.deletions[copyID{e.record, standby.id}]
-		if !deleted || removal == byRetention || standby.partition(i).has(e.record) {
+		// A retention that a user has set on only one topic is a conflict, unless the route declares it.
+		declared := removal == byRetention && !t.had("configured")
+		if !deleted || declared || standby.partition(i).has(e.record) {
 			continue
 		}
 
@@ -77,7 +79,7 @@ func (w *world) deletedOnStandby(t *topic, i int) (all []difference) {
 		all = append(all, difference{
 			code: targetDeletedRecords, cause: "purged", partition: i,
 			detail:   fmt.Sprintf("the standby has deleted %v of partition %d", e, i),
-			optional: !retained || removal == accepted,
+			optional: !retained || removal != early,
 		})
 	}
 	return all
