@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	plans "github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/test/harness"
@@ -165,11 +166,19 @@ controller: {lag_interval: 500ms}
 	app.awaitStandby(status.ConfigDiffers) // for app-audit
 	app.requireStandby(b)
 	app.awaitConfigs(b, unlimited)
-	partial := app.command(t, "promote", "--dry-run", "--topics", tenantTopic+",app-audit,app-1")
-	require.Contains(t, warning(&partial, status.PrefixNotReleased), "can discover")
+	partial := app.command(t, "promote", "--dry-run", "--topics", tenantTopic+",app-audit")
+	require.Contains(t, warning(&partial, status.PrefixNotReleased), "still mirrors")
+	// A promote of the last topics ends discovery, so it covers the prefix.
+	named := app.command(t, "promote", "--dry-run", "--topics", tenantTopic+",app-audit,app-1")
+	require.Empty(t, warning(&named, status.PrefixNotReleased))
 
 	planned := app.command(t, "promote", "--dry-run")
 	report := app.command(t, "promote")
+	for i := range planned.Changes {
+		if change := &planned.Changes[i]; change.Status == string(metasync.Pending) {
+			change.Status = string(metasync.Applied)
+		}
+	}
 	require.Equal(t, planned.Changes, report.Changes)
 	require.Empty(t, warning(&report, status.PrefixNotReleased))
 	require.Regexp(t, `min.insync.replicas=3 [^,;=]*app-audit`, warning(&report, status.ConfigDiffers))
