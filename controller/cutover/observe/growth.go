@@ -33,7 +33,7 @@ func (g *Growth) Track(
 		}
 		if end, seen := g.ends[p]; !seen {
 			g.since = now
-		} else if end != log.End {
+		} else if end != log.End && log.End > 0 { // a rebuild leaves an empty log
 			g.grew[p] = now
 		}
 		g.ends[p] = log.End
