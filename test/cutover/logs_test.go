@@ -66,6 +66,16 @@ func TestRecordsThatTheStandbyHasDeletedStayReportedAfterAPromote(t *testing.T) 
 	})
 }
 
+func TestVerifyFailsUntilDeletedRecordsAreAccepted(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m, _ := w.deleteOnStandby()
+		require.Equal(t, 1, m.command("verify", "--config", w.configFile()).Code)
+
+		require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps()))
+		m.succeed("verify", "--config", w.configFile())
+	})
+}
+
 func TestFailoverReportsDeletedRecordsWithoutTheSource(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m, _ := w.deleteOnStandby()

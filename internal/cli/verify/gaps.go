@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // gap is a range of one log whose records the other cluster lacks, or may lack if the gap is inexact.
@@ -33,6 +34,10 @@ func (s *side) gapsOf(known []gaps.Gap, p route.Partition, end int64, found *Res
 		// The topic ID identifies the cluster even if the flags give it another name than the mirror does.
 		here := g.Cluster == s.cluster && !g.TopicID.Differs(id) || !id.IsZero() && g.TopicID == id
 		if !here || g.ClusterTopic != p.Topic || g.Partition != p.Partition {
+			continue
+		}
+		// The result must not depend on whether the mirror has noticed the deletion yet.
+		if g.Code == status.TargetDeletedRecords && g.Accepted.IsZero() {
 			continue
 		}
 		found.Gaps = append(found.Gaps, g)
