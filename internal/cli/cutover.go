@@ -253,11 +253,24 @@ func (c *cutoverCommand) outcome(p *cutover.Plan) error {
 		return fmt.Errorf("the %s is not finished for %s after its timeout, and continues on the server; see `causeway cutovers describe %s`",
 			p.Kind, firstNames(p.Remaining), p.ID)
 	case p.State != planstate.Done:
-		return fmt.Errorf("%s: %s", p.Kind, p.Reason)
+		return fmt.Errorf("%s: %s", p.Kind, briefReason(p))
 	case c.request.Kind == cutover.Promote && p.Totals.Missing != p.Totals.InGaps && !p.Unchanged:
 		return fmt.Errorf("the topics are promoted, but %s", missingRecordsText(p))
 	}
 	return nil
+}
+
+// briefReason returns why a plan has ended early. It names the blockers only by their codes, because the report has their texts.
+func briefReason(plan *cutover.Plan) string {
+	if len(plan.Blockers) == 0 {
+		return plan.Reason
+	}
+	var codes []status.Code
+	for i := range plan.Blockers {
+		codes = append(codes, plan.Blockers[i].Code)
+	}
+	texts := strings.TrimSuffix(finding.Messages(plan.Blockers), ".")
+	return strings.Replace(plan.Reason, texts, "blocked by "+joinCodes(slices.Compact(codes)), 1)
 }
 
 func hasStatus(err error, code int) bool {
