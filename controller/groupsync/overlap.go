@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 )
 
 // Copy is a topic of the active cluster whose records are copied to the standby, or would be after a failback.
@@ -34,7 +35,7 @@ type Overlap struct {
 // A group overlaps if it consumes a copy on the standby, and one of the following holds:
 //   - The standby was active before a cutover, and the group has consumers or offsets in the original. The application may be stopped on
 //     the active cluster, but the standby's consumers would still repeat its work.
-//   - Group sync selects the group, the group consumes the original too, and no route mirrors in the other direction. In
+//   - Group sync selects the group, the group consumes the original too, and its topics are not mirrored both ways. In
 //     the other cases, it is common that each cluster has its own consumers under the same group ID.
 type OverlapFinder struct {
 	active, standby activityTracker
@@ -76,9 +77,11 @@ func (f *OverlapFinder) Find(ctx context.Context, copies []Copy) ([]Overlap, err
 
 	active, activeErr := f.active.update(ctx, func(group string, _ groups.Listed) bool { return candidates[group] })
 	found := f.compare(byStandby)
-	undecided := func(o Overlap) bool { return !o.AfterCutover }
-	if slices.ContainsFunc(found, undecided) && hasCopiesFrom(ctx, f.active.cluster, active, standby.ClusterID) {
-		found = slices.DeleteFunc(found, undecided)
+	if slices.ContainsFunc(found, func(o Overlap) bool { return !o.AfterCutover }) {
+		records, _ := fetchLineage(ctx, f.active.cluster, active) // the workers report records that cannot be read
+		found = slices.DeleteFunc(found, func(o Overlap) bool {
+			return !o.AfterCutover && f.isTwoWay(&o, records, standby.ClusterID)
+		})
 	}
 	return found, cmp.Or(standbyErr, activeErr)
 }
@@ -102,11 +105,17 @@ func (f *OverlapFinder) compare(byStandby map[string][]Copy) (found []Overlap) {
 	return found
 }
 
-// hasCopiesFrom reports whether a route is known to copy a topic from the cluster with an ID to another cluster.
-func hasCopiesFrom(ctx context.Context, to Cluster, listing groups.Listing, id string) bool {
-	records, _ := fetchLineage(ctx, to, listing) // the workers report lineage records that cannot be read
-	for _, record := range records {
-		if record.CopiesFrom(id) {
+// isTwoWay reports whether a route copies the same topic from the standby, or another topic that the group consumes.
+// records has the lineage of the active cluster. Other copies prove nothing: they exist during every migration that goes
+// topic by topic.
+func (f *OverlapFinder) isTwoWay(o *Overlap, records map[string]lineage.Record, standbyID string) bool {
+	sameTopic := func(hop lineage.Hop) bool {
+		return hop.Cluster == standbyID && (hop.Topic == o.Active || hop.Topic == o.Standby)
+	}
+	for name, record := range records {
+		seen := f.active.known[groupTopic{o.Group, name}]
+		related := seen != nil && seen.consumes() || slices.ContainsFunc(record.Hops, sameTopic)
+		if related && record.CopiesFrom(standbyID) {
 			return true
 		}
 	}

@@ -34,6 +34,10 @@ func TestGroupsOnBothClusters(t *testing.T) {
 		hops, _ := lineage.Format([]lineage.Hop{{Route: "back", Cluster: "b", Topic: "orders"}}, lineage.MaxBytes)
 		r.source.offsets[lineage.Group("back")] = groups.Offsets{route.Partition{Topic: "b.orders"}: {Metadata: hops}}
 	}
+	otherTopicBack := func(r *rig) {
+		hops, _ := lineage.Format([]lineage.Hop{{Route: "back", Cluster: "b", Topic: "audit"}}, lineage.MaxBytes)
+		r.source.offsets[lineage.Group("back")] = groups.Offsets{route.Partition{Topic: "audit"}: {Metadata: hops}}
+	}
 
 	for name, row := range map[string]struct {
 		afterCutover, selected bool
@@ -55,6 +59,7 @@ func TestGroupsOnBothClusters(t *testing.T) {
 		"moved before the cutover":   {false, true, steps{onStandby("orders"), wait}, none},
 		"both before the cutover":    {false, true, steps{onBoth, wait}, live},
 		"one group for each cluster": {false, false, steps{onBoth, wait}, none},
+		"another topic has moved":    {false, true, steps{otherTopicBack, onBoth, wait}, live},
 		"two-way mirror":             {false, true, steps{twoWay, onBoth, wait}, none},
 	} {
 		t.Run(name, func(t *testing.T) {
