@@ -107,6 +107,11 @@ func (w *world) checkFailoverVerdict(read *forecast, result cutoverResult) {
 	}
 }
 
+// mayEndWithoutStandby reports whether nothing may be left to fail over when the faults end.
+func (s scenario) mayEndWithoutStandby() bool {
+	return s.sharesTarget() || slices.ContainsFunc(s.steps, func(st step) bool { return st[0] == "retire" || st[0] == "delete" })
+}
+
 // compareVerdicts tries a failover of each direction that mirrors all its topics. No fault is left, so the command is
 // refused, and changes nothing.
 func (w *world) compareVerdicts() {

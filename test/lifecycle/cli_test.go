@@ -66,6 +66,7 @@ func (w *world) neighborCommands(reverses bool) (start []string, commands [][]st
   source: {name: a, bootstrap: [%q]}
   target: {name: b, bootstrap: [%q]}
   topics: {include: [%s]}
+  readiness: {ignore: [acl_not_on_target]} # the wildcard ACLs of the option acls also cover its topic
 worker: {memory: 2GiB, streams: 1, fetchers: 1}
 coordination: {backend: kafka, name: neighbor}
 `, w.sites[0].address, w.sites[1].address, neighborTopic)

@@ -181,6 +181,7 @@ const settleTime = 25 * time.Second
 // settle lets time pass, after which the status must be up to date.
 func (w *world) settle() status {
 	time.Sleep(max(0, time.Until(w.lagEnd)) + settleTime)
+	w.awaitIdleMembers()
 	w.checkProgress()
 	w.forgetExpiredMembers()
 	w.steady = true

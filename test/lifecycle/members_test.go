@@ -352,6 +352,14 @@ func (w *world) onBothClusters(t *topic) []string {
 	})
 }
 
+// awaitIdleMembers waits if a group runs on both clusters. A member that does not commit looks like one that has crashed,
+// so it counts as running only after a minute; see "Groups on both clusters" in consumer-groups.md.
+func (w *world) awaitIdleMembers() {
+	if len(w.faults) == 0 && slices.ContainsFunc(w.topics, func(t *topic) bool { return len(w.onBothClusters(t)) > 0 }) {
+		time.Sleep(time.Minute)
+	}
+}
+
 // checkMembersReported checks that the status reports a group that processes each record on both clusters.
 func (w *world) checkMembersReported(t *topic, route *routeStatus) {
 	if twice := w.onBothClusters(t); len(twice) > 0 && w.settled && !slices.Contains(route.limits, groupOnBothClusters) {

@@ -88,6 +88,10 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 	w.last = last
 	w.logs.tap = &w.tap
 	w.open()
+	if s.mayEndWithoutStandby() {
+		w.settle()
+		w.compareVerdicts()
+	}
 	for i, st := range s.steps {
 		w.performOrPostpone(st, stepPause)
 		if w.over() {
@@ -97,6 +101,9 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 	}
 	w.clearPostponed()
 	w.checkRecovery()
+	if w.verdictsCompared == 0 && len(w.violations) == 0 {
+		w.violate(12, "verdicts-never-compared", nil, "the run has not tested this property")
+	}
 	return w
 }
 
