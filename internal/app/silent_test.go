@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -131,8 +132,8 @@ func TestSilentConnectionsAreReplacedWithoutAnAlarm(t *testing.T) {
 		"all connections":        func(r *proxiedRoute) { r.toSource.Drop(); r.toTarget.Drop() },
 		"requests":               func(r *proxiedRoute) { r.toSource.DropRequests(); r.toTarget.DropRequests() },
 		"responses":              func(r *proxiedRoute) { r.toSource.DropResponses(); r.toTarget.DropResponses() },
-		"the Produce connection": func(r *proxiedRoute) { r.toTarget.DropAtRequest(kmsg.Produce) },
-		"a Fetch connection":     func(r *proxiedRoute) { r.toSource.DropAtRequest(kmsg.Fetch) },
+		"the Produce connection": func(r *proxiedRoute) { r.toTarget.DropAtRequest(kmsg.Produce, cluster.DefaultClientID) },
+		"a Fetch connection":     func(r *proxiedRoute) { r.toSource.DropAtRequest(kmsg.Fetch, cluster.DefaultClientID) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

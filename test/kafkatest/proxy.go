@@ -29,7 +29,7 @@ type Proxy struct {
 	delay   time.Duration      // guarded by mu
 	open    [2]chan struct{}   // guarded by mu; one channel per direction, which is closed while traffic is allowed
 	maxIdle time.Duration      // guarded by mu; see DropIdle
-	dropAt  *kmsg.Key          // guarded by mu; see DropAtRequest
+	dropAt  *requestKind       // guarded by mu; see DropAtRequest
 	ended   bool               // guarded by mu
 
 	newest     map[int16]int16 // guarded by mu; see LimitVersions
@@ -135,12 +135,12 @@ func (p *Proxy) LongestIdle() (longest time.Duration) {
 	return longest
 }
 
-// DropAtRequest is like Drop for one connection: the next one that sends a request with the API key. The proxy must be
-// parsing the requests, so call AdvertiseInsteadOf or CountRequests before the clients connect.
-func (p *Proxy) DropAtRequest(key kmsg.Key) {
+// DropAtRequest is like Drop for one connection: the next one that sends a request with the API key and the client ID.
+// The proxy must be parsing the requests, so call AdvertiseInsteadOf or CountRequests before the clients connect.
+func (p *Proxy) DropAtRequest(key kmsg.Key, clientID string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.dropAt = &key
+	p.dropAt = &requestKind{key: key, clientID: clientID}
 }
 
 // Refuse resets all connections and stops listening, so clients get "connection refused".

@@ -79,17 +79,17 @@ func (p *Proxy) rewriting(l *link, client, server net.Conn) (c, s net.Conn) {
 	if len(rewriters) == 0 && count == nil {
 		return client, server
 	}
-	observe := func(key kmsg.Key) {
+	observe := func(request requestKind) {
 		if count != nil {
-			count(key)
+			count(request.key)
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		l.requests++
-		if key == kmsg.ApiVersions {
+		if request.key == kmsg.ApiVersions {
 			l.pings++
 		}
-		if p.dropAt != nil && *p.dropAt == key {
+		if p.dropAt != nil && *p.dropAt == request {
 			p.dropAt = nil
 			l.drop(toServer, toClient)
 		}
@@ -99,13 +99,19 @@ func (p *Proxy) rewriting(l *link, client, server net.Conn) (c, s net.Conn) {
 		&responseTap{Conn: server, in: bufio.NewReader(server), pending: pending}
 }
 
+// requestKind has the fields of a request header by which DropAtRequest selects a connection.
+type requestKind struct {
+	key      kmsg.Key
+	clientID string
+}
+
 // requestTap records the requests whose responses must be modified.
 type requestTap struct {
 	net.Conn
 
 	in        *bufio.Reader
 	rewriters map[kmsg.Key]rewriter
-	observe   func(kmsg.Key)
+	observe   func(requestKind)
 	pending   *sync.Map
 	left      int // bytes of the current frame that were not read yet
 }
@@ -118,7 +124,7 @@ func (r *requestTap) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		r.left = 4 + int(binary.BigEndian.Uint32(head))
-		r.observe(kmsg.Key(binary.BigEndian.Uint16(head[4:])))
+		r.observe(requestKind{key: kmsg.Key(binary.BigEndian.Uint16(head[4:])), clientID: r.clientID()})
 		if rewrite := r.rewriters[kmsg.Key(binary.BigEndian.Uint16(head[4:]))]; rewrite != nil {
 			version := int16(binary.BigEndian.Uint16(head[6:]))
 			r.pending.Store(binary.BigEndian.Uint32(head[8:]), func(frame []byte) []byte { return rewrite(frame, version) })
@@ -127,6 +133,20 @@ func (r *requestTap) Read(b []byte) (int, error) {
 	n, err := r.in.Read(b[:min(len(b), r.left)])
 	r.left -= n
 	return n, err
+}
+
+// clientID returns the client ID of the next request, or "" if the buffer does not have the whole header.
+func (r *requestTap) clientID() string {
+	const start = 14 // after the size, the API key, the version, the correlation ID and the length of the client ID
+	buffered, _ := r.in.Peek(r.in.Buffered())
+	if len(buffered) < start {
+		return ""
+	}
+	end := start + int(binary.BigEndian.Uint16(buffered[start-2:]))
+	if end > len(buffered) {
+		return ""
+	}
+	return string(buffered[start:end])
 }
 
 // responseTap modifies the responses to the requests that requestTap recorded.
