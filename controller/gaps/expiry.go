@@ -52,6 +52,7 @@ type expiryCheck struct {
 	allowed   topicconfig.Retention
 	since     int64        // the oldest timestamp that has not expired, or 0
 	unexpired route.Offset // the first source offset with such a timestamp
+	targetErr error        // why allowed lacks the configs of the target, which can only shorten it
 }
 
 // decide stores an outcome. After an error, an earlier result for the same offsets stays.
@@ -90,10 +91,10 @@ func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (undecided 
 	now := time.Now().Add(clockSkew)
 	for _, one := range all {
 		name := one.source.Topic
-		next := &expiryCheck{deletion: one}
+		next := &expiryCheck{deletion: one, targetErr: targetErrs[one.target.Topic]}
 		next.allowed = e.Policy.Retention(sources[name].Effective, targets[one.target.Topic].Effective, originals[name])
 		next.since = next.allowed.KeepsSince(now)
-		switch err := cmp.Or(sourceErrs[name], targetErrs[one.target.Topic], storeErr); {
+		switch err := cmp.Or(sourceErrs[name], storeErr); {
 		case err != nil:
 			next.decide(false, fmt.Errorf("read the retention: %w", err))
 		case next.unchanged() && !next.early: // records that have expired stay expired
@@ -130,6 +131,8 @@ func (e *Expiry) checkRetentionMs(
 			one.decide(false, fmt.Errorf("find the oldest unexpired record on %s: %w", e.Source.Name, first.Err))
 		case first.Offset < 0 || first.Offset >= one.unexplained[len(one.unexplained)-1].To:
 			one.decide(false, nil)
+		case one.targetErr != nil:
+			one.decide(false, fmt.Errorf("read the retention: %w", one.targetErr))
 		default:
 			one.unexpired = first.Offset
 			undecided = append(undecided, one)
@@ -157,7 +160,10 @@ func (e *Expiry) checkRetentionBytes(
 
 	for _, one := range all {
 		leader := leaders[one.target]
+		log := target.Of(one.target)
 		switch size, listed := sizes[leader][one.target]; {
+		case log.Start >= log.End && one.allowed.KeepsBytes():
+			undecided = append(undecided, one)
 		case one.allowed.MayHaveBeenFull(size):
 			one.decide(false, nil)
 		case one.allowed.LimitsSize() && !listed:
@@ -196,7 +202,8 @@ func (e *Expiry) confirm(ctx context.Context, observed *observe.Observation, all
 	})
 }
 
-// The search for later records of the same keys ends at these limits, and then assumes a loss.
+// One pass of the search for later records of the same keys follows maxLostKeys keys. It assumes a loss if it has not found
+// them all within maxSearchRecords.
 const (
 	maxLostKeys      = 1 << 14
 	maxSearchRecords = 1 << 20
@@ -218,24 +225,42 @@ func (c *expiryCheck) hasLostRecord(
 		return !checkpoint.TwoWay() || checkpoint.Translate(r.Offset) != checkpoint.Translate(r.Offset+1)
 	}
 
-	seed := maphash.MakeSeed()
-	lost := map[uint64]bool{} // the hashes of keys
-	searched := 0
-	end := c.unexplained[len(c.unexplained)-1].To
-	_, err := source.EachRecord(ctx, max(c.unexpired, c.unexplained[0].From), source.End, func(r *batch.Record) bool {
-		key := maphash.Bytes(seed, r.Key)
-		delete(lost, key)
-		if deleted(r) && (r.Value != nil || !c.allowed.Compacts) {
-			lost[key] = true
+	rest := route.Range{From: max(c.unexpired, c.unexplained[0].From), To: c.unexplained[len(c.unexplained)-1].To}
+	for rest.From < rest.To {
+		lost, next, err := c.searchPass(ctx, source, rest, deleted)
+		if err != nil || lost {
+			return lost, err
 		}
-		if len(lost) == 0 {
-			return r.Offset < end
+		rest.From = next
+	}
+	return false, nil
+}
+
+// searchPass is hasLostRecord for the first keys of a range. next is the offset of the first record that it has left out.
+func (c *expiryCheck) searchPass(
+	ctx context.Context, source *logscan.Source, within route.Range, deleted func(*batch.Record) bool,
+) (lost bool, next route.Offset, err error) {
+	seed := maphash.MakeSeed()
+	pending := map[uint64]bool{} // the hashes of keys
+	searched := 0
+	next = within.To
+	_, err = source.EachRecord(ctx, within.From, source.End, func(r *batch.Record) bool {
+		key := maphash.Bytes(seed, r.Key)
+		if len(pending) == maxLostKeys {
+			next = min(next, r.Offset)
+		}
+		delete(pending, key)
+		if r.Offset < next && deleted(r) && (r.Value != nil || !c.allowed.Compacts) {
+			pending[key] = true
+		}
+		if len(pending) == 0 {
+			return r.Offset < next
 		}
 		searched++
-		return c.allowed.Compacts && len(lost) < maxLostKeys && searched < maxSearchRecords
+		return c.allowed.Compacts && searched < maxSearchRecords
 	})
 	if err != nil {
-		return false, fmt.Errorf("source: %w", err)
+		return false, 0, fmt.Errorf("source: %w", err)
 	}
-	return len(lost) > 0, nil
+	return len(pending) > 0, next, nil
 }

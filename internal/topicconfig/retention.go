@@ -45,6 +45,9 @@ func (r Retention) KeepsSince(now time.Time) int64 { return max(0, now.UnixMilli
 // LimitsSize reports whether retention.bytes applies.
 func (r Retention) LimitsSize() bool { return r.bytes < unlimited }
 
+// KeepsBytes reports whether retention.bytes never advances the log start offset to the log end offset.
+func (r Retention) KeepsBytes() bool { return r.bytes > 0 }
+
 // MayHaveBeenFull reports whether a partition with a size on disk may have deleted records because of retention.bytes. A
 // broker deletes a segment only if at least that many bytes remain. Compaction and tiering can reduce the size afterwards.
 func (r Retention) MayHaveBeenFull(size int64) bool {

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -128,7 +129,7 @@ func LogStarts(observed *observe.Observation) (found finding.Set) {
 			continue
 		}
 		effect := finding.Waits
-		if errclass.Of(err) == errclass.Authorization {
+		if errclass.Of(err) == errclass.Authorization || errors.Is(err, errclass.ErrUnsupported) { // waiting is useless
 			effect = finding.Refuses
 		}
 		found.AddPartition(effect.On(status.LogStartsNotCompared).UnlessAccepted(), p, err.Error())
