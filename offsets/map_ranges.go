@@ -13,14 +13,15 @@ func (c Checkpoint) Reversed() Checkpoint {
 	return Checkpoint{SourceOffset: c.TargetOffset, TargetOffset: c.SourceOffset}.WithMap(&built)
 }
 
-// StartPosition returns the source offset at which the route began to copy, or an earlier one.
-func (c Checkpoint) StartPosition() (start route.Offset) {
+// StartPosition returns the offsets at which the route began to copy, or earlier ones.
+func (c Checkpoint) StartPosition() (start route.OffsetPair) {
 	_, encoded := c.CurrentMap().split()
 	for run := range decodeSeries(encoded) {
 		if run.exact || run.records > 0 {
 			break
 		}
-		start += route.Offset(run.source * run.count)
+		start.Source += route.Offset(run.source * run.count)
+		start.Target += route.Offset(run.target * run.count)
 	}
 	return start
 }

@@ -68,7 +68,7 @@ func TestCopiedBeforeNeverIncludesARecordThatTheTargetHas(t *testing.T) {
 	}
 	b.Cover(79, 26, 8)
 	c := Checkpoint{SourceOffset: 79, TargetOffset: 26}.WithMap(&b)
-	require.EqualValues(t, 50, c.StartPosition())
+	require.EqualValues(t, 50, c.StartPosition().Source)
 	require.Zero(t, c.CopiedBefore(10))
 	for target, to := range map[route.Offset]route.Offset{11: 52, 12: 53, 13: 55, 16: 59, 18: 59, 19: 60, 26: 79, 99: 79} {
 		require.Equal(t, route.Range{From: 51, To: to}, c.CopiedBefore(target), target)

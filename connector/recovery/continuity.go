@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -13,9 +14,10 @@ func (a *attempt) firstContinuity(part newPartition) route.Continuity {
 	// because it is also true for a mapping whose target topic only might have another source.
 	modulo := a.pair.SharesTarget(part.Source) && len(a.pair.Source.Partitions) > len(a.pair.Target.Partitions)
 	first := route.Continuity{
-		BeganMs: time.Now().UnixMilli(),
-		Equal:   part.targetEnd == 0 || modulo || a.cfg.DropLoops,
-		From:    route.OffsetPair{Source: part.start, Target: part.targetEnd},
+		BeganMs:      time.Now().UnixMilli(),
+		Equal:        part.targetEnd == 0 || modulo || a.cfg.DropLoops,
+		From:         route.OffsetPair{Source: part.start, Target: part.targetEnd},
+		SourceFilter: a.pair.Mapping.Fingerprint,
 	}
 	if part.skips {
 		first.Start.Source = part.start
@@ -24,18 +26,26 @@ func (a *attempt) firstContinuity(part newPartition) route.Continuity {
 }
 
 // nextContinuity returns the continuity of d.next in a new producer epoch. A new copy begins unless the partition resumes
-// at the same offsets of the same logs.
+// at the same offsets of the same logs, with the same filter.
 func (d *decision) nextContinuity() route.Continuity {
 	sameSource := !d.sourceReplaced && !d.at.SourceTopicID.Differs(d.next.SourceTopicID)
 	sameTarget := !d.at.TargetTopicID.Differs(d.next.TargetTopicID) && d.at.TargetPartition() == d.next.TargetPartition()
 	sameOffsets := d.at.SourceOffset == d.next.SourceOffset && d.at.TargetOffset == d.next.TargetOffset
 	// After a divergence at the checkpoint, the target may have later records that the source has lost.
 	diverged := d.part.Restart.Cause == mirror.Diverged || d.part.Restart.Cause == mirror.CopyAgain
-	if sameSource && sameTarget && sameOffsets && !diverged {
-		return d.at.Continuity
+
+	next := d.at.Continuity
+	next.SourceFilter = cmp.Or(next.SourceFilter, d.pair.Mapping.Fingerprint)
+	sameFilter := true
+	if next.SourceFilter != d.pair.Mapping.Fingerprint { // the target may lack keys that the present filter keeps
+		next.SourceFilter = route.SeveralFilters
+		sameFilter = d.at.Fingerprint == d.next.Fingerprint
+	}
+	if sameSource && sameTarget && sameOffsets && sameFilter && !diverged {
+		return next
 	}
 
-	next := d.at.Continuity.Interrupted(time.Now())
+	next = next.Interrupted(time.Now())
 	next.Start.Source = min(next.Start.Source, d.next.SourceOffset)
 	if !sameSource {
 		next.Start = route.OffsetPair{}

@@ -29,13 +29,14 @@ type attempt struct {
 	ignored      []status.Ignore // the items for which add turns a blocker into a warning
 
 	// What step.Observe and the checks have read, for the functions that follow them.
-	observed *observe.Observation
-	opposite direction
-	measured *gaps.Measurement
-	reversal *check.Reversal
-	deleted  map[string][]offsets.Gap // the first result of check.Seeds
-	clients  *gateways.Clients
-	held     *gateways.View // in which all gateways have confirmed HoldAll
+	observed  *observe.Observation
+	newTarget bool // see observeAnyTarget
+	opposite  direction
+	measured  *gaps.Measurement
+	reversal  *check.Reversal
+	deleted   map[string][]offsets.Gap // the first result of check.Seeds
+	clients   *gateways.Clients
+	held      *gateways.View // in which all gateways have confirmed HoldAll
 
 	// Only the dry run has these fields.
 	request    *Request

@@ -18,9 +18,6 @@ import (
 // --reverse does not call it, because the members that have just stopped or switched are still listed there.
 func checkConsumers(ctx context.Context, env *environment, try *attempt) error {
 	observed := try.undelayed()
-	if observed.Replacement != nil { // the group client rejects the new cluster until the route is bound to it
-		return nil
-	}
 	overlaps, err := env.consumers.findInPromoted(ctx, observed.Topics)
 	overlaps = slices.DeleteFunc(overlaps, func(o groupsync.Overlap) bool { return !observed.Selects(o.Standby) })
 	try.add(check.OneCluster(overlaps, err, env.Route.Source, env.Ignored()))

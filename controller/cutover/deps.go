@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -222,6 +223,8 @@ type Deps struct {
 	AddedHeaders func(topic string) []batch.Header
 	// SourceAdmin and TargetAdmin read topic configs, and let a rebuild delete and create topics.
 	SourceAdmin, TargetAdmin TopicAdmin
+	// UnboundTarget reaches the cluster at the target's address, even if it has replaced the target.
+	UnboundTarget *wire.Client
 }
 
 // loadedOpposite implements environment.opposite.

@@ -57,7 +57,7 @@ type direction interface {
 	) (map[route.Partition]error, error)
 	topicRecords() offsets.Table[topicconfig.Record]
 	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint) error
-	recordHandler(topic string) func(*batch.Record) (batch.Verdict, error)
+	recordHandler(topic string) (handle func(*batch.Record) (batch.Verdict, error), fingerprint string)
 	findCopies(
 		ctx context.Context, target *boundary.Cluster, rebuild *check.Rebuild,
 	) (map[route.Partition]copyscan.Mirrored, error)
@@ -298,11 +298,11 @@ func (d *localDirection) topicRecords() offsets.Table[topicconfig.Record] {
 }
 
 // recordHandler returns the filter and the transform of a source topic, or nil.
-func (d *localDirection) recordHandler(topic string) func(*batch.Record) (batch.Verdict, error) {
+func (d *localDirection) recordHandler(topic string) (handle func(*batch.Record) (batch.Verdict, error), fingerprint string) {
 	if d.env.Source.Records == nil {
-		return nil
+		return nil, ""
 	}
-	return d.env.Source.Records(topic)
+	return d.env.Source.Records(topic), d.env.Source.Fingerprint(topic)
 }
 
 // findCopies implements rebuildOwner.mirrored for topics that the direction mirrors. It omits a partition whose checkpoint
@@ -325,6 +325,10 @@ func (d *localDirection) findCopies(
 	// The logs are listed after the checkpoints, so that a running worker does not look like a truncation.
 	stored, _ := boundary.LoadEach(ctx, d.env.Store, slices.Collect(maps.Keys(parts)))
 	active := d.env.observer.Source(ctx, rebuild.ActiveNames(rebuild.Names())...)
+	intact, err := d.env.Source.IntactUntil(ctx, stored) // the worker of a paused partition notices no divergence
+	if err != nil {
+		return nil, err
+	}
 	for p, checkpoint := range stored {
 		to := parts[p]
 		if err = cmp.Or(failed[p], active.Err, active.Offline(p)); err != nil {
@@ -336,16 +340,19 @@ func (d *localDirection) findCopies(
 			continue
 		}
 
-		except := foreign[p.Topic]
+		// FindForeign cannot read beyond an open transaction, and needs a producer ID to recognize the latest copies.
+		end := rebuild.Standby.Of(to).LastStable
+		if !checkpoint.Idempotent() || intact[p] < checkpoint.SourceOffset {
+			end = min(end, checkpoint.Translate(intact[p]).Offset)
+		}
+		copies := copyscan.NewMirrored(&checkpoint, active.Of(p).Start, end)
+		copies.Except = append(copies.Except, foreign[p.Topic]...)
 		if !checkpoint.Idempotent() { // FindForeign omits these ranges, because they may be duplicates
 			for _, other := range checkpoint.ForeignRanges(0) {
-				except = append(slices.Clip(except), offsets.Gap{Partition: to.Partition, From: other.From, To: other.To})
+				copies.Except = append(copies.Except, offsets.Gap{Partition: to.Partition, From: other.From, To: other.To})
 			}
 		}
-		all[to] = copyscan.Mirrored{
-			Range:  copyscan.MirroredRange(&checkpoint, active.Of(p).Start, rebuild.Standby.Of(to).End),
-			Except: except,
-		}
+		all[to] = copies
 	}
 	return all, nil
 }

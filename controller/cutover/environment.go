@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -28,6 +29,7 @@ type environment struct {
 	Store                    Store
 	Source, Target           *boundary.Cluster
 	SourceAdmin, TargetAdmin TopicAdmin
+	UnboundTarget            *wire.Client
 	Selection                Selection
 	Assignment               Assignment
 	Lineage                  Lineage
@@ -71,6 +73,7 @@ func newEnvironment(cfg Config, deps Deps) *environment {
 		Target:         deps.Target,
 		SourceAdmin:    deps.SourceAdmin,
 		TargetAdmin:    deps.TargetAdmin,
+		UnboundTarget:  deps.UnboundTarget,
 		Selection:      deps.Selection,
 		Assignment:     deps.Assignment,
 		Lineage:        deps.Lineage,

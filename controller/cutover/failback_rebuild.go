@@ -287,7 +287,8 @@ func (o promotedTopics) mirrored(
 		}
 		to := measured.TargetOf(p)
 		reversed := (&boundary.Boundary{Checkpoint: checkpoint}).ReverseSeed(to, 0, checkpoint.SourceOffset)
-		all[p] = copyscan.Mirrored{Range: copyscan.MirroredRange(&reversed, rebuild.Active.Of(to).Start, cut.Source)}
+		reversed.Continuity = checkpoint.Continuity.Reversed(route.OffsetPair{}, false)
+		all[p] = copyscan.NewMirrored(&reversed, rebuild.Active.Of(to).Start, cut.Source)
 	}
 
 	opposite, _ := o.env.opposite()

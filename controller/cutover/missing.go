@@ -13,9 +13,10 @@ import (
 const (
 	beforeStart   = "records before the start position"
 	filtered      = "any filtered records"
-	expired       = "old records that the target no longer retains"
+	expired       = "any old records that the target no longer retains"
 	acceptedGaps  = "accepted gaps"
 	differentKeys = "keys that may differ"
+	unattributed  = "any duplicates or foreign records on the target"
 )
 
 // withDifferences adds what the target lacks before the cutover offsets to partitions, in place. observed may be nil.
@@ -57,10 +58,16 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	checkpoint := observed.CheckpointOf(p)
 	deleted, _ := observed.DeletedOnTarget(p)
 	_, mayDiffer := observed.Keys[p]
+	_, started := observed.Started(p)
+	cut := observed.Cut(p)
+	// Without an exact entry in the offset map, DeletedOnTarget can miss a deletion.
+	oldest := checkpoint.Translate(observed.Source.Of(p).Start)
+	mayBeDeleted := oldest.Precision == offsets.Earlier && oldest.Offset < observed.Target.Of(cut.Target).Start
 	for text, applies := range map[string]bool{
-		beforeStart:   checkpoint.StartPosition() > observed.Source.Of(p).Start,
-		filtered:      checkpoint.Rewrites(),
-		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0,
+		beforeStart:   checkpoint.StartPosition().Source > observed.Source.Of(p).Start,
+		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
+		unattributed:  started && !cut.Exclusive(),
+		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0 || mayBeDeleted,
 		acceptedGaps:  hasAcceptedGap,
 		differentKeys: mayDiffer,
 	} {

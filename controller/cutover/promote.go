@@ -102,6 +102,7 @@ func observeForPromote(ctx context.Context, env *environment, try *attempt) (*ob
 	if err != nil {
 		return nil, err
 	}
+	observed = withForeignRecords(ctx, env, try, observed)
 	env.comparer.Record(observed)
 	if observed.Source.Err != nil || observed.Target.Err != nil {
 		return observed, nil
@@ -111,6 +112,21 @@ func observeForPromote(ctx context.Context, env *environment, try *attempt) (*ob
 	}
 	synced, err := env.syncGroups(ctx, try.data.WithSource)
 	return observed.WithGroups(synced), err
+}
+
+// withForeignRecords adds the records that producers have written to the target since the periodic search.
+func withForeignRecords(
+	ctx context.Context, env *environment, try *attempt, observed *observe.Observation,
+) *observe.Observation {
+	if observed.Source.Err != nil || observed.Target.Err != nil {
+		return observed
+	}
+	limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	if err := env.watcher.Foreign.Examine(limited, observed); err != nil {
+		try.notes.Add(finding.Warns.On(status.ClustersNotCompared), "search {target} for foreign records: "+err.Error())
+	}
+	return env.observer.WithKnownGaps(ctx, observed)
 }
 
 // observeWithForecast observes the topics of a new plan, and sets the cutover offsets that they would have now.

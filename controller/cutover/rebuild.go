@@ -37,7 +37,7 @@ func rebuild() *procedure {
 				Name:        "check",
 				Description: "Check that only this route uses the topics on {target}",
 				IfStopped:   nothingChanged,
-				Observe:     observeCommitted,
+				Observe:     observeAnyTarget,
 				Checks:      checks,
 				Do:          awaitProducers,
 			},
@@ -48,9 +48,12 @@ func rebuild() *procedure {
 				Name:        "delete",
 				Description: "Stop mirroring the topics, compare them, delete them on {target}, and create them again",
 				IfStopped:   mayBeDeleted,
-				Observe:     observeCommitted,
+				Observe:     observeAnyTarget,
 				Rechecks:    checks,
 				Do: func(ctx context.Context, env *environment, try *attempt) error {
+					if try.newTarget {
+						return bindNewTarget(ctx, env, try)
+					}
 					return rebuilderOfCopies(env, try).replace(ctx)
 				},
 				Preview: previewRebuild,
@@ -75,7 +78,7 @@ func rebuild() *procedure {
 			},
 		},
 		Select:  selector{Mirrored: true, Promoted: chooseForRebuild},
-		Observe: observeCommitted,
+		Observe: observeAnyTarget,
 		Texts:   []status.Procedure{status.InRebuild},
 		Next:    (*advice).afterRebuild,
 	}
@@ -106,7 +109,7 @@ func rebuilderOfCopies(env *environment, try *attempt) *rebuilder {
 func checkExclusiveTargets(ctx context.Context, env *environment, try *attempt) error {
 	observed := try.undelayed()
 	writers, err := otherWriters(ctx, env, observed)
-	if err != nil {
+	if err != nil && !try.newTarget { // a new target cannot be asked until the direction is bound to it
 		try.found.Add(finding.Waits.On(status.RoutesUnknown), err.Error())
 	}
 	mirrored, err := env.observer.Topics(ctx)
@@ -114,6 +117,9 @@ func checkExclusiveTargets(ctx context.Context, env *environment, try *attempt) 
 		return err
 	}
 	try.add(check.ExclusiveTargets(observed, mirrored, writers))
+	if try.newTarget {
+		checkNewTarget(try, mirrored)
+	}
 	if try.found.Has(status.RebuildImpossible) {
 		return nil
 	}
@@ -190,7 +196,15 @@ func previewRebuild(ctx context.Context, env *environment, try *attempt) error {
 			try.notes.AddPartition(finding.Refuses.On(status.SpillNotWritten).UnlessAccepted(), p, "")
 		}
 	}
-	rebuilderOfCopies(env, try).preview(ctx)
+
+	rebuilt := rebuilderOfCopies(env, try)
+	read := env.Topology.Others().ReadFromTarget
+	for _, name := range rebuilt.ToDelete() {
+		if read[rebuilt.Topics[name].OnStandby] {
+			try.notes.AddTopic(finding.Refuses.On(status.StandbyInUse).UnlessAccepted(), name, "another route mirrors it from {target}")
+		}
+	}
+	rebuilt.preview(ctx)
 	return nil
 }
 

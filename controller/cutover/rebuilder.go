@@ -94,8 +94,7 @@ func (r *rebuilder) omitDelayed() { r.Rebuild = r.Without(r.try.delayed()) }
 func (r *rebuilder) checkStandby(ctx context.Context, impossible, inUse finding.Rule) {
 	r.try.add(check.Replaceable(r.Rebuild, r.env.cfg.CreatesTopics, impossible))
 	standby, _ := rebuildClusters(r.env, r.OnTarget)
-	// The group client rejects a cluster that has replaced the source, until the direction is bound to it.
-	if len(r.ToDelete()) == 0 || r.try.observed.Replacement != nil {
+	if len(r.ToDelete()) == 0 {
 		return
 	}
 	members, err := standby.members(ctx)
@@ -231,11 +230,15 @@ func (r *rebuilder) inputFor(name string, p route.Partition, mirrored copyscan.M
 
 	fromStandby := r.env.own
 	if r.OnTarget {
-		input.Transform = r.env.own.recordHandler(name)
+		input.Transform, _ = r.env.own.recordHandler(name)
 		fromStandby, _ = r.env.opposite()
 	}
+	var fingerprint string
 	if fromStandby != nil {
-		input.Mirrored.Filter = fromStandby.recordHandler(p.Topic)
+		input.Mirrored.Filter, fingerprint = fromStandby.recordHandler(p.Topic)
+	}
+	if mirrored.FilteredBy != "" && mirrored.FilteredBy != fingerprint { // the earlier filter may have dropped any record
+		input.Mirrored = copyscan.Mirrored{}
 	}
 	return input
 }

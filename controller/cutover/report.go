@@ -269,7 +269,7 @@ type Partition struct {
 	Missing int64 `json:"missing"`
 	// InGaps is the part of Missing that lies before SourceOffset.
 	InGaps int64 `json:"in_gaps,omitempty"`
-	// NotCounted describes what else the target lacks, usually because of the configuration.
+	// NotCounted describes how else the target may differ, usually because of the configuration.
 	NotCounted []string `json:"not_counted,omitempty"`
 }
 

@@ -92,6 +92,9 @@ func previewRetire(ctx context.Context, env *environment, try *attempt) error {
 	try.data.WholeRoute = len(created) == 0 && both.retiredWith(try.Plan.Active)
 
 	mirroredBack := len(measured.Promoted) < len(try.Names())
+	if mirroredBack { // an operator who has lost the target may mean to give up that cluster
+		try.add(check.Target(try.observed))
+	}
 	if mirroredBack && both.opposite == nil {
 		return checkWithoutOpposite(env, try, both.oppositeExists)
 	}

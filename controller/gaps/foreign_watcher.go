@@ -1,6 +1,7 @@
 package gaps
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -92,6 +93,14 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	if err != nil {
 		return err
 	}
+	return w.Examine(ctx, observed)
+}
+
+// Examine is like Check, for the topics of an observation that has just been made.
+func (w *ForeignWatcher) Examine(ctx context.Context, observed *observe.Observation) error {
+	finder := w.deps.Finder
+	before := observed.Promotions
+
 	// The workers are read after the logs, so that they have seen the acknowledgements of their own records.
 	verdict, err := w.deps.Observer.Workers(ctx)
 	if err != nil {
@@ -109,7 +118,7 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 
 	err = finder.Promotions.Update(ctx, func(now *history.State) (history.Change, error) {
 		maps.DeleteFunc(found, func(name string, _ []offsets.Gap) bool { // a cutover may have moved the applications
-			return now.Promoted[name] != nil || now.Returned[name] != before.Returned[name]
+			return cmp.Or(before.Promoted[name], now.Promoted[name]) != nil || now.Returned[name] != before.Returned[name]
 		})
 		return history.Change{}, finder.Table.Add(ctx, found)
 	})

@@ -1992,7 +1992,7 @@ components:
         source_end: {$ref: '#/components/schemas/Offset'}
         missing: {type: integer, format: int64, description: 'source_end minus source_offset plus in_gaps, or -1 if the logs could not be compared. It includes transaction markers and aborted records.'}
         in_gaps: {type: integer, format: int64, description: 'The offsets before source_offset that are in known gaps. Of the accepted gaps, only those of the kind deleted count.'}
-        not_counted: {type: array, items: {type: string}, description: 'Describes what else the target lacks, such as the records before the start position.'}
+        not_counted: {type: array, items: {type: string}, description: 'Describes how else the target may differ, such as by the records before the start position.'}
     CutoverGroup:
       type: object
       required: [group, state, reason, skips, repeats]

@@ -19,7 +19,14 @@ type Continuity struct {
 	// CompactedMs is when the worker last fetched a range from which the log cleaner had removed records. If it is 0, the
 	// worker has seen every offset, and has therefore missed no tombstone.
 	CompactedMs int64 `json:"compacted_ms,omitzero"`
+	// SourceFilter is the fingerprint of the filter that may have dropped records of the source, or SeveralFilters.
+	// TargetFilter is the same for the opposite direction. Like Start, they outlast an interruption.
+	SourceFilter string `json:"source_filter,omitzero"`
+	TargetFilter string `json:"target_filter,omitzero"`
 }
+
+// SeveralFilters replaces the fingerprint of a filter that was changed or removed.
+const SeveralFilters = "several"
 
 // OffsetPair has an offset of a source partition and an offset of its target partition.
 type OffsetPair struct {
@@ -32,18 +39,25 @@ func (c Continuity) Complete() bool { return c.Equal && c.CompactedMs == 0 }
 
 // Interrupted returns the continuity of a new copy that begins at an unknown state of the target.
 func (c Continuity) Interrupted(now time.Time) Continuity {
-	return Continuity{BeganMs: max(now.UnixMilli(), c.BeganMs+1), Start: c.Start}
+	return Continuity{
+		BeganMs:      max(now.UnixMilli(), c.BeganMs+1),
+		Start:        c.Start,
+		SourceFilter: c.SourceFilter,
+		TargetFilter: c.TargetFilter,
+	}
 }
 
 // Reversed returns the continuity with which the opposite direction begins at a pair of its own offsets.
 func (c Continuity) Reversed(from OffsetPair, equal bool) Continuity {
 	began := c.BeganMs + 1
 	return Continuity{
-		BeganMs:    began,
-		Equal:      equal,
-		From:       from,
-		Start:      OffsetPair{Source: c.Start.Target, Target: c.Start.Source},
-		CaughtUpMs: began, // the target already has keys, so this is no first copy
+		BeganMs:      began,
+		Equal:        equal,
+		From:         from,
+		Start:        OffsetPair{Source: c.Start.Target, Target: c.Start.Source},
+		SourceFilter: c.TargetFilter,
+		TargetFilter: c.SourceFilter,
+		CaughtUpMs:   began, // the target already has keys, so this is no first copy
 	}
 }
 

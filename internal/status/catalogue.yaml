@@ -56,7 +56,9 @@
   summary: target unreachable
   remedy: >-
     Restore the target cluster or the connection to it, or correct its address and credentials; `causeway check` tests
-    them. Mirroring resumes by itself. No record is lost while the source retains it.
+    them. Mirroring resumes by itself. No record is lost while the source retains it. If the target was replaced by a
+    cluster with another ID, run `causeway topics rebuild '.*' --route ROUTE`, or `causeway failback --rebuild --route ROUTE`
+    if the route mirrors back.
   details: >-
     By default, `causeway run` keeps its state topic on the target, so the route also has no leader. Do not restart the
     processes or change the state topic. For a long outage, see [Spill](../guides/spill.md).
@@ -69,6 +71,10 @@
   in:
     cutover:
       summary: "{target} is unreachable"
+    retire:
+      remedy: >-
+        The clients use {target}, and a retirement would give up {source}, which has the only other copy. If {target} is
+        lost, first run `causeway failover --to SOURCE --route ROUTE`.
 - code: source_unreachable
   severity: error
   summary: source unreachable
@@ -312,7 +318,7 @@
   summary: "{target} has deleted records that {source} still has, and it is unknown whether they had expired"
   remedy: >-
     Correct the reported error. The comparison needs `DescribeConfigs` on the topics, and `Describe` on {target} for a
-    topic with `retention.bytes`.
+    topic with `retention.bytes`. If {target} cannot allow that, add `log_starts_not_compared` to `route.readiness.ignore`.
   failover: ready with limits
   ignorable: true
 - code: keys_differ
@@ -334,7 +340,8 @@
   summary: keys of a compacted topic may differ, and have not been compared yet
   remedy: >-
     Wait for the comparison, whose progress `causeway status` shows. If it cannot finish, correct the reported error, or
-    copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`.
+    copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`. Both need `Read` on {target}. Without it, add
+    `keys_not_compared` to `route.readiness.ignore`.
   details: >-
     The leader reads the partition on both clusters, within a rate limit, as soon as the mirror has caught up.
   failover: not ready
@@ -1498,9 +1505,10 @@
     promoted: To copy them to {source} in full, run `causeway failback --rebuild --topics TOPIC --route ROUTE`.
 - code: standby_in_use
   severity: error
-  summary: consumer groups read topics that the rebuild deletes on {standby}
+  summary: consumer groups or other routes read topics that the rebuild deletes on {standby}
   remedy: >-
-    Stop their members on {standby}. A member that has crashed expires after its session timeout.
+    Stop the members on {standby}. A member that has crashed expires after its session timeout. Another route would see
+    a recreated source topic, so its copy needs a rebuild afterwards too.
 - code: already_done
   severity: warning
   summary: topics are skipped, because this cutover is already done for them

@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -291,5 +292,75 @@ func TestTopicsOfAnotherDeploymentCauseNoWarning(t *testing.T) {
 		w.topics = "include: [ours]"
 		w.extra = stateInKafka
 		require.Zero(t, w.mirroring("ours").count(events.TopicDeselected))
+	})
+}
+
+// The operator means the cluster that is lost, but a retirement gives up the other one.
+func TestRetirementKeepsTheStandbyOfALostCluster(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.mirroring("orders")
+		m.moveTo("b")
+		w.b.lose()
+		require.ErrorContains(t, m.command("cutovers", "retire", "--yes").Err(), "causeway failover --to a")
+		m.succeed("failover", "--to", "a", "--yes")
+		m.succeed("cutovers", "retire", "--yes")
+		m.awaitSuccess("status")
+	})
+}
+
+func TestRefusedRetirementPrintsTheCommandThatEndsMirroring(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.mirroring("one", "two")
+		m.moveTo("b")
+		m.moveTo("a")
+		require.ErrorContains(t, m.command("cutovers", "retire", "--yes").Err(), "causeway topics remove")
+		m.succeed("topics", "remove", "one", "two", "--yes")
+		w.a.produce("one", 1)
+		holds(t, func() bool { return len(w.b.Values("one")) == 1 })
+	})
+}
+
+func TestReplacedStandbyWithoutTheStateIsRebuilt(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.mirroring("one", "two")
+		w.a.consume("one", 1)
+		m.moveTo("b")
+		m.moveTo("a")
+		w.replace(w.b)
+		w.a.produce("one", 1)
+		m.awaitVerdict(m.Route, func(s *api.Status) bool {
+			lost, _ := status.Find(s.Route.Conditions, status.TargetUnreachable)
+			return strings.Contains(lost.Remedy, "causeway topics rebuild '.*'")
+		})
+		m.refused(status.RebuildImpossible, cutover.Rebuild, "one")
+		w.b.create("two", 1)
+		w.b.produce("two", 1)
+		m.refused(status.RebuildImpossible, cutover.Rebuild, ".*")
+		_, err := w.b.Admin.DeleteTopic(t.Context(), "two")
+		require.NoError(t, err)
+
+		m.succeed("topics", "rebuild", ".*", "--dry-run")
+		m.succeed("topics", "rebuild", ".*", "--yes")
+		w.b.AwaitValues("one", w.a.Values("one"))
+		w.b.AwaitCommitted(group, "one", 0, 1)
+		m.awaitProblems()
+		m.awaitSuccess("status")
+		m.moveTo("b")
+		m.moveTo("a")
+	})
+}
+
+func TestFailbackFindsAGroupOnAReplacedCluster(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.mirroring("orders")
+		w.a.consume("orders", 1)
+		m.failOverEarly()
+		w.replace(w.a)
+		w.a.create("orders", 1)
+		member := w.a.Connect(kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"))
+		defer member.Close()
+		m.refuses(status.GroupOnBothClusters, accepting(cutover.Failback, status.TopicRebuilt))
+		member.Close()
+		m.complete(accepting(cutover.Failback, status.TopicRebuilt))
 	})
 }

@@ -3,6 +3,7 @@ package cutover
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -300,5 +301,97 @@ func TestKeysOfAnotherDeploymentDoNotDiffer(t *testing.T) {
 		second := w.run()
 		second.caughtUp()
 		second.stayReady(func() {})
+	})
+}
+
+func TestMissedTombstonesAreFoundInOtherSetups(t *testing.T) {
+	restart := func(w *world, m *process) *process {
+		m.Kill()
+		w.a.compactAfter("a")
+		return w.run()
+	}
+	for name, test := range map[string]struct {
+		route, worker string
+		miss          func(*world, *process) *process
+	}{
+		"identical offsets": {route: preserveOffsets, miss: restart},
+		"at least once":     {route: "delivery: at-least-once", miss: restart},
+		"spill":             {worker: "spill: {dir: $DIR/spill, max_bytes: 1GiB, overflow_timeout: 200ms}", miss: restart},
+		"gateway": {miss: func(w *world, m *process) *process {
+			m = restart(w, m)
+			m.caughtUp()
+			m.gateway("one")
+			return m
+		}},
+		"undo": {miss: func(w *world, m *process) *process {
+			m.failOverEarly()
+			w.a.compactAfter("a")
+			m.complete(accepting(cutover.Undo, status.CutoverInexact))
+			return m
+		}},
+		"other process": {miss: func(w *world, m *process) *process {
+			other := w.run()
+			other.caughtUp()
+			m.succeed("topics", "pause", users)
+			testkit.Sleep(w.t.Context(), 6*time.Second) // a fetch that is in flight would return the tombstone
+			w.a.compactAfter("a")
+			m.succeed("topics", "resume", users)
+			m.caughtUp()
+			m.Kill()
+			for range 9 {
+				testkit.Sleep(w.t.Context(), 8*time.Second)
+				n := other.readinessNow()
+				w.t.Log("TOOK", n.Failover, n.CaughtUp, n.Conditions)
+			} //DEBUG
+			return other
+		}},
+		"old backup": {miss: func(w *world, m *process) *process {
+			file := filepath.Join(w.t.TempDir(), "backup.json")
+			m.succeed("backup", "--file", file)
+			m = restart(w, m)
+			m.caughtUp()
+			m.Stop()
+			w.extra = "offsets: {dir: $DIR/restored}"
+			m = w.start("causeway", "run", "--await-restore")
+			m.awaitSuccess("restore", file)
+			return m
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(_ *testing.T, w *world) {
+				w.extra = stateInKafka
+				w.route = test.route
+				w.worker = test.worker
+				w.a.createWith(users, briefTombstones)
+				w.a.setUsers("first=1 a=1 b=1")
+				m := w.run()
+				m.checkpointed()
+				test.miss(w, m).refused(status.KeysDiffer, cutover.Promote)
+			})
+		})
+	}
+}
+
+func TestKeysAreComparedAfterAFilterWasRemoved(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = withoutLocalUsers
+		w.mirroringUsers("first=1 local=1 a=1").Stop()
+		w.topics = allTopics
+		m := w.run()
+		require.Contains(t, m.checkpointed().Totals.NotCounted, "filtered")
+		m.awaitProblems(status.KeysDiffer)
+		m.succeed("topics", "rebuild", users, "--yes")
+		m.awaitProblems()
+		require.Empty(t, m.checkpointed().Totals.NotCounted)
+	})
+}
+
+func TestPromoteFindsAKeyThatWasJustWrittenToTheStandby(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.mirroringUsers("first=1 a=1")
+		w.b.setUsers("a=2")
+		require.Contains(t, codes(m.checkpointed().Warnings), status.KnownGaps)
+		require.Error(t, m.command("promote", "--yes").Err())
+		m.refused(status.KeysDiffer, cutover.Promote)
 	})
 }

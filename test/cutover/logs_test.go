@@ -338,3 +338,69 @@ func TestRemedyForALargerTargetTopicGivesEqualCounts(t *testing.T) {
 		w.verify(m)
 	})
 }
+
+func TestRetentionBySizeDoesNotExplainAnEmptyLog(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith(users, "cleanup.policy=compact,delete retention.bytes=100000")
+		w.a.setUsers("first=1 a=1")
+		m := w.run()
+		m.checkpointed()
+		require.NoError(t, w.b.fake.DeleteRecords(users, 0, 2))
+		require.Contains(t, codes(m.checkpointed().Blockers), status.TargetDeletedRecords)
+	})
+}
+
+func TestManySupersededValuesAreNoLoss(t *testing.T) {
+	const keys = 17_000
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith(users, "cleanup.policy=compact,delete")
+		var records []*kgo.Record
+		for i := range 2 * keys {
+			records = append(records, &kgo.Record{Topic: users, Key: fmt.Append(nil, i%keys), Value: []byte("v")})
+		}
+		w.a.Send(records...)
+		m := w.run()
+		m.checkpointed()
+		require.NoError(t, w.b.fake.DeleteRecords(users, 0, keys))
+		require.Empty(t, m.checkpointed().Blockers)
+		require.NoError(t, w.b.fake.DeleteRecords(users, 0, keys+1))
+		require.Contains(t, codes(m.checkpointed().Blockers), status.TargetDeletedRecords)
+	})
+}
+
+func TestExpiredRecordsNeedNoConfigsOfTheTarget(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.Send(&kgo.Record{Topic: "orders", Timestamp: time.Now().AddDate(0, 0, -7)})
+		w.a.produce("orders", 2)
+		m := w.run()
+		m.checkpointed()
+		w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeConfigs}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+		require.NoError(t, w.b.fake.DeleteRecords("orders", 0, 1))
+		require.NotContains(t, codes(m.checkpointed().Blockers), status.LogStartsNotCompared)
+		require.NoError(t, w.b.fake.DeleteRecords("orders", 0, 2))
+		require.Contains(t, codes(m.checkpointed().Blockers), status.LogStartsNotCompared)
+	})
+}
+
+func TestReportNamesWhatItHasNotCompared(t *testing.T) {
+	for line, want := range map[string]string{
+		"start: latest\n  delivery: at-least-once": "duplicates",
+		"start: target": "start position",
+	} {
+		t.Run(want, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.route = line
+				written := time.Now()
+				for _, s := range []*site{w.a, w.b} {
+					s.create("orders", 1)
+					s.Send(&kgo.Record{Topic: "orders", Value: []byte("copied earlier"), Timestamp: written})
+				}
+				m := w.run()
+				require.Contains(t, m.checkpointed().Totals.NotCounted, want)
+				w.a.produce("orders", 2)
+				require.Contains(t, m.do(cutover.Promote).Totals.NotCounted, want)
+			})
+		})
+	}
+}

@@ -104,6 +104,31 @@ func FindBoundaries(
 	})
 }
 
+// IntactUntil returns the source offset before which the log is still the one that a checkpoint has passed. After an
+// unclean leader election, a log can have other records from there on although it is as long as before (KIP-320).
+func (c *Cluster) IntactUntil(
+	ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint,
+) (map[route.Partition]route.Offset, error) {
+	var parts []CutPartition
+	intact := map[route.Partition]route.Offset{}
+	for p, checkpoint := range checkpoints {
+		parts = append(parts, CutPartition{Checkpoint: checkpoint})
+		intact[p] = checkpoint.SourceOffset
+	}
+	logs := logscan.OpenAll(ctx, c.Client, slices.Collect(maps.Keys(checkpoints)))
+	defer logs.Close()
+
+	for p, epoch := range c.epochEnds(ctx, logs, parts) {
+		if epoch.Err != nil {
+			return nil, fmt.Errorf("find the end of the leader epoch of %s on %s: %w", p, c.Name, epoch.Err)
+		}
+		if epoch.End >= 0 {
+			intact[p] = min(intact[p], epoch.End)
+		}
+	}
+	return intact, nil
+}
+
 // epochEnds returns the end offsets of the checkpoints' leader epochs, where the brokers support leader epochs.
 func (c *Cluster) epochEnds(
 	ctx context.Context, logs *logscan.Set, parts []CutPartition,

@@ -29,6 +29,8 @@ type Cluster struct {
 	Filled bool
 	// Records returns the filter and transform of a topic, or nil. It is set only for the source, and may be nil.
 	Records func(topic string) func(*batch.Record) (batch.Verdict, error)
+	// Fingerprint identifies the result of Records. It is nil if that is.
+	Fingerprint func(topic string) string
 }
 
 // Open opens a partition for reading. With committed, it reads like a consumer with read_committed.

@@ -22,11 +22,26 @@ type Mirrored struct {
 	Except []offsets.Gap
 	// Filter is that of the direction that has copied from the standby, or nil.
 	Filter func(*batch.Record) (batch.Verdict, error)
+	// FilteredBy is the fingerprint of the filter that was in use when the records were copied from the standby, or "".
+	FilteredBy string
 }
 
-// MirroredRange returns Mirrored.Range up to an end offset. The checkpoint maps the offsets of the active cluster to those
-// of the standby, and activeStart is the log start offset of the active cluster.
-func MirroredRange(checkpoint *offsets.Checkpoint, activeStart, end route.Offset) route.Range {
+// NewMirrored describes the mirrored records up to an end offset. The checkpoint maps the offsets of the active cluster to
+// those of the standby, and activeStart is the log start offset of the active cluster.
+func NewMirrored(checkpoint *offsets.Checkpoint, activeStart, end route.Offset) Mirrored {
+	// An earlier mirror may have copied some records before the start, which proves nothing about the others.
+	beforeStart := offsets.Gap{
+		Partition: checkpoint.Partition.Partition,
+		To:        max(checkpoint.StartPosition().Target, checkpoint.Continuity.Start.Target),
+	}
+	return Mirrored{
+		Range:      mirroredRange(checkpoint, activeStart, end),
+		Except:     []offsets.Gap{beforeStart},
+		FilteredBy: checkpoint.Continuity.TargetFilter,
+	}
+}
+
+func mirroredRange(checkpoint *offsets.Checkpoint, activeStart, end route.Offset) route.Range {
 	first := checkpoint.Translate(activeStart)
 	if first.Precision == offsets.Unknown || activeStart > checkpoint.SourceOffset {
 		return route.Range{}

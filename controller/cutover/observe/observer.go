@@ -180,6 +180,13 @@ func (o *Observer) Updated(observed *Observation) *Observation {
 	return next
 }
 
+// WithKnownGaps returns a copy of an observation that has the current gaps, and the verdicts on the keys that follow.
+func (o *Observer) WithKnownGaps(ctx context.Context, observed *Observation) *Observation {
+	next := observed.WithGaps(o.deps.Gaps())
+	o.readKeys(ctx, next)
+	return next
+}
+
 // WithLastStatus returns a copy of an observation that has the current verdict. It does no I/O.
 func (o *Observer) WithLastStatus(observed *Observation) *Observation {
 	return observed.WithStatus(o.deps.Mirror.LastStatus(), time.Now())

@@ -223,6 +223,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 			Client:        c.deps.Source.Unbound,
 			ReadCommitted: c.readCommitted(),
 			Records:       records,
+			Fingerprint:   func(topic string) string { return mappingOf(c.deps.Handler, topic).Fingerprint },
 		},
 		Target: &boundary.Cluster{
 			Name:          name.Target,
@@ -241,10 +242,11 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		TargetName:     c.topics.TargetName,
 		PurgedOnTarget: c.deps.Target.Groups.Purged,
 		SourceAdmin:    c.deps.Source.Admin,
+		UnboundTarget:  c.deps.Target.Unbound,
 		TargetAdmin:    c.deps.Target.Admin,
 		AddedHeaders:   func(topic string) []batch.Header { return mappingOf(c.deps.Handler, topic).AddedHeaders },
 	}
-	deps.Source.Groups = c.deps.Source.GroupSync
+	deps.Source.Groups = c.deps.Source.UnboundGroups
 	deps.Target.Groups = c.deps.Target.GroupSync
 	deps.SyncsGroup = new(c.file.Sync.Groups.Selection()).Selects
 	if c.groups != nil {

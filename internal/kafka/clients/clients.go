@@ -52,6 +52,8 @@ type Set struct {
 	// Unbound reaches the cluster that is at the address now, even if it has replaced the route's cluster (see Bind). It
 	// is reserved for cutovers, which must compare wire.Metadata.ClusterID before they use an offset.
 	Unbound *wire.Client
+	// UnboundGroups is like Unbound, for the consumer groups.
+	UnboundGroups *groups.Client
 
 	probe       *wire.Client // reserved for Watch
 	unreachable status.Code  // the code of an outage, which depends on the role
@@ -104,6 +106,9 @@ func newSet(cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	if set.Groups, err = groups.NewClient(cfg, DataTimeout, log); err != nil {
 		return nil, err
 	}
+	if set.UnboundGroups, err = groups.NewUnboundClient(cfg, log); err != nil {
+		return nil, err
+	}
 	if set.GroupSync, err = groups.NewClient(cfg, groups.DefaultTimeout, log); err != nil {
 		return nil, err
 	}
@@ -111,7 +116,7 @@ func newSet(cfg cluster.Config, log hclog.Logger) (*Set, error) {
 }
 
 // Bind makes the clients treat every cluster with another ID as unreachable, so that no component mixes the offsets of
-// two clusters. Unbound and the admin clients check no ID. Bind does nothing with an empty ID, and on a nil Set.
+// two clusters. The unbound and admin clients check no ID. Bind does nothing with an empty ID, and on a nil Set.
 func (s *Set) Bind(id string) {
 	if s == nil {
 		return
@@ -140,6 +145,7 @@ func (s *Set) Close() {
 	s.Control.Close()
 	s.probe.Close()
 	s.Unbound.Close()
+	s.UnboundGroups.Close()
 	s.Groups.Close()
 	s.GroupSync.Close()
 	_ = s.DataAdmin.Close() // Close never fails

@@ -39,7 +39,17 @@ type Client struct {
 
 // NewClient returns a client that waits up to timeout for each response. It opens no connections.
 func NewClient(cfg cluster.Config, timeout time.Duration, log hclog.Logger) (*Client, error) {
+	return newWithLimits(cfg, wire.DefaultConfig(), timeout, log)
+}
+
+// NewUnboundClient returns a client with DefaultTimeout that accepts any cluster ID.
+func NewUnboundClient(cfg cluster.Config, log hclog.Logger) (*Client, error) {
 	limits := wire.DefaultConfig()
+	limits.AnyCluster = true
+	return newWithLimits(cfg, limits, DefaultTimeout, log)
+}
+
+func newWithLimits(cfg cluster.Config, limits wire.Config, timeout time.Duration, log hclog.Logger) (*Client, error) {
 	limits.RequestTimeout = timeout
 	limits.DialTimeout = timeout
 	limits.ProbeTimeout = timeout / 2

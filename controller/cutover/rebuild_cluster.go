@@ -1,0 +1,60 @@
+package cutover
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// This file lets a rebuild copy all topics to a cluster that has replaced the target, if the state has survived elsewhere.
+// A failback does the same for the reverse direction, because the forward direction must accept that cluster too.
+
+// observeAnyTarget is observeCommitted for the cluster at the target's address, whatever its ID. It sets attempt.newTarget.
+func observeAnyTarget(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	observed, err := observeCommitted(ctx, env, try)
+	if err != nil || env.Route.Direction == route.Reverse {
+		return observed, err
+	}
+	if _, try.newTarget = errors.AsType[*wire.ClusterError](observed.Target.Err); try.newTarget {
+		observed.Target = logscan.Describe(ctx, env.UnboundTarget, observe.TargetsOf(observed.Topics), env.cfg.ReadTimeout)
+		observed.Route.TargetCluster = observed.Target.ClusterID
+	}
+	return observed, nil
+}
+
+// checkNewTarget checks that no topic keeps the checkpoints of the old target, and that the rebuild deletes nothing on the
+// new one. A wrong DNS record can lead to an unrelated cluster.
+func checkNewTarget(try *attempt, mirrored map[string]observe.Topic) {
+	observed := try.observed
+	impossible := finding.Fails.On(status.RebuildImpossible)
+	replaced := "{target} was replaced by a cluster with the ID " + observed.Target.ClusterID
+	for _, name := range slices.Sorted(maps.Keys(mirrored)) {
+		switch {
+		case !observed.Selects(name):
+			try.found.AddTopic(impossible, name, replaced+", so the command must name this topic too")
+		case !observed.Target.Empty(mirrored[name].Target):
+			try.found.AddTopic(impossible, name, replaced+", on which the topic is not empty")
+		}
+	}
+}
+
+// bindNewTarget stops the topics, and binds the direction to the new target. The next attempt repeats the checks there.
+func bindNewTarget(ctx context.Context, env *environment, try *attempt) error {
+	rebuilt := rebuilderOfCopies(env, try)
+	if err := rebuilt.owner.stop(ctx, rebuilt.Rebuild); err != nil {
+		return err
+	}
+	if err := env.Assignment.Rebind(ctx); err != nil {
+		return err
+	}
+	return plan.ProgressError("connecting to the cluster that has replaced the target")
+}
