@@ -59,14 +59,13 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	deleted, _ := observed.DeletedOnTarget(p)
 	_, mayDiffer := observed.Keys[p]
 	_, started := observed.Started(p)
-	cut := observed.Cut(p)
 	// Without an exact entry in the offset map, DeletedOnTarget can miss a deletion.
 	oldest := checkpoint.Translate(observed.Source.Of(p).Start)
-	mayBeDeleted := oldest.Precision == offsets.Earlier && oldest.Offset < observed.Target.Of(cut.Target).Start
+	mayBeDeleted := oldest.Precision == offsets.Earlier && oldest.Offset < observed.Target.Of(observed.TargetOf(p)).Start
 	for text, applies := range map[string]bool{
 		beforeStart:   checkpoint.StartPosition().Source > observed.Source.Of(p).Start,
 		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
-		unattributed:  started && !cut.Exclusive(),
+		unattributed:  started && !observed.Exclusive(p),
 		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0 || mayBeDeleted,
 		acceptedGaps:  hasAcceptedGap,
 		differentKeys: mayDiffer,

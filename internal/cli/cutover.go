@@ -66,7 +66,10 @@ func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	cmd := &cobra.Command{Use: string(kind), Args: argsFromUsage}
 	withClient(cmd, func(ctx context.Context, mirror *client.Client, names []string) error {
 		for _, name := range names { // only a rebuild has arguments
-			command.topics.texts = append(command.topics.texts, regexp.QuoteMeta(name))
+			if !strings.Contains(name, "*") { // no topic has such a name, so it would be a pattern
+				name = regexp.QuoteMeta(name)
+			}
+			command.topics.texts = append(command.topics.texts, name)
 		}
 		if err := command.parse(); err != nil {
 			return err

@@ -314,7 +314,7 @@ func TestRefusedRetirementPrintsTheCommandThatEndsMirroring(t *testing.T) {
 		m.moveTo("b")
 		m.moveTo("a")
 		require.ErrorContains(t, m.command("cutovers", "retire", "--yes").Err(), "causeway topics remove")
-		m.succeed("topics", "remove", "one", "two", "--yes")
+		m.succeed("topics", "remove", "one", "--yes")
 		w.a.produce("one", 1)
 		holds(t, func() bool { return len(w.b.Values("one")) == 1 })
 	})

@@ -338,11 +338,6 @@ func TestMissedTombstonesAreFoundInOtherSetups(t *testing.T) {
 			m.succeed("topics", "resume", users)
 			m.caughtUp()
 			m.Kill()
-			for range 9 {
-				testkit.Sleep(w.t.Context(), 8*time.Second)
-				n := other.readinessNow()
-				w.t.Log("TOOK", n.Failover, n.CaughtUp, n.Conditions)
-			} //DEBUG
 			return other
 		}},
 		"old backup": {miss: func(w *world, m *process) *process {

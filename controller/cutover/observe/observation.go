@@ -220,6 +220,12 @@ func (o *Observation) sharesTarget(p route.Partition) bool {
 	return o.SharedTargets[to.Topic] || to.Partition != p.Partition || count > 0 && merged
 }
 
+// Exclusive is boundary.CutPartition.Exclusive.
+func (o *Observation) Exclusive(p route.Partition) bool {
+	part := boundary.CutPartition{Checkpoint: o.CheckpointOf(p), Shared: o.sharesTarget(p)}
+	return part.Exclusive()
+}
+
 // Cut describes a partition for package boundary.
 func (o *Observation) Cut(p route.Partition) boundary.CutPartition {
 	return boundary.CutPartition{
