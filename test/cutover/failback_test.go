@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -44,7 +45,11 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int, lim
 		reversed := move == 2
 		plan := m.complete(request{Kind: cutover.Promote, Reverse: reversed})
 		require.Equal(t, limits, codes(plan.Warnings))
-		require.Equal(t, cutover.Totals{Topics: 3, Partitions: 4, Groups: 1, ExactGroups: 1}, plan.Totals)
+		want := cutover.Totals{Topics: 3, Partitions: 4, Groups: 1, ExactGroups: 1}
+		if strings.Contains(w.route, "at-least-once") {
+			want.NotCounted = []string{"any duplicates or foreign records on the target"}
+		}
+		require.Equal(t, want, plan.Totals)
 		require.Equal(t, written, to.Values(name(to, "orders")))
 		written = append(written, to.produce(name(to, "orders"), 2)...)
 

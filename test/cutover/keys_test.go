@@ -373,7 +373,7 @@ func TestKeysAreComparedAfterAFilterWasRemoved(t *testing.T) {
 		w.mirroringUsers("first=1 local=1 a=1").Stop()
 		w.topics = allTopics
 		m := w.run()
-		require.Contains(t, m.checkpointed().Totals.NotCounted, "filtered")
+		require.Contains(t, fmt.Sprint(m.checkpointed().Totals.NotCounted), "filtered")
 		m.awaitProblems(status.KeysDiffer)
 		m.succeed("topics", "rebuild", users, "--yes")
 		m.awaitProblems()

@@ -397,9 +397,9 @@ func TestReportNamesWhatItHasNotCompared(t *testing.T) {
 					s.Send(&kgo.Record{Topic: "orders", Value: []byte("copied earlier"), Timestamp: written})
 				}
 				m := w.run()
-				require.Contains(t, m.checkpointed().Totals.NotCounted, want)
+				require.Contains(t, fmt.Sprint(m.checkpointed().Totals.NotCounted), want)
 				w.a.produce("orders", 2)
-				require.Contains(t, m.do(cutover.Promote).Totals.NotCounted, want)
+				require.Contains(t, fmt.Sprint(m.do(cutover.Promote).Totals.NotCounted), want)
 			})
 		})
 	}
