@@ -203,14 +203,19 @@ func (r *rebuilder) scan(ctx context.Context, purpose string, expiredBefore map[
 	return results, err
 }
 
-// compacted returns the topics to delete that both clusters are known to compact.
+// compacted returns the topics to delete that both clusters are known to compact. It returns none if the copies on the
+// active cluster have new timestamps. The scan recognizes no such copy, and would take every original for compacted.
 func (r *rebuilder) compacted(ctx context.Context) *check.Rebuild {
 	standby, active := rebuildClusters(r.env, r.OnTarget)
 	own, _ := standby.settings(ctx, r.StandbyNames(r.ToDelete())) // without the configs, more records are listed
 	other, _ := active.settings(ctx, r.ActiveNames(r.ToDelete()))
+	policy := r.env.cfg.TopicConfigs
+	onConfiguredSource := r.OnTarget == policy.IsReverse()
+	restamped := onConfiguredSource && policy.ReplacesTimestamps()
+
 	omitted := map[string]bool{}
 	for name, topic := range r.Topics {
-		omitted[name] = !check.CompactedAlike(own[topic.OnStandby].Effective, other[topic.OnActive].Effective)
+		omitted[name] = restamped || !check.CompactedAlike(own[topic.OnStandby].Effective, other[topic.OnActive].Effective)
 	}
 	return r.Without(omitted)
 }

@@ -1,6 +1,7 @@
 package topicconfig
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -47,6 +48,11 @@ func (p Policy) Reverse() Policy {
 
 // IsReverse reports whether the policy is a result of Reverse.
 func (p Policy) IsReverse() bool { return p.reversed }
+
+// ReplacesTimestamps reports whether an override gives the copies of the forward direction new timestamps.
+func (p Policy) ReplacesTimestamps() bool {
+	return cmp.Or(p.Overrides[TimestampType], p.sourceOverrides[TimestampType]) == "LogAppendTime"
+}
 
 // Settings returns Original.Configs for a target topic. current has the topic's effective configs, set has those that are
 // set on the topic itself, and planned has the effective configs after config sync and a cutover.
