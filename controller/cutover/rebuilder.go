@@ -203,7 +203,7 @@ func (r *rebuilder) scan(ctx context.Context, purpose string, expiredBefore map[
 	return results, err
 }
 
-// compacted returns the topics to delete that both clusters are known to compact. It returns none if the copies on the
+// compacted returns the topics to delete that both clusters are known to compact. It omits a topic whose copies on the
 // active cluster have new timestamps. The scan recognizes no such copy, and would take every original for compacted.
 func (r *rebuilder) compacted(ctx context.Context) *check.Rebuild {
 	standby, active := rebuildClusters(r.env, r.OnTarget)
@@ -211,11 +211,13 @@ func (r *rebuilder) compacted(ctx context.Context) *check.Rebuild {
 	other, _ := active.settings(ctx, r.ActiveNames(r.ToDelete()))
 	policy := r.env.cfg.TopicConfigs
 	onConfiguredSource := r.OnTarget == policy.IsReverse()
-	restamped := onConfiguredSource && policy.ReplacesTimestamps()
 
 	omitted := map[string]bool{}
 	for name, topic := range r.Topics {
-		omitted[name] = restamped || !check.CompactedAlike(own[topic.OnStandby].Effective, other[topic.OnActive].Effective)
+		onStandby := own[topic.OnStandby].Effective
+		onActive := other[topic.OnActive].Effective
+		newTimestamps := onConfiguredSource && policy.ReplacesTimestamps(onStandby, onActive)
+		omitted[name] = newTimestamps || !check.CompactedAlike(onStandby, onActive)
 	}
 	return r.Without(omitted)
 }

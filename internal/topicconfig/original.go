@@ -49,9 +49,12 @@ func (p Policy) Reverse() Policy {
 // IsReverse reports whether the policy is a result of Reverse.
 func (p Policy) IsReverse() bool { return p.reversed }
 
-// ReplacesTimestamps reports whether an override gives the copies of the forward direction new timestamps.
-func (p Policy) ReplacesTimestamps() bool {
-	return cmp.Or(p.Overrides[TimestampType], p.sourceOverrides[TimestampType]) == "LogAppendTime"
+// ReplacesTimestamps reports whether the copies of the forward direction may have new timestamps. The arguments are the
+// effective configs on the route's configured source and target.
+func (p Policy) ReplacesTimestamps(source, target map[string]string) bool {
+	const appendTime = "LogAppendTime"
+	overridden := cmp.Or(p.Overrides[TimestampType], p.sourceOverrides[TimestampType]) == appendTime
+	return overridden || target[TimestampType] == appendTime && source[TimestampType] != appendTime
 }
 
 // Settings returns Original.Configs for a target topic. current has the topic's effective configs, set has those that are
