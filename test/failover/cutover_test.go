@@ -316,7 +316,7 @@ func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 	tr.a.AwaitMarkers(t, tr.transactional)
 	stranded := without(tr.stored(t, tr.a), tr.stored(t, tr.b))
 	require.NotEmpty(t, stranded)
-	tr.members[0].API().AwaitBody("/api/v1/events", http.StatusOK, `"type":"source_written_after_cutover"`)
+	tr.members[0].API().AwaitBody("/api/v1/status", http.StatusOK, `"code":"stranded_records"`)
 	file := filepath.Join(t.TempDir(), "stranded.jsonl")
 	report := tr.cutover(t, "failback", "--export-stranded", file)
 	require.Equal(t, stranded, exported(t, file))
