@@ -155,6 +155,9 @@ func ExclusiveTargets(
 			found.AddTopic(impossible, name, "it does not exist on {active}, so {standby} has the only copy")
 		case sources[target] > 1:
 			found.AddTopic(impossible, name, "it shares its target topic with another topic")
+		case mergesPartitions(observed, name) && !observed.Target.Empty(target):
+			found.AddTopic(impossible, name, "its partitions share target partitions, so their records cannot be "+
+				"compared; recreate the topic on {standby} yourself, and repeat the command")
 		case writers[target] != "":
 			found.AddTopic(impossible, name, "route "+writers[target]+" also writes its target topic")
 		case observed.CheckpointOf(first).TwoWay():
