@@ -2,7 +2,6 @@ package cutover
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -73,7 +72,7 @@ func decideFromClusters(ctx context.Context, env *environment, try *attempt) (de
 			continue
 		}
 		rule := finding.Delays.On(status.KeysNotCompared).UnlessAccepted()
-		if errclass.Of(err) == errclass.Authorization || errors.Is(err, errclass.ErrUnsupported) { // waiting is useless
+		if errclass.DeniedOrUnsupported(err) { // waiting is useless
 			rule = finding.Warns.On(status.KeysNotCompared)
 		}
 		try.found.AddTopic(rule, name, "its cleanup.policy on {target} is unknown: "+err.Error())

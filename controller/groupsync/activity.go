@@ -3,7 +3,6 @@ package groupsync
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -161,7 +160,7 @@ func (t *activityTracker) clientCommits(
 
 // retriable returns nil for an error that a missing ACL or an old broker causes.
 func retriable(err error) error {
-	if errclass.Of(err) == errclass.Authorization || errors.Is(err, errclass.ErrUnsupported) {
+	if errclass.DeniedOrUnsupported(err) {
 		return nil
 	}
 	return err

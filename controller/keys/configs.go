@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -89,9 +88,7 @@ func (c *policies) readFromTarget(ctx context.Context, targets map[string]string
 }
 
 func permanent(err error) bool {
-	class := errclass.Of(err)
-	return class == errclass.Authorization || class == errclass.Invalid || errors.Is(err, wire.ErrUnsupported) ||
-		logscan.IsMissing(err)
+	return errclass.DeniedOrUnsupported(err) || errclass.Of(err) == errclass.Invalid || logscan.IsMissing(err)
 }
 
 // ConfigReader reads topic configs. *admin.Client implements it and documents the method.

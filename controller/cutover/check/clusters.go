@@ -1,7 +1,6 @@
 package check
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -129,7 +128,7 @@ func LogStarts(observed *observe.Observation) (found finding.Set) {
 			continue
 		}
 		effect := finding.Waits
-		if errclass.Of(err) == errclass.Authorization || errors.Is(err, errclass.ErrUnsupported) { // waiting is useless
+		if errclass.DeniedOrUnsupported(err) { // waiting is useless
 			effect = finding.Refuses
 		}
 		found.AddPartition(effect.On(status.LogStartsNotCompared).UnlessAccepted(), p, err.Error())

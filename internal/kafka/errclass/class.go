@@ -52,6 +52,11 @@ func (c Class) String() string {
 // Apache Kafka. For example, Kafka 0.10 has no DescribeConfigs.
 var ErrUnsupported = errors.New("the broker does not support this request")
 
+// DeniedOrUnsupported reports whether a missing ACL or an old broker has caused an error, so that a retry cannot help.
+func DeniedOrUnsupported(err error) bool {
+	return Of(err) == Authorization || errors.Is(err, ErrUnsupported)
+}
+
 // The error types of package cluster match these errors, which determine their class.
 var (
 	// ErrInvalidConfig has the class Invalid.
