@@ -61,7 +61,7 @@ func observeForFailover(ctx context.Context, env *environment, try *attempt) (*o
 	}
 	if observed.Target.Err != nil {
 		env.comparer.Record(observed)
-		return observed, nil
+		return observed, nil //nolint:nilerr // the checks report an unreachable cluster as a blocker
 	}
 	if try.request.DryRun && try.data.WithSource { // the command does not wait for it, because it causes only warnings
 		refreshInventory(ctx, env, try)

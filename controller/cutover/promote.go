@@ -105,7 +105,7 @@ func observeForPromote(ctx context.Context, env *environment, try *attempt) (*ob
 	observed = withForeignRecords(ctx, env, try, observed)
 	env.comparer.Record(observed)
 	if observed.Source.Err != nil || observed.Target.Err != nil {
-		return observed, nil
+		return observed, nil //nolint:nilerr // the checks report an unreachable cluster as a blocker
 	}
 	if !try.data.movesClients() { // the time of the group sync then counts towards the quiet period
 		try.memory.growth.Track(observed, time.Now(), env.cfg.Quiet)

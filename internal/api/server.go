@@ -308,6 +308,8 @@ func (s *Server) dispatchTo(ex *exchange, hosted *HostedRoute) {
 }
 
 // dispatchWithNewState starts a route on a cluster that was replaced, and then serves the request.
+//
+//nolint:contextcheck,nolintlint // the exchange carries the context; contextcheck reads this directive itself
 func (s *Server) dispatchWithNewState(ex *exchange, hosted *HostedRoute) {
 	ctx, cancel := context.WithTimeout(ex.request.Context(), routeChangeTimeout)
 	defer cancel()

@@ -159,7 +159,7 @@ func TestFailoverWarnsOfATrialOnTheTarget(t *testing.T) {
 }
 
 func TestGroupOnBothClustersBlocksAFailback(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		m := w.runWithGroup()
 		leave := w.a.joinGroup("orders")
 		m.failOverEarly()

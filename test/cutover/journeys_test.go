@@ -351,7 +351,7 @@ func TestReplacedStandbyWithoutTheStateIsRebuilt(t *testing.T) {
 }
 
 func TestFailbackFindsAGroupOnAReplacedCluster(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		m := w.mirroring("orders")
 		w.a.consume("orders", 1)
 		m.failOverEarly()

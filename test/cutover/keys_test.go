@@ -220,7 +220,7 @@ func TestStrandedTailMakesKeysDiffer(t *testing.T) {
 }
 
 func TestCopyOfAnotherMirrorIsCompared(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.route = "start: latest"
 		w.a.createWith(users, "cleanup.policy=compact")
 		w.b.createWith(users, "cleanup.policy=compact")
@@ -288,7 +288,7 @@ func TestMirrorThatSeesEveryOffsetIsNeverSuspect(t *testing.T) {
 }
 
 func TestKeysOfAnotherDeploymentDoNotDiffer(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.a.createWith("admins", "cleanup.policy=compact")
 		w.a.Send(&kgo.Record{Topic: "admins", Key: []byte("root"), Value: []byte("1")})
 		w.a.createWith(users, "cleanup.policy=compact")

@@ -267,7 +267,7 @@ func TestFailbackWaitsForOpenTransactionsAndKeepsOffsetsIdentical(t *testing.T) 
 		_, end := w.a.begin("orders", 2)
 		stranded := w.a.produce("orders", 1)
 		stop := w.b.keepProducing("orders")
-		require.Contains(t, string(m.command("failback", "--dry-run").Stdout), "abort --topic orders --partition 0 --start-offset 12")
+		require.Contains(t, m.command("failback", "--dry-run").Stdout, "abort --topic orders --partition 0 --start-offset 12")
 		defer time.AfterFunc(5*time.Second, func() { end(kgo.TryAbort) }).Stop()
 
 		file := filepath.Join(t.TempDir(), "stranded.jsonl")

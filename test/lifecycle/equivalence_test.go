@@ -40,7 +40,7 @@ func (w *world) differences(t *topic, gaps map[partitionID]offsetRange) []differ
 
 	all := countDifferences(active, standby)
 	for i := range active.partitions {
-		all = append(all, w.deletedOnStandby(t, i)...)
+		all = append(all, deletedOnStandby(t, i)...)
 		all = append(all, w.differentKeys(t, i, gaps[partitionID{t.name, i}])...)
 	}
 	return all
@@ -64,7 +64,7 @@ func countDifferences(active, standby *replica) []difference {
 const clockSkew = time.Minute
 
 // deletedOnStandby returns the records of the active cluster that precede the log start offset of the standby.
-func (w *world) deletedOnStandby(t *topic, i int) (all []difference) {
+func deletedOnStandby(t *topic, i int) (all []difference) {
 	standby := t.on[t.active.other]
 	for _, e := range t.on[t.active].partition(i).entries {
 		removal, deleted := t.deletions[copyID{e.record, standby.id}]

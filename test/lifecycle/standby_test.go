@@ -3,7 +3,6 @@ package lifecycle
 // This file has the options and the actions with which the standby holds less than its source, or has other settings.
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -189,10 +188,10 @@ func (w *world) newDefinition(t *topic, s *site) *definition {
 	}
 	if w.has("compacted") && t == w.topics[0] {
 		d.configs[cleanupPolicy] = "compact"
-		d.configs["segment.ms"] = fmt.Sprint(segmentTime.Milliseconds())
+		d.configs["segment.ms"] = strconv.FormatInt(segmentTime.Milliseconds(), 10)
 	}
 	if w.has("expiring") {
-		d.configs[deleteRetentionMs] = fmt.Sprint(deleteRetention.Milliseconds())
+		d.configs[deleteRetentionMs] = strconv.FormatInt(deleteRetention.Milliseconds(), 10)
 	}
 	if w.has("equal-retention") {
 		d.configs[retentionMs] = equalRetention

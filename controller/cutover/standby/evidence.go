@@ -46,7 +46,7 @@ func (e *evidence) with(observed *observe.Observation, mirrored map[string]obser
 	})
 	if observed.Source.Err == nil {
 		found := check.Equivalent(observed).Except(check.Equivalent(observed.WithoutSource()))
-		next.differences = append(found, next.differences.Except(found)...)
+		next.differences = slices.Concat(found, next.differences.Except(found))
 	}
 	return &next
 }
