@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -32,6 +33,8 @@ import (
 // on their source.
 type direction interface {
 	snapshot() *snapshot
+	// startLock returns the lock that a request holds until it has stored its plan.
+	startLock() *backoff.Mutex
 	gatewaySide() *gateways.Direction
 	unmirrored() *unmirroredTopics
 	// listTopics updates snapshot.mirrored.
@@ -87,6 +90,8 @@ func (d *localDirection) snapshot() *snapshot {
 	now.mirrored, now.mirroredKnown = d.env.observer.LastTopics()
 	return now
 }
+
+func (d *localDirection) startLock() *backoff.Mutex { return d.admission.Starting }
 
 func (d *localDirection) gatewaySide() *gateways.Direction { return d.admission }
 

@@ -329,13 +329,20 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 		return err
 	}
 
-	if err := l.starting.Lock(ctx); err != nil { // no failback may start during the removal
+	// No plan may start in either direction during the removal. The lock of the forward direction comes last, so that its
+	// failover never waits for a request of the reverse direction.
+	if err := reverse.startLock().Lock(ctx); err != nil {
+		return err
+	}
+	defer reverse.startLock().Unlock()
+	if err := l.starting.Lock(ctx); err != nil {
 		return err
 	}
 	defer l.starting.Unlock()
-	if now := env.own.snapshot(); now.State != own.State || now.plans != own.plans {
+	if env.own.snapshot().changedSince(own) || reverse.snapshot().changedSince(back) {
 		return nil
 	}
+
 	if !env.registry.View().Owned() { // the last topics have left the reverse direction without a failback
 		always := func(*gateways.View) bool { return true }
 		if err := reverse.gatewaySide().Registry.HandOver(ctx, env.registry, always); err != nil {

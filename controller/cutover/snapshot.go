@@ -38,6 +38,11 @@ func (s *snapshot) mirrorsNothing() bool {
 	return s.mirroredKnown
 }
 
+// changedSince reports whether a plan or a promotion has changed since an earlier snapshot.
+func (s *snapshot) changedSince(earlier *snapshot) bool {
+	return s.State != earlier.State || s.plans != earlier.plans
+}
+
 func (s *snapshot) knows(name string) bool {
 	_, mirrored := s.mirrored[name]
 	return mirrored || s.Promoted[name] != nil || s.excluded(name)

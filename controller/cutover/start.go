@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -62,6 +63,9 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 	if len(chosen.topics) == 0 && len(chosen.finished) > 0 && !next.notes.Blocks(req.Accept) {
 		return next.repeat(ctx, chosen.earlierPlan(by))
 	}
+	if len(chosen.topics) > 0 && wasRemoved(env) {
+		next.notes.Add(finding.Refuses.On(status.NotPromoted), "a failback has ended the promotion")
+	}
 	if err = next.selectGateways(ctx); err != nil {
 		return Plan{}, err
 	}
@@ -76,6 +80,12 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 		return Plan{}, &finding.RefusedError{Blockers: planned.Blockers}
 	}
 	return next.submit(ctx, planned)
+}
+
+// wasRemoved reports whether leader.tidyDirections has removed this direction, whose term ends only a moment later. A
+// plan that it stored now would run when a later failback creates the direction again.
+func wasRemoved(env *environment) bool {
+	return env.Route.Direction == route.Reverse && env.own.snapshot().idle() && !env.Topology.Reverse().Stored
 }
 
 // draft is a plan that has not been stored yet.

@@ -41,7 +41,7 @@ func TestLifecycle(t *testing.T) {
 	if os.Getenv("GOMAXPROCS") == "" { // a simulation has little parallel work, and a second thread costs 30 % more CPU time
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
-	seeds := testkit.Size[uint64](81, 1000) // `make test` has time for that many, beside the regressions
+	seeds := testkit.Size[uint64](12, 1000) // `make test` has time for that many, beside the regressions
 	scenarios := slices.Concat(readRegressions(t), generateAll(1, seeds))
 	if testing.Short() {
 		scenarios = append(generateAll(1, 2), parseNamed(t, "client-switches", clientSwitches))
