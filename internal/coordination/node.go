@@ -222,6 +222,7 @@ func (n *Node) decide(reason error) bool {
 
 // describe returns the record of the node.
 func (n *Node) describe() participant {
+	s, _ := n.snapshot()
 	return participant{
 		ID:        n.cfg.ID,
 		Session:   n.session,
@@ -232,5 +233,6 @@ func (n *Node) describe() participant {
 		Worker:    n.cfg.Worker,
 		Candidate: n.cfg.Candidate,
 		Admitted:  n.cfg.Process.admitted(),
+		Omits:     slices.Sorted(maps.Keys(s.roster.Omitted)),
 	}
 }

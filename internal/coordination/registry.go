@@ -96,7 +96,7 @@ func (r *registry) reconcile(ctx context.Context, current *status) error {
 	return nil
 }
 
-// publish computes the roster and returns it. The first roster that lists or omits the node decides about the process.
+// publish computes the roster and returns it. It also admits or refuses a new process.
 func (r *registry) publish(current *status) *roster {
 	var joined []participant
 	for _, member := range *r.members {
@@ -111,10 +111,10 @@ func (r *registry) publish(current *status) *roster {
 	if reflect.DeepEqual(next, current.roster) { //nolint:govet // newRoster creates new errors, so their contents count
 		return current.roster
 	}
-	if reason := next.Omitted[r.session]; (reason != nil || next.has(r.session)) && !r.decide(reason) {
+	self := r.describe()
+	if next.decides(self) && !r.decide(next.Omitted[r.session]) {
 		return current.roster
 	}
-	self := r.describe()
 	for _, warning := range next.warnings(self) {
 		if !slices.Contains(current.roster.warnings(self), warning) {
 			r.log.Warn("the processes of the deployment are configured inconsistently", "problem", warning)

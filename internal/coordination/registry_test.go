@@ -178,3 +178,34 @@ func TestRosterInvariantsHoldInRandomSequences(t *testing.T) {
 		})
 	}
 }
+
+// A process that crashes while its JoinGroup request is pending is a member of the next generation.
+func TestProcessWaitsUntilItsCrashedPredecessorHasExpired(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store, err := bolt.Open(t.TempDir())
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, store.Close()) })
+		group := &scriptedGroup{store: store, members: map[string]*Node{}}
+		start := func(member string) *Node {
+			node := NewNode(t.Context(), NodeConfig{ID: "same", Worker: true}, store, group, hclog.NewNullLogger())
+			t.Cleanup(node.Close)
+			node.Join()
+			node.register(t.Context(), member, time.Second)
+			group.members[member] = node
+			group.rebalance()
+			time.Sleep(time.Second) // the clock is simulated
+			return node
+		}
+
+		start("crashed").Close()
+		successor := start("successor")
+		require.ErrorIs(t, successor.Problem(), ErrDuplicateID)
+
+		delete(group.members, "crashed")
+		group.rebalance()
+		time.Sleep(time.Second)
+		require.NoError(t, successor.Problem())
+		require.ErrorIs(t, start("duplicate").Problem(), ErrRefused)
+	})
+}

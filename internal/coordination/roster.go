@@ -26,6 +26,13 @@ type participant struct {
 	Candidate bool `json:"candidate,omitempty"`
 	// Admitted is true if a roster of any group has ever listed the process.
 	Admitted bool `json:"admitted,omitempty"`
+	// Omits lists the sessions that the node's own roster omits; see roster.decides.
+	Omits []string `json:"omits,omitempty"`
+}
+
+// conflicts reports whether two processes have the same ID in the same role.
+func (p participant) conflicts(other participant) bool {
+	return p.ID == other.ID && (p.Worker && other.Worker || p.Candidate && other.Candidate)
 }
 
 // compareAge sorts the oldest process first.
@@ -78,12 +85,22 @@ func (r *roster) add(entry participant) {
 // refusal returns the reason why a node cannot be added to the roster, or nil.
 func (r *roster) refusal(p participant) error {
 	for _, other := range r.Nodes {
-		if p.ID == other.ID && (p.Worker && other.Worker || p.Candidate && other.Candidate) {
+		if p.conflicts(other) {
 			return fmt.Errorf("%w: the processes on hosts %q and %q are both called %q; give each process its own ID",
 				ErrDuplicateID, other.Host, p.Host, p.ID)
 		}
 	}
 	return nil
+}
+
+// decides reports whether the roster lists a process, or omits it because of a process that is known to run.
+//
+// Membership does not prove that. A process that crashes while its JoinGroup request is pending is a member of the next
+// generation until its session expires, and its successor must not exit because of it. Only a running process can have
+// stored the session of the new process.
+func (r *roster) decides(p participant) bool {
+	confirms := func(other participant) bool { return p.conflicts(other) && slices.Contains(other.Omits, p.Session) }
+	return r.has(p.Session) || r.Omitted[p.Session] != nil && slices.ContainsFunc(r.Nodes, confirms)
 }
 
 // warnings lists the problems in the configuration of an admitted node.
