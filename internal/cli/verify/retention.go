@@ -33,9 +33,14 @@ func (r cleanup) expires(timestamp int64) bool {
 func (r cleanup) satisfiedBy(bytes int64) bool { return r.bytes > 0 && bytes >= r.bytes }
 
 // expectedCleanup returns the retention that the target must provide. It is the source's retention, unless the route
-// overrides the target's configs.
-func expectedCleanup(source, overrides map[string]string, now time.Time) cleanup {
-	value := func(key string) string { return cmp.Or(overrides[key], source[key]) }
+// overrides a config, or excludes it and so leaves it to the target.
+func expectedCleanup(rules topicconfig.Policy, source, target map[string]string, now time.Time) cleanup {
+	value := func(key string) string {
+		if slices.Contains(rules.Exclude, key) {
+			return cmp.Or(target[key], source[key])
+		}
+		return cmp.Or(rules.Overrides[key], source[key])
+	}
 	policy := value(topicconfig.CleanupPolicy)
 	r := cleanup{known: source != nil, compacted: strings.Contains(policy+source[topicconfig.CleanupPolicy], "compact")}
 	if !strings.Contains(policy, "delete") {
@@ -72,11 +77,11 @@ func (v *verification) findPurged(ctx context.Context, target *side, pairs []pai
 }
 
 // checkRetention reports the standby's topics that will delete data earlier than their originals. Such a copy can be
-// equal now and incomplete after the standby's next retention check. It returns the configs of the selected source
-// topics that the principal may describe.
+// equal now and incomplete after the standby's next retention check. It returns the expected cleanup of each copy, by
+// source topic.
 func (v *verification) checkRetention(
 	ctx context.Context, source, target *side, found *Result,
-) (map[string]map[string]string, error) {
+) (map[string]cleanup, error) {
 	var names []string
 	sourcesOf := map[string][]string{} // by target topic
 	for _, name := range slices.Sorted(maps.Keys(source.partitions)) {
@@ -91,11 +96,13 @@ func (v *verification) checkRetention(
 	targets := slices.Sorted(maps.Keys(sourcesOf))
 	sourceConfigs, sourceErrs := source.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), names...)
 	targetConfigs, targetErrs := target.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), targets...)
+	expected := map[string]cleanup{}
 	for _, name := range targets {
 		err := targetErrs[name]
 		var sources []topicconfig.Source
 		for _, s := range sourcesOf[name] {
 			err = cmp.Or(err, sourceErrs[s])
+			expected[s] = expectedCleanup(policy, sourceConfigs[s], targetConfigs[name], time.Now())
 			sources = append(sources, topicconfig.Source{Partitions: source.partitions[s], Configs: sourceConfigs[s]})
 		}
 
@@ -122,5 +129,5 @@ func (v *verification) checkRetention(
 			found.AtRisk = append(found.AtRisk, risk)
 		}
 	}
-	return sourceConfigs, nil
+	return expected, nil
 }

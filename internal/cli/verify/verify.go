@@ -202,7 +202,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if err != nil {
 		return found, err
 	}
-	configs, err := v.checkRetention(ctx, source, target, &found)
+	expected, err := v.checkRetention(ctx, source, target, &found)
 	if err != nil {
 		return found, err
 	}
@@ -211,7 +211,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	}
 
 	for i := range pairs {
-		pairs[i].retention = expectedCleanup(configs[pairs[i].source.Topic], v.Route.Sync.Configs.Overrides, time.Now())
+		pairs[i].retention = expected[pairs[i].source.Topic]
 		v.applyHistory(source, target, &pairs[i], &found)
 	}
 	if err = v.findStarts(ctx, source, target, pairs); err != nil {
