@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -94,6 +95,8 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 		return nil
 	case d.next.SourceOffset < d.at.SourceOffset && d.next.TargetOffset >= d.at.TargetOffset: // the target has lost nothing
 		surplus.From = d.at.Translate(d.next.SourceOffset).Offset
+	case d.next.SourceOffset == d.at.SourceOffset:
+		return d.storeRepeated(ctx)
 	default:
 		return nil
 	}
@@ -109,6 +112,64 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 	}
 	d.deps.Events.AddGap(route.Partition{Topic: d.source.Topic, Partition: target.Partition}, surplus)
 	return d.flushEvents(ctx)
+}
+
+// storeRepeated stores the copies that follow the checkpoint on the target, because a new producer epoch at the same source
+// offset copies their records again. The leader could not count these duplicates in a shared target partition, or if the
+// source has offsets without records. With at-least-once delivery, the user has chosen duplicates.
+func (d *decision) storeRepeated(ctx context.Context) error {
+	if d.cfg.AtLeastOnce || !d.at.Idempotent() || d.at.Foreign || d.at.Padding.Active() {
+		return nil
+	}
+	copies, err := d.copiesAfterCheckpoint(ctx)
+	if err != nil && !denied(err) { // without the Read ACL, the lane halts the partition and names the remedy
+		return fmt.Errorf("search for copies after the checkpoint: %w", err)
+	}
+	if copies.From >= copies.To {
+		return nil
+	}
+	d.deps.Events.AddGap(route.Partition{Topic: d.source.Topic, Partition: d.target.Partition}, offsets.Gap{
+		Kind:     offsets.GapSurplus,
+		OnTarget: true,
+		TopicID:  d.at.TargetTopicID,
+		From:     copies.From,
+		To:       copies.To,
+		Inexact:  true,
+	})
+	return d.flushEvents(ctx)
+}
+
+// copiesAfterCheckpoint returns the target offsets that hold the partition's records with later sequence numbers than the
+// stored checkpoint has. The range can include records of other producers. The target log is read only if the producer
+// state shows such records, or is unknown.
+func (d *decision) copiesAfterCheckpoint(ctx context.Context) (route.Range, error) {
+	follows := func(epoch int16, sequence int32) bool {
+		return epoch > d.at.ProducerEpoch || epoch == d.at.ProducerEpoch && offsets.Ahead(d.at.Sequence, sequence) >= 0
+	}
+	state, err := d.producerState(ctx, d.at.ProducerID)
+	if err != nil && !cannotDescribe(err) {
+		return route.Range{}, err
+	}
+	described := state.LastSequence >= 0 // after a fence, the producer state has no sequence number
+	if described && !follows(state.Epoch, state.LastSequence) {
+		return route.Range{}, nil
+	}
+
+	log, err := d.openTarget(ctx)
+	if err != nil {
+		return route.Range{}, err
+	}
+	log.Start = max(log.Start, d.at.TargetOffset)
+	last, err := log.Tail(ctx, func(id int64) bool { return id == d.at.ProducerID }, producerSearchBytes)
+	switch {
+	case err != nil:
+		return route.Range{}, wrap("target", err)
+	case last.Found && follows(last.ProducerEpoch, last.Sequence):
+		return route.Range{From: log.Start, To: last.Offset + 1}, nil
+	case described && state.Epoch == d.at.ProducerEpoch: // other producers may have written more than the search reads
+		return route.Range{From: log.Start, To: log.End}, nil
+	}
+	return route.Range{}, nil
 }
 
 // loosenGaps marks the known gaps after d.next as inexact if the checkpoint moves back, because their offsets are about to

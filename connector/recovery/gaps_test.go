@@ -122,6 +122,53 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 	}
 }
 
+// The route has written the target offsets 0 to 7, and another producer the offsets 8 and 9.
+func TestCopiesThatANewEpochRepeatsAreAKnownGap(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		acknowledged int32
+		logStart     int64
+		expired      bool
+		want         []route.Range
+	}{
+		"records were in flight":      {acknowledged: 5, want: []route.Range{{From: 5, To: 8}}},
+		"the producer ID has expired": {acknowledged: 5, expired: true, want: []route.Range{{From: 5, To: 8}}},
+		"some copies are deleted":     {acknowledged: 5, logStart: 7, want: []route.Range{{From: 7, To: 8}}},
+		"all copies are deleted":      {acknowledged: 5, logStart: 10},
+		"nothing was in flight":       {acknowledged: 8},
+		"only other records follow":   {acknowledged: 8, expired: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t)
+			f.deps.Events.SetStore(f.deps.Store, 10)
+			id, _, err := f.produce(8).ProducerID(t.Context())
+			require.NoError(t, err)
+			f.produce(2)
+			require.NoError(t, f.broker.DeleteRecords("t", 0, row.logStart))
+			if row.expired {
+				f.hideProducers()
+			}
+			at := f.store(func(c *offsets.Checkpoint) {
+				c.ProducerID = id
+				c.Sequence = row.acknowledged
+				c.TargetOffset = route.Offset(row.acknowledged)
+			})
+
+			_, err = f.resume(at, mirror.EpochBump{Cause: mirror.Uncounted, ProducerID: id})
+			require.NoError(t, err)
+			stored, err := offsets.Gaps(f.deps.Store).Load(t.Context())
+			require.NoError(t, err)
+			var got []route.Range
+			for _, gap := range stored["t"] {
+				require.Equal(t, offsets.GapSurplus, gap.Kind)
+				got = append(got, route.Range{From: gap.From, To: gap.To})
+			}
+			require.Equal(t, row.want, got)
+		})
+	}
+}
+
 // replacing is a store that treats a stored checkpoint as a missing one.
 type replacing struct {
 	offsets.Store
