@@ -77,8 +77,12 @@ func (s *partitionStates) putLocked(p route.Partition, next result) {
 // and found is the outcome of an earlier comparison of the same copy.
 func (s *partitionStates) knownLocked(p route.Partition, risk keyRisk) (found difference, known bool) {
 	retention := s.policies.of(p.Topic).tombstoneRetention
-	if t := s.trackers[p]; t != nil && t.explains(risk, time.Now(), retention) {
+	t := s.trackers[p]
+	if t != nil && t.explains(risk, time.Now(), retention) {
 		risk = t.risk
+	}
+	if t != nil && t.risk.BeganMs == risk.BeganMs {
+		retention = min(retention, t.lowestRetention)
 	}
 	stored, exists := s.results[p.String()]
 	if exists && stored.BeganMs == risk.BeganMs {
@@ -139,12 +143,13 @@ func (s *partitionStates) trackLocked(p route.Partition, read *reading) (known b
 
 	t := s.trackers[p]
 	if t == nil || !t.explains(read.risk, time.Now(), read.source.retention) {
-		next := &tracker{compareFrom: read.source.end}
+		next := &tracker{compareFrom: read.source.end, lowestRetention: read.source.retention}
 		if t != nil {
 			t.stop()
 		}
 		if t != nil && t.risk.BeganMs == read.risk.BeganMs {
 			next.lag = t.lag
+			next.lowestRetention = t.lowestRetention
 		}
 		t = next
 		s.trackers[p] = t
@@ -154,6 +159,7 @@ func (s *partitionStates) trackLocked(p route.Partition, read *reading) (known b
 	t.target = read.target
 	t.sourceEnd = read.source.end
 	t.size = read.source.end - read.logStart
+	t.lowestRetention = min(t.lowestRetention, read.source.retention)
 	t.lag.add(read.source, read.checkpoint.SourceOffset)
 	return known
 }

@@ -77,7 +77,7 @@ func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 	if target.Configs[TimestampType] != "LogAppendTime" { // with LogAppendTime, the broker ignores the timestamp limits
 		compared.compareTimestampBounds(sources)
 	}
-	if legacyFormat(target.Configs) {
+	if LegacyFormat(target.Configs) {
 		compared.differs(MessageFormatVersion, batchFormat, RejectsAll,
 			"rejects record headers, and all batches of an idempotent producer")
 	}

@@ -67,7 +67,7 @@ func (p Policy) desiredAlone(sources []Source, target Target) map[string]string 
 		desired[key] = Unlimited
 	}
 
-	if legacyFormat(target.Configs) {
+	if LegacyFormat(target.Configs) {
 		desired[MessageFormatVersion] = batchFormat
 	}
 	maps.DeleteFunc(desired, func(key, _ string) bool { return p.excludes(key) })
@@ -84,7 +84,7 @@ func commonValue(sources []Source, key string) string {
 	return sources[0].Configs[key]
 }
 
-func (s Source) reencoded() bool { return s.Rewritten || legacyFormat(s.Configs) }
+func (s Source) reencoded() bool { return s.Rewritten || LegacyFormat(s.Configs) }
 
 // boundsToLift returns the names of the timestamp limit configs that must be set to unlimited on the target topic. It
 // chooses them based on the target broker's defaults. If it is unknown which of these configs the target supports, it

@@ -137,8 +137,8 @@ func parseCleanup(policy string) cleanup {
 	return cleanup{compacts: strings.Contains(policy, "compact"), deletes: strings.Contains(policy, "delete")}
 }
 
-// legacyFormat reports whether a topic stores the message formats from before Kafka 0.11.
-func legacyFormat(configs map[string]string) bool {
+// LegacyFormat reports whether a topic stores the message formats from before Kafka 0.11.
+func LegacyFormat(configs map[string]string) bool {
 	return slices.ContainsFunc([]string{"0.8", "0.9", "0.10"}, func(version string) bool {
 		return strings.HasPrefix(configs[MessageFormatVersion], version)
 	})
