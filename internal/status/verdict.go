@@ -127,14 +127,29 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 		r.LagSeconds = -1
 		r.RecoveryPointSeconds = facts.partialRecoveryPoint(result, now)
 	}
-	if Has(r.Conditions, TargetDeletedRecords) { // the oldest missing record is then not the first one of the lag
-		r.RecoveryPointSeconds = -1
-	}
+	result.clearRecoveryPoints(all)
 	_, blocked := result.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
 	r.FailoverBlockers = facts.Comparison.blockers(ofRoute, now)
 	r.FailoverPossible = len(r.FailoverBlockers) == 0
 	return result
+}
+
+// clearRecoveryPoints makes the recovery point unknown for the topics whose records the target has deleted, and for their
+// route. The oldest missing record is then not the first one of the lag.
+func (s *Status) clearRecoveryPoints(conditions []Condition) {
+	for _, c := range conditions {
+		if c.Code != TargetDeletedRecords {
+			continue
+		}
+		s.Route.RecoveryPointSeconds = -1
+		for _, topic := range c.SourceTopics() {
+			parts := s.Of(topic)
+			for i := range parts {
+				parts[i].RecoveryPointSeconds = -1
+			}
+		}
+	}
 }
 
 // addComparison returns the conditions of the other components together with those of Facts.Comparison.

@@ -65,11 +65,7 @@ func randomFacts(r *rand.Rand) *Facts {
 		code, since := pick(r, Catalogue()).Code, now.Add(-time.Duration(r.IntN(600))*time.Second)
 		report := f.Reports[pick(r, slices.Sorted(maps.Keys(f.Reports)))]
 		reported, expected := &report.Partitions[r.IntN(len(topics))], &f.Expected[r.IntN(len(f.Expected))]
-		_, o := f.pickObservation(r)
-		if o == &f.Comparison.Differences && code.Entry().Severity != Info {
-			continue // differences limit only the readiness, and so does a missing comparison
-		}
-		switch r.IntN(8) {
+		switch _, o := f.pickObservation(r); r.IntN(8) {
 		case 0:
 			o.Conditions = append(o.Conditions, code.OfRoute("").From(since))
 		case 1:
@@ -147,6 +143,16 @@ func (f *Facts) loseLeader(at time.Time) {
 	delete(f.Reports, "b")
 }
 
+// shows reports whether an observation has a condition with a code.
+func (f *Facts) shows(code Code) bool {
+	for name, o := range f.observations() {
+		if name != "blockers" && Has(o.Conditions, code) {
+			return true
+		}
+	}
+	return false
+}
+
 // badness lists every part of the verdict as a number. A higher number is worse.
 func badness(s *Status) map[string]float64 {
 	bad := func(good bool) float64 { return map[bool]float64{false: 1}[good] }
@@ -183,14 +189,20 @@ func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
 		f := randomFacts(r)
 		before := Evaluate(f, now)
 		for range 3 {
+			hadFault := first(f.Comparison.Differences.Conditions, func(e *Entry) bool { return e.Severity != Info }) != nil
 			change, at := "let time pass", now.Add(time.Duration(r.IntN(60))*time.Second)
 			if r.IntN(5) > 0 {
 				change, at = weaken(r, f), now
 			}
 			after := Evaluate(f, at)
 			was := badness(before)
-			if Has(before.Route.Conditions, TargetDeletedRecords) && !Has(after.Route.Conditions, TargetDeletedRecords) {
+			ended := Has(before.Route.Conditions, TargetDeletedRecords) && !Has(after.Route.Conditions, TargetDeletedRecords)
+			if ended && !f.shows(TargetDeletedRecords) {
 				delete(was, "recovery point") // no other fact shows the loss, so the recovery point is that of the checkpoint
+			}
+			if hadFault && len(f.Comparison.Differences.Conditions) == 0 { // a missing comparison limits only the readiness
+				delete(was, "healthy")
+				delete(was, "mirroring")
 			}
 			for part, is := range badness(after) {
 				if is < was[part] {
@@ -421,6 +433,21 @@ func TestRecoveryPointIsUnknownWhileTheTargetLacksAcknowledgedRecords(t *testing
 		if s.Route.RecoveryPointSeconds != -1 || s.Partitions[0].RecoveryPointSeconds != -1 || s.Partitions[1].RecoveryPointSeconds != 0 ||
 			s.Route.LagRecords != -1 {
 			t.Errorf("%s: %+v", code, s.Route.Totals)
+		}
+	}
+}
+
+func TestRecoveryPointOfATopicIsUnknownWhileTheTargetHasDeletedItsRecords(t *testing.T) {
+	t.Parallel()
+	f := goodFacts()
+	f.Process.Conditions = []Condition{TargetDeletedRecords.Of(ScopeTopic, "orders", "")}
+	s := Evaluate(f, now)
+	if s.Route.RecoveryPointSeconds != -1 || s.Route.CaughtUp {
+		t.Errorf("route: %+v", s.Route)
+	}
+	for topic, want := range map[string]float64{"orders": -1, "audit": 0} {
+		if got := Sum(s.Of(topic)).RecoveryPointSeconds; got != want {
+			t.Errorf("%s has the recovery point %v, want %v", topic, got, want)
 		}
 	}
 }
