@@ -59,13 +59,17 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	deleted, _ := observed.DeletedOnTarget(p)
 	_, mayDiffer := observed.Keys[p]
 	_, started := observed.Started(p)
+	targetStart := observed.Target.Of(observed.TargetOf(p)).Start
+	start := checkpoint.StartPosition()
+	// Checkpoint.ForeignRanges omits these target offsets, because they may hold the copies of an earlier mirror.
+	hadRecords := start.Source > 0 && start.Target > targetStart
 	// Without an exact entry in the offset map, DeletedOnTarget can miss a deletion.
 	oldest := checkpoint.Translate(observed.Source.Of(p).Start)
-	mayBeDeleted := oldest.Precision == offsets.Earlier && oldest.Offset < observed.Target.Of(observed.TargetOf(p)).Start
+	mayBeDeleted := oldest.Precision == offsets.Earlier && oldest.Offset < targetStart
 	for text, applies := range map[string]bool{
-		beforeStart:   checkpoint.StartPosition().Source > observed.Source.Of(p).Start,
+		beforeStart:   start.Source > observed.Source.Of(p).Start,
 		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
-		unattributed:  started && !observed.Exclusive(p),
+		unattributed:  started && (hadRecords || !observed.Exclusive(p)),
 		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0 || mayBeDeleted,
 		acceptedGaps:  hasAcceptedGap,
 		differentKeys: mayDiffer,

@@ -126,7 +126,9 @@ func withForeignRecords(
 	if err := env.watcher.Foreign.Examine(limited, observed); err != nil {
 		try.notes.Add(finding.Warns.On(status.ClustersNotCompared), "search {target} for foreign records: "+err.Error())
 	}
-	return env.observer.WithKnownGaps(ctx, observed)
+	observed = env.observer.WithKnownGaps(ctx, observed)
+	try.data.setPartitions(observed.IfPromoted(), observed)
+	return observed
 }
 
 // observeWithForecast observes the topics of a new plan, and sets the cutover offsets that they would have now.

@@ -28,6 +28,7 @@ type ForeignWatcher struct {
 
 	mu       sync.Mutex
 	merged   map[string]bool               // the latest result of Deps.MergedTargets
+	mergedAt time.Time                     // when merged was read
 	examined map[route.Partition]candidate // what was read already
 }
 
@@ -71,7 +72,16 @@ func (w *ForeignWatcher) ReadLineage(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.merged = merged
+	w.mergedAt = time.Now()
 	return nil
+}
+
+// lineageDue reports whether a topic may have stopped being shared. Such a topic is no candidate, so toRead does not read
+// its lineage records again.
+func (w *ForeignWatcher) lineageDue() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.merged) > 0 && time.Since(w.mergedAt) >= recheckInterval
 }
 
 // Check stores the gaps that it finds. It reads only the partitions whose offsets show that there may be one. Unless all is
@@ -89,6 +99,9 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 		return nil
 	}
 
+	if w.lineageDue() {
+		_ = w.ReadLineage(ctx) // the next check tries again, and the other topics must not wait for that
+	}
 	observed, err := w.deps.Observer.Logs(ctx, topics, observe.TargetOnly)
 	if err != nil {
 		return err
@@ -126,9 +139,11 @@ func (w *ForeignWatcher) Examine(ctx context.Context, observed *observe.Observat
 		return err
 	}
 
-	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { // the next check reads these again
-		log := observed.Target.Of(observed.TargetOf(p))
-		return failed[p] != nil || log.LastStable < log.End
+	shared := w.SharedTargets()
+	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { // a later check must read these
+		target := observed.TargetOf(p)
+		log := observed.Target.Of(target)
+		return failed[p] != nil || log.LastStable < log.End || shared[target.Topic]
 	})
 	w.mu.Lock()
 	defer w.mu.Unlock()

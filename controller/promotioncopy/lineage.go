@@ -257,15 +257,23 @@ func (l *Lineage) Targets(ctx context.Context) (map[string]bool, error) {
 	return targets, err
 }
 
-// MergedTargets returns the target topics into which the routes of all deployments copy several source topics.
+// MergedTargets returns the target topics into which the routes of all deployments copy several source topics. A route
+// that has stopped renewing its lineage record no longer counts. This route always counts, also after a long outage.
 func (l *Lineage) MergedTargets(ctx context.Context) (map[string]bool, error) {
 	first := map[string]lineage.ClusterTopic{}
 	merged := map[string]bool{}
+	source := sync.OnceValue(func() string { return l.sourceID(ctx) })
 	err := l.eachRecord(ctx, func(target, text string) {
 		record, _ := lineage.Parse(text) // an invalid lineage record is empty
 		for i := range record.Hops {
-			first[target] = cmp.Or(first[target], record.Hops[i].From())
-			merged[target] = merged[target] || first[target] != record.Hops[i].From()
+			hop := &record.Hops[i]
+			if hop.Stale() && (l.deps.Topics.TargetName(hop.Topic) != target || hop.Cluster != source()) {
+				continue
+			}
+			first[target] = cmp.Or(first[target], hop.From())
+			if first[target] != hop.From() {
+				merged[target] = true
+			}
 		}
 	})
 	return merged, err

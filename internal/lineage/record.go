@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
@@ -93,6 +94,9 @@ type Hop struct {
 
 // From returns the cluster and the topic that the route copies from.
 func (h *Hop) From() ClusterTopic { return ClusterTopic{h.Cluster, h.Topic} }
+
+// Stale reports whether the entry has not been renewed for so long that its route is assumed to be gone.
+func (h *Hop) Stale() bool { return h.Renewed < time.Now().Add(-staleAfter).UnixMilli() }
 
 // Record is a lineage record. It belongs to one target topic, and lists the chains of routes that copy records into that
 // topic.

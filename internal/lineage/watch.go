@@ -417,8 +417,7 @@ func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int6
 // Fresh returns the lineage record entries that were renewed within staleAfter. That includes entries with a timestamp in
 // the future.
 func Fresh(hops []Hop) []Hop {
-	oldest := time.Now().Add(-staleAfter).UnixMilli()
-	return slices.DeleteFunc(slices.Clone(hops), func(h Hop) bool { return h.Renewed < oldest })
+	return slices.DeleteFunc(slices.Clone(hops), func(h Hop) bool { return h.Stale() })
 }
 
 // ownHop returns the lineage record entry that describes how this route copies a topic.

@@ -181,8 +181,10 @@ func (o *Observer) Updated(observed *Observation) *Observation {
 }
 
 // WithKnownGaps returns a copy of an observation that has the current gaps, and the verdicts on the keys that follow.
+// It also has the shared topics that the search for gaps has found.
 func (o *Observer) WithKnownGaps(ctx context.Context, observed *Observation) *Observation {
 	next := observed.WithGaps(o.deps.Gaps())
+	next.SharedTargets = o.deps.SharedTargets()
 	o.readKeys(ctx, next)
 	return next
 }
