@@ -291,7 +291,7 @@
   details: >-
     Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
   failover: not ready
-  promote_warns: true # `--accept known_gaps` would make such a group skip these records
+  promote_warns: true # check.Gaps decides for each gap
   ignorable: true
   cases:
     exported: The command saves them to {file} first.

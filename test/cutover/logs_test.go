@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -281,6 +282,88 @@ func TestDuplicatesOfASecondDeploymentAreAGap(t *testing.T) {
 		second.awaitProblems(status.KnownGaps)
 		require.Equal(t, []string{"surplus b 3-5"}, second.gapRanges())
 		first.awaitVerdict(first.Route, func(s *api.Status) bool { return s.Route.Failover == status.NotReady })
+	})
+}
+
+func TestDuplicatesInASharedTargetAreAGap(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = "loops: drop"
+		w.a.create("orders", 1)
+		w.a.produce("orders", 2)
+		m := w.run()
+		m.checkpointed()
+		w.a.produce("orders", 1) // its copy follows the stored checkpoint
+		m.caughtUp()
+		m.Kill()
+
+		w.route += "\n  isolation: read_uncommitted" // the worker can no longer match the records
+		m = w.run()
+		m.checkpointed()
+		require.Len(t, w.b.Values("orders"), 4)
+		require.Equal(t, []string{"surplus b 2-3"}, m.gapRanges())
+		m.refused(status.KnownGaps, cutover.Promote)
+	})
+}
+
+func TestSkippedRecordsRefuseAPromoteUnlessAcceptedOrIgnored(t *testing.T) {
+	for name, ignored := range map[string]string{"accepted": "other", "ignored": "orders"} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.route = "readiness: {ignore: ['known_gaps:" + ignored + "']}"
+				w.a.create("orders", 1)
+				m := w.run()
+				m.checkpointed()
+				m.succeed("topics", "pause", "orders")
+				m.awaitVerdict(m.Route, func(s *api.Status) bool { return s.Route.Partitions[status.StatePaused] == 1 })
+				w.a.produce("orders", 2)
+				m.succeed("partitions", "reset", "--topic", "orders", "--partition", "0", "--to", "latest", "--yes")
+				m.succeed("topics", "resume", "orders")
+				m.checkpointed()
+				require.Equal(t, []string{"skipped a 0-2"}, m.gapRanges())
+
+				if ignored == "orders" {
+					require.Contains(t, codes(m.do(cutover.Promote).Warnings), status.KnownGaps)
+					return
+				}
+				m.refused(status.KnownGaps, cutover.Promote)
+				m.complete(accepting(cutover.Promote, status.KnownGaps))
+			})
+		})
+	}
+}
+
+func TestRouteThatIsGoneHidesNoForeignRecord(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.b.create("orders", 1)
+		renewed := time.Now().AddDate(0, 0, -3).Add(30 * time.Second) // a lineage record is stale after three days
+		other := lineage.Hop{Route: "@c@b@1", Cluster: "c", Topic: "orders", Renewed: renewed.UnixMilli()}
+		record, _ := lineage.Format([]lineage.Hop{other}, lineage.MaxBytes)
+		var commit kadm.Offsets
+		commit.Add(kadm.Offset{Topic: "orders", LeaderEpoch: -1, Metadata: record})
+		require.NoError(t, kadm.NewClient(w.b.Client).CommitAllOffsets(t.Context(), lineage.Group(other.Route), commit))
+
+		w.a.produce("orders", 2)
+		m := w.run()
+		m.checkpointed()
+		w.b.produce("orders", 1)
+		require.Contains(t, fmt.Sprint(m.checkpointed().Totals.NotCounted), "foreign")
+		require.Empty(t, m.gaps())
+
+		testkit.Sleep(t.Context(), time.Minute) // the leader reads the lineage records again
+		m.awaitProblems(status.KnownGaps)
+		require.Equal(t, []string{"foreign b 2-3"}, m.gapRanges())
+	})
+}
+
+func TestReportNamesTheRecordsThatTheTargetHadAtTheStart(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		for _, s := range []*site{w.a, w.b} {
+			s.create("orders", 1)
+			s.produce("orders", 2)
+		}
+		require.NoError(t, w.a.fake.DeleteRecords("orders", 0, 1))
+		require.Contains(t, fmt.Sprint(w.run().checkpointed().Totals.NotCounted), "foreign")
 	})
 }
 

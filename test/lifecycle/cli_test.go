@@ -456,6 +456,7 @@ const (
 	writtenAfterCutover = "source_written_after_cutover"
 	destinationRequired = "destination_required"
 	strandedRecords     = "stranded_records"
+	knownGaps           = "known_gaps"
 	offsetsDiffer       = "offsets_differ"
 	offsetsInexact      = "cutover_offsets_inexact"
 	topicRebuilt        = "topic_rebuilt"
@@ -857,7 +858,7 @@ func (s status) problems() (codes []string) {
 func (s status) remedies() (all []remedy) {
 	for _, name := range slices.Sorted(maps.Keys(s.routes)) {
 		for _, c := range s.routes[name].conditions {
-			if c.Severity != "info" || c.Code == "promoted" || c.Code == topicNotMirrored || c.Code == "known_gaps" || c.Code == keysDiffer {
+			if c.Severity != "info" || c.Code == "promoted" || c.Code == topicNotMirrored || c.Code == knownGaps || c.Code == keysDiffer {
 				all = append(all, s.w.remediesOf(name, c)...)
 			}
 		}

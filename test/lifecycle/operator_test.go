@@ -104,7 +104,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		if !slices.ContainsFunc(w.selected(s), purged) { // compaction removes only what a later record replaces
 			w.violate(5, "export-fails-without-deletion/"+kind, s.topic, "%s", result.output)
 		}
-		w.withoutExport, w.accepted = true, append(w.accepted, strandedRecords, onlyCopy, "known_gaps")
+		w.withoutExport, w.accepted = true, append(w.accepted, strandedRecords, onlyCopy, knownGaps)
 		giveUpGaps(w.selected(s))
 		result = w.attempt(kind, s, w.accepted, synced)
 	}
@@ -218,6 +218,12 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	if kind == failback && w.withoutExport && slices.Contains(accept, strandedRecords) {
 		w.abandonStranded(s)
+	}
+	if promotes(kind) && slices.Contains(accept, knownGaps) { // like `gaps accept` without an export
+		w.abandonStranded(s)
+		for _, t := range w.selected(s) {
+			w.skipExport(t)
+		}
 	}
 
 	read := w.readForecast(kind, s, accept)

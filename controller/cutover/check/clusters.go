@@ -99,20 +99,28 @@ func OpenTransactions(open map[route.Partition]route.Offset, effect finding.Effe
 	return found
 }
 
-// Gaps lists the known gaps that are not accepted. Stranded records, and records that the target has deleted, have the
-// given effect. If that is a warning, the deleted records are listed even if they are accepted, because they are the
-// history that an operator gives up with the source.
+// Gaps lists the known gaps that are not accepted, with the given effect. If that is a warning, the records that the target
+// has deleted are listed even if they are accepted, because they are the history that an operator gives up with the source.
+//
+// Original records that only the target has are always a warning. The cutover leaves none of them behind, and accepting
+// their gap would make the groups skip them. Groups reports a group that repeats records in order to read them.
 func Gaps(observed *observe.Observation, effect finding.Effect) (found finding.Set) {
 	for _, name := range observed.Names() {
 		for _, gap := range observed.Gaps[name] {
 			rule := finding.Warns.On(gaps.CodeOf(&gap))
-			if rule.Code != status.KnownGaps && effect != finding.Warns {
+			originalsOnTarget := gap.OnTarget && gap.Kind != offsets.GapSurplus
+			if !originalsOnTarget && effect != finding.Warns {
 				rule = effect.On(rule.Code).UnlessAccepted()
 			}
 			rule.Resolved = !gap.Accepted.IsZero()
-			if !rule.Resolved || rule.Code == status.TargetDeletedRecords && effect == finding.Warns {
-				p := route.Partition{Topic: name, Partition: gap.Partition}
-				found.AddPartition(rule, p, gaps.Describe(&gap, "{source}", "{target}"))
+
+			detail := gaps.Describe(&gap, "{source}", "{target}")
+			switch listed := !rule.Resolved || rule.Code == status.TargetDeletedRecords && effect == finding.Warns; {
+			case !listed:
+			case rule.Code == status.KnownGaps: // route.readiness.ignore names the topic, as the status does
+				found.AddTopic(rule, name, fmt.Sprintf("partition %d, %s", gap.Partition, detail))
+			default:
+				found.AddPartition(rule, route.Partition{Topic: name, Partition: gap.Partition}, detail)
 			}
 		}
 	}
