@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -139,7 +140,8 @@ type Topics struct {
 	// Whether to create missing topics on the target, and to add missing partitions to existing ones (see
 	// partition_mismatch). If false, the mirror does neither, and discovery skips missing topics unless the workers spill.
 	Create bool `yaml:"create" default:"true" flag:"create-topics" help:"create missing topics on the target"`
-	// How often to check the source for new topics and partitions.
+	// How often to check the source for new topics and partitions. A value above 30s slows down only the sync of configs
+	// and ACLs.
 	DiscoverInterval yamlconf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
 
 	// The replication factor of created topics; 0 or -1 uses the target's default.replication.factor. It does not apply to
@@ -150,6 +152,13 @@ type Topics struct {
 
 	// ModuloAsFallback is set by uReplicator's options. Their workers add partitions, and use modulo only if that fails.
 	ModuloAsFallback bool `yaml:"-"`
+}
+
+// CheckInterval returns how often the leader lists the source topics, and the workers check their target topics. It has
+// an upper limit, because a route stays ready until these checks find a new topic, or an idle one that has lost records.
+func (t Topics) CheckInterval() time.Duration {
+	const limit = 30 * time.Second
+	return min(t.DiscoverInterval.Duration(), limit)
 }
 
 // AddsPartitions reports whether the route adds partitions to an existing target topic that has fewer than its source

@@ -53,9 +53,7 @@ func Config(settings *config.Route, now time.Time) (connector.Config, error) {
 	}
 	cfg.Selection = Selection(settings)
 	cfg.DropLoops = settings.Loops == config.LoopsDrop
-	// Only this check makes a worker notice that an idle target partition has lost records, so a rare discovery must not delay it.
-	const maxCheckInterval = 30 * time.Second
-	cfg.LoopInterval = min(settings.Topics.DiscoverInterval.Duration(), maxCheckInterval)
+	cfg.LoopInterval = settings.Topics.CheckInterval()
 	cfg.TransactionStallTimeout = settings.TransactionStallTimeout.Duration()
 	cfg.On = mirror.PoliciesOf(settings.On)
 	cfg.Spill = SpillConfig(settings)

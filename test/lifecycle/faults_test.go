@@ -181,8 +181,8 @@ const settleTime = 25 * time.Second
 // settle lets time pass, after which the status must be up to date.
 func (w *world) settle() status {
 	time.Sleep(max(0, time.Until(w.lagEnd)) + settleTime)
-	if w.has("slow-discovery") && slices.ContainsFunc(w.topics, func(t *topic) bool { return t.had("lost", "deleted") }) {
-		time.Sleep(10 * time.Second) // the workers then check an idle target only every 30 s
+	if w.has("slow-discovery") && slices.ContainsFunc(w.topics, func(t *topic) bool { return t.had("lost", "deleted", "created") }) {
+		time.Sleep(10 * time.Second) // the mirror then checks the topics of both clusters only every 30 s
 	}
 	w.awaitIdleMembers()
 	w.checkProgress()

@@ -53,8 +53,8 @@ func ControllerConfig(cfg *config.Route, mapping *handler.Handler) controller.Co
 func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Discovery {
 	discovery := controller.DefaultConfig().Discovery
 	topics := &cfg.Topics
+	discovery.Interval = topics.CheckInterval()
 	// Workers that spill must get new topics while the target is down. They halt a topic that the target does not have.
-	discovery.Interval = topics.DiscoverInterval.Duration()
 	discovery.NeedTarget = !topics.Create && cfg.Worker.Spill.MaxBytes == 0
 	discovery.SameCluster = config.SameCluster(cfg.Source.Bootstrap, cfg.Target.Bootstrap)
 	filter, _ := cfg.Filter() // ValidateRoute has already reported any error
