@@ -181,24 +181,39 @@ func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
 		_, started := observed.Started(p)
 		part := observed.Cut(p)
 		log := observed.Target.Of(part.Target)
-		reported := observed.Reported(p)
-		if !started || !part.Exclusive() || log.Err != nil || !observe.Sending(reported) || observed.TargetLost(p) {
+		if !started || !part.Exclusive() || log.Err != nil || observed.TargetLost(p) {
 			continue
 		}
-		// During an outage of the source, the applications may move before the failover. A failback copies their records.
-		if part.Returned == nil && reported.State != status.StateMirroring {
+		end, searchable := endOfCopies(observed, &part)
+		if !searchable {
 			continue
 		}
 
 		ranges := part.ForeignRanges(log.Start)
-		if reported.TargetEnd >= 0 && log.End > reported.TargetEnd {
-			ranges = append(ranges, offsets.ForeignRange{From: reported.TargetEnd, To: log.End})
+		if end >= 0 && log.End > end {
+			ranges = append(ranges, offsets.ForeignRange{From: end, To: log.End})
 		}
 		if len(ranges) > 0 {
 			candidates[p] = candidate{topic: part.Checkpoint.TargetTopicID, ranges: ranges}
 		}
 	}
 	return candidates
+}
+
+// endOfCopies returns the target offset after the last known copy, and whether later records count as foreign now.
+//
+// During an outage of the source, the applications may move before the failover, and a failback copies their records.
+// The search therefore needs evidence that the source is up: a worker fetches the partition, or a promote has read its
+// offsets. A paused partition has only the probes of the cluster.
+func endOfCopies(observed *observe.Observation, part *boundary.CutPartition) (end route.Offset, searchable bool) {
+	p := part.Checkpoint.Partition
+	reported := observed.Reported(p)
+	probed := reported.State == status.StatePaused && observed.Status.Route.Unreachable == ""
+	sourceUp := reported.State == status.StateMirroring || observed.Source.Of(p).Err == nil || probed
+	if observe.Sending(reported) {
+		return reported.TargetEnd, sourceUp || part.Returned != nil
+	}
+	return part.Checkpoint.TargetOffset, sourceUp && reported.Halt() == nil && !part.Checkpoint.Padding.Active()
 }
 
 // hasForeign reports whether other producers have written to the target since the direction has started, and whether
