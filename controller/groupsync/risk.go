@@ -69,8 +69,8 @@ func (g *Group) Risks() (all []Risk) {
 	return all
 }
 
-// codes returns the risks of a partition. A known amount always has its own code, because accepting one risk must not
-// accept another. An unknown amount is part of the more serious risk.
+// codes returns the risks of a partition. Skips and repeats have their own codes, because accepting one risk must not
+// accept another. A partition that is not synced has only that risk, unless the amounts are known.
 func (p *Partition) codes() (codes []status.Code) {
 	switch p.Problem {
 	case TopicNotMirrored:
@@ -79,10 +79,11 @@ func (p *Partition) codes() (codes []status.Code) {
 		codes = append(codes, status.GroupNotSynced)
 	default:
 	}
-	if p.Skips > 0 || p.Skips == Unknown && len(codes) == 0 {
+	synced := len(codes) == 0
+	if p.Skips > 0 || p.Skips == Unknown && synced {
 		codes = append(codes, status.GroupSkipsRecords)
 	}
-	if p.Repeats > 0 || p.Repeats == Unknown && len(codes) == 0 {
+	if p.Repeats > 0 || p.Repeats == Unknown && synced {
 		codes = append(codes, status.GroupRepeatsRecords)
 	}
 	return codes
