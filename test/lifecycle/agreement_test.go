@@ -33,7 +33,18 @@ func (w *world) readForecast(kind string, s selection, accept []string) *forecas
 	}
 	read.dryRun = w.dryRun(kind, s, accept)
 	w.logf("the dry run has the blockers %v and the warnings %v", codesOf(read.dryRun.Blockers), codesOf(read.dryRun.Warnings))
+	if read.route != nil && len(w.faults) > 0 {
+		read.route.conditions = withoutEnded(read.route.conditions, w.status().routes[s.route])
+	}
 	return read
+}
+
+// withoutEnded removes the conditions that a later status no longer has. During a fault, a dry run takes several seconds,
+// in which a new leader can get its first results. later may be nil.
+func withoutEnded(conditions []condition, later *routeStatus) []condition {
+	return slices.DeleteFunc(conditions, func(c condition) bool {
+		return later != nil && !slices.Contains(codesOf(later.conditions), c.Code)
+	})
 }
 
 // codesOf returns the sorted codes of some conditions.
@@ -66,9 +77,12 @@ func (w *world) checkAgreement(read *forecast, result cutoverResult) {
 	}
 
 	listed := codesOf(slices.Concat(read.dryRun.Blockers, read.dryRun.Warnings))
+	// The checks end at a cluster that the command needs and cannot reach. That blocker cannot be accepted.
+	unreachable := func(c condition) bool { return c.Code == "source_unreachable" || c.Code == "target_unreachable" }
+	complete := len(read.dryRun.Partitions) > 0 && !slices.ContainsFunc(read.dryRun.Blockers, unreachable)
 	for _, c := range read.route.conditions {
 		limits := c.Failover == notReady && c.Code != failoverBlocked // that condition only repeats the blockers
-		if limits && !slices.Contains(listed, c.Code) && len(read.dryRun.Partitions) > 0 {
+		if limits && !slices.Contains(listed, c.Code) && complete {
 			w.violate(12, "not-ready-but-not-in-plan/"+c.Code, read.topic, "the %s lists only %v: %s", read.kind, listed, c.Message)
 		}
 	}

@@ -39,6 +39,8 @@ func Limits(observed *observe.Observation, conditions []status.Condition, wholeR
 		switch {
 		case ofUnmirroredTopic && !wholeRoute:
 			effect = finding.Warns
+		case limit.Code == status.ClustersNotCompared: // a partition that cannot be read delays only its own topic
+			effect = finding.Warns
 		case limit.Code == status.OffsetsDiffer && filling[cmp.Or(limit.Subjects...)]:
 			effect = finding.Warns
 		case starting && effect == finding.Refuses: // a target topic and its ACLs may not exist yet
@@ -78,7 +80,7 @@ func fillingHoles(observed *observe.Observation) map[string]bool {
 
 // superseded reports whether the observation is newer evidence than a condition of the status.
 func superseded(observed *observe.Observation, code status.Code) bool {
-	compared := code == status.ClustersNotCompared && observed.Source.Err == nil
+	compared := code == status.ClustersNotCompared && observed.Source.Err == nil && len(observed.Unread()) == 0
 	return compared || code == status.SourceUnreachable || code == status.TargetUnreachable
 }
 
