@@ -117,7 +117,7 @@ func TestSummaryIncludesCopyOfTarget(t *testing.T) {
 	require.True(t, reads)
 	require.Equal(t, Skipped, part.State)
 	require.EqualValues(t, Unknown, part.Skips)
-	require.Equal(t, []status.Code{status.GroupSkipsRecords}, r.codes())
+	require.Equal(t, []status.Code{status.GroupSkipsRecords, status.GroupRepeatsRecords}, r.codes())
 }
 
 func TestPromotedTopicIsRepairedOnRequest(t *testing.T) {
