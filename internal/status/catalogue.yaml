@@ -325,10 +325,11 @@
   severity: info
   summary: keys of a compacted topic have other latest values on {target} than on {source}
   remedy: >-
-    Copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`.
+    Copy the topic again with `causeway topics rebuild TOPIC --route ROUTE`, or write those keys again on {source}. If a
+    policy in `route.on` has skipped their records, remove the cause first, or the mirror skips them again.
   details: >-
     Typically the mirror has missed tombstones, so deleted keys would return after a cutover. `causeway verify` names one
-    of the keys. Writing or deleting the keys again on the source also repairs them, and a later comparison notices that.
+    of the keys. A later comparison notices the keys that were written or deleted again on the source.
   failover: not ready
   ignorable: true
   in:

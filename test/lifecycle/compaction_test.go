@@ -80,6 +80,28 @@ func (w *world) deleteKeys(t *topic, count int) {
 	})
 }
 
+// overwriteLargeRecords writes the keys again whose latest records are too large for the standby. It reports whether
+// there were any.
+func (w *world) overwriteLargeRecords(t *topic) bool {
+	if !w.compacted(t) {
+		return false
+	}
+
+	var keys []string
+	for _, p := range t.on[t.active].partitions {
+		for at, e := range p.entries {
+			if e.large && !w.compactable(t, p.entries[at:]) {
+				keys = append(keys, e.key)
+			}
+		}
+	}
+	for _, key := range keys {
+		w.produceAs(t, t.active, 1, func(r *record) { r.key = key })
+		w.read(true)
+	}
+	return len(keys) > 0
+}
+
 // expire lets the log cleaner of a cluster remove the tombstones of a topic, which takes two passes. A real log cleaner
 // skips the active segment and needs new records, so an application writes a record before each pass.
 func (w *world) expire(t *topic, s *site) {

@@ -619,9 +619,7 @@ func (w *world) follow(r remedy, nested bool) {
 		case retire:
 			w.giveUp(t)
 		case rebuildCopy:
-			if !t.replicated() || !w.cutOver(rebuildCopy, t.selection(false), true).done {
-				w.acceptGaps(t.selection(false)) // the alternative for deleted records
-			}
+			w.repairCopy(t)
 		case acceptGaps:
 			w.acceptGaps(t.selection(false))
 		case failback, rebuild:

@@ -130,6 +130,16 @@ func (w *world) repeatRebuild(t *topic) {
 	w.cutOver(kind, t.selection(false), true)
 }
 
+// repairCopy follows a remedy that names `topics rebuild`, or one of its alternatives.
+func (w *world) repairCopy(t *topic) {
+	if t.replicated() && w.overwriteLargeRecords(t) { // a rebuild would skip them again
+		return
+	}
+	if !t.replicated() || !w.cutOver(rebuildCopy, t.selection(false), true).done {
+		w.acceptGaps(t.selection(false)) // the alternative for deleted records
+	}
+}
+
 // rebuildCopySteps adds `topics rebuild`, often with a fault in it.
 func (g *generator) rebuildCopySteps() {
 	if g.chance(50) { // the standby has the only copy of some records
