@@ -63,6 +63,11 @@ func (l *Lane) alignLocked(i uint64) align.Step {
 	now := l.stream.now()
 	step := l.align.Next(now, l.wantedLocked(i), l.out.busy())
 	if step == align.Query {
+		// The wait for late markers is longer than Config.FailingAfter, but the target has responded to the query. One
+		// closed connection must not look like a failing target, so the retry counts from the end of the wait.
+		if l.align.Waiting() && l.out.takeover.Failures() <= 1 && !l.report.interrupted.IsZero() {
+			l.report.interrupted = l.align.QueryAt(now)
+		}
 		l.out.takeover.Postpone(l.align.QueryAt(now))
 		l.restartTakeoverLocked()
 		l.activateLocked()

@@ -170,3 +170,21 @@ func TestLargeLossIsNotFilled(t *testing.T) {
 	r.take(0, 0)
 	r.ok(0)
 }
+
+// The producer closes a connection on which a slow response delays other partitions.
+func TestWaitForLateMarkersIsAFailureOnlyIfRequestsKeepFailing(t *testing.T) {
+	t.Parallel()
+	r, _ := newAlignedRig(t)
+	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
+	for _, repeated := range []bool{false, true} {
+		r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "LINK"))
+		r.respond(scanned(1, 2))
+		r.takeMarkers(0)
+		r.after(DefaultConfig().FailingAfter)
+		require.Equal(t, repeated, status.Has(r.lane.Status().Conditions, status.TargetFailing))
+
+		r.respond(scanned(1, 2))
+		r.takeMarkers(1)
+		require.Equal(t, repeated, status.Has(r.lane.Status().Conditions, status.TargetFailing))
+	}
+}

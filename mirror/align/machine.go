@@ -103,6 +103,9 @@ func New(cfg Config, c *offsets.Checkpoint) *Machine {
 // Off reports whether the lane copies without markers at the moment.
 func (m *Machine) Off() bool { return m.state == off }
 
+// Waiting reports whether the lane waits for late markers, which lasts until QueryAt.
+func (m *Machine) Waiting() bool { return m.state == waiting }
+
 // Refusal returns why holes are not being filled, or "".
 func (m *Machine) Refusal() string { return m.refusal }
 
