@@ -11,6 +11,7 @@ import (
 
 	"github.com/magiconair/properties"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -243,8 +244,8 @@ func (e *AlignmentError) Error() string {
 
 // Alignment maps the partitions of one source topic to those of its target topic.
 type Alignment struct {
-	source, target int32
-	topicShared    bool // another source topic is mapped to the same target topic
+	Counts      route.PartitionCounts
+	topicShared bool // another source topic is mapped to the same target topic
 }
 
 // Target returns the target partition of source partition p, which must exist in the source topic.
@@ -254,12 +255,7 @@ type Alignment struct {
 // it uses only the configuration and the partition counts. Call Align again after partitions are added to either topic,
 // because both results can change.
 func (a Alignment) Target(p int32) (target int32, shared bool) {
-	return p % a.target, a.topicShared || a.Folded(p)
-}
-
-// Folded reports whether another partition of the same source topic has the same target partition as partition p.
-func (a Alignment) Folded(p int32) bool {
-	return p >= a.target || int64(p)+int64(a.target) < int64(a.source)
+	return p % a.Counts.Target, a.topicShared || a.Counts.Merges(p)
 }
 
 // Align maps source partition i to target partition i. The target topic may have more partitions than the source topic.
@@ -270,7 +266,8 @@ func (h *Handler) Align(topic string, sourcePartitions, targetPartitions int32) 
 	if err != nil {
 		return Alignment{}, err
 	}
-	if sourcePartitions <= 0 || targetPartitions <= 0 || (targetPartitions < sourcePartitions && !r.modulo) {
+	counts := route.PartitionCounts{Source: sourcePartitions, Target: targetPartitions}
+	if sourcePartitions <= 0 || targetPartitions <= 0 || (counts.MergesAny() && !r.modulo) {
 		return Alignment{}, &AlignmentError{
 			Topic:            topic,
 			Target:           target,
@@ -278,5 +275,5 @@ func (h *Handler) Align(topic string, sourcePartitions, targetPartitions int32) 
 			TargetPartitions: targetPartitions,
 		}
 	}
-	return Alignment{source: sourcePartitions, target: targetPartitions, topicShared: r.mapping.shared(topic, target)}, nil
+	return Alignment{Counts: counts, topicShared: r.mapping.shared(topic, target)}, nil
 }

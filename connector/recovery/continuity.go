@@ -10,9 +10,9 @@ import (
 
 // firstContinuity returns the continuity of a partition's first checkpoint.
 func (a *attempt) firstContinuity(part newPartition) route.Continuity {
-	// With modulo and in a two-way mirror, the target is expected to have other records. SharesTarget alone is not enough,
+	// With modulo and in a two-way mirror, the target is expected to have other records. SharesTarget is not enough,
 	// because it is also true for a mapping whose target topic only might have another source.
-	modulo := a.pair.SharesTarget(part.Source) && len(a.pair.Source.Partitions) > len(a.pair.Target.Partitions)
+	modulo := a.pair.Alignment.Counts.Merges(part.Source.Partition)
 	first := route.Continuity{
 		BeganMs:      time.Now().UnixMilli(),
 		Equal:        part.targetEnd == 0 || modulo || a.cfg.DropLoops,

@@ -317,7 +317,7 @@ func (p *Pair) TargetOf(source route.Partition) route.Partition {
 
 // CanKeepOffsets reports whether a source partition is the only one that is copied into its target partition now.
 func (p *Pair) CanKeepOffsets(source route.Partition) bool {
-	return !p.merged && !p.Alignment.Folded(source.Partition)
+	return !p.merged && !p.Alignment.Counts.Merges(source.Partition)
 }
 
 // SharesTarget reports whether other source partitions may be copied into the same target partition, now or later.

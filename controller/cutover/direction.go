@@ -340,8 +340,11 @@ func (d *localDirection) findCopies(
 			return nil, fmt.Errorf("find the copies of partition %s: %w", p, err)
 		}
 		fit := checkpoint.Fit(active.StateOf(p), offsets.LogState{TopicID: rebuild.Standby.Topics[to.Topic].ID})
-		merged := len(active.Partitions(p.Topic)) > len(rebuild.Standby.Partitions(to.Topic))
-		if fit.Source != offsets.LogUnchanged || fit.Target != offsets.LogUnchanged || merged {
+		counts := route.PartitionCounts{
+			Source: int32(len(active.Partitions(p.Topic))),
+			Target: int32(len(rebuild.Standby.Partitions(to.Topic))),
+		}
+		if fit.Source != offsets.LogUnchanged || fit.Target != offsets.LogUnchanged || counts.MergesAny() {
 			continue
 		}
 

@@ -31,6 +31,18 @@ func (r Route) String() string {
 	return "@" + r.Source + "@" + r.Target + "@" + r.Instance
 }
 
+// PartitionCounts holds the partition counts of a source topic and of its target topic. Source partition p is copied to
+// target partition p modulo Target.
+type PartitionCounts struct{ Source, Target int32 }
+
+// Merges reports whether source partition p has the same target partition as another partition of its topic.
+func (c PartitionCounts) Merges(p int32) bool {
+	return p >= c.Target || int64(p)+int64(c.Target) < int64(c.Source)
+}
+
+// MergesAny reports whether Merges is true for some partition.
+func (c PartitionCounts) MergesAny() bool { return c.Source > c.Target }
+
 // Partition is a topic-partition: the unit of assignment, order, progress and failure.
 type Partition struct {
 	Topic     string

@@ -111,7 +111,8 @@ func (p *checker) listRanges(
 
 // sharesPartitions reports whether several source partitions are copied into one target partition.
 func (p *checker) sharesPartitions(t *topicPair) bool {
-	hasFewer := t.target.partitions > 0 && t.target.partitions < t.source.partitions
+	counts := route.PartitionCounts{Source: t.source.partitions, Target: t.target.partitions}
+	hasFewer := counts.Target > 0 && counts.MergesAny()
 	return len(t.merged) > 1 || hasFewer && !p.file.Topics.AddsPartitions()
 }
 
