@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"regexp"
@@ -142,20 +141,7 @@ func (m syncedMirror) commits(ctx context.Context) (float64, error) {
 	return strconv.ParseFloat(match[1], 64)
 }
 
-// request returns the body of a response with status 200.
+// request sends a request without a body to the mirror's API, and returns the body of the response.
 func (m syncedMirror) request(ctx context.Context, method, path string) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, method, m.api+path, http.NoBody)
-	if err != nil {
-		return "", err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	body, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s %s: HTTP %d: %s", method, path, resp.StatusCode, body)
-	}
-	return string(body), err
+	return sendText(ctx, method, m.api+path, "")
 }
