@@ -147,7 +147,9 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 	case nothing && by.Mirrored:
 		chosen.found.Add(finding.Refuses.On(status.NothingMirrored), "")
 	case nothing:
-		chosen.found.Add(finding.Refuses.On(status.NotPromoted), "this route has no promoted topic")
+		rule := finding.Refuses.On(status.NotPromoted)
+		rule.Case = status.CaseStillMirrored
+		chosen.found.Add(rule, "this route has no promoted topic")
 	}
 	chosen.discoveryErr = discoveryErr
 	chosen.wholeRoute = by.Mirrored && len(chosen.stillMirrored()) == 0

@@ -12,9 +12,12 @@ import (
 const (
 	topicsPlaceholder = " --topics TOPIC"
 	routePlaceholder  = " --route ROUTE"
-	// RebuildPlaceholder is the command that takes the names of topics as its arguments.
-	RebuildPlaceholder = "topics rebuild TOPIC"
+	// rebuildPlaceholder is the command that takes the names of topics as its arguments.
+	rebuildPlaceholder = "topics rebuild TOPIC"
 )
+
+// oneTopicPlaceholder matches the commands that take the name of one mirrored topic.
+var oneTopicPlaceholder = regexp.MustCompile(`(topics (?:remove|resume|limit)|partitions \w+ --topic) TOPIC`)
 
 // maxTopics is the number of topics that one command names.
 const maxTopics = 100
@@ -52,9 +55,12 @@ var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
 
 // Complete replaces the placeholders of the commands that a text has in backquotes, and limits them to Patterns.
 func (s Scope) Complete(text string) string {
-	namesTopics := strings.Contains(text, topicsPlaceholder) || strings.Contains(text, RebuildPlaceholder)
+	namesTopics := strings.Contains(text, topicsPlaceholder) || strings.Contains(text, rebuildPlaceholder)
 	if n := len(s.names()); n > maxTopics && namesTopics {
 		text = strings.TrimSuffix(text, ".") + fmt.Sprintf(". The command names the first %d of %d topics.", maxTopics, n)
+	}
+	if len(s.names()) > 1 && oneTopicPlaceholder.MatchString(text) {
+		text = strings.TrimSuffix(text, ".") + ". If a command names only the first topic, repeat it for the others."
 	}
 	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
 		return "`" + s.limit(s.fill(strings.Trim(quoted, "`"))) + "`"
@@ -76,7 +82,8 @@ func (s Scope) fill(line string) string {
 	if len(s.Topics) == 0 {
 		return line
 	}
-	line = strings.Replace(line, RebuildPlaceholder, "topics rebuild "+strings.Join(s.firstNames(), " "), 1)
+	line = oneTopicPlaceholder.ReplaceAllString(line, "$1 "+slices.Min(s.Topics))
+	line = strings.Replace(line, rebuildPlaceholder, "topics rebuild "+strings.Join(s.firstNames(), " "), 1)
 	return strings.Replace(line, topicsPlaceholder, s.topicsFlag(), 1)
 }
 

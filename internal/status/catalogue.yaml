@@ -997,7 +997,7 @@
   severity: info
   summary: the logs of the clusters have not been compared recently
   remedy: >-
-    None, unless this lasts. Then `causeway failover --to TARGET --dry-run` shows what cannot be read.
+    None, unless this lasts. Then `causeway failover --to TARGET --dry-run --route ROUTE` shows what cannot be read.
   details: >-
     A new topic is compared within seconds. A leader that was elected during an outage of the source cannot compare the
     logs, but it can fail over.
@@ -1471,8 +1471,11 @@
       remedy: >-
         Select only promoted topics. If the clients are to move to {target}, first run
         `causeway promote --to TARGET --route ROUTE` or `causeway failover --to TARGET --route ROUTE`.
-        If {source} was replaced, first fail over all topics that the route still mirrors from it. To copy a mirrored
-        topic again, run `causeway topics rebuild TOPIC --route ROUTE`.
+        To copy a mirrored topic again, run `causeway topics rebuild TOPIC --route ROUTE`.
+  cases:
+    still_mirrored: >-
+      If the clients are to move to {target}, first run `causeway promote --to TARGET --route ROUTE`. If {source} is lost
+      or was replaced, run `causeway failover --to TARGET --route ROUTE` instead.
 - code: failback_impossible
   severity: error
   summary: the topics cannot be mirrored from {target} to {source}

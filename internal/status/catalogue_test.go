@@ -78,3 +78,16 @@ func TestRemediesNameTheRouteInCommandsThatChangeIt(t *testing.T) {
 		}
 	}
 }
+
+func TestRemediesNameTheTopicsOfTheirCondition(t *testing.T) {
+	t.Parallel()
+	chosenByOperator := regexp.MustCompile(`^causeway (topics add|offsets translate) `)
+	for _, entry := range Catalogue() {
+		conditions := []Condition{entry.Code.Of(ScopeTopic, "orders", ""), entry.Code.Of(ScopeTopic, "bills", "")}
+		for _, line := range cmdline.Commands(Group(conditions, cmdline.Scope{}, now)[0].Remedy) {
+			if strings.Contains(line, "TOPIC") && !chosenByOperator.MatchString(line) {
+				t.Errorf("%s: %s is incomplete", entry.Code, line)
+			}
+		}
+	}
+}

@@ -144,9 +144,7 @@ func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Cond
 		e := grouped[i].Code.Entry()
 		c.Summary = c.summary(now)
 		scope := commands
-		if strings.Contains(e.Remedy, cmdline.RebuildPlaceholder) {
-			scope.Topics = c.SourceTopics()
-		}
+		scope.Topics = c.SourceTopics()
 		c.Remedy = scope.Complete(e.Remedy)
 		c.Failover = e.Failover
 	}

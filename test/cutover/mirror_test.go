@@ -325,6 +325,11 @@ func (p *process) refuses(code status.Code, req request) {
 		if err == nil && (len(plan.Blockers) == 0 || plan.Blockers[0].Code != code) {
 			err = fmt.Errorf("the blockers are %+v instead of %s", plan.Blockers, code)
 		}
+		for _, blocker := range plan.Blockers {
+			if blocker.Code != status.NothingMirrored { // the operator chooses that topic
+				require.NotRegexp(p.t, `\b(TOPIC|GROUP|ROUTE|SOURCE|TARGET)\b`, strings.Join(blocker.Commands, "; "))
+			}
+		}
 		return err
 	})
 	testkit.Await(p.t, func() error { // a client fails for a moment after its cluster has come back

@@ -18,6 +18,7 @@ func TestRetiredRouteIsHealthyWithoutItsSource(t *testing.T) {
 		m := w.run()
 		m.caughtUp()
 		m.refused(status.NotPromoted, cutover.Retire)
+		m.refused(status.NotPromoted, cutover.Retire, "orders")
 		w.a.lose()
 		m.do(cutover.Failover)
 

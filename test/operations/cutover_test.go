@@ -201,7 +201,7 @@ func TestPromoteNamesTheRemedyForADeletedSourceTopic(t *testing.T) {
 		d.named(d.refused("promote --yes"), "topics remove")
 		d.awaitCondition(status.SourceTopicDeleted) // the mirror has now noticed the deletion too
 		remedy := d.named(d.refused("promote --yes"), "topics remove")
-		d.run(strings.Replace(remedy, "TOPIC", "audit --yes", 1), "promote --yes")
+		d.run(remedy+" --yes", "promote --yes")
 	})
 }
 

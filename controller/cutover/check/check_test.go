@@ -116,3 +116,15 @@ func TestFindingOfTwoChecksIsListedOnce(t *testing.T) {
 	require.Equal(t, []string{"audit", "billing"}, all[0].Subjects)
 	require.Equal(t, 2, all[0].Count)
 }
+
+func TestRemedyForSeveralGroupsNamesTheFirstWithItsOwnTopics(t *testing.T) {
+	t.Parallel()
+	rule := finding.Fails.On(status.GroupRepeatsRecords)
+	rule.Case = status.CaseTargetOffset
+	found := finding.Set{
+		{Rule: rule, Scope: status.ScopeGroup, Subject: "billing", Topics: []string{"orders"}},
+		{Rule: rule, Scope: status.ScopeGroup, Subject: "search", Topics: []string{"items"}},
+	}
+	blockers := found.List(finding.Context{}, finding.Fails, finding.Fails)
+	require.Equal(t, []string{"causeway groups sync billing --force --topics orders"}, blockers[0].Commands)
+}

@@ -193,7 +193,9 @@ type OldSourceFacts struct {
 // OldSource checks that the source is only the standby of the topics that a failback rebuilds.
 func OldSource(measured *gaps.Measurement, rebuild *Rebuild, facts OldSourceFacts) (found finding.Set) {
 	if measured.Replacement != nil && !facts.AllPromoted {
-		found.Add(finding.Fails.On(status.NotPromoted), "{source} was replaced, but the route still mirrors topics from it")
+		rule := finding.Fails.On(status.NotPromoted)
+		rule.Case = status.CaseStillMirrored
+		found.Add(rule, "{source} was replaced, but the route still mirrors topics from it")
 	}
 	impossible := finding.Fails.On(status.FailbackImpossible)
 	for _, name := range rebuild.Names() {

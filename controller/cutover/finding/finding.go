@@ -117,16 +117,29 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 	}
 
 	remedy := cmp.Or(rule.Code.Entry().Cases[rule.Case], text.Remedy)
-	remedy = c.Fill(remedy, scope)
-	if found.Scope == status.ScopeGroup && found.Count == 1 && plainName.MatchString(found.Subjects[0]) {
-		remedy = strings.ReplaceAll(remedy, " GROUP", " "+found.Subjects[0])
-	}
+	remedy = c.fillRemedy(remedy, scope, items)
 	found.Remedy = strings.NewReplacer("{to_source}", rule.ToSource, "{to_target}", rule.ToTarget).Replace(remedy)
 	found.Commands = cmdline.Commands(found.Remedy)
 	if rule.Acceptable {
 		found.Remedy += " To continue anyway, add `--accept " + string(rule.Code) + "`."
 	}
 	return found
+}
+
+// fillRemedy is like Fill. A command takes only one group, so it gets the first group with that group's topics.
+func (c Context) fillRemedy(remedy string, scope cmdline.Scope, items []Item) string {
+	first := slices.IndexFunc(items, func(item Item) bool {
+		return item.Scope == status.ScopeGroup && plainName.MatchString(item.Subject)
+	})
+	if first < 0 || !strings.Contains(remedy, " GROUP") {
+		return c.Fill(remedy, scope)
+	}
+
+	if len(items) > 1 {
+		remedy += " Do the same for the other groups."
+	}
+	scope.Topics = items[first].Topics
+	return strings.ReplaceAll(c.Fill(remedy, scope), " GROUP", " "+items[first].Subject)
 }
 
 // merge adds a finding, or combines it with one that has the same texts. For example, both the inventory and the
