@@ -36,6 +36,8 @@ type Deps struct {
 	Owners *ownership.Table
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
+	// Resuming returns the topics that a rebuild or a failback excludes temporarily. It does no I/O, and may be nil.
+	Resuming func() map[string]bool
 	// LineagePromoted returns the topics that the route's lineage records on the target list as promoted. It may be nil.
 	LineagePromoted func(ctx context.Context) ([]string, error)
 	// Backup holds the optional dependencies of backups and restores.

@@ -38,6 +38,7 @@ type Discoverer struct {
 	source        Kafka
 	target        Kafka
 	promoted      promotedLookup
+	resuming      func() map[string]bool                                      // see Deps.Resuming
 	activity      func(ctx context.Context) (discovers, idle bool, err error) // see Deps.Discovers
 
 	writer    *writer
@@ -183,6 +184,10 @@ func (d *Discoverer) followSource(ctx context.Context, cfg *Discovery) error {
 				Origin:     coordination.OriginDiscovered,
 			})
 		}
+	}
+	if d.resuming != nil {
+		resuming := d.resuming()
+		maps.DeleteFunc(report.excluded, func(name, _ string) bool { return resuming[name] && state.Excluded[name] })
 	}
 	errs = append(errs, d.addFound(ctx, state, found, report))
 

@@ -220,6 +220,7 @@ func (t *Term) buildJobs(ctrl *Controller) {
 		source:        deps.Source,
 		target:        deps.Target,
 		promoted:      deps.Promoted,
+		resuming:      deps.Resuming,
 		activity:      deps.Discovers,
 		writer:        t.writer,
 		agreement:     t.agreement,

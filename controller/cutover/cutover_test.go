@@ -70,6 +70,7 @@ type fakeRoute struct {
 	assigned atomic.Bool
 	manager  *Manager
 	unmapped bool // the target topic is unknown
+	excluded bool
 }
 
 func (r *fakeRoute) write(ctx context.Context, do func() error) error {
@@ -105,7 +106,9 @@ func (r *fakeRoute) Topics(context.Context) (map[string]observe.Topic, error) {
 	return topics, nil
 }
 
-func (r *fakeRoute) Status(context.Context) (*status.Status, error) { return r.LastStatus(), nil }
+func (r *fakeRoute) Status(ctx context.Context) (*status.Status, error) {
+	return r.LastStatus(), ctx.Err()
+}
 
 func (*fakeRoute) LastStatus() *status.Status {
 	p := status.UnknownPartition(orders())
@@ -146,7 +149,7 @@ func (*fakeRoute) SetShare(context.Context, route.Share) error           { retur
 func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error { return nil }
 func (*fakeRoute) Select([]string) (map[string]string, error)            { return map[string]string{}, nil }
 func (*fakeRoute) Unmirrored() []string                                  { return nil }
-func (*fakeRoute) Excluded(string) bool                                  { return false }
+func (r *fakeRoute) Excluded(string) bool                                { return r.excluded }
 func (r *fakeRoute) Manager() (*Manager, bool)                           { return r.manager, true }
 
 // pair is a route that has mirrored the source offsets 2 to 4 to the target offsets 0 to 2, and its reverse direction.

@@ -18,7 +18,7 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 		conditions = append(conditions, status.CutoverInProgress.OfRoute(running.ID).From(running.Started))
 	}
 	conditions = slices.Concat(conditions, env.watcher.Conditions(own.State), env.inspector.Conditions())
-	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.State), rebuildConditions(own))
+	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.State), rebuildConditions(both))
 	conditions = append(conditions, env.consumers.conditions(own)...)
 
 	onSource, onTarget := unmirroredConditions(env)

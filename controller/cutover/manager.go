@@ -326,6 +326,7 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 		Promoted:   map[string]bool{},
 		Settled:    map[string]bool{},
 		FailedBack: map[string]bool{},
+		Resuming:   m.Resuming(),
 		Ended:      now.ended(),
 		Gaps:       now.gaps,
 		Returned: func(source route.Partition, target route.TopicID) route.Offset {
@@ -360,6 +361,15 @@ func (m *Manager) Activity(ctx context.Context) (Activity, error) {
 	}
 	now := current.env.own.snapshot()
 	return Activity{Discovers: now.Patterns == history.PatternsHere, Ended: now.ended(), Idle: now.idle()}, nil
+}
+
+// Resuming returns the topics that may be unassigned only because a rebuild or a failback has not finished. Facts
+// describes them, so no other component reports them as not mirrored. It does no I/O.
+func (m *Manager) Resuming() map[string]bool {
+	if current := m.loaded(); current != nil {
+		return current.env.directions().resuming()
+	}
+	return nil
 }
 
 // MirroredBack reports whether the opposite direction is known to mirror a target topic. It does no I/O.

@@ -371,3 +371,19 @@ func TestRebuildFinishesDespiteAnAcceptedHangingTransaction(t *testing.T) {
 	require.Empty(t, plan.UniqueRecords)
 	a.requireRebuilt("")
 }
+
+func TestInterruptedRebuildIsWatchedWithoutRequests(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	p.forward.excluded = true
+	ctx, stop := context.WithCancel(t.Context())
+	defer p.start(ctx).Wait()
+	defer stop()
+	current, err := p.forward.manager.leading(ctx)
+	require.NoError(t, err)
+	stopped := map[string]*history.Rebuild{"orders": {Target: "orders", Stopped: true, Ends: []route.Offset{5}}}
+	require.NoError(t, current.env.promotions.Put(ctx, history.Change{Rebuilds: stopped}))
+
+	stop() // every request fails from now on
+	require.NoError(t, rebuildWatcher{current.env}.update(ctx))
+}

@@ -23,7 +23,10 @@ type rebuildWatcher struct{ env *environment }
 // update ends the rebuilds that are complete or obsolete.
 func (w rebuildWatcher) update(ctx context.Context) error {
 	before := w.env.own.snapshot()
-	names := slices.DeleteFunc(slices.Collect(maps.Keys(before.Rebuilds)), before.plans.Busy)
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(before.Rebuilds)), func(name string) bool {
+		interrupted := before.StoppedByRebuild(name) && before.excluded(name) // only a command changes that
+		return interrupted || before.plans.Busy(name)
+	})
 	if len(names) == 0 {
 		return nil
 	}
@@ -56,7 +59,13 @@ func (w rebuildWatcher) update(ctx context.Context) error {
 }
 
 // rebuildConditions returns a condition for each topic that is being rebuilt.
-func rebuildConditions(own *snapshot) (all []status.Condition) {
+func rebuildConditions(both directions) (all []status.Condition) {
+	own := both.own
+	for _, record := range both.failingBack() {
+		if record.Rebuilding() && own.excluded(record.Target) { // a repeated failback has stopped the topic here
+			all = append(all, status.RebuildIncomplete.Of(status.ScopeTopic, record.Target, ""))
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(own.Rebuilds)) {
 		if own.StoppedByRebuild(name) && !own.plans.Busy(name) {
 			all = append(all, status.RebuildInterrupted.Of(status.ScopeTopic, name, ""))

@@ -83,6 +83,34 @@ func (d directions) dropped(name string) bool {
 	return (back == nil || back.Failback != "") && d.opposite.excluded(record.Target)
 }
 
+// failingBack returns the promotions of the opposite direction for which a failback is running.
+func (d directions) failingBack() (records []*history.Promotion) {
+	if d.opposite == nil {
+		return nil
+	}
+	for _, running := range d.opposite.plans.Running() {
+		for _, name := range running.Topics {
+			record := d.opposite.Promoted[name]
+			if record != nil && running.Data.Kind == Failback && running.Active(name) {
+				records = append(records, record)
+			}
+		}
+	}
+	return records
+}
+
+// resuming implements Manager.Resuming.
+func (d directions) resuming() map[string]bool {
+	topics := map[string]bool{}
+	for name := range d.own.Rebuilds {
+		topics[name] = true
+	}
+	for _, record := range d.failingBack() {
+		topics[record.Target] = true
+	}
+	return topics
+}
+
 // knows reports whether a direction mirrors a topic, has promoted it, or must leave it out.
 func (d directions) knows(name, target string) bool {
 	return d.own.knows(name) || d.opposite != nil && d.opposite.knows(target)

@@ -101,7 +101,8 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 		case s.target.Partition >= 0:
 			out[s.target] = append(out[s.target], source)
 		case !p.stale || !p.keepReversed(source, c):
-			p.addRow(source, route.NoOffset, s.obstacle, unknownEffect())
+			row := p.addRow(source, route.NoOffset, s.obstacle, unknownEffect())
+			row.routine = p.awaitsResume(row)
 		}
 	}
 	for _, sources := range out {

@@ -89,11 +89,16 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	group.summarize()
 	for i := range rows {
 		row := &rows[i]
-		if _, seen := problems[row.Problem]; !seen && row.Problem != "" {
+		if _, seen := problems[row.Problem]; !seen && row.Problem != "" && !r.awaitsResume(row) {
 			problems[row.Problem] = resultOf(row.Problem, row.source().String()+": "+row.Reason)
 		}
 	}
 	return group, problems
+}
+
+// awaitsResume reports whether a row is not synced only because its topic is in Cutovers.Resuming.
+func (r *round) awaitsResume(row *Partition) bool {
+	return row.Problem == TopicNotMirrored && r.cutovers.Resuming[row.Topic]
 }
 
 // reportListing returns why the groups could not all be listed. It emits an event for that failure, unless the groups

@@ -101,6 +101,8 @@ type Cutovers struct {
 	Promoted map[string]bool
 	// Settled holds the promoted topics that were failed back or retired. A group no longer waits for such an output.
 	Settled map[string]bool
+	// Resuming holds the topics that a rebuild or a failback will start. It is normal that they are not mirrored.
+	Resuming map[string]bool
 	// Ended is true if the whole route was cut over, so the source may be gone. A round then contacts no cluster, unless
 	// its Request names a group or topics, and there are no conditions. Promoted must still hold the topics.
 	Ended bool

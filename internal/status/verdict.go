@@ -106,7 +106,7 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 		p.derive(ofWorker[p.Worker])
 		all = append(all, withoutConsequences(p.Conditions, ofWorker[p.Worker])...)
 	}
-	if len(facts.Expected) == 0 {
+	if len(facts.Expected) == 0 && !Has(all, RebuildIncomplete) { // a rebuild stops its topics for a while
 		all = append(all, NothingMirrored.OfRoute(""))
 	}
 	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(facts.Ignore, c) })

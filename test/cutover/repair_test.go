@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -367,4 +368,52 @@ func TestGatewaysKeepTheirTopicIDsAfterARebuild(t *testing.T) {
 			require.EqualValues(t, to.fake.TopicInfo("orders").TopicID, topic.ID)
 		}
 	})
+}
+
+// rebuildWithoutAlarms runs a plan whose deletions take a while, and reads the status until the route is ready again.
+func (p *process) rebuildWithoutAlarms(standby *site, req request) {
+	p.t.Helper()
+	alarms := map[status.Code]string{}
+	observe := func(s *api.Status) bool {
+		for _, c := range s.Route.Conditions {
+			starting := c.Code.Entry().State == status.StateStarting
+			if c.Severity != status.Info && !starting || c.Code == status.GroupReadsOtherTopics {
+				alarms[c.Code] = c.String()
+			}
+		}
+		return s.Route.Failover == status.Ready
+	}
+
+	slow := standby.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteTopics}, Err: kerr.PolicyViolation, Count: -1})
+	plan := p.begin(req)
+	p.awaitBlocker(plan, status.TopicNotDeleted)
+	p.readinessNow() // runs discovery
+	defer time.AfterFunc(10*time.Second, slow.Remove).Stop()
+	p.awaitVerdict(p.Route, observe)
+	p.requireDone(plan)
+
+	require.Empty(p.t, alarms)
+	require.Zero(p.t, p.count(events.PatternMatchesNothing))
+	require.Zero(p.t, p.count(events.GroupSyncFailed))
+}
+
+func TestRebuildRaisesNoAlarm(t *testing.T) {
+	for _, topics := range []string{"orders", ".*"} {
+		t.Run(topics, func(t *testing.T) {
+			simulate(t, func(_ *testing.T, w *world) {
+				w.topics = "include: [orders, other]"
+				for _, topic := range []string{"orders", "other"} {
+					w.a.create(topic, 1)
+					w.a.produce(topic, 4)
+					w.a.consume(topic, 2)
+				}
+				m := w.run()
+				m.caughtUp()
+				m.rebuildWithoutAlarms(w.b, request{Kind: cutover.Rebuild, Topics: []string{topics}})
+				m.promoteAndReverse()
+				m.caughtUp()
+				m.rebuildWithoutAlarms(w.a, request{Kind: cutover.Failback, Rebuild: true, Topics: []string{topics}})
+			})
+		})
+	}
 }

@@ -230,6 +230,7 @@ func (c *Controller) newController() (*controller.Controller, error) {
 	}
 	if c.cutovers != nil {
 		inputs.Jobs = c.featureJobs()
+		inputs.Resuming = c.cutovers.Resuming
 		inputs.Discovers = effects.discovers
 		inputs.Backup.FailedBack = effects.failedBack
 		inputs.LineagePromoted = c.lineage.Promoted
