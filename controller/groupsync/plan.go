@@ -124,7 +124,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	all, problem := p.translate(sources, &facts)
 	moved := p.hasMoved(sources[0], target, &facts)
 	if problem.State != "" {
-		p.addUntranslated(sources, facts.current, problem, moved || p.passedCopies(sources[0], &facts))
+		p.addUntranslated(sources, &facts, problem, moved || p.passedCopies(sources[0], &facts))
 		return
 	}
 	p.adoptFormerSource(sources[0], &facts)
@@ -314,18 +314,39 @@ func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *d
 }
 
 // addUntranslated adds the rows of a target partition for which the group's position is not known.
-func (p *plan) addUntranslated(sources []route.Partition, offset route.Offset, problem Result, byClient bool) {
+func (p *plan) addUntranslated(sources []route.Partition, facts *situation, problem Result, byClient bool) {
 	effect := unknownEffect()
 	if problem.Problem == CameFromTarget && len(p.onTarget) > 0 { // the group has made its last commit on the target
 		effect = Effect{}
 	}
+	if problem.Problem == BeyondSourceEnd && len(sources) == 1 && p.keepsSafeOffset(sources[0], facts) {
+		effect.Skips = 0 // any client can commit such an offset, and must not block a failover with it
+	}
 	for _, source := range sources {
 		// An empty partition that has not started must not make the group look unsynced.
 		if log := p.partition(source).targetLog; p.memory.commits[source].offset >= 0 || log.Err != nil || log.Start < log.End {
-			row := p.addRow(source, offset, cmp.Or(p.obstacle, problem), effect)
+			row := p.addRow(source, facts.current, cmp.Or(p.obstacle, problem), effect)
 			row.byClient = byClient
 		}
 	}
+}
+
+// keepsSafeOffset reports whether the group's offset on the target is the exact translation of an earlier commit, and the
+// target lacks no later record.
+func (p *plan) keepsSafeOffset(source route.Partition, facts *situation) bool {
+	partition := p.partition(source)
+	written := facts.written
+	if written == nil || written.cluster != facts.want.cluster || len(written.sources) != 1 {
+		return false
+	}
+
+	earlier := written.sources[0]
+	sameLog := earlier.partition == source && earlier.topicID == partition.topicID
+	translation := partition.checkpoint.Translate(max(0, earlier.offset))
+	exact := translation.Precision == offsets.Exact && translation.Offset == facts.current
+	unread := func(missing offsetRange) bool { return missing.to > earlier.offset }
+	complete := len(p.cutovers.Gaps[source.Topic]) == 0 && !slices.ContainsFunc(partition.notMirrored, unread)
+	return sameLog && exact && complete && facts.current >= partition.targetLog.Start
 }
 
 // translate translates the offsets of the source partitions of one target partition, and describes them in facts.want.

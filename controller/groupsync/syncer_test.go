@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -379,4 +380,21 @@ func TestSyncRecordFormat(t *testing.T) {
 	}
 	m.sources = make([]sourceOffset, 1000)
 	require.Less(t, len(m.String()), 4096)
+}
+
+func TestCommitBeyondTheLogEndMaySkipOnlyWithoutASyncedOffset(t *testing.T) {
+	t.Parallel()
+	for _, synced := range []bool{true, false} {
+		r := newRig(t)
+		if synced {
+			r.expect(50, Exact)
+		}
+		r.source.commit("billing", orders(0), 1001)
+		for _, outage := range []error{nil, errDown} {
+			r.source.err = outage
+			g, _ := r.round().Group("billing")
+			require.NotEmpty(t, g.Risks())
+			require.Equal(t, !synced, slices.ContainsFunc(g.Risks(), func(risk Risk) bool { return risk.MaySkip }))
+		}
+	}
 }

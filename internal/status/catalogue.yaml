@@ -1542,7 +1542,8 @@
     Add the topics to `route.topics.include`, or connect these clients to their cluster directly.
     If the standby has more partitions, add them on the active cluster too.
   details: >-
-    The status shows this blocker as `failover_blocked`.
+    A failover only warns of a topic that is not mirrored. A mirrored topic with another name or other partitions blocks
+    it, which the status shows as `failover_blocked`.
   failover: not ready
   ignorable: true
 - code: application_split

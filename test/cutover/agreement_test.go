@@ -37,7 +37,7 @@ func (p *process) agreeOnBlockers(want ...status.Code) {
 }
 
 func TestStatusAndDryRunAgreeOnTheBlockersOfAFailover(t *testing.T) {
-	simulate(t, func(_ *testing.T, w *world) {
+	simulate(t, func(t *testing.T, w *world) {
 		w.route = `readiness: {ignore: ["topic_not_moved:local"]}`
 		m, g := w.withGateway()
 		m.agreeOnBlockers()
@@ -46,14 +46,16 @@ func TestStatusAndDryRunAgreeOnTheBlockersOfAFailover(t *testing.T) {
 		m.agreeOnBlockers(status.TargetPartitionOffline)
 		restore()
 		g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
-		m.agreeOnBlockers(status.TopicNotMoved)
-
-		w.a.lose()
-		m.agreeOnBlockers(status.TopicNotMoved)
-		m.refused(status.TopicNotMoved, cutover.Failover)
-		g.serves(clientswitch.Client{Produces: []string{"local"}})
+		m.awaitCondition(status.TopicNotMoved, true)
 		m.agreeOnBlockers()
-		m.do(cutover.Failover)
+		require.Equal(t, status.NotReady, m.currentVerdict().Failover)
+		g.serves(clientswitch.Client{Produces: []string{"local"}})
+		m.awaitCondition(status.TopicNotMoved, false)
+
+		g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
+		w.a.lose()
+		m.agreeOnBlockers()
+		require.Contains(t, codes(m.do(cutover.Failover).Warnings), status.TopicNotMoved)
 	})
 }
 

@@ -254,6 +254,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 		check(clientswitch.Client{Produces: orders, NoAcks: true}, request{}, "may_lose")
 		check(clientswitch.Client{TransactionalIDs: orders}, request{}, "reinitializes")
 		check(clientswitch.Client{Produces: []string{"unmirrored"}}, request{}, "blocks", status.TopicNotMoved)
+		check(clientswitch.Client{Produces: []string{"unmirrored"}}, forced, "needs_restart")
 		check(clientswitch.Client{Consumes: []string{"renamed"}}, request{}, "blocks", status.TopicNotMoved)
 		check(clientswitch.Client{Consumes: orders, Members: member("other", "classic")}, request{}, "blocks", status.GroupNotSelected)
 		check(clientswitch.Client{Consumes: orders, Members: member("ignored", "classic")}, request{}, "may_repeat")
@@ -262,7 +263,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 		m.refused(status.TopicUsedByGateway, cutover.Promote, "orders")
 
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { // the client has lost its connections
-			r.Survey.Clients = []clientswitch.Client{{Produces: []string{"unmirrored"}}}
+			r.Survey.Clients = []clientswitch.Client{{Consumes: []string{"renamed"}}}
 		})
 		m.refuses(status.TopicNotMoved, forced)
 
@@ -467,8 +468,8 @@ func TestRouteIsNotReadyIfClientsWouldBlockAFailover(t *testing.T) {
 		w.a.consume("orders", 3)
 		m.awaitProblems()
 		g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
-		m.awaitProblems(status.FailoverBlocked)
-		require.False(t, m.awaitStatus(status.StateMirroring, 0).FailoverPossible)
+		m.awaitProblems(status.TopicNotMoved)
+		require.True(t, m.awaitStatus(status.StateMirroring, 0).FailoverPossible)
 		g.serves(clientswitch.Client{Produces: []string{"local"}})
 		m.awaitProblems()
 		g.follows(nil)

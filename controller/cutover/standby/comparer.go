@@ -235,11 +235,17 @@ func (c *Comparer) Comparison(assigned []string, refusals finding.Set) (result s
 	// gaps.Watcher reports the gaps, because promoted topics have them too.
 	differences := check.Equivalent(observed).Except(check.Gaps(observed, finding.Warns))
 	differences = append(differences, known.earlier(observed).Except(differences)...)
+	ofFailover := c.blockers(observed)
+	for _, item := range ofFailover {
+		if item.Code == status.TopicNotMoved && item.Effect == finding.Warns { // the clients would not find the topic
+			differences = append(differences, item)
+		}
+	}
 	result.Differences.Conditions = differences.Conditions(texts)
 	c.since.Stamp(time.Now(), result.Differences.Conditions, nil)
 
 	texts.Procedures = []status.Procedure{status.InFailover}
-	blockers := slices.Concat(refusals, c.blockers(observed)).Ignoring(c.deps.Ignored())
+	blockers := slices.Concat(refusals, ofFailover).Ignoring(c.deps.Ignored())
 	for _, blocker := range blockers.List(texts, finding.Delays, finding.Fails) {
 		result.Blockers.Conditions = append(result.Blockers.Conditions, blocker.Condition)
 	}
