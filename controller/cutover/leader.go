@@ -112,6 +112,8 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		ReadTimeout: cfg.ReadTimeout,
 		SyncsGroup:  deps.SyncsGroup,
 		Ignored:     deps.Ignored,
+
+		MayHaveOldCopy: func(topic string) bool { return env.directions().mayHaveOldCopy(topic) },
 	}
 	env.comparer = standby.NewComparer(standby.Deps{
 		Log:        deps.Log,

@@ -116,6 +116,13 @@ func (d directions) knows(name, target string) bool {
 	return d.own.knows(name) || d.opposite != nil && d.opposite.knows(target)
 }
 
+// mayHaveOldCopy implements gateways.Inspector.MayHaveOldCopy. After a failback of some topics, only the opposite
+// direction knows the others, and its state may be on a lost cluster.
+func (d directions) mayHaveOldCopy(name string) bool {
+	failedBack := d.own.direction == route.Reverse || len(d.own.Returned) > 0
+	return d.knows(name, name) || failedBack && d.oppositeExists && d.opposite == nil
+}
+
 // mirrorsBack reports whether the opposite direction is known to mirror a target topic.
 func (d directions) mirrorsBack(target string) bool {
 	if d.opposite == nil {

@@ -40,6 +40,8 @@ type Cutover struct {
 	Accepted []status.Code
 	// Moves reports whether a topic moves with the plan.
 	Moves func(topic string) bool
+	// mayHaveOldCopy is Inspector.MayHaveOldCopy.
+	mayHaveOldCopy func(topic string) bool
 	// Effects holds the result of the last round of group sync, by group.
 	Effects map[string]groupsync.Effect
 }

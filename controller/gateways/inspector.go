@@ -29,12 +29,15 @@ type Inspector struct {
 	ReadTimeout    time.Duration
 	// SyncsGroup reports whether group sync selects a group.
 	SyncsGroup func(group string) bool
+	// MayHaveOldCopy reports whether the route may have mirrored a topic earlier. It does no I/O.
+	MayHaveOldCopy func(topic string) bool
 	// Ignored returns the entries of route.readiness.ignore.
 	Ignored func() []status.Ignore
 }
 
 // Clients waits for the requested surveys, and reads what the clusters know about their clients.
 func (in *Inspector) Clients(ctx context.Context, observed *observe.Observation, cutover Cutover) *Clients {
+	cutover.mayHaveOldCopy = in.MayHaveOldCopy
 	clients := surveyedClients(in.Registry.AwaitSurvey(ctx), observed, cutover)
 	clients.Groups = GroupsInUse(clients.list, observed.Groups, cutover.Moves)
 	clients.unsynced = slices.DeleteFunc(slices.Clone(clients.Groups), in.SyncsGroup)
@@ -165,7 +168,7 @@ func (in *Inspector) CheckFailover(observed *observe.Observation, moves func(top
 		return nil
 	}
 	view.anySurvey = view.now.Sub(view.surveyedAt) < surveyTimeout // a dry run would still wait for the new surveys
-	failover := Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: moves}
+	failover := Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: moves, mayHaveOldCopy: in.MayHaveOldCopy}
 	found, _ := CheckSwitch(surveyedClients(view, observed, failover))
 	return found
 }

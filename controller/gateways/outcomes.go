@@ -121,24 +121,23 @@ func (o *outcome) needsOldCluster(code status.Code) finding.Rule {
 	return finding.Fails.On(code).UnlessAccepted()
 }
 
-// checkTopics checks that the standby has the topics of the client. Any client can use a topic that is not mirrored, so
-// a failover only warns of that. A changed topic blocks a failover too, because its offsets are not compared, and a group
-// would skip records in a partition in which it has no committed offset.
+// checkTopics checks that the standby has the topics of the client. Any client can use a topic that was never mirrored,
+// so a failover only warns of that. A changed topic or an old copy blocks a failover too. Their offsets are not compared,
+// so a consumer could skip records without an error.
 func (o *outcome) checkTopics(changed map[string]string) {
 	rule := finding.Refuses.On(status.TopicNotMoved).UnlessAccepted()
 	if o.all.view.Hold != nil {
 		rule.Effect = finding.Fails
 	}
-	unmirrored := rule
-	if o.all.cutover.Forced {
-		unmirrored = finding.Warns.On(status.TopicNotMoved)
-	}
-
 	for _, name := range topicsInUse(&o.Client) {
-		if changed[name] != "" {
+		switch {
+		case changed[name] != "":
 			o.block(rule, status.ScopeTopic, name, needsRestart, "Topic "+name+" "+changed[name]+".")
-		} else if !o.all.cutover.Moves(name) && !o.all.deleted[name] {
-			o.block(unmirrored, status.ScopeTopic, name, needsRestart, "Topic "+name+" is not mirrored.")
+		case o.all.cutover.Moves(name) || o.all.deleted[name]:
+		case o.all.cutover.Forced && !o.all.cutover.mayHaveOldCopy(name):
+			o.block(finding.Warns.On(rule.Code), status.ScopeTopic, name, needsRestart, "Topic "+name+" has no copy.")
+		default:
+			o.block(rule, status.ScopeTopic, name, needsRestart, "Topic "+name+" is not mirrored.")
 		}
 	}
 }

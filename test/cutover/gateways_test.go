@@ -266,6 +266,8 @@ func TestBlockersOfASwitch(t *testing.T) {
 			r.Survey.Clients = []clientswitch.Client{{Consumes: []string{"renamed"}}}
 		})
 		m.refuses(status.TopicNotMoved, forced)
+		m.succeed("topics", "remove", "renamed", "--yes") // the standby keeps an old copy
+		m.refuses(status.TopicNotMoved, forced)
 
 		for _, standby := range []clientswitch.Upstream{{Error: "connection refused"}, {ClusterID: "c"}} {
 			g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Standby = standby })
