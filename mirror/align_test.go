@@ -175,16 +175,21 @@ func TestLargeLossIsNotFilled(t *testing.T) {
 func TestWaitForLateMarkersIsAFailureOnlyIfRequestsKeepFailing(t *testing.T) {
 	t.Parallel()
 	r, _ := newAlignedRig(t)
-	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
-	for _, repeated := range []bool{false, true} {
+	failing := func() bool { return status.Has(r.lane.Status().Conditions, status.TargetFailing) }
+	loseMarker := func() {
 		r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "LINK"))
 		r.respond(scanned(1, 2))
+		r.feed(4, batchSpec{base: 3, numbers: []int{3}}) // a lane that keeps failing frees its batches
 		r.takeMarkers(0)
 		r.after(DefaultConfig().FailingAfter)
-		require.Equal(t, repeated, status.Has(r.lane.Status().Conditions, status.TargetFailing))
-
-		r.respond(scanned(1, 2))
-		r.takeMarkers(1)
-		require.Equal(t, repeated, status.Has(r.lane.Status().Conditions, status.TargetFailing))
 	}
+
+	loseMarker()
+	require.False(t, failing())
+	r.respond(scanned(1, 2))
+	r.takeMarkers(1)
+	require.False(t, failing())
+
+	loseMarker()
+	require.True(t, failing())
 }

@@ -147,9 +147,12 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 	case nothing && by.Mirrored:
 		chosen.found.Add(finding.Refuses.On(status.NothingMirrored), "")
 	case nothing:
-		rule := finding.Refuses.On(status.NotPromoted)
-		rule.Case = status.CaseStillMirrored
-		chosen.found.Add(rule, "this route has no promoted topic")
+		chosen.found = append(chosen.found, finding.Item{
+			Rule:   finding.Refuses.On(status.NotPromoted),
+			Scope:  status.ScopeRoute,
+			Detail: "this route has no promoted topic",
+			Topics: chosen.stillMirrored(),
+		})
 	}
 	chosen.discoveryErr = discoveryErr
 	chosen.wholeRoute = by.Mirrored && len(chosen.stillMirrored()) == 0

@@ -17,7 +17,7 @@ const (
 )
 
 // oneTopicPlaceholder matches the commands that take the name of one mirrored topic.
-var oneTopicPlaceholder = regexp.MustCompile(`(topics (?:remove|resume|limit)|partitions \w+ --topic) TOPIC`)
+var oneTopicPlaceholder = regexp.MustCompile(`(topics (?:remove|resume|limit)|--topic) TOPIC`)
 
 // maxTopics is the number of topics that one command names.
 const maxTopics = 100

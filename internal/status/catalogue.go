@@ -99,7 +99,7 @@ const (
 	CaseTargetOffset       Case = "target_offset"        // another client has committed the group's offset on the target
 	CaseUnreadGap          Case = "unread_gap"           // the group has not read a known gap on the target
 	CaseUsedOnTarget       Case = "used_on_target"       // clients of the group have used the target before a failover
-	CaseStillMirrored      Case = "still_mirrored"       // the route must move first, and the finding names no topic
+	CaseStillMirrored      Case = "still_mirrored"       // the route still mirrors topics from a replaced source
 	CaseDeleted            Case = "deleted"              // a failback would delete the records
 	CaseExported           Case = "exported"             // the command exports the records before it starts
 )

@@ -1473,9 +1473,7 @@
         `causeway promote --to TARGET --route ROUTE` or `causeway failover --to TARGET --route ROUTE`.
         To copy a mirrored topic again, run `causeway topics rebuild TOPIC --route ROUTE`.
   cases:
-    still_mirrored: >-
-      If the clients are to move to {target}, first run `causeway promote --to TARGET --route ROUTE`. If {source} is lost
-      or was replaced, run `causeway failover --to TARGET --route ROUTE` instead.
+    still_mirrored: First move these topics with `causeway failover --to TARGET --route ROUTE`.
 - code: failback_impossible
   severity: error
   summary: the topics cannot be mirrored from {target} to {source}

@@ -81,7 +81,7 @@ func TestRemediesNameTheRouteInCommandsThatChangeIt(t *testing.T) {
 
 func TestRemediesNameTheTopicsOfTheirCondition(t *testing.T) {
 	t.Parallel()
-	chosenByOperator := regexp.MustCompile(`^causeway (topics add|offsets translate) `)
+	chosenByOperator := regexp.MustCompile(`^causeway topics add `)
 	for _, entry := range Catalogue() {
 		conditions := []Condition{entry.Code.Of(ScopeTopic, "orders", ""), entry.Code.Of(ScopeTopic, "bills", "")}
 		for _, line := range cmdline.Commands(Group(conditions, cmdline.Scope{}, now)[0].Remedy) {

@@ -313,7 +313,7 @@ func TestRefusedRetirementPrintsTheCommandThatEndsMirroring(t *testing.T) {
 		m := w.mirroring("one", "two")
 		m.moveTo("b")
 		m.moveTo("a")
-		require.ErrorContains(t, m.command("cutovers", "retire", "--yes").Err(), "causeway topics remove")
+		require.ErrorContains(t, m.command("cutovers", "retire", "--yes").Err(), "causeway topics remove one")
 		m.succeed("topics", "remove", "one", "--yes")
 		w.a.produce("one", 1)
 		holds(t, func() bool { return len(w.b.Values("one")) == 1 })

@@ -86,7 +86,7 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 	scope := cmdline.Scope{Route: rule.Route, Target: rule.To}
 	var examples []string
 	for _, item := range items {
-		scope.Topics = append(scope.Topics, item.Topics...)
+		scope.Topics = append(scope.Topics, item.topicsForCommands()...)
 		example := cmp.Or(item.Subject, item.Detail)
 		if item.Subject != "" {
 			found.Scope = item.Scope
@@ -124,6 +124,14 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 		found.Remedy += " To continue anyway, add `--accept " + string(rule.Code) + "`."
 	}
 	return found
+}
+
+// topicsForCommands returns Topics, or else the subject if that is a topic.
+func (i *Item) topicsForCommands() []string {
+	if len(i.Topics) == 0 && i.Scope == status.ScopeTopic && plainName.MatchString(i.Subject) {
+		return []string{i.Subject}
+	}
+	return i.Topics
 }
 
 // fillRemedy is like Fill. A command takes only one group, so it gets the first group with that group's topics.
