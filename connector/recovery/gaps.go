@@ -75,7 +75,8 @@ func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
 }
 
 // storeSurplus stores the copies that stay on the target although they no longer correspond to the source from d.next on.
-// Their source topic was recreated, their keys now belong to another partition, or their offsets are copied again.
+// Their source topic was recreated or has lost them, their keys now belong to another partition, or their offsets are
+// copied again.
 func (d *decision) storeSurplus(ctx context.Context) error {
 	surplus := offsets.Gap{
 		Kind:     offsets.GapSurplus,
@@ -86,6 +87,7 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 	}
 	target := route.Partition{Topic: d.target.Topic, Partition: d.at.TargetPartition()}
 	reset := d.part.Reset.Load()
+	validUntil := min(d.next.SourceOffset, d.at.SourceOffset-d.sourceLost)
 	switch {
 	case d.at.TargetOffset < 0 || d.at.TargetTopicID.Differs(d.next.TargetTopicID):
 		return nil
@@ -93,8 +95,8 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 	case reset != nil && reset.To.IsTarget() && !d.repeatsStrays:
 		// The checkpoint moves back only over offsets without copies.
 		return nil
-	case d.next.SourceOffset < d.at.SourceOffset && d.next.TargetOffset >= d.at.TargetOffset: // the target has lost nothing
-		surplus.From = d.at.Translate(d.next.SourceOffset).Offset
+	case validUntil < d.at.SourceOffset && d.next.TargetOffset >= d.at.TargetOffset: // the target has lost nothing
+		surplus.From = d.at.Translate(validUntil).Offset
 	case d.next.SourceOffset == d.at.SourceOffset:
 		return d.storeRepeated(ctx)
 	default:

@@ -1,11 +1,14 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
+	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -205,14 +208,44 @@ func (d *decision) resetOffset(ctx context.Context, to route.OffsetSpec) (route.
 	return offset, nil
 }
 
+// findSourceLoss sets d.sourceLost. After an unclean leader election, the source can have new records at offsets that the
+// checkpoint has passed (KIP-320). A reset to a later offset skips those records too, and it discards the leader epoch
+// that shows the divergence.
+func (d *decision) findSourceLoss(ctx context.Context) error {
+	if d.at.LeaderEpoch < 0 || d.at.SourceOffset <= 0 || d.at.SourceTopicID.Differs(d.next.SourceTopicID) {
+		return nil
+	}
+	leader, err := topics.Leader(d.pair.Source, d.source)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+
+	query := wire.EpochQuery{Partition: d.source, CurrentLeaderEpoch: -1, LeaderEpoch: d.at.LeaderEpoch}
+	ends, err := d.deps.Source.OffsetsForLeaderEpoch(ctx, leader, []wire.EpochQuery{query})
+	epoch, found := ends[d.source]
+	switch err = cmp.Or(err, epoch.Err); {
+	case errclass.DeniedOrUnsupported(err): // the worker cannot detect a divergence by the leader epoch either
+	case err != nil:
+		return fmt.Errorf("source: find the end of leader epoch %d: %w", d.at.LeaderEpoch, err)
+	case found && epoch.End >= 0:
+		d.sourceLost = max(0, d.at.SourceOffset-epoch.End)
+	}
+	return nil
+}
+
 // storeReset reports which records the reset skips or repeats, and then stores d.next.
 func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
-	was := d.at.SourceOffset
+	if !to.IsTarget() {
+		if err := d.findSourceLoss(ctx); err != nil {
+			return err
+		}
+	}
+	was := d.at.SourceOffset - d.sourceLost
 	now := d.next.SourceOffset
 	if d.at.Padding.Active() && now > d.at.Padding.To {
 		was = d.at.Padding.To
 	}
-	reason := fmt.Sprintf("reset to %s; the previous offset was %d", to, was)
+	reason := fmt.Sprintf("reset to %s; the previous offset was %d", to, was+d.sourceLost)
 	reports := []events.Event{
 		d.event(events.CheckpointOverridden, events.Warning, "an operator reset the checkpoint", reason).Range(now, now),
 	}
