@@ -1,9 +1,11 @@
 package copyscan
 
 import (
+	"context"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -18,26 +20,30 @@ type Mirrored struct {
 	// Range may start too late if the offset map is thinned. It then also starts at the first record that has a copy.
 	route.Range
 
-	// Except holds the offsets in the range that were never mirrored.
+	// Except holds the offsets that were never mirrored, or that the active cluster has deleted or lost.
 	Except []offsets.Gap
 	// Filter is that of the direction that has copied from the standby, or nil.
 	Filter func(*batch.Record) (batch.Verdict, error)
 	// FilteredBy is the fingerprint of the filter that was in use when the records were copied from the standby, or "".
 	FilteredBy string
+
+	activeStart route.Offset // the log start offset of the active cluster for which Range is valid
 }
 
 // NewMirrored describes the mirrored records up to an end offset. The checkpoint maps the offsets of the active cluster to
 // those of the standby, and activeStart is the log start offset of the active cluster.
 func NewMirrored(checkpoint *offsets.Checkpoint, activeStart, end route.Offset) Mirrored {
 	// An earlier mirror may have copied some records before the start, which proves nothing about the others.
-	beforeStart := offsets.Gap{
+	start := max(checkpoint.StartPosition().Target, checkpoint.Continuity.Start.Target)
+	notCovered := offsets.Gap{
 		Partition: checkpoint.Partition.Partition,
-		To:        max(checkpoint.StartPosition().Target, checkpoint.Continuity.Start.Target),
+		To:        max(start, checkpoint.Translate(activeStart).Offset),
 	}
 	return Mirrored{
-		Range:      mirroredRange(checkpoint, activeStart, end),
-		Except:     []offsets.Gap{beforeStart},
-		FilteredBy: checkpoint.Continuity.TargetFilter,
+		Range:       mirroredRange(checkpoint, activeStart, end),
+		Except:      []offsets.Gap{notCovered},
+		FilteredBy:  checkpoint.Continuity.TargetFilter,
+		activeStart: activeStart,
 	}
 }
 
@@ -70,6 +76,44 @@ func (m *Mirrored) mayHave(r *batch.Record) bool {
 	}
 	verdict, err := m.Filter(r)
 	return err == nil && verdict != batch.Drop
+}
+
+// compactedTail describes the records after the last copy that a scan has taken for compacted.
+//
+// A copy proves that neither log was truncated before it. The later records have no such proof. If one of the logs has lost
+// its newest records and has grown again, it still fits the checkpoint, and a worker may not have noticed the loss.
+type compactedTail struct {
+	records    int64
+	from       route.Offset // of the first such record
+	activeFrom route.Offset // the offset after the last copy on the active cluster, or 0
+}
+
+// fits reports whether the log of the active cluster has an unused offset for each record. The log cleaner leaves such
+// offsets, and a truncation does not.
+func (t compactedTail) fits(ctx context.Context, active logscan.Log) (bool, error) {
+	if t.records == 0 {
+		return true, nil
+	}
+
+	var unused int64
+	next := max(t.activeFrom, active.Start)
+	pass := func(from, to route.Offset) {
+		unused += int64(max(0, from-next))
+		next = max(next, to)
+	}
+	active.Skipped = func(b batch.Batch) { pass(b.BaseOffset(), b.NextOffset()) }
+	err := active.Each(ctx, next, active.End, func(b batch.Batch) (bool, error) {
+		err := batch.Each(b, func(r *batch.Record) error {
+			pass(r.Offset, r.Offset+1)
+			return nil
+		})
+		return unused < t.records, err
+	})
+	if err != nil {
+		return false, err
+	}
+	pass(active.End, active.End)
+	return unused >= t.records, nil
 }
 
 // gapAt returns the index of the gap that has an offset, or -1.

@@ -83,6 +83,7 @@ type Result struct {
 	standbyID, activeID route.TopicID
 	standbyEnd          route.Offset
 	Copies              route.Range // the offsets of the copies on the active cluster; empty if there are none
+	compactedAtStart    bool        // a record before the first copy was taken for compacted
 }
 
 type scan struct {
@@ -246,7 +247,18 @@ func (s *Scanner) scanPartition(ctx context.Context, result *Result, progress fu
 	all.Start = max(all.Start, readable.End)
 	search.Log = all
 	search.Other.Start = max(other.Start, result.Copies.To)
-	return search.Run(ctx, ranges.add)
+	if err = search.Run(ctx, ranges.add); err != nil {
+		return err
+	}
+
+	if fits, err := ranges.tail.fits(ctx, other); fits || err != nil {
+		return err
+	}
+	// The next pass lists the records after the last copy.
+	lost := offsets.Gap{From: ranges.tail.from, To: route.NoOffset}
+	*result = Result{Input: result.Input}
+	result.Mirrored.Except = append(slices.Clone(result.Mirrored.Except), lost)
+	return s.scanPartition(ctx, result, progress)
 }
 
 // rangeBuilder turns the records of a partition into the ranges of a Result.
@@ -254,12 +266,38 @@ type rangeBuilder struct {
 	result  *Result
 	gap     int  // the index of the stranded gap that has the last range, or -1
 	sawCopy bool // a record with a copy follows the last range
+	// covered is true after a mirrored record with a copy. The log of the active cluster then covers the later records. A
+	// stranded record proves nothing, because an operator may have produced it again at any later offset.
+	covered bool
+	tail    compactedTail
+}
+
+func (b *rangeBuilder) addCompacted(offset route.Offset) {
+	if !b.covered {
+		b.result.compactedAtStart = true
+	}
+	if b.tail.records == 0 {
+		b.tail.from = offset
+	}
+	b.tail.records++
+	b.sawCopy = true
+}
+
+func (b *rangeBuilder) addCopied(offset, copyOffset route.Offset) {
+	copies := &b.result.Copies
+	if copies.To == 0 || copyOffset < copies.From {
+		copies.From = copyOffset
+	}
+	copies.To = max(copies.To, copyOffset+1)
+	b.covered = b.covered || gapAt(b.result.Mirrored.Except, offset) < 0
+	b.tail = compactedTail{activeFrom: copyOffset + 1}
+	b.sawCopy = true
 }
 
 func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 	result := b.result
-	if copyOffset == logscan.NoCopyNeeded && (offset >= result.Mirrored.From || result.Copies.To > 0) {
-		b.sawCopy = true
+	if copyOffset == logscan.NoCopyNeeded && (offset >= result.Mirrored.From || b.covered) {
+		b.addCompacted(offset)
 		return
 	}
 
@@ -268,11 +306,7 @@ func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 	// would then find records that the plan has not listed.
 	unreliable := gap >= 0 && result.Stranded[gap].Inexact && result.Mirrored.To > 0
 	if copyOffset >= 0 && !unreliable {
-		if result.Copies.To == 0 || copyOffset < result.Copies.From {
-			result.Copies.From = copyOffset
-		}
-		result.Copies.To = max(result.Copies.To, copyOffset+1)
-		b.sawCopy = true
+		b.addCopied(offset, copyOffset)
 		return
 	}
 
@@ -309,6 +343,9 @@ func (r *Result) StillValid(standby, active *logscan.Snapshot) bool {
 		return true
 	}
 	other := active.Of(r.Active)
+	if r.compactedAtStart && other.Start > r.Mirrored.activeStart { // retention may have deleted the record instead
+		return false
+	}
 	sameTopic := other.Err == nil && !active.Recreated(r.Active.Topic, r.activeID)
 	return sameTopic && (r.Copies.To == 0 || other.Start <= r.Copies.From && other.End >= r.Copies.To)
 }

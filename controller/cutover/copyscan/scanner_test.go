@@ -17,6 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -62,14 +64,30 @@ func TestScanContinuesAfterItsCallerHasGivenUp(t *testing.T) {
 	require.Equal(t, route.Range{From: 0, To: 3}, results[0].Copies)
 }
 
+func TestDeletedRecordsAreNotTakenForCompacted(t *testing.T) {
+	t.Parallel()
+	identical := offsets.Checkpoint{SourceOffset: 10, TargetOffset: 10, Sequence: 10}
+	result := Result{Input: Input{Standby: orders(), Active: orders(), Mirrored: NewMirrored(&identical, 2, 10)}}
+	ranges := rangeBuilder{result: &result}
+	ranges.add(0, 9) // an application has produced the record again
+	ranges.add(1, logscan.NoCopyNeeded)
+	ranges.add(2, logscan.NoCopyNeeded)
+	ranges.add(3, 3)
+	require.Equal(t, []UniqueRange{{Topic: "orders", From: 1, To: 2, Records: 1, Code: status.OnlyCopy}}, result.Unique)
+
+	require.True(t, result.StillValid(logsOf(0, 0, 0), logsOf(0, 2, 10)))
+	require.False(t, result.StillValid(logsOf(0, 0, 0), logsOf(0, 3, 10)), "retention has run while the scan was queued")
+}
+
+func logsOf(id byte, start, end route.Offset) *logscan.Snapshot {
+	return &logscan.Snapshot{
+		Topics:  map[string]wire.TopicMetadata{"orders": {ID: route.TopicID{id}}},
+		Offsets: map[route.Partition]wire.LogOffsets{orders(): {LogOffsets: route.LogOffsets{Start: start, End: end}}},
+	}
+}
+
 func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
 	t.Parallel()
-	logsOf := func(id byte, start, end route.Offset) *logscan.Snapshot {
-		return &logscan.Snapshot{
-			Topics:  map[string]wire.TopicMetadata{"orders": {ID: route.TopicID{id}}},
-			Offsets: map[route.Partition]wire.LogOffsets{orders(): {LogOffsets: route.LogOffsets{Start: start, End: end}}},
-		}
-	}
 	r := Result{
 		Input:     Input{Standby: orders(), Active: orders()},
 		standbyID: route.TopicID{1}, activeID: route.TopicID{2}, standbyEnd: 5, Copies: route.Range{From: 10, To: 15},
