@@ -334,6 +334,7 @@ func readExport(file string) []string {
 
 type knownGap struct {
 	Topic, Cluster, Kind string
+	Code                 string
 	TopicID              string `json:"topic_id"`
 	Partition            int
 	From, To             int64

@@ -216,15 +216,13 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	if mayRebuild(kind) && len(accept) > 0 && (kind != failback || slices.Contains(accept, topicRebuilt)) {
 		w.review(kind, s, accept)
 	}
-	if kind == failback && w.withoutExport && slices.Contains(accept, strandedRecords) {
-		w.abandonStranded(s)
-	}
 	if promotes(kind) && slices.Contains(accept, knownGaps) { // like `gaps accept` without an export
-		w.abandonStranded(s)
 		for _, t := range w.selected(s) {
 			w.skipExport(t)
 		}
 	}
+	abandonedBefore := len(w.abandoned)
+	w.abandonAccepted(kind, s, accept)
 
 	read := w.readForecast(kind, s, accept)
 	before := map[*topic]replicas{} // a rebuild deletes the exported records
@@ -259,6 +257,9 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	<-finished
 	w.logf("%s", result.output)
+	if len(result.refusedWith) > 0 {
+		w.abandoned = w.abandoned[:abandonedBefore]
+	}
 	w.checkAgreement(read, result)
 	w.steady = w.steady && len(result.refusedWith) > 0
 	if !result.done {
@@ -270,6 +271,12 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 			t.stopped = true
 			t.stoppedBy = kind
 		}
+	}
+	// The plan for the last topic of a direction covers the whole route, so it takes in a topic that only its destination
+	// has. A command that has lost its server prints no report.
+	if future := w.topics[2]; !future.on[future.active].exists() {
+		unreported := len(result.topics) == 0 && len(result.refusedWith) == 0 && future.on[future.active.other].exists()
+		future.moving = future.moving || unreported || slices.Contains(result.topics, future.name)
 	}
 	w.settled, result.disturbed = false, w.pending.disturbed
 	w.aclsSynced = w.aclsSynced && !result.done
@@ -354,8 +361,8 @@ func (w *world) learnCutovers() {
 		return
 	}
 	w.read(false)
-	selected, all := w.selected(w.pending.selection), w.selected(w.pending.topic.selection(true))
-	for _, t := range selected {
+	all := w.selected(w.pending.topic.selection(true))
+	for _, t := range w.topics {
 		t.moving = false
 	}
 	for _, c := range finished {
@@ -454,7 +461,7 @@ func (w *world) acceptGaps(s selection) {
 	if slices.ContainsFunc(all, func(t *topic) bool { return t.moving }) {
 		return
 	}
-	w.abandonStranded(s)
+	w.abandonStranded(s, strandedRecords, knownGaps)
 	exported := w.exportAndAccept(s)
 	for _, t := range all {
 		if exported == nil {
@@ -484,13 +491,28 @@ func (w *world) skipExport(t *topic) {
 	}
 }
 
+// abandonAccepted notes the gaps that a command accepts without an export. They stay accepted if its plan times out.
+func (w *world) abandonAccepted(kind string, s selection, accept []string) {
+	switch {
+	case kind == rebuildCopy, mayRebuild(kind) && !w.withoutExport:
+	case kind == retire && len(w.faults) > 0: // listing the gaps would wait for the source, and delay the command
+	case kind == retire: // its plan lists the gaps, and the operator gives up the whole cluster
+		w.abandonStranded(s, strandedRecords, knownGaps)
+	default:
+		w.abandonStranded(s, accept...)
+	}
+}
+
 // abandonStranded notes the stranded and foreign records that the operator is about to accept. A later rebuild may delete
 // them without a blocker. That is not true of an inexact or skipped range, which says less about what is lost.
-func (w *world) abandonStranded(s selection) {
+func (w *world) abandonStranded(s selection, codes ...string) {
+	if !slices.Contains(codes, strandedRecords) && !slices.Contains(codes, knownGaps) {
+		return
+	}
 	gaps, _ := w.listGaps(s.route)
 	for _, g := range gaps {
 		selected := slices.Contains(w.selected(s), w.topicNamed(modelName(g.Topic)))
-		if selected && (g.Kind == "stranded" || g.Kind == "foreign") && !g.Inexact {
+		if selected && slices.Contains(codes, g.Code) && (g.Kind == "stranded" || g.Kind == "foreign") && !g.Inexact {
 			w.abandoned = append(w.abandoned, uniqueRange{g.Topic, strandedRecords, g.TopicID, g.Partition, g.From, g.To})
 		}
 	}
