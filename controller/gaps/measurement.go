@@ -88,6 +88,9 @@ func (m *Measurement) toCompare(p route.Partition) boundary.CutPartition {
 			return g.OnTarget || g.Partition != p.Partition || !g.At.Before(record.At)
 		}),
 	}
+	if record.Planned() {
+		part.Drained = record.At
+	}
 	interruptedUndo := !part.Checkpoint.Sealed && part.Checkpoint.IsSeed()
 	if end := part.Checkpoint.TargetOffset; interruptedUndo && end >= 0 {
 		part.Ending = boundary.Ending{Checkpoint: end, End: end, Next: end}

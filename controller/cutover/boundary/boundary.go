@@ -204,6 +204,7 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 		ending.End = min(ending.End, log.End)
 		ending.Last = RecordID{}
 		ending.Next = ending.End
+		s.Drained = time.Time{}
 	}
 
 	// A failback may start at any of the markers. If it starts at the log end offset of the source, the offsets stay
@@ -398,6 +399,10 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 			return found, false, err
 		}
 
+		if !unproven && s.drainConfirms(&pairs, limit) {
+			return found, false, nil
+		}
+
 		// The checkpoint has passed this offset, but the target lacks its record. A producer has written the record
 		// after the source was truncated, or the target has lost or removed the copy.
 		if pairs.next < to {
@@ -444,6 +449,20 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 		doubtful = true
 	}
 	return s.at(pairs.source, pairs.target, checkpoint.MapBuilder(), reason, doubtful), true, nil
+}
+
+// drainConfirms reports whether the checkpoint is correct although the target had deleted all copies before the
+// cutover. That is normal for an idle partition if the standby has a shorter retention. newest has the last source
+// records before the checkpoint. A record that has replaced one of them since the drain has a later timestamp.
+func (s *comparison) drainConfirms(newest *pairing, limit route.Offset) bool {
+	noCopyLeft := s.Ending.Last.Digest == 0 && s.target.Start >= s.Ending.End && newest.removed > 0
+	truncated := limit < s.Checkpoint.SourceOffset || s.lostBeforeCheckpoint()
+	if s.Drained.IsZero() || !noCopyLeft || truncated || len(newest.records) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(newest.records, func(r RecordID) bool {
+		return r.Timestamp < 0 || r.Timestamp > s.Drained.UnixMilli()
+	})
 }
 
 // cleanerEvidence shows whether compaction explains the source records before the checkpoint that have no copy.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
@@ -65,6 +66,8 @@ type CutPartition struct {
 	Returned *Returned
 	// Shared is true if other source partitions are copied to the target partition too.
 	Shared bool
+	// Drained is when a planned promote found every source record mirrored, or zero. Only FindBoundaries reads it.
+	Drained time.Time
 }
 
 // FirstUnmirrored estimates the source offset at which the stranded tail starts, without reading the source. The true
