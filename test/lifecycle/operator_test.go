@@ -368,15 +368,20 @@ func (w *world) learnCutovers() {
 	for _, c := range finished {
 		c.pendingCutover = w.pending
 		skipped := func(t *topic) bool { return c.kind == reverse && c.warnsOf("already_done", t) }
-		keepsPromotion := slices.ContainsFunc(all, func(t *topic) bool { return skipped(t) && t.phase == promoted })
+		onlyPromoted := len(c.promoted) > 0 && len(c.remaining) == len(c.topics) // the opposite direction has not started
+		progressed := onlyPromoted || len(c.remaining) < len(c.topics)
+		keepsPromotion := onlyPromoted || slices.ContainsFunc(all, func(t *topic) bool { return skipped(t) && t.phase == promoted })
 		for _, t := range w.topics { // a rebuild also covers the topics that were failed back
 			// A cutover of a whole route also covers the topics that do not exist yet.
 			unnamed := slices.Contains(all, t) && (c.patterns || c.whole && promotes(c.kind) && c.route == forward && w.topics[2].route == forward) &&
-				len(c.remaining) < len(c.topics) && !t.removed && (t.phase != retired || !promotes(c.kind) && !t.on[t.active].exists())
+				progressed && !t.removed && (t.phase != retired || !promotes(c.kind) && !t.on[t.active].exists())
 			switch {
 			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):
 				w.checkCutover(t, &c)
 			case slices.Contains(c.remaining, t.name):
+				if before := c.before[t]; before != nil && before[t.active.other].id != t.on[t.active.other].id {
+					t.note("emptied", t.active.other)
+				}
 				if c.afterDelete { // the topic may not be mirrored until the rebuild is repeated
 					t.stopped = true
 					t.stoppedBy = c.kind

@@ -695,7 +695,7 @@ func (w *world) checkCorrectSetup() {
 		w.produce(t, t.active, 1)
 		w.read(true)
 		for name, g := range t.groups {
-			if g.started {
+			if g.started || w.runsOn(t.active, name, t) {
 				w.consume(t, t.active, name, "all", 1000)
 			}
 		}

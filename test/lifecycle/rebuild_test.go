@@ -95,6 +95,8 @@ func (w *world) explains(t *topic, code string) bool {
 		return w.compacted(t) && (longer || w.crashed || t.had("purged") || w.hasAny("expiring", "size-limit"))
 	case offsetsDiffer:
 		return w.has("same-offsets") && (longer || w.offsetsMayDiffer(t) || t.undrained && w.hasFilter())
+	case "topic_recreated": // by a rebuild that was canceled
+		return t.had("emptied")
 	case offsetsInexact:
 		return w.compacted(t) || t.had("purged")
 	}
