@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
@@ -149,6 +150,7 @@ func (d *localDirection) seed(
 		topic := cmp.Or(returned[seed.Partition.Topic], &boundary.Returned{Starts: map[int32]route.Offset{}})
 		topic.Starts[seed.Partition.Partition] = seed.TargetOffset
 		topic.TargetID = cmp.Or(topic.TargetID, seed.TargetTopicID)
+		topic.At = time.Now().UTC()
 		returned[seed.Partition.Topic] = topic
 	}
 	return d.env.promotions.Put(ctx, history.Change{Returned: returned})

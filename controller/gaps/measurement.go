@@ -84,6 +84,7 @@ func (m *Measurement) toCompare(p route.Partition) boundary.CutPartition {
 		Checkpoint: m.CheckpointOf(p),
 		Target:     route.Partition{Topic: record.Target, Partition: cut.TargetPartition},
 		Ending:     cut.Ending,
+		Returned:   m.Promotions.Returned[p.Topic],
 		Gaps: slices.DeleteFunc(slices.Clone(m.Gaps[p.Topic]), func(g offsets.Gap) bool {
 			return g.OnTarget || g.Partition != p.Partition || !g.At.Before(record.At)
 		}),

@@ -167,6 +167,8 @@ type comparison struct {
 	filled bool // see Cluster.Filled
 	// unconfirmed is true if rewind has kept the checkpoint, although compaction has removed its evidence.
 	unconfirmed bool
+	// endingLost is true if the target has lost its last copy since the cutover.
+	endingLost bool
 }
 
 const (
@@ -204,7 +206,7 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 		ending.End = min(ending.End, log.End)
 		ending.Last = RecordID{}
 		ending.Next = ending.End
-		s.Drained = time.Time{}
+		s.endingLost = true
 	}
 
 	// A failback may start at any of the markers. If it starts at the log end offset of the source, the offsets stay
@@ -399,7 +401,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 			return found, false, err
 		}
 
-		if !unproven && s.drainConfirms(&pairs, limit) {
+		if !unproven && s.confirmedEarlier(&pairs, limit) {
 			return found, false, nil
 		}
 
@@ -451,18 +453,30 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 	return s.at(pairs.source, pairs.target, checkpoint.MapBuilder(), reason, doubtful), true, nil
 }
 
-// drainConfirms reports whether the checkpoint is correct although the target had deleted all copies before the
-// cutover. That is normal for an idle partition if the standby has a shorter retention. newest has the last source
-// records before the checkpoint. A record that has replaced one of them since the drain has a later timestamp.
-func (s *comparison) drainConfirms(newest *pairing, limit route.Offset) bool {
-	noCopyLeft := s.Ending.Last.Digest == 0 && s.target.Start >= s.Ending.End && newest.removed > 0
-	truncated := limit < s.Checkpoint.SourceOffset || s.lostBeforeCheckpoint()
-	if s.Drained.IsZero() || !noCopyLeft || truncated || len(newest.records) == 0 {
+// confirmedEarlier reports whether a cutover has shown that the checkpoint is correct, in the two cases in which an idle
+// partition has no pair. newest has the last source records before the checkpoint. A record that has replaced one of
+// them since that cutover has a later timestamp.
+func (s *comparison) confirmedEarlier(newest *pairing, limit route.Offset) bool {
+	checkpoint := &s.Checkpoint
+	truncated := limit < checkpoint.SourceOffset || s.lostBeforeCheckpoint() || s.endingLost
+	if truncated || len(newest.records) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(newest.records, func(r RecordID) bool {
-		return r.Timestamp < 0 || r.Timestamp > s.Drained.UnixMilli()
-	})
+	last := newest.records[len(newest.records)-1]
+	precedes := func(cutover time.Time) bool {
+		return last.Timestamp >= 0 && max(last.Timestamp, s.Ending.Last.Timestamp) <= cutover.UnixMilli()
+	}
+
+	// Retention or compaction had removed the last copy before a planned promote, whose drain found nothing left to copy.
+	if s.Ending.Last.Digest == 0 && newest.removed > 0 && precedes(s.Drained) {
+		return true
+	}
+
+	// This direction has copied nothing since a failback. The last record is a copy that the opposite direction has
+	// written, so added headers or LogAppendTime can make it differ from its original.
+	start := s.Returned.Start(checkpoint.TargetTopicID, checkpoint.Partition.Partition)
+	original := checkpoint.Translate(last.Offset)
+	return start > 0 && original.Precision == offsets.Exact && original.Offset < start && precedes(s.Returned.At)
 }
 
 // cleanerEvidence shows whether compaction explains the source records before the checkpoint that have no copy.

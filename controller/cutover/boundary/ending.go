@@ -62,7 +62,7 @@ type CutPartition struct {
 	Ending     Ending // the result of FindEndings
 	// Gaps holds the source's gaps that were known before the promotion, such as the stranded tails of earlier cutovers.
 	Gaps []offsets.Gap
-	// Returned is nil unless a failback or an undo has started the direction. Only FindEndings reads it.
+	// Returned is nil unless a failback or an undo has started the direction.
 	Returned *Returned
 	// Shared is true if other source partitions are copied to the target partition too.
 	Shared bool
@@ -119,6 +119,7 @@ type Returned struct {
 	// mirrored record for the markers and the known gaps before them.
 	Starts   map[int32]route.Offset `json:"starts,omitempty"`
 	TargetID route.TopicID          `json:"target_id,omitzero"` // the topic to which Starts refers
+	At       time.Time              `json:"at,omitzero"`        // when both logs were compared up to Starts
 }
 
 // Start returns the offset at which the direction began to write to a partition of a target topic, or 0. r may be nil.
@@ -228,6 +229,10 @@ func readEnding(
 	}
 	from = min(from, log.End)
 	ending = Ending{Checkpoint: from, End: from, Next: from}
+	if checkpoint.Clean && checkpoint.SourceOffset >= 0 {
+		// Offsets after the copies that the standby has deleted already are nothing that a failback could miss.
+		ending.Next = max(from, log.Start)
+	}
 
 	var foreign []route.Range
 	log.Skipped = func(marker batch.Batch) {
