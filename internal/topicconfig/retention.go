@@ -26,6 +26,12 @@ func (p Policy) Retention(source, target map[string]string, original Original) R
 	for _, key := range p.Exclude {
 		intended[key] = target[key]
 	}
+	// A limit that the target does not have explains no deletion. By default, an existing topic does not get the overrides.
+	for _, key := range []string{RetentionMs, RetentionBytes} {
+		if target[key] != "" && limitOrUnlimited(target, key) > limitOrUnlimited(intended, key) {
+			intended[key] = target[key]
+		}
+	}
 
 	allowed := Retention{ms: unlimited, bytes: unlimited, tiered: target[tieredStorage] == "true"}
 	for _, configs := range []map[string]string{source, intended} {

@@ -19,6 +19,7 @@ func TestRetentionOfTheTargetCountsOnlyIfItIsIntended(t *testing.T) {
 		"shortened by hand":           {Policy{}, 700},
 		"shortened after a failback":  {Policy{}.Reverse(), 700},
 		"shorter override":            {overriding("200"), 200},
+		"override is not applied":     {overriding("50"), 100},
 		"longer override":             {overriding("-1"), 700},
 		"excluded":                    {Policy{Exclude: []string{RetentionMs}}, 100},
 		"the source has the override": {overriding("700").Reverse(), 100},

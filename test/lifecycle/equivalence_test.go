@@ -74,8 +74,12 @@ func deletedOnStandby(t *topic, i int) (all []difference) {
 			continue
 		}
 
-		// Nothing shows whether a record was deleted early once the retention would have deleted it too.
-		retained := standby.configs[retentionBytes] == "-1" && !standby.isOlderThanRetention(e.timestamp.Add(-clockSkew))
+		// Nothing shows whether a record was deleted early once the retention would have deleted it too. A record that
+		// has expired on the active cluster is no loss either.
+		retains := func(r *replica) bool {
+			return r.configs[retentionBytes] == "-1" && !r.isOlderThanRetention(e.timestamp.Add(-clockSkew))
+		}
+		retained := retains(standby) && retains(t.on[t.active])
 		all = append(all, difference{
 			code: targetDeletedRecords, cause: "purged", partition: i,
 			detail:   fmt.Sprintf("the standby has deleted %v of partition %d", e, i),
