@@ -16,7 +16,7 @@ const (
 	expired       = "any old records that the target no longer retains"
 	acceptedGaps  = "accepted gaps"
 	differentKeys = "keys that may differ"
-	unattributed  = "any duplicates or foreign records on the target"
+	unattributed  = "any duplicates or records of other producers on the target"
 )
 
 // withDifferences adds what the target lacks before the cutover offsets to partitions, in place. observed may be nil.

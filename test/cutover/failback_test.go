@@ -47,7 +47,7 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int, lim
 		require.Equal(t, limits, codes(plan.Warnings))
 		want := cutover.Totals{Topics: 3, Partitions: 4, Groups: 1, ExactGroups: 1}
 		if strings.Contains(w.route, "at-least-once") {
-			want.NotCounted = []string{"any duplicates or foreign records on the target"}
+			want.NotCounted = []string{"any duplicates or records of other producers on the target"}
 		}
 		require.Equal(t, want, plan.Totals)
 		require.Equal(t, written, to.Values(name(to, "orders")))

@@ -347,7 +347,7 @@ func TestRouteThatIsGoneHidesNoForeignRecord(t *testing.T) {
 		m := w.run()
 		m.checkpointed()
 		w.b.produce("orders", 1)
-		require.Contains(t, fmt.Sprint(m.checkpointed().Totals.NotCounted), "foreign")
+		require.Contains(t, fmt.Sprint(m.checkpointed().Totals.NotCounted), "other producers")
 		require.Empty(t, m.gaps())
 
 		testkit.Sleep(t.Context(), time.Minute) // the leader reads the lineage records again
@@ -363,7 +363,7 @@ func TestReportNamesTheRecordsThatTheTargetHadAtTheStart(t *testing.T) {
 			s.produce("orders", 2)
 		}
 		require.NoError(t, w.a.fake.DeleteRecords("orders", 0, 1))
-		require.Contains(t, fmt.Sprint(w.run().checkpointed().Totals.NotCounted), "foreign")
+		require.Contains(t, fmt.Sprint(w.run().checkpointed().Totals.NotCounted), "other producers")
 	})
 }
 
