@@ -228,9 +228,10 @@ func (t *term) compare(ctx context.Context, c *comparison, class sizeClass) (dif
 	if err != nil {
 		return difference{}, fmt.Errorf("list the shared topics on cluster %s: %w", t.Target.Name, err)
 	}
-	// With modulo, the source partitions that are a multiple of the target's partition count apart share a partition.
-	targetCount := int32(len(listed.Partitions(target)))
-	modulo := p.Partition >= targetCount || p.Partition+targetCount < t.Mirror.Topics()[p.Topic].Partitions
+	counts := route.PartitionCounts{
+		Source: t.Mirror.Topics()[p.Topic].Partitions,
+		Target: int32(len(listed.Partitions(target))),
+	}
 
 	c.source.cluster = t.Source
 	c.source.configs = t.policies.of(p.Topic).configs
@@ -238,7 +239,7 @@ func (t *term) compare(ctx context.Context, c *comparison, class sizeClass) (dif
 	c.target.configs = targetConfigs[target]
 	c.source.filter, c.target.filter = t.Mirror.Filters(p.Topic, target)
 	c.readCommitted = t.ReadCommitted
-	c.shared = c.checkpoint.TwoWay() || sharedTargets[target] || modulo
+	c.shared = c.checkpoint.TwoWay() || sharedTargets[target] || counts.Merges(p.Partition)
 	c.awaitMirror = func(ctx context.Context, offset route.Offset) error { return t.awaitMirror(ctx, p, offset) }
 	c.throttle = func(ctx context.Context, records, bytes int64) {
 		t.records.Add(float64(records))
