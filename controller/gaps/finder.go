@@ -86,9 +86,11 @@ func (f *Finder) findTails(ctx context.Context, measured *Measurement, why Purpo
 				ranges[p] = measured.applyBoundary(p, why)
 				continue
 			}
-			// Only the opposite direction can have given the new topic records that the target has.
+			// The target has records of the new topic only if one of the directions has mirrored that topic.
+			id := measured.CheckpointOf(p).SourceTopicID
+			followed := !id.IsZero() && id == measured.Source.Topics[name].ID
 			log := measured.Source.Of(p)
-			ranges[p] = offsets.Gap{From: log.Start, To: log.End, Inexact: f.MirroredBack(record.Target)}
+			ranges[p] = offsets.Gap{From: log.Start, To: log.End, Inexact: followed || f.MirroredBack(record.Target)}
 		}
 	}
 	maps.DeleteFunc(ranges, func(_ route.Partition, g offsets.Gap) bool { return g.From >= g.To })

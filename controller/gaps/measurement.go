@@ -53,6 +53,7 @@ func (m *Measurement) Hanging(p route.Partition) bool {
 // prepare resets the measurement of a topic, and returns the partitions whose boundaries must be compared.
 func (m *Measurement) prepare(name string, why Purpose) (unproven []boundary.CutPartition) {
 	record := m.Promoted[name]
+	record.SourceID = cmp.Or(m.formerSourceID(name), record.SourceID)
 	readable := m.Source.Err == nil && !m.SourceRecreated(name)
 	if readable {
 		record.SourceID = cmp.Or(record.SourceID, m.Source.Topics[name].ID)
@@ -75,6 +76,21 @@ func (m *Measurement) prepare(name string, why Purpose) (unproven []boundary.Cut
 		}
 	}
 	return unproven
+}
+
+// formerSourceID returns the ID of a deleted source topic to which only some checkpoints of a promoted topic refer, or
+// zero. A partition that was paused or halted has not followed a recreation before the cutover. It has no boundary in the
+// new topic, so the whole topic must count as recreated. The cutover could not tell the IDs apart without the source.
+func (m *Measurement) formerSourceID(name string) route.TopicID {
+	if m.SourceRecreated(name) {
+		return route.TopicID{}
+	}
+	for _, p := range m.Source.Partitions(name) {
+		if id := m.CheckpointOf(p).SourceTopicID; m.Source.Recreated(name, id) {
+			return id
+		}
+	}
+	return route.TopicID{}
 }
 
 func (m *Measurement) toCompare(p route.Partition) boundary.CutPartition {
