@@ -196,6 +196,8 @@ func (p Policy) Differences(set map[string]string, sources []Source, target Targ
 		case p.excludes(key), SameValue(cmp.Or(p.Overrides[key], set[key]), have):
 		case slices.Contains(CopiedKeys(), key) && changes[key] == "": // several sources share the target topic
 		case key == MaxMessageBytes && limitOrUnlimited(target.Configs, key) > limitOrUnlimited(set, key):
+		case p.Overrides[key] != "":
+			found = append(found, key+"="+p.Overrides[key]+" as an override and "+cmp.Or(have, "no such config")+" on the target")
 		default:
 			found = append(found, key+"="+set[key]+" on the source and "+cmp.Or(have, "no such config")+" on the target")
 		}
