@@ -174,7 +174,8 @@ func (r *Resolver) Resolve(ctx context.Context, pair *topics.Pair, parts []*Part
 func (a *attempt) resolve(ctx context.Context) error {
 	a.excludeFailed(func(p *Partition) error {
 		if _, err := topics.Leader(a.pair.Source, p.Source); status.IsHalt(err) { // the source has no such partition
-			return fmt.Errorf("source: %w", err)
+			return fmt.Errorf("source: %w; if the topic was recreated with fewer partitions, add the missing ones, or run %s",
+				err, route.CommandLine(a.cfg.Route, "topics rebuild "+p.Source.Topic))
 		}
 		return nil
 	})

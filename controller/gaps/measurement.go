@@ -79,13 +79,14 @@ func (m *Measurement) prepare(name string, why Purpose) (unproven []boundary.Cut
 }
 
 // formerSourceID returns the ID of a deleted source topic to which only some checkpoints of a promoted topic refer, or
-// zero. A partition that was paused or halted has not followed a recreation before the cutover. It has no boundary in the
-// new topic, so the whole topic must count as recreated. The cutover could not tell the IDs apart without the source.
+// zero. A partition keeps that ID after a recreation if it is paused or halted, or if the new topic has fewer partitions.
+// It has no boundary in the new topic, so the whole topic must count as recreated. Only the source shows which ID is older.
 func (m *Measurement) formerSourceID(name string) route.TopicID {
 	if m.SourceRecreated(name) {
 		return route.TopicID{}
 	}
-	for _, p := range m.Source.Partitions(name) {
+	for n := range m.Topics[name].Partitions {
+		p := route.Partition{Topic: name, Partition: n}
 		if id := m.CheckpointOf(p).SourceTopicID; m.Source.Recreated(name, id) {
 			return id
 		}
