@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -55,6 +56,7 @@ type Job struct {
 	deps    Deps
 	tracker status.Tracker
 	runLock backoff.Mutex // allows one run at a time
+	newItem atomic.Bool   // a run has found a new kind of item, and Run has not reacted yet
 
 	mu                           sync.Mutex // guards the fields below
 	latest                       status.Observation
@@ -121,7 +123,8 @@ func (j *Job) ReadAt() time.Time {
 // Run keeps the observation current until ctx ends. Call it once for each term of leadership.
 //
 // A run is due when the topics have changed. After an error or a new kind of item, runs are repeated with exponential
-// backoff, because config sync, ACL sync or the next commit of a consumer may cover the item within seconds.
+// backoff, because config sync, ACL sync or the next commit of a consumer may cover the item within seconds. That
+// also applies to an item that Refresh has found.
 func (j *Job) Run(ctx context.Context) {
 	j.mu.Lock()
 	// Forget the results of an earlier term.
@@ -134,27 +137,24 @@ func (j *Job) Run(ctx context.Context) {
 	watching.Go(func() { backoff.Every(ctx, leaderInterval, func() { j.checkLeaders(ctx) }) })
 	var due, logged time.Time
 	var lastTopics []metasync.Topic
-	var seen []status.Condition
 	for delay := firstRetry; ctx.Err() == nil; backoff.Sleep(ctx, min(max(time.Until(due), firstRetry), time.Second)) {
 		topics, known := j.deps.Topics()
 		start := time.Now()
-		changed := !slices.Equal(topics, lastTopics)
+		changed := j.newItem.Swap(false) || !slices.Equal(topics, lastTopics)
 		if !known || !changed && start.Before(due) {
 			continue
 		}
 		found, err := j.run(ctx, topics)
-		isNew := func(c status.Condition) bool { return !status.Has(seen, c.Code) }
+		newItem := j.newItem.Swap(false)
 		switch {
 		case err == nil && len(found) == 0 && len(topics) > 0:
 			delay = interval
-		case changed || slices.ContainsFunc(found, isNew) || err != nil && delay == interval:
+		case changed || newItem || err != nil && delay == interval:
 			delay = firstRetry
 		default:
 			delay = min(2*delay, interval)
 		}
-		if err == nil {
-			seen = found
-		} else if delay > maxRetry && ctx.Err() == nil {
+		if err != nil && delay > maxRetry && ctx.Err() == nil {
 			delay = maxRetry
 			if start.Sub(logged) >= validity {
 				logged = start
@@ -198,6 +198,9 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	j.tracker.Stamp(now, found, nil)
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if slices.ContainsFunc(found, func(c status.Condition) bool { return !status.Has(j.latest.Conditions, c.Code) }) {
+		j.newItem.Store(true)
+	}
 	j.latest = status.Observed(now.Add(validity), found...)
 	j.topics = topics
 	return found, nil

@@ -93,6 +93,28 @@ func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
 	})
 }
 
+// A rebuild refreshes the inventory before its partitions have started, when ACL sync does not cover the topic yet.
+func TestRunRetriesSoonAfterARefreshHasFoundAnItem(t *testing.T) {
+	t.Parallel()
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		source := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+		target := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+		j := newJob(t, source.ListenAddrs(), target.ListenAddrs(), "orders")
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		started := time.Now()
+		running.Go(func() { j.Run(t.Context()) })
+		await(t, j, false)
+
+		acl := acls("allow app write transactional_id tx")
+		require.Empty(t, j.deps.Source.Admin.CreateBindings(t.Context(), acl))
+		await(t, j, true, item(status.ACLNotOnTarget, acl[0].String()))
+		require.Empty(t, j.deps.Target.Admin.CreateBindings(t.Context(), acl))
+		await(t, j, false)
+		require.Less(t, time.Since(started), interval, "the job has waited for its next regular run")
+	})
+}
+
 func TestDeniedMarkersAreAnItem(t *testing.T) {
 	t.Parallel()
 	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
