@@ -29,6 +29,7 @@ func (w *world) heal() {
 // outage loses a cluster, which returns with its data at the next heal.
 func (w *world) outage(s *site, state simulation.LinkState) {
 	s.down = true
+	w.cutOff = true
 	w.net.Set(s.name, "*", state)
 	w.addFault("outage-"+s.name, func() {
 		s.down = false
@@ -38,6 +39,7 @@ func (w *world) outage(s *site, state simulation.LinkState) {
 }
 
 func (w *world) breakLink(a, b string, state simulation.LinkState) {
+	w.cutOff = true
 	w.net.Set(a, b, state)
 	w.addFault("link", func() { w.net.Set(a, b, simulation.Up) })
 }
@@ -73,6 +75,7 @@ func (w *world) freeze(p *process) {
 	host := p.host
 	if p.stop != nil {
 		p.frozen = true
+		w.cutOff = true
 		w.net.Set(host, "*", simulation.Hanging)
 		w.addFault("freeze", func() {
 			if p.host == host && p.stop != nil {

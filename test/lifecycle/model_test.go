@@ -32,6 +32,7 @@ type model struct {
 	racing        bool        // a step is running within a cutover
 	withoutExport bool        // the operator repeats a failback without --export-stranded
 	crashed       bool        // a process was killed
+	cutOff        bool        // a process may have lost its partitions while it could not store its checkpoints
 
 	members          []*member
 	offsets          *pendingOffsets // nil unless a transaction has offsets

@@ -90,7 +90,8 @@ func (w *world) checkLog(t *topic, s *site) {
 	for i, p := range t.on[s].partitions {
 		for _, e := range p.entries {
 			e.copied = e.copied || e.origin != s
-			if first, _ := p.find(e.record); first != e && !t.recopied && (!unverifiable || e.origin == s) {
+			first, _ := p.find(e.record)
+			if first != e && !t.recopied && (e.origin == s || !unverifiable && !w.repeatedByTakeover(t)) {
 				w.violate(2, "duplicate", t, "partition %d on %s has %v", i, s.name, p.entries)
 			}
 			if e.aborted || e.partition != i {
@@ -772,6 +773,7 @@ func (w *world) mayDiffer(t *topic) bool {
 
 func (w *world) mayLimitReadiness(t *topic) bool {
 	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "configured") ||
+		w.repeatedByTakeover(t) ||
 		w.has("processor") && (w.topics[0].route != w.topics[1].route || !w.topics[1].replicated()) ||
 		slices.Contains(slices.Collect(maps.Values(t.ownACLs)), true)
 }
@@ -784,10 +786,14 @@ func (w *world) offsetsMayDiffer(t *topic) bool {
 	if t.shifted || w.sharesTarget() || t.had("written", "marker", "lost", "deleted", "reset", "created-standby", "created-old") {
 		return true
 	}
+	return w.repeatedByTakeover(t)
+}
 
-	// A takeover cannot compare records that the standby has deleted. The worker copies them again, at higher offsets,
-	// and must report that. See "Duplicates after a crash" in guarantees.md.
-	return w.crashed && t.had("purged-standby") && w.reportedUnmatchedRecords(t)
+// repeatedByTakeover reports whether a worker could not compare the records after its checkpoint, because the standby may have
+// removed them. The worker copies them again, at higher offsets, and must report that. See "Duplicates after a crash" in
+// guarantees.md.
+func (w *world) repeatedByTakeover(t *topic) bool {
+	return (w.crashed || w.cutOff) && (w.compacted(t) || t.had("purged-standby")) && w.reportedUnmatchedRecords(t)
 }
 
 func (w *world) mostEventful() *topic {

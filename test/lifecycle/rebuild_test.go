@@ -84,7 +84,8 @@ func (w *world) checkDecision(t *topic, c *cutover) {
 
 // explains reports whether the history of a promoted topic can have caused a risk.
 func (w *world) explains(t *topic, code string) bool {
-	if t.had("lost", "deleted", "replaced", "created", "reset") || t.phase == retired || t.stopped || t.recopied {
+	if t.had("lost", "deleted", "replaced", "created", "reset") || t.phase == retired || t.stopped || t.recopied ||
+		w.repeatedByTakeover(t) {
 		return true
 	}
 
