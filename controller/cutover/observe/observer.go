@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -155,7 +156,14 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 		return nothing.WithoutSource().WithStatus(verdict, start), nil
 	}
 
-	observed, err := o.Logs(ctx, topics, verdict.Route.Unreachable != "source")
+	clusters := Clusters(verdict.Route.Unreachable != "source")
+	observed, err := o.Logs(ctx, topics, clusters)
+	if err == nil && deletedPastCheckpoint(observed, verdict) {
+		limited, cancel := context.WithTimeout(ctx, o.timeout)
+		defer cancel()
+		o.deps.Mirror.CommitCheckpoints(limited)
+		observed, err = o.Logs(ctx, topics, clusters)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -163,6 +171,16 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 		observed.Fillers = previous.Fillers
 	}
 	return observed.WithStatus(verdict, start), nil
+}
+
+// deletedPastCheckpoint reports whether the target has deleted copies that no stored offset map has yet. Neither the
+// comparison nor group sync would notice that before the next worker.commit_interval.
+func deletedPastCheckpoint(observed *Observation, verdict *status.Status) bool {
+	return slices.ContainsFunc(observed.Partitions, func(p route.Partition) bool {
+		checkpoint, started := observed.Started(p)
+		passed := started && observed.Target.Of(observed.TargetOf(p)).Start > max(0, checkpoint.TargetOffset)
+		return passed && StatusOf(verdict, p).Acked > checkpoint.SourceOffset
+	})
 }
 
 // Updated returns a copy of an observation that has the current state of this leader, and lacks the topics that are
