@@ -101,6 +101,9 @@ func (w *world) checkDryRun(read *forecast, result cutoverResult) {
 
 	// A dry run cannot know how the running clients and the gateways will respond to a hold.
 	surprises := without(result.codes, codesOf(read.dryRun.Warnings)...)
+	if slices.Contains(codesOf(read.dryRun.Warnings), keysNotCompared) { // the plan has waited for the comparison
+		surprises = without(surprises, keysDiffer)
+	}
 	if len(blockers) == 0 && !result.done && len(surprises) > 0 && w.clients == nil {
 		w.violate(12, "dry-run-misses/"+read.kind+"/"+strings.Join(surprises, "+"), read.topic, "%s", result.output)
 	}

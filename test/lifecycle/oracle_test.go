@@ -70,7 +70,8 @@ func (w *world) checkResults(s *site) {
 		return
 	}
 	missing := func(r *record) bool { // a failback or a retirement needs the operator to accept the stranded records
-		return r.origin != s && !r.copied && !r.purged && (!r.inGap || output.phase == promoted && r.generation == output.generation-1)
+		expected := r.origin != s && !r.purged && !w.omits(r.origin, r)
+		return expected && !r.copied && (!r.inGap || output.phase == promoted && r.generation == output.generation-1)
 	}
 	for i, p := range input.on[s].partitions {
 		commit, committed := p.commits[processor]
