@@ -73,7 +73,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Source:     deps.Source,
 		Target:     deps.Target,
 		Promotions: env.promotions.State,
-		Gaps:       env.gaps.Known,
+		Gaps:       env.gaps,
 
 		AddsPartitions: cfg.AddsPartitions,
 		SharedTargets:  func() map[string]bool { return env.watcher.Foreign.SharedTargets() },

@@ -137,12 +137,9 @@ func observeWithForecast(ctx context.Context, env *environment, try *attempt) (*
 	if err != nil {
 		return nil, err
 	}
-	if err = env.gaps.Read(ctx); err != nil {
-		return nil, err
-	}
 	try.data.WithSource = observed.Source.Err == nil
-	try.data.setPartitions(observed.IfPromoted(), observed.WithGaps(env.gaps.Known()))
-	return observed.WithGaps(env.gaps.Known()), nil
+	try.data.setPartitions(observed.IfPromoted(), observed)
+	return observed, nil
 }
 
 func drainStep() step {

@@ -42,6 +42,12 @@ type Store interface {
 	Route(ctx context.Context) (offsets.Route, error)
 }
 
+// GapTable holds the known gaps of a direction. *gaps.Table implements it and documents the methods.
+type GapTable interface {
+	Read(ctx context.Context) error
+	Known() map[string][]offsets.Gap
+}
+
 // Deps are the dependencies of an Observer.
 type Deps struct {
 	Mirror         Mirror
@@ -50,7 +56,7 @@ type Deps struct {
 	Source, Target *boundary.Cluster
 	AddsPartitions bool // see Observation
 	Promotions     func() *history.State
-	Gaps           func() map[string][]offsets.Gap
+	Gaps           GapTable
 	// SharedTargets returns Observation.SharedTargets. It does no I/O.
 	SharedTargets func() map[string]bool
 	// CompareStarts updates the known gaps from the log start offsets of an observation that began at the given time. It
@@ -193,7 +199,7 @@ func (o *Observer) Updated(observed *Observation) *Observation {
 	}
 	next := observed.Without(promoted)
 	next.Promotions = state
-	next.Gaps = o.deps.Gaps()
+	next.Gaps = o.deps.Gaps.Known()
 	o.assessKeys(next)
 	return next
 }
@@ -201,7 +207,7 @@ func (o *Observer) Updated(observed *Observation) *Observation {
 // WithKnownGaps returns a copy of an observation that has the current gaps, and the verdicts on the keys that follow.
 // It also has the shared topics that the search for gaps has found.
 func (o *Observer) WithKnownGaps(ctx context.Context, observed *Observation) *Observation {
-	next := observed.WithGaps(o.deps.Gaps())
+	next := observed.WithGaps(o.deps.Gaps.Known())
 	next.SharedTargets = o.deps.SharedTargets()
 	o.readKeys(ctx, next)
 	return next
@@ -227,7 +233,6 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		Source:     &logscan.Snapshot{Err: ErrNotRead},
 		Filled:     o.deps.Target.Filled,
 		Promotions: o.deps.Promotions(),
-		Gaps:       o.deps.Gaps(),
 
 		AddsPartitions: o.deps.AddsPartitions,
 		SharedTargets:  o.deps.SharedTargets(),
@@ -246,11 +251,17 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 			return nil, fmt.Errorf("read the checkpoints: %w", err)
 		}
 	}
+	// A worker stores a gap before the checkpoint that passes it. With older gaps, a record that was skipped during the
+	// drain would count as copied, and the opposite direction would not inherit its gap.
+	if err := o.deps.Gaps.Read(ctx); err != nil {
+		return nil, err
+	}
 	stored, err := o.deps.Store.Route(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the route's state: %w", err)
 	}
 	observed.Checkpoints = checkpoints
+	observed.Gaps = o.deps.Gaps.Known()
 	observed.Route = stored
 
 	var reading sync.WaitGroup
@@ -270,7 +281,7 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		limited, cancel := context.WithTimeout(ctx, o.timeout)
 		defer cancel()
 		observed.StartsNotCompared = o.deps.CompareStarts(limited, observed, began)
-		observed.Gaps = o.deps.Gaps()
+		observed.Gaps = o.deps.Gaps.Known()
 	}
 	o.readKeys(ctx, observed)
 	return observed, ctx.Err()
