@@ -122,9 +122,10 @@ func (d *decision) haltWithEvent(key string, kind events.Type, message string, h
 }
 
 // epochKey returns the stored producer ID and epoch as a string, for use in the keys that deduplicate events. The same
-// offset can cause another event in a later epoch, for example after a reset.
+// offset can cause another event in a later epoch, for example after a reset. The key includes the target topic ID,
+// because a rebuilt copy can start with the same producer ID and epoch.
 func (d *decision) epochKey() string {
-	return fmt.Sprintf("%d/%d", d.at.ProducerID, d.at.ProducerEpoch)
+	return fmt.Sprintf("%s/%d/%d", d.at.TargetTopicID, d.at.ProducerID, d.at.ProducerEpoch)
 }
 
 // wrap adds a prefix to an error. It returns nil for nil.
