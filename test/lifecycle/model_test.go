@@ -103,6 +103,7 @@ type topic struct {
 	planned         bool // the latest promotion was not a failover
 	raced           bool // an application may have written during a cutover command
 	undone          bool // an undo may have left a fence or an aborted transaction on the standby
+	copiedBack      bool // a rebuild has replaced the topic on the cluster a with a copy from b
 	transactional   bool
 	unsynced        map[*site]bool  // the clusters with an ACL that the mirror does not sync
 	stoppedBy       string          // the kind of the command that has stopped the topic

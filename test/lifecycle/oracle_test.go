@@ -500,10 +500,21 @@ func (w *world) checkVerify(t *topic, caughtUp bool) {
 	w.observe()
 	complete := caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired
 	if equal {
-		w.checkCopied("equal", t)
+		if !w.lacksOnlyIdleTombstones(t) {
+			w.checkCopied("equal", t)
+		}
 	} else if complete && !w.mayDiffer(t) && !w.sharesTarget() && !w.differsInReverse(t) && !w.hasUnknownStart(t) {
 		w.violate(4, fmt.Sprint("verify-rejects-correct-copy/", min(t.generation, 3), "-cutovers"), t, "%s", output)
 	}
+}
+
+// lacksOnlyIdleTombstones reports whether the missing records would only delete keys that the standby does not have.
+// `verify` compares a compacted topic by the latest value of each key.
+func (w *world) lacksOnlyIdleTombstones(t *topic) bool {
+	changesKey := func(e entry) bool {
+		return !e.tombstone || t.on[t.active.other].partition(e.partition).table()[e.key] != nil
+	}
+	return w.compacted(t) && !slices.ContainsFunc(w.unmirrored(t), changesKey)
 }
 
 // checkStatus checks the good verdicts. Nothing may have changed for settleTime.

@@ -121,6 +121,7 @@ func (w *world) noteRebuilt(t *topic, c *cutover) {
 	forgetPurged(t)
 	t.stopped = false
 	t.shifted = false
+	t.copiedBack = t.copiedBack || t.active == w.sites[1]
 	t.note("rebuilt", t.active.other)
 }
 

@@ -165,6 +165,9 @@ func (w *world) hasUnknownStart(t *topic) bool {
 // differsInReverse reports whether the cluster b has a record of its own that the forward direction would not have produced
 // from the copy on a. `verify` compares as if every record came from a.
 func (w *world) differsInReverse(t *topic) bool {
+	if w.has("add-headers") && t.copiedBack { // the records on a have the header already
+		return true
+	}
 	for _, p := range t.on[w.sites[0]].partitions {
 		for _, e := range p.entries {
 			if e.origin == w.sites[1] && (w.filters(e.record) || p.restamped(e) || w.has("add-headers")) {
