@@ -69,7 +69,7 @@ func failback() *procedure {
 			// checkpoint, and leaves out a topic that the opposite direction has promoted in the meantime.
 			startOppositeStep(),
 		},
-		Select:           selector{Promoted: chooseForFailback, OnTarget: unmirroredForFailback},
+		Select:           selector{Promoted: chooseForFailback, OnTarget: unmirroredForFailback, ReadsOpposite: true},
 		Observe:          anySource(observeForFailback),
 		CheckRoutes:      checkOpposite,
 		Reverses:         true,

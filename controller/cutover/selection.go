@@ -3,6 +3,7 @@ package cutover
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -37,6 +38,9 @@ type selector struct {
 	NotInPromotion bool
 	// BeforeFailback is true if a topic that was failed back counts as not promoted.
 	BeforeFailback bool
+	// ReadsOpposite is true if only the opposite direction shows whether the request applies to a topic that was failed
+	// back. After an election, another process may lead that direction for a moment. The client must then retry.
+	ReadsOpposite bool
 }
 
 // choice is what a request does with a promoted topic.
@@ -141,6 +145,10 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 	leavesReturned := by.WithoutSource || by.Mirrored && chosen.both.oppositeExists
 	switch nothing := len(chosen.topics)+len(chosen.finished)+len(chosen.found) == 0; {
 	case len(returned) > 0 && (nothing || len(patterns) > 0 && !leavesReturned):
+		if by.ReadsOpposite && chosen.both.oppositeUnknown() {
+			return nil, fmt.Errorf("read the topics of the direction from %s to %s: %w",
+				env.Route.Target, env.Route.Source, route.ErrNotLeader)
+		}
 		for _, name := range returned {
 			chosen.refuseReturned(name, by)
 		}

@@ -5,11 +5,13 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -71,5 +73,25 @@ func TestRepeatedFailoverWarnsOfTheTopicsThatItOmitsNow(t *testing.T) {
 		})
 		require.Len(t, omitted, 1)
 		require.Equal(t, []string{name}, omitted[0].Subjects)
+	}
+}
+
+// The directions have separate elections, so they can have different leaders for a moment.
+func TestRepeatedFailbackIsRetriableUntilOneProcessLeadsBothDirections(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	p.run(Options{Kind: Promote})
+	p.run(Options{Kind: Failback})
+
+	var leading sync.WaitGroup
+	t.Cleanup(leading.Wait)
+	run := p.forward.manager.Lead(t.Context())
+	leading.Go(func() { _ = run(t.Context()) })
+	_, err := p.forward.manager.leading(t.Context())
+	require.NoError(t, err)
+
+	for _, rebuilds := range []bool{false, true} {
+		_, err = p.forward.manager.Start(t.Context(), Request{Options: Options{Kind: Failback, Rebuild: rebuilds}})
+		require.ErrorIs(t, err, route.ErrNotLeader)
 	}
 }

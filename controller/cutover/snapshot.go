@@ -64,6 +64,11 @@ func (d directions) swapped() directions {
 	return directions{own: d.opposite, opposite: d.own, oppositeExists: true}
 }
 
+// oppositeUnknown reports whether the opposite direction exists, but this process has not listed its topics as its leader.
+func (d directions) oppositeUnknown() bool {
+	return d.oppositeExists && (d.opposite == nil || !d.opposite.mirroredKnown)
+}
+
 // handedOver reports whether a topic was failed back to a direction that exists, and whose status therefore covers it.
 func (d directions) handedOver(record *history.Promotion) bool {
 	return record != nil && record.Failback != "" && d.oppositeExists
