@@ -39,7 +39,8 @@ type selector struct {
 	// BeforeFailback is true if a topic that was failed back counts as not promoted.
 	BeforeFailback bool
 	// ReadsOpposite is true if only the opposite direction shows whether the request applies to a topic that was failed
-	// back. After an election, another process may lead that direction for a moment. The client must then retry.
+	// back. After an election, another process may lead that direction for a moment. After a restart, the process may not
+	// have read its state yet. The client must then retry.
 	ReadsOpposite bool
 }
 
@@ -145,7 +146,7 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 	leavesReturned := by.WithoutSource || by.Mirrored && chosen.both.oppositeExists
 	switch nothing := len(chosen.topics)+len(chosen.finished)+len(chosen.found) == 0; {
 	case len(returned) > 0 && (nothing || len(patterns) > 0 && !leavesReturned):
-		if by.ReadsOpposite && chosen.both.oppositeUnknown() {
+		if by.ReadsOpposite && (chosen.both.oppositeUnknown() || env.Topology.Reverse().Unread) {
 			return nil, fmt.Errorf("read the topics of the direction from %s to %s: %w",
 				env.Route.Target, env.Route.Source, route.ErrNotLeader)
 		}
