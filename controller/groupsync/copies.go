@@ -62,10 +62,26 @@ func fetchLineage(ctx context.Context, cluster Cluster, listing groups.Listing) 
 	return found, nil
 }
 
-// isCopy reports whether another route copies a source topic from the target.
+// isCopy reports whether another route copies a source topic from the target. The standby topic of another route does
+// not count.
 func (r *round) isCopy(topic string) bool {
-	m := r.term.loops[topic]
-	return m.CopiesFrom(r.target.listing.ClusterID)
+	record := r.term.loops[topic]
+	record.Hops = slices.DeleteFunc(slices.Clone(record.Hops), r.writesOtherStandby)
+	return record.CopiesFrom(r.target.listing.ClusterID)
+}
+
+// writesOtherStandby reports whether another route runs against this one only because a cutover has reversed one of them.
+// Such routes are no two-way mirror. An offset in the other route's standby topic is from before that cutover, or from a
+// stray consumer. It must neither block this route, nor move the group on the active cluster.
+func (r *round) writesOtherStandby(hop lineage.Hop) bool {
+	own := r.deps.Route
+	opposite := own
+	opposite.Source = own.Target
+	opposite.Target = own.Source
+	opposite.Direction = own.ID().Opposite().Direction
+
+	reversed := own.Direction == route.Reverse || route.ParseStorageKey(hop.Route).Direction == route.Reverse
+	return reversed && hop.Route != opposite.String()
 }
 
 // consumedCopies returns the source topics whose copies consumers read under another name, and the highest offset that a

@@ -109,7 +109,8 @@ func (o *Opposite) Others() cutover.Others {
 			if toSource && o.routes.SameCluster(other.Source, own.Target) {
 				// A two-way mirror copies the topic to the source already.
 				conflict(topic.Source)
-			} else if toSource { // the records of a chain would stay on the source, where no client reads them
+			}
+			if toSource { // the records of that route would stay on the source, where no client reads them
 				conflict(own.Topics.TargetName(topic.Target))
 			}
 		}

@@ -1,0 +1,74 @@
+package cutover
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// runTwoRoutes is runWithGroup with a second route from a to b, whose section topics is given. Both select all groups.
+func (w *world) runTwoRoutes(topics string) (first, second *process) {
+	w.t.Helper()
+	w.file = fmt.Sprintf(`clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}}
+routes:
+  - {name: default, source: a, target: b, topics: {include: [orders]}, sync: {groups: {include: [".*"]}}}
+  - {name: second, source: a, target: b, topics: {%s}, sync: {groups: {include: [".*"]}}}
+worker: {memory: %s}
+`, w.a.address, w.b.address, topics, memory)
+	w.a.create("payments", 1)
+	w.a.produce("payments", 10)
+	first = w.runWithGroup()
+	second = first.on("second")
+	second.caughtUp()
+	return first, second
+}
+
+// After the first route has moved, its topic on the standby is a copy in which the group still has its last commit.
+func TestRoutesThatSelectTheSameGroupMoveOneAfterTheOther(t *testing.T) {
+	for name, read := range map[string][]string{"one route": {"orders"}, "both routes": {"orders", "payments"}} {
+		t.Run("the group reads "+name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				first, second := w.runTwoRoutes("include: [payments]")
+				for _, active := range []*site{w.a, w.b, w.a} {
+					for _, topic := range read {
+						require.Len(t, active.consume(topic, 1), 1)
+					}
+					first.promoteAndReverse()
+					first.caughtUp()
+					second.complete(request{Kind: cutover.Promote, Reverse: true, TimeoutSeconds: 10})
+					second.caughtUp()
+				}
+				require.Len(t, w.b.consume("orders", all), 3)
+			})
+		})
+	}
+}
+
+func TestConsumerOnTheStandbyOfAnotherRouteDoesNotMoveItsGroup(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		first, second := w.runTwoRoutes(`include: [payments], rename: "a.{topic}"`)
+		w.a.consume("payments", 2)
+		second.promoteAndReverse()
+		second.caughtUp()
+		w.b.consume("a.payments", 1)
+		w.a.AwaitCommitted(group, "payments", 0, 3)
+
+		w.a.consume("payments", 5)
+		second.command("groups", "sync", group, "--route", second.Route)
+		first.command("groups", "sync", group, "--route", first.Route)
+		require.Len(t, w.b.consume("a.payments", all), 7)
+	})
+}
+
+func TestTwoCopiesOfATopicAreNotBothMirroredBack(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		first, second := w.runTwoRoutes(`include: [orders], rename: "a.{topic}"`)
+		first.promoteAndReverse()
+		first.caughtUp()
+		second.refuses(status.FailbackImpossible, request{Kind: cutover.Promote, Reverse: true})
+	})
+}
