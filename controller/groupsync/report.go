@@ -37,7 +37,7 @@ func (r *round) publish() *Status {
 	for _, name := range r.names {
 		remembered := term.groups[name]
 		group, problems := r.summarize(name)
-		if group.State == "" { // all offsets of the group belong to other routes
+		if r.belongsToOtherRoutes(&group) {
 			remembered.current = r.start
 			continue
 		}
@@ -65,6 +65,21 @@ func (r *round) publish() *Status {
 	}
 	r.observe(status)
 	return status
+}
+
+// belongsToOtherRoutes reports whether all offsets of a group belong to other routes. During an outage of the source, the
+// last known offsets decide. The group would otherwise count as never read, and block a failover.
+func (r *round) belongsToOtherRoutes(group *Group) bool {
+	if group.Problem != SourceUnavailable || len(group.Partitions) > 0 {
+		return group.State == ""
+	}
+	known := r.term.groups[group.Group].commits
+	for p := range known {
+		if r.cutovers.Resuming[p.Topic] {
+			return false
+		}
+	}
+	return len(known) > 0
 }
 
 // summarize returns the status of a group, and one example for each of its problems.

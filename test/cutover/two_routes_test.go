@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 // runTwoRoutes is runWithGroup with a second route from a to b, whose section topics is given. Both select all groups.
@@ -70,5 +71,20 @@ func TestTwoCopiesOfATopicAreNotBothMirroredBack(t *testing.T) {
 		first.promoteAndReverse()
 		first.caughtUp()
 		second.refuses(status.FailbackImpossible, request{Kind: cutover.Promote, Reverse: true})
+	})
+}
+
+// After a round trip, the only offset of the group on the source is one that the other route has synced.
+func TestGroupOfAnotherRouteDoesNotBlockAFailover(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		first, second := w.runTwoRoutes("include: [payments]")
+		first.promoteAndReverse()
+		first.caughtUp()
+		w.b.consume("orders", 1)
+		first.promoteAndReverse()
+		second.command("groups", "sync", group, "--route", second.Route)
+
+		w.network.Set("a", "*", simulation.Refused)
+		second.complete(accepting(cutover.Failover, status.SourceReachable))
 	})
 }
