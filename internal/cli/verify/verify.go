@@ -102,7 +102,8 @@ type Result struct {
 	NotCompared []string `json:"not_compared"`
 	// AtRisk describes the target topics that delete data earlier than their source. Equal is false if there are any.
 	AtRisk []string `json:"at_risk,omitempty"`
-	// Warnings lists the configured topic names and patterns that are ignored or match no source topic.
+	// Warnings lists the configured topic names and patterns that are ignored or match no source topic, and why
+	// Difference may be harmless.
 	Warnings []string `json:"warnings,omitempty"`
 
 	shifted string   // the first record with different offsets; reported only if the records are equal
@@ -282,7 +283,7 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 	}
 	err := group.Wait()
 
-	for _, out := range outcomes {
+	for i, out := range outcomes {
 		found.Records += out.records
 		found.Bytes += out.bytes
 		found.Older += out.older
@@ -292,10 +293,21 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 		found.shifted = cmp.Or(found.shifted, out.shifted)
 		if out.difference != "" {
 			found.Difference = out.difference
+			found.Warnings = append(found.Warnings, pairs[i].otherExplanations()...)
 			return found, nil
 		}
 	}
 	return found, err
+}
+
+// otherExplanations returns why a correct copy can differ. After a round trip, nothing shows which direction has copied a
+// record.
+func (p *pair) otherExplanations() []string {
+	if p.filter == nil {
+		return nil
+	}
+	return []string{"topic " + p.source.Topic + " has a filter or a transform; a failback copies records unchanged, " +
+		"so the records that it has copied can appear as a difference"}
 }
 
 // plan pairs each source partition with its target partition and lists their offsets. It lists the standby's offsets

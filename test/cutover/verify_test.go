@@ -1,0 +1,29 @@
+package cutover
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/cli/verify"
+)
+
+func TestVerifyExplainsRecordsThatWereCopiedBackWithoutTheTransform(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics += ", overrides: {orders: {transform: {add_headers: {origin: a}}}}"
+		require.NoError(t, w.a.fake.CreateTopic("orders", 1, nil))
+		w.a.produce("orders", 3)
+		m := w.run()
+		m.caughtUp()
+		m.promoteAndReverse()
+		w.b.produce("orders", 1)
+		m.caughtUp()
+
+		var result verify.Result
+		printed := m.command("verify", "--config", w.configFile(), "--topics", "orders", "-o", "json")
+		require.NoError(t, json.Unmarshal([]byte(printed.Stdout), &result))
+		require.NotEmpty(t, result.Difference)
+		require.Len(t, result.Warnings, 1)
+	})
+}
