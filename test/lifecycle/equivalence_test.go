@@ -223,7 +223,8 @@ func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
 
 // checkForeignGaps checks that the mirror calls neither its own records nor a transaction marker the records of another producer.
 func (w *world) checkForeignGaps(t *topic, gaps []knownGap) {
-	written := t.had("written", "created", "lost", "deleted", "reset") || t.undone
+	// A producer that writes during `promote --reverse` can reach the cluster after it has become the standby.
+	written := t.had("written", "created", "lost", "deleted", "reset") || t.undone || t.raced
 	if written || w.has("second-deployment") || w.crashed && (w.compacted(t) || t.had("purged")) {
 		return
 	}
