@@ -57,6 +57,12 @@ func (p *pair) handle(rec *kgo.Record) (want *kgo.Record, keep bool, err error) 
 	return want, keep, nil
 }
 
+// mayAllBeOlder reports whether the target's records count as older than the source's log start offset if the clusters
+// have no record in common. In the reverse direction, they can also be new records that the mirror has not copied.
+func (p *pair) mayAllBeOlder() bool {
+	return p.olderAllowed && (!p.sourceLags || p.purged)
+}
+
 func (p *pair) describe(format string, args ...any) string {
 	return fmt.Sprintf("%s -> %s: ", p.source, p.target) + fmt.Sprintf(format, args...)
 }
@@ -375,7 +381,7 @@ func (l *lockstep) finish(ctx context.Context) error {
 
 // checkExtraRecords reports a record on the target that has no source record.
 func (l *lockstep) checkExtraRecords(ctx context.Context) error {
-	if l.out.records == 0 && l.olderAllowed && l.out.expired == 0 {
+	if l.out.records == 0 && l.mayAllBeOlder() && l.out.expired == 0 {
 		return nil // all records on the target predate the source's log start offset
 	}
 	for ; ; l.to.skip() {

@@ -118,6 +118,9 @@ func (t *tableComparison) setTarget(entry *row, rec *kgo.Record) error {
 		// A record without a key is unverifiable, because the log cleaner removes all such records.
 		return nil
 	}
+	if t.sourceLags { // the reverse direction has no filter, and may not have copied the record yet
+		return nil
+	}
 	// This target record may be correct although the source no longer has the original. Compaction removes the original
 	// when the source gets a newer record with the same key. If the route's filter drops that newer record, the target
 	// keeps the old record. The newer record can be a value, or a tombstone that compaction has removed too.
@@ -154,14 +157,16 @@ func (t *tableComparison) keepDifferences() {
 
 	for key, r := range t.rows {
 		beforeTargetStart := t.targetDeleted && firstSource != noEnd && r.source.offset < firstSource
+		beforeSourceStart := t.olderAllowed && r.target.offset < firstTarget && (firstTarget != noEnd || t.mayAllBeOlder())
 		retentionApplies := t.retention.expires(r.source.timestamp) || t.retention.satisfiedBy(t.to.bytes)
+		writtenOnTarget := t.sourceLags && r.target.present && r.target.offset >= t.targetStart
 		switch {
-		case r.source.present && r.source.offset < t.sourceStart:
+		case r.source.present && r.source.offset < t.sourceStart && !writtenOnTarget:
 			// The key was last written before the start of the comparison.
 		case !r.source.present && !t.since.IsZero() && r.target.timestamp < t.since.UnixMilli():
 		case r.source.afterCutover || r.target.afterCutover:
 			t.out.unchecked++
-		case !r.source.present && t.olderAllowed && r.target.offset < firstTarget:
+		case !r.source.present && beforeSourceStart:
 			t.out.older++
 		case !r.target.present && beforeTargetStart && retentionApplies:
 			t.out.expired++
