@@ -245,8 +245,10 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 			}
 		}
 	}
+	// No client moves with a topic that only the destination had. The opposite direction may have created its copy by now.
+	adopted := t.had("created-standby") && c.warnsOf("topic_created_on_target", t)
 	for _, access := range w.accesses() {
-		if !from.exists() || !to.exists() || t.ownACLs[access] || w.hasAccepted(accessBlockers) || c.changed || t.had("deleted", "replaced") ||
+		if adopted || !from.exists() || !to.exists() || t.ownACLs[access] || w.hasAccepted(accessBlockers) || c.changed || t.had("deleted", "replaced") ||
 			c.kind == failover && !c.synced {
 			t.ownACLs[access] = t.ownACLs[access] || from.access[access] != to.access[access]
 			continue
