@@ -162,10 +162,13 @@ func (d directions) retiredWith(retiring func(name string) bool) bool {
 
 // holdsPatterns reports whether neither direction discovers topics, and this direction's next failback must change that.
 func (d directions) holdsPatterns() bool {
-	if d.own.Patterns == history.PatternsOpposite {
-		return d.opposite == nil || d.opposite.Patterns == history.PatternsOpposite
+	switch {
+	case d.own.Patterns != history.PatternsOpposite:
+		return d.own.Patterns == history.PatternsPromoted
+	case d.opposite == nil: // of the directions that start again with an empty state, only the forward one discovers topics
+		return d.own.direction != route.Reverse
 	}
-	return d.own.Patterns == history.PatternsPromoted
+	return d.opposite.Patterns == history.PatternsOpposite
 }
 
 // needsListing reports whether the direction has work to do, or has a topic that an interrupted rebuild has stopped.

@@ -105,7 +105,10 @@ func cutoverDirection(pair directionPair, id route.Direction, req *cutover.Reque
 		}
 		return placement, err
 	}
-	return destination.Direction{Listed: hosted.Listed, Placement: sync.OnceValues(read)}
+	// A direction whose state was on a replaced cluster has no promotions left, and never responds. A failback or a
+	// retirement of the other direction must not wait for it.
+	irrelevant := hosted.CreateState != nil && !req.Kind.HasDestination()
+	return destination.Direction{Listed: hosted.Listed && !irrelevant, Placement: sync.OnceValues(read)}
 }
 
 // planOfDecision prefers the report of the plan that a request repeats, because the client may never have received it.

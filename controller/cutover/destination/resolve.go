@@ -27,7 +27,7 @@ type Route struct {
 
 // Direction is one direction of a Route.
 type Direction struct {
-	// Listed is false if the catalog says that the direction has no work.
+	// Listed is false if the catalog says that the direction has no work, or if its promotions are lost.
 	Listed bool
 	// Placement returns the response of the direction's leader, and the same result for each call. It is a function so
 	// that a direction on a lost cluster delays only the decisions that depend on it.
