@@ -378,15 +378,15 @@ func (m *Manager) MirroredBack(target string) bool {
 	return current != nil && current.env.directions().mirrorsBack(target)
 }
 
-// OppositeHas reports whether the opposite direction is known to mirror a target topic, or to have promoted it last.
-// Only a cutover may then give the topic to this direction. It does no I/O.
+// OppositeHas reports whether the opposite direction is known to mirror a target topic, to have promoted it last, or to
+// be failing it back. Only a cutover may then give the topic to this direction. It does no I/O.
 func (m *Manager) OppositeHas(target string) bool {
 	current := m.loaded()
 	if current == nil {
 		return false
 	}
 	both := current.env.directions()
-	return both.mirrorsBack(target) || both.promotedBack(target, time.Time{})
+	return both.mirrorsBack(target) || both.promotedBack(target, time.Time{}) || both.aboutToReceive(target)
 }
 
 // RestoreDocuments adds the missing documents of a backup to the store, and reloads the cutovers that the term keeps in

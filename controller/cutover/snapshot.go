@@ -104,6 +104,17 @@ func (d directions) failingBack() (records []*history.Promotion) {
 	return records
 }
 
+// aboutToReceive reports whether a running failback of the opposite direction includes a target topic that has no
+// promotion, because applications have created it since. A direction that has lost its state would discover that topic.
+func (d directions) aboutToReceive(target string) bool {
+	if d.opposite == nil || d.opposite.Promoted[target] != nil {
+		return false
+	}
+	return slices.ContainsFunc(d.opposite.plans.Running(), func(running *storedPlan) bool {
+		return running.Data.Kind == Failback && running.Active(target)
+	})
+}
+
 // resuming implements Manager.Resuming.
 func (d directions) resuming() map[string]bool {
 	topics := map[string]bool{}
