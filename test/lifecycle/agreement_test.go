@@ -82,13 +82,23 @@ func (w *world) checkAgreement(read *forecast, result cutoverResult) {
 	complete := len(read.dryRun.Partitions) > 0 && !slices.ContainsFunc(read.dryRun.Blockers, unreachable)
 	for _, c := range read.route.conditions {
 		limits := c.Failover == notReady && c.Code != failoverBlocked // that condition only repeats the blockers
-		if limits && !slices.Contains(listed, c.Code) && complete {
+		if limits && !slices.Contains(listed, c.Code) && complete && !w.concernsMovedTopics(c, read.selection) {
 			w.violate(12, "not-ready-but-not-in-plan/"+c.Code, read.topic, "the %s lists only %v: %s", read.kind, listed, c.Message)
 		}
 	}
 	if read.kind == failover {
 		w.checkFailoverVerdict(read, result)
 	}
+}
+
+// concernsMovedTopics reports whether a condition names only topics that are on the destination already, and that the
+// opposite direction has stopped. The direction that has promoted them reports them, but its cutovers do not move them.
+func (w *world) concernsMovedTopics(c condition, s selection) bool {
+	names := topicName.FindAllString(strings.Join(c.Subjects, " "), -1)
+	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
+		t := w.topicNamed(name)
+		return t.route == s.route || !t.stopped && !t.removed
+	})
 }
 
 // checkDryRun checks that a command is refused with exactly the blockers of its dry run. A plan that has started may
