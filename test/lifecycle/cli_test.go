@@ -113,7 +113,7 @@ func startOf(phase string) *regexp.Regexp {
 // reportedUnmatchedRecords reports whether a worker has logged that it copies records of a topic again, because its
 // takeover could not compare them with the target.
 func (w *world) reportedUnmatchedRecords(t *topic) bool {
-	event := regexp.MustCompile(`type=duplicates_possible .*topic=\S*` + t.name + ` .*cannot be matched`)
+	event := regexp.MustCompile(`type=duplicates_possible .*topic=\S*` + t.name + ` .*the target has records after the checkpoint`)
 	return event.MatchString(w.logs.String())
 }
 

@@ -803,11 +803,11 @@ func (w *world) offsetsMayDiffer(t *topic) bool {
 	return w.repeatedByTakeover(t)
 }
 
-// repeatedByTakeover reports whether a worker could not compare the records after its checkpoint, because the standby may have
+// repeatedByTakeover reports whether a worker could not compare the records after its checkpoint, because a cluster may have
 // removed them. The worker copies them again, at higher offsets, and must report that. See "Duplicates after a crash" in
 // guarantees.md.
 func (w *world) repeatedByTakeover(t *topic) bool {
-	return (w.crashed || w.cutOff) && (w.compacted(t) || t.had("purged-standby")) && w.reportedUnmatchedRecords(t)
+	return (w.crashed || w.cutOff) && (w.compacted(t) || t.had("purged")) && w.reportedUnmatchedRecords(t)
 }
 
 func (w *world) mostEventful() *topic {
