@@ -25,14 +25,30 @@ const (
 	maxPublishedMap = 2400
 )
 
-// readLineage sets term.loops. A lineage record that cannot be read keeps its previous value.
+// readLineage sets term.loops and term.returned. A lineage record that cannot be read keeps its previous value.
 func (r *round) readLineage(ctx context.Context) {
 	if r.source.err != nil || r.source.listing.Err != nil && r.term.loops != nil {
 		return
 	}
 	if found, err := fetchLineage(ctx, r.deps.Source, r.source.listing); err == nil {
 		r.term.loops = found
+		r.term.returned = returnedRoutes(found)
 	}
+}
+
+// returnedRoutes returns the routes that mirror a topic again after its promotion. The result covers whole routes, because
+// a topic that was created between a cutover and its failback has no promotion.
+func returnedRoutes(records map[string]lineage.Record) map[string]bool {
+	routes := map[string]bool{}
+	for _, record := range records {
+		for _, hop := range record.Hops {
+			ended := func(p lineage.Promotion) bool { return p.Ended && p.Topic == hop.Topic && p.From(hop.Cluster) }
+			if slices.ContainsFunc(record.Promoted, ended) {
+				routes[hop.Route] = true
+			}
+		}
+	}
+	return routes
 }
 
 // fetchLineage returns the lineage records of a cluster, by topic.
@@ -70,9 +86,12 @@ func (r *round) isCopy(topic string) bool {
 	return record.CopiesFrom(r.target.listing.ClusterID)
 }
 
-// writesOtherStandby reports whether another route runs against this one only because a cutover has reversed one of them.
-// Such routes are no two-way mirror. An offset in the other route's standby topic is from before that cutover, or from a
-// stray consumer. It must neither block this route, nor move the group on the active cluster.
+// writesOtherStandby reports whether another route writes a standby topic, and not the copy of a two-way mirror. Only the
+// route that mirrors a topic may sync or judge the offsets in its standby. Such an offset is from before a cutover, or from
+// a stray consumer. It must neither block this route, nor move the group on the active cluster.
+//
+// The clients of a two-way mirror move without a cutover, so a cutover is the evidence of a standby. The exception is a
+// topic that both sites have and mirror in the configured directions, for example after an undo.
 func (r *round) writesOtherStandby(hop lineage.Hop) bool {
 	own := r.deps.Route
 	opposite := own
@@ -81,7 +100,9 @@ func (r *round) writesOtherStandby(hop lineage.Hop) bool {
 	opposite.Direction = own.ID().Opposite().Direction
 
 	reversed := own.Direction == route.Reverse || route.ParseStorageKey(hop.Route).Direction == route.Reverse
-	return reversed && hop.Route != opposite.String()
+	_, atBothSites := r.copied[hop.Topic]
+	standby := reversed || r.term.returned[hop.Route] && !atBothSites
+	return standby && hop.Route != opposite.String()
 }
 
 // consumedCopies returns the source topics whose copies consumers read under another name, and the highest offset that a

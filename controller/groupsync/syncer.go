@@ -155,6 +155,7 @@ type syncState struct {
 	sourceStarts map[route.Partition]route.Offset
 
 	loops     map[string]lineage.Record // the last known lineage records on the source, by topic
+	returned  map[string]bool           // see returnedRoutes
 	surveyed  time.Time                 // see surveyInterval
 	producers map[string][]int64        // the last known producer IDs, by source topic
 

@@ -88,3 +88,40 @@ func TestGroupOfAnotherRouteDoesNotBlockAFailover(t *testing.T) {
 		second.complete(accepting(cutover.Failover, status.SourceReachable))
 	})
 }
+
+// The routes have opposite directions, but different topics. The group leaves its commits on b when it moves back.
+func TestOppositeRouteIgnoresTheStandbyAfterARoundTrip(t *testing.T) {
+	for name, prefix := range map[string]string{"same names": "", "renamed": "a."} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.file = fmt.Sprintf(`clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}}
+routes:
+  - {name: default, source: a, target: b, topics: {include: ["orders.*"], rename: "%s{topic}"}, sync: {groups: {include: [".*"]}}}
+  - {name: second, source: b, target: a, topics: {include: [payments]}, sync: {groups: {include: [".*"]}}}
+worker: {memory: %s}
+`, w.a.address, w.b.address, prefix, memory)
+				w.a.create("orders", 1)
+				w.a.produce("orders", 10)
+				w.a.consume("orders", 4)
+				w.b.create("payments", 1)
+				first := w.run()
+				second := first.on("second")
+				first.caughtUp()
+				first.promoteAndReverse()
+				w.b.create(prefix+"orders-new", 1)
+				w.a.AwaitValues("orders-new", w.b.produce(prefix+"orders-new", 2))
+				w.b.consume(prefix+"orders-new", 1)
+				w.b.consume(prefix+"orders", 1)
+				first.caughtUp()
+				first.promoteAndReverse()
+				first.caughtUp()
+
+				w.b.consume(prefix+"orders", 3) // a stray consumer
+				first.command("groups", "sync", group, "--route", first.Route)
+				second.command("groups", "sync", group, "--route", second.Route)
+				second.awaitProblems()
+				require.Len(t, w.a.consume("orders", all), 5)
+			})
+		})
+	}
+}
