@@ -209,8 +209,9 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]str
 		switch _, mirrored := selected[topic]; {
 		case !found(topic) && !slices.Contains(known, topic):
 			continue
-		// A failover of only the output may have left results on the source.
-		case mirrored || r.cutovers.Promoted[topic] && !r.cutovers.Settled[topic]:
+		// A failover of only the output may have left results on the source. A rebuild stops an output only for a
+		// while, and the commits must wait until the target has the results again.
+		case mirrored || r.cutovers.Resuming[topic] || r.cutovers.Promoted[topic] && !r.cutovers.Settled[topic]:
 			remembered.outputs = append(remembered.outputs, topic)
 		default:
 			remembered.unmirrored = append(remembered.unmirrored, topic)

@@ -130,6 +130,22 @@ func TestStreamsApplicationWaitsOnlyForItsOwnTopics(t *testing.T) {
 	r.expect(60, Exact)
 }
 
+func TestCommitWaitsForAnOutputThatARebuildHasStopped(t *testing.T) {
+	t.Parallel()
+	const changelog = "billing-count-changelog"
+	r := newRig(t)
+	r.setLog(changelog, 10, 10)
+	r.expect(50, Exact)
+
+	delete(r.more, changelog)
+	r.withCutovers(Cutovers{Resuming: map[string]bool{changelog: true}}, nil)
+	r.source.commit("billing", orders(0), 160)
+	r.expect(50, Earlier)
+	require.NotContains(t, r.codes(), status.OutputsNotMirrored)
+	r.setLog(changelog, 10, 10)
+	r.expect(60, Exact)
+}
+
 func TestInternalTopicBelongsToTheStreamsApplication(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -322,6 +338,18 @@ func TestCopyWithoutACommitGetsAnOffsetInTheOriginal(t *testing.T) {
 	r.expect(route.NoOffset, CopyOfTarget)
 	back.round()
 	r.expect(100, Exact)
+}
+
+func TestTwoWayMirrorTranslatesBackAfterAnUndo(t *testing.T) {
+	t.Parallel()
+	r, back := twoSites(t)
+	copied := route.Partition{Topic: "b.orders"}
+	records := r.source.offsets[lineage.Group("back")]
+	undone := []lineage.Promotion{{Cluster: "b", Topic: "orders", Ended: true}}
+	records[copied] = groups.Committed{Metadata: lineage.WithPromoted(records[copied].Metadata, undone)}
+	r.source.commit("billing", copied, 70)
+	back.round()
+	r.expect(170, Exact)
 }
 
 func TestOffsetInAStandbyIsNotTranslatedBack(t *testing.T) {
