@@ -17,7 +17,7 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 	for _, running := range own.plans.Running() {
 		conditions = append(conditions, status.CutoverInProgress.OfRoute(running.ID).From(running.Started))
 	}
-	conditions = slices.Concat(conditions, env.watcher.Conditions(own.State), env.inspector.Conditions())
+	conditions = slices.Concat(conditions, gapConditions(env, own, assigned), env.inspector.Conditions())
 	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.State), rebuildConditions(both))
 	conditions = append(conditions, env.consumers.conditions(own)...)
 
@@ -45,6 +45,15 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 		}
 	}
 	return promoted, conditions
+}
+
+// gapConditions returns the conditions of the known gaps. It omits target_deleted_records for a topic that has left the
+// direction: the source has the records, and the direction cannot rebuild the topic. The gap stays stored, so the condition
+// returns with the topic. The other gaps stay reported, because their records may be lost.
+func gapConditions(env *environment, own *snapshot, assigned []string) []status.Condition {
+	return slices.DeleteFunc(env.watcher.Conditions(own.State), func(c status.Condition) bool {
+		return c.Code == status.TargetDeletedRecords && own.removed(c.Subjects[0]) && !slices.Contains(assigned, c.Subjects[0])
+	})
 }
 
 // outcomeOf returns what has become of a promoted topic, as a condition of the route.

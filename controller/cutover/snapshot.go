@@ -48,6 +48,15 @@ func (s *snapshot) knows(name string) bool {
 	return mirrored || s.Promoted[name] != nil || s.excluded(name)
 }
 
+// removed reports whether a topic is known to be neither mirrored, nor promoted, nor stopped by a plan or a rebuild.
+func (s *snapshot) removed(name string) bool {
+	if s.Promoted[name] != nil || s.Rebuilds[name] != nil || s.plans.Busy(name) {
+		return false
+	}
+	_, mirrored := s.mirrored[name]
+	return s.excluded(name) || s.mirroredKnown && !mirrored
+}
+
 // ended and idle are the fields of Activity.
 func (s *snapshot) ended() bool { return s.Patterns != history.PatternsHere && s.mirrorsNothing() }
 func (s *snapshot) idle() bool  { return s.ended() && len(s.Unsettled()) == 0 }

@@ -67,6 +67,19 @@ func TestRecordsThatTheStandbyHasDeletedStayReportedAfterAPromote(t *testing.T) 
 	})
 }
 
+func TestDeletedRecordsAreReportedOnlyWhileTheRouteHasTheTopic(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("other", 1)
+		m, _ := w.deleteOnStandby()
+		m.succeed("topics", "remove", "orders", "--yes")
+		m.awaitProblems()
+		m.succeed("status")
+
+		m.succeed("topics", "add", "orders")
+		m.awaitProblems(status.TargetDeletedRecords)
+	})
+}
+
 func TestVerifyFailsUntilDeletedRecordsAreAccepted(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m, _ := w.deleteOnStandby()
