@@ -251,6 +251,7 @@ func (l *leader) watchStandby(ctx context.Context) {
 }
 
 func (l *leader) checkTargetTopics(ctx context.Context) {
+	l.env.own.unmirrored().rememberSource()
 	if err := l.env.own.unmirrored().refresh(ctx); err != nil {
 		l.log.Debug("failed to check the target for topics that are not mirrored; retrying", "error", err)
 	}

@@ -90,6 +90,9 @@ func previewRetire(ctx context.Context, env *environment, try *attempt) error {
 	}
 	maps.DeleteFunc(created, func(name string, _ observe.Topic) bool { return try.Plan.Active(name) })
 	try.data.WholeRoute = len(created) == 0 && both.retiredWith(try.Plan.Active)
+	if try.data.WholeRoute {
+		env.own.unmirrored().warnBeforeRetirement(ctx, try)
+	}
 
 	mirroredBack := len(measured.Promoted) < len(try.Names())
 	if mirroredBack { // an operator who has lost the target may mean to give up that cluster

@@ -23,6 +23,8 @@ type unmirroredTopics struct {
 	env     *environment
 	listing backoff.Mutex // keeps an older list from replacing a newer one
 	latest  atomic.Pointer[map[string]observe.Topic]
+	// onSource holds the latest conditions of the opposite direction, which has no leader while the source is down.
+	onSource atomic.Pointer[[]status.Condition]
 }
 
 // list returns the result of the latest refresh by source topic, without the topics that a cutover has added since. It
@@ -157,6 +159,28 @@ func (u *unmirroredTopics) conditions() (all []status.Condition) {
 		}
 	}
 	return all
+}
+
+// rememberSource updates onSource if this process leads the opposite direction. It does no I/O.
+func (u *unmirroredTopics) rememberSource() {
+	if opposite, _ := u.env.opposite(); opposite != nil {
+		conditions := opposite.unmirrored().conditions()
+		u.onSource.Store(&conditions)
+	}
+}
+
+// warnBeforeRetirement lists the topics whose only copy a retirement of the whole route gives up. It uses the last known
+// topics if the source cannot be read.
+func (u *unmirroredTopics) warnBeforeRetirement(ctx context.Context, try *attempt) {
+	if try.observed.Source.Err == nil {
+		_ = refreshUnmirrored(ctx, u.env)
+	}
+	u.rememberSource()
+	if known := u.onSource.Load(); known != nil {
+		for _, condition := range *known {
+			try.found.AddTopic(finding.Warns.On(status.TopicNotMirrored), condition.Subjects[0], "only on {source}")
+		}
+	}
 }
 
 // refreshUnmirrored refreshes the lists of both directions. At most one of them reads the clusters.

@@ -1131,6 +1131,12 @@
   failover: not ready
   promote_warns: true
   ignorable: true
+  in:
+    retire:
+      summary: the retirement gives up the only copy of topics that neither direction mirrors
+      remedy: >-
+        If the topics are needed, copy them before the retirement, as `causeway status --route ROUTE` describes. After the
+        retirement, keep {source} until another route has copied them.
 - code: internal_topics_renamed
   severity: info
   summary: the route renames the internal topics of Kafka Streams applications, which would start on the target without their state

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -76,4 +77,32 @@ func TestRetiringSomeTopicsLeavesTheOthersMirrored(t *testing.T) {
 		w.a.create("new", 1)
 		w.b.AwaitValues("new", w.a.produce("new", 1))
 	})
+}
+
+func TestRetirementNamesATopicThatOnlyTheStandbyHas(t *testing.T) {
+	for _, standby := range []string{"running", "just lost", "without a leader"} {
+		t.Run(standby, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.extra = stateInKafka
+				m := w.mirroring("orders")
+				m.moveTo("b")
+				back := m.in(route.Reverse)
+				w.a.create("late", 1)
+				w.a.produce("late", 1)
+				if standby != "running" {
+					back.awaitProblems(status.TopicNotMirrored)
+					w.a.lose()
+				}
+				if standby == "without a leader" {
+					holds(t, func() bool { return m.wait("") != nil })
+				}
+
+				warnings := codes(m.do(cutover.Retire).Warnings)
+				require.Contains(t, warnings, status.TopicNotMirrored)
+				if standby == "without a leader" {
+					require.Contains(t, warnings, status.ActiveClusterUnknown)
+				}
+			})
+		})
+	}
 }
