@@ -248,10 +248,19 @@ func (m *Manager) Comparison(assigned []string) status.Comparison {
 	return current.env.comparer.Comparison(assigned, failoverConflicts(current.env.directions()))
 }
 
-// Compare renews the observation of Comparison. It does nothing unless this controller is the leader.
+// Compare renews the observation of Comparison. It also repeats a round of group sync that has found a partition starting.
+// It does nothing unless this controller is the leader.
 func (m *Manager) Compare(ctx context.Context) {
-	if current := m.loaded(); current != nil {
-		current.env.comparer.Refresh(ctx)
+	current := m.loaded()
+	if current == nil {
+		return
+	}
+	env := current.env
+	env.comparer.Refresh(ctx)
+
+	starting := func(group groupsync.Group) bool { return group.Problem == groupsync.NotMirroring }
+	if synced := env.lastSync(); synced != nil && slices.ContainsFunc(synced.Groups, starting) {
+		_, _ = env.Groups.SyncNow(ctx, groupsync.Request{}) // after an error, the previous round stays in the status
 	}
 }
 

@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -206,4 +208,24 @@ func TestGroupsAreSyncedAgainAfterTheSourceWasReplaced(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestGroupIsSyncedWhenTheWaitForANewTopicEnds(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.file = fmt.Sprintf(`clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}}
+routes:
+  - {name: default, source: a, target: b, topics: {include: [orders]}, sync: {groups: {include: [".*"], interval: 1m}}}
+worker: {memory: %s}
+`, w.a.address, w.b.address, memory)
+		w.a.create("orders", 1)
+		w.a.produce("orders", 2)
+		w.a.consume("orders", 1)
+		slow := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Topic: "orders", Err: kerr.NotController, Count: -1})
+		m := w.run()
+		holds(t, func() bool { return m.wait("") != nil }) // the pause between the rounds of group sync grows
+
+		slow.Remove()
+		m.succeed("wait")
+		require.NotContains(t, m.command("status").Stdout, string(status.GroupNotSynced))
+	})
 }
