@@ -48,6 +48,8 @@ type Deps struct {
 	TopicsGrew func()
 	// AfterFailover returns the ACLs and the configs that a failover of the topics would apply. It may be nil.
 	AfterFailover func(ctx context.Context, topics []metasync.Topic) (metasync.Forecast, error)
+	// SyncACLs runs a round of ACL sync if that is possible now, and reports whether it has succeeded. It may be nil.
+	SyncACLs func(ctx context.Context) bool
 }
 
 // Job keeps the inventory of one route. Its methods are safe for concurrent use.
@@ -186,14 +188,14 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 		return nil, err
 	}
 	defer j.runLock.Unlock()
-	f, err := read(ctx, j.cfg, j.deps, topics)
+	found, err := j.readItems(ctx, topics)
+	if err == nil && j.syncNewACLs(ctx, found) {
+		found, err = j.readItems(ctx, topics)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if err = ctx.Err(); err != nil {
-		return nil, err
-	}
-	found := uncoveredItems(j.cfg, f)
+
 	now := time.Now()
 	j.tracker.Stamp(now, found, nil)
 	j.mu.Lock()
@@ -204,6 +206,23 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	j.latest = status.Observed(now.Add(validity), found...)
 	j.topics = topics
 	return found, nil
+}
+
+func (j *Job) readItems(ctx context.Context, topics []metasync.Topic) ([]status.Condition, error) {
+	f, err := read(ctx, j.cfg, j.deps, topics)
+	if err != nil {
+		return nil, err
+	}
+	return uncoveredItems(j.cfg, f), ctx.Err()
+}
+
+// syncNewACLs runs ACL sync if the target has just begun to lack an ACL, and reports whether it has done so. The forecast
+// has only the ACLs of the latest round, so a newer ACL would otherwise block a promote that is going to copy it.
+func (j *Job) syncNewACLs(ctx context.Context, found []status.Condition) bool {
+	j.mu.Lock()
+	wasCovered := !j.latest.ValidUntil.IsZero() && !status.Has(j.latest.Conditions, status.ACLNotOnTarget)
+	j.mu.Unlock()
+	return wasCovered && status.Has(found, status.ACLNotOnTarget) && j.deps.SyncACLs != nil && j.deps.SyncACLs(ctx)
 }
 
 // checkLeaders finds the offline partitions and the added ones. The clusters are independent, because the target matters

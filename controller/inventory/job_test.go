@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -113,6 +114,20 @@ func TestRunRetriesSoonAfterARefreshHasFoundAnItem(t *testing.T) {
 		await(t, j, false)
 		require.Less(t, time.Since(started), interval, "the job has waited for its next regular run")
 	})
+}
+
+func TestACLThatIsNewerThanTheLatestSyncIsNoItem(t *testing.T) {
+	t.Parallel()
+	source := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+	target := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+	j := newJob(t, source.ListenAddrs(), target.ListenAddrs(), "orders")
+	acl := acls("allow app write transactional_id tx")
+	j.deps.SyncACLs = func(ctx context.Context) bool { return len(j.deps.Target.Admin.CreateBindings(ctx, acl)) == 0 }
+	await(t, j, true)
+
+	require.Empty(t, j.deps.Source.Admin.CreateBindings(t.Context(), acl))
+	require.NoError(t, j.Refresh(t.Context()))
+	require.Empty(t, j.Observation().Conditions)
 }
 
 func TestDeniedMarkersAreAnItem(t *testing.T) {

@@ -209,6 +209,17 @@ func (s *Syncer) Sync(ctx context.Context) (ready bool, err error) {
 	return ready, err
 }
 
+// SyncACLs is like Sync for the ACLs, and reports whether a round has succeeded. Only the leader may call it. It does not
+// wait for a running round, which may be waiting for an unreachable source.
+func (s *Syncer) SyncACLs(ctx context.Context) bool {
+	if !s.enabled(ACLs) || !s.syncing.TryLock() {
+		return false
+	}
+	defer s.syncing.Unlock()
+	_, err := s.syncKind(ctx, ACLs)
+	return err == nil
+}
+
 func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err error) {
 	limited, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()

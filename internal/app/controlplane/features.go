@@ -171,6 +171,7 @@ func (c *Controller) newInventory() *inventory.Job {
 	deps.TopicsGrew = func() { c.DiscoverSoon() }
 	if c.configs != nil {
 		deps.AfterFailover = c.configs.AfterFailover
+		deps.SyncACLs = c.configs.SyncACLs
 	}
 
 	return inventory.New(inventory.Config{
