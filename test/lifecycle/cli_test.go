@@ -393,6 +393,11 @@ var pauseVerbs = map[bool]string{true: "pause", false: "resume"}
 
 func (w *world) setRoutePaused(paused bool) {
 	w.causeway("routes", pauseVerbs[paused], routeName)
+	if !paused {
+		for _, p := range w.processes {
+			p.stateOpened = time.Now()
+		}
+	}
 }
 
 func (w *world) setTopicPaused(t *topic, paused bool) {
@@ -854,6 +859,11 @@ func (s status) problems() (codes []string) {
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(codes)))
+}
+
+// reportsDamagedState reports whether the status tells the operator to stop all processes because of the state topic.
+func (s status) reportsDamagedState() bool {
+	return strings.Contains(s.String(), "the state store is damaged")
 }
 
 func (s status) remedies() (all []remedy) {

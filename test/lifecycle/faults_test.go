@@ -164,6 +164,9 @@ func (w *world) replace(s *site) {
 	s.cluster.close()
 	w.net.Reset(s.name)
 	w.startSite(s)
+	for _, p := range w.processes {
+		p.missedCluster = p.missedCluster || w.has("same-cluster-id") && time.Since(p.stateOpened) < statusAge
+	}
 	for _, t := range w.topics {
 		t.noteDeleted(s)
 		t.note("replaced", s)

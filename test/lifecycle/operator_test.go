@@ -568,6 +568,10 @@ func (w *world) addTopic(t *topic) {
 // followRemedies does what the status tells the operator to do.
 func (w *world) followRemedies() {
 	status := w.status()
+	if status.reportsDamagedState() && slices.ContainsFunc(w.processes, func(p *process) bool { return p.missedCluster }) {
+		w.restart()
+		return
+	}
 	for _, t := range w.topics {
 		if t.stopped {
 			w.repeatRebuild(t)

@@ -43,6 +43,10 @@ type process struct {
 	host        string             // changes at each start, so that a killed process stays cut off
 	stop        context.CancelFunc // nil if the process is killed
 	frozen      bool
+	stateOpened time.Time // the latest start or `routes resume`, either of which can create the state topic
+	// missedCluster is true if a cluster was replaced before the process may have listed its topics. With the same cluster
+	// ID, the process cannot distinguish that from a deleted state topic.
+	missedCluster bool
 }
 
 // world is the state of one run.
@@ -303,6 +307,8 @@ func (w *world) watchDeletions(c *simulation.Conn) {
 func (w *world) launch(p *process) {
 	p.host = w.unique(p.id + "-")
 	p.frozen = false
+	p.stateOpened = time.Now()
+	p.missedCluster = false
 	p.Process = w.startProcess(w.host(p.host), w.processArgs(p)...)
 	p.stop = p.Terminate
 }
