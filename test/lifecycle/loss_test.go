@@ -223,6 +223,10 @@ func (w *world) checkListed(listed []uniqueRange) {
 		if t.recopied || w.usedByClients(t) || slices.ContainsFunc(w.sites[:], unreadable) {
 			continue
 		}
+		// The log cleaner may remove a copy before the deletion, so a rebuild lists all records of an inexact stranded gap.
+		if one.Code == strandedRecords && w.compacted(t) && w.hasInexactGap(t) {
+			continue
+		}
 
 		if !slices.ContainsFunc(slices.Collect(maps.Values(t.holdings)), func(h holding) bool { return h.isUniqueIn(t, one) }) {
 			w.violate(10, "listed-although-copied/"+one.Code, t, "both clusters have all records of %+v", one)

@@ -221,6 +221,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 			w.skipExport(t)
 		}
 	}
+	w.learnInexactTails(kind, s)
 	abandonedBefore := len(w.abandoned)
 	w.abandonAccepted(kind, s, accept)
 
@@ -492,6 +493,15 @@ func (w *world) skipExport(t *topic) {
 			for _, e := range p.entries {
 				e.saved = e.saved || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) })
 			}
+		}
+	}
+}
+
+// learnInexactTails reads the gaps of compacted topics before a rebuild removes them, because checkExport needs them.
+func (w *world) learnInexactTails(kind string, s selection) {
+	for _, t := range w.selected(s) {
+		if mayRebuild(kind) && len(w.faults) == 0 && t.generation > 0 && w.compacted(t) {
+			t.inexact = w.hasInexactGap(t)
 		}
 	}
 }
