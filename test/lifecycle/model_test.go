@@ -118,6 +118,8 @@ type group struct {
 	started bool // it has committed an offset
 	known   bool // the mirror had the time to see that
 	unread  map[*record]bool
+	// movedWithoutOffsets is true if a cutover has left its offsets on the standby. They are ahead until it commits again.
+	movedWithoutOffsets bool
 }
 
 func newGroups() map[string]*group {

@@ -305,9 +305,10 @@ func (t *topic) move(next phase) {
 	t.phase = next
 	t.generation++
 	t.ready = false
-	for name := range t.groups {
+	for name, old := range t.groups {
 		if !slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {
 			t.groups[name] = newGroups()[name] // the new active cluster does not know the group
+			t.groups[name].movedWithoutOffsets = old.started || old.movedWithoutOffsets
 		}
 	}
 }
@@ -710,7 +711,7 @@ func (w *world) checkCorrectSetup() {
 		w.produce(t, t.active, 1)
 		w.read(true)
 		for name, g := range t.groups {
-			if g.started || w.runsOn(t.active, name, t) {
+			if g.started || g.movedWithoutOffsets || w.runsOn(t.active, name, t) {
 				w.consume(t, t.active, name, "all", 1000)
 			}
 		}
