@@ -282,6 +282,9 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	w.settled, result.disturbed = false, w.pending.disturbed
 	w.aclsSynced = w.aclsSynced && !result.done
 	for t, on := range before {
+		if kind == failback && t.phase == mirroring && !t.stopped { // it is already done, and changes and exports nothing
+			continue
+		}
 		if result.done && !result.disturbed && slices.Contains(result.topics, t.name) && result.exported != nil {
 			now := t.on
 			t.on = on
