@@ -164,7 +164,7 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 
 	clusters := Clusters(verdict.Route.Unreachable != "source")
 	observed, err := o.Logs(ctx, topics, clusters)
-	if err == nil && deletedPastCheckpoint(observed, verdict) {
+	if err == nil && differsPastCheckpoint(observed, verdict) {
 		limited, cancel := context.WithTimeout(ctx, o.timeout)
 		defer cancel()
 		o.deps.Mirror.CommitCheckpoints(limited)
@@ -179,13 +179,20 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 	return observed.WithStatus(verdict, start), nil
 }
 
-// deletedPastCheckpoint reports whether the target has deleted copies that no stored offset map has yet. Neither the
-// comparison nor group sync would notice that before the next worker.commit_interval.
-func deletedPastCheckpoint(observed *Observation, verdict *status.Status) bool {
+// differsPastCheckpoint reports whether the target has deleted copies that no stored offset map has yet, or has other
+// records between them. No comparison would notice that before the next worker.commit_interval.
+func differsPastCheckpoint(observed *Observation, verdict *status.Status) bool {
 	return slices.ContainsFunc(observed.Partitions, func(p route.Partition) bool {
 		checkpoint, started := observed.Started(p)
-		passed := started && observed.Target.Of(observed.TargetOf(p)).Start > max(0, checkpoint.TargetOffset)
-		return passed && StatusOf(verdict, p).Acked > checkpoint.SourceOffset
+		reported := StatusOf(verdict, p)
+		copied := reported.Acked - checkpoint.SourceOffset
+		if !started || copied <= 0 {
+			return false
+		}
+
+		stored := max(0, checkpoint.TargetOffset)
+		deleted := observed.Target.Of(observed.TargetOf(p)).Start > stored
+		return deleted || reported.TargetEnd-stored > copied && observed.Exclusive(p)
 	})
 }
 

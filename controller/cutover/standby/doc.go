@@ -6,7 +6,7 @@
 // The package guarantees the following:
 //   - The background observation queries no worker, and holds no lock that a failover without the source needs. It reads
 //     records only to confirm that the target has deleted them too early. It requests new checkpoints only if the
-//     target has deleted records after the stored ones.
+//     target has deleted or foreign records after the stored ones.
 //   - A topic that was not observed recently makes the comparison unknown.
 //   - A difference that only the source can show is kept until both clusters have been read again, or the term ends.
 package standby
