@@ -208,38 +208,41 @@ func (d *decision) resetOffset(ctx context.Context, to route.OffsetSpec) (route.
 	return offset, nil
 }
 
-// findSourceLoss sets d.sourceLost. After an unclean leader election, the source can have new records at offsets that the
-// checkpoint has passed (KIP-320). A reset to a later offset skips those records too, and it discards the leader epoch
-// that shows the divergence.
-func (d *decision) findSourceLoss(ctx context.Context) error {
-	if d.at.LeaderEpoch < 0 || d.at.SourceOffset <= 0 || d.at.SourceTopicID.Differs(d.next.SourceTopicID) {
-		return nil
+// sourceLoss returns how many offsets before a checkpoint the source has lost. After an unclean leader election, the source
+// can have new records at offsets that the checkpoint has passed (KIP-320). A reset to a later offset skips those records
+// too, and it discards the leader epoch that shows the divergence.
+func sourceLoss(ctx context.Context, source *wire.Client, pair *topics.Pair, at *offsets.Checkpoint) (route.Offset, error) {
+	if at.LeaderEpoch < 0 || at.SourceOffset <= 0 {
+		return 0, nil
 	}
-	leader, err := topics.Leader(d.pair.Source, d.source)
+	leader, err := topics.Leader(pair.Source, at.Partition)
 	if err != nil {
-		return fmt.Errorf("source: %w", err)
+		return 0, err
 	}
 
-	query := wire.EpochQuery{Partition: d.source, CurrentLeaderEpoch: -1, LeaderEpoch: d.at.LeaderEpoch}
-	ends, err := d.deps.Source.OffsetsForLeaderEpoch(ctx, leader, []wire.EpochQuery{query})
-	epoch, found := ends[d.source]
+	query := wire.EpochQuery{Partition: at.Partition, CurrentLeaderEpoch: -1, LeaderEpoch: at.LeaderEpoch}
+	ends, err := source.OffsetsForLeaderEpoch(ctx, leader, []wire.EpochQuery{query})
+	epoch, found := ends[at.Partition]
 	switch err = cmp.Or(err, epoch.Err); {
 	case errclass.DeniedOrUnsupported(err): // the worker cannot detect a divergence by the leader epoch either
 	case err != nil:
-		return fmt.Errorf("source: find the end of leader epoch %d: %w", d.at.LeaderEpoch, err)
+		return 0, fmt.Errorf("find the end of leader epoch %d: %w", at.LeaderEpoch, err)
 	case found && epoch.End >= 0:
-		d.sourceLost = max(0, d.at.SourceOffset-epoch.End)
+		return max(0, at.SourceOffset-epoch.End), nil
 	}
-	return nil
+	return 0, nil
 }
 
 // storeReset reports which records the reset skips or repeats, and then stores d.next.
 func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
-	if !to.IsTarget() {
-		if err := d.findSourceLoss(ctx); err != nil {
-			return err
+	if !to.IsTarget() && !d.at.SourceTopicID.Differs(d.next.SourceTopicID) {
+		lost, err := sourceLoss(ctx, d.deps.Source, d.pair, &d.at)
+		if err != nil {
+			return fmt.Errorf("source: %w", err)
 		}
+		d.sourceLost = lost
 	}
+
 	was := d.at.SourceOffset - d.sourceLost
 	now := d.next.SourceOffset
 	if d.at.Padding.Active() && now > d.at.Padding.To {
