@@ -92,30 +92,37 @@ func (o *Opposite) Others() cutover.Others {
 			found.Gateways = append(found.Gateways, other.Cutovers.Gateways())
 		}
 
-		topics := other.Topics.Copied()
-		if len(topics) > 0 && o.routes.SameCluster(other.Source, own.Source) {
+		if len(other.Topics.Copied()) > 0 && o.routes.SameCluster(other.Source, own.Source) {
 			found.SameSource = append(found.SameSource, other.Name)
 		}
-		for _, topic := range topics {
-			conflict := func(target string) {
-				found.Conflicts[target] = fmt.Errorf(
-					"route %s writes topic %s on %s; `causeway promote --to %s --topics %s --route %s` ends that",
-					id.Name, topic.Target, other.Target.Name, other.Target.Name, topic.Source, id.Name)
-			}
-			if toTarget { // the opposite direction would copy the records of that route to the source
-				found.Writers[topic.Target] = id
-				conflict(topic.Target)
-			}
-			if toSource && o.routes.SameCluster(other.Source, own.Target) {
-				// A two-way mirror copies the topic to the source already.
-				conflict(topic.Source)
-			}
-			if toSource { // the records of that route would stay on the source, where no client reads them
-				conflict(own.Topics.TargetName(topic.Target))
-			}
-		}
+		o.addConflicts(&found, id, other)
 	}
 	return found
+}
+
+// addConflicts adds the topics that another route writes on one of this direction's clusters.
+func (o *Opposite) addConflicts(found *cutover.Others, id route.ID, other *Direction) {
+	own := o.routes.Own
+	toSource := o.routes.SameCluster(other.Target, own.Source)
+	toTarget := o.routes.SameCluster(other.Target, own.Target)
+	for _, topic := range other.Topics.Copied() {
+		conflict := func(target string) {
+			found.Conflicts[target] = fmt.Errorf(
+				"route %s writes topic %s on %s; `causeway promote --to %s --topics %s --route %s` ends that",
+				id.Name, topic.Target, other.Target.Name, other.Target.Name, topic.Source, id.Name)
+		}
+		if toTarget { // the opposite direction would copy the records of that route to the source
+			found.Writers[topic.Target] = id
+			conflict(topic.Target)
+		}
+		if toSource && o.routes.SameCluster(other.Source, own.Target) {
+			// A two-way mirror copies the topic to the source already.
+			conflict(topic.Source)
+		}
+		if toSource { // the records of that route would stay on the source, where no client reads them
+			conflict(own.Topics.TargetName(topic.Target))
+		}
+	}
 }
 
 // readFromTarget returns cutover.Others.ReadFromTarget.

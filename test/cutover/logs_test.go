@@ -68,7 +68,7 @@ func TestRecordsThatTheStandbyHasDeletedStayReportedAfterAPromote(t *testing.T) 
 }
 
 func TestDeletedRecordsAreReportedOnlyWhileTheRouteHasTheTopic(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.a.create("other", 1)
 		m, _ := w.deleteOnStandby()
 		m.succeed("topics", "remove", "orders", "--yes")

@@ -66,7 +66,7 @@ func TestConsumerOnTheStandbyOfAnotherRouteDoesNotMoveItsGroup(t *testing.T) {
 }
 
 func TestTwoCopiesOfATopicAreNotBothMirroredBack(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		first, second := w.runTwoRoutes(`include: [orders], rename: "a.{topic}"`)
 		first.promoteAndReverse()
 		first.caughtUp()
@@ -76,7 +76,7 @@ func TestTwoCopiesOfATopicAreNotBothMirroredBack(t *testing.T) {
 
 // After a round trip, the only offset of the group on the source is one that the other route has synced.
 func TestGroupOfAnotherRouteDoesNotBlockAFailover(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		first, second := w.runTwoRoutes("include: [payments]")
 		first.promoteAndReverse()
 		first.caughtUp()
