@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -92,20 +93,21 @@ func (o *Opposite) Others() cutover.Others {
 			found.Gateways = append(found.Gateways, other.Cutovers.Gateways())
 		}
 
-		if len(other.Topics.Copied()) > 0 && o.routes.SameCluster(other.Source, own.Source) {
+		topics := other.Topics.Copied()
+		if len(topics) > 0 && o.routes.SameCluster(other.Source, own.Source) {
 			found.SameSource = append(found.SameSource, other.Name)
 		}
-		o.addConflicts(&found, id, other)
+		o.addConflicts(&found, id, other, topics)
 	}
 	return found
 }
 
 // addConflicts adds the topics that another route writes on one of this direction's clusters.
-func (o *Opposite) addConflicts(found *cutover.Others, id route.ID, other *Direction) {
+func (o *Opposite) addConflicts(found *cutover.Others, id route.ID, other *Direction, topics []metasync.Topic) {
 	own := o.routes.Own
 	toSource := o.routes.SameCluster(other.Target, own.Source)
 	toTarget := o.routes.SameCluster(other.Target, own.Target)
-	for _, topic := range other.Topics.Copied() {
+	for _, topic := range topics {
 		conflict := func(target string) {
 			found.Conflicts[target] = fmt.Errorf(
 				"route %s writes topic %s on %s; `causeway promote --to %s --topics %s --route %s` ends that",

@@ -113,13 +113,15 @@ func Gaps(observed *observe.Observation, effect finding.Effect) (found finding.S
 				rule = effect.On(rule.Code).UnlessAccepted()
 			}
 			rule.Resolved = !gap.Accepted.IsZero()
+			listed := !rule.Resolved || rule.Code == status.TargetDeletedRecords && effect == finding.Warns
+			if !listed {
+				continue
+			}
 
 			detail := gaps.Describe(&gap, "{source}", "{target}")
-			switch listed := !rule.Resolved || rule.Code == status.TargetDeletedRecords && effect == finding.Warns; {
-			case !listed:
-			case rule.Code == status.KnownGaps: // route.readiness.ignore names the topic, as the status does
+			if rule.Code == status.KnownGaps { // route.readiness.ignore names the topic, as the status does
 				found.AddTopic(rule, name, fmt.Sprintf("partition %d, %s", gap.Partition, detail))
-			default:
+			} else {
 				found.AddPartition(rule, route.Partition{Topic: name, Partition: gap.Partition}, detail)
 			}
 		}
