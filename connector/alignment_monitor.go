@@ -75,6 +75,9 @@ func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string)
 		return status.AlignmentDifferent, fmt.Sprintf("source offset %d is target offset %d: %s", a.Source, a.Target, cause)
 	case slices.ContainsFunc(a.Shifted, func(s route.Shift) bool { return !s.Inexact }):
 		return status.AlignmentDifferent, route.DescribeShifts(a.Shifted)
+	case a.Displaced:
+		return status.AlignmentDifferent, fmt.Sprintf("the target has stored the records from source offset %d on at other "+
+			"offsets: it has lost records, or has a surplus marker or records from another producer", a.Source)
 	case len(a.Shifted) > 0:
 		return status.AlignmentUnknown, route.DescribeShifts(a.Shifted) + "; `causeway verify --preserve-offsets` compares them"
 	case a.Target != a.Source:

@@ -17,6 +17,9 @@ type aligner struct {
 
 	duplicate bool // HandleDuplicate was called for the next response
 	logReads  int  // takeovers that unexpected offsets have caused since the checkpoint last passed a batch
+	// displacedTo is the source offset after the first record of the latest batch that was stored at other offsets, and
+	// that the checkpoint could not pass at once.
+	displacedTo route.Offset
 }
 
 func newAligner(s *Stream, plan *Plan, at *offsets.Checkpoint) *aligner {
@@ -138,6 +141,9 @@ func (l *Lane) acceptOffsetLocked(e *entry, base route.Offset) bool {
 	a := l.align
 	if !l.observeLocked(base) && !l.report.has(condForeign) && a.logReads < maxLogReads {
 		a.logReads++
+		if base >= 0 && base != e.first && e.records == e.sourceRecords {
+			a.displacedTo = e.first + 1
+		}
 		return false
 	}
 	if base >= 0 {
@@ -154,6 +160,7 @@ type Alignment struct {
 	Shifted        []route.Shift // omits the records that the source has deleted
 	Filling        bool          // markers are about to close the difference between Source and Target
 	Refusal        string        // why holes are not being filled, or ""
+	Displaced      bool          // the target has stored a batch after the checkpoint at other offsets
 }
 
 // Alignment returns the lane's alignment.
@@ -163,6 +170,7 @@ func (l *Lane) Alignment() Alignment {
 	c := l.pos.checkpoint.WithMap(&l.pos.offsets.placed)
 	a := Alignment{Source: c.SourceOffset, Target: c.TargetOffset, Shifted: c.Shifted(l.in.extent.Start)}
 	if l.align != nil {
+		a.Displaced = c.LostOffsets > 0 || c.SourceOffset < l.align.displacedTo
 		a.Refusal = l.align.Refusal()
 		a.Filling = a.Target < a.Source && l.align.Missing(a.Source) > 0 && a.Refusal == ""
 	}

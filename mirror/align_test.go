@@ -77,6 +77,16 @@ func TestLostMarkerIsSentAgainOnlyAfterTheLogIsIdleAndReplicated(t *testing.T) {
 	require.True(t, r.commit().Identical())
 }
 
+func TestBatchAtAnUnexpectedOffsetIsReportedBeforeTheLogIsRead(t *testing.T) {
+	t.Parallel()
+	r, _ := newAlignedRig(t)
+	r.lane.HandleMarkers(3, nil)
+	r.feed(5, batchSpec{base: 3, numbers: []int{3, 4}})
+	r.take(2, 3, 4)
+	r.ok(9)
+	require.Equal(t, Alignment{Source: 3, Target: 3, Displaced: true}, r.lane.Alignment())
+}
+
 func TestSurplusMarkerShiftsOnlyTheRecordsBeforeTheNextHole(t *testing.T) {
 	t.Parallel()
 	r, _ := newAlignedRig(t)
