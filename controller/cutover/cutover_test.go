@@ -202,6 +202,7 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 			Route: route.Route{Name: "a-b", Direction: way}, Store: r, Mirror: r, Selection: r, Assignment: r, Lineage: r,
 			Ignored: func() []status.Ignore { return nil }, Opposite: other, Source: source, Target: target,
 			Configs:     p.configs,
+			TargetName:  func(topic string) string { return topic },
 			SourceAdmin: p.sourceAdmin, TargetAdmin: p.targetAdmin, AddedHeaders: func(string) []batch.Header { return nil },
 		})
 	}

@@ -16,7 +16,7 @@ type Purpose int8
 
 // The purposes.
 const (
-	ForGrowth  Purpose = iota // a boundary that is proven is not compared again
+	ForGrowth  Purpose = iota // a boundary that is proven is compared again only if the source was truncated
 	ForSeeding                // all boundaries are compared, because a log may have lost records since
 	ForReport                 // like ForSeeding, and the log end offsets become those of the cutover's report
 )
@@ -50,8 +50,11 @@ func (m *Measurement) Hanging(p route.Partition) bool {
 	return m.Failed[p] != nil && log.Err == nil && log.LastStable < min(log.End, m.CheckpointOf(p).SourceOffset)
 }
 
-// prepare resets the measurement of a topic, and returns the partitions whose boundaries must be compared.
-func (m *Measurement) prepare(name string, why Purpose) (unproven []boundary.CutPartition) {
+// prepare resets the measurement of a topic, and returns the partitions whose boundaries must be compared. truncated
+// is the result of Finder.findTruncated.
+func (m *Measurement) prepare(
+	name string, why Purpose, truncated map[route.Partition]bool,
+) (unproven []boundary.CutPartition) {
 	record := m.Promoted[name]
 	record.SourceID = cmp.Or(m.formerSourceID(name), record.SourceID)
 	readable := m.Source.Err == nil && !m.SourceRecreated(name)
@@ -70,7 +73,7 @@ func (m *Measurement) prepare(name string, why Purpose) (unproven []boundary.Cut
 		cut := &record.Partitions[n]
 		log := m.Source.Of(p)
 		cut.Measured = readable && log.Err == nil
-		stillProven := why == ForGrowth && cut.Proven && log.End >= cut.End
+		stillProven := why == ForGrowth && cut.Proven && !truncated[p]
 		if cut.Measured && !stillProven {
 			unproven = append(unproven, m.toCompare(p))
 		}
@@ -137,6 +140,7 @@ func (m *Measurement) applyBoundary(partition route.Partition, why Purpose) (tai
 		tail = offsets.Gap{From: cut.Source, To: log.End, Inexact: found.Inexact}
 	}
 	cut.End = log.End
+	cut.LeaderEpoch = m.Source.LeaderEpoch(partition)
 	if why == ForReport {
 		cut.Reported = log.End
 	}

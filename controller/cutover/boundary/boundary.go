@@ -115,6 +115,9 @@ func (c *Cluster) IntactUntil(
 		parts = append(parts, CutPartition{Checkpoint: checkpoint})
 		intact[p] = checkpoint.SourceOffset
 	}
+	if len(parts) == 0 {
+		return intact, nil
+	}
 	logs := logscan.OpenAll(ctx, c.Client, slices.Collect(maps.Keys(checkpoints)))
 	defer logs.Close()
 
@@ -137,7 +140,11 @@ func (c *Cluster) epochEnds(
 	ends := map[route.Partition]wire.EpochEnd{}
 	for i := range parts {
 		at := &parts[i].Checkpoint
-		if log, err := logs.Log(at.Partition, false); err == nil && at.LeaderEpoch >= 0 {
+		switch log, err := logs.Log(at.Partition, false); {
+		case at.LeaderEpoch < 0 || logscan.IsMissing(err):
+		case err != nil:
+			ends[at.Partition] = wire.EpochEnd{Err: err}
+		default:
 			query := wire.EpochQuery{Partition: at.Partition, CurrentLeaderEpoch: -1, LeaderEpoch: at.LeaderEpoch}
 			byLeader[log.Leader()] = append(byLeader[log.Leader()], query)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -36,6 +37,9 @@ type Ending struct {
 	// Last identifies the record before End, so that it can be compared after compaction or retention has removed it. It
 	// is zero if there is no such record.
 	Last RecordID `json:"last,omitzero"`
+
+	// replacedIn is the leader epoch in which another producer has written to the offset of the last copy, or 0.
+	replacedIn int32
 }
 
 // maxForeignRanges limits the known gaps that one partition adds.
@@ -120,6 +124,8 @@ type Returned struct {
 	Starts   map[int32]route.Offset `json:"starts,omitempty"`
 	TargetID route.TopicID          `json:"target_id,omitzero"` // the topic to which Starts refers
 	At       time.Time              `json:"at,omitzero"`        // when both logs were compared up to Starts
+	// LeaderEpochs holds the leader epochs of the target at that time, by partition.
+	LeaderEpochs map[int32]int32 `json:"leader_epochs,omitempty"`
 }
 
 // Start returns the offset at which the direction began to write to a partition of a target topic, or 0. r may be nil.
@@ -171,9 +177,10 @@ func FindEndings(
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, target.Client, targets)
 	defer logs.Close()
+	epochs := target.epochEnds(ctx, logs, idleSinceReturn(parts))
 
 	return EachPartition(parts, func(part *CutPartition) (Ending, error) {
-		ending, err := findEnding(ctx, logs, part, target)
+		ending, err := findEnding(ctx, logs, part, target, epochs)
 		if err != nil {
 			return Ending{}, fmt.Errorf("read target partition %s: %w", part.Target, err)
 		}
@@ -181,7 +188,10 @@ func FindEndings(
 	})
 }
 
-func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, target *Cluster) (Ending, error) {
+// findEnding returns the ending of one partition. epochs has the results for idleSinceReturn.
+func findEnding(
+	ctx context.Context, logs *logscan.Set, part *CutPartition, target *Cluster, epochs map[route.Partition]wire.EpochEnd,
+) (Ending, error) {
 	log, err := logs.Log(part.Target, false)
 	switch {
 	case logscan.IsMissing(err):
@@ -193,6 +203,13 @@ func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, targ
 	}
 
 	ending, err := readEnding(ctx, log, &part.Checkpoint, target.Filled)
+	if ending.replacedIn > 0 {
+		epochs = target.epochEnds(ctx, logs, []CutPartition{part.targetIn(ending.replacedIn - 1)})
+	}
+	// A failed query must not delay a failover. FindBoundaries finds the loss when the source can be read.
+	if epoch, known := epochs[part.Target]; err == nil && known && epoch.Err == nil {
+		ending, err = target.beforeRegrowth(ctx, log, &part.Checkpoint, ending, epoch.End)
+	}
 	if readDenied(err) && !part.Checkpoint.Idempotent() { // at-least-once delivery needs no Read ACL
 		return ending, nil
 	}
@@ -295,6 +312,9 @@ func withLastRecord(
 		if filled && after > 0 && b.ProducerID() == c.ProducerID && b.ProducerEpoch() == c.ProducerEpoch {
 			ending.Checkpoint = max(0, min(ending.Checkpoint, ending.End-route.Offset(after)))
 			ending.Copies = max(ending.Copies, after)
+		}
+		if replacesCopy(c, b, ending.End-1) {
+			ending.replacedIn = b.LeaderEpoch()
 		}
 		return false, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset == ending.End-1 {

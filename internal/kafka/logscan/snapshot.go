@@ -73,6 +73,14 @@ func (s *Snapshot) Leaders() map[route.Partition]int32 {
 	return (&wire.Metadata{Topics: s.Topics}).Leaders(slices.Collect(maps.Keys(s.Topics)))
 }
 
+// LeaderEpoch returns the leader epoch of a partition, or -1. It was read before the offsets.
+func (s *Snapshot) LeaderEpoch(p route.Partition) int32 {
+	if partitions := s.Topics[p.Topic].Partitions; int(p.Partition) < len(partitions) {
+		return partitions[p.Partition].LeaderEpoch
+	}
+	return -1
+}
+
 // DescribeOpenTransaction names the oldest open transaction of a partition, with the command that aborts it (KIP-664).
 func (s *Snapshot) DescribeOpenTransaction(p route.Partition) string {
 	leader, _ := (&wire.Metadata{Brokers: s.Addresses, Topics: s.Topics}).Leader(p) // it has just listed the offsets
