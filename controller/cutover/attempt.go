@@ -57,15 +57,17 @@ type memory struct {
 
 	releaseErrors []error // of the attempts that count towards releaseAttempts
 
-	replacer *topicReplacer
+	replacer  *topicReplacer
+	compacted map[route.Partition]finding.Set // check.CompactedRecords, if the plan has started without a comparison
 }
 
 func newMemory(env *environment, data *planData) *memory {
 	standby, _ := rebuildClusters(env, !data.procedure().Reverses)
 	return &memory{
-		growth:   cmp.Or(data.growth, &observe.Growth{}),
-		heldEnds: map[route.Partition]route.Offset{},
-		replacer: &topicReplacer{cfg: env.cfg, standby: standby, replaced: map[string]int{}},
+		growth:    cmp.Or(data.growth, &observe.Growth{}),
+		heldEnds:  map[route.Partition]route.Offset{},
+		compacted: map[route.Partition]finding.Set{},
+		replacer:  &topicReplacer{cfg: env.cfg, standby: standby, replaced: map[string]int{}},
 	}
 }
 

@@ -156,6 +156,7 @@ func (r *rebuilder) listUniqueRecords(ctx context.Context, expiredBefore map[str
 	for i := range results {
 		if !delayed[results[i].Source().Topic] {
 			ranges = append(ranges, results[i].Unique...)
+			try.note(check.CompactedRecords(&results[i]))
 		}
 	}
 	// The same offsets on the other cluster are other records, and old brokers have no topic IDs that would show it.
@@ -275,6 +276,12 @@ func (r *rebuilder) replace(ctx context.Context) error {
 		return err
 	}
 
+	for _, name := range r.Names() { // the plan keeps the warnings of the attempt in which a topic advances
+		for _, p := range r.Standby.Partitions(r.Topics[name].OnStandby) {
+			try.add(try.memory.compacted[route.Partition{Topic: name, Partition: p.Partition}])
+		}
+	}
+
 	// The empty topics advance first, because a blocker of another topic would end the plan for them too.
 	r.omitDelayed()
 	if remaining := r.ToDelete(); len(remaining) < len(r.Topics) {
@@ -318,6 +325,9 @@ func (r *rebuilder) deleteCompared(ctx context.Context, definitions map[string]*
 	byTopic := map[string][]copyscan.Result{}
 	for i := range results {
 		try.add(check.UnlistedRecords(results[i].Unique, allowed))
+		if !try.data.Compared {
+			try.memory.compacted[results[i].Source()] = check.CompactedRecords(&results[i])
+		}
 		name := results[i].Source().Topic
 		byTopic[name] = append(byTopic[name], results[i])
 	}

@@ -1776,6 +1776,12 @@
   remedy: >-
     If that can happen during the copy, raise these configs on {active} for that time. If the configs cannot be read,
     fix the cause that the message names.
+- code: compaction_assumed
+  severity: warning
+  summary: the rebuild deletes mirrored records that {active} no longer has, and assumes that compaction has removed them
+  remedy: >-
+    Do nothing, unless one of the clusters has lost records, for example in an unclean leader election. In that case, save
+    the topic on {standby} with a consumer before the rebuild, because an export omits these records.
 - code: size_limit_lower
   severity: warning
   summary: "{standby} may reject large records that {active} has"

@@ -46,6 +46,17 @@ func (w *world) mirroringUsers(records string) *process {
 	return m
 }
 
+func TestRebuildWarnsOfRecordsThatItTakesForCompacted(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.mirroringUsers("first=1 a=1")
+		w.a.compactAfter("a=2")
+		m.checkpointed()
+		plan := m.do(cutover.Rebuild, users)
+		require.Empty(t, plan.UniqueRecords)
+		require.Contains(t, codes(plan.Warnings), status.CompactionAssumed)
+	})
+}
+
 func TestRebuildListsRecordsAfterAnOpenTransaction(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m := w.mirroringUsers("first=1")

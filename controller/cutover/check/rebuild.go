@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -283,6 +284,15 @@ func UniqueRecords(ranges []copyscan.UniqueRange, allowed Discarded) (found find
 			rule = finding.Rule{Code: r.Code, Effect: finding.Warns, Resolved: true}
 		}
 		found.AddPartition(rule, r.Source(), r.Describe())
+	}
+	return found
+}
+
+// CompactedRecords warns of the records that a scan has taken for compacted. The logs cannot prove that, because a
+// truncation that no worker has noticed can leave the same unused offsets.
+func CompactedRecords(result *copyscan.Result) (found finding.Set) {
+	if result.Compacted > 0 && result.Err == nil {
+		found.AddPartition(finding.Warns.On(status.CompactionAssumed), result.Source(), human.Plural(result.Compacted, "record"))
 	}
 	return found
 }

@@ -79,6 +79,8 @@ type Result struct {
 
 	Err    error
 	Unique []UniqueRange
+	// Compacted is the number of records without a copy that Unique omits because of Input.Mirrored.
+	Compacted int64
 
 	standbyID, activeID route.TopicID
 	standbyEnd          route.Offset
@@ -280,6 +282,7 @@ func (b *rangeBuilder) addCompacted(offset route.Offset) {
 		b.tail.from = offset
 	}
 	b.tail.records++
+	b.result.Compacted++
 	b.sawCopy = true
 }
 

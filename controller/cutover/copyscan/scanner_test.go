@@ -74,6 +74,7 @@ func TestDeletedRecordsAreNotTakenForCompacted(t *testing.T) {
 	ranges.add(2, logscan.NoCopyNeeded)
 	ranges.add(3, 3)
 	require.Equal(t, []UniqueRange{{Topic: "orders", From: 1, To: 2, Records: 1, Code: status.OnlyCopy}}, result.Unique)
+	require.EqualValues(t, 1, result.Compacted)
 
 	require.True(t, result.StillValid(logsOf(0, 0, 0), logsOf(0, 2, 10)))
 	require.False(t, result.StillValid(logsOf(0, 0, 0), logsOf(0, 3, 10)), "retention has run while the scan was queued")
