@@ -86,14 +86,22 @@ func (w *ForeignWatcher) lineageDue() bool {
 
 // Check stores the gaps that it finds. It reads only the partitions whose offsets show that there may be one. Unless all is
 // set, it omits a topic that has foreign records already, because that topic may keep growing.
+//
+// It never omits a compacted partition whose keys count as equal. route.readiness.ignore can hide the gap, and only a longer
+// gap causes another comparison. A suspect partition is omitted, or a busy producer would keep restarting its comparison.
 func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	finder := w.deps.Finder
 	before := finder.Promotions.State()
 	mirrored, _ := w.deps.Observer.LastTopics()
+	written := map[string]bool{}
+	for name, known := range finder.Table.Known() {
+		written[name] = !all && hasForeign(known, before.Returned[name])
+	}
+	equal := w.deps.EqualKeys()
 	topics := maps.Clone(mirrored)
 	maps.DeleteFunc(topics, func(name string, topic observe.Topic) bool {
 		isStandby := topic.Target != "" && before.Promoted[name] == nil && !w.deps.Busy(name)
-		return !isStandby || !all && hasForeign(finder.Table.Known()[name], before.Returned[name])
+		return !isStandby || written[name] && len(equal[name]) == 0
 	})
 	if len(topics) == 0 {
 		return nil
@@ -106,11 +114,19 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	if err != nil {
 		return err
 	}
-	return w.Examine(ctx, observed)
+	return w.examineExcept(ctx, observed, func(p route.Partition) bool {
+		return written[p.Topic] && !slices.Contains(equal[p.Topic], p.Partition)
+	})
 }
 
 // Examine is like Check, for the topics of an observation that has just been made.
 func (w *ForeignWatcher) Examine(ctx context.Context, observed *observe.Observation) error {
+	return w.examineExcept(ctx, observed, func(route.Partition) bool { return false })
+}
+
+func (w *ForeignWatcher) examineExcept(
+	ctx context.Context, observed *observe.Observation, omitted func(route.Partition) bool,
+) error {
 	finder := w.deps.Finder
 	before := observed.Promotions
 
@@ -120,6 +136,7 @@ func (w *ForeignWatcher) Examine(ctx context.Context, observed *observe.Observat
 		return err
 	}
 	candidates := candidatesOf(observed.WithStatus(verdict, time.Now()))
+	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { return omitted(p) })
 	unread, err := w.toRead(ctx, observed, candidates)
 	if err != nil || len(unread) == 0 {
 		return err

@@ -39,6 +39,8 @@ type Deps struct {
 	OtherWriters func() map[string]route.ID
 	// MergedTargets returns the target topics whose lineage records name several source topics.
 	MergedTargets func(context.Context) (map[string]bool, error)
+	// EqualKeys returns the compacted partitions whose keys count as equal, by source topic. It does no I/O.
+	EqualKeys func() map[string][]int32
 	// Busy reports whether a running cutover has work to do for a topic.
 	Busy func(topic string) bool
 	// HandedOver reports whether the opposite direction has the gaps of a topic. The record may be nil.

@@ -204,3 +204,16 @@ func (j *Job) Assess(facts *Facts) (verdicts map[route.Partition]Verdict, unprov
 	}
 	return verdicts, unproven
 }
+
+// Equal returns the compacted partitions whose keys count as equal, by source topic. Only a new risk, such as a longer gap,
+// ends that. It does no I/O. The Job may be nil.
+func (j *Job) Equal() map[string][]int32 {
+	if j == nil {
+		return nil
+	}
+	current := j.current.Load()
+	if current == nil {
+		return nil
+	}
+	return current.partitions.equalByTopic()
+}

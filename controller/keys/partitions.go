@@ -228,6 +228,18 @@ func (s *partitionStates) finish(c *comparison, found difference, err error) {
 	}
 }
 
+func (s *partitionStates) equalByTopic() map[string][]int32 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := map[string][]int32{}
+	for p, t := range s.trackers {
+		if found, known := s.knownLocked(p, t.risk); known && found.Differing == 0 {
+			all[p.Topic] = append(all[p.Topic], p.Partition)
+		}
+	}
+	return all
+}
+
 // totals are the metrics of a topic.
 type totals struct{ suspect, differing, remaining int64 }
 

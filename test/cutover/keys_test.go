@@ -390,3 +390,33 @@ func TestPromoteFindsAKeyThatWasJustWrittenToTheStandby(t *testing.T) {
 		m.refused(status.KeysDiffer, cutover.Promote)
 	})
 }
+
+// After the first foreign record, the test does not list the gaps, because that request searches the standby too.
+func TestKeysAreComparedAfterFurtherWritesToTheStandby(t *testing.T) {
+	for _, order := range []string{"write", "write accept", "accept write"} {
+		t.Run(order, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.route = "readiness: {ignore: [known_gaps]}"
+				m := w.mirroringUsers("first=1 a=1")
+				w.b.setUsers("a=1")
+				listed := m.gaps()
+				require.Len(t, listed, 1)
+				m.awaitProblems()
+
+				for action := range strings.FieldsSeq(order) {
+					if action == "accept" {
+						require.NoError(t, m.AcceptGaps(m.ctx(), listed))
+					} else {
+						w.b.setUsers("a=2")
+					}
+				}
+				m.awaitProblems(status.KeysDiffer)
+
+				w.a.setUsers("a=3")
+				m.awaitProblems()
+				w.b.setUsers("a")
+				m.awaitProblems(status.KeysDiffer)
+			})
+		})
+	}
+}
