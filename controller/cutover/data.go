@@ -35,6 +35,8 @@ type planData struct {
 	Created []string `json:"created,omitempty"`
 	// WithSource is true if the source was reachable when the plan started.
 	WithSource bool `json:"with_source"`
+	// AcceptedGaps is true if the start of the plan has accepted a gap. An early end of the plan does not revert that.
+	AcceptedGaps bool `json:"accepted_gaps,omitempty"`
 	// Generation is that of the gateways before the plan moves their clients.
 	Generation int32 `json:"generation,omitempty"`
 	// Topics has an entry for each topic of the plan, by its name on the source.
@@ -70,10 +72,19 @@ func (d planData) Steps() (steps []plan.Step) {
 			Commits:           s.Commits,
 			CancelWhenOverdue: s.CancelWhenOverdue,
 			Together:          s.BeforeSwitch,
-			IfStopped:         s.IfStopped,
+			IfStopped:         d.ifStopped(s.IfStopped),
 		})
 	}
 	return steps
+}
+
+// ifStopped adds the changes at the start of the plan to the text of a step.
+func (d planData) ifStopped(text string) string {
+	if !d.AcceptedGaps {
+		return text
+	}
+	return "the gaps that the request has accepted stay accepted; " +
+		strings.Replace(text, nothingChanged, "nothing else was changed", 1)
 }
 
 // Context implements plan.Data.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
@@ -108,7 +109,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 		if err = d.cancelReplaced(ctx); err != nil {
 			return Plan{}, err
 		}
-		if err = d.acceptGaps(ctx, d.chosen.names); err != nil {
+		if _, err = d.acceptGaps(ctx, d.chosen.names); err != nil {
 			return Plan{}, err
 		}
 		if err = endDiscovery(ctx, env.promotions, &d.data); err != nil {
@@ -238,9 +239,11 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 	if err := d.leader.plans.Prune(ctx); err != nil {
 		return Plan{}, err
 	}
-	if err := d.acceptGaps(ctx, planned.Topics); err != nil {
+	accepted, err := d.acceptGaps(ctx, planned.Topics)
+	if err != nil {
 		return Plan{}, err
 	}
+	planned.Data.AcceptedGaps = accepted
 	if err := d.removeUnresponsive(ctx); err != nil {
 		return Plan{}, err
 	}
@@ -273,14 +276,20 @@ func (d *draft) acceptsGaps() bool {
 	return slices.ContainsFunc(gaps.Codes(), func(code status.Code) bool { return slices.Contains(d.req.Accept, code) })
 }
 
-// acceptGaps accepts those gaps of some topics whose codes the request accepts.
-func (d *draft) acceptGaps(ctx context.Context, topics []string) error {
+// acceptGaps accepts those gaps of some topics whose codes the request accepts, and reports whether there was one.
+func (d *draft) acceptGaps(ctx context.Context, topics []string) (bool, error) {
 	if !d.acceptsGaps() {
-		return nil
+		return false, nil
 	}
-	return d.leader.env.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {
-		return slices.Contains(d.req.Accept, gaps.CodeOf(g))
+	var accepted atomic.Bool
+	err := d.leader.env.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {
+		matches := slices.Contains(d.req.Accept, gaps.CodeOf(g))
+		if matches {
+			accepted.Store(true)
+		}
+		return matches
 	})
+	return accepted.Load(), err
 }
 
 // removeUnresponsive removes the gateways that the operator has declared as stopped. The switch still needs a gateway

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -132,5 +133,35 @@ func TestFailoverDeletesTheFillersOfAnInterruptedPadding(t *testing.T) {
 		require.Equal(t, w.b.produce("orders", 1), w.b.Values("orders"))
 		w.a.restore()
 		require.Equal(t, stranded, m.stranded("orders"))
+	})
+}
+
+func TestPlanThatEndsEarlyReportsTheGapsThatItHasAccepted(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.produce("orders", 1)
+		m := w.run()
+		m.checkpointed()
+		defer w.a.keepProducing("orders")()
+		req := accepting(cutover.Promote, status.KnownGaps)
+		req.TimeoutSeconds = 3
+
+		addGap := func() {
+			before := len(m.gaps())
+			w.b.produce("orders", 1)
+			testkit.AwaitTrue(t, func() bool { return len(m.gaps()) > before }, "the foreign record is no known gap")
+		}
+		addGap()
+		timedOut := m.finish(m.begin(req))
+		require.Equal(t, planstate.TimedOut, timedOut.State)
+		addGap()
+		canceled, err := m.CancelCutover(m.ctx(), m.begin(req).ID)
+		require.NoError(t, err)
+
+		for _, reason := range []string{timedOut.Reason, canceled.Reason} {
+			require.Contains(t, reason, "accepted")
+			require.NotContains(t, reason, "nothing was changed")
+		}
+		require.Contains(t, m.finish(m.begin(req)).Reason, "nothing was changed", "all gaps were accepted before")
 	})
 }
