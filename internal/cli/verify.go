@@ -313,6 +313,7 @@ func (v *verifyCommand) compare(ctx context.Context, routeConfig *config.Route) 
 		Sample:      v.sample,
 		Since:       v.since,
 		MirrorStart: v.from == "mirror-start",
+		Narrowed:    v.flags.isSet("topics") || v.flags.isSet("exclude"),
 	}
 
 	v.history(ctx, &cfg)

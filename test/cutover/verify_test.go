@@ -27,3 +27,23 @@ func TestVerifyExplainsRecordsThatWereCopiedBackWithoutTheTransform(t *testing.T
 		require.Len(t, result.Warnings, 1)
 	})
 }
+
+func TestVerifyOfSomeTopicsDoesNotWarnOfTheOverridesOfOthers(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		const override = "{transform: {add_headers: {origin: a}}}"
+		w.topics += ", overrides: {payments: " + override + ", missing: " + override + "}"
+		w.a.create("orders", 1)
+		w.a.create("payments", 1)
+		w.a.produce("orders", 1)
+		m := w.run()
+		m.caughtUp()
+
+		for _, flag := range []string{"--topics=orders", "--exclude=payments"} {
+			var result verify.Result
+			printed := m.command("verify", "--config", w.configFile(), flag, "-o", "json")
+			require.NoError(t, json.Unmarshal([]byte(printed.Stdout), &result))
+			require.Len(t, result.Warnings, 1, flag)
+			require.Contains(t, result.Warnings[0], `"missing"`)
+		}
+	})
+}

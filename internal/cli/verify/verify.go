@@ -47,6 +47,8 @@ type Config struct {
 	Since time.Time
 	// MirrorStart starts the comparison of each partition at the original of the target's first record.
 	MirrorStart bool
+	// Narrowed is true if flags have replaced the topic patterns of Route, so the route may also mirror other topics.
+	Narrowed bool
 	// Reversed is true if the route now mirrors from the target of File to its source. The comparison keeps the
 	// direction of File.
 	Reversed bool
@@ -513,7 +515,13 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair, found 
 // If a topic is configured by its exact name and cannot be compared, the result is not "equal". Other problems are
 // warnings.
 func (v *verification) checkSelection(ctx context.Context, source *side, found *Result) {
-	problems := v.topics.Lists().Check(selection.Source{
+	lists := v.topics.Lists()
+	if v.Narrowed { // the settings of any existing topic may have an effect
+		lists.Settings = slices.DeleteFunc(slices.Clone(lists.Settings), func(e selection.Entry) bool {
+			return source.partitions[e.Text] > 0
+		})
+	}
+	problems := lists.Check(selection.Source{
 		Topics:     slices.Sorted(maps.Keys(source.partitions)),
 		SkipReason: func(topic string) string { return v.topics.SkipReason(topic, false) },
 	})
