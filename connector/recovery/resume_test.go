@@ -157,6 +157,21 @@ func TestSkippedRecordIsReportedBeforeTheCheckpointIsStored(t *testing.T) {
 	require.Len(t, f.emitted(), 2, "the record was skipped without an event")
 }
 
+// A rebuilt copy can reach the same record with the same producer ID and epoch. Only the target topic ID differs.
+func TestRecordThatARebuiltCopySkipsAgainIsReported(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	at := f.at
+	restart := mirror.EpochBump{Cause: mirror.RecordSkipped, At: at.SourceOffset}
+	for i, id := range []route.TopicID{{1}, {2}} {
+		at.TargetTopicID = id
+		for range 2 { // a retry emits no event
+			require.NoError(t, f.decision(at, restart).skipRecord(t.Context(), restart))
+			require.Len(t, f.emitted(), i+1)
+		}
+	}
+}
+
 // Records that the source has deleted are skipped only after the checkpoint has advanced to the first deleted offset.
 func TestNewEpochStartsAfterDeletedRecords(t *testing.T) {
 	t.Parallel()

@@ -215,3 +215,17 @@ func TestValidateNamesKeyAndValue(t *testing.T) {
 		require.ErrorContains(t, p.Validate(), want)
 	}
 }
+
+func TestDifferenceNamesTheOverrideThatTheTargetLacks(t *testing.T) {
+	t.Parallel()
+	const onSource = "retention.ms=1000"
+	differences := func(onTarget string) []string {
+		target := topicconfig.Target{Partitions: 4, Configs: topic(onTarget)}
+		return policy("retention.ms=9000", "").Differences(parse(onSource), sources(onSource), target)
+	}
+	require.Empty(t, differences("retention.ms=9000"))
+
+	found := differences(onSource)
+	require.Len(t, found, 1)
+	require.Regexp(t, "retention.ms=9000.*override.*1000", found[0])
+}
