@@ -403,6 +403,10 @@ func TestKeysAreComparedAfterFurtherWritesToTheStandby(t *testing.T) {
 				require.Len(t, listed, 1)
 				m.awaitProblems()
 
+				expectLater := func(want ...status.Code) { // polling for this long would be slow
+					testkit.Sleep(t.Context(), 20*time.Second)
+					m.awaitProblems(want...)
+				}
 				for action := range strings.FieldsSeq(order) {
 					if action == "accept" {
 						require.NoError(t, m.AcceptGaps(m.ctx(), listed))
@@ -410,12 +414,12 @@ func TestKeysAreComparedAfterFurtherWritesToTheStandby(t *testing.T) {
 						w.b.setUsers("a=2")
 					}
 				}
-				m.awaitProblems(status.KeysDiffer)
+				expectLater(status.KeysDiffer)
 
 				w.a.setUsers("a=3")
-				m.awaitProblems()
+				expectLater()
 				w.b.setUsers("a")
-				m.awaitProblems(status.KeysDiffer)
+				expectLater(status.KeysDiffer)
 			})
 		})
 	}
