@@ -409,10 +409,14 @@ type fakeCheckpoints struct {
 	documents sync.Map
 }
 
-func (f *fakeCheckpoints) Document(_ context.Context, name string) ([]byte, error) {
-	value, _ := f.documents.Load(name)
-	text, _ := value.([]byte)
-	return text, nil
+func (f *fakeCheckpoints) LoadDocuments(_ context.Context, names ...string) (offsets.Documents, error) {
+	found := offsets.Documents{}
+	for _, name := range names {
+		if text, stored := f.documents.Load(name); stored {
+			found[name] = text.([]byte)
+		}
+	}
+	return found, nil
 }
 
 func (f *fakeCheckpoints) SwapDocument(_ context.Context, name string, _, next []byte) error {

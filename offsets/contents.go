@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -22,8 +20,16 @@ type Contents struct {
 // not safe for concurrent changes.
 type Documents map[string][]byte
 
-// Document implements DocumentStore.
-func (d Documents) Document(_ context.Context, name string) ([]byte, error) { return d[name], nil }
+// LoadDocuments implements DocumentStore.
+func (d Documents) LoadDocuments(_ context.Context, names ...string) (Documents, error) {
+	found := Documents{}
+	for _, name := range names {
+		if text, stored := d[name]; stored {
+			found[name] = text
+		}
+	}
+	return found, nil
+}
 
 // SwapDocument implements DocumentStore. There is no other writer, so it does not compare the old content.
 func (d Documents) SwapDocument(_ context.Context, name string, _, next []byte) error {
@@ -46,25 +52,12 @@ func ReadContents(ctx context.Context, store Listable) (*Contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := &Contents{Documents: Documents{}}
+	all := &Contents{}
 	if all.Route, err = store.Route(ctx); err != nil {
 		return nil, err
 	}
-
-	texts := make([][]byte, len(listed.Documents))
-	var reads errgroup.Group // concurrent reads of the state topic share one round trip
-	for i, name := range listed.Documents {
-		reads.Go(func() (err error) {
-			texts[i], err = store.Document(ctx, name)
-			return err
-		})
-	}
-
-	if err = reads.Wait(); err != nil {
+	if all.Documents, err = store.LoadDocuments(ctx, listed.Documents...); err != nil {
 		return nil, err
-	}
-	for i, name := range listed.Documents {
-		all.Documents[name] = texts[i]
 	}
 
 	checkpoints, err := store.Load(ctx, listed.Partitions)

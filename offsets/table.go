@@ -8,15 +8,16 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
-	"sync"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 )
 
 // DocumentStore is the part of a Store that holds named documents. Most callers use it through a Table.
 type DocumentStore interface {
-	// Document returns the content of a document, or nil if the document has never been stored.
-	Document(ctx context.Context, name string) ([]byte, error)
+	// LoadDocuments returns the current content of some documents, by name. It omits a document that has never been
+	// stored. The caller must not change the contents.
+	LoadDocuments(ctx context.Context, names ...string) (Documents, error)
 	// SwapDocument replaces the content of a document if the content still equals old, which is nil for a new document.
 	// Otherwise it returns ErrConflict. next must not be empty or larger than MaxDocumentBytes. A name consists of
 	// letters, digits and hyphens.
@@ -30,7 +31,8 @@ const MaxDocumentBytes = 900_000
 // ErrTableFull means that a Table has reached its size limit. Its existing rows are intact.
 var ErrTableFull = errors.New("the table is full")
 
-// tableShards is the number of documents of a Table. It and the hash function in byShard are part of the stored format.
+// tableShards is the number of documents of a Table. It and the hash function in byDocument are part of the stored
+// format.
 const tableShards = 32
 
 // Table is a durable map from strings to JSON values that several processes may change concurrently. Its rows are
@@ -48,53 +50,56 @@ type shard[V any] struct {
 
 // Load returns all rows. If any part of the table cannot be read, it returns no rows.
 func (t Table[V]) Load(ctx context.Context) (map[string]V, error) {
-	shards := map[uint32][]string{}
+	names := make([]string, tableShards)
 	for n := range uint32(tableShards) {
-		shards[n] = nil
+		names[n] = t.document(n)
 	}
-	return t.collect(ctx, shards)
+	return t.rowsOf(ctx, names)
 }
 
 // Get returns the rows that have one of the keys. It reads only the documents that can hold these keys.
 func (t Table[V]) Get(ctx context.Context, keys []string) (map[string]V, error) {
-	return t.collect(ctx, byShard(keys))
-}
-
-// collect reads documents concurrently, and returns the rows with the given keys. Nil keys select the whole document.
-func (t Table[V]) collect(ctx context.Context, shards map[uint32][]string) (map[string]V, error) {
 	found := map[string]V{}
-	var mu sync.Mutex
-	var group errgroup.Group
-	for n, keys := range shards {
-		group.Go(func() error {
-			_, rows, err := t.read(ctx, n)
-			mu.Lock()
-			defer mu.Unlock()
-			if keys == nil {
-				maps.Copy(found, rows)
-			}
-			for _, key := range keys {
-				if value, ok := rows[key]; ok {
-					found[key] = value
-				}
-			}
-			return err
-		})
+	if len(keys) == 0 {
+		return found, nil
 	}
-
-	if err := group.Wait(); err != nil {
+	rows, err := t.rowsOf(ctx, slices.Collect(maps.Keys(t.byDocument(keys))))
+	if err != nil {
 		return nil, err
+	}
+	for _, key := range keys {
+		if value, ok := rows[key]; ok {
+			found[key] = value
+		}
 	}
 	return found, nil
 }
 
-func byShard(keys []string) map[uint32][]string {
-	shards := map[uint32][]string{}
-	for _, key := range keys {
-		n := crc32.ChecksumIEEE([]byte(key)) % tableShards
-		shards[n] = append(shards[n], key)
+// rowsOf returns all rows of some documents.
+func (t Table[V]) rowsOf(ctx context.Context, names []string) (map[string]V, error) {
+	documents, err := t.Store.LoadDocuments(ctx, names...)
+	if err != nil {
+		return nil, err
 	}
-	return shards
+	all := map[string]V{}
+	for name, text := range documents {
+		rows, err := decodeShard[V](name, text)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, rows)
+	}
+	return all, nil
+}
+
+// byDocument groups keys by the name of the document that holds them.
+func (t Table[V]) byDocument(keys []string) map[string][]string {
+	groups := map[string][]string{}
+	for _, key := range keys {
+		name := t.document(crc32.ChecksumIEEE([]byte(key)) % tableShards)
+		groups[name] = append(groups[name], key)
+	}
+	return groups
 }
 
 // Update calls change for each key and stores the results. If change returns false, the row is deleted. change is
@@ -104,10 +109,10 @@ func (t Table[V]) Update(
 	ctx context.Context, keys []string, change func(key string, old V, found bool) (next V, keep bool),
 ) error {
 	var group errgroup.Group
-	for n, keys := range byShard(keys) {
+	for name, keys := range t.byDocument(keys) {
 		group.Go(func() error {
 			for {
-				if err := t.updateShard(ctx, n, keys, change); !errors.Is(err, ErrConflict) {
+				if err := t.updateShard(ctx, name, keys, change); !errors.Is(err, ErrConflict) {
 					return err
 				}
 			}
@@ -117,9 +122,14 @@ func (t Table[V]) Update(
 }
 
 func (t Table[V]) updateShard(
-	ctx context.Context, shardNumber uint32, keys []string, change func(string, V, bool) (V, bool),
+	ctx context.Context, name string, keys []string, change func(string, V, bool) (V, bool),
 ) error {
-	old, rows, err := t.read(ctx, shardNumber)
+	documents, err := t.Store.LoadDocuments(ctx, name)
+	if err != nil {
+		return err
+	}
+	old := documents[name]
+	rows, err := decodeShard[V](name, old)
 	if err != nil {
 		return err
 	}
@@ -136,36 +146,34 @@ func (t Table[V]) updateShard(
 	next, err := json.Marshal(shard[V]{V: FormatVersion, Rows: rows})
 	switch {
 	case err != nil:
-		return fmt.Errorf("encode document %s: %w", t.document(shardNumber), err)
+		return fmt.Errorf("encode document %s: %w", name, err)
 	case len(next) > MaxDocumentBytes:
 		return fmt.Errorf("document %s would have %d bytes, but the limit is %d: %w",
-			t.document(shardNumber), len(next), MaxDocumentBytes, ErrTableFull)
+			name, len(next), MaxDocumentBytes, ErrTableFull)
 	case bytes.Equal(old, next), old == nil && len(rows) == 0:
 		return nil
 	}
-	return t.Store.SwapDocument(ctx, t.document(shardNumber), old, next)
+	return t.Store.SwapDocument(ctx, name, old, next)
 }
 
 func (t Table[V]) document(n uint32) string { return fmt.Sprintf("%s-%02d", t.Name, n) }
 
-func (t Table[V]) read(ctx context.Context, n uint32) (text []byte, rows map[string]V, err error) {
-	if text, err = t.Store.Document(ctx, t.document(n)); err != nil {
-		return nil, nil, err
-	}
+// decodeShard returns the rows of a document. text is nil if the document has never been stored.
+func decodeShard[V any](name string, text []byte) (map[string]V, error) {
 	stored := shard[V]{Rows: map[string]V{}}
 	if text == nil {
-		return nil, stored.Rows, nil
+		return stored.Rows, nil
 	}
 
-	corrupt := func(err error) error { return fmt.Errorf("document %s: %w: %w", t.document(n), ErrCorrupt, err) }
+	corrupt := func(err error) error { return fmt.Errorf("document %s: %w: %w", name, ErrCorrupt, err) }
 	if _, err := CheckVersion(text); err != nil {
-		return nil, nil, corrupt(err)
+		return nil, corrupt(err)
 	}
 	if err := json.Unmarshal(text, &stored); err != nil {
-		return nil, nil, corrupt(err)
+		return nil, corrupt(err)
 	}
 	if stored.Rows == nil {
-		return nil, nil, corrupt(errors.New("the field rows is null"))
+		return nil, corrupt(errors.New("the field rows is null"))
 	}
-	return text, stored.Rows, nil
+	return stored.Rows, nil
 }

@@ -23,14 +23,18 @@ type store struct {
 	err       error // of every write
 }
 
-func (s *store) Document(_ context.Context, name string) ([]byte, error) {
-	value, _ := s.documents.Load(name)
-	text, _ := value.([]byte)
-	return text, nil
+func (s *store) LoadDocuments(_ context.Context, names ...string) (offsets.Documents, error) {
+	found := offsets.Documents{}
+	for _, name := range names {
+		if text, stored := s.documents.Load(name); stored {
+			found[name] = text.([]byte)
+		}
+	}
+	return found, nil
 }
 
 func (s *store) SwapDocument(ctx context.Context, name string, old, next []byte) error {
-	if now, _ := s.Document(ctx, name); !bytes.Equal(now, old) {
+	if now, _ := s.LoadDocuments(ctx, name); !bytes.Equal(now[name], old) {
 		return offsets.ErrConflict
 	} else if s.err == nil {
 		s.documents.Store(name, next)

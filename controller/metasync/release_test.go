@@ -111,7 +111,7 @@ func TestReleaseGrantsNothingBeforeItIsStored(t *testing.T) {
 // lostStore is a store whose cluster is down.
 type lostStore struct{ Store }
 
-func (lostStore) Document(context.Context, string) ([]byte, error) {
+func (lostStore) LoadDocuments(context.Context, ...string) (offsets.Documents, error) {
 	return nil, offsets.ErrUnavailable
 }
 

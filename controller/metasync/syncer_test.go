@@ -45,11 +45,14 @@ type faultyStore struct {
 
 func (*faultyStore) Route(context.Context) (offsets.Route, error) { return offsets.Route{}, nil }
 
-func (s *faultyStore) Document(_ context.Context, name string) ([]byte, error) {
-	if text, found := s.documents.Load(name); found {
-		return []byte(text.(string)), nil
+func (s *faultyStore) LoadDocuments(_ context.Context, names ...string) (offsets.Documents, error) {
+	found := offsets.Documents{}
+	for _, name := range names {
+		if text, stored := s.documents.Load(name); stored {
+			found[name] = []byte(text.(string))
+		}
 	}
-	return nil, nil
+	return found, nil
 }
 
 func (s *faultyStore) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {

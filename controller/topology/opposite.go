@@ -276,10 +276,10 @@ type forwardDocuments struct {
 	running func(id route.ID) (*Direction, bool)
 }
 
-// Document implements offsets.DocumentStore.
-func (d forwardDocuments) Document(ctx context.Context, name string) ([]byte, error) {
+// LoadDocuments implements offsets.DocumentStore.
+func (d forwardDocuments) LoadDocuments(ctx context.Context, names ...string) (offsets.Documents, error) {
 	if forward, running := d.running(d.id); running {
-		return forward.Documents.Document(ctx, name)
+		return forward.Documents.LoadDocuments(ctx, names...)
 	}
 	return nil, fmt.Errorf("%w: the forward direction of route %s is not running", offsets.ErrUnavailable, d.id)
 }

@@ -223,16 +223,31 @@ func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
 	}))
 }
 
-// Document implements offsets.DocumentStore.
-func (s *Store) Document(ctx context.Context, name string) ([]byte, error) {
-	key := s.prefix + "documents/" + name
-	entries, err := s.state.Get(ctx, key)
-	return bytes.Clone(entries[key].Value), s.classify(err)
+func (s *Store) documentKey(name string) string { return s.prefix + "documents/" + name }
+
+// LoadDocuments implements offsets.DocumentStore.
+func (s *Store) LoadDocuments(ctx context.Context, names ...string) (offsets.Documents, error) {
+	keys := make([]string, len(names))
+	for i, name := range names {
+		keys[i] = s.documentKey(name)
+	}
+	entries, err := s.state.Get(ctx, keys...)
+	if err != nil {
+		return nil, s.classify(err)
+	}
+
+	found := offsets.Documents{}
+	for i, name := range names {
+		if entry, stored := entries[keys[i]]; stored {
+			found[name] = entry.Value
+		}
+	}
+	return found, nil
 }
 
 // SwapDocument implements offsets.DocumentStore.
 func (s *Store) SwapDocument(ctx context.Context, name string, old, next []byte) error {
-	return s.classify(s.state.Update(ctx, []string{s.prefix + "documents/" + name}, func(_ string, now []byte) ([]byte, error) {
+	return s.classify(s.state.Update(ctx, []string{s.documentKey(name)}, func(_ string, now []byte) ([]byte, error) {
 		if !bytes.Equal(now, old) {
 			return nil, fmt.Errorf("write document %s: %w", name, offsets.ErrConflict)
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -404,11 +405,11 @@ func (l *partitionLog) fetch(p *kmsg.FetchRequestTopicPartition, committed bool,
 	default:
 		stable = l.end
 	}
-	for i := range l.batches {
-		if b := &l.batches[i]; nextOffset(b) > p.FetchOffset && max(b.FirstOffset, p.FetchOffset) < stable {
-			if out.RecordBatches = b.AppendTo(out.RecordBatches); len(out.RecordBatches) >= int(p.PartitionMaxBytes) {
-				return
-			}
+	first := sort.Search(len(l.batches), func(i int) bool { return nextOffset(&l.batches[i]) > p.FetchOffset })
+	for i := first; i < len(l.batches) && max(l.batches[i].FirstOffset, p.FetchOffset) < stable; i++ {
+		out.RecordBatches = l.batches[i].AppendTo(out.RecordBatches)
+		if len(out.RecordBatches) >= int(p.PartitionMaxBytes) {
+			return
 		}
 	}
 }

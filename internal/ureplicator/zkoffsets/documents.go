@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -80,24 +82,35 @@ func (s *Store) readRoute(ctx context.Context) (offsets.Route, int32, error) {
 	return r, n.version, nil
 }
 
-// Document implements offsets.DocumentStore.
-func (s *Store) Document(ctx context.Context, name string) ([]byte, error) {
-	var n node
-	err := s.read(ctx, "load document "+name, func(ctx context.Context) (err error) {
-		n, err = s.readDocument(ctx, name)
+// LoadDocuments implements offsets.DocumentStore.
+func (s *Store) LoadDocuments(ctx context.Context, names ...string) (offsets.Documents, error) {
+	var nodes []node
+	err := s.read(ctx, "load documents", func(ctx context.Context) (err error) {
+		nodes, err = s.readDocuments(ctx, names...)
 		return err
 	})
-	return n.data, err
+	if err != nil {
+		return nil, err
+	}
+
+	found := offsets.Documents{}
+	for i, name := range names {
+		if nodes[i].data != nil {
+			found[name] = nodes[i].data
+		}
+	}
+	return found, nil
 }
 
 // SwapDocument implements offsets.DocumentStore. If the response to a successful write is lost, it returns
 // offsets.ErrConflict.
 func (s *Store) SwapDocument(ctx context.Context, name string, old, next []byte) error {
 	return s.retry(ctx, "save document "+name, func(ctx context.Context) error {
-		n, err := s.readDocument(ctx, name)
+		nodes, err := s.readDocuments(ctx, name)
 		if err != nil {
 			return err
 		}
+		n := nodes[0]
 		if !bytes.Equal(n.data, old) {
 			return offsets.ErrConflict
 		}
@@ -112,9 +125,18 @@ func (s *Store) SwapDocument(ctx context.Context, name string, old, next []byte)
 	})
 }
 
-func (s *Store) readDocument(ctx context.Context, name string) (node, error) {
+// readDocuments returns the znodes of some documents, in the order of their names.
+func (s *Store) readDocuments(ctx context.Context, names ...string) ([]node, error) {
 	if err := s.sync(ctx); err != nil {
-		return node{}, err
+		return nil, err
 	}
-	return s.get(ctx, s.paths.documents()+"/"+name)
+	nodes := make([]node, len(names))
+	var reads errgroup.Group
+	for i, name := range names {
+		reads.Go(func() (err error) {
+			nodes[i], err = s.get(ctx, s.paths.documents()+"/"+name)
+			return err
+		})
+	}
+	return nodes, reads.Wait()
 }
