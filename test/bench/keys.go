@@ -158,7 +158,7 @@ func sendText(ctx context.Context, method, url, body string) (string, error) {
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	if resp.StatusCode >= http.StatusBadRequest {
+	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated {
 		return "", fmt.Errorf("%s %s: %s: %s", method, url, resp.Status, text)
 	}
 	return string(text), err
