@@ -145,45 +145,38 @@ func (d *localDirection) seed(
 		return err
 	}
 
-	epochs := d.targetEpochs(ctx, seeds)
-	returned := map[string]*boundary.Returned{}
-	for _, seed := range seeds {
-		topic := cmp.Or(returned[seed.Partition.Topic], &boundary.Returned{Starts: map[int32]route.Offset{}})
-		topic.LeaderEpochs = epochs[seed.Partition.Topic]
-		topic.Starts[seed.Partition.Partition] = seed.TargetOffset
-		topic.TargetID = cmp.Or(topic.TargetID, seed.TargetTopicID)
-		topic.At = time.Now().UTC()
-		returned[seed.Partition.Topic] = topic
-	}
-	return d.env.promotions.Put(ctx, history.Change{Returned: returned})
+	return d.env.promotions.Put(ctx, history.Change{Returned: d.returnedAt(ctx, seeds)})
 }
 
-// targetEpochs returns boundary.Returned.LeaderEpochs by source topic. An epoch that cannot be read is -1.
-func (d *localDirection) targetEpochs(ctx context.Context, seeds []offsets.Checkpoint) map[string]map[int32]int32 {
-	epochs := map[string]map[int32]int32{}
-	var targets []string
+// returnedAt describes the target topics at the seeds, by source topic. A target partition without a seed starts at its
+// log end offset, because the cutover has reported its records.
+func (d *localDirection) returnedAt(ctx context.Context, seeds []offsets.Checkpoint) map[string]*boundary.Returned {
+	topics := map[string]observe.Topic{}
 	for i := range seeds {
 		name := seeds[i].Partition.Topic
-		if seeds[i].TargetOffset <= 0 || epochs[name] != nil {
-			continue
-		}
-		if target := d.env.TargetName(name); target != "" {
-			epochs[name] = map[int32]int32{}
-			targets = append(targets, target)
-		}
+		topics[name] = observe.Topic{Target: d.env.TargetName(name)}
 	}
-	if len(targets) == 0 {
-		return epochs
+	listed := d.env.observer.Target(ctx, observe.TargetsOf(topics)...)
+
+	returned := map[string]*boundary.Returned{}
+	for name, topic := range topics {
+		starts := map[int32]route.Offset{}
+		for _, p := range listed.Partitions(topic.Target) {
+			starts[p.Partition] = max(0, listed.Of(p).End)
+		}
+		returned[name] = &boundary.Returned{Starts: starts, LeaderEpochs: map[int32]int32{}, At: time.Now().UTC()}
 	}
 
-	listed := d.env.observer.Target(ctx, targets...)
 	for i := range seeds {
-		if p := seeds[i].Partition; epochs[p.Topic] != nil {
-			target := route.Partition{Topic: d.env.TargetName(p.Topic), Partition: seeds[i].TargetPartition()}
-			epochs[p.Topic][p.Partition] = listed.LeaderEpoch(target)
-		}
+		seed := &seeds[i]
+		p := seed.Partition
+		target := route.Partition{Topic: topics[p.Topic].Target, Partition: seed.TargetPartition()}
+		topic := returned[p.Topic]
+		topic.Starts[p.Partition] = seed.TargetOffset
+		topic.LeaderEpochs[p.Partition] = listed.LeaderEpoch(target)
+		topic.TargetID = cmp.Or(topic.TargetID, seed.TargetTopicID)
 	}
-	return epochs
+	return returned
 }
 
 // storeCheckpoints gives the seeds a new producer ID, because the target may still have the producer state or the fence

@@ -258,6 +258,12 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 
 	for name, topic := range reversal.Topics {
 		inherited[topic.Target] = gaps.Flipped(offsets.WithGaps(both.gapsOf(name, topic.Target), try.deleted[name]...))
+		for _, p := range reversal.Target.Partitions(topic.Target) {
+			if int(p.Partition) >= len(reversal.Promoted[name].Partitions) { // it has no seed, and is copied in full
+				start := offsets.Checkpoint{Partition: p, SourceOffset: reversal.Target.Of(p).Start}
+				inherited[topic.Target] = gaps.WithoutCopied(inherited[topic.Target], &start)
+			}
+		}
 	}
 	for _, p := range reversal.Partitions {
 		if seed, exists := reversal.SeedOf(p); exists {

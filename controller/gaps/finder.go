@@ -177,6 +177,9 @@ func (f *Finder) FindForeign(
 		log := listed.Of(part.Target)
 		part.Checkpoint.TargetTopicID = listed.Topics[part.Target.Topic].ID // the topic may have been recreated
 		after := offsets.ForeignRange{From: max(log.Start, endings[part.Checkpoint.Partition].Next), To: log.End}
+		if part.Checkpoint.SourceOffset < 0 {
+			after.From = max(after.From, part.Returned.Start(part.Checkpoint.TargetTopicID, part.Target.Partition))
+		}
 		found, _, err := target.ForeignGaps(ctx, logs, part, []offsets.ForeignRange{after})
 		return found, err
 	})

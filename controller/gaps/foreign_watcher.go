@@ -213,6 +213,27 @@ func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
 		if len(ranges) > 0 {
 			candidates[p] = candidate{topic: part.Checkpoint.TargetTopicID, ranges: ranges}
 		}
+		if p.Partition == 0 {
+			maps.Copy(candidates, additionalPartitions(observed, p.Topic))
+		}
+	}
+	return candidates
+}
+
+// additionalPartitions returns the candidates among the partitions that only the target topic has. No worker writes to
+// them, and route.readiness.ignore can hide that they exist.
+func additionalPartitions(observed *observe.Observation, name string) map[route.Partition]candidate {
+	topic := observed.Topics[name]
+	mirrored := max(topic.Partitions, int32(len(observed.Status.Of(name)))) // the topic may just have grown
+	candidates := map[route.Partition]candidate{}
+	for _, p := range observed.Target.Partitions(topic.Target) {
+		log := observed.Target.Of(p)
+		if p.Partition >= mirrored && log.Err == nil && log.Start < log.End {
+			candidates[route.Partition{Topic: name, Partition: p.Partition}] = candidate{
+				topic:  observed.Target.Topics[topic.Target].ID,
+				ranges: []offsets.ForeignRange{{From: log.Start, To: log.End}},
+			}
+		}
 	}
 	return candidates
 }
