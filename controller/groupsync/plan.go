@@ -121,6 +121,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 			p.memory.written[target] = facts.written
 		}
 	}
+	facts.lastWritten = p.memory.written[target]
 	all, problem := p.translate(sources, &facts)
 	moved := p.hasMoved(sources[0], target, &facts)
 	if problem.State != "" {
@@ -131,7 +132,9 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	refining := p.refine(sources, all, &facts)
 
 	partition := p.partition(sources[0])
-	position := stopAtOppositeRecords(p.holdForFormerSources(p.combine(sources, all), &facts), partition, &facts)
+	position := p.holdForPromotedSources(p.combine(sources, all), sources, &facts)
+	position = p.holdForFormerSources(position, &facts)
+	position = stopAtOppositeRecords(position, partition, &facts)
 	atGap := p.stopAtTargetGap(position, partition, &facts)
 	translation := p.stopAtResults(atGap, sources, &facts)
 	cause := p.causeOf(sources, atGap != position, refining || translation != atGap)
@@ -139,7 +142,6 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	facts.want.offset = min(max(translation.Offset, log.Start), log.End)
 	facts.want.exact = translation.Precision == offsets.Exact
 	facts.logEnd = log.End
-	facts.lastWritten = p.memory.written[target]
 	facts.ownRecords = moved && partition.checkpoint.NextForeign(facts.current) < facts.want.offset
 
 	wasExact := facts.written != nil && facts.written.exact && facts.current >= log.Start &&

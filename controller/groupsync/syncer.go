@@ -99,6 +99,8 @@ type Topic struct {
 type Cutovers struct {
 	// Promoted holds the topics whose consumers have moved to the target. Only a Request can change their offsets.
 	Promoted map[string]bool
+	// Running holds the topics of the running cutovers.
+	Running map[string]bool
 	// Settled holds the promoted topics that were failed back or retired. A group no longer waits for such an output.
 	Settled map[string]bool
 	// Resuming holds the topics that a rebuild or a failback will start. It is normal that they are not mirrored.
