@@ -63,6 +63,30 @@ func (w *world) mayHaveExpired(t *topic, r *record) bool {
 	return w.has("expiring") && w.compacted(t) && !r.deleted.IsZero() && time.Since(r.deleted) >= deleteRetention
 }
 
+// noteErasedKeys notes the records that the log cleaner of a cluster had removed because of a newer record, which the
+// cluster has now lost before it was mirrored. The key is then absent without a tombstone, and no offset shows that the
+// newer record has existed. See "What the offsets cannot show" in guarantees.md.
+func (w *world) noteErasedKeys(t *topic, s *site, before *replica) {
+	for _, newer := range w.records {
+		if newer.topic != t.name || newer.origin != s || newer.copied || newer.aborted {
+			continue
+		}
+		log := t.on[s].partition(newer.partition)
+		truncated := log.end <= newer.firstOffset && newer.firstOffset < before.partition(newer.partition).end
+		if !truncated || slices.ContainsFunc(log.entries, func(e entry) bool { return e.key == newer.key }) {
+			continue
+		}
+		for _, older := range w.recordsOfKey(newer) {
+			if older.compactedOn == s {
+				t.erased[copyID{older, before.id}] = true
+			}
+		}
+	}
+}
+
+// isErased reports whether noteErasedKeys has noted a record for the present topic of a cluster.
+func (t *topic) isErased(r *record, s *site) bool { return t.erased[copyID{r, t.on[s].id}] }
+
 // deleteKeys writes tombstones for the keys of each partition that were written last.
 func (w *world) deleteKeys(t *topic, count int) {
 	deleted := map[*record]bool{}

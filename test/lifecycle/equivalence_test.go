@@ -26,7 +26,8 @@ type difference struct {
 	cause     string // only tells the classes of violations apart
 	partition int
 	detail    string
-	// optional is true if a finding is neither required nor false, because another report or a user's action covers it.
+	// optional is true if a finding is neither required nor false, because another report or a user's action covers it,
+	// or because the mirror cannot notice the difference.
 	optional bool
 }
 
@@ -141,12 +142,14 @@ func (w *world) differentKeys(t *topic, i int, gap offsetRange) (all []differenc
 			continue
 		}
 		history := w.recordsOfKey(either[key])
+		erased := want[key] == nil && t.isErased(got[key], t.active) ||
+			got[key] == nil && t.isErased(want[key], t.active.other)
 		deleted := &record{id: "deleted"}
 		all = append(all, difference{
 			code: keysDiffer, cause: whyKeyDiffers(t, history), partition: i,
 			detail: fmt.Sprintf("the key %s of partition %d is %s on the active cluster, and %s on the standby",
 				key, i, cmp.Or(want[key], deleted).id, cmp.Or(got[key], deleted).id),
-			optional: !readable || !isTable || slices.ContainsFunc(history, covered),
+			optional: !readable || !isTable || erased || slices.ContainsFunc(history, covered),
 		})
 	}
 	return all

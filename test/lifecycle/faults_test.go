@@ -119,7 +119,9 @@ func (w *world) loseNewest(t *topic, s *site, batches int) {
 		w.net.Reset(s.name)
 		t.removedOn = s
 		t.note("lost-newest", s)
+		before := t.on[s]
 		w.readAfterLoss(t, s)
+		w.noteErasedKeys(t, s, before)
 	}
 }
 

@@ -20,6 +20,7 @@ type possessions struct {
 	definitions  map[*site]*definition
 	chosen       map[setting]bool // the configs that the applications have given the topic on either cluster
 	deletions    map[copyID]deletion
+	erased       map[copyID]bool   // see noteErasedKeys
 	compactedIDs map[[16]byte]bool // the topics that were compacted when they were last read
 	// removedOn is the cluster from which the scenario itself has removed records since the last read, or nil.
 	removedOn *site
@@ -31,6 +32,7 @@ func newPossessions() possessions {
 		definitions:  map[*site]*definition{},
 		chosen:       map[setting]bool{},
 		deletions:    map[copyID]deletion{},
+		erased:       map[copyID]bool{},
 		compactedIDs: map[[16]byte]bool{},
 	}
 }

@@ -148,7 +148,7 @@ func (w *world) lacking(t *topic, s *site, i int) (missing []entry) {
 	entries, copied := t.on[s].partition(i).entries, t.on[s.other].partition(i)
 	for at, e := range entries {
 		cleaned := w.compactable(t, entries[at:]) || e.copied && w.compactable(t, append([]entry{e}, copied.entries...))
-		if !copied.has(e.record) && !cleaned && !e.purged && !w.omits(s, e.record) {
+		if !copied.has(e.record) && !cleaned && !t.isErased(e.record, s.other) && !e.purged && !w.omits(s, e.record) {
 			missing = append(missing, e)
 		}
 	}
