@@ -169,12 +169,19 @@ func (u *unmirroredTopics) rememberSource() {
 	}
 }
 
-// warnBeforeRetirement lists the topics whose only copy a retirement of the whole route gives up. It uses the last known
-// topics if the source cannot be read.
+// warnBeforeRetirement lists the topics whose only copy a retirement of the whole route gives up. If the list cannot be
+// refreshed, it uses the last known topics, and warns that there may be more.
 func (u *unmirroredTopics) warnBeforeRetirement(ctx context.Context, try *attempt) {
+	var err error
 	if try.observed.Source.Err == nil {
-		_ = refreshUnmirrored(ctx, u.env)
+		err = refreshUnmirrored(ctx, u.env)
+	} else if _, exists := u.env.opposite(); exists { // only that direction has such a list
+		err = try.observed.Source.Err
 	}
+	if err != nil {
+		try.found.Add(finding.Warns.On(status.TopicsUnknown), err.Error())
+	}
+
 	u.rememberSource()
 	if known := u.onSource.Load(); known != nil {
 		for _, condition := range *known {

@@ -827,6 +827,10 @@
   in:
     failback:
       summary: the topics that were created on {target} are unknown
+    retire:
+      summary: the list of the topics that exist only on {source} may be incomplete
+      remedy: >-
+        Before you delete the data of {source}, check that {target} has every topic that is needed.
 - code: promotions_unknown
   severity: warning
   summary: the promoted topics have not been read

@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -99,6 +100,7 @@ func TestRetirementNamesATopicThatOnlyTheStandbyHas(t *testing.T) {
 
 				warnings := codes(m.do(cutover.Retire).Warnings)
 				require.Contains(t, warnings, status.TopicNotMirrored)
+				require.Equal(t, standby != "running", slices.Contains(warnings, status.TopicsUnknown))
 				if standby == "without a leader" {
 					require.Contains(t, warnings, status.ActiveClusterUnknown)
 				}
