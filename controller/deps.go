@@ -38,6 +38,9 @@ type Deps struct {
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
 	// Resuming returns the topics that a rebuild or a failback excludes temporarily. It does no I/O, and may be nil.
 	Resuming func() map[string]bool
+	// Retired returns the topics that the opposite direction has retired. Unlike a promoted topic, an operator may add such
+	// a topic again. It does no I/O, and may be nil.
+	Retired func() map[string]bool
 	// LineagePromoted returns the topics that the route's lineage records on the target list as promoted. It may be nil.
 	LineagePromoted func(ctx context.Context) ([]string, error)
 	// Backup holds the optional dependencies of backups and restores.

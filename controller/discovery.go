@@ -39,6 +39,7 @@ type Discoverer struct {
 	target        Kafka
 	promoted      promotedLookup
 	resuming      func() map[string]bool                                      // see Deps.Resuming
+	retired       func() map[string]bool                                      // see Deps.Retired
 	activity      func(ctx context.Context) (discovers, idle bool, err error) // see Deps.Discovers
 
 	writer    *writer
@@ -190,6 +191,7 @@ func (d *Discoverer) followSource(ctx context.Context, cfg *Discovery) error {
 		maps.DeleteFunc(report.excluded, func(name, _ string) bool { return resuming[name] && state.Excluded[name] })
 	}
 	errs = append(errs, d.addFound(ctx, state, found, report))
+	d.recordRetired(state, report)
 
 	d.selection.check(ctx, source, report)
 	// Add the topics that are configured by name but that the source cluster does not list.
@@ -218,6 +220,19 @@ func (d *Discoverer) addFound(
 		return nil
 	}
 	return d.assigner.adopt(ctx, found)
+}
+
+// recordRetired records the topics that a retirement has stopped. The configuration may still name them.
+func (d *Discoverer) recordRetired(state *coordination.State, report *discoveryReport) {
+	if d.retired == nil {
+		return
+	}
+	for name := range d.retired() {
+		if state.Excluded[name] {
+			report.retired = append(report.retired, name)
+			delete(report.excluded, name)
+		}
+	}
 }
 
 // listTopics returns the partition counts of all topics of a cluster. The result is empty if the cluster is not

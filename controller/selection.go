@@ -39,6 +39,7 @@ type discoveryReport struct {
 	missing  map[string]bool     // mirrored topics that the source does not list
 	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
 	promoted map[string]bool
+	retired  []string
 	listed   map[string]int32 // the partition counts of all source topics
 
 	ended      bool     // after a cutover of the whole route, the patterns select no more topics
@@ -120,10 +121,11 @@ func (s *Selection) check(ctx context.Context, source map[string]int32, found *d
 		lists = selection.Lists{}
 	}
 	lists.Added = selection.Entries(mirroredKey, state.TopicNames()...)
-	// A promoted topic counts as mirrored, even after it has been deleted on the source.
-	known := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(names), maps.Keys(found.promoted)))))
+	// A promoted or retired topic counts as mirrored, even after it has been deleted on the source.
+	known := slices.AppendSeq(slices.Concat(names, found.retired), maps.Keys(found.promoted))
+	slices.Sort(known)
 	problems := lists.Check(selection.Source{
-		Topics:     known,
+		Topics:     slices.Compact(known),
 		SkipReason: func(topic string) string { return excluded[topic] },
 	})
 	selection.ExplainHidden(ctx, problems, s.source.HiddenTopics)

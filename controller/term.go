@@ -221,6 +221,7 @@ func (t *Term) buildJobs(ctrl *Controller) {
 		target:        deps.Target,
 		promoted:      deps.Promoted,
 		resuming:      deps.Resuming,
+		retired:       deps.Retired,
 		activity:      deps.Discovers,
 		writer:        t.writer,
 		agreement:     t.agreement,

@@ -27,11 +27,12 @@ import (
 
 // leader is one term of leadership of a direction. It builds the components, and runs their loops.
 type leader struct {
-	log    hclog.Logger
-	mirror observe.Mirror
-	env    *environment
-	plans  *plan.Store[planData]
-	engine *plan.Engine[planData]
+	log     hclog.Logger
+	mirror  observe.Mirror
+	env     *environment
+	plans   *plan.Store[planData]
+	engine  *plan.Engine[planData]
+	retired *retiredTopics
 
 	done      <-chan struct{}
 	loaded    chan struct{} // closed when the stored state has been read
@@ -103,6 +104,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		ListedByRebuild: env.scanner.HasListed,
 	})
 
+	created.retired = &retiredTopics{env: env}
 	env.consumers = newConsumerWatcher(env, deps.SyncsGroup)
 
 	env.registry = gateways.New(deps.Store, deps.Route)
@@ -178,6 +180,7 @@ func (l *leader) run(ctx context.Context) error {
 	loops.Go(func() { backoff.Every(ctx, interval, func() { l.readClusterIDs(ctx) }) })
 	loops.Go(func() { backoff.Every(ctx, interval, func() { env.consumers.refresh(ctx) }) })
 	loops.Go(func() { l.watchStandby(ctx) })
+	loops.Go(func() { l.retired.watch(ctx) })
 	loops.Go(func() { repeat(ctx, interval, nil, l.checkTargetTopics) })
 	loops.Go(func() { backoff.Every(ctx, rebuildPoll, func() { l.checkRebuilds(ctx) }) })
 	return l.engine.Run(ctx)

@@ -387,6 +387,15 @@ func (m *Manager) Resuming() map[string]bool {
 	return nil
 }
 
+// Retired returns the source topics that the opposite direction is known to have retired. It does no I/O. The caller
+// must not change the result.
+func (m *Manager) Retired() map[string]bool {
+	if current := m.active(); current != nil {
+		return current.retired.list()
+	}
+	return nil
+}
+
 // MirroredBack reports whether the opposite direction is known to mirror a target topic. It does no I/O.
 func (m *Manager) MirroredBack(target string) bool {
 	current := m.loaded()

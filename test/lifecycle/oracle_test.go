@@ -725,7 +725,8 @@ func (w *world) checkCorrectSetup() {
 	}
 	for _, t := range w.topics {
 		if route := status.routes[t.route]; t.replicated() && route != nil && route.failover != ready && !slices.ContainsFunc(w.topics, w.mayLimitReadiness) {
-			if slices.Equal(slices.Compact(route.limits), []string{"config_differs"}) && w.keepsOwnConfigs() {
+			unexplained := func(code string) bool { return !w.explainsLimit(code, t.active) }
+			if len(route.limits) > 0 && !slices.ContainsFunc(route.limits, unexplained) {
 				continue
 			}
 			w.violate(4, "correct-but-not-ready/"+strings.Join(route.limits, "+"), t, "%s", status)
@@ -739,6 +740,23 @@ func (w *world) checkCorrectSetup() {
 			w.checkLastCutover(t)
 		}
 	}
+}
+
+// explainsLimit reports whether the operator's choices cause a limit of the direction with this source.
+func (w *world) explainsLimit(code string, source *site) bool {
+	switch code {
+	case "config_differs":
+		return w.keepsOwnConfigs()
+	case "group_reads_other_topics": // a retired topic has no standby, so a failover would move only a part of the group's input
+		return slices.ContainsFunc(groups, func(name string) bool {
+			read := slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool {
+				return t.active != source || !t.groups[name].started
+			})
+			return slices.ContainsFunc(read, (*topic).replicated) &&
+				slices.ContainsFunc(read, func(t *topic) bool { return t.phase == retired })
+		})
+	}
+	return false
 }
 
 // lastCutovers has the cutovers that end a run, by topic. Each is hard in another way, and a run takes one for each topic.

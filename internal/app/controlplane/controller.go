@@ -231,6 +231,7 @@ func (c *Controller) newController() (*controller.Controller, error) {
 	if c.cutovers != nil {
 		inputs.Jobs = c.featureJobs()
 		inputs.Resuming = c.cutovers.Resuming
+		inputs.Retired = c.cutovers.Retired
 		inputs.Discovers = effects.discovers
 		inputs.Backup.FailedBack = effects.failedBack
 		inputs.LineagePromoted = c.lineage.Promoted
