@@ -488,6 +488,7 @@ type groupReport struct {
 
 type plan struct {
 	ID, Kind, State    string
+	Reason             string
 	Reverse, Rebuild   bool
 	WholeRoute         bool `json:"whole_route"`
 	Topics, Remaining  []string
@@ -554,6 +555,9 @@ func (w *world) exactGroups(t *topic) exactness {
 	}
 	return exact
 }
+
+// stoppedNotice is in the reason of a plan that has ended early, and may have deleted its topics on the standby.
+const stoppedNotice = "may not be mirrored until"
 
 // cutoverResult is the outcome of a cutover command.
 type cutoverResult struct {
@@ -637,7 +641,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 				result.remedies = append(result.remedies, remedy{intent: abortTxn, route: s.route})
 			}
 		}
-		result.stopped = strings.Contains(out.text, "may not be mirrored until")
+		result.stopped = strings.Contains(out.text, stoppedNotice)
 		result.purged = strings.Contains(out.text, "has already deleted")
 		if out.ok {
 			result.exported = readExport(export)
@@ -654,6 +658,7 @@ type cutover struct {
 	topics        []string
 	remaining     []string // the topics for which the cutover has ended early
 	promoted      []string // the remaining topics of a `promote --reverse` that are promoted
+	stopped       bool     // the remaining topics may not be mirrored until the operator repeats the rebuild
 	patterns      bool     // it also covers the topics that do not exist yet
 	gaps          map[partitionID]offsetRange
 	missing       map[partitionID]int64 // also counts the known gaps before the cutover offset
@@ -727,7 +732,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 		c := cutover{
 			kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining), patterns: p.WholeRoute,
 			gaps: map[partitionID]offsetRange{}, exact: exactness{}, warnings: map[string][]string{},
-			missing: map[partitionID]int64{}, decisions: p.Decisions,
+			missing: map[partitionID]int64{}, decisions: p.Decisions, stopped: strings.Contains(p.Reason, stoppedNotice),
 		}
 		for _, one := range promotions.Items {
 			if one.Plan == p.ID {

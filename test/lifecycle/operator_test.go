@@ -386,7 +386,9 @@ func (w *world) learnCutovers() {
 				if before := c.before[t]; before != nil && before[t.active.other].id != t.on[t.active.other].id {
 					t.note("emptied", t.active.other)
 				}
-				if c.afterDelete { // the topic may not be mirrored until the rebuild is repeated
+				// The command has not printed the notice if it was interrupted, or has lost its server.
+				announced := c.stopped && t.phase == mirroring && c.kind != failback
+				if announced || c.afterDelete { // the topic may not be mirrored until the rebuild is repeated
 					t.stopped = true
 					t.stoppedBy = c.kind
 				}
@@ -667,7 +669,9 @@ func (w *world) follow(r remedy, nested bool) {
 		case acceptGaps:
 			w.acceptGaps(t.selection(false))
 		case failback, rebuild:
-			if r.intent == failback && (t.phase != promoted || !nested) || !t.on[t.active].exists() && !t.had("deleted") ||
+			// A cutover of the whole route also promotes a new topic that only the old source has.
+			known := t.on[t.active].exists() || t.had("deleted") || t.phase == promoted && t.had("created")
+			if r.intent == failback && (t.phase != promoted || !nested) || !known ||
 				t.phase == mirroring && t.route == r.route {
 				continue
 			}
