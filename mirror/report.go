@@ -252,7 +252,7 @@ func (k *offsetChecker) missingRecords(e *entry, base route.Offset) {
 //
 // The check for duplicates runs in two cases. In the first case, the producer epoch was bumped to skip deleted source
 // records; the checkpoint then has no leader epoch. In the second case, the previous producer epoch still had
-// unacknowledged records; the checkpoint's AckedAt is then zero.
+// unacknowledged records, or the checkpoint was moved; the checkpoint's AckedAt is then zero.
 func (k *offsetChecker) epochStart(e *entry, base route.Offset) {
 	c := k.checkpoint
 	if c.Opened || k.othersExpected() || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {

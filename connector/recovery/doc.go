@@ -17,7 +17,9 @@
 // (epoch.go). An event that explains skipped or repeated records is stored before the checkpoint. After a crash between
 // these two writes, the next owner repeats the decision, so a gap is never unreported.
 //
+// A checkpoint without a leader epoch gets that of the preceding source batch (leader_epoch.go). The caller stores it.
+//
 // LossChecker finds the running partitions whose target has lost records (target_loss.go).
 //
-// The only goroutines are those of log searches (search.go). Resolver.Wait waits for them.
+// The only background goroutines are those of log searches (search.go). Resolver.Wait waits for them.
 package recovery

@@ -217,6 +217,7 @@ func (a *attempt) resolve(ctx context.Context) error {
 	if storeFailure != nil {
 		return storeFailure
 	}
+	a.addLeaderEpochs(ctx)
 
 	for _, at := range a.stored {
 		if at.ProducerID >= 0 {
