@@ -638,7 +638,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		for _, found := range slices.Concat(p.Blockers, p.Warnings) {
 			text := found.Message + strings.Join(found.Subjects, " ")
 			if found.Code == "logs_not_compared" && strings.Contains(text, "a transaction is open at offset") {
-				result.remedies = append(result.remedies, remedy{intent: abortTxn, route: s.route})
+				result.remedies = append(result.remedies, remedy{intent: abortOnStandby, route: s.route})
 			}
 		}
 		result.stopped = strings.Contains(out.text, stoppedNotice)
@@ -892,7 +892,12 @@ var (
 
 // manualFixes has the intents of the conditions whose fixes name no command. The operator does not edit the file, and
 // instead restores a topic that it names.
-var manualFixes = map[string]string{"config_conflict": alignConfig, "topic_missing": createTopic, "topic_pattern_suspicious": createTopic}
+var manualFixes = map[string]string{
+	"config_conflict":          alignConfig,
+	"topic_missing":            createTopic,
+	"topic_pattern_suspicious": createTopic,
+	"transaction_stalled":      abortOnSource,
+}
 
 // remediesOf returns the first command that a condition names, for each of its topics or partitions.
 func (w *world) remediesOf(route string, c condition) (all []remedy) {

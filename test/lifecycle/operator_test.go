@@ -626,7 +626,9 @@ const (
 	createTopic = "create topic"
 	copyBack    = "failback --topics"
 	createACL   = "create ACL"
-	abortTxn    = "kafka-transactions.sh abort"
+
+	abortOnSource  = "kafka-transactions.sh abort on the source"
+	abortOnStandby = "kafka-transactions.sh abort on the standby"
 )
 
 // follow carries out a remedy. If a failback is refused, the operator follows the remedies of its blockers.
@@ -640,7 +642,10 @@ func (w *world) follow(r remedy, nested bool) {
 			continue
 		}
 		switch r.intent {
-		case abortTxn:
+		case abortOnSource:
+			w.abortHanging(t, t.source())
+			w.read(false) // the records after the transaction are now readable
+		case abortOnStandby:
 			w.abortHanging(t, t.active.other)
 		case resumeTopic:
 			w.setTopicPaused(t, false)
