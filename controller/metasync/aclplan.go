@@ -190,9 +190,8 @@ func (p *aclPlanner) index() {
 	}
 	target := admin.NewBindingIndex(p.target)
 	for name, sources := range p.origins {
-		// Only a Release creates a prefixed ACL that is not read-only. Applications may have created topics with it.
-		released := p.released[name] || sources == nil && slices.ContainsFunc(target.On(kmsg.ACLResourceTypeTopic, name),
-			func(b admin.Binding) bool { return p.owned[b] && b.Prefixed && !b.Deny && !readOnly(b.Operation) })
+		released := p.released[name] ||
+			sources == nil && slices.ContainsFunc(target.On(kmsg.ACLResourceTypeTopic, name), p.isReleasedPrefix)
 		if p.planned[name] || sources == nil && !released {
 			continue
 		}
@@ -203,6 +202,23 @@ func (p *aclPlanner) index() {
 			p.moved.add(target.On(kmsg.ACLResourceTypeTopic, name), p.principal)
 		}
 	}
+}
+
+// isReleasedPrefix reports whether an ACL is a prefixed ALLOW of the route whose clients have moved to the target. A new
+// topic with that prefix may belong to those clients, so it keeps its ACLs like a released topic.
+func (p *aclPlanner) isReleasedPrefix(b admin.Binding) bool {
+	if !p.owned[b] || !b.Prefixed || b.Deny {
+		return false
+	}
+	if !readOnly(b.Operation) { // only a Release creates such an ACL
+		return true
+	}
+	for name, released := range p.released {
+		if released && !p.planned[name] && b.Matches(name) {
+			return true
+		}
+	}
+	return false
 }
 
 // frozen reports whether the source no longer decides on a client ACL, because its principal has moved to the target. The

@@ -124,6 +124,15 @@ func TestACLPlan(t *testing.T) {
 			want: literals + `; pending create deny v read topic a.orders; pending create deny v read topic a.orders2;
 				pending delete allow u read topic a.ord+; pending delete deny v read topic a.ord+`,
 		},
+		"a new topic keeps the ACLs of a prefix that it shares with a released topic": {
+			source: "allow u read topic ord+", owned: "allow u read topic a.ord+",
+			change: func(in *aclInput) {
+				in.topics = in.topics[1:]
+				in.released = map[string]bool{"a.orders": true}
+				in.origins["a.orders3"] = nil
+			},
+			want: literals + "; pending create allow u read topic a.orders3; pending delete allow u read topic a.ord+",
+		},
 		"a revocation on the source reaches only the topics that are still mirrored": {
 			source: "allow u read topic ord+; deny u read topic orders", owned: "allow u read topic a.ord+; allow v read topic a.ord+",
 			change: func(in *aclInput) { in.topics = in.topics[1:] },
