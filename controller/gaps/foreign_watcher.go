@@ -3,6 +3,7 @@ package gaps
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,7 +25,8 @@ import (
 // A worker notices another producer only when it writes to the same partition, which it never does if all producers have
 // missed the cutover.
 type ForeignWatcher struct {
-	deps Deps
+	deps     Deps
+	regrowth regrowthDetector
 
 	mu       sync.Mutex
 	merged   map[string]bool               // the latest result of Deps.MergedTargets
@@ -127,15 +129,36 @@ func (w *ForeignWatcher) Examine(ctx context.Context, observed *observe.Observat
 func (w *ForeignWatcher) examineExcept(
 	ctx context.Context, observed *observe.Observation, omitted func(route.Partition) bool,
 ) error {
-	finder := w.deps.Finder
-	before := observed.Promotions
-
 	// The workers are read after the logs, so that they have seen the acknowledgements of their own records.
 	verdict, err := w.deps.Observer.Workers(ctx)
 	if err != nil {
 		return err
 	}
-	candidates := candidatesOf(observed.WithStatus(verdict, time.Now()))
+	observed = observed.WithStatus(verdict, time.Now())
+
+	foreignErr := w.findForeign(ctx, observed, omitted)
+	regrowthErr := w.regrowth.check(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
+		return w.store(ctx, observed.Promotions, found)
+	})
+	return errors.Join(foreignErr, regrowthErr)
+}
+
+// store adds gaps, by source topic. before is the state from before the logs were read.
+func (w *ForeignWatcher) store(ctx context.Context, before *history.State, found map[string][]offsets.Gap) error {
+	finder := w.deps.Finder
+	return finder.Promotions.Update(ctx, func(now *history.State) (history.Change, error) {
+		maps.DeleteFunc(found, func(name string, _ []offsets.Gap) bool { // a cutover may have moved the applications
+			return cmp.Or(before.Promoted[name], now.Promoted[name]) != nil || now.Returned[name] != before.Returned[name]
+		})
+		return history.Change{}, finder.Table.Add(ctx, found)
+	})
+}
+
+func (w *ForeignWatcher) findForeign(
+	ctx context.Context, observed *observe.Observation, omitted func(route.Partition) bool,
+) error {
+	finder := w.deps.Finder
+	candidates := candidatesOf(observed)
 	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { return omitted(p) })
 	unread, err := w.toRead(ctx, observed, candidates)
 	if err != nil || len(unread) == 0 {
@@ -146,13 +169,7 @@ func (w *ForeignWatcher) examineExcept(
 		return err
 	}
 
-	err = finder.Promotions.Update(ctx, func(now *history.State) (history.Change, error) {
-		maps.DeleteFunc(found, func(name string, _ []offsets.Gap) bool { // a cutover may have moved the applications
-			return cmp.Or(before.Promoted[name], now.Promoted[name]) != nil || now.Returned[name] != before.Returned[name]
-		})
-		return history.Change{}, finder.Table.Add(ctx, found)
-	})
-	if err != nil {
+	if err = w.store(ctx, observed.Promotions, found); err != nil {
 		return err
 	}
 

@@ -250,10 +250,12 @@ func (w *world) checkCompared(status status) {
 }
 
 // learnLosses notes the records that the standby has lost, and that the mirror lists as skipped. A worker halts after such
-// a loss. If it is killed before it has stored that, the next worker continues after the loss, and reports a gap.
+// a loss. If it is killed before it has stored that, the next worker continues after the loss, and reports a gap. If
+// another producer has filled the lost offsets, the worker continues too, and the leader reports the gap.
 func (w *world) learnLosses() {
 	for _, t := range w.topics {
-		if !w.crashed || !t.had("lost-newest-standby") || len(w.unmirrored(t)) == 0 {
+		mayContinue := w.crashed || t.had("written-standby")
+		if !mayContinue || !t.had("lost-newest-standby") || len(w.unmirrored(t)) == 0 {
 			continue
 		}
 		gaps, _ := w.listGaps(t.route)

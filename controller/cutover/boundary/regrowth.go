@@ -2,6 +2,7 @@ package boundary
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -66,4 +67,78 @@ func (c *Cluster) beforeRegrowth(
 	}
 	log.End = epochEnd
 	return readEnding(ctx, log, checkpoint, c.Filled)
+}
+
+// EpochOffset is an offset that a log had reached by the end of a leader epoch.
+type EpochOffset struct {
+	LeaderEpoch int32
+	Offset      route.Offset
+}
+
+// ReplacedCopies returns the gaps of the target partitions that were truncated below an acknowledged offset, and that
+// continue there with the records of another producer. All maps are by source partition. A partition that was not truncated
+// costs no fetch.
+func (c *Cluster) ReplacedCopies(
+	ctx context.Context, parts []CutPartition, acked map[route.Partition]EpochOffset,
+) (map[route.Partition][]offsets.Gap, map[route.Partition]error) {
+	if len(parts) == 0 {
+		return nil, nil
+	}
+	_, targets := sidesOf(parts)
+	logs := logscan.OpenAll(ctx, c.Client, targets)
+	defer logs.Close()
+	queries := make([]CutPartition, len(parts))
+	for i := range parts {
+		queries[i] = parts[i].targetIn(acked[parts[i].Checkpoint.Partition].LeaderEpoch)
+	}
+	epochs := c.epochEnds(ctx, logs, queries)
+
+	return EachPartition(parts, func(part *CutPartition) ([]offsets.Gap, error) {
+		epoch, known := epochs[part.Target]
+		if epoch.Err != nil {
+			return nil, fmt.Errorf("find the end of the leader epoch of %s on %s: %w", part.Target, c.Name, epoch.Err)
+		}
+		lost := route.Range{From: epoch.End, To: acked[part.Checkpoint.Partition].Offset}
+		if !known || lost.From < 0 || lost.From >= lost.To {
+			return nil, nil
+		}
+		return part.replacedGaps(ctx, logs, lost)
+	})
+}
+
+// replacedGaps returns the gaps on both clusters for target offsets that were lost. It returns none if the worker has
+// written to those offsets first, because the worker has then noticed the loss.
+func (p *CutPartition) replacedGaps(ctx context.Context, logs *logscan.Set, lost route.Range) ([]offsets.Gap, error) {
+	checkpoint := &p.Checkpoint
+	log, err := logs.Log(p.Target, false)
+	if err != nil || checkpoint.TargetTopicID.Differs(log.TopicID) {
+		return nil, err
+	}
+	replaced := false
+	err = log.Each(ctx, lost.From, lost.To, func(b batch.Batch) (bool, error) {
+		replaced = b.ProducerID() != checkpoint.ProducerID
+		return false, nil
+	})
+	if err != nil || !replaced {
+		return nil, err
+	}
+
+	originals := offsets.Gap{
+		Kind:      offsets.GapSkipped,
+		TopicID:   checkpoint.SourceTopicID,
+		Partition: checkpoint.Partition.Partition,
+		From:      checkpoint.OriginalOf(lost.From),
+		To:        checkpoint.SourceOffset,
+		Inexact:   true,
+	}
+	replacements := offsets.Gap{
+		Kind:      offsets.GapForeign,
+		OnTarget:  true,
+		TopicID:   checkpoint.TargetTopicID,
+		Partition: p.Target.Partition,
+		From:      lost.From,
+		To:        lost.To,
+		Inexact:   true,
+	}
+	return []offsets.Gap{originals, replacements}, nil
 }
