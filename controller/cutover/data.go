@@ -84,7 +84,7 @@ func (d planData) ifStopped(text string) string {
 		return text
 	}
 	return "the gaps that the request has accepted stay accepted; " +
-		strings.Replace(text, nothingChanged, "nothing else was changed", 1)
+		strings.Replace(text, NothingChanged, "nothing else was changed", 1)
 }
 
 // Context implements plan.Data.

@@ -36,7 +36,7 @@ func failback() *procedure {
 			{
 				Name:        "check",
 				Description: "Check that {source} is intact and is no longer written",
-				IfStopped:   nothingChanged,
+				IfStopped:   NothingChanged,
 				Observe:     anySource(observeForFailback),
 				Checks: []stepFunc{
 					pure(check.Reachable), pure(check.Leaders), checkConsumers, measureTails, decideTopics,
@@ -107,7 +107,7 @@ func prepareStep() step {
 	return step{
 		Name:        "prepare",
 		Description: "Prepare mirroring from {target} to {source}",
-		IfStopped:   nothingChanged,
+		IfStopped:   NothingChanged,
 		Do: func(ctx context.Context, env *environment, try *attempt) error {
 			opposite, err := prepareOpposite(ctx, env, try.topics())
 			if err != nil {

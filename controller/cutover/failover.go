@@ -76,7 +76,7 @@ func flushStep() step {
 	return step{
 		Name:        "drain",
 		Description: "Write the records that are in memory or spilled to {target}",
-		IfStopped:   nothingChanged,
+		IfStopped:   NothingChanged,
 		Do:          flush,
 	}
 }
@@ -112,7 +112,7 @@ func lastKnownGroupsStep() step {
 	return step{
 		Name:        "groups",
 		Description: "Sync the consumer groups from their last known commits",
-		IfStopped:   nothingChanged,
+		IfStopped:   NothingChanged,
 		Observe:     syncAndObserveTarget,
 		Checks:      []stepFunc{checkSourceLost, checkUnmirrored},
 		Do:          reportGroups,

@@ -17,6 +17,8 @@ const (
 	acceptedGaps  = "accepted gaps"
 	differentKeys = "keys that may differ"
 	unattributed  = "any duplicates or records of other producers on the target"
+	outlived      = "any old records that only the target retains"
+	uncompared    = "the last records of idle partitions that could not be compared"
 )
 
 // withDifferences adds what the target lacks before the cutover offsets to partitions, in place. observed may be nil.
@@ -30,7 +32,7 @@ func withDifferences(parts []Partition, observed *observe.Observation) []Partiti
 		part.InGaps, accepted = offsetsInGaps(observed, part.source(), part.SourceOffset)
 		if part.Missing >= 0 {
 			part.Missing += part.InGaps
-			part.NotCounted = notCounted(observed, part.source(), accepted)
+			part.NotCounted = append(notCounted(observed, part.source(), accepted), part.NotCounted...)
 		}
 	}
 	return parts
@@ -66,11 +68,13 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	// Without an exact entry in the offset map, DeletedOnTarget can miss a deletion.
 	oldest := checkpoint.Translate(observed.Source.Of(p).Start)
 	mayBeDeleted := oldest.Precision == offsets.Earlier && oldest.Offset < targetStart
+	deletedOnSource := observed.Source.Of(p).Start > start.Source && oldest.Offset > max(targetStart, start.Target)
 	for text, applies := range map[string]bool{
 		beforeStart:   start.Source > observed.Source.Of(p).Start,
 		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
 		unattributed:  started && (hadRecords || !observed.Exclusive(p)),
 		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0 || mayBeDeleted,
+		outlived:      started && deletedOnSource,
 		acceptedGaps:  hasAcceptedGap,
 		differentKeys: mayDiffer,
 	} {

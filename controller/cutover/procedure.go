@@ -104,8 +104,8 @@ type (
 	stepFunc    func(context.Context, *environment, *attempt) error
 )
 
-// nothingChanged is step.IfStopped for the steps before the first one that commits.
-const nothingChanged = "nothing was changed"
+// NothingChanged is the part of Plan.Reason for a plan that has stopped before the first step that commits.
+const NothingChanged = "nothing was changed"
 
 // step returns the step with a name, or the zero value.
 func (p *procedure) step(name string) step {

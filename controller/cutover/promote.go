@@ -146,7 +146,7 @@ func drainStep() step {
 	return step{
 		Name:        "drain",
 		Description: "Wait until the producers have stopped and {target} has every record",
-		IfStopped:   nothingChanged,
+		IfStopped:   NothingChanged,
 		Observe:     observeCommitted,
 		Checks:      []stepFunc{pure(check.Drained), checkQuiet},
 	}
@@ -195,7 +195,7 @@ func groupsStep() step {
 	return step{
 		Name:        "groups",
 		Description: "Sync the consumer groups a last time",
-		IfStopped:   nothingChanged,
+		IfStopped:   NothingChanged,
 		Observe:     syncAndObserve,
 		Rechecks:    []stepFunc{pure(check.Drained), checkQuiet}, // a producer may have started again
 		Checks:      []stepFunc{checkDiscovered, checkUnmirrored, checkGroups, recheckLimits},

@@ -36,7 +36,7 @@ func rebuild() *procedure {
 			{
 				Name:        "check",
 				Description: "Check that only this route uses the topics on {target}",
-				IfStopped:   nothingChanged,
+				IfStopped:   NothingChanged,
 				Observe:     observeAnyTarget,
 				Checks:      checks,
 				Do:          awaitProducers,

@@ -280,7 +280,7 @@ func (p *Partition) source() route.Partition {
 // partitionsOf lists the partitions of promoted topics, sorted.
 func partitionsOf(promoted map[string]*history.Promotion) (all []Partition) {
 	for p, cut := range history.Partitions(promoted) {
-		all = append(all, Partition{
+		part := Partition{
 			Topic:           p.Topic,
 			Partition:       p.Partition,
 			TargetTopic:     promoted[p.Topic].Target,
@@ -289,7 +289,11 @@ func partitionsOf(promoted map[string]*history.Promotion) (all []Partition) {
 			TargetOffset:    cut.Target,
 			SourceEnd:       cut.SourceEnd(),
 			Missing:         cut.Missing(),
-		})
+		}
+		if cut.Assumed {
+			part.NotCounted = []string{uncompared}
+		}
+		all = append(all, part)
 	}
 	return all
 }

@@ -163,7 +163,7 @@ func undoWithSwitch() *procedure {
 // moves with all topics.
 func beforeSwitch(s step) step {
 	s.BeforeSwitch = true
-	s.IfStopped = nothingChanged + ", and the clients of the gateways stay on their cluster"
+	s.IfStopped = NothingChanged + ", and the clients of the gateways stay on their cluster"
 	return s
 }
 

@@ -34,7 +34,7 @@ func undo() *procedure {
 			{
 				Name:        "offsets",
 				Description: "Check that no application has written to {target}, and set the checkpoints",
-				IfStopped:   nothingChanged,
+				IfStopped:   NothingChanged,
 				Observe:     observePromoted,
 				Checks:      []stepFunc{pure(check.Reachable), pure(check.Leaders), checkResumable, checkUnwritten},
 				Do:          seedOwn,

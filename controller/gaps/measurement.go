@@ -135,6 +135,7 @@ func (m *Measurement) applyBoundary(partition route.Partition, why Purpose) (tai
 		cut.Source = found.Checkpoint.SourceOffset
 		cut.Target = found.Checkpoint.TargetOffset
 		cut.Proven = true
+		cut.Assumed = found.Assumed
 	}
 	if compared || cut.End != log.End {
 		tail = offsets.Gap{From: cut.Source, To: log.End, Inexact: found.Inexact}

@@ -131,6 +131,9 @@ type Group struct {
 	LastSync       time.Time `json:"last_sync,omitzero"` // the latest LastSync of the partitions
 	// Outputs holds the mirrored topics that the group writes. A commit is synced only after they are mirrored up to it.
 	Outputs []string `json:"outputs,omitempty"`
+	// TranslatedBack holds those of Topics that count as the copies of a two-way mirror. A commit in such a copy moves the
+	// group in the original topic.
+	TranslatedBack []string `json:"translated_back,omitempty"`
 	// Partitions is sorted. The API omits it from lists.
 	Partitions []Partition `json:"partitions,omitempty"`
 
@@ -151,6 +154,9 @@ func (g *Group) summarize() {
 		row := &g.Partitions[i]
 		if len(g.Topics) == 0 || g.Topics[len(g.Topics)-1] != row.Topic {
 			g.Topics = append(g.Topics, row.Topic)
+		}
+		if row.reversed && !slices.Contains(g.TranslatedBack, row.Topic) {
+			g.TranslatedBack = append(g.TranslatedBack, row.Topic)
 		}
 		if row.State == Exact {
 			g.ExactCount++

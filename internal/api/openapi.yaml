@@ -1711,6 +1711,7 @@ components:
         exact_count: {type: integer, description: The number of partitions whose state is exact.}
         last_sync: {type: string, format: date-time, description: The latest last_sync of the partitions.}
         outputs: {type: array, description: 'The mirrored topics that the group writes. A commit is synced only after they are mirrored up to it.', items: {type: string}}
+        translated_back: {type: array, description: 'The source topics that count as the copies of a two-way mirror. A commit in such a copy moves the group in the original topic.', items: {type: string}}
         partitions: {type: array, description: Absent in lists., items: {$ref: '#/components/schemas/GroupPartition'}}
     GroupPartition:
       type: object

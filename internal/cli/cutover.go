@@ -58,6 +58,8 @@ type cutoverCommand struct {
 	out        output
 	stdout     io.Writer
 	stderr     io.Writer
+
+	acceptedGaps bool // the command has accepted exported gaps, which the plan does not record
 }
 
 func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
@@ -239,8 +241,10 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 		}
 	}
 
-	reportErr := c.report(&cutoverReport{Plan: plan}) // also for a plan that has ended early
-	return errors.Join(c.outcome(&plan), reportErr)
+	report := cutoverReport{Plan: plan, acceptedGaps: c.acceptedGaps}
+	report.Reason = report.afterAcceptance(plan.Reason)
+	reportErr := c.report(&report) // also for a plan that has ended early
+	return errors.Join(c.outcome(&report.Plan), reportErr)
 }
 
 // directionOf returns a client for the direction that the server has chosen for a plan. Its requests do not depend on
@@ -507,7 +511,24 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 		// No blocker is left, so each listed record is exported or accepted. An empty list also excludes later records.
 		c.request.Discard = append([]copyscan.UniqueRange{}, plan.UniqueRecords...)
 	}
-	return shown, acceptGaps(ctx, mirror, slices.DeleteFunc(exported, func(g routed[gaps.Gap]) bool { return !c.acceptsExported(g.item.Code) }))
+	return shown, c.acceptExported(ctx, mirror, exported)
+}
+
+// acceptExported accepts the exported gaps whose codes are in --accept. It prints that at once, because the plan may still be
+// refused or end early.
+func (c *cutoverCommand) acceptExported(ctx context.Context, mirror *client.Client, exported []routed[gaps.Gap]) error {
+	exported = slices.DeleteFunc(exported, func(g routed[gaps.Gap]) bool {
+		return !g.item.Accepted.IsZero() || !c.acceptsExported(g.item.Code)
+	})
+	if len(exported) == 0 {
+		return nil
+	}
+	if err := acceptGaps(ctx, mirror, exported); err != nil {
+		return err
+	}
+	c.acceptedGaps = true
+	fmt.Fprintf(c.stderr, "%s accepted\n", human.Plural(len(exported), "exported gap"))
+	return nil
 }
 
 // exportStranded exports the gaps that the source of a plan has in its topics, and returns them. It does nothing without
@@ -667,7 +688,7 @@ func readProgress(ctx context.Context, mirror *client.Client, id string, overdue
 // report prints the report and saves it if that was requested.
 func (c *cutoverCommand) report(r *cutoverReport) error {
 	if r.Unchanged && c.out != "table" { // a table says it itself
-		fmt.Fprintln(c.stderr, unchangedText(&r.Plan))
+		fmt.Fprintln(c.stderr, r.afterAcceptance(unchangedText(&r.Plan)))
 		printFindings(c.stderr, "warning", r.Warnings)
 	}
 

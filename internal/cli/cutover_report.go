@@ -24,6 +24,16 @@ type cutoverReport struct {
 	cutover.Plan
 
 	Readiness *cutover.Readiness `json:"readiness,omitempty"` // only for the dry run of a failover
+
+	acceptedGaps bool // see cutoverCommand
+}
+
+// afterAcceptance corrects a text about the changes of the plan, if the command has accepted gaps before the plan.
+func (r *cutoverReport) afterAcceptance(text string) string {
+	if !r.acceptedGaps {
+		return text
+	}
+	return strings.Replace(text, cutover.NothingChanged, "the exported gaps stay accepted; nothing else was changed", 1)
 }
 
 // refusal returns why the cutover of a dry run would not succeed, or nil. The readiness view is meant for a source that is
@@ -98,7 +108,7 @@ func (r *cutoverReport) rows(out *table) {
 	if len(r.Steps) == 0 && r.Unchanged {
 		out.row("Topics:", firstNames(r.Topics))
 		findingRows(out, "warning", r.Warnings)
-		out.row(unchangedText(&r.Plan))
+		out.row(r.afterAcceptance(unchangedText(&r.Plan)))
 		return
 	}
 	if len(r.Steps) == 0 && len(r.Blockers) > 0 { // no direction has made a plan
@@ -129,7 +139,7 @@ func (r *cutoverReport) rows(out *table) {
 
 	if r.Unchanged {
 		out.row("")
-		out.row(unchangedText(&r.Plan))
+		out.row(r.afterAcceptance(unchangedText(&r.Plan)))
 	}
 	if r.Next != "" {
 		out.row("")

@@ -406,6 +406,23 @@ func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 	}
 }
 
+func TestFailbackThatEndsEarlyReportsTheGapsThatItHasAccepted(t *testing.T) {
+	t.Parallel()
+	for flags, accepts := range map[string]bool{"": false, "--accept stranded_records": true} {
+		f := &fakeCutovers{result: planstate.TimedOut}
+		f.change = func(_ string, p *cutover.Plan) {
+			if p.State == planstate.TimedOut {
+				p.Reason = "timed out; " + cutover.NothingChanged
+			}
+		}
+		file := filepath.Join(t.TempDir(), "stranded.jsonl")
+		code, stdout, stderr := f.run(t, "failback --yes --export-stranded "+file+" "+flags)
+		require.Equal(t, exitFailure, code, stderr)
+		require.Equal(t, accepts, strings.Contains(stdout, "accepted"), stdout)
+		require.Equal(t, !accepts, strings.Contains(stdout+stderr, cutover.NothingChanged), stderr)
+	}
+}
+
 func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
 	t.Parallel()
 	onlyCopy := []finding.Finding{{Condition: status.OnlyCopy.OfRoute(""), Acceptable: true}}
@@ -482,8 +499,8 @@ func TestDryRunPrintsAFindingOnce(t *testing.T) {
 	group := status.GroupNotSelected.Of(status.ScopeGroup, "audit", "")
 	found := []finding.Finding{{Condition: group}}
 	for _, r := range []cutoverReport{
-		{cutover.Plan{State: planstate.Planned, Warnings: found}, &cutover.Readiness{Problems: []status.Condition{group}}},
-		{cutover.Plan{State: planstate.Planned, Blockers: found}, nil},
+		{Plan: cutover.Plan{State: planstate.Planned, Warnings: found}, Readiness: &cutover.Readiness{Problems: []status.Condition{group}}},
+		{Plan: cutover.Plan{State: planstate.Planned, Blockers: found}},
 	} {
 		var shown strings.Builder
 		require.NoError(t, new(output("table")).print(&shown, r, r.rows))

@@ -84,6 +84,11 @@ func groupRows(out *table, g *groupsync.Group) {
 	if len(g.Outputs) > 0 {
 		out.row("Outputs:", strings.Join(g.Outputs, ", "))
 	}
+	if len(g.TranslatedBack) > 0 {
+		out.row("Translated back:", strings.Join(g.TranslatedBack, ", "))
+		out.row("  A commit in these copies moves the group in the original topics, as in a two-way mirror.")
+		out.row("  If the copies are a standby, add the group to route.sync.groups.exclude of this route.")
+	}
 
 	out.row("")
 	out.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", out.colorize("STATE"), "EFFECT", "LAST-SYNC", "REASON")

@@ -500,3 +500,24 @@ func TestReportNamesWhatItHasNotCompared(t *testing.T) {
 		})
 	}
 }
+
+func TestReportNamesRecordsThatOnlyOneClusterRetains(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		for _, topic := range []string{"expired", "purged", "intact"} {
+			w.a.create(topic, 1)
+			w.a.Send(&kgo.Record{Topic: topic, Value: []byte("v"), Timestamp: time.Now().AddDate(0, 0, -7)})
+		}
+		m := w.run()
+		m.checkpointed()
+		require.NoError(t, w.b.fake.DeleteRecords("expired", 0, 1))
+		require.NoError(t, w.a.fake.DeleteRecords("purged", 0, 1))
+
+		notes := map[string][]string{}
+		for _, part := range m.do(cutover.Promote).Partitions {
+			notes[part.Topic] = part.NotCounted
+		}
+		require.Contains(t, fmt.Sprint(notes["expired"]), "idle")
+		require.Contains(t, fmt.Sprint(notes["purged"]), "only the target")
+		require.Empty(t, notes["intact"])
+	})
+}

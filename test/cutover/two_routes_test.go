@@ -89,24 +89,44 @@ func TestGroupOfAnotherRouteDoesNotBlockAFailover(t *testing.T) {
 	})
 }
 
-// The routes have opposite directions, but different topics. The group leaves its commits on b when it moves back.
-func TestOppositeRouteIgnoresTheStandbyAfterARoundTrip(t *testing.T) {
-	for name, prefix := range map[string]string{"same names": "", "renamed": "a."} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T, w *world) {
-				w.file = fmt.Sprintf(`clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}}
+// runOppositeRoutes mirrors orders from a to b with a prefix, and payments from b to a. Both routes select all groups.
+func (w *world) runOppositeRoutes(prefix string) (first, second *process) {
+	w.t.Helper()
+	w.file = fmt.Sprintf(`clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}}
 routes:
   - {name: default, source: a, target: b, topics: {include: ["orders.*"], rename: "%s{topic}"}, sync: {groups: {include: [".*"]}}}
   - {name: second, source: b, target: a, topics: {include: [payments]}, sync: {groups: {include: [".*"]}}}
 worker: {memory: %s}
 `, w.a.address, w.b.address, prefix, memory)
-				w.a.create("orders", 1)
-				w.a.produce("orders", 10)
-				w.a.consume("orders", 4)
-				w.b.create("payments", 1)
-				first := w.run()
-				second := first.on("second")
-				first.caughtUp()
+	w.a.create("orders", 1)
+	w.a.produce("orders", 10)
+	w.a.consume("orders", 4)
+	w.b.create("payments", 1)
+	first = w.run()
+	second = first.on("second")
+	first.caughtUp()
+	return first, second
+}
+
+func TestGroupsDescribeNamesTheCopiesThatAreTranslatedBack(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		first, second := w.runOppositeRoutes("a.")
+		w.b.AwaitCommitted(group, "a.orders", 0, 4)
+		w.b.consume("a.orders", 3)
+		w.a.AwaitCommitted(group, "orders", 0, 7)
+
+		second.command("groups", "sync", group, "--route", second.Route)
+		require.Regexp(t, `Translated back: +a\.orders`, string(second.succeed("groups", "describe", group, "--route", second.Route)))
+		require.NotContains(t, string(first.succeed("groups", "describe", group, "--route", first.Route)), "Translated back")
+	})
+}
+
+// The routes have opposite directions, but different topics. The group leaves its commits on b when it moves back.
+func TestOppositeRouteIgnoresTheStandbyAfterARoundTrip(t *testing.T) {
+	for name, prefix := range map[string]string{"same names": "", "renamed": "a."} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				first, second := w.runOppositeRoutes(prefix)
 				first.promoteAndReverse()
 				w.b.create(prefix+"orders-new", 1)
 				w.a.AwaitValues("orders-new", w.b.produce(prefix+"orders-new", 2))

@@ -27,6 +27,9 @@ type Boundary struct {
 	// Reason says why the boundary is inexact, or why it lies before the end of the mirrored records. It is empty
 	// otherwise.
 	Reason string
+	// Assumed means that the last source record before the boundary has no equal copy. Only the leader epoch, the log end
+	// offset and its timestamp show that the source has not replaced that record.
+	Assumed bool
 }
 
 // ErrSourceReplaced is an error of FindBoundaries that a retry cannot fix.
@@ -174,6 +177,7 @@ type comparison struct {
 	filled bool // see Cluster.Filled
 	// unconfirmed is true if rewind has kept the checkpoint, although compaction has removed its evidence.
 	unconfirmed bool
+	assumed     bool // see Boundary.Assumed
 	// endingLost is true if the target has lost its last copy since the cutover.
 	endingLost bool
 }
@@ -254,6 +258,7 @@ func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset)
 // worker that has continued after one of the logs had lost records.
 func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset) (Boundary, error) {
 	b, err := s.find(ctx, limit)
+	b.Assumed = s.assumed
 	if s.unconfirmed && !b.Inexact {
 		b.Inexact = true
 		b.Reason = reasonRemoved
@@ -409,6 +414,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 		}
 
 		if !unproven && s.confirmedEarlier(&pairs, limit) {
+			s.assumed = pairs.next < to
 			return found, false, nil
 		}
 

@@ -113,6 +113,8 @@ type Offsets struct {
 	Source route.Offset `json:"s"`
 	Target route.Offset `json:"t"`
 	Proven bool         `json:"v,omitempty"`
+	// Assumed is boundary.Boundary.Assumed.
+	Assumed bool `json:"a,omitempty"`
 	// End is the last known log end offset of the source, and Reported is the offset before which no producer has written
 	// since the cutover. They are -1 if unknown.
 	End      route.Offset `json:"e"`
