@@ -132,7 +132,7 @@ func addTopicsSincePromotion(ctx context.Context, env *environment, try *attempt
 // unpromoted holds the target topics that the route's patterns select, and that the direction has not promoted.
 type unpromoted struct {
 	created map[string]observe.Topic // applications have created them on the target; by source topic
-	// others must stay where they are, because an operator has removed them from the route, another route mirrors them,
+	// others must stay where they are, because an operator has removed or retired them, another route mirrors them,
 	// or the source has another topic with that name. clashing lists those topics of the source, sorted.
 	others, clashing []string
 }
@@ -154,7 +154,7 @@ func targetTopics(ctx context.Context, env *environment, state *history.State) (
 	found.created = map[string]observe.Topic{}
 	for target, name := range sources {
 		switch record := state.Promoted[name]; {
-		case both.mirrorsBack(target), record != nil && (record.Retired.IsZero() || record.Failback != ""):
+		case both.mirrorsBack(target), record != nil && record.Retired.IsZero():
 		case name == "" || record != nil || env.Selection.Excluded(name):
 			found.others = append(found.others, target)
 		case mirrored[name].Target != "": // a cutover of the whole route has ended before it reached this topic

@@ -223,7 +223,8 @@ func (l *leader) load(ctx context.Context) error {
 func (l *leader) checkPromoted(ctx context.Context) {
 	// The parts are independent, so all run even if one fails.
 	parts := []func(context.Context) error{
-		l.env.own.listTopics, l.env.gaps.Read, l.tidyRetirement, l.tidyDirections, l.env.watcher.CheckSource,
+		l.env.own.listTopics, l.env.gaps.Read, l.tidyRetirement, l.tidyDiscovery, l.tidyDirections,
+		l.env.watcher.CheckSource,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
@@ -309,6 +310,36 @@ func (l *leader) tidyRetirement(ctx context.Context) error {
 		return nil
 	}
 	return ending.tidy(ctx)
+}
+
+// tidyDiscovery hands discovery over if a retirement could not, because the opposite direction was unavailable.
+func (l *leader) tidyDiscovery(ctx context.Context) error {
+	env := l.env
+	opposite, _ := env.opposite()
+	if opposite == nil || env.cfg.ReadOnly || !env.directions().awaitsDiscovery() {
+		return nil
+	}
+	if stored := env.Topology.Reverse(); stored.Whole || len(stored.Pending) > 0 { // tidyRetirement comes first
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	if _, err := env.Source.Client.Brokers(ctx); err != nil { // a cluster that is switched off must not delay a cutover
+		return err
+	}
+
+	if err := l.starting.Lock(ctx); err != nil {
+		return err
+	}
+	defer l.starting.Unlock()
+	if !env.directions().awaitsDiscovery() {
+		return nil
+	}
+	if err := handOverDiscovery(ctx, env, opposite); err != nil {
+		return err
+	}
+	opposite.refreshVerdict(ctx)
+	return nil
 }
 
 // tidyDirections updates the listing after changes other than a failback. It also removes a reverse direction that has

@@ -191,6 +191,17 @@ func (d directions) holdsPatterns() bool {
 	return d.opposite.Patterns == history.PatternsOpposite
 }
 
+// awaitsDiscovery reports whether a retirement has ended the last promotion of a whole route, but the opposite direction,
+// which mirrors the remaining topics, has not taken over discovery. It is false while a plan is running.
+func (d directions) awaitsDiscovery() bool {
+	if d.own.Patterns != history.PatternsPromoted || !d.own.idle() || d.opposite == nil {
+		return false
+	}
+	retired := d.own.Select(func(name string) bool { return !d.own.Promoted[name].Retired.IsZero() })
+	running := len(d.own.plans.Running()) + len(d.opposite.plans.Running())
+	return len(retired) > 0 && running == 0 && d.opposite.mirroredKnown && !d.opposite.mirrorsNothing()
+}
+
 // needsListing reports whether the direction has work to do, or has a topic that an interrupted rebuild has stopped.
 func (d directions) needsListing() bool {
 	for name, record := range d.own.Promoted {

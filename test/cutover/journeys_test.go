@@ -184,6 +184,27 @@ func TestRetirementOfOneTopicKeepsTheStandbyOfTheOthers(t *testing.T) {
 	})
 }
 
+func TestReplacedStandbyGetsNoRetiredTopic(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = stateInKafka
+		m := w.mirroring("one", "two")
+		m.moveTo("b")
+		m.succeed("cutovers", "retire", "--topics", "two", "--yes")
+		holds(t, func() bool { return m.wait("") == nil })
+
+		w.format(w.a)
+		m.awaitRoutes("default a>b")
+		m.awaitSuccess("failback", "--rebuild", "--topics", "one", "--yes")
+		w.b.create("new", 1)
+		w.a.AwaitValues("new", w.b.produce("new", 1))
+		m.awaitSuccess("status")
+
+		topics, err := w.a.Admin.ListTopics(t.Context())
+		require.NoError(t, err)
+		require.NotContains(t, topics.Names(), "two")
+	})
+}
+
 func TestClusterReturnsEmptyWithItsOldID(t *testing.T) {
 	simulate(t, func(_ *testing.T, w *world) {
 		w.extra = stateInKafka

@@ -36,6 +36,7 @@ func (w *world) observe() {
 	if w.moving() {
 		w.learnCutovers()
 	}
+	w.followRetirement()
 	w.learnLosses()
 	w.checkGateways()
 }
@@ -265,6 +266,7 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 		}
 	}
 	t.move(promoted)
+	t.onlyByPattern = !from.exists() && !slices.Contains(c.topics, t.name)
 }
 
 // checkFlawless checks the cutover of a topic that was ready, whatever the report says. Even a failover leaves no record
@@ -305,6 +307,7 @@ func (t *topic) move(next phase) {
 	t.phase = next
 	t.generation++
 	t.ready = false
+	t.onlyByPattern = false
 	for name, old := range t.groups {
 		if !slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {
 			t.groups[name] = newGroups()[name] // the new active cluster does not know the group

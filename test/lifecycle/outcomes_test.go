@@ -27,6 +27,23 @@ func (w *world) followMigration() {
 	future.route = first.route
 }
 
+// followRetirement expects the direction that mirrors the remaining topic to discover new topics, once the last promoted
+// topic is retired.
+func (w *world) followRetirement() {
+	others, future := w.topics[:2], w.topics[2]
+	if future.phase != promoted || !future.onlyByPattern || future.had("created-old") || w.moving() {
+		return
+	}
+	givenUp := slices.ContainsFunc(others, func(t *topic) bool { return t.phase == retired && t.route == future.route })
+	remains := slices.ContainsFunc(others, func(t *topic) bool { return t.replicated() && t.route != future.route })
+	// A fault may delay the start of discovery. Until then, the lag and the recovery point do not cover the topic.
+	delayed := len(w.faults) > 0 && future.on[future.active].exists() && !future.on[future.active.other].exists()
+	if givenUp && remains && !delayed {
+		future.phase = mirroring
+		future.route = opposite(future.route)
+	}
+}
+
 // copyBack follows the remedy for a new topic that no direction mirrors. The cluster that has it becomes its active cluster.
 func (w *world) copyBack(t *topic) {
 	if t.phase == mirroring && !t.on[t.active].exists() {
