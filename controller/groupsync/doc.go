@@ -3,6 +3,7 @@
 //
 // It guarantees the following:
 //   - A committed offset never skips a mirrored record that the group has not read, and is inside the target's log.
+//     That includes the records of a promoted or removed topic in a shared target partition (stopped.go).
 //   - An offset never passes a known gap on the target that the group has not read, unless the gap is accepted (gaps.go).
 //   - Each partition of a topic that a group reads has a row, which says how many offsets the group would skip or repeat
 //     on the target (effect.go).

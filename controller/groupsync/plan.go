@@ -132,7 +132,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	refining := p.refine(sources, all, &facts)
 
 	partition := p.partition(sources[0])
-	position := p.holdForPromotedSources(p.combine(sources, all), sources, &facts)
+	position := p.holdForStoppedTopics(p.combine(sources, all), sources, &facts)
 	position = p.holdForFormerSources(position, &facts)
 	position = stopAtOppositeRecords(position, partition, &facts)
 	atGap := p.stopAtTargetGap(position, partition, &facts)

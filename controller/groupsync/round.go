@@ -25,6 +25,7 @@ type memory struct {
 	moveEvidence
 
 	commits  map[route.Partition]commit // the last known source offsets; nil if they have never been read
+	ignored  groups.Offsets             // the last known source offsets that were left out, because their topics are promoted
 	written  syncRecords                // the latest sync records that were seen, even if they no longer apply
 	results  results
 	current  time.Time   // when the group was last handled without a failure, or first seen
@@ -125,6 +126,7 @@ type round struct {
 	topics            map[string]Topic // the mirrored topics on which the groups have offsets
 	checkpoints       map[route.Partition]offsets.Checkpoint
 	loadErr           error
+	stopped           map[string]*stoppedTopic
 	dependencies      side // the topics on which new commits depend, described before the checkpoints are read
 	applicationsErr   error
 	syncRecordsDenied error
@@ -184,6 +186,9 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	for _, name := range r.names {
 		r.trackSource(name)
 		r.remember(name)
+	}
+	r.readStopped(ctx)
+	for _, name := range r.names {
 		r.addUncommitted(r.term.groups[name])
 		r.updateResults(name)
 		plans[name] = r.plan(name)
@@ -270,7 +275,10 @@ func (r *round) track(name string) bool {
 	}
 	read, err := r.source.group(name)
 	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return lag.IsTag(c.Metadata) })
-	maps.DeleteFunc(read, func(p route.Partition, _ groups.Committed) bool { return r.ignores(name, p.Topic) })
+	ignored := r.removeIgnored(name, read)
+	if err == nil {
+		group.ignored = ignored
+	}
 	listed, exists := r.source.listing.Groups[name]
 	if topics := r.source.assigned[name]; len(topics) > 0 || err == nil && !exists {
 		group.assigned = slices.Compact(slices.Sorted(slices.Values(topics)))
@@ -295,6 +303,18 @@ func (r *round) track(name string) bool {
 	}
 	r.term.groups[name] = group
 	return tracked
+}
+
+// removeIgnored removes the offsets in promoted topics from the offsets of a group, and returns them.
+func (r *round) removeIgnored(name string, read groups.Offsets) groups.Offsets {
+	ignored := groups.Offsets{}
+	for p, committed := range read {
+		if r.ignores(name, p.Topic) {
+			ignored[p] = committed
+			delete(read, p)
+		}
+	}
+	return ignored
 }
 
 // restore recovers the source offsets that the memory of a group lacks from the sync records on the target. Unless all

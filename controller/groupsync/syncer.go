@@ -66,9 +66,9 @@ type Cluster interface {
 
 // Mirror describes what the route has copied.
 type Mirror interface {
-	// Topics returns the mirrored and the promoted topics among the named source topics. It does no I/O. Group sync does
+	// Topics returns those of the named source topics that are mirrored or in stopped. It does no I/O. Group sync does
 	// not change the offsets of a topic that is omitted.
-	Topics(names []string, promoted map[string]bool) map[string]Topic
+	Topics(names []string, stopped map[string]bool) map[string]Topic
 	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. The values
 	// are the names on the target, or empty if unknown. It does no I/O.
 	Selected(names []string) map[string]string

@@ -15,54 +15,7 @@ const (
 	reasonTwoWay = "the target partition has records that the opposite route copies, and it is unknown which of them " +
 		"the group has read on the source"
 	reasonMoved = "the target partition has unread records of a source partition that is now mirrored to another target partition"
-
-	reasonPromoted = "the target partition also has the records of a promoted topic that the group reads"
 )
-
-// holdForPromotedSources protects the records of a promoted topic that shares the target partition with mirrored topics.
-// Even the topics of one cutover finish at different times. The group's offset took the promoted topic into account, so
-// it may advance only over the copies of the remaining sources. The promoted partitions stay in the sync record, so the
-// next round knows them too.
-func (p *plan) holdForPromotedSources(
-	translation offsets.Translation, sources []route.Partition, facts *situation,
-) offsets.Translation {
-	written := facts.lastWritten
-	if written == nil || !sameRoute(written, &facts.want) {
-		return translation
-	}
-	var promoted []sourceOffset
-	for _, former := range written.sources {
-		if p.stoppedByCutover(former.partition.Topic) {
-			promoted = append(promoted, former)
-		}
-	}
-	if len(promoted) == 0 {
-		return translation
-	}
-	facts.want.sources = append(facts.want.sources, promoted...)
-	slices.SortFunc(facts.want.sources, func(a, b sourceOffset) int { return a.partition.Compare(b.partition) })
-
-	read := facts.current
-	if facts.force || read < 0 {
-		read = written.offset
-	}
-	limit := max(read, p.partition(sources[0]).targetLog.Start)
-	for _, source := range sources {
-		limit = p.partition(source).checkpoint.NextForeign(limit)
-	}
-	// A lower offset is not exact either, because the group would repeat records of the promoted topic.
-	if read <= translation.Offset && translation.Offset <= limit {
-		return translation
-	}
-	return offsets.Translation{Offset: min(translation.Offset, limit), Precision: offsets.Earlier, Reason: reasonPromoted}
-}
-
-// stoppedByCutover reports whether the group's offsets in a topic are not translated because of a cutover. A cutover
-// stops a topic before it stores the promotion.
-func (p *plan) stoppedByCutover(topic string) bool {
-	_, mirrored := p.topics[topic]
-	return p.ignores(p.name, topic) || p.cutovers.Running[topic] && !mirrored
-}
 
 // holdForFormerSources keeps the group's offset while it has not read the records that another source partition left
 // in the target partition, before the target topic got more partitions. That source partition stays in the sync record, so

@@ -144,7 +144,7 @@ func (t *Topics) Selected(names []string) map[string]string {
 }
 
 // ForGroupSync describes those of the named source topics whose committed offsets group sync may translate.
-func (t *Topics) ForGroupSync(names []string, promoted map[string]bool) map[string]groupsync.Topic {
+func (t *Topics) ForGroupSync(names []string, stopped map[string]bool) map[string]groupsync.Topic {
 	term, err := t.deps.Term()
 	if err != nil {
 		return nil
@@ -157,7 +157,7 @@ func (t *Topics) ForGroupSync(names []string, promoted map[string]bool) map[stri
 	for _, name := range names {
 		// Until the source has responded, the assignment may lack topics whose checkpoints are still valid.
 		assigned, mirrored := state.Topics[name]
-		if !mirrored && !promoted[name] && (discovered || state.Excluded[name]) {
+		if !mirrored && !stopped[name] && (discovered || state.Excluded[name]) {
 			continue
 		}
 

@@ -113,7 +113,7 @@ func (w *world) checkActive(t *topic, before *replica, byApplication bool) {
 				w.violate(2, "mirrored-to-active", t, "%v of partition %d has arrived on the active cluster %s", e, i, t.active.name)
 			}
 		}
-		if !byApplication && !maps.Equal(old.commits, p.commits) {
+		if !byApplication && !maps.Equal(old.commits, p.commits) && !w.syncedForOtherTopic(t, old, p) {
 			w.violate(3, "commit-changed-on-active", t, "partition %d on %s: %v became %v", i, t.active.name, old.commits, p.commits)
 		}
 	}

@@ -52,6 +52,26 @@ func (w *world) separate(t *topic, r *replica) {
 	}
 }
 
+// syncedForOtherTopic reports whether fan-in explains a change of the commits in a partition of a promoted topic. The
+// topic that is still mirrored has the same commits, so group sync must change them. It must not pass an unread record.
+func (w *world) syncedForOtherTopic(t *topic, old, now *partition) bool {
+	sharesCopy := func(other *topic) bool {
+		return other != t && other.phase == mirroring && w.nameOn(t.active, other) == w.nameOn(t.active, t)
+	}
+	if !slices.ContainsFunc(w.topics, sharesCopy) {
+		return false
+	}
+	for name, from := range old.commits {
+		g := t.groups[name]
+		to, committed := now.commits[name]
+		skipped := func(e entry) bool { return g.known && g.unread[e.record] && from <= e.offset && e.offset < to }
+		if !committed || slices.ContainsFunc(now.entries, skipped) {
+			return false
+		}
+	}
+	return true
+}
+
 // produceSecond writes records to the source of the second deployment. Their keys differ from those of t1.
 func (w *world) produceSecond(count int) {
 	source := w.sites[0]

@@ -23,8 +23,8 @@ type groupSyncMirror struct {
 }
 
 // Topics implements groupsync.Mirror.
-func (m groupSyncMirror) Topics(names []string, promoted map[string]bool) map[string]groupsync.Topic {
-	return m.topics.ForGroupSync(names, promoted)
+func (m groupSyncMirror) Topics(names []string, stopped map[string]bool) map[string]groupsync.Topic {
+	return m.topics.ForGroupSync(names, stopped)
 }
 
 // Selected implements groupsync.Mirror.
