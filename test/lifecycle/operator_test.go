@@ -129,11 +129,14 @@ func (w *world) expectBlockers(kind string, s selection) func(cutoverResult) {
 	splitsApplication := w.has("processor") && !s.whole
 	owesPromote := (kind == promote || kind == reverse) && len(w.faults) == 0 && !splitsApplication
 	reachesSource := len(w.faults) == 0 || w.onlyFaults("leader-link") && len(w.faults) < len(w.processes)
+	source := s.topic.active
 
 	return func(result cutoverResult) {
+		// A group that starts within the command ends the readiness like an earlier one; see consume.
+		endedByGroup := slices.ContainsFunc(topics, func(t *topic) bool { return !t.ready && t.active == source })
 		switch {
 		case !known || result.disturbed:
-		case owesPromote && !result.done:
+		case owesPromote && !result.done && !endedByGroup:
 			w.violate(5, "ready-but-refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 		case kind == failover && reachesSource && result.done:
 			w.violate(1, "failover-despite-source", s.topic, "applications can still write to the source: %s", result.output)
