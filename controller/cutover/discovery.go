@@ -235,8 +235,13 @@ func followRemainingTopics(ctx context.Context, env *environment) error {
 	switch {
 	case !back.mirrorsNothing():
 		return handOverDiscovery(ctx, env, opposite)
+	case env.directions().awaitsDiscoveryHere(): // an earlier attempt may have ended the opposite direction's discovery
 	case back.Patterns != history.PatternsHere || env.own.snapshot().mirrorsNothing():
 		return nil
+	}
+	// This direction would discover the standby's copy of a removed topic.
+	if removed, err := hasRemovedTopic(ctx, env, opposite); err != nil || removed {
+		return err
 	}
 	if err := opposite.retire(ctx, nil, true); err != nil {
 		return err

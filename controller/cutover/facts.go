@@ -2,7 +2,9 @@ package cutover
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -25,12 +27,16 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 	conditions = slices.Concat(conditions, onSource, onTarget)
 
 	var outcomes []status.Condition
+	topics := map[status.Code][]string{}
+	selected := remedyTopics(both)
 	for _, promotion := range listPromotions(own.State) {
 		if _, stopping := slices.BinarySearch(assigned, promotion.Topic); stopping {
 			continue
 		}
 		outcome := outcomeOf(&promotion, both, env.Route)
+		outcome.RemedyTopics = selected
 		outcomes = append(outcomes, outcome)
+		topics[outcome.Code] = append(topics[outcome.Code], promotion.Topic)
 		if outcome.Code != status.FailedBack {
 			promoted = append(promoted, promotion.statuses(outcome)...)
 		}
@@ -40,11 +46,40 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 		// The route has the outcome that needs the most attention.
 		for _, code := range []status.Code{status.FailedOver, status.Promoted, status.FailedBack, status.Retired} {
 			if outcome, found := status.Find(outcomes, code); found {
+				if names := topics[code]; !own.Promoted[names[0]].Settled() { // the other messages name their topic
+					outcome.Message += "; " + describeTopics(names)
+				}
 				return promoted, append(conditions, outcome)
 			}
 		}
 	}
 	return promoted, conditions
+}
+
+// remedyTopics returns the topics that a failback, an undo or a retirement must name, because the command for the whole
+// route would also select retired topics. It returns nil if no topic is retired.
+func remedyTopics(both directions) []string {
+	if !both.own.hasRetired() && (both.opposite == nil || !both.opposite.hasRetired()) {
+		return nil
+	}
+	if unsettled := both.own.Unsettled(); len(unsettled) > 0 {
+		return unsettled
+	}
+	stopped := both.own.Select(func(name string) bool {
+		record := both.own.Promoted[name]
+		return record.Retired.IsZero() && (both.dropped(name) || !both.handedOver(record))
+	})
+	return slices.Sorted(maps.Keys(stopped))
+}
+
+// describeTopics names the first topics, for a message.
+func describeTopics(names []string) string {
+	const limit = 5
+	text := "topics: " + strings.Join(names[:min(len(names), limit)], ", ")
+	if len(names) > limit {
+		text += fmt.Sprintf(" and %d more", len(names)-limit)
+	}
+	return text
 }
 
 // gapConditions returns the conditions of the known gaps. It omits target_deleted_records for a topic that has left the
@@ -100,6 +135,7 @@ func (p *Promotion) statuses(outcome status.Condition) []status.Partition {
 		out.TargetEnd = at.TargetOffset
 		out.LagRecords = at.Missing
 		out.Conditions = []status.Condition{outcome.Code.OfPartition(at.source(), outcome.Message).From(outcome.Since)}
+		out.Conditions[0].RemedyTopics = outcome.RemedyTopics
 		if !p.FailedBack && p.Retired.IsZero() && at.Missing < 0 {
 			out.Add(status.StrandedUnknown, "")
 		}

@@ -180,7 +180,6 @@ func (l *leader) run(ctx context.Context) error {
 	loops.Go(func() { backoff.Every(ctx, interval, func() { l.readClusterIDs(ctx) }) })
 	loops.Go(func() { backoff.Every(ctx, interval, func() { env.consumers.refresh(ctx) }) })
 	loops.Go(func() { l.watchStandby(ctx) })
-	loops.Go(func() { l.retired.watch(ctx) })
 	loops.Go(func() { repeat(ctx, interval, nil, l.checkTargetTopics) })
 	loops.Go(func() { backoff.Every(ctx, rebuildPoll, func() { l.checkRebuilds(ctx) }) })
 	return l.engine.Run(ctx)
@@ -224,7 +223,7 @@ func (l *leader) checkPromoted(ctx context.Context) {
 	// The parts are independent, so all run even if one fails.
 	parts := []func(context.Context) error{
 		l.env.own.listTopics, l.env.gaps.Read, l.tidyRetirement, l.tidyDiscovery, l.tidyDirections,
-		l.env.watcher.CheckSource,
+		l.env.watcher.CheckSource, l.retired.rediscover,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
@@ -312,7 +311,7 @@ func (l *leader) tidyRetirement(ctx context.Context) error {
 	return ending.tidy(ctx)
 }
 
-// tidyDiscovery hands discovery over if a retirement could not, because the opposite direction was unavailable.
+// tidyDiscovery moves discovery if a retirement could not, because the opposite direction was unavailable.
 func (l *leader) tidyDiscovery(ctx context.Context) error {
 	env := l.env
 	opposite, _ := env.opposite()
@@ -328,6 +327,19 @@ func (l *leader) tidyDiscovery(ctx context.Context) error {
 		return err
 	}
 
+	next := opposite
+	if env.directions().awaitsDiscoveryHere() {
+		next = env.own
+		if removed, err := hasRemovedTopic(ctx, env, opposite); err != nil || removed {
+			return err
+		}
+		// The opposite direction keeps discovery if applications have created a topic on its source in the meantime.
+		opposite.refreshVerdict(ctx)
+		if err := opposite.listTopics(ctx); err != nil {
+			return err
+		}
+	}
+
 	if err := l.starting.Lock(ctx); err != nil {
 		return err
 	}
@@ -335,10 +347,10 @@ func (l *leader) tidyDiscovery(ctx context.Context) error {
 	if !env.directions().awaitsDiscovery() {
 		return nil
 	}
-	if err := handOverDiscovery(ctx, env, opposite); err != nil {
+	if err := followRemainingTopics(ctx, env); err != nil {
 		return err
 	}
-	opposite.refreshVerdict(ctx)
+	next.refreshVerdict(ctx)
 	return nil
 }
 
@@ -403,8 +415,10 @@ func hasRemovedTopic(ctx context.Context, env *environment, reverse direction) (
 	}
 
 	back := reverse.snapshot()
+	promoted := env.promotions.State().Promoted
 	for target, source := range sources {
-		if source == "" || back.Promoted[target] != nil || !back.excluded(target) {
+		retired := promoted[source] != nil && promoted[source].StandbyRetired()
+		if source == "" || retired || back.Promoted[target] != nil || !back.excluded(target) {
 			continue
 		}
 		inReverse, err := reverse.topicHistory(ctx, target)

@@ -4,14 +4,13 @@ import (
 	"context"
 	"maps"
 	"sync"
-
-	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // retiredTopics tracks the source topics that the opposite direction has retired. This direction stores only that they
-// are excluded, as it does after `topics remove`. It is safe for concurrent use.
+// are excluded, as it does after `topics remove`. Only list is safe for concurrent use.
 type retiredTopics struct {
-	env *environment
+	env        *environment
+	discovered map[string]bool // the list at the latest rediscovery
 
 	mu     sync.Mutex
 	latest map[string]bool
@@ -33,17 +32,16 @@ func (r *retiredTopics) list() map[string]bool {
 	return r.latest
 }
 
-// watch repeats topic discovery when the list has changed, until ctx ends. The first discovery of a term may run before
-// the opposite direction has read its state, and the discovery interval may be long.
-func (r *retiredTopics) watch(ctx context.Context) {
-	var discovered map[string]bool
-	backoff.Every(ctx, r.env.cfg.WatchInterval, func() {
-		topics := r.list()
-		if maps.Equal(topics, discovered) {
-			return
-		}
-		if err := r.env.observer.Discover(ctx); err == nil { // the verdict reports a failure
-			discovered = topics
-		}
-	})
+// rediscover repeats topic discovery if the list has changed. The first discovery of a term may run before the opposite
+// direction has read its state, and the route would then be unhealthy until the next discovery.
+func (r *retiredTopics) rediscover(ctx context.Context) error {
+	topics := r.list()
+	if maps.Equal(topics, r.discovered) {
+		return nil
+	}
+	if err := r.env.observer.Discover(ctx); err != nil {
+		return err
+	}
+	r.discovered = topics
+	return nil
 }

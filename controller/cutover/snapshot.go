@@ -43,6 +43,10 @@ func (s *snapshot) changedSince(earlier *snapshot) bool {
 	return s.State != earlier.State || s.plans != earlier.plans
 }
 
+func (s *snapshot) hasRetired() bool {
+	return len(s.Select(func(name string) bool { return !s.Promoted[name].Retired.IsZero() })) > 0
+}
+
 func (s *snapshot) knows(name string) bool {
 	_, mirrored := s.mirrored[name]
 	return mirrored || s.Promoted[name] != nil || s.excluded(name)
@@ -191,15 +195,34 @@ func (d directions) holdsPatterns() bool {
 	return d.opposite.Patterns == history.PatternsOpposite
 }
 
-// awaitsDiscovery reports whether a retirement has ended the last promotion of a whole route, but the opposite direction,
-// which mirrors the remaining topics, has not taken over discovery. It is false while a plan is running.
+// awaitsDiscovery reports whether only one direction mirrors topics after a retirement, but has not taken over discovery.
+// It is false while a plan is running.
 func (d directions) awaitsDiscovery() bool {
+	if d.opposite == nil || len(d.own.plans.Running())+len(d.opposite.plans.Running()) > 0 {
+		return false
+	}
+	return d.awaitsDiscoveryOpposite() || d.awaitsDiscoveryHere()
+}
+
+// awaitsDiscoveryOpposite reports whether a retirement has ended the last promotion of a whole route, and the opposite
+// direction, which mirrors the remaining topics, must take over discovery.
+func (d directions) awaitsDiscoveryOpposite() bool {
 	if d.own.Patterns != history.PatternsPromoted || !d.own.idle() || d.opposite == nil {
 		return false
 	}
-	retired := d.own.Select(func(name string) bool { return !d.own.Promoted[name].Retired.IsZero() })
-	running := len(d.own.plans.Running()) + len(d.opposite.plans.Running())
-	return len(retired) > 0 && running == 0 && d.opposite.mirroredKnown && !d.opposite.mirrorsNothing()
+	return d.own.hasRetired() && d.opposite.mirroredKnown && !d.opposite.mirrorsNothing()
+}
+
+// awaitsDiscoveryHere reports whether the last topic of the opposite direction is retired, and this direction, which
+// mirrors the remaining topics, must take discovery back. An interrupted attempt leaves neither direction with discovery.
+func (d directions) awaitsDiscoveryHere() bool {
+	if d.own.Patterns != history.PatternsOpposite || d.opposite == nil || d.opposite.Patterns == history.PatternsPromoted {
+		return false
+	}
+	failedBack := d.own.Select(func(name string) bool { return d.own.Promoted[name].Failback != "" })
+	retired := d.own.Select(func(name string) bool { return d.own.Promoted[name].StandbyRetired() })
+	allRetired := len(retired) > 0 && len(retired) == len(failedBack)
+	return allRetired && d.opposite.mirrorsNothing() && d.own.mirroredKnown && !d.own.mirrorsNothing()
 }
 
 // needsListing reports whether the direction has work to do, or has a topic that an interrupted rebuild has stopped.

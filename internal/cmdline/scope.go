@@ -43,15 +43,30 @@ func (s Scope) Line(subcommand string) string {
 // selectsTopics matches the commands that apply to the whole route unless they have --topics.
 var selectsTopics = regexp.MustCompile(`^causeway (promote|failover|failback|cutovers (undo|retire)|gaps (export|accept))\b`)
 
+func appliesToRoute(line string) bool {
+	return selectsTopics.MatchString(line) && !strings.Contains(line, " --topics ")
+}
+
 // limit adds the patterns to a command that would otherwise apply to the whole route.
 func (s Scope) limit(line string) string {
-	if len(s.Patterns) == 0 || !selectsTopics.MatchString(line) || strings.Contains(line, " --topics ") {
+	if len(s.Patterns) == 0 || !appliesToRoute(line) {
 		return line
 	}
 	return line + " --topics '" + strings.Join(s.Patterns, ",") + "'"
 }
 
 var quotedCommand = regexp.MustCompile("`(causeway|--route) [^`]*`")
+
+// WithTopics adds `--topics TOPIC` to the commands of a text that would otherwise apply to the whole route.
+func WithTopics(text string) string {
+	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
+		line := strings.Trim(quoted, "`")
+		if !appliesToRoute(line) {
+			return quoted
+		}
+		return "`" + line + topicsPlaceholder + "`"
+	})
+}
 
 // Complete replaces the placeholders of the commands that a text has in backquotes, and limits them to Patterns.
 func (s Scope) Complete(text string) string {

@@ -80,6 +80,20 @@ func TestRetiringSomeTopicsLeavesTheOthersMirrored(t *testing.T) {
 	})
 }
 
+func TestRemedyOfAFailoverOmitsRetiredTopics(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.mirroring("orders", "other")
+		w.a.lose()
+		m.do(cutover.Failover)
+		require.NotContains(t, m.awaitStatus(status.StatePromoted, 2, status.FailedOver).Remedy, "--topics")
+
+		m.do(cutover.Retire, "other")
+		verdict := m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
+		require.Contains(t, verdict.Reason, "orders")
+		require.Contains(t, verdict.Remedy, "`causeway failback --route default --topics orders`")
+	})
+}
+
 func TestRetirementNamesATopicThatOnlyTheStandbyHas(t *testing.T) {
 	for _, standby := range []string{"running", "just lost", "without a leader"} {
 		t.Run(standby, func(t *testing.T) {

@@ -37,6 +37,7 @@ func (w *world) observe() {
 		w.learnCutovers()
 	}
 	w.followRetirement()
+	w.followStandbyRetirement()
 	w.learnLosses()
 	w.checkGateways()
 }

@@ -44,6 +44,22 @@ func (w *world) followRetirement() {
 	}
 }
 
+// followStandbyRetirement lets applications create new topics on a again, once the last topic of the reverse direction is
+// retired. That direction has its state on a, so it keeps discovery while a is down.
+func (w *world) followStandbyRetirement() {
+	others, future := w.topics[:2], w.topics[2]
+	unused := future.phase == mirroring && !future.on[future.active].exists() && !future.removed
+	if !unused || future.route != backward || future.active.other.down || w.moving() {
+		return
+	}
+	givenUp := slices.ContainsFunc(others, func(t *topic) bool { return t.phase == retired && t.route == forward })
+	remains := slices.ContainsFunc(others, func(t *topic) bool { return t.replicated() && t.route == forward })
+	if givenUp && remains {
+		future.move(mirroring)
+		future.route = forward
+	}
+}
+
 // copyBack follows the remedy for a new topic that no direction mirrors. The cluster that has it becomes its active cluster.
 func (w *world) copyBack(t *topic) {
 	if t.phase == mirroring && !t.on[t.active].exists() {
