@@ -130,6 +130,7 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 		return err
 	}
 	d.next.Continuity = d.nextContinuity()
+	d.next.ProducerStart = d.next.ProducerStartAfter(d.at)
 	d.next.Sequence = 0
 	d.next.Opened = false
 	d.next.Clean = false

@@ -141,39 +141,40 @@ func (d *localDirection) seed(
 			return err
 		}
 	}
-	if err := d.storeCheckpoints(ctx, seeds); err != nil {
-		return err
-	}
 
-	return d.env.promotions.Put(ctx, history.Change{Returned: d.returnedAt(ctx, seeds)})
-}
-
-// returnedAt describes the target topics at the seeds, by source topic. A target partition without a seed starts at its
-// log end offset, because the cutover has reported its records.
-func (d *localDirection) returnedAt(ctx context.Context, seeds []offsets.Checkpoint) map[string]*boundary.Returned {
 	topics := map[string]observe.Topic{}
 	for i := range seeds {
 		name := seeds[i].Partition.Topic
 		topics[name] = observe.Topic{Target: d.env.TargetName(name)}
 	}
 	listed := d.env.observer.Target(ctx, observe.TargetsOf(topics)...)
+	d.env.Target.SetProducerStarts(ctx, seeds, listed, d.env.TargetName)
+	if err := d.storeCheckpoints(ctx, seeds); err != nil {
+		return err
+	}
 
+	return d.env.promotions.Put(ctx, history.Change{Returned: returnedAt(seeds, topics, listed)})
+}
+
+// returnedAt describes the target topics at the seeds, by source topic. A target partition without a seed starts at its
+// log end offset, because the cutover has reported its records.
+func returnedAt(
+	seeds []offsets.Checkpoint, topics map[string]observe.Topic, listed *logscan.Snapshot,
+) map[string]*boundary.Returned {
 	returned := map[string]*boundary.Returned{}
 	for name, topic := range topics {
 		starts := map[int32]route.Offset{}
 		for _, p := range listed.Partitions(topic.Target) {
 			starts[p.Partition] = max(0, listed.Of(p).End)
 		}
-		returned[name] = &boundary.Returned{Starts: starts, LeaderEpochs: map[int32]int32{}, At: time.Now().UTC()}
+		returned[name] = &boundary.Returned{Starts: starts, At: time.Now().UTC()}
 	}
 
 	for i := range seeds {
 		seed := &seeds[i]
 		p := seed.Partition
-		target := route.Partition{Topic: topics[p.Topic].Target, Partition: seed.TargetPartition()}
 		topic := returned[p.Topic]
 		topic.Starts[p.Partition] = seed.TargetOffset
-		topic.LeaderEpochs[p.Partition] = listed.LeaderEpoch(target)
 		topic.TargetID = cmp.Or(topic.TargetID, seed.TargetTopicID)
 	}
 	return returned

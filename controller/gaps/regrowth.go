@@ -2,7 +2,6 @@ package gaps
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"time"
 
@@ -13,48 +12,43 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// outageDelay is the time after which the status of a partition shows an outage of the source.
-const outageDelay = 30 * time.Second
+const (
+	// outageDelay is the time after which the status of a partition shows an outage of the source.
+	outageDelay = 30 * time.Second
+	// A check examines at most the latest maxElections leader epochs of maxElected partitions. These limits spread the
+	// fetches of a new leader, which does not know what its predecessor has examined.
+	maxElections = 8
+	maxElected   = 512
+)
 
 // regrowthDetector finds the copies that the target has lost, and whose offsets another producer has filled again. If the
 // broker has no batch of the worker's producer ID left, it accepts any sequence number (KIP-360). The next batch then gets
-// the expected offset, so the worker notices nothing. The detector sends requests only after a leader election. It is safe
-// for concurrent use.
+// the expected offset, so the worker notices nothing. The evidence is in the checkpoint and the log. The detector's own
+// state only avoids repeated requests. It is safe for concurrent use.
 type regrowthDetector struct {
 	mu   sync.Mutex
-	seen map[route.Partition]acknowledged // by source partition
+	seen map[route.Partition]examined // by source partition
 }
 
-// acknowledged is the state of a target partition at an earlier check.
-type acknowledged struct {
-	boundary.EpochOffset
-
-	writer writerID
-	at     time.Time
-}
-
-// writerID changes with each reset, rebuild and cutover. Those operations report or repair a loss themselves.
-type writerID struct {
-	topic         route.TopicID
-	producerID    int64
-	producerEpoch int16
+// examined is the state of a target partition at a check.
+type examined struct {
+	target      route.Partition
+	topic       route.TopicID
+	leaderEpoch int32
+	acked       route.Offset
+	doneEpoch   int32 // the elections up to this leader epoch need no further check
+	at          time.Time
 }
 
 // check passes the gaps that it finds to store, by source topic. The next check repeats a partition that has failed.
 func (d *regrowthDetector) check(
 	ctx context.Context, target *boundary.Cluster, observed *observe.Observation, store func(map[string][]offsets.Gap) error,
 ) error {
-	current, elected := d.compare(observed)
-	var parts []boundary.CutPartition
-	for p := range elected {
-		parts = append(parts, observed.Cut(p))
-	}
-	replaced, failed := target.ReplacedCopies(ctx, parts, elected)
-
+	due := d.due(observed)
 	found := map[string][]offsets.Gap{}
-	for p, gaps := range replaced {
-		if len(gaps) > 0 {
-			found[p.Topic] = append(found[p.Topic], gaps...)
+	for age := int32(maxElections - 1); age >= 0; age-- {
+		for topic, gaps := range examineElections(ctx, target, observed, due, age) {
+			found[topic] = append(found[topic], gaps...)
 		}
 	}
 	if len(found) > 0 {
@@ -63,45 +57,85 @@ func (d *regrowthDetector) check(
 		}
 	}
 
-	maps.DeleteFunc(current, func(p route.Partition, _ acknowledged) bool { return failed[p] != nil })
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.Copy(d.seen, current)
+	for p, state := range due {
+		state.at = time.Now()
+		d.seen[p] = *state
+	}
 	return nil
 }
 
-// compare returns the states for the next check, and the earlier states of the partitions that have a new leader epoch.
-func (d *regrowthDetector) compare(
-	observed *observe.Observation,
-) (current map[route.Partition]acknowledged, elected map[route.Partition]boundary.EpochOffset) {
-	current = map[route.Partition]acknowledged{}
-	elected = map[route.Partition]boundary.EpochOffset{}
+// examineElections examines the leader epochs that precede the current ones by age, and returns the gaps by source topic.
+// It updates due, and removes the partitions that the next check must repeat.
+func examineElections(
+	ctx context.Context, target *boundary.Cluster, observed *observe.Observation, due map[route.Partition]*examined, age int32,
+) map[string][]offsets.Gap {
+	var parts []boundary.CutPartition
+	epochs := map[route.Partition]int32{}
+	for p, state := range due {
+		if epoch := state.leaderEpoch - age; epoch > state.doneEpoch {
+			parts = append(parts, observed.Cut(p))
+			epochs[state.target] = epoch
+		}
+	}
+	if len(parts) == 0 {
+		return nil
+	}
+	elections, failed := target.ExamineElections(ctx, parts, epochs)
+
+	found := map[string][]offsets.Gap{}
+	for i := range parts {
+		p := parts[i].Checkpoint.Partition
+		state := due[p]
+		replaced := elections[p].Replaced
+		lost := replaced.From < replaced.To
+		// During an outage of the source, the applications may move early. The failover then finds the loss.
+		sourceUp := state.acked > replaced.To || observed.Source.Of(p).Err == nil || time.Since(state.at) >= outageDelay
+		if failed[p] != nil || lost && !sourceUp {
+			delete(due, p)
+			continue
+		}
+		if lost {
+			found[p.Topic] = append(found[p.Topic], parts[i].ReplacedGaps(replaced)...)
+		}
+		if !elections[p].Pending {
+			state.doneEpoch = epochs[state.target]
+		}
+	}
+	return found
+}
+
+// due returns the partitions that have an election to examine, each with the time of its previous check.
+func (d *regrowthDetector) due(observed *observe.Observation) map[route.Partition]*examined {
+	due := map[route.Partition]*examined{}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range observed.Partitions {
 		checkpoint, started := observed.Started(p)
 		target := observed.TargetOf(p)
 		mirroring := started && observed.Reported(p).State == status.StateMirroring && !observed.TargetLost(p)
-		if !mirroring || !observed.Exclusive(p) || observed.Target.Of(target).Err != nil {
+		if !mirroring || target.Partition != checkpoint.TargetPartition() || observed.Target.Of(target).Err != nil {
 			continue
 		}
 
-		// The checkpoint was read before the metadata, so none of its copies has a later leader epoch.
-		now := acknowledged{
-			EpochOffset: boundary.EpochOffset{LeaderEpoch: observed.Target.LeaderEpoch(target), Offset: checkpoint.TargetOffset},
-			writer:      writerID{checkpoint.TargetTopicID, checkpoint.ProducerID, checkpoint.ProducerEpoch},
-			at:          time.Now(),
+		epoch := observed.Target.LeaderEpoch(target)
+		earlier := d.seen[p]
+		if earlier.target != target || earlier.topic != checkpoint.TargetTopicID || epoch < earlier.leaderEpoch {
+			earlier = examined{target: target, topic: checkpoint.TargetTopicID, at: time.Now()}
+			d.seen[p] = earlier
 		}
-		earlier, known := d.seen[p]
-		// During an outage of the source, the applications may move early. The failover then finds the loss.
-		sourceUp := now.Offset > earlier.Offset || observed.Source.Of(p).Err == nil || time.Since(earlier.at) >= outageDelay
+		now := earlier
+		now.leaderEpoch = epoch
+		now.acked = checkpoint.TargetOffset
+		now.doneEpoch = max(now.doneEpoch, checkpoint.ProducerStart.LeaderEpoch)
 		switch {
-		case !known || earlier.writer != now.writer || earlier.LeaderEpoch == now.LeaderEpoch:
-			current[p] = now
-		case sourceUp:
-			current[p] = now
-			elected[p] = earlier.EpochOffset
+		case now == earlier || epoch <= now.doneEpoch:
+			now.at = time.Now()
+			d.seen[p] = now
+		case len(due) < maxElected:
+			due[p] = &now
 		}
 	}
-	return current, elected
+	return due
 }

@@ -76,7 +76,7 @@ func NewWatcher(poll time.Duration, deps Deps) *Watcher {
 		deps:       deps,
 		table:      deps.Finder.Table,
 		promotions: deps.Finder.Promotions,
-		Foreign:    &ForeignWatcher{deps: deps, regrowth: regrowthDetector{seen: map[route.Partition]acknowledged{}}},
+		Foreign:    &ForeignWatcher{deps: deps, regrowth: regrowthDetector{seen: map[route.Partition]examined{}}},
 		reported:   map[string]report{},
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -124,8 +123,6 @@ type Returned struct {
 	Starts   map[int32]route.Offset `json:"starts,omitempty"`
 	TargetID route.TopicID          `json:"target_id,omitzero"` // the topic to which Starts refers
 	At       time.Time              `json:"at,omitzero"`        // when both logs were compared up to Starts
-	// LeaderEpochs holds the leader epochs of the target at that time, by partition.
-	LeaderEpochs map[int32]int32 `json:"leader_epochs,omitempty"`
 }
 
 // Start returns the offset at which the direction began to write to a partition of a target topic, or 0. r may be nil.
@@ -177,10 +174,9 @@ func FindEndings(
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, target.Client, targets)
 	defer logs.Close()
-	epochs := target.epochEnds(ctx, logs, idleSinceReturn(parts))
 
 	return EachPartition(parts, func(part *CutPartition) (Ending, error) {
-		ending, err := findEnding(ctx, logs, part, target, epochs)
+		ending, err := findEnding(ctx, logs, part, target)
 		if err != nil {
 			return Ending{}, fmt.Errorf("read target partition %s: %w", part.Target, err)
 		}
@@ -188,10 +184,8 @@ func FindEndings(
 	})
 }
 
-// findEnding returns the ending of one partition. epochs has the results for idleSinceReturn.
-func findEnding(
-	ctx context.Context, logs *logscan.Set, part *CutPartition, target *Cluster, epochs map[route.Partition]wire.EpochEnd,
-) (Ending, error) {
+// findEnding returns the ending of one partition.
+func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, target *Cluster) (Ending, error) {
 	log, err := logs.Log(part.Target, false)
 	switch {
 	case logscan.IsMissing(err):
@@ -203,12 +197,12 @@ func findEnding(
 	}
 
 	ending, err := readEnding(ctx, log, &part.Checkpoint, target.Filled)
-	if ending.replacedIn > 0 {
-		epochs = target.epochEnds(ctx, logs, []CutPartition{part.targetIn(ending.replacedIn - 1)})
-	}
-	// A failed query must not delay a failover. FindBoundaries finds the loss when the source can be read.
-	if epoch, known := epochs[part.Target]; err == nil && known && epoch.Err == nil {
-		ending, err = target.beforeRegrowth(ctx, log, &part.Checkpoint, ending, epoch.End)
+	if err == nil && ending.replacedIn > 0 {
+		epochs := target.epochEnds(ctx, logs, []CutPartition{part.targetIn(ending.replacedIn - 1)})
+		// A failed query must not delay a failover. FindBoundaries finds the loss when the source can be read.
+		if epoch, known := epochs[part.Target]; known && epoch.Err == nil {
+			ending, err = target.beforeRegrowth(ctx, log, &part.Checkpoint, ending, epoch.End)
+		}
 	}
 	if readDenied(err) && !part.Checkpoint.Idempotent() { // at-least-once delivery needs no Read ACL
 		return ending, nil
@@ -306,6 +300,7 @@ func withLastRecord(
 		}
 	}
 
+	log.Skipped = func(marker batch.Batch) { ending.replacedIn = replacedBeforeStart(c, marker) }
 	err = log.Each(ctx, ending.End-1, ending.End, func(b batch.Batch) (bool, error) {
 		// If the target has lost only markers, it has accepted the next batches at offsets before the checkpoint.
 		after := recordsAfter(c, b)
@@ -313,9 +308,7 @@ func withLastRecord(
 			ending.Checkpoint = max(0, min(ending.Checkpoint, ending.End-route.Offset(after)))
 			ending.Copies = max(ending.Copies, after)
 		}
-		if replacesCopy(c, b, ending.End-1) {
-			ending.replacedIn = b.LeaderEpoch()
-		}
+		ending.replacedIn = replacedIn(c, b)
 		return false, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset == ending.End-1 {
 				ending.Last = targetRecord(b, r)

@@ -3,6 +3,7 @@ package boundary
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -11,37 +12,55 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// This file finds the ending on a target that has lost its newest records, and whose lost offsets other producers have
-// filled again. The log end offset then fits the checkpoint, and a failover cannot compare the records with the source.
-// The end offset of the leader epoch before the loss shows where the log was truncated (KIP-320).
+// This file handles a target that has lost its newest records, and whose lost offsets other producers have filled again.
+// The log end offset then fits the checkpoint. The proof of such a loss is a batch that contradicts the checkpoint (see
+// offsets.ProducerStart). The start of a leader epoch shows where the log can have been truncated (KIP-320).
 
-// replacesCopy reports whether a batch of another producer has an offset at which the target had acknowledged a copy.
-func replacesCopy(c *offsets.Checkpoint, b batch.Batch, offset route.Offset) bool {
-	// The copies before the present producer epoch can have another producer ID.
-	inEpoch := c.Opened && c.TargetOffset-route.Offset(c.Sequence) <= offset && offset < c.TargetOffset
-	if !c.Idempotent() || !inEpoch || b.ProducerID() == c.ProducerID || b.BaseOffset() > offset {
-		return false
+// replacedIn returns 0, unless a batch of another producer has replaced records that the checkpoint has passed. It then
+// returns the leader epoch at whose start offset the loss begins.
+func replacedIn(c *offsets.Checkpoint, b batch.Batch) int32 {
+	if b.ProducerID() == c.ProducerID {
+		return 0
 	}
-	return !slices.ContainsFunc(c.ForeignRanges(0), func(r offsets.ForeignRange) bool {
-		return r.From <= offset && offset < r.To
-	})
+	if epoch := replacedBeforeStart(c, b); epoch > 0 {
+		return epoch
+	}
+	if copied, found := c.NextOwnCopy(b.BaseOffset()); found && copied < b.NextOffset() {
+		return max(0, b.LeaderEpoch())
+	}
+	return 0
 }
 
-// idleSinceReturn returns the target partitions to which the direction has copied nothing since a failback or an undo,
-// with their leader epochs at that time. They have no batch of the mirror's producer ID whose absence would show a loss.
-func idleSinceReturn(parts []CutPartition) (idle []CutPartition) {
-	for i := range parts {
-		part := &parts[i]
-		c := &part.Checkpoint
-		start := part.Returned.Start(c.TargetTopicID, c.Partition.Partition)
-		if start <= 0 || c.TargetOffset != start || c.Opened || c.AckedAt.After(part.Returned.At) || part.Shared {
-			continue
-		}
-		if epoch, known := part.Returned.LeaderEpochs[c.Partition.Partition]; known {
-			idle = append(idle, part.targetIn(epoch))
-		}
+// replacedBeforeStart is the part of replacedIn that also applies to transaction markers.
+func replacedBeforeStart(c *offsets.Checkpoint, b batch.Batch) int32 {
+	if c.ProducerStart.Contradicts(b.BaseOffset(), b.LeaderEpoch()) {
+		return c.ProducerStart.LeaderEpoch + 1
 	}
-	return idle
+	return 0
+}
+
+// SetProducerStarts completes seeds. The leader epochs in listed may be stale, so an epoch counts as unknown unless the
+// partition leader confirms that it reaches the seed.
+func (c *Cluster) SetProducerStarts(
+	ctx context.Context, seeds []offsets.Checkpoint, listed *logscan.Snapshot, targetName func(string) string,
+) {
+	targets := make([]route.Partition, len(seeds))
+	queries := make([]CutPartition, len(seeds))
+	for i := range seeds {
+		targets[i] = route.Partition{Topic: targetName(seeds[i].Partition.Topic), Partition: seeds[i].TargetPartition()}
+		queries[i].Checkpoint = offsets.Checkpoint{Partition: targets[i], LeaderEpoch: listed.LeaderEpoch(targets[i])}
+	}
+	logs := logscan.OpenAll(ctx, c.Client, targets)
+	defer logs.Close()
+	ends := c.epochEnds(ctx, logs, queries)
+
+	for i, target := range targets {
+		epoch := int32(-1)
+		if end := ends[target]; end.Err == nil && end.End >= seeds[i].TargetOffset {
+			epoch = listed.LeaderEpoch(target)
+		}
+		seeds[i].ProducerStart = offsets.NewProducerStart(seeds[i].TargetOffset, epoch)
+	}
 }
 
 // targetIn returns the argument of Cluster.epochEnds for a leader epoch of the target partition.
@@ -69,76 +88,94 @@ func (c *Cluster) beforeRegrowth(
 	return readEnding(ctx, log, checkpoint, c.Filled)
 }
 
-// EpochOffset is an offset that a log had reached by the end of a leader epoch.
-type EpochOffset struct {
-	LeaderEpoch int32
-	Offset      route.Offset
+// Election is the result of examining the start of a leader epoch of a target partition.
+type Election struct {
+	// Replaced holds the target offsets that were lost and filled again. It is empty after a clean election.
+	Replaced route.Range
+	// Pending is true if the checkpoint has not passed the start of the epoch. A later checkpoint can still show a loss.
+	Pending bool
 }
 
-// ReplacedCopies returns the gaps of the target partitions that were truncated below an acknowledged offset, and that
-// continue there with the records of another producer. All maps are by source partition. A partition that was not truncated
-// costs no fetch.
-func (c *Cluster) ReplacedCopies(
-	ctx context.Context, parts []CutPartition, acked map[route.Partition]EpochOffset,
-) (map[route.Partition][]offsets.Gap, map[route.Partition]error) {
-	if len(parts) == 0 {
-		return nil, nil
-	}
+// ExamineElections examines one leader epoch of each target partition. epochs is by target partition, and the results
+// are by source partition. A broker that does not support or permit the requests shows no loss.
+func (c *Cluster) ExamineElections(
+	ctx context.Context, parts []CutPartition, epochs map[route.Partition]int32,
+) (map[route.Partition]Election, map[route.Partition]error) {
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, c.Client, targets)
 	defer logs.Close()
-	queries := make([]CutPartition, len(parts))
+	queries := map[route.Partition]CutPartition{} // source partitions can share a target partition
 	for i := range parts {
-		queries[i] = parts[i].targetIn(acked[parts[i].Checkpoint.Partition].LeaderEpoch)
+		queries[parts[i].Target] = parts[i].targetIn(epochs[parts[i].Target] - 1)
 	}
-	epochs := c.epochEnds(ctx, logs, queries)
+	ends := c.epochEnds(ctx, logs, slices.Collect(maps.Values(queries)))
 
-	return EachPartition(parts, func(part *CutPartition) ([]offsets.Gap, error) {
-		epoch, known := epochs[part.Target]
-		if epoch.Err != nil {
-			return nil, fmt.Errorf("find the end of the leader epoch of %s on %s: %w", part.Target, c.Name, epoch.Err)
+	return EachPartition(parts, func(part *CutPartition) (Election, error) {
+		previous, known := ends[part.Target]
+		var election Election
+		err := previous.Err
+		if known && err == nil && previous.End >= 0 {
+			election.Pending = previous.End >= part.Checkpoint.TargetOffset
+			election.Replaced, err = part.replacedFrom(ctx, logs, previous.End)
 		}
-		lost := route.Range{From: epoch.End, To: acked[part.Checkpoint.Partition].Offset}
-		if !known || lost.From < 0 || lost.From >= lost.To {
-			return nil, nil
+		if err != nil && !readDenied(err) {
+			return Election{}, fmt.Errorf("examine a leader election of %s on %s: %w", part.Target, c.Name, err)
 		}
-		return part.replacedGaps(ctx, logs, lost)
+		return election, nil
 	})
 }
 
-// replacedGaps returns the gaps on both clusters for target offsets that were lost. It returns none if the worker has
-// written to those offsets first, because the worker has then noticed the loss.
-func (p *CutPartition) replacedGaps(ctx context.Context, logs *logscan.Set, lost route.Range) ([]offsets.Gap, error) {
+// replacedFrom returns the replaced offsets at the start of a leader epoch. After a clean election, it reads at most one
+// batch. It finds nothing if the worker has written to the lost offsets first, because the worker then notices the loss.
+func (p *CutPartition) replacedFrom(
+	ctx context.Context, logs *logscan.Set, epochStart route.Offset,
+) (replaced route.Range, err error) {
 	checkpoint := &p.Checkpoint
 	log, err := logs.Log(p.Target, false)
 	if err != nil || checkpoint.TargetTopicID.Differs(log.TopicID) {
-		return nil, err
+		return replaced, err
 	}
-	replaced := false
-	err = log.Each(ctx, lost.From, lost.To, func(b batch.Batch) (bool, error) {
-		replaced = b.ProducerID() != checkpoint.ProducerID
-		return false, nil
-	})
-	if err != nil || !replaced {
-		return nil, err
+	from, found := checkpoint.NextOwnCopy(epochStart)
+	if start := checkpoint.ProducerStart; epochStart < start.Offset && start.LeaderEpoch >= 0 {
+		from = epochStart
+	} else if !found {
+		return replaced, nil
+	}
+	if log.End < checkpoint.TargetOffset {
+		return replaced, fmt.Errorf("the high watermark %d is below the checkpoint", log.End)
 	}
 
-	originals := offsets.Gap{
+	err = log.Each(ctx, from, checkpoint.TargetOffset, func(b batch.Batch) (bool, error) {
+		if replacedIn(checkpoint, b) > 0 {
+			replaced = route.Range{From: from, To: min(b.NextOffset(), checkpoint.TargetOffset)}
+		}
+		return replaced.To > 0 && b.ProducerID() != checkpoint.ProducerID, nil
+	})
+	return replaced, err
+}
+
+// ReplacedGaps returns the gaps on both clusters for Election.Replaced.
+func (p *CutPartition) ReplacedGaps(replaced route.Range) []offsets.Gap {
+	checkpoint := &p.Checkpoint
+	originals := checkpoint.OriginalsOf(replaced)
+	gaps := []offsets.Gap{{
 		Kind:      offsets.GapSkipped,
 		TopicID:   checkpoint.SourceTopicID,
 		Partition: checkpoint.Partition.Partition,
-		From:      checkpoint.OriginalOf(lost.From),
-		To:        checkpoint.SourceOffset,
+		From:      originals.From,
+		To:        originals.To,
 		Inexact:   true,
+	}}
+	if !p.Exclusive() {
+		return gaps
 	}
-	replacements := offsets.Gap{
+	return append(gaps, offsets.Gap{
 		Kind:      offsets.GapForeign,
 		OnTarget:  true,
 		TopicID:   checkpoint.TargetTopicID,
 		Partition: p.Target.Partition,
-		From:      lost.From,
-		To:        lost.To,
+		From:      replaced.From,
+		To:        replaced.To,
 		Inexact:   true,
-	}
-	return []offsets.Gap{originals, replacements}, nil
+	})
 }

@@ -1,0 +1,62 @@
+package offsets
+
+import "github.com/causeway-mirror/causeway/internal/route"
+
+// ProducerStart is the target offset at which a checkpoint's producer ID came into use. It shows which batches the target
+// must have: each copy from Offset on has that producer ID, and no batch before Offset has a later epoch than LeaderEpoch.
+// Neither fact changes while records are copied, or after a clean leader election. The zero value fits a first copy.
+type ProducerStart struct {
+	Offset route.Offset `json:"offset"`
+	// LeaderEpoch is a leader epoch by whose end the target had reached Offset (KIP-320), or -1 if unknown.
+	LeaderEpoch int32 `json:"leader_epoch"`
+}
+
+// NewProducerStart returns a ProducerStart. It is the zero value unless the offset is positive.
+func NewProducerStart(offset route.Offset, leaderEpoch int32) ProducerStart {
+	if offset <= 0 {
+		return ProducerStart{}
+	}
+	return ProducerStart{Offset: offset, LeaderEpoch: leaderEpoch}
+}
+
+// Contradicts reports whether a batch with this offset and leader epoch proves a truncation below the start.
+func (s ProducerStart) Contradicts(offset route.Offset, leaderEpoch int32) bool {
+	return s.LeaderEpoch >= 0 && offset < s.Offset && leaderEpoch > s.LeaderEpoch
+}
+
+// ProducerStartAfter returns the ProducerStart for the first checkpoint of a producer epoch.
+func (c Checkpoint) ProducerStartAfter(previous Checkpoint) ProducerStart {
+	start := previous.ProducerStart
+	otherLog := previous.TargetTopicID.Differs(c.TargetTopicID) || previous.TargetPartition() != c.TargetPartition()
+	otherProducer := previous.Foreign || previous.ProducerID != c.ProducerID
+	end := c.TargetOffset
+	if end < 0 && !otherLog {
+		known := previous.MapBuilder()
+		_, end = known.End()
+	}
+
+	if otherLog || otherProducer && end > start.Offset {
+		return NewProducerStart(end, -1)
+	}
+	return NewProducerStart(min(start.Offset, end), start.LeaderEpoch)
+}
+
+// NextOwnCopy returns the first target offset, at or after from, that must hold a copy with the checkpoint's producer ID.
+// Only the exact entries of the offset map count.
+func (c Checkpoint) NextOwnCopy(from route.Offset) (offset route.Offset, found bool) {
+	if !c.Idempotent() {
+		return 0, false
+	}
+	first := int64(max(from, c.ProducerStart.Offset))
+	_, encoded := c.CurrentMap().split()
+	var at position
+	for run := range decodeSeries(encoded) {
+		end := at.after(run.total())
+		if run.exact && run.records > 0 && first < end.target {
+			passed := max(0, first-at.target) / run.target
+			return route.Offset(max(first, at.target+(passed+1)*run.target-run.records)), true
+		}
+		at = end
+	}
+	return 0, false
+}
