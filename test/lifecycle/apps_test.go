@@ -115,6 +115,7 @@ func (w *world) write(client *kgo.Client, t *topic, s *site, count int, adjust f
 	require.NoError(w.t, client.ProduceSync(w.t.Context(), batch...).FirstErr())
 	for i, r := range written {
 		r.firstOffset = batch[i].Offset
+		r.topicID = t.on[s].id
 	}
 	w.lastBypass = time.Now()
 	return written

@@ -56,6 +56,7 @@ type record struct {
 	saved      bool // the operator has accepted its gap, and has exported it or does not need it
 	copied     bool // both clusters have had it
 
+	topicID     [16]byte      // of the topic to which it was produced
 	firstOffset int64         // on its origin
 	timestamp   time.Time     // on its origin, once the oracle has read it there
 	age         time.Duration // of the timestamp that the producer has set
@@ -235,6 +236,11 @@ func (p *partition) find(r *record) (entry, bool) {
 func (p *partition) has(r *record) bool {
 	_, found := p.find(r)
 	return found
+}
+
+// hasFrom reports whether a consumer that starts at an offset reads the record, which may be stored twice.
+func (p *partition) hasFrom(r *record, offset int64) bool {
+	return slices.ContainsFunc(p.entries, func(e entry) bool { return e.record == r && e.offset >= offset })
 }
 
 // settings are the committed offsets and the ACLs of a cluster.

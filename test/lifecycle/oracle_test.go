@@ -94,7 +94,10 @@ func (w *world) checkLog(t *topic, s *site) {
 		for _, e := range p.entries {
 			e.copied = e.copied || e.origin != s
 			first, _ := p.find(e.record)
-			if first != e && !t.recopied && (e.origin == s || !unverifiable && !w.repeatedByTakeover(t)) {
+			// A takeover repeats only copies. A rebuilt topic has copies of its own former records, and gets the
+			// duplicates of its source too.
+			producedHere := e.origin == s && e.topicID == t.on[s].id
+			if first != e && !t.recopied && (producedHere || !unverifiable && !w.repeatedByTakeover(t)) {
 				w.violate(2, "duplicate", t, "partition %d on %s has %v", i, s.name, p.entries)
 			}
 			if e.aborted || e.partition != i {
@@ -187,12 +190,13 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 	for at, e := range to.entries {
 		original, onActive := from.find(e.record)
 		passed := onActive && original.offset < from.commits[name]
-		again := slices.ContainsFunc(to.entries, func(later entry) bool { return later.record == e.record && later.offset >= position })
-		compacted := e.copied && w.compacted(t) // the record that has replaced it may be in a gap
+		again := to.hasFrom(e.record, position)
+		repeatsAnyway := from.hasFrom(e.record, from.commits[name]) // a duplicate on the active cluster
+		compacted := e.copied && w.compacted(t)                     // the record that has replaced it may be in a gap
 		absent := e.purged || !onActive && (compacted || w.omits(t.active.other, e.record))
 		if e.offset < position && g.unread[e.record] && !passed && !again && !absent && !w.compactable(t, to.entries[at:]) {
 			skipped = append(skipped, e)
-		} else if e.offset >= position && passed && !e.stray {
+		} else if e.offset >= position && passed && !repeatsAnyway && !e.stray {
 			repeated = append(repeated, e)
 		}
 	}
