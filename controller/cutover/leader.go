@@ -370,7 +370,9 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 		return nil
 	}
 	failedBack := own.Select(func(name string) bool { return own.Promoted[name].Failback != "" })
-	if len(failedBack) > 0 || !back.idle() {
+	// Only the reverse direction can report and finish its interrupted rebuild, and it has the settings of the deleted topic.
+	fromReverse := directions{own: back, opposite: own, oppositeExists: true}
+	if len(failedBack) > 0 || fromReverse.needsListing() {
 		return updateShare(ctx, env, reverse)
 	}
 
