@@ -79,7 +79,8 @@ func (p *plan) hasMoved(source, target route.Partition, facts *situation) bool {
 	// A commit alone could be a reset. Members, or a position in the records of the target's producers, show an
 	// application.
 	hadMembers := p.target.reads(p.name, target.Topic) || !seen.onTargetSince.IsZero()
-	if p.stale && seen.inSync[target] && (hadMembers || p.passedCopies(source, facts)) {
+	outage := p.stale && !p.leaderCutOff
+	if outage && seen.inSync[target] && (hadMembers || p.passedCopies(source, facts)) {
 		seen.leftInOutage[source] = true
 	}
 	leftSource := !p.source.reads(p.name, source.Topic) && p.start.Sub(seen.ranOnSource[source.Topic]) > SessionLimit

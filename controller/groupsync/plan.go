@@ -162,7 +162,10 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		facts.incomplete = facts.incomplete || skips != 0
 	}
 
-	end := outcome{decision: decide(&facts), position: position, translation: translation, cause: cause, moved: moved}
+	end := outcome{decision: decide(&facts), position: position, translation: translation, cause: cause}
+	// If only the leader has lost the source, the group may still run there. The evidence is kept for ownRecords,
+	// because a worker can also be the first to reach a source that returns.
+	end.moved = moved && !p.leaderCutOff
 	end.offset = facts.current
 	if p.obstacle.State == "" && end.problem == "" {
 		end.offset = end.result.offset

@@ -123,6 +123,7 @@ type round struct {
 	copied            map[string]Topic // all mirrored topics
 	names             []string         // the groups of this round, sorted
 	source, target    side
+	leaderCutOff      bool             // the source is up, but the leader cannot reach it
 	topics            map[string]Topic // the mirrored topics on which the groups have offsets
 	checkpoints       map[route.Partition]offsets.Checkpoint
 	loadErr           error
@@ -180,6 +181,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 		return
 	}
 
+	r.leaderCutOff = r.source.topicsErr != nil && r.deps.WorkerReachesSource != nil && r.deps.WorkerReachesSource()
 	r.partitions = map[route.Partition]*sourcePartition{}
 	r.inexact = map[refinement]bool{}
 	plans := make(map[string]*plan, len(r.names))

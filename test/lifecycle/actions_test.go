@@ -179,6 +179,7 @@ func actions() []action {
 		{"cut", fault, 4, with(topics, either, links, []string{"all", "all", "m0", "m1", "m2"}), func(w *world, a arguments) {
 			for _, p := range w.processes {
 				if a.is("all") || p == a.process(3) {
+					w.noteUnreadable(a.site())
 					w.breakLink(p.host, a.site().name, a.link())
 				}
 			}

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -227,6 +228,9 @@ func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 		batch = batch[:min(count, len(batch))]
 		for _, e := range batch {
 			g.unread[e.record] = g.unread[e.record] && !right && !t.active.down // the consumer has moved early
+			if !right {
+				g.readOnStandby[e.record] = cmp.Or(g.readOnStandby[e.record], time.Now())
+			}
 		}
 		if processes {
 			w.process(batch, output)

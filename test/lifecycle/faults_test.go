@@ -13,6 +13,21 @@ func (w *world) addFault(kind string, repair func()) {
 	w.faults, w.repairs = append(w.faults, kind), append(w.repairs, repair)
 }
 
+// period is the duration of a fault. Its end is zero until the next heal.
+type period struct{ start, end time.Time }
+
+// near reports whether a time is in the period, or within statusAge of it.
+func (p *period) near(at time.Time) bool {
+	return p.start.Sub(at) < statusAge && (p.end.IsZero() || at.Sub(p.end) < statusAge)
+}
+
+// noteUnreadable records that the leader may be unable to read the groups of a cluster until the next heal.
+func (w *world) noteUnreadable(s *site) {
+	fault := &period{start: time.Now()}
+	s.unreadable = append(s.unreadable, fault)
+	w.repairs = append(w.repairs, func() { fault.end = time.Now() })
+}
+
 // heal ends all faults, and the open transaction.
 func (w *world) heal() {
 	if !w.clientPathWorks() {
@@ -29,6 +44,7 @@ func (w *world) heal() {
 // outage loses a cluster, which returns with its data at the next heal.
 func (w *world) outage(s *site, state simulation.LinkState) {
 	s.down = true
+	w.noteUnreadable(s)
 	w.cutOff = true
 	w.net.Set(s.name, "*", state)
 	w.addFault("outage-"+s.name, func() {
@@ -47,6 +63,7 @@ func (w *world) breakLink(a, b string, state simulation.LinkState) {
 // cutLeader takes the active cluster of t1 away from the leader, but not from the other processes.
 func (w *world) cutLeader(state simulation.LinkState) {
 	host, source := w.leader().host, w.topics[0].active.name
+	w.noteUnreadable(w.topics[0].active)
 	w.net.Set(host, source, state)
 	w.addFault("leader-link", func() { w.net.Set(host, source, simulation.Up) })
 }
@@ -61,6 +78,9 @@ func (w *world) lag(t *topic, duration time.Duration) {
 // failRequests lets one type of the mirror's requests fail for a few seconds.
 func (w *world) failRequests(s *site, name string) {
 	const duration = 4 * time.Second
+	if name == "ListGroups" || name == "OffsetFetch" {
+		w.noteUnreadable(s)
+	}
 	s.cluster.failRequests(failingRequests[name], time.Now().Add(duration))
 	w.addFault("requests", func() { s.cluster.failRequests(failingRequests[name], time.Time{}) })
 }

@@ -3,6 +3,7 @@ package lifecycle
 // This file has the members of the consumer groups, and the offsets that they commit in transactions.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -75,6 +76,12 @@ func (w *world) join(t *topic, s *site, group string) *member {
 	m.topics = slices.DeleteFunc(slices.Clone(w.topics), func(other *topic) bool {
 		return other != t && (!other.groups[group].started || other.active != t.active)
 	})
+	for _, other := range w.topics {
+		if other.active != s {
+			g := other.groups[group]
+			g.joinedStandby = cmp.Or(g.joinedStandby, time.Now())
+		}
+	}
 	m.expires = time.Time{}
 	w.rebalance(m, runningSession)
 	return m
@@ -343,6 +350,29 @@ func (w *world) acceptsRepeats() bool {
 // usedStandby reports whether a consumer may have kept the mirror from committing a group's offsets on the standby.
 func (w *world) usedStandby(t *topic, group string) bool {
 	return t.had("consumed") || w.memberOn(t.active.other, group) != nil
+}
+
+// readAfterApparentMove reports whether a group has read a record on the standby in a trial that the mirror cannot tell
+// from an application that has moved. Such an application has processed the record, and does not skip it.
+func (w *world) readAfterApparentMove(t *topic, name string, r *record) bool {
+	g := t.groups[name]
+	readAt, read := g.readOnStandby[r]
+	if !read || g.joinedStandby.IsZero() && !t.had("written") { // a commit alone could be a reset
+		return false
+	}
+
+	// A broken link looks like an outage, until other processes report that they reach the cluster.
+	onlyLeader := len(w.processes) > 1 && slices.Equal(w.faults, []string{"leader-link"})
+	lasts := func(fault *period) bool { return fault.end.IsZero() && time.Since(fault.start) > 2*statusAge }
+	if onlyLeader && slices.ContainsFunc(t.active.unreadable, lasts) {
+		return false
+	}
+
+	// The mirror knows the order of a commit and a fault only if a round of group sync is between them.
+	inOutage := slices.ContainsFunc(t.active.unreadable, func(fault *period) bool { return fault.near(readAt) })
+	leftActive := t.active.down || !w.runsOn(t.active, name, t)
+	staysOnStandby := w.runsOn(t.active.other, name, t) && time.Since(g.joinedStandby) > time.Minute
+	return inOutage || leftActive && staysOnStandby
 }
 
 // onBothClusters returns the groups that read a topic on both clusters.

@@ -120,6 +120,9 @@ type group struct {
 	started bool // it has committed an offset
 	known   bool // the mirror had the time to see that
 	unread  map[*record]bool
+	// joinedStandby and readOnStandby hold when a consumer first did so since the latest cutover.
+	joinedStandby time.Time
+	readOnStandby map[*record]time.Time
 	// movedWithoutOffsets is true if a cutover has left its offsets on the standby. They are ahead until it commits again.
 	movedWithoutOffsets bool
 }
@@ -127,7 +130,7 @@ type group struct {
 func newGroups() map[string]*group {
 	all := map[string]*group{}
 	for _, name := range groups {
-		all[name] = &group{unread: map[*record]bool{}}
+		all[name] = &group{unread: map[*record]bool{}, readOnStandby: map[*record]time.Time{}}
 	}
 	return all
 }

@@ -194,7 +194,8 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 		repeatsAnyway := from.hasFrom(e.record, from.commits[name]) // a duplicate on the active cluster
 		compacted := e.copied && w.compacted(t)                     // the record that has replaced it may be in a gap
 		absent := e.purged || !onActive && (compacted || w.omits(t.active.other, e.record))
-		if e.offset < position && g.unread[e.record] && !passed && !again && !absent && !w.compactable(t, to.entries[at:]) {
+		unread := g.unread[e.record] && !w.readAfterApparentMove(t, name, e.record)
+		if e.offset < position && unread && !passed && !again && !absent && !w.compactable(t, to.entries[at:]) {
 			skipped = append(skipped, e)
 		} else if e.offset >= position && passed && !repeatsAnyway && !e.stray {
 			repeated = append(repeated, e)
@@ -314,6 +315,8 @@ func (t *topic) move(next phase) {
 	t.ready = false
 	t.onlyByPattern = false
 	for name, old := range t.groups {
+		old.joinedStandby = time.Time{}
+		clear(old.readOnStandby)
 		if !slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {
 			t.groups[name] = newGroups()[name] // the new active cluster does not know the group
 			t.groups[name].movedWithoutOffsets = old.started || old.movedWithoutOffsets

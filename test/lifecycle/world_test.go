@@ -32,7 +32,8 @@ type site struct {
 	cluster       cluster
 	client        *kgo.Client
 	admin         *kadm.Client
-	down          bool // no application can use the cluster; the oracle can still read it
+	down          bool      // no application can use the cluster; the oracle can still read it
+	unreadable    []*period // when a fault may have kept the leader from reading the groups
 }
 
 // process is a `causeway run`.

@@ -134,7 +134,8 @@ func (c *Controller) newGroupSync() *groupsync.Syncer {
 		Mirror:     groupSyncMirror{c.deps.Store, c.topics, c.workers, c.translator},
 		Cutovers:   func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
 
-		PurgeCopies: c.deps.Target.GroupSync.PurgeCopies,
+		WorkerReachesSource: func() bool { return c.Monitor.Status().SourceReachedBy != "" },
+		PurgeCopies:         c.deps.Target.GroupSync.PurgeCopies,
 	})
 }
 
