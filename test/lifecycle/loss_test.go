@@ -237,15 +237,23 @@ func (w *world) checkListed(listed []uniqueRange) {
 }
 
 // isUniqueIn reports whether a range has the record, and the other cluster has no lasting copy with the same timestamp.
+// A record that is stored twice needs two copies; see checkExport.
 func (h holding) isUniqueIn(t *topic, listed uniqueRange) bool {
 	i := slices.IndexFunc(h.copies, func(c storedCopy) bool { return listed.has(t, c) })
 	if i < 0 {
 		return false
 	}
-	return !slices.ContainsFunc(h.copies, func(other storedCopy) bool {
-		identical := !other.restamped && !h.copies[i].restamped
-		return other.site != h.copies[i].site && identical && !t.on[other.site].expiresSoon(other.partition, other.offset)
-	})
+
+	surplus := 0
+	for _, c := range h.copies {
+		identical := !c.restamped && !h.copies[i].restamped
+		if c.site == h.copies[i].site {
+			surplus++
+		} else if identical && !t.on[c.site].expiresSoon(c.partition, c.offset) {
+			surplus--
+		}
+	}
+	return surplus > 0
 }
 
 // checkDefinition checks that a topic has kept its settings on a cluster, also if Causeway has deleted it in between.

@@ -241,6 +241,16 @@ func (p *partition) has(r *record) bool {
 	return found
 }
 
+// count returns how often the record is stored.
+func (p *partition) count(r *record) (n int) {
+	for _, e := range p.entries {
+		if e.record == r {
+			n++
+		}
+	}
+	return n
+}
+
 // hasFrom reports whether a consumer that starts at an offset reads the record, which may be stored twice.
 func (p *partition) hasFrom(r *record, offset int64) bool {
 	return slices.ContainsFunc(p.entries, func(e entry) bool { return e.record == r && e.offset >= offset })

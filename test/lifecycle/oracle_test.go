@@ -422,7 +422,9 @@ func (w *world) checkExport(t *topic, ids []string, rebuilds bool) {
 		unique := func(e entry) bool {
 			copied, found := other.find(e.record)
 			expiring := rebuilds && t.on[t.active].expiresSoon(i, copied.offset)
-			return !found || expiring || p.restamped(e) || other.restamped(copied)
+			// A rebuild cannot distinguish a duplicate from a second record with equal content, so each needs its own copy.
+			surplus := rebuilds && p.count(e.record) > other.count(e.record)
+			return !found || expiring || surplus || p.restamped(e) || other.restamped(copied)
 		}
 		for at, e := range p.entries {
 			between := rebuilds && slices.ContainsFunc(p.entries[:at], unique) && slices.ContainsFunc(p.entries[at:], unique)
