@@ -205,6 +205,7 @@ func TestRebuildKeepsATopicThatAnOperatorHasCreated(t *testing.T) {
 
 	plan, _ := a.pair.lead(req)
 	require.Equal(t, []status.Code{status.TopicSettingsLost}, codesOf(plan.Blockers), plan.Reason)
+	require.Equal(t, []status.Code{status.TopicSettingsLost}, codesOf(a.dryRun(req).Blockers))
 	a.pair.run(rebuildRequest(status.TopicSettingsLost).Options)
 	require.Len(t, a.logs().Partitions("orders"), 6)
 }

@@ -152,25 +152,62 @@ func (r *topicReplacer) create(
 	return found
 }
 
+// alreadyDeleted returns the topics that have a stored definition and no records on the standby.
+func alreadyDeleted(rebuild *check.Rebuild) (missing, existing []string) {
+	for _, name := range rebuild.Names() {
+		switch topic := rebuild.Topics[name]; {
+		case topic.Saved == nil || topic.Saved.Partitions == 0 || !rebuild.Standby.Empty(topic.OnStandby):
+		case rebuild.Standby.Missing(route.Partition{Topic: topic.OnStandby}):
+			missing = append(missing, name)
+		default:
+			existing = append(existing, name)
+		}
+	}
+	return missing, existing
+}
+
+// previewFinish returns the blockers that finish would find for the topics that an interrupted rebuild has deleted.
+func (r *topicReplacer) previewFinish(ctx context.Context, rebuild *check.Rebuild) (found finding.Set) {
+	rule := settingsLost(finding.Refuses)
+	missing, existing := alreadyDeleted(rebuild)
+	present, failed := r.describe(ctx, rebuild, existing)
+	for _, name := range existing {
+		switch saved := rebuild.Topics[name].Saved; {
+		case failed[name] != nil:
+			found.AddTopic(rule, name, failed[name].Error())
+		case !saved.Matches(present[name]) && !present[name].MayBeAutomatic():
+			found.AddTopic(rule, name, saved.DescribeChange(present[name]))
+		}
+	}
+
+	var specs []admin.TopicSpec
+	for _, name := range missing {
+		specs = append(specs, rebuild.Topics[name].Saved.Spec(rebuild.Topics[name].OnStandby))
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	defer cancel()
+	rejected := r.standby.admin.TryTopics(ctx, specs...)
+	for _, name := range missing {
+		topic := rebuild.Topics[name]
+		if err := rejected[topic.OnStandby]; err != nil {
+			found.AddTopic(rule, name, fmt.Sprintf("%s: %v", topic.Saved, err))
+		}
+	}
+	return found
+}
+
 // finish completes the topics that the rebuild has deleted. A client can have made a broker create such a topic with
 // the default settings. It is then replaced while it is empty, because no config changes a replication factor. A topic
 // with configs of its own is the work of an operator. finish returns errReplacing if it has sent a request.
 func (r *topicReplacer) finish(
 	ctx context.Context, rebuild *check.Rebuild, records offsets.Table[topicconfig.Record], lossAccepted bool,
 ) (found finding.Set, unfinished error) {
-	var existing []string
-	for _, name := range rebuild.Names() {
-		onStandby := rebuild.Topics[name].OnStandby
-		switch saved := rebuild.Topics[name].Saved; {
-		case saved == nil || saved.Partitions == 0 || !rebuild.Standby.Empty(onStandby):
-		case !rebuild.Standby.Missing(route.Partition{Topic: onStandby}):
-			existing = append(existing, name)
-		default:
-			rejected := r.create(ctx, name, onStandby, saved)
-			found = append(found, rejected...)
-			if len(rejected) == 0 {
-				unfinished = errReplacing
-			}
+	missing, existing := alreadyDeleted(rebuild)
+	for _, name := range missing {
+		rejected := r.create(ctx, name, rebuild.Topics[name].OnStandby, rebuild.Topics[name].Saved)
+		found = append(found, rejected...)
+		if len(rejected) == 0 {
+			unfinished = errReplacing
 		}
 	}
 

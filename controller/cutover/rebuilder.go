@@ -111,6 +111,7 @@ func (r *rebuilder) preview(ctx context.Context) {
 	try := r.try
 	definitions, found := try.memory.replacer.definitions(ctx, r.Rebuild, finding.Refuses)
 	try.add(found)
+	try.add(try.memory.replacer.previewFinish(ctx, r.Rebuild))
 	_, active := rebuildClusters(r.env, r.OnTarget)
 	settings, failed := active.settings(ctx, r.ActiveNames(r.ToDelete()))
 
