@@ -189,7 +189,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 		r.trackSource(name)
 		r.remember(name)
 	}
-	r.readStopped(ctx)
+	r.stopped = newStoppedReader(r).read(ctx)
 	for _, name := range r.names {
 		r.addUncommitted(r.term.groups[name])
 		r.updateResults(name)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -42,13 +43,40 @@ func (m *memory) sourceTopics() map[string]bool {
 	return topics
 }
 
-// stoppedTargets returns the target topics of the stopped topics that the groups read. The sync records have priority,
+// stoppedReader finds the stopped topics of one round, and reads their checkpoints.
+type stoppedReader struct {
+	mirror      Mirror
+	loadTimeout time.Duration
+	loadFailed  bool // the round has failed to read the checkpoints of the mirrored topics
+
+	names     []string // the groups of the round, sorted
+	groups    map[string]*memory
+	topics    map[string]Topic // the mirrored topics of the round
+	target    *side
+	isStopped func(group, topic string) bool
+}
+
+// newStoppedReader returns the reader for a round. Call it after round.remember.
+func newStoppedReader(r *round) *stoppedReader {
+	return &stoppedReader{
+		mirror:      r.deps.Mirror,
+		loadTimeout: r.cfg.LoadTimeout,
+		loadFailed:  r.loadErr != nil,
+		names:       r.names,
+		groups:      r.term.groups,
+		topics:      r.topics,
+		target:      &r.target,
+		isStopped:   r.isStopped,
+	}
+}
+
+// targets returns the target topics of the stopped topics that the groups read. The sync records have priority,
 // because the mapping of a topic may have been removed with the topic.
-func (r *round) stoppedTargets() map[string]string {
+func (r *stoppedReader) targets() map[string]string {
 	targets := map[string]string{}
 	stopped := map[string]bool{}
 	for _, name := range r.names {
-		group := r.term.groups[name]
+		group := r.groups[name]
 		for topic := range group.sourceTopics() {
 			if r.isStopped(name, topic) {
 				stopped[topic] = true
@@ -57,7 +85,7 @@ func (r *round) stoppedTargets() map[string]string {
 		r.addRecordedTargets(targets, name, group.written)
 		r.addRecordedTargets(targets, name, r.target.syncRecords[name])
 	}
-	for name, topic := range r.deps.Mirror.Topics(slices.Collect(maps.Keys(stopped)), stopped) {
+	for name, topic := range r.mirror.Topics(slices.Collect(maps.Keys(stopped)), stopped) {
 		if targets[name] == "" && topic.Target != "" {
 			targets[name] = topic.Target
 		}
@@ -66,7 +94,7 @@ func (r *round) stoppedTargets() map[string]string {
 }
 
 // addRecordedTargets adds the stopped topics that a sync record names together with another topic.
-func (r *round) addRecordedTargets(targets map[string]string, group string, records syncRecords) {
+func (r *stoppedReader) addRecordedTargets(targets map[string]string, group string, records syncRecords) {
 	for target, record := range records {
 		for _, source := range record.sources {
 			topic := source.partition.Topic
@@ -78,39 +106,40 @@ func (r *round) addRecordedTargets(targets map[string]string, group string, reco
 	}
 }
 
-// readStopped sets r.stopped. It does no I/O unless a target topic is shared. Call it after remember.
-func (r *round) readStopped(ctx context.Context) {
+// read returns the stopped topics by name. It does no I/O unless a target topic is shared.
+func (r *stoppedReader) read(ctx context.Context) map[string]*stoppedTopic {
 	byTarget := map[string][]string{}
 	for name, topic := range r.topics {
 		byTarget[topic.Target] = append(byTarget[topic.Target], name)
 	}
-	r.stopped = map[string]*stoppedTopic{}
-	for name, target := range r.stoppedTargets() {
+	stopped := map[string]*stoppedTopic{}
+	for name, target := range r.targets() {
 		if slices.ContainsFunc(byTarget[target], func(other string) bool { return other != name }) {
-			r.stopped[name] = &stoppedTopic{target: target, checkpoints: map[route.Partition]offsets.Checkpoint{}}
+			stopped[name] = &stoppedTopic{target: target, checkpoints: map[route.Partition]offsets.Checkpoint{}}
 		}
 	}
-	if len(r.stopped) == 0 || r.loadErr != nil {
-		return
+	if len(stopped) == 0 || r.loadFailed {
+		return stopped
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.LoadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.loadTimeout)
 	defer cancel()
 	var parts []route.Partition
-	for _, source := range r.deps.Mirror.Started(ctx) {
-		if r.stopped[source.Topic] != nil {
+	for _, source := range r.mirror.Started(ctx) {
+		if stopped[source.Topic] != nil {
 			parts = append(parts, source)
 		}
 	}
-	stored, _ := r.deps.Mirror.Load(ctx, parts) // without a checkpoint, a partition of a sync record counts as unread
+	stored, _ := r.mirror.Load(ctx, parts) // without a checkpoint, a partition of a sync record counts as unread
 	for _, source := range parts {
-		topic := r.stopped[source.Topic]
+		topic := stopped[source.Topic]
 		checkpoint, found := stored[source]
 		fit := checkpoint.Fit(offsets.LogState{}, offsets.LogState{TopicID: r.target.topics[topic.target].ID})
 		if found && !checkpoint.Foreign && checkpoint.SourceOffset >= 0 && fit.Target != offsets.LogReplaced {
 			topic.checkpoints[source] = checkpoint
 		}
 	}
+	return stopped
 }
 
 // stoppedProgress describes how far a group has read the copies of one stopped topic in a target partition.
