@@ -82,6 +82,7 @@ func (r *round) mayCommitIn(name string, everywhere bool) (parts []route.Partiti
 }
 
 // markPending changes the rows of the partitions with pending offsets. It adds a row for the first commit in a topic.
+// A group that skips records can also repeat others, and an operator accepts these two risks separately.
 func (p *plan) markPending() {
 	result := Result{State: Earlier, Reason: reasonPending}
 	pending := map[route.Partition]bool{}
@@ -91,10 +92,9 @@ func (p *plan) markPending() {
 
 	for i := range p.rows {
 		row := &p.rows[i]
-		if pending[row.source()] && row.Effect == (Effect{}) {
+		if pending[row.source()] && row.Repeats == 0 {
 			row.Repeats = Unknown
-			row.cause = CauseLag
-			row.routine = true
+			row.pending = true
 			if row.State == Exact {
 				row.Result = result
 			}
@@ -104,7 +104,6 @@ func (p *plan) markPending() {
 	for source := range pending {
 		row := p.addRow(source, route.NoOffset, result, Effect{Repeats: Unknown})
 		row.SourceOffset = route.NoOffset
-		row.cause = CauseLag
-		row.routine = true
+		row.pending = true
 	}
 }

@@ -412,6 +412,7 @@ func (p *plan) finish(failures groups.Failures) {
 			row.Effect = row.before
 			row.cause = row.Problem.cause()
 			row.routine = false
+			row.pending = false
 			if before, exists := p.onTarget[target]; exists {
 				row.TargetOffset = before.Offset
 			}

@@ -98,13 +98,20 @@ func (p *Partition) addRisk(all []Risk, code status.Code) []Risk {
 		ByClient: p.byClient,
 		Routine:  p.routine,
 	}
+	reason := p.Reason
+	if p.pending && code == status.GroupRepeatsRecords { // the other risks of the partition keep their own cause
+		risk.Cause = CauseLag
+		risk.Routine = true
+		reason = reasonPending
+	}
+
 	at := slices.IndexFunc(all, func(known Risk) bool {
 		sameFlags := known.MaySkip == risk.MaySkip && known.ByClient == risk.ByClient && known.Routine == risk.Routine
 		return known.Code == code && known.Cause == risk.Cause && sameFlags
 	})
 	if at < 0 {
 		at = len(all)
-		risk.Detail = fmt.Sprintf("%s in %s: %s", cmp.Or(p.Describe(), "is not synced"), p.source(), p.Reason)
+		risk.Detail = fmt.Sprintf("%s in %s: %s", cmp.Or(p.Describe(), "is not synced"), p.source(), reason)
 		all = append(all, risk)
 	}
 	if topics := all[at].Topics; len(topics) == 0 || topics[len(topics)-1] != p.Topic {

@@ -38,6 +38,22 @@ func TestGroupWithPendingOffsetsIsSyncedButNotExact(t *testing.T) {
 	r.expect(52, Exact)
 }
 
+func TestSkippedRecordsDoNotHidePendingOffsets(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.target.commit("billing", orders(0), 70)
+	r.source.pending = map[string][]route.Partition{"billing": {orders(0)}}
+
+	risks := new(r.billing(Request{})).Risks()
+	require.Len(t, risks, 2)
+	require.Equal(t, status.GroupSkipsRecords, risks[0].Code)
+	require.Equal(t, CauseTargetOffset, risks[0].Cause)
+	require.False(t, risks[0].Routine)
+	require.Equal(t, status.GroupRepeatsRecords, risks[1].Code)
+	require.Equal(t, CauseLag, risks[1].Cause)
+	require.True(t, risks[1].Routine)
+}
+
 func TestCoarseTranslationIsTemporaryUntilTheLogsWereRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

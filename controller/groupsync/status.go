@@ -102,6 +102,7 @@ type Partition struct {
 	before        Effect // the effect of the offset that the group had on the target before the round
 	reversed      bool   // the topic is a copy of the target topic
 	passed        bool   // a client has committed an offset on the target that may be after the next record of the group
+	pending       bool   // the group may repeat records only because a transaction has a later offset
 	dropsMetadata bool   // the target offset lacks the metadata string of the source offset
 
 	// The fields of Risk.
