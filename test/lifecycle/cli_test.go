@@ -117,6 +117,17 @@ func (w *world) reportedUnmatchedRecords(t *topic) bool {
 	return event.MatchString(w.logs.String())
 }
 
+var electionLine = regexp.MustCompile(`(\S+) \[INFO\] +\S+ elected as leader`)
+
+// lastElection returns when a process last became the leader of a direction.
+func (w *world) lastElection() time.Time {
+	lines := electionLine.FindAllStringSubmatch(w.logs.String(), -1)
+	require.NotEmpty(w.t, lines)
+	elected, err := time.Parse("2006-01-02T15:04:05.000Z0700", lines[len(lines)-1][1])
+	require.NoError(w.t, err)
+	return elected
+}
+
 type listedGateway struct {
 	ID, State, Cluster string
 	Problems           []string

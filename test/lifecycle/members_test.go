@@ -387,6 +387,9 @@ func (w *world) onBothClusters(t *topic) []string {
 func (w *world) awaitIdleMembers() {
 	if len(w.faults) == 0 && slices.ContainsFunc(w.topics, func(t *topic) bool { return len(w.onBothClusters(t)) > 0 }) {
 		time.Sleep(time.Minute)
+		// A new leader starts the minute again. If processes are killed during a rebalance, its election takes several
+		// session timeouts, which settleTime does not cover.
+		time.Sleep(time.Until(w.lastElection().Add(time.Minute + statusAge)))
 	}
 }
 
