@@ -197,9 +197,12 @@ func selectedOnTarget(ctx context.Context, env *environment) (map[string]string,
 }
 
 // handOverDiscovery lets one direction discover topics again, if a failback has ended the last promotion of a route
-// that was promoted as a whole.
+// that was promoted as a whole, or has returned a topic to a direction whose last promoted topic is retired.
 func handOverDiscovery(ctx context.Context, env *environment, opposite direction) error {
 	both := env.directions()
+	if both.opposite != nil && !both.holdsPatterns() && both.swapped().mustResumeDiscovery() {
+		return opposite.startDiscovery(ctx)
+	}
 	if len(both.own.Unsettled()) > 0 || !both.holdsPatterns() {
 		return nil
 	}
@@ -224,6 +227,9 @@ func handOverDiscovery(ctx context.Context, env *environment, opposite direction
 
 // followRemainingTopics moves discovery to the direction that still mirrors topics after a retirement.
 func followRemainingTopics(ctx context.Context, env *environment) error {
+	if env.directions().mustResumeDiscovery() {
+		return env.own.startDiscovery(ctx)
+	}
 	opposite, _ := env.opposite()
 	if opposite == nil {
 		return nil

@@ -311,11 +311,12 @@ func (l *leader) tidyRetirement(ctx context.Context) error {
 	return ending.tidy(ctx)
 }
 
-// tidyDiscovery moves discovery if a retirement could not, because the opposite direction was unavailable.
+// tidyDiscovery moves discovery if a retirement could not, because the opposite direction was unavailable, or because no
+// direction mirrored a topic at that time.
 func (l *leader) tidyDiscovery(ctx context.Context) error {
 	env := l.env
 	opposite, _ := env.opposite()
-	if opposite == nil || env.cfg.ReadOnly || !env.directions().awaitsDiscovery() {
+	if env.cfg.ReadOnly || !env.directions().awaitsDiscovery() {
 		return nil
 	}
 	if stored := env.Topology.Reverse(); stored.Whole || len(stored.Pending) > 0 { // tidyRetirement comes first
@@ -328,7 +329,10 @@ func (l *leader) tidyDiscovery(ctx context.Context) error {
 	}
 
 	next := opposite
-	if env.directions().awaitsDiscoveryHere() {
+	switch both := env.directions(); {
+	case opposite == nil, both.mustResumeDiscovery():
+		next = env.own
+	case both.awaitsDiscoveryHere():
 		next = env.own
 		if removed, err := hasRemovedTopic(ctx, env, opposite); err != nil || removed {
 			return err

@@ -195,9 +195,12 @@ func (d directions) holdsPatterns() bool {
 	return d.opposite.Patterns == history.PatternsOpposite
 }
 
-// awaitsDiscovery reports whether only one direction mirrors topics after a retirement, but has not taken over discovery.
-// It is false while a plan is running.
+// awaitsDiscovery reports whether a direction that mirrors topics after a retirement has yet to start discovery. Discovery
+// does not change its direction while a plan is running.
 func (d directions) awaitsDiscovery() bool {
+	if d.mustResumeDiscovery() {
+		return true
+	}
 	if d.opposite == nil || len(d.own.plans.Running())+len(d.opposite.plans.Running()) > 0 {
 		return false
 	}
@@ -223,6 +226,24 @@ func (d directions) awaitsDiscoveryHere() bool {
 	retired := d.own.Select(func(name string) bool { return d.own.Promoted[name].StandbyRetired() })
 	allRetired := len(retired) > 0 && len(retired) == len(failedBack)
 	return allRetired && d.opposite.mirrorsNothing() && d.own.mirroredKnown && !d.own.mirrorsNothing()
+}
+
+// mustResumeDiscovery reports whether a retirement has ended the last promotion of a whole route, but this direction still
+// mirrors a topic. That topic has returned or was added since, or the cutover has ended before it reached the topic.
+func (d directions) mustResumeDiscovery() bool {
+	if d.own.Patterns != history.PatternsPromoted || len(d.own.Unsettled()) > 0 || !d.own.hasRetired() {
+		return false
+	}
+	if d.oppositeUnknown() || d.opposite != nil && d.opposite.Patterns == history.PatternsHere {
+		return false
+	}
+	for name := range d.own.mirrored {
+		// A running promote ends discovery before it stores its promotions.
+		if d.own.Promoted[name] == nil && !d.own.plans.Busy(name) {
+			return true
+		}
+	}
+	return false
 }
 
 // needsListing reports whether the direction has work to do, or has a topic that an interrupted rebuild has stopped.

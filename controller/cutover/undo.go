@@ -101,12 +101,12 @@ func checkUnwritten(ctx context.Context, env *environment, try *attempt) error {
 	return checkCreatedTopics(ctx, env, try)
 }
 
-// checkCreatedTopics blocks the undo of a whole route if a topic that matches its patterns has records only on the
-// target. The blocker can be accepted, because the target may have had such a topic before the cutover.
+// checkCreatedTopics blocks an undo that resumes discovery if a topic that matches the route's patterns has records only on
+// the target. That includes an undo of some topics, because a later failback of the others no longer adds such a topic. The
+// blocker can be accepted, because the target may have had the topic before the cutover.
 func checkCreatedTopics(ctx context.Context, env *environment, try *attempt) error {
 	state := try.observed.Promotions
-	staying := slices.DeleteFunc(state.Unsettled(), try.Plan.Active)
-	if state.Patterns != history.PatternsPromoted || len(staying) > 0 {
+	if state.Patterns != history.PatternsPromoted {
 		return nil
 	}
 	found, err := targetTopics(ctx, env, state)
