@@ -102,7 +102,7 @@ type topic struct {
 	shifted         bool // a cutover has reported that the offsets are no longer identical
 	undrained       bool // a cutover may have left an aborted transaction on the old source
 	planned         bool // the latest promotion was not a failover
-	onlyByPattern   bool // the source did not have the topic at its promotion, so the mirror has stored nothing about it
+	onlyByPattern   bool // a cutover of the whole route covers the topic, but the mirror has not named it since
 	raced           bool // an application may have written during a cutover command
 	undone          bool // an undo may have left a fence or an aborted transaction on the standby
 	copiedBack      bool // a rebuild has replaced the topic on the cluster a with a copy from b

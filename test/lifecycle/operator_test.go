@@ -282,6 +282,10 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		unreported := len(result.topics) == 0 && len(result.refusedWith) == 0 && future.on[future.active.other].exists()
 		future.moving = future.moving || unreported || slices.Contains(result.topics, future.name)
 	}
+	// The command may resume discovery, which then copies a topic that only the old source has.
+	if future := w.topics[2]; future.onlyByPattern && future.on[future.active.other].exists() {
+		future.moving = true
+	}
 	w.settled, result.disturbed = false, w.pending.disturbed
 	w.aclsSynced = w.aclsSynced && !result.done
 	for t, on := range before {
@@ -296,6 +300,9 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		}
 	}
 	w.observe()
+	if result.done && promotes(kind) && s.whole {
+		w.followRepeatedPromotion(s)
+	}
 	if result.done && !result.disturbed && slices.Contains(result.topics, s.topic.name) && kind != rebuildCopy {
 		w.repeatable = again
 	}
@@ -396,27 +403,16 @@ func (w *world) learnCutovers() {
 					t.stoppedBy = c.kind
 				}
 			case skipped(t):
-			case unnamed && keepsPromotion && !slices.Contains(c.topics, t.name): // only the last failback includes it
-				if t.phase == mirroring {
+			case unnamed && (keepsPromotion || t == w.topics[2] && c.partlyFailedBack()) && !slices.Contains(c.topics, t.name):
+				if t.phase == mirroring && promotes(c.kind) { // only the last failback includes the topic
 					w.checkCutover(t, &c)
 				}
 			case slices.Contains(c.topics, t.name) || unnamed:
 				w.applyCutover(t, &c)
 			}
 		}
-	}
-	// An undo also resumes the discovery.
-	future := w.topics[2]
-	givenUp := slices.ContainsFunc(finished, func(c cutover) bool { return c.kind == undo && c.warnsOf("topic_created_on_target", future) })
-	if future.phase == promoted && (givenUp || !future.on[future.active].exists()) && !future.on[future.active.other].exists() &&
-		slices.ContainsFunc(finished, func(c cutover) bool { return c.kind == undo && len(c.remaining) < len(c.topics) }) {
-		for _, e := range w.unmirrored(future) {
-			e.stray = true
-		}
-		future.move(mirroring)
-		if givenUp {
-			future.note("created", future.active.other)
-		}
+		w.followUndo(&c)
+		w.followWholeRetirement(&c)
 	}
 	w.followMigration()
 }
@@ -437,6 +433,9 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	}
 	switch {
 	case c.kind == retire && (t.phase == promoted || t.phase == mirroring && t.route == backward):
+		if t.phase == mirroring {
+			t.onlyByPattern = !t.on[t.active].exists() || !t.on[t.active.other].exists()
+		}
 		t.route = c.route
 		t.phase = retired
 		giveUpGaps([]*topic{t})
@@ -452,6 +451,8 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
 		t.stopped = false
 	}
+	t.onlyByPattern = t.onlyByPattern && t.phase != mirroring && !slices.Contains(c.topics, t.name)
+
 	// The new standby can be too long because of a stranded tail, which may be an aborted transaction, or because of a fence.
 	t.undrained = t.undrained || c.kind == failover || c.disturbed
 	explained := c.kind == undo || t.had("stranded") || t.undrained && t.transactional
@@ -580,6 +581,7 @@ func (w *world) addTopic(t *topic) {
 	}
 	if w.selectTopic(t, true) {
 		t.removed, w.settled = false, false
+		w.followDiscovery()
 	}
 }
 

@@ -36,8 +36,7 @@ func (w *world) observe() {
 	if w.moving() {
 		w.learnCutovers()
 	}
-	w.followRetirement()
-	w.followStandbyRetirement()
+	w.followDiscovery()
 	w.learnLosses()
 	w.checkGateways()
 }
@@ -274,7 +273,7 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 		}
 	}
 	t.move(promoted)
-	t.onlyByPattern = !from.exists() && !slices.Contains(c.topics, t.name)
+	t.onlyByPattern = !slices.Contains(c.topics, t.name)
 }
 
 // checkFlawless checks the cutover of a topic that was ready, whatever the report says. Even a failover leaves no record

@@ -16,50 +16,6 @@ func (w *world) existingTopics() []*topic {
 	return slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t.removed || !t.on[t.active].exists() })
 }
 
-// followMigration lets applications create new topics on the cluster to which all other topics have moved.
-func (w *world) followMigration() {
-	first, future := w.topics[0], w.topics[2]
-	moved := func(t *topic) bool { return t.replicated() && t.route != future.route }
-	if !moved(first) || !moved(w.topics[1]) || future.phase != mirroring || future.on[future.active].exists() || future.removed {
-		return
-	}
-	future.move(mirroring)
-	future.route = first.route
-}
-
-// followRetirement expects the direction that mirrors the remaining topic to discover new topics, once the last promoted
-// topic is retired.
-func (w *world) followRetirement() {
-	others, future := w.topics[:2], w.topics[2]
-	if future.phase != promoted || !future.onlyByPattern || future.had("created-old") || w.moving() {
-		return
-	}
-	givenUp := slices.ContainsFunc(others, func(t *topic) bool { return t.phase == retired && t.route == future.route })
-	remains := slices.ContainsFunc(others, func(t *topic) bool { return t.replicated() && t.route != future.route })
-	// A fault may delay the start of discovery. Until then, the lag and the recovery point do not cover the topic.
-	delayed := len(w.faults) > 0 && future.on[future.active].exists() && !future.on[future.active.other].exists()
-	if givenUp && remains && !delayed {
-		future.phase = mirroring
-		future.route = opposite(future.route)
-	}
-}
-
-// followStandbyRetirement lets applications create new topics on a again, once the last topic of the reverse direction is
-// retired. That direction has its state on a, so it keeps discovery while a is down.
-func (w *world) followStandbyRetirement() {
-	others, future := w.topics[:2], w.topics[2]
-	unused := future.phase == mirroring && !future.on[future.active].exists() && !future.removed
-	if !unused || future.route != backward || future.active.other.down || w.moving() {
-		return
-	}
-	givenUp := slices.ContainsFunc(others, func(t *topic) bool { return t.phase == retired && t.route == forward })
-	remains := slices.ContainsFunc(others, func(t *topic) bool { return t.replicated() && t.route == forward })
-	if givenUp && remains {
-		future.move(mirroring)
-		future.route = forward
-	}
-}
-
 // copyBack follows the remedy for a new topic that no direction mirrors. The cluster that has it becomes its active cluster.
 func (w *world) copyBack(t *topic) {
 	if t.phase == mirroring && !t.on[t.active].exists() {
