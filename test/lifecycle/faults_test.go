@@ -165,6 +165,32 @@ func (w *world) readAfterLoss(t *topic, s *site) {
 	}
 }
 
+// listingDelay is the time in which a process lists the first topics of a cluster. It tries every 3 s.
+const listingDelay = 4 * time.Second
+
+// topicListing models the list of topics by which a process recognizes a replaced cluster that has its old ID. The list is
+// empty at first if the state topic is the first topic of the cluster, as in a failback to a new cluster.
+type topicListing struct {
+	mayBeEmpty    bool
+	possibleSince time.Time // zero while the cluster has no topic, or while a fault may prevent the request
+}
+
+// followListings updates the topicListing of both clusters after they were read.
+func (w *world) followListings() {
+	for _, s := range w.sites {
+		switch {
+		case !slices.ContainsFunc(w.topics, func(t *topic) bool { return t.on[s].exists() }):
+			s.listing = topicListing{mayBeEmpty: true}
+		case len(w.faults) > 0:
+			s.listing.possibleSince = time.Time{}
+		case s.listing.possibleSince.IsZero():
+			s.listing.possibleSince = time.Now()
+		case time.Since(s.listing.possibleSince) >= listingDelay:
+			s.listing.mayBeEmpty = false
+		}
+	}
+}
+
 // replace loses a standby for good. An empty cluster gets its address.
 func (w *world) replace(s *site) {
 	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving || t.active == s && t.on[s].exists() }) {
@@ -187,7 +213,8 @@ func (w *world) replace(s *site) {
 	w.net.Reset(s.name)
 	w.startSite(s)
 	for _, p := range w.processes {
-		p.missedCluster = p.missedCluster || w.has("same-cluster-id") && time.Since(p.stateOpened) < statusAge
+		mayKnowNoTopic := s.listing.mayBeEmpty || time.Since(p.stateOpened) < statusAge
+		p.missedCluster = p.missedCluster || w.has("same-cluster-id") && mayKnowNoTopic
 	}
 	for _, t := range w.topics {
 		t.noteDeleted(s)

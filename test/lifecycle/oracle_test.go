@@ -61,6 +61,7 @@ func (w *world) read(byApplication bool) {
 			w.checkDefinition(t, s)
 		}
 	}
+	w.followListings()
 }
 
 // checkResults checks that a cluster has the results of all records that are before the processor's committed offsets there.

@@ -34,6 +34,7 @@ type site struct {
 	admin         *kadm.Client
 	down          bool      // no application can use the cluster; the oracle can still read it
 	unreadable    []*period // when a fault may have kept the leader from reading the groups
+	listing       topicListing
 }
 
 // process is a `causeway run`.
@@ -199,6 +200,7 @@ func (w *world) open() {
 		}
 	}
 	w.read(true)
+	a.listing = topicListing{} // no process has seen cluster a without topics
 	w.writeConfig()
 	for i := range 3 {
 		if i == 0 || w.has("three-processes") {
