@@ -770,6 +770,8 @@ func (w *world) explainsLimit(code string, source *site) bool {
 	switch code {
 	case "config_differs":
 		return w.keepsOwnConfigs()
+	case groupRepeats:
+		return slices.ContainsFunc(groups, w.repeatsForMovedTopic)
 	case "group_reads_other_topics": // a retired topic has no standby, so a failover would move only a part of the group's input
 		return slices.ContainsFunc(groups, func(name string) bool {
 			read := slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool {

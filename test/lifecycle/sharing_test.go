@@ -72,6 +72,35 @@ func (w *world) syncedForOtherTopic(t *topic, old, now *partition) bool {
 	return true
 }
 
+// repeatsForMovedTopic reports whether a group would repeat records on the cluster b, because only one topic of a fan-in
+// has moved there. The shared commit must not pass an unread record of that topic, and no consumer reads a shared topic.
+func (w *world) repeatsForMovedTopic(name string) bool {
+	target := w.sites[1]
+	mirrored := w.topics[0]
+	moved := w.topics[1]
+	if mirrored.active == target {
+		mirrored, moved = moved, mirrored
+	}
+	if !w.has("fan-in") || !mirrored.replicated() || moved.active != target {
+		return false
+	}
+
+	shared := moved.on[target]
+	for i := range mirrored.on[target].partitions {
+		_, repeated, _ := w.resume(mirrored, name, i)
+		holdsCommit := func(e entry) bool {
+			samePartition := e.partition%shared.partitionCount == i%shared.partitionCount
+			return samePartition && moved.groups[name].unread[e.record] && e.offset < repeated[0].offset
+		}
+		for _, p := range shared.partitions {
+			if len(repeated) > 0 && slices.ContainsFunc(p.entries, holdsCommit) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // produceSecond writes records to the source of the second deployment. Their keys differ from those of t1.
 func (w *world) produceSecond(count int) {
 	source := w.sites[0]
