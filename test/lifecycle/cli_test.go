@@ -326,8 +326,8 @@ func (w *world) verify(t *topic) (equal bool, text string) {
 	return out.ok, out.text + "\n" + string(out.stdout)
 }
 
-// exportAndAccept returns the IDs of the exported records, or nil without an export.
-func (w *world) exportAndAccept(s selection) (exported []string) {
+// exportAndAccept returns the exported records, or nil without an export.
+func (w *world) exportAndAccept(s selection) (exported exportedRecords) {
 	file := w.path(w.unique("export"))
 	if !w.has("no-export") && w.causeway(append([]string{"gaps", "export", "--all", file}, w.selectionFlags(s)...)...).ok {
 		exported = readExport(file)
@@ -336,21 +336,31 @@ func (w *world) exportAndAccept(s selection) (exported []string) {
 	return exported
 }
 
-func readExport(file string) []string {
+// exportedRecords has the highest exported offset of each record, by its ID.
+type exportedRecords map[string]int64
+
+func (e exportedRecords) has(id string) bool {
+	_, found := e[id]
+	return found
+}
+
+func readExport(file string) exportedRecords {
 	lines, err := os.ReadFile(file)
 	if err != nil {
 		return nil
 	}
-	ids := []string{}
+	exported := exportedRecords{}
 	for line := range bytes.Lines(lines) {
 		var r struct {
+			Offset  int64
 			Value   []byte
 			Headers []kgo.RecordHeader
 		}
 		_ = json.Unmarshal(line, &r) // the record then counts as missing
-		ids = append(ids, recordID(r.Value, r.Headers))
+		id := recordID(r.Value, r.Headers)
+		exported[id] = max(exported[id], r.Offset)
 	}
-	return ids
+	return exported
 }
 
 type knownGap struct {
@@ -592,10 +602,10 @@ type cutoverResult struct {
 	refusedWith []string // the codes that the command has printed, if it has started no plan
 	acceptable  []string // the codes, if the operator can accept all blockers
 	remedies    []remedy
-	stopped     bool     // the topics may not be mirrored until the operator repeats the rebuild
-	purged      bool     // the export has failed, because records of a gap were deleted
-	inexact     []string // the topics for which a blocker announces duplicates
-	exported    []string // the IDs of the exported records; nil without an export
+	stopped     bool            // the topics may not be mirrored until the operator repeats the rebuild
+	purged      bool            // the export has failed, because records of a gap were deleted
+	inexact     []string        // the topics for which a blocker announces duplicates
+	exported    exportedRecords // nil without an export
 }
 
 // cutoverArgs returns a command line. A failback writes its export to a file, unless that is "".

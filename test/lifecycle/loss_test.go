@@ -180,7 +180,7 @@ func (w *world) checkGivenUp(t *topic, id string, destroyed []storedCopy, class 
 	}
 
 	files, _ := filepath.Glob(w.path("export*")) // the pattern is valid
-	if slices.ContainsFunc(files, func(file string) bool { return slices.Contains(readExport(file), id) }) {
+	if slices.ContainsFunc(files, func(file string) bool { return readExport(file).has(id) }) {
 		return
 	}
 

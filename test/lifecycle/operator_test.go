@@ -485,7 +485,7 @@ func (w *world) acceptGaps(s selection) {
 			w.checkExport(t, exported, false)
 		}
 	}
-	for _, id := range exported {
+	for id := range exported {
 		if r := w.records[id]; r != nil {
 			r.saved = true
 		}

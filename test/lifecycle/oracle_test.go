@@ -405,7 +405,7 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 
 // checkExport checks that an export has the records that only the old source has, and no others. A rebuild joins the ranges
 // of such records if there are many, so its export can have the records between them.
-func (w *world) checkExport(t *topic, ids []string, rebuilds bool) {
+func (w *world) checkExport(t *topic, exported exportedRecords, rebuilds bool) {
 	old := t.active.other
 	for i, p := range t.on[old].partitions {
 		for _, e := range w.lacking(t, old, i) {
@@ -413,7 +413,7 @@ func (w *world) checkExport(t *topic, ids []string, rebuilds bool) {
 			recent := e.generation == t.generation || e.generation == t.generation-1 && !e.stray
 			// Of the gaps that the operator has exported and accepted, only the stranded tail is exported again.
 			saved := e.saved && (t.phase != promoted || e.skipped)
-			if !slices.Contains(ids, e.id) && !e.copied && recent && !saved {
+			if !exported.has(e.id) && !e.copied && recent && !saved {
 				w.violate(4, "export-incomplete", t, "the export lacks %v of partition %d, which only %s has", e, i, old.name)
 			}
 		}
@@ -422,13 +422,17 @@ func (w *world) checkExport(t *topic, ids []string, rebuilds bool) {
 		unique := func(e entry) bool {
 			copied, found := other.find(e.record)
 			expiring := rebuilds && t.on[t.active].expiresSoon(i, copied.offset)
+			stored := p.count(e.record)
+			if exported[e.id] >= p.stable { // the mirror has copied the record again since the oracle read the partition
+				stored++
+			}
 			// A rebuild cannot distinguish a duplicate from a second record with equal content, so each needs its own copy.
-			surplus := rebuilds && p.count(e.record) > other.count(e.record)
+			surplus := rebuilds && stored > other.count(e.record)
 			return !found || expiring || surplus || p.restamped(e) || other.restamped(copied)
 		}
 		for at, e := range p.entries {
 			between := rebuilds && slices.ContainsFunc(p.entries[:at], unique) && slices.ContainsFunc(p.entries[at:], unique)
-			if slices.Contains(ids, e.id) && !unique(e) && !between && !w.hasInexactGap(t) {
+			if exported.has(e.id) && !unique(e) && !between && !w.hasInexactGap(t) {
 				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
 			}
 		}
