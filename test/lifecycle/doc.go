@@ -156,6 +156,7 @@
 //	cli_test.go       all command lines, and all parsing of output
 //	model_test.go     what the clients know, and how they read the clusters
 //	discovery_test.go  the direction that must discover the topic t3
+//	fence_test.go     the fence markers that a scenario removes
 //	oracle_test.go    the properties 1 to 6
 //	switch_test.go    the properties 7 to 9, for gateways_test.go and the running clients of clients_test.go
 //	loss_test.go      the property 10, for the options, actions and scenarios of standby_test.go

@@ -149,6 +149,7 @@ func (w *world) loseNewest(t *topic, s *site, batches int) {
 func (w *world) readAfterLoss(t *topic, s *site) {
 	before := t.on[s]
 	w.read(true)
+	t.noteLostFences(s, before)
 	for i, p := range before.partitions {
 		for _, e := range p.entries {
 			switch {

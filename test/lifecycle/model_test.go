@@ -110,6 +110,7 @@ type topic struct {
 	unsynced        map[*site]bool  // the clusters with an ACL that the mirror does not sync
 	stoppedBy       string          // the kind of the command that has stopped the topic
 	stranded        []entry         // the records that the latest promotion has left behind
+	lostFences      []fence         // removed by a deletion of the topic or by a truncation
 	revoked         map[string]bool // access that was revoked on the active cluster
 	ownACLs         map[string]bool // access that was changed on the standby
 	history         []string        // the unusual events, which the class of a violation names
@@ -213,6 +214,8 @@ type partition struct {
 	messages           []storedMessage     // the committed records of the running clients
 	secondRecords      []string            // the IDs of the records of the second deployment
 	timestamps         map[int64]time.Time // of the entries, by offset
+	producerIDs        map[int64]int64     // of the entries, by offset
+	fenced             []int64             // the producer IDs that have a fence marker
 	commits            map[string]int64
 }
 
@@ -354,7 +357,8 @@ func (r *replica) readConfigs(ctx context.Context, s *site, name string) error {
 
 // readPartition reads a whole partition with the isolation level read_committed.
 func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]byte, number int32) (*partition, error) {
-	broker, p := s.client.SeedBrokers()[0], &partition{timestamps: map[int64]time.Time{}}
+	broker := s.client.SeedBrokers()[0]
+	p := &partition{timestamps: map[int64]time.Time{}, producerIDs: map[int64]int64{}}
 	earliest, err := (&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
 		Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: number, CurrentLeaderEpoch: -1, Timestamp: -2}},
 	}}}).RequestWith(ctx, broker)
@@ -375,10 +379,12 @@ func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]
 		}
 		options := kgo.ProcessFetchPartitionOpts{Offset: next, IsolationLevel: kgo.ReadCommitted(), Topic: name, Partition: number}
 		fetched, after := kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], decompressor{}, nil)
+		p.fenced = append(p.fenced, fencedProducers(response.Topics[0].Partitions[0].RecordBatches)...)
 		for _, r := range fetched.Records {
 			if known := w.records[recordID(r.Value, r.Headers)]; known != nil { // other records are fillers
 				p.entries = append(p.entries, entry{known, r.Offset})
 				p.timestamps[r.Offset] = r.Timestamp
+				p.producerIDs[r.Offset] = r.ProducerID
 				if known.timestamp.IsZero() && known.origin == s {
 					known.timestamp = r.Timestamp
 				}

@@ -113,7 +113,12 @@ func (w *world) checkActive(t *topic, before *replica, byApplication bool) {
 	for i, p := range now.partitions {
 		old := before.partition(i)
 		for _, e := range p.entries {
-			if e.origin != t.active && !old.has(e.record) {
+			switch {
+			case e.origin == t.active || old.has(e.record):
+			case t.passedLostFence(i, e): // the stranded gap may already include the record, and a failback may copy it back
+				t.inexact = true
+				t.recopied = true
+			default:
 				w.violate(2, "mirrored-to-active", t, "%v of partition %d has arrived on the active cluster %s", e, i, t.active.name)
 			}
 		}
