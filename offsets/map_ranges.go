@@ -80,6 +80,8 @@ type ForeignRange struct {
 	// Copies is the number of source offsets whose only copy the range may have. For example, a worker crashes after the
 	// target has stored a batch, and the source compacts that batch before the next worker reads it.
 	Copies int64
+	// Unproven is true if the range may hold only copies. All of its copies have the checkpoint's producer ID.
+	Unproven bool
 }
 
 // ForeignRanges returns the foreign ranges, at or after from, that lie between mirrored records.
@@ -87,16 +89,21 @@ type ForeignRange struct {
 // The offsets that the target had at the start are omitted if the first mirrored record is not the source's first one,
 // because they may hold the copies of an earlier mirror. Otherwise they are one inexact range, because that mirror's
 // records were copied again.
+//
+// A takeover or a reset can leave a segment that is not exact. Its source offsets that were filtered, compacted or skipped
+// can outnumber the records of other producers, so a segment with unexplained target offsets is an unproven range.
 func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 	_, encoded := c.CurrentMap().split()
 	var at position
 	start := int64(from)
 	skipped := int64(0) // the source offsets without records that directly precede the segment
 	begun := false
-	add := func(from, to int64, inexact bool, copies int64) {
-		from = max(from, start)
-		if from < to {
-			ranges = append(ranges, ForeignRange{route.Offset(from), route.Offset(to), inexact, copies})
+	ownFrom := int64(c.ProducerStart.Offset) // earlier copies may have other producer IDs
+	add := func(from, to int64, found ForeignRange) {
+		found.From = route.Offset(max(from, start))
+		found.To = route.Offset(to)
+		if found.From < found.To {
+			ranges = append(ranges, found)
 		}
 	}
 
@@ -106,10 +113,12 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 		switch {
 		case begun || run.records == 0:
 		case at.source+run.source == run.records:
-			add(0, at.target+hole, true, 0)
+			add(0, at.target+hole, ForeignRange{Inexact: true})
 			start = max(start, at.target+hole)
+		case c.beganOnEmptyTarget():
 		case !run.exact || at == position{}: // the hole includes what the target had at the start
 			start = max(start, at.target+hole)
+			ownFrom = max(ownFrom, at.target+hole)
 		}
 		begun = begun || run.records > 0
 
@@ -117,10 +126,12 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 		case !begun || hole == 0:
 		case run.exact && run.count <= maxGaps:
 			for first := at.target; first < end.target; first += run.target {
-				add(first, first+hole, false, skipped+run.knownHole())
+				add(first, first+hole, ForeignRange{Copies: skipped + run.knownHole()})
 			}
 		case run.exact, (run.target-run.source)*run.count > max(0, start-at.target):
-			add(at.target, end.target, true, skipped+end.source-at.source)
+			add(at.target, end.target, ForeignRange{Inexact: true, Copies: skipped + end.source - at.source})
+		case c.Idempotent() && at.target+hole*run.count > ownFrom:
+			add(max(at.target, ownFrom), end.target, ForeignRange{Inexact: true, Unproven: true})
 		}
 
 		skipped += end.source - at.source
@@ -130,4 +141,9 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 		at = end
 	}
 	return ranges
+}
+
+// beganOnEmptyTarget reports whether the target is known to have no copies of an earlier mirror or producer ID.
+func (c Checkpoint) beganOnEmptyTarget() bool {
+	return c.Continuity.Equal && c.Continuity.From.Target == 0 && c.ProducerStart.Offset == 0
 }

@@ -59,6 +59,23 @@ func TestForeignRangesIncludeWhatAnEarlierMirrorWritesAfterTheStart(t *testing.T
 	require.Equal(t, []ForeignRange{{From: 100, To: 120}}, found)
 }
 
+func TestForeignRangesIncludeUnexplainedOffsetsOfInexactSegments(t *testing.T) {
+	t.Parallel()
+	var b MapBuilder
+	b.Cover(10, 6, 5) // a filter has dropped 5 records, and the target has 1 other record
+	b.Cover(20, 11, 5)
+	b.MoveTo(30, 12) // a reset
+	c := Checkpoint{SourceOffset: 30, TargetOffset: 12}.WithMap(&b)
+	all := []ForeignRange{{From: 0, To: 6, Inexact: true, Unproven: true}, {From: 11, To: 12, Inexact: true, Unproven: true}}
+	require.Equal(t, all[1:], c.ForeignRanges(0), "the first segment may have the copy of an earlier mirror")
+
+	c.Continuity.Equal = true
+	require.Equal(t, all, c.ForeignRanges(0))
+
+	c.ProducerStart.Offset = 12
+	require.Empty(t, c.ForeignRanges(0))
+}
+
 func TestCopiedBeforeNeverIncludesARecordThatTheTargetHas(t *testing.T) {
 	t.Parallel()
 	var b MapBuilder

@@ -47,6 +47,10 @@ func (c *Cluster) ForeignGaps(
 	if err != nil {
 		return nil, nil, err
 	}
+	if ranges, err = narrowUnproven(ctx, log, part.Checkpoint.ProducerID, ranges); err != nil {
+		return nil, nil, err
+	}
+
 	for _, foreign := range ranges {
 		gap := offsets.Gap{
 			Kind:      offsets.GapForeign,
@@ -73,6 +77,42 @@ func (c *Cluster) ForeignGaps(
 		}
 	}
 	return gaps, undecided, nil
+}
+
+// maxUnprovenOffsets limits the search of an unproven range. In a thinned offset map, the range can cover most of the log,
+// and reading it would delay a failover.
+const maxUnprovenOffsets = 1 << 14
+
+// narrowUnproven replaces each unproven range with the batches of other producers in it. If an open transaction begins in
+// the range, the rest cannot be read and stays in the result.
+func narrowUnproven(
+	ctx context.Context, log logscan.Log, producerID int64, ranges []offsets.ForeignRange,
+) (narrowed []offsets.ForeignRange, err error) {
+	for _, foreign := range ranges {
+		if !foreign.Unproven {
+			narrowed = append(narrowed, foreign)
+			continue
+		}
+
+		var others route.Ranges
+		err = log.Each(ctx, foreign.From, min(foreign.To, foreign.From+maxUnprovenOffsets), func(b batch.Batch) (bool, error) {
+			if b.ProducerID() != producerID {
+				others = others.With(route.Range{From: max(foreign.From, b.BaseOffset()), To: min(foreign.To, b.NextOffset())})
+			}
+			return true, nil
+		})
+		if err != nil && !readDenied(err) {
+			return nil, err
+		}
+
+		for _, other := range others {
+			narrowed = append(narrowed, offsets.ForeignRange{From: other.From, To: other.To})
+		}
+		if foreign.From <= log.End && log.End < foreign.To {
+			narrowed = append(narrowed, offsets.ForeignRange{From: log.End, To: foreign.To, Inexact: true})
+		}
+	}
+	return narrowed, nil
 }
 
 // maxCopiesRead limits the copies that kindOf reads in one range. The rest may then have records of other producers.
