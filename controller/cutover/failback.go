@@ -194,18 +194,19 @@ func measureTails(ctx context.Context, env *environment, try *attempt) (err erro
 // report. The report keeps the stranded tails that a rebuild has deleted.
 func checkReversal(ctx context.Context, env *environment, try *attempt) error {
 	measured := try.measured
-	rebuilt := try.data.RebuiltTopics()
-	reversal, found := check.Reversible(measured, env.own.snapshot().mirrored, rebuilt)
+	inFull := topicsForRebuilder(try)
+	reversal, found := check.Reversible(measured, env.own.snapshot().mirrored, inFull)
 	for _, name := range try.undelayed().Names() {
 		switch {
 		case measured.Selects(name):
-		case rebuilt[name]:
+		case inFull[name]:
 			reversal.InFull[name] = try.observed.Topics[name]
 		default:
 			try.found.AddTopic(finding.Fails.On(status.AlreadyMirroredBack), name, "")
 		}
 	}
 
+	rebuilt := try.data.RebuiltTopics()
 	kept := maps.Clone(measured.Promoted)
 	maps.DeleteFunc(kept, func(name string, _ *history.Promotion) bool { return rebuilt[name] })
 	try.data.setPartitions(kept, measured.Observation)
@@ -329,7 +330,7 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 	both := env.directions()
 	maps.DeleteFunc(counts, func(target string, _ int32) bool { return both.promotedBack(target, try.Plan.Started) })
 	rebuilt := map[string]*history.Rebuild{}
-	for name := range try.data.RebuiltTopics() {
+	for name := range topicsForRebuilder(try) {
 		if target := try.data.Topics[name].Target; counts[target] > 0 {
 			rebuilt[target] = progressOf(listed, target, name)
 		}

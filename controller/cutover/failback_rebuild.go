@@ -31,10 +31,14 @@ func decideTopics(ctx context.Context, env *environment, try *attempt) error {
 	var decisions []check.Decision
 	if try.data.Rebuild {
 		for _, name := range try.undelayed().Names() {
-			decisions = append(decisions, check.Requested(name))
+			decisions = append(decisions, check.Forced(try.observed, name))
 		}
 	} else {
 		decisions = decideFromClusters(ctx, env, try)
+	}
+	texts := try.data.Context()
+	for i := range decisions {
+		decisions[i].Reason = texts.Fill(decisions[i].Reason, cmdline.Scope{})
 	}
 	try.data.setDecisions(decisions)
 	found := check.Decided(decisions, try.data.Rebuild)
@@ -55,7 +59,6 @@ func decideFromClusters(ctx context.Context, env *environment, try *attempt) (de
 		onSource, _ = source.settings(ctx, measured.Names()) // the configs of the target almost always decide alone
 	}
 
-	texts := try.data.Context()
 	for _, name := range measured.Names() {
 		copyName := measured.Topics[name].Target
 		decision := check.Decide(measured, name, check.DecisionFacts{
@@ -64,7 +67,6 @@ func decideFromClusters(ctx context.Context, env *environment, try *attempt) (de
 			Accepted:      try.data.Accept,
 			Now:           time.Now(),
 		})
-		decision.Reason = texts.Fill(decision.Reason, cmdline.Scope{})
 		decisions = append(decisions, decision)
 
 		err := failed[copyName]
@@ -80,9 +82,21 @@ func decideFromClusters(ctx context.Context, env *environment, try *attempt) (de
 	return decisions
 }
 
+// topicsForRebuilder returns the topics that a failback passes to the rebuilder. With --rebuild, they include the topics
+// that the source keeps, because the opposite direction may mirror them already, and must stop before it gets new checkpoints.
+func topicsForRebuilder(try *attempt) map[string]bool {
+	topics := try.data.RebuiltTopics()
+	if try.data.Rebuild {
+		for _, decision := range try.data.Decisions {
+			topics[decision.Topic] = true
+		}
+	}
+	return topics
+}
+
 // rebuilderOfPromoted returns the rebuilder for the topics that a failback rebuilds, and that are not delayed.
 func rebuilderOfPromoted(env *environment, try *attempt) *rebuilder {
-	rebuilt := try.data.RebuiltTopics()
+	rebuilt := topicsForRebuilder(try)
 	topics := try.undelayed().Topics
 	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return !rebuilt[name] })
 	described := copiedToSource(env.directions(), try.observed, topics)
@@ -170,7 +184,7 @@ func recordForeignOnSource(
 }
 
 func previewDeletion(ctx context.Context, env *environment, try *attempt) error {
-	if len(try.data.RebuiltTopics()) > 0 {
+	if len(topicsForRebuilder(try)) > 0 {
 		rebuilderOfPromoted(env, try).preview(ctx)
 	}
 	return nil
@@ -179,7 +193,7 @@ func previewDeletion(ctx context.Context, env *environment, try *attempt) error 
 // replacePromoted deletes the topics to rebuild on the source, and creates them again. The other topics advance first, so
 // that a long comparison does not leave them without a second copy.
 func replacePromoted(ctx context.Context, env *environment, try *attempt) (err error) {
-	decided := try.data.RebuiltTopics()
+	decided := topicsForRebuilder(try)
 	names := slices.DeleteFunc(try.Names(), func(name string) bool { return !decided[name] })
 	if len(names) < len(try.Names()) {
 		postpone(try, names)

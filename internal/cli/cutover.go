@@ -562,12 +562,14 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 func strandedGaps(ctx context.Context, mirror *client.Client, plan *cutover.Plan) ([]routed[gaps.Gap], error) {
 	rebuilt := plan.RebuiltTopics()
 	continuing := slices.DeleteFunc(slices.Clone(plan.Topics), func(name string) bool { return rebuilt[name] })
-	if plan.RebuildsAll() || len(continuing) == 0 {
+	undecided := plan.RebuildsAll() && len(plan.Decisions) < len(plan.Topics)
+	if undecided || len(continuing) == 0 {
 		return nil, nil
 	}
 
 	directions := []route.ID{mirror.RouteID()}
-	if plan.State != planstate.Planned { // a failback hands the gaps to the opposite direction
+	// A failback hands the gaps to the opposite direction, and --rebuild also selects the topics of an earlier failback.
+	if plan.State != planstate.Planned || plan.Rebuild {
 		list, err := selectedRoutes(ctx, mirror.ForRoute(mirror.Route))
 		if err != nil {
 			return nil, err
@@ -575,6 +577,7 @@ func strandedGaps(ctx context.Context, mirror *client.Client, plan *cutover.Plan
 		if len(list.Routes) == 1 && !list.Routes[0].HasOpposite { // a round trip has removed the direction of the plan
 			directions = nil
 		}
+		addUnlistedDirections(&list) // a direction is not listed if its source lacks all its topics
 		directions = append(directions, directionsOf(&list)...)
 		directions = slices.Compact(slices.SortedFunc(slices.Values(directions), route.ID.Compare))
 	}

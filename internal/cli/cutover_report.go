@@ -264,7 +264,7 @@ func planSummary(out *table, plan *cutover.Plan) {
 func uniqueText(p *cutover.Plan) string {
 	count := human.Plural(countUnique(p), "record")
 	switch {
-	case p.Compared && !p.RebuildsAll():
+	case p.Compared && (!p.RebuildsAll() || len(p.RebuiltTopics()) < len(p.Decisions)):
 		return count + " in the rebuilt topics"
 	case p.Compared:
 		return count

@@ -114,6 +114,8 @@ type topic struct {
 	revoked         map[string]bool // access that was revoked on the active cluster
 	ownACLs         map[string]bool // access that was changed on the standby
 	history         []string        // the unusual events, which the class of a violation names
+
+	acceptedGaps bool // the operator has accepted gaps, possibly without an export
 }
 
 // group is a consumer group in one topic.

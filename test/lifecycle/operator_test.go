@@ -545,6 +545,7 @@ func (w *world) abandonStranded(s selection, codes ...string) {
 // giveUpGaps lets the groups skip the records that are in gaps.
 func giveUpGaps(topics []*topic) {
 	for _, t := range topics {
+		t.acceptedGaps = true
 		t.acceptDeletions()
 		for _, g := range t.groups {
 			maps.DeleteFunc(g.unread, func(r *record, _ bool) bool { return r.inGap || !t.on[t.active].partition(r.partition).has(r) })

@@ -412,13 +412,17 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 // of such records if there are many, so its export can have the records between them.
 func (w *world) checkExport(t *topic, exported exportedRecords, rebuilds bool) {
 	old := t.active.other
+	// A rebuild keeps a topic that the active cluster lacks. After an earlier failback, it exports only the stored gaps that
+	// are not accepted. Without the active topic, no comparison can show which of the later records are copies.
+	onlyOpenGaps := !rebuilds && t.phase == mirroring && !t.on[t.active].exists()
 	for i, p := range t.on[old].partitions {
 		for _, e := range w.lacking(t, old, i) {
 			// An earlier cutover has reported the records that are older than the last period in which the cluster was active.
 			recent := e.generation == t.generation || e.generation == t.generation-1 && !e.stray
 			// Of the gaps that the operator has exported and accepted, only the stranded tail is exported again.
 			saved := e.saved && (t.phase != promoted || e.skipped)
-			if !exported.has(e.id) && !e.copied && recent && !saved {
+			optional := onlyOpenGaps && (t.acceptedGaps || e.generation == t.generation)
+			if !exported.has(e.id) && !e.copied && recent && !saved && !optional {
 				w.violate(4, "export-incomplete", t, "the export lacks %v of partition %d, which only %s has", e, i, old.name)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -39,6 +40,19 @@ func Requested(topic string) Decision {
 	return Decision{Topic: topic, Action: Rebuilt, Reason: "requested"}
 }
 
+// Forced returns the decision of `failback --rebuild`. The source keeps its records if the target lacks the topic. The
+// reason may have the placeholder {target}.
+func Forced(observed *observe.Observation, name string) Decision {
+	if observed.Target.Missing(route.Partition{Topic: observed.Topics[name].Target}) && !observed.Source.Empty(name) {
+		return missingOnTarget(name)
+	}
+	return Requested(name)
+}
+
+func missingOnTarget(topic string) Decision {
+	return Decision{Topic: topic, Action: Continues, Reason: "it does not exist on {target}, so nothing is copied"}
+}
+
 // DecisionFacts is what Decide needs to know about a topic apart from its logs.
 type DecisionFacts struct {
 	SourceConfigs, TargetConfigs map[string]string // the effective configs; nil if unknown
@@ -63,7 +77,7 @@ func Decide(measured *gaps.Measurement, name string, facts DecisionFacts) Decisi
 		return lost(status.SourceReplaced,
 			"another cluster is at the address of {source}, with the ID "+measured.Source.ClusterID)
 	case measured.Target.Missing(route.Partition{Topic: measured.Topics[name].Target}):
-		return Decision{Topic: name, Action: Continues, Reason: "it does not exist on {target}, so nothing is copied"}
+		return missingOnTarget(name)
 	case record == nil && measured.Promotions.Promoted[name] != nil:
 		return lost(status.CutoverInexact, "it was mirrored back and then retired, so its cutover offsets are outdated")
 	case record == nil:
