@@ -129,6 +129,16 @@ func (m *Manager) Cancel(ctx context.Context, id string) (Plan, error) {
 	return current.cancel(ctx, id, "an operator canceled it")
 }
 
+// AbandonRebuild removes a topic that an interrupted rebuild has stopped, and reports whether the topic was in that state.
+// Such a topic is already unassigned and excluded from discovery, so only its stored rebuild keeps it in the direction.
+func (m *Manager) AbandonRebuild(ctx context.Context, topic string) (bool, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return false, err
+	}
+	return rebuildWatcher{current.env}.abandon(ctx, topic)
+}
+
 // Plans lists the stored plans, oldest first, without their reports. After a failback, they include the plans of the
 // opposite direction.
 func (m *Manager) Plans(ctx context.Context) ([]Plan, error) {

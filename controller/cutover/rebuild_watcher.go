@@ -58,6 +58,24 @@ func (w rebuildWatcher) update(ctx context.Context) error {
 	})
 }
 
+// abandon implements Manager.AbandonRebuild.
+func (w rebuildWatcher) abandon(ctx context.Context, name string) (bool, error) {
+	interrupted := false
+	err := w.env.promotions.Update(ctx, func(now *history.State) (history.Change, error) {
+		interrupted = now.StoppedByRebuild(name) && !w.env.own.snapshot().plans.Busy(name)
+		if !interrupted {
+			return history.Change{}, nil
+		}
+		return history.Change{Rebuilds: map[string]*history.Rebuild{name: nil}}, nil
+	})
+	if err != nil || !interrupted {
+		return false, err
+	}
+
+	_, _ = w.env.observer.Topics(ctx) // after an error, the topic counts as mirrored until the next listing
+	return true, nil
+}
+
 // rebuildConditions returns a condition for each topic that is being rebuilt.
 func rebuildConditions(both directions) (all []status.Condition) {
 	own := both.own

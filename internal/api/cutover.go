@@ -93,6 +93,7 @@ func cutoverOperations() []operation {
 type Cutovers interface {
 	Start(ctx context.Context, req cutover.Request) (cutover.Plan, error)
 	Cancel(ctx context.Context, id string) (cutover.Plan, error)
+	AbandonRebuild(ctx context.Context, topic string) (bool, error)
 	Plan(ctx context.Context, id string) (cutover.Plan, error)
 	Plans(ctx context.Context) ([]cutover.Plan, error)
 	Placement(ctx context.Context, discover bool) (cutover.Placement, error)

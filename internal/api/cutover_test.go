@@ -66,6 +66,8 @@ func (f fakeCutovers) Cancel(context.Context, string) (cutover.Plan, error) {
 	return samplePlan(), f.err
 }
 
+func (fakeCutovers) AbandonRebuild(context.Context, string) (bool, error) { return false, nil }
+
 func (f fakeCutovers) Plan(context.Context, string) (cutover.Plan, error) {
 	return samplePlan(), f.err
 }

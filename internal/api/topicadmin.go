@@ -47,9 +47,14 @@ type TopicAdmin interface {
 }
 
 // topicEditor adds, expands and removes topics.
-type topicEditor struct{ admin TopicAdmin }
+type topicEditor struct {
+	admin    TopicAdmin
+	cutovers Cutovers // may be nil
+}
 
-func newTopicEditor(ex *exchange) topicEditor { return topicEditor{admin: ex.admin} }
+func newTopicEditor(ex *exchange) topicEditor {
+	return topicEditor{admin: ex.admin, cutovers: cutoversOf(ex)}
+}
 
 // newTopic is the body of POST /api/v1/topics. Partitions defaults to the partition count of the source topic.
 type newTopic struct {
@@ -107,10 +112,17 @@ func (h topicEditor) add(ctx context.Context, input newTopic) (newTopic, error) 
 
 func (h topicEditor) remove(ctx context.Context, topic string) error {
 	// Like uReplicator, Delete excludes even an unknown topic from discovery. In this API, a 404 must change nothing.
-	if _, _, err := h.admin.Topic(topic); errors.Is(err, route.ErrNotFound) {
-		return err
+	_, _, lookupErr := h.admin.Topic(topic)
+	if !errors.Is(lookupErr, route.ErrNotFound) {
+		return h.admin.Delete(ctx, topic)
 	}
-	return h.admin.Delete(ctx, topic)
+
+	if h.cutovers != nil { // the topic of an interrupted rebuild belongs to the route, but is not assigned
+		if abandoned, err := h.cutovers.AbandonRebuild(ctx, topic); abandoned || err != nil {
+			return err
+		}
+	}
+	return lookupErr
 }
 
 type expansion struct {

@@ -94,6 +94,7 @@ const (
 	CasePartlyMoved        Case = "partly_moved"         // some selected topics are still on the source
 	CasePartlyMirroredBack Case = "partly_mirrored_back" // some are on the source, and some are mirrored back
 	CaseRebuilding         Case = "rebuilding"           // a rebuild of the topics has ended early
+	CaseSourceMissing      Case = "source_missing"       // the topics do not exist on the source
 	CaseSyncing            Case = "syncing"              // a later round of group sync removes the risk
 	CaseMembers            Case = "members"              // the group has members on the target
 	CaseTargetOffset       Case = "target_offset"        // another client has committed the group's offset on the target

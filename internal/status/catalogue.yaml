@@ -365,7 +365,7 @@
     Run `causeway topics rebuild TOPIC --route ROUTE` again.
   details: >-
     `causeway cutovers describe ID` shows why it has ended. If it has not deleted the old copy,
-    `causeway topics add TOPIC` continues that copy instead.
+    `causeway topics add TOPIC` continues that copy instead. `causeway topics remove TOPIC` removes the topic.
   records: true
   failover: not ready
 - code: rebuild_incomplete
@@ -1515,6 +1515,9 @@
     Resolve the cause, or name only the other topics.
   cases:
     promoted: To copy them to {source} in full, run `causeway failback --rebuild --topics TOPIC --route ROUTE`.
+    source_missing: >-
+      If a topic was deleted on purpose, run `causeway topics remove TOPIC --route ROUTE`, which keeps its copy on
+      {standby}. Otherwise name only the other topics.
 - code: standby_in_use
   severity: error
   summary: consumer groups or other routes read topics that the rebuild deletes on {standby}

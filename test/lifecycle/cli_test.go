@@ -444,6 +444,7 @@ func (w *world) selectTopic(t *topic, selected bool) bool {
 // giveUp retires a topic that was deleted after its failback.
 func (w *world) giveUp(t *topic) {
 	if t.removed && !t.on[t.active].exists() {
+		t.stopped = false // the operator no longer repeats its rebuild
 		w.causeway("cutovers", "retire", "--yes", "--route", routeName, "--topics", w.nameOn(t.active.other, t))
 	}
 }

@@ -593,9 +593,10 @@ func (w *world) followRemedies() {
 		w.restart()
 		return
 	}
+	var ofRefusals []remedy
 	for _, t := range w.topics {
 		if t.stopped {
-			w.repeatRebuild(t)
+			ofRefusals = append(ofRefusals, w.repeatRebuild(t).remedies...)
 		}
 	}
 
@@ -604,6 +605,12 @@ func (w *world) followRemedies() {
 		if !slices.Contains(done, r) {
 			done = append(done, r)
 			w.follow(r, true)
+		}
+	}
+
+	for _, r := range ofRefusals { // the operator removes a deleted topic, unless another remedy has created it again
+		if t := r.topic; r.intent == removeTopic && t != nil && !t.on[t.active].exists() {
+			w.removeTopic(t)
 		}
 	}
 	w.settled = false

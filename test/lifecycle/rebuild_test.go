@@ -126,12 +126,12 @@ func (w *world) noteRebuilt(t *topic, c *cutover) {
 }
 
 // repeatRebuild follows the advice of a rebuild that has ended early.
-func (w *world) repeatRebuild(t *topic) {
+func (w *world) repeatRebuild(t *topic) cutoverResult {
 	kind := rebuild
 	if t.phase == mirroring && t.stoppedBy == rebuildCopy {
 		kind = rebuildCopy
 	}
-	w.cutOver(kind, t.selection(false), true)
+	return w.cutOver(kind, t.selection(false), true)
 }
 
 // repairCopy follows a remedy that names `topics rebuild`, or one of its alternatives.

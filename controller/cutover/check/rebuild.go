@@ -153,7 +153,9 @@ func ExclusiveTargets(
 		case target == "" || mirrored[name].Target != target:
 			found.AddTopic(impossible, name, "it is not mirrored, or its target topic is unknown")
 		case observed.Source.Missing(first):
-			found.AddTopic(impossible, name, "it does not exist on {active}, so {standby} has the only copy")
+			missing := impossible
+			missing.Case = status.CaseSourceMissing
+			found.AddTopic(missing, name, "it does not exist on {active}, so {standby} has the only copy")
 		case sources[target] > 1:
 			found.AddTopic(impossible, name, "it shares its target topic with another topic")
 		case mergesPartitions(observed, name) && !observed.Target.Empty(target):
