@@ -215,9 +215,20 @@ func (o *Observation) DeletedOnTarget(p route.Partition) (deleted offsets.Gap, k
 // sharesTarget reports whether other source partitions are copied to the same target partition.
 func (o *Observation) sharesTarget(p route.Partition) bool {
 	to := o.TargetOf(p)
-	count := int32(len(o.Target.Topics[to.Topic].Partitions))
-	_, merged := o.Started(route.Partition{Topic: p.Topic, Partition: p.Partition + count})
-	return o.SharedTargets[to.Topic] || to.Partition != p.Partition || count > 0 && merged
+	if o.SharedTargets[to.Topic] || to.Partition != p.Partition {
+		return true
+	}
+
+	// With modulo, the new partitions of a topic start in any order, and possibly after the checkpoints were read.
+	onSource := max(o.Topics[p.Topic].Partitions, int32(len(o.Status.Of(p.Topic))))
+	onTarget := int32(len(o.Target.Topics[to.Topic].Partitions))
+	for n := p.Partition + onTarget; onTarget > 0 && n < onSource; n += onTarget {
+		other := route.Partition{Topic: p.Topic, Partition: n}
+		if _, started := o.Started(other); started || o.Reported(other).Copying {
+			return true
+		}
+	}
+	return false
 }
 
 // Exclusive is boundary.CutPartition.Exclusive.
