@@ -689,6 +689,7 @@ func (w *world) follow(r remedy, nested bool) {
 		case failback, rebuild:
 			// A cutover of the whole route also promotes a new topic that only the old source has.
 			known := t.on[t.active].exists() || t.had("deleted") || t.phase == promoted && t.had("created")
+			known = known || r.topic == t // a remedy can also name a topic that has failed over before its copy was created
 			if r.intent == failback && (t.phase != promoted || !nested) || !known ||
 				t.phase == mirroring && t.route == r.route {
 				continue
