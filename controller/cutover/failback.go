@@ -405,7 +405,8 @@ func startMirroring(
 	return in.resume(ctx, counts, rebuilt)
 }
 
-// updateShare makes the route's name select the direction that has work to do, and hides the other one.
+// updateShare makes the route's name select the direction that has work to do, and hides the other one. A direction
+// with gaps stays listed, because `status` and `gaps` read only the listed directions.
 func updateShare(ctx context.Context, env *environment, opposite direction) error {
 	both := directions{own: env.own.snapshot(), opposite: opposite.snapshot(), oppositeExists: true}
 	if env.Route.Direction == route.Reverse {
@@ -416,9 +417,9 @@ func updateShare(ctx context.Context, env *environment, opposite direction) erro
 	switch {
 	case !both.own.mirroredKnown || !both.opposite.mirroredKnown, !forward && !reverse:
 		return nil
-	case !reverse:
+	case !reverse && !both.opposite.hasGapsToReport(env.Ignored()):
 		return env.Topology.SetShare(ctx, route.ShareNone)
-	case !forward:
+	case !forward && !both.own.hasGapsToReport(env.Ignored()):
 		return env.Topology.SetShare(ctx, route.ShareAll)
 	}
 	return env.Topology.SetShare(ctx, route.ShareSome)

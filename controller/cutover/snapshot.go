@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -59,6 +60,24 @@ func (s *snapshot) removed(name string) bool {
 	}
 	_, mirrored := s.mirrored[name]
 	return s.excluded(name) || s.mirroredKnown && !mirrored
+}
+
+// hasGapsToReport reports whether an idle direction has a gap that is neither accepted nor ignored. A failback hands over
+// the gaps of a topic even if the new source lacks that topic, so that the direction has nothing to mirror.
+func (s *snapshot) hasGapsToReport(ignored []status.Ignore) bool {
+	for name, known := range s.gaps {
+		if s.Promoted[name] != nil || s.excluded(name) { // the topic has left this direction
+			continue
+		}
+		for i := range known {
+			condition := gaps.CodeOf(&known[i]).Of(status.ScopeTopic, name, "")
+			omitted := condition.Code == status.TargetDeletedRecords || status.Ignored(ignored, condition) // see gapConditions
+			if known[i].Accepted.IsZero() && !omitted {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // ended and idle are the fields of Activity.

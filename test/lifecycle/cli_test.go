@@ -370,6 +370,7 @@ type knownGap struct {
 	Partition            int
 	From, To             int64
 	Inexact              bool
+	Accepted             time.Time
 }
 
 func (g knownGap) has(t *topic, s *site, e entry) bool {

@@ -257,6 +257,7 @@ func (w *world) settle() status {
 	w.checkStatus(status)
 	w.checkAlarms(status)
 	w.checkGaps(status)
+	w.checkUnlistedGaps(status)
 	w.aclsSynced = w.aclsSynced || w.settled
 	for _, t := range w.topics {
 		route := status.routes[t.route]

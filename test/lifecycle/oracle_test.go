@@ -456,6 +456,25 @@ func (w *world) hasInexactGap(t *topic) bool {
 	return t.inexact
 }
 
+// checkUnlistedGaps checks that a healthy status does not omit a direction that has inherited the gaps of a missing topic.
+func (w *world) checkUnlistedGaps(status status) {
+	if !w.settled || !status.healthy || w.moving() {
+		return
+	}
+	for _, t := range w.topics {
+		failedBack := t.phase == mirroring && t.generation > 0 && !t.stopped && !t.had("removed", "replaced")
+		if !failedBack || t.on[t.active].exists() || status.routes[t.route] != nil {
+			continue
+		}
+		gaps, _ := w.listGaps(t.route)
+		for _, g := range gaps {
+			if modelName(g.Topic) == t.name && g.Code == knownGaps && g.Accepted.IsZero() {
+				w.violate(4, "status-omits-gap", t, "the direction %s is not listed, but has the gap %+v", t.route, g)
+			}
+		}
+	}
+}
+
 // checkGaps checks that the known gaps include the records that a cutover has left behind, and no record that both clusters have.
 func (w *world) checkGaps(status status) {
 	for _, route := range []string{forward, backward} {
