@@ -21,6 +21,8 @@ type mapTracker struct {
 	runs     []batch.Run
 	next     route.Offset // the source offset after the pending records
 	markers  route.Ranges // target offsets after the end of placed that are known to hold replicated markers
+	// unexpectedEnd is the end of the latest target range that had more offsets than records and known markers, or 0.
+	unexpectedEnd route.Offset
 	// bumped is true from a producer epoch bump until the target offset of the epoch's first record is known.
 	// Unexpected target records before that record may be copies from the previous epoch.
 	bumped bool
@@ -91,7 +93,12 @@ func (t *mapTracker) place(end route.Offset) {
 	source, target := t.placed.End()
 	records := t.unlisted.records + countRecords(t.runs)
 	listed := t.unlisted.next <= source
-	switch filled := t.markers.Count(target, end); {
+	filled := t.markers.Count(target, end)
+	if target+filled+route.Offset(records) < end {
+		t.unexpectedEnd = end
+	}
+
+	switch {
 	case filled > 0 && listed && target+filled+route.Offset(records) == end:
 		t.placeBetweenMarkers(target, end)
 		target = end

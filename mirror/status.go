@@ -27,6 +27,7 @@ func (l *Lane) Status() status.Partition {
 	report.Acked = c.SourceOffset
 	report.Committed = l.pos.committed
 	report.TargetEnd = c.TargetOffset
+	report.UnexpectedEnd = l.pos.offsets.unexpectedEnd
 	report.BytesPerSecond = l.meter.meanAt(now)
 	report.LastError = l.report.lastError
 	if !c.Continuity.Complete() {

@@ -1558,6 +1558,7 @@ components:
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         risk: {type: string, description: Why data may be missing from the target even if the partition is running. Usually empty.}
         offsets: {type: string, enum: [identical, different, unknown], description: 'With route.preserve_offsets, whether the records of a running partition have the same offsets on the target as on the source.'}
+        unexpected_end: {type: integer, format: int64, description: 'The end of the latest target range in which the worker has found more offsets than its copies and markers need.'}
         continuity:
           type: object
           description: The evidence from which the leader derives keys_not_compared. Absent if the worker has copied every offset.

@@ -123,6 +123,9 @@ type Partition struct {
 	Committed        route.Offset `json:"committed"`  // the source offset of the stored checkpoint
 	TargetEnd        route.Offset `json:"target_end"` // the target offset after this route's last record
 
+	// UnexpectedEnd is the end of the latest target range in which the worker has found more offsets than its copies and
+	// markers need, or 0. The stored offset map may not have that range yet.
+	UnexpectedEnd route.Offset `json:"unexpected_end,omitempty"`
 	// Continuity is that of the worker's checkpoint, which may not be stored yet. It is zero while it is complete.
 	Continuity route.Continuity `json:"continuity,omitzero"`
 

@@ -192,7 +192,10 @@ func differsPastCheckpoint(observed *Observation, verdict *status.Status) bool {
 
 		stored := max(0, checkpoint.TargetOffset)
 		deleted := observed.Target.Of(observed.TargetOf(p)).Start > stored
-		return deleted || reported.TargetEnd-stored > copied && observed.Exclusive(p)
+		// The lengths show surplus markers, but filtered, compacted or aborted source records can outnumber the records of
+		// other producers. Only the worker knows how many records it has copied.
+		hasOthers := reported.TargetEnd-stored > copied || reported.UnexpectedEnd > stored
+		return deleted || hasOthers && observed.Exclusive(p)
 	})
 }
 
