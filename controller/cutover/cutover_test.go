@@ -397,6 +397,7 @@ func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 		r.setForecast(&observe.Observation{
 			Topics: map[string]observe.Topic{"orders": {Target: test.topic, Partitions: 1}}, Partitions: []route.Partition{orders()},
 			Status:      &status.Status{Partitions: []status.Partition{p}},
+			Promotions:  &history.State{},
 			Checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
 			Source:      logscan.Describe(t.Context(), source.Client, []string{"orders"}, time.Minute),
 			Target:      logscan.Describe(t.Context(), test.target.Client, []string{test.topic}, time.Minute),

@@ -2,6 +2,7 @@ package boundary
 
 import (
 	"context"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -82,6 +83,14 @@ func (c *Cluster) ForeignGaps(
 // maxUnprovenOffsets limits the search of an unproven range. In a thinned offset map, the range can cover most of the log,
 // and reading it would delay a failover.
 const maxUnprovenOffsets = 1 << 14
+
+// FullySearched reports whether the search for records of other producers covers all of ForeignRanges. start is the log
+// start offset of the target.
+func (p *CutPartition) FullySearched(start route.Offset) bool {
+	return p.Exclusive() && !slices.ContainsFunc(p.ForeignRanges(start), func(r offsets.ForeignRange) bool {
+		return r.Unproven && r.To-r.From > maxUnprovenOffsets
+	})
+}
 
 // narrowUnproven replaces each unproven range with the batches of other producers in it. If an open transaction begins in
 // the range, the rest cannot be read and stays in the result.
