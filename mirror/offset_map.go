@@ -99,6 +99,9 @@ func (t *mapTracker) place(end route.Offset) {
 	}
 
 	switch {
+	case filled > 0 && target+filled+route.Offset(records) > end:
+		// The target was truncated and has stored records before the range. Markers have then filled the difference.
+		t.placed.Cover(t.next, end, 0)
 	case filled > 0 && listed && target+filled+route.Offset(records) == end:
 		t.placeBetweenMarkers(target, end)
 		target = end

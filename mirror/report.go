@@ -226,11 +226,13 @@ const messageMissingRecords = "records are missing on the target, although later
 // records are missing. That happens when a broker rejects a batch, expires the producer ID, and then accepts the next
 // batch in flight (ADR 10). It also happens when a worker crashes before it has stored Checkpoint.LostOffsets. The order
 // cannot be restored any more, so the lane continues.
+//
+// The check also applies to an epoch that is not opened. The target had no batch of that epoch when the checkpoint was
+// created, so none can precede the checkpoint's target offset.
 func (k *offsetChecker) missingRecords(e *entry, base route.Offset) {
 	c := k.checkpoint
 	lack := k.expected(e, base) - base
-	// After a restore, a later epoch that is not opened may have started at another checkpoint.
-	if lack <= 0 || !c.Opened && c.ProducerEpoch > 0 || c.TargetOffset < 0 || base < 0 {
+	if lack <= 0 || c.TargetOffset < 0 || base < 0 {
 		return
 	}
 

@@ -97,12 +97,19 @@ const messageTargetLost = "the target has lost records that it had acknowledged"
 // policy. The policy does not apply if another worker has fenced this producer epoch, because a new epoch would then
 // fence that worker.
 func (l *Lane) targetLostLocked(d takeover.Decision) {
+	end := route.NoOffset
+	if c := &l.pos.checkpoint; d.LostOffsets > c.LostOffsets {
+		end = c.TargetOffset - d.LostOffsets
+		c.LostOffsets = d.LostOffsets
+		l.pos.moved()
+	}
+
 	message := messageTargetLost
 	err := d.Err
 	if d.Err.Code == takeover.CodeFenced {
 		message = "another worker started a newer producer epoch on the target, and that epoch is not in the checkpoint store"
 	} else {
-		err = l.applyTargetLostPolicyLocked(*d.Err, d.Reason, route.NoOffset)
+		err = l.applyTargetLostPolicyLocked(*d.Err, d.Reason, end)
 	}
 	at := l.pos.checkpoint.SourceOffset
 	if l.report.begin(condTargetLost) {

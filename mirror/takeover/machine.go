@@ -91,6 +91,7 @@ type Decision struct {
 	Refetch            bool                  // before the action, discard the queue and fetch from the checkpoint again
 	ReloadCheckpoint   bool                  // another owner may have stored a newer checkpoint
 	DuplicatesPossible bool                  // the target cannot show whether it stored the batches that were in flight
+	LostOffsets        route.Offset          // for TargetLost: the value for Checkpoint.LostOffsets, or 0 if unknown
 }
 
 // Machine is the takeover state of one lane. It is not safe for concurrent use.

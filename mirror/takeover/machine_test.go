@@ -113,9 +113,16 @@ func TestQueryResults(t *testing.T) {
 		"sequence too low":             {results: results{state(9)}, code: CodeTargetLost},
 		"log too short":                {results: results{unknown, {End: 99}}, code: CodeTargetLost},
 		"last record replaced":         {results: results{unknown, {End: 100, Replaced: true}}, code: CodeTargetLost},
-		"batch before the checkpoint":  {results: results{{Known: true, First: 10, Last: 11, After: 2}}, code: CodeTargetLost},
-		"other topic ID":               {results: results{{TopicID: route.TopicID{2}}}, code: CodeTopicID},
-		"newer epoch":                  {results: results{{Known: true, Epoch: 1}}, code: CodeFenced},
+		"batch before the checkpoint": {
+			results: results{{Known: true, First: 10, Last: 11, After: 2}},
+			state:   Halted, action: TargetLost, code: CodeTargetLost,
+		},
+		"first batch of an epoch before the checkpoint": {
+			setup: unopened, results: results{{Known: true, First: 0, Last: 2, After: 101}},
+			state: Halted, action: TargetLost, code: CodeTargetLost,
+		},
+		"other topic ID": {results: results{{TopicID: route.TopicID{2}}}, code: CodeTopicID},
+		"newer epoch":    {results: results{{Known: true, Epoch: 1}}, code: CodeFenced},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -148,7 +148,7 @@ func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.Quer
 			"the target topic was recreated: its ID is %s, but the checkpoint has %s",
 			result.TopicID, checkpoint.TargetTopicID))
 	case checkpoint.LostOffsets > 0:
-		return m.knownLoss(now, checkpoint)
+		return m.knownLoss(now, checkpoint, checkpoint.LostOffsets)
 	case !checkpoint.Idempotent(): // the end offset can show data loss, but not which records after the checkpoint are stored
 		m.expected = checkpoint.Sequence
 		if result.End < checkpoint.TargetOffset {
@@ -156,9 +156,8 @@ func (m *Machine) querySucceeded(now time.Time, view *View, result *offsets.Quer
 		}
 		return m.BeginConfirm(now)
 	case sameEpoch && storedBeforeCheckpoint(checkpoint, result):
-		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target may have lost records: it stored a new batch below offset %d, "+
-				"although it had already acknowledged all records below that offset", checkpoint.TargetOffset))
+		first := result.After - route.Offset(offsets.Ahead(checkpoint.Sequence, result.Last)+1)
+		return m.knownLoss(now, checkpoint, checkpoint.TargetOffset-max(0, first))
 	case sameEpoch && m.cfg.Markers && !result.Read && !m.logDenied && mayHaveMarkers(checkpoint, result):
 		m.readLog = true // the offset map needs the position of each marker
 		return Decision{}
@@ -192,9 +191,9 @@ func mayHaveMarkers(c *offsets.Checkpoint, r *offsets.QueryResult) bool {
 
 // storedBeforeCheckpoint reports whether the target's last batch contradicts the checkpoint. In that case the batch has
 // a higher sequence number than the checkpoint, but a lower target offset. This happens if the batch was written to a
-// recreated topic, and the worker stopped before it saw the response.
+// truncated log or a recreated topic, and the worker did not get the response. It can be the first batch of its epoch.
 func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.QueryResult) bool {
-	if !c.Opened || r.First < 0 || r.After <= 0 || offsets.Ahead(c.Sequence, r.First) < 0 {
+	if r.First < 0 || r.After <= 0 || offsets.Ahead(c.Sequence, r.First) < 0 {
 		return false
 	}
 	return r.After-route.Offset(offsets.Ahead(r.First, r.Last)+1) < c.TargetOffset
@@ -288,13 +287,13 @@ func (m *Machine) endsTooEarly(now time.Time, c *offsets.Checkpoint, r *offsets.
 		"the target ends at offset %d, but it had acknowledged all records before offset %d", r.End, c.TargetOffset))
 }
 
-// knownLoss halts the partition for a loss that a Produce response has proven, which needs no grace period.
-func (m *Machine) knownLoss(now time.Time, c *offsets.Checkpoint) Decision {
+// knownLoss halts the partition for a loss that the offset of a stored batch has proven, which needs no grace period.
+func (m *Machine) knownLoss(now time.Time, c *offsets.Checkpoint, lost route.Offset) Decision {
 	err := fmt.Errorf("the target stored a new batch at offset %d, although it had acknowledged all records before offset %d",
-		c.TargetOffset-c.LostOffsets, c.TargetOffset)
+		c.TargetOffset-lost, c.TargetOffset)
 	m.errs.err = &route.PartitionError{Class: route.Order, Code: CodeTargetLost, Err: err}
 	m.Halt(now)
-	return Decision{Action: TargetLost, Err: m.errs.err, Reason: err.Error()}
+	return Decision{Action: TargetLost, Err: m.errs.err, Reason: err.Error(), LostOffsets: lost}
 }
 
 // suspectLoss handles a query result in which the target lacks records that the checkpoint shows as acknowledged. A
