@@ -14,6 +14,7 @@ type situation struct {
 	// want holds the source offsets and their translation, which is inside the target's log.
 	want       syncRecord
 	logEnd     route.Offset // of the target partition
+	copiesEnd  route.Offset // the highest target offset in the checkpoints of the source partitions, or 0
 	incomplete bool         // the target lacks records that the group has not read
 
 	current route.Offset // the group's offset on the target; route.NoOffset if it has none
@@ -65,6 +66,11 @@ func decide(facts *situation) decision {
 func (s *situation) keepsCurrent() bool {
 	return !s.force && !s.want.exact && s.written != nil && s.current >= s.want.offset && s.current <= s.logEnd &&
 		sameRoute(s.written, &s.want) && !rewound(s.written, &s.want)
+}
+
+// passedCopies reports whether a client has committed an offset on the target that is beyond the mirrored records.
+func (s *situation) passedCopies() bool {
+	return s.written == nil && s.current > s.copiesEnd
 }
 
 // decideAfterConsumer decides about an offset that a consumer, an operator or another tool has committed.

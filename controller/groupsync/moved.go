@@ -80,16 +80,11 @@ func (p *plan) hasMoved(source, target route.Partition, facts *situation) bool {
 	// application.
 	hadMembers := p.target.reads(p.name, target.Topic) || !seen.onTargetSince.IsZero()
 	outage := p.stale && !p.leaderCutOff
-	if outage && seen.inSync[target] && (hadMembers || p.passedCopies(source, facts)) {
+	if outage && seen.inSync[target] && (hadMembers || facts.passedCopies()) {
 		seen.leftInOutage[source] = true
 	}
 	leftSource := !p.source.reads(p.name, source.Topic) && p.start.Sub(seen.ranOnSource[source.Topic]) > SessionLimit
 	return seen.leftInOutage[source] || leftSource && p.hasLiveMembers() && p.target.reads(p.name, target.Topic)
-}
-
-// passedCopies reports whether a client has committed an offset on the target that is beyond the mirrored records.
-func (p *plan) passedCopies(source route.Partition, facts *situation) bool {
-	return facts.written == nil && facts.current > max(0, p.partition(source).checkpoint.TargetOffset)
 }
 
 // markMembers completes the rows of a group with members on the target. Call it after the commits, because only their

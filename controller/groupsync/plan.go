@@ -122,10 +122,14 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		}
 	}
 	facts.lastWritten = p.memory.written[target]
+	for _, source := range sources {
+		facts.copiesEnd = max(facts.copiesEnd, p.partition(source).checkpoint.TargetOffset)
+	}
+
 	all, problem := p.translate(sources, &facts)
 	moved := p.hasMoved(sources[0], target, &facts)
 	if problem.State != "" {
-		p.addUntranslated(sources, &facts, problem, moved || p.passedCopies(sources[0], &facts))
+		p.addUntranslated(sources, &facts, problem, moved || facts.passedCopies())
 		return
 	}
 	p.adoptFormerSource(sources[0], &facts)
@@ -205,7 +209,7 @@ func (p *plan) completeRows(rows []Partition, facts *situation, end *outcome) {
 		after.Skips = 0 // the application has read these records on the target
 	}
 	result, cause := p.explain(end, after, cmp.Or(end.translation.Reason, position.Reason))
-	byClient := end.moved || p.passedCopies(rows[0].source(), facts)
+	byClient := end.moved || facts.passedCopies()
 
 	for i := range rows {
 		row := &rows[i]

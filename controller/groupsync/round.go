@@ -386,8 +386,10 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 		return !mirrored
 	})
 	r.loadCheckpoints(ctx, parts, func(p route.Partition, c *offsets.Checkpoint) bool {
-		target := route.Partition{Topic: r.topics[p.Topic].Target, Partition: p.Partition}
-		return c.SourceOffset < furthest[p] || slices.Contains(r.originals, p.Topic) && c.TargetOffset < onTarget[target]
+		// A client on the target can also be ahead. With the stored checkpoint, passedCopies would take the latest copies
+		// for records of the target's producers.
+		target := route.Partition{Topic: r.topics[p.Topic].Target, Partition: c.TargetPartition()}
+		return c.SourceOffset < furthest[p] || max(0, c.TargetOffset) < onTarget[target]
 	})
 	if len(r.topics) < len(names) {
 		r.readLineage(sourceCtx)

@@ -81,6 +81,7 @@ func (w *world) failRequests(s *site, name string) {
 	if name == "ListGroups" || name == "OffsetFetch" {
 		w.noteUnreadable(s)
 	}
+	w.commitsBlocked = w.commitsBlocked || name == "OffsetCommit"
 	s.cluster.failRequests(failingRequests[name], time.Now().Add(duration))
 	w.addFault("requests", func() { s.cluster.failRequests(failingRequests[name], time.Time{}) })
 }
@@ -95,6 +96,7 @@ func (w *world) freeze(p *process) {
 	host := p.host
 	if p.stop != nil {
 		p.frozen = true
+		w.commitsBlocked = true
 		w.cutOff = true
 		w.net.Set(host, "*", simulation.Hanging)
 		w.addFault("freeze", func() {

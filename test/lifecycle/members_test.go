@@ -357,7 +357,10 @@ func (w *world) usedStandby(t *topic, group string) bool {
 func (w *world) readAfterApparentMove(t *topic, name string, r *record) bool {
 	g := t.groups[name]
 	readAt, read := g.readOnStandby[r]
-	if !read || g.joinedStandby.IsZero() && !t.had("written") { // a commit alone could be a reset
+	// Copies that no stored checkpoint has look like records of the standby's producers.
+	checkpointMayLag := w.crashed || w.commitsBlocked || len(t.active.other.unreadable) > 0
+	mayPassCopies := t.had("written") || checkpointMayLag
+	if !read || g.joinedStandby.IsZero() && !mayPassCopies { // a commit alone could be a reset
 		return false
 	}
 

@@ -199,7 +199,10 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 		repeatsAnyway := from.hasFrom(e.record, from.commits[name]) // a duplicate on the active cluster
 		compacted := e.copied && w.compacted(t)                     // the record that has replaced it may be in a gap
 		absent := e.purged || !onActive && (compacted || w.omits(t.active.other, e.record))
-		unread := g.unread[e.record] && !w.readAfterApparentMove(t, name, e.record)
+		// Reading a record on the only cluster that has it is no trial. It is the remedy for a stranded tail.
+		_, readOnStandby := g.readOnStandby[e.record]
+		recovered := readOnStandby && !onActive
+		unread := g.unread[e.record] && !recovered && !w.readAfterApparentMove(t, name, e.record)
 		if e.offset < position && unread && !passed && !again && !absent && !w.compactable(t, to.entries[at:]) {
 			skipped = append(skipped, e)
 		} else if e.offset >= position && passed && !repeatsAnyway && !e.stray {
