@@ -129,6 +129,8 @@ type group struct {
 	readOnStandby map[*record]time.Time
 	// movedWithoutOffsets is true if a cutover has left its offsets on the standby. They are ahead until it commits again.
 	movedWithoutOffsets bool
+	// readBeforeMove holds the records before those offsets. They are also unread when the group starts again.
+	readBeforeMove []*record
 }
 
 func newGroups() map[string]*group {

@@ -338,8 +338,21 @@ func (t *topic) move(next phase) {
 		if !slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {
 			t.groups[name] = newGroups()[name] // the new active cluster does not know the group
 			t.groups[name].movedWithoutOffsets = old.started || old.movedWithoutOffsets
+			t.groups[name].readBeforeMove = t.on[t.active.other].committedBy(name)
 		}
 	}
+}
+
+// committedBy returns the records before the committed offsets of a group.
+func (r *replica) committedBy(name string) (read []*record) {
+	for _, p := range r.partitions {
+		for _, e := range p.entries {
+			if e.offset < p.commits[name] {
+				read = append(read, e.record)
+			}
+		}
+	}
+	return read
 }
 
 // hasOwnRecords reports whether applications have written to the active cluster since the latest cutover.
@@ -394,6 +407,8 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	}
 	// After a failover, exact refers to the last commit that the mirror has seen.
 	current := reported == t.on[t.active].partition(i).commits[name] || c.kind != failover && !c.changed
+	// A failover keeps the offsets that a group has left on the standby. The group has processed the records before them.
+	neverRead := func(e entry) bool { return !slices.Contains(t.groups[name].readBeforeMove, e.record) }
 	switch {
 	case c.changed && t.had("consumed"): // the consumer may have moved before the command has ended
 	case len(skipped) > 0 && exact && current:
@@ -403,6 +418,7 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	case len(repeated) > 0 && c.kind != failover && !c.changed && !t.recopied && !w.acceptsRepeats():
 		w.violate(3, "promote-repeats", t, "%s repeats %v of partition %d, and no blocker was accepted", name, repeated, i)
 	case c.kind == failover && w.usedStandby(t, name) && c.warnsOfGroup(name): // a client must not block a failover
+	case c.kind == failover && committed && !slices.ContainsFunc(skipped, neverRead):
 	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.changed || c.kind == failover && !t.groups[name].known:
 	case committed && (c.kind != failover || !t.had("rewound")):
 		w.violate(3, "group-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
