@@ -48,7 +48,7 @@ func (w *world) configKeys(patterns []string) []configKey {
 		{"", "route.sync.configs.overrides", w.overrides()},
 		{"", "worker", section{"memory": "2GiB", "streams": 1, "fetchers": 1}},
 		{"", "controller.rebalance.settle_time", "1s"},
-		{"", "coordination", section{"backend": "kafka", "session_timeout": "10s"}},
+		{"", "coordination", section{"backend": "kafka", "session_timeout": mirrorSession.String()}},
 
 		{"pattern", "route.topics.include", append([]string{"t.*"}, patterns...)},
 		{"rename", "route.topics.rename", "copy.{topic}"},

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"io"
 	"net"
@@ -54,6 +55,8 @@ type embedded struct {
 	ids      map[string][16]byte
 	logs     map[[16]byte][]*partitionLog
 	failing  map[kmsg.Key]time.Time // see failRequests
+	// heartbeats has a request for the latest generation of each group member of the mirror, by member ID.
+	heartbeats map[string]*kmsg.HeartbeatRequest
 
 	// The transaction coordinator of the running clients.
 	transactions map[string]*transactionState
@@ -65,6 +68,7 @@ func startEmbedded(t *testing.T, n *simulation.Network, s *site, id string) clus
 	e := &embedded{private: simulation.NewNetwork(), appended: make(chan struct{}), ids: map[string][16]byte{}, logs: map[[16]byte][]*partitionLog{}}
 	e.transactions = map[string]*transactionState{}
 	e.failing = map[kmsg.Key]time.Time{}
+	e.heartbeats = map[string]*kmsg.HeartbeatRequest{}
 	var err error
 	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.GroupMaxSessionTimeout(runningSession),
 		kfake.ListenFn(func(_, _ string) (net.Listener, error) { return e.private.Listen(apps, s.address), nil }))
@@ -194,6 +198,9 @@ func (e *embedded) serveRequest(client, fake net.Conn) error {
 			return net.ErrClosed
 		}
 		time.Sleep(delay)
+		if keepAlive := e.keepWaitingMember(request); keepAlive != nil {
+			defer keepAlive.Stop()
+		}
 	}
 	if response == nil {
 		response = e.handle(request)
@@ -215,6 +222,38 @@ func (e *embedded) serveRequest(client, fake net.Conn) error {
 	}
 	_, err = client.Write(frame)
 	return err
+}
+
+// mirrorSession is the session timeout and the rebalance timeout of the mirror's processes.
+const mirrorSession = 10 * time.Second
+
+// keepWaitingMember schedules a heartbeat for a member that waits for a JoinGroup or SyncGroup response. It returns nil if
+// none is needed. Kafka does not expire such a member. kfake expires it together with the dead member that it waits for, and
+// sends no response, which delays an election by up to two more session timeouts.
+func (e *embedded) keepWaitingMember(request kmsg.Request) *time.Timer {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	var heartbeat *kmsg.HeartbeatRequest
+	switch request := request.(type) {
+	case *kmsg.JoinGroupRequest:
+		heartbeat = e.heartbeats[request.MemberID]
+	case *kmsg.SyncGroupRequest:
+		heartbeat = &kmsg.HeartbeatRequest{Group: request.Group, Generation: request.Generation, MemberID: request.MemberID}
+		e.heartbeats[request.MemberID] = heartbeat
+	}
+	if heartbeat == nil {
+		return nil
+	}
+
+	return time.AfterFunc(mirrorSession/2, func() {
+		fake, err := e.private.Host(apps).Dial(context.Background(), "tcp", e.listener.Addr().String())
+		if err != nil {
+			return // the cluster is closed
+		}
+		defer fake.Close()
+		_, _ = fake.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(apps)).AppendRequest(nil, heartbeat, 0))
+		_, _ = readFrame(fake) // an error means that the member or the cluster is gone
+	})
 }
 
 // observe keeps the logs in line with kfake's topics. It returns the response to send instead of kfake's, or nil.
