@@ -259,6 +259,9 @@ func (w *world) cutoverFlags(kind string, s selection) []string {
 	return append(flags, "--topics", strings.Join(names, "|"))
 }
 
+// leaderless reports whether the command has retried a request because a direction had no leader.
+func (r *cutoverResult) leaderless() bool { return strings.Contains(r.output, "(no_leader,") }
+
 // topicArguments names the selected topics for a command that has no --topics.
 func (w *world) topicArguments(s selection) []string {
 	args := []string{"--route", routeName}

@@ -111,13 +111,22 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	// A topic may wait for a leader on the target, but it must not hold back the other topics.
 	free := slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.on[source].exists() && !t.offline[source.other] })
 	otherFaults := slices.ContainsFunc(w.faults, func(f string) bool { return f != "offline" && f != "outage-"+source.name })
+	mayWait := kind == rebuild || otherFaults || s.topic.had("replaced") || w.waitsForLostState(kind, source, result)
 	switch {
-	case result.hung && mirrored && kind != rebuild && free && !otherFaults && !s.topic.had("replaced"):
+	case result.hung && mirrored && free && !mayWait:
 		w.violate(5, "hangs/"+kind+"/"+strings.Join(slices.Compact(slices.Sorted(slices.Values(w.faults))), "+"), s.topic, "%s", result.output)
 	case expected && !result.done && len(result.acceptable) == 0 && !result.disturbed:
 		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 	}
 	return result
+}
+
+// waitsForLostState reports whether a command waits for the opposite direction, whose state is on the unreachable source.
+// That direction may have selected topics or an unfinished plan, so only a failover must decide without it. The CLI prints
+// the reason and retries for two minutes, which is longer than commandTimeout.
+func (w *world) waitsForLostState(kind string, source *site, result cutoverResult) bool {
+	hasMoved := slices.ContainsFunc(w.topics, func(t *topic) bool { return t.generation > 0 })
+	return kind != failover && source.down && hasMoved && result.leaderless()
 }
 
 // expectBlockers returns a check of the first attempt at a cutover of ready topics. A promote has no blocker, and a failover
