@@ -194,6 +194,17 @@ func (k *offsetChecker) expected(e *entry, base route.Offset) route.Offset {
 	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq)) + k.mapped.markers.Count(c.TargetOffset, base)
 }
 
+// firstStored returns the offset to compare with the checkpoint when a batch confirms a takeover. That is base, unless the
+// records that the takeover has skipped do not fit between the checkpoint and base. A truncated log has then stored them,
+// and their response was lost. In that case the result is the offset at which they start.
+func (k *offsetChecker) firstStored(e *entry, base route.Offset) route.Offset {
+	skipped := route.Offset(offsets.Ahead(k.checkpoint.Sequence, e.seq))
+	if base < 0 || skipped <= 0 || base >= k.expected(e, base) {
+		return base
+	}
+	return max(0, base-skipped-k.mapped.markers.Count(0, base))
+}
+
 // unresolved returns the oldest range that waits for Unexpected.Resolve, or nil.
 func (k *offsetChecker) unresolved() *unexpectedRange {
 	for _, r := range []*unexpectedRange{&k.beforeEpoch, &k.withinEpoch} {
@@ -224,11 +235,11 @@ const messageMissingRecords = "records are missing on the target, although later
 
 // missingRecords adds a known gap if a batch was stored at a lower target offset than expected, which means that earlier
 // records are missing. That happens when a broker rejects a batch, expires the producer ID, and then accepts the next
-// batch in flight (ADR 10). It also happens when a worker crashes before it has stored Checkpoint.LostOffsets. The order
-// cannot be restored any more, so the lane continues.
+// batch in flight (ADR 10). The order cannot be restored any more, so the lane continues. The gap also covers a truncation
+// that HandleResponse cannot prove, for example because the takeover sends no batch.
 //
 // The check also applies to an epoch that is not opened. The target had no batch of that epoch when the checkpoint was
-// created, so none can precede the checkpoint's target offset.
+// created, so none can precede the checkpoint's target offset. That is also true after a restore (ADR 19).
 func (k *offsetChecker) missingRecords(e *entry, base route.Offset) {
 	c := k.checkpoint
 	lack := k.expected(e, base) - base

@@ -117,6 +117,7 @@ func (m *restoreModel) beginEpoch(at route.Offset, reuse bool) {
 		next.ProducerEpoch = max(next.ProducerEpoch, log[len(log)-1].epoch)
 	}
 	next.ProducerEpoch++
+	next.LostOffsets = 0
 	next.SourceOffset, next.TargetOffset, next.LeaderEpoch, next.Sequence, next.Opened = at, m.target.leader.end(), -1, 0, false
 	m.store.now, m.store.history = next, append(m.store.history, next)
 }

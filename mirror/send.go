@@ -100,6 +100,10 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 	if err != nil && err.Class == route.Ambiguous {
 		m.OutcomeUnknown(now)
 	}
+	first := base
+	if err == nil && m.State() == takeover.Confirming && !m.CopiesOldRecords(now) { // see missingRecords for old records
+		first = l.check.firstStored(out.queue.at(index), base)
+	}
 	switch {
 	case m.State() == takeover.Failing:
 		// Ignore every response after the first failure. An error is usually only a consequence: the broker rejects the
@@ -107,10 +111,10 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 		// because the broker may have forgotten the producer ID (KIP-360). The next query shows what the target has.
 	case err != nil:
 		l.failedLocked(l.classifyFailureLocked(index, err))
-	case base >= 0 && base < l.pos.checkpoint.TargetOffset:
+	case first >= 0 && first < l.pos.checkpoint.TargetOffset:
 		// The offsets of a log only grow, so the topic was recreated or has lost acknowledged records. The broker has
 		// returned no error, because it has lost the state of the producer ID too.
-		l.failedLocked(l.targetChangedLocked(base))
+		l.failedLocked(l.targetChangedLocked(first))
 	case l.align != nil && !l.acceptOffsetLocked(out.queue.at(index), base):
 		l.failedLocked(errUnexpectedOffset)
 	default:

@@ -133,11 +133,12 @@ func (d *decision) locateTarget(ctx context.Context) error {
 		return err
 	}
 	recreated := d.at.TargetTopicID.Differs(d.pair.Target.ID)
+	lostAll := recreated || d.at.LostOffsets >= d.at.TargetOffset
 	switch strays := d.strayRecords(found, recreated); {
 	case found.targetEnd == 0:
 	case strays == 0:
 		return nil
-	case recreated || int64(found.tail.Offset) < strays: // the target has none of the records before the checkpoint
+	case lostAll || int64(found.tail.Offset) < strays: // the target has none of the records before the checkpoint
 		d.repeatsStrays = true
 	default:
 		return &NoMatchError{
@@ -174,7 +175,9 @@ func (d *decision) strayRecords(found searchResult, recreated bool) int64 {
 		return 0
 	}
 	after := offsets.Ahead(d.at.Sequence, tail.Sequence) + 1
-	if tail.ProducerEpoch != d.at.ProducerEpoch || after <= 0 || int64(tail.Offset-d.at.TargetOffset)+1 >= after {
+	// After a known loss, markers or another producer's records may have filled the missing offsets.
+	fits := d.at.LostOffsets == 0 && int64(tail.Offset-d.at.TargetOffset)+1 >= after
+	if tail.ProducerEpoch != d.at.ProducerEpoch || after <= 0 || fits {
 		return 0
 	}
 	return after

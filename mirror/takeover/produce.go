@@ -102,7 +102,7 @@ func (m *Machine) CheckBeforeSend(now time.Time, timestamp int64, fetched time.T
 		// broker would store the batch twice.
 		m.queryAt = m.lateUntil
 		m.Restart(now)
-	case m.silentSince(now, m.contact), m.MayExpire(now, m.timestamp) && elapsed(now, m.contact) > ExpiryCheckAfter:
+	case m.silentSince(now, m.contact), m.CopiesOldRecords(now) && elapsed(now, m.contact) > ExpiryCheckAfter:
 		// Suppose that this worker was frozen, and another worker copied the queued records in the meantime. While the
 		// broker knows the producer ID, it rejects this batch as out of order. After the ID has expired, the broker
 		// would store the batch again.
@@ -125,10 +125,13 @@ func (m *Machine) MayExpire(now time.Time, timestamp int64) bool {
 	return m.cfg.CreateTime && m.cfg.IDExpiration > 0 && now.Sub(time.UnixMilli(timestamp)) > m.cfg.IDExpiration/2
 }
 
+// CopiesOldRecords is MayExpire for the producer's last batch on the target.
+func (m *Machine) CopiesOldRecords(now time.Time) bool { return m.MayExpire(now, m.timestamp) }
+
 // knownToAllReplicas reports whether a batch was recently acknowledged with acks=all. If so, every replica that can
 // become the leader knows the producer ID.
 func (m *Machine) knownToAllReplicas(now time.Time, c *offsets.Checkpoint) bool {
-	return c.Opened && !m.silentSince(now, c.AckedAt) && !m.MayExpire(now, m.timestamp)
+	return c.Opened && !m.silentSince(now, c.AckedAt) && !m.CopiesOldRecords(now)
 }
 
 // silentSince reports whether enough time has passed since the given time for the producer ID to have expired. A time
