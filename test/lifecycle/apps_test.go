@@ -286,6 +286,14 @@ func (w *world) create(t *topic, s *site) {
 	if s.down || t.moving || t.on[s].exists() || t == w.topics[2] && !w.has("pattern") {
 		return
 	}
+
+	// Identical offsets need an empty target. A failback keeps the stranded records of a topic that the active cluster
+	// lacks, so the mirror appends the records of the new topic after them.
+	hasUsedOffsets := func(p *partition) bool { return p.end > 0 }
+	if s == t.active && t.phase == mirroring && slices.ContainsFunc(t.on[s.other].partitions, hasUsedOffsets) {
+		t.shifted = true
+	}
+
 	w.createAs(t, s, w.newDefinition(t, s))
 	if t == w.topics[2] {
 		t.note("created", s)

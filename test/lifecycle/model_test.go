@@ -100,7 +100,7 @@ type topic struct {
 	stopped         bool // a rebuild has failed, and has said that the topic may not be mirrored until the next one
 	recopied        bool // the operator has asked for records to be copied again
 	inexact         bool // the mirror has reported that a gap may include mirrored records
-	shifted         bool // a cutover has reported that the offsets are no longer identical
+	shifted         bool // a cutover has reported different offsets, or the topic was created with a non-empty target
 	undrained       bool // a cutover may have left an aborted transaction on the old source
 	planned         bool // the latest promotion was not a failover
 	onlyByPattern   bool // a cutover of the whole route covers the topic, but the mirror has not named it since
