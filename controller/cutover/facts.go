@@ -19,7 +19,7 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 	for _, running := range own.plans.Running() {
 		conditions = append(conditions, status.CutoverInProgress.OfRoute(running.ID).From(running.Started))
 	}
-	conditions = slices.Concat(conditions, gapConditions(env, own, assigned), env.inspector.Conditions())
+	conditions = slices.Concat(conditions, gapConditions(current, own, assigned), env.inspector.Conditions())
 	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.State), rebuildConditions(both))
 	conditions = append(conditions, env.consumers.conditions(own)...)
 
@@ -85,9 +85,18 @@ func describeTopics(names []string) string {
 // gapConditions returns the conditions of the known gaps. It omits target_deleted_records for a topic that has left the
 // direction: the source has the records, and the direction cannot rebuild the topic. The gap stays stored, so the condition
 // returns with the topic. The other gaps stay reported, because their records may be lost.
-func gapConditions(env *environment, own *snapshot, assigned []string) []status.Condition {
-	return slices.DeleteFunc(env.watcher.Conditions(own.State), func(c status.Condition) bool {
-		return c.Code == status.TargetDeletedRecords && own.removed(c.Subjects[0]) && !slices.Contains(assigned, c.Subjects[0])
+//
+// A retired topic has no gap conditions, because the operator has given up the old source. The dry run of a failback or an
+// undo still stores the gaps that it finds there, and a dry run must not make the route unhealthy.
+func gapConditions(current *leader, own *snapshot, assigned []string) []status.Condition {
+	retiredByOpposite := current.retired.list()
+	return slices.DeleteFunc(current.env.watcher.Conditions(own.State), func(c status.Condition) bool {
+		name := c.Subjects[0]
+		if record := own.Promoted[name]; record != nil {
+			return !record.Retired.IsZero()
+		}
+		hasLeft := own.removed(name) && !slices.Contains(assigned, name)
+		return hasLeft && (c.Code == status.TargetDeletedRecords || retiredByOpposite[name])
 	})
 }
 

@@ -135,6 +135,9 @@ const reportInterval = 10 * time.Minute
 // ReportWrites emits an event for each promoted topic that has grown on the source since its previous event.
 func (w *Watcher) ReportWrites() {
 	for name, record := range w.promotions.State().Promoted {
+		if !record.Retired.IsZero() { // the dry run of a failback or an undo also measures a retired topic
+			continue
+		}
 		last := w.reported[record.Plan+name]
 		written := record.Written()
 		if written <= last.written || time.Since(last.at) < reportInterval || !HasStranded(w.table.Known()[name]) {
