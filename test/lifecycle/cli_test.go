@@ -117,6 +117,11 @@ func (w *world) reportedUnmatchedRecords(t *topic) bool {
 	return event.MatchString(w.logs.String())
 }
 
+// awaitsSourceRecords reports whether a takeover has found fewer records on the source than on the target.
+func (s status) awaitsSourceRecords() bool {
+	return strings.Contains(s.String(), "records after the checkpoint that were not found on the source")
+}
+
 var electionLine = regexp.MustCompile(`(\S+) \[INFO\] +\S+ elected as leader`)
 
 // lastElection returns when a process last became the leader of a direction.

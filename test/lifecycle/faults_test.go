@@ -237,7 +237,20 @@ func (w *world) compact(t *topic, s *site) {
 const settleTime = 25 * time.Second
 
 // settle lets time pass, after which the status must be up to date.
+//
+// If the source has removed records that were copied after the checkpoint, a takeover waits a minute for them, because a
+// lagging high watermark looks the same. See "Duplicates after a crash" in guarantees.md.
 func (w *world) settle() status {
+	status := w.settleOnce()
+	if status.awaitsSourceRecords() && slices.ContainsFunc(w.topics, w.takeoverMayLackRecords) {
+		time.Sleep(time.Minute)
+		return w.settleOnce()
+	}
+	return status
+}
+
+// settleOnce waits for at least settleTime, and checks the status.
+func (w *world) settleOnce() status {
 	time.Sleep(max(0, time.Until(w.lagEnd)) + settleTime)
 	if w.has("slow-discovery") && slices.ContainsFunc(w.topics, func(t *topic) bool { return t.had("lost", "deleted", "created") }) {
 		time.Sleep(10 * time.Second) // the mirror then checks the topics of both clusters only every 30 s

@@ -902,7 +902,12 @@ func (w *world) offsetsMayDiffer(t *topic) bool {
 // removed them. The worker copies them again, at higher offsets, and must report that. See "Duplicates after a crash" in
 // guarantees.md.
 func (w *world) repeatedByTakeover(t *topic) bool {
-	return (w.crashed || w.cutOff) && (w.compacted(t) || t.had("purged")) && w.reportedUnmatchedRecords(t)
+	return w.takeoverMayLackRecords(t) && w.reportedUnmatchedRecords(t)
+}
+
+// takeoverMayLackRecords reports whether a cluster may have removed records that were copied after a stored checkpoint.
+func (w *world) takeoverMayLackRecords(t *topic) bool {
+	return (w.crashed || w.cutOff) && (w.compacted(t) || t.had("purged"))
 }
 
 func (w *world) mostEventful() *topic {
