@@ -243,6 +243,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	for _, t := range w.selected(s) {
 		before[t] = maps.Clone(t.on)
 	}
+	w.pending.absent = slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t.on[t.active].exists() })
 	w.repeatable = nil
 	again := &repeatable{selection: s, kind: kind, flags: w.cutoverFlags(kind, s)}
 	command, finished := w.cutoverCommand(kind, s, accept), make(chan struct{})
@@ -372,6 +373,7 @@ type pendingCutover struct {
 	changed   bool // that step may have changed the clusters, or what the mirror can know about them
 	started   time.Time
 	before    map[*topic]replicas // the selected topics, when the command started
+	absent    []*topic            // the topics, selected or not, that their active cluster did not have then
 
 	afterDelete bool // the fault has happened after a rebuild had finished "delete" for its first topics
 	beforeCopy  bool // it has also preceded the rebuild's last check of those topics

@@ -214,6 +214,15 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 
 // checkCutover compares the report of a promote or a failover with the clusters, and moves the applications.
 func (w *world) checkCutover(t *topic, c *cutover) {
+	// `promote --reverse` copies a topic that only its destination has. The old source may have a part of that new copy by
+	// now. No application has used the copy, so the checks must see the old source without the topic.
+	if slices.Contains(c.absent, t) && c.warnsOf("topic_created_on_target", t) {
+		source := t.active
+		newCopy := t.on[source]
+		t.on[source] = &replica{access: newCopy.access}
+		defer func() { t.on[source] = newCopy }()
+	}
+
 	from, to := t.on[t.active], t.on[t.active.other]
 	w.checkPromotedOffsets(t, c)
 	w.checkCutoverEquivalence(t, c)
@@ -260,7 +269,7 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 			}
 		}
 	}
-	// No client moves with a topic that only the destination had. The opposite direction may have created its copy by now.
+	// No client moves with a topic that was created on the destination, even if the old source had an empty topic.
 	adopted := t.had("created-standby") && c.warnsOf("topic_created_on_target", t)
 	for _, access := range w.accesses() {
 		if adopted || !from.exists() || !to.exists() || t.ownACLs[access] || w.hasAccepted(accessBlockers) || c.changed || t.had("deleted", "replaced") ||
