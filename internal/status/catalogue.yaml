@@ -705,6 +705,16 @@
   state: degraded
   records: true
   failover: not ready
+- code: target_transaction_open
+  severity: warning
+  summary: an open transaction on the target hides mirrored records
+  remedy: >-
+    Let its producer commit or abort it, or end a hanging transaction with the command in the message (KIP-664). Then
+    compare the clusters with `causeway verify`.
+  details: >-
+    Consumers with `isolation.level=read_committed` would stop at the transaction after a cutover. Mirroring continues.
+    A transaction hangs if the target has lost its marker, for example in an unclean leader election.
+  failover: not ready
 - code: config_conflict
   severity: warning
   summary: a config of the target topic puts records at risk

@@ -168,6 +168,7 @@ const (
 	SourceFailing          Code = "source_failing"
 	TargetFailing          Code = "target_failing"
 	TransactionStalled     Code = "transaction_stalled"
+	TargetTransactionOpen  Code = "target_transaction_open"
 	ConfigConflict         Code = "config_conflict"
 	SourceTopicDeleted     Code = "source_topic_deleted"
 	RoutePaused            Code = "route_paused"

@@ -938,6 +938,7 @@ var manualFixes = map[string]string{
 	"topic_missing":            createTopic,
 	"topic_pattern_suspicious": createTopic,
 	"transaction_stalled":      abortOnSource,
+	targetTransactionOpen:      abortOnStandby,
 }
 
 // remediesOf returns the first command that a condition names, for each of its topics or partitions.

@@ -14,6 +14,7 @@ import (
 // The codes of the findings that report a difference between the clusters.
 const (
 	targetDeletedRecords  = "target_deleted_records"
+	targetTransactionOpen = "target_transaction_open"
 	partitionCountsDiffer = "partition_counts_differ"
 	keysDiffer            = "keys_differ"
 	keysNotCompared       = "keys_not_compared"
@@ -42,6 +43,7 @@ func (w *world) differences(t *topic, gaps map[partitionID]offsetRange) []differ
 	all := countDifferences(active, standby)
 	for i := range active.partitions {
 		all = append(all, deletedOnStandby(t, i)...)
+		all = append(all, hiddenOnStandby(t, i)...)
 		all = append(all, w.differentKeys(t, i, gaps[partitionID{t.name, i}])...)
 	}
 	return all
@@ -88,6 +90,16 @@ func deletedOnStandby(t *topic, i int) (all []difference) {
 		})
 	}
 	return all
+}
+
+// hiddenOnStandby returns the copies that a read_committed consumer cannot reach on the standby.
+func hiddenOnStandby(t *topic, i int) []difference {
+	hidden := t.on[t.active.other].partition(i).hidden
+	if len(hidden) == 0 {
+		return nil
+	}
+	detail := fmt.Sprintf("an open transaction on the standby hides %v of partition %d", hidden, i)
+	return []difference{{code: targetTransactionOpen, cause: "hidden", partition: i, detail: detail}}
 }
 
 // copyID identifies a record in one topic of one cluster.
@@ -214,6 +226,7 @@ func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
 			continue
 		}
 		reported := c.warnsOf(d.code, t) || d.code == keysDiffer && (c.warnsOf(keysNotCompared, t) || c.warnsOfLoss)
+		reported = reported || d.code == targetTransactionOpen && c.warnsOfLoss // a truncation is reported first
 		if !reported {
 			w.violate(11, c.kind+"-hides/"+d.code+"/"+d.cause, t, "%s", d.detail)
 		}

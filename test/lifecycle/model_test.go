@@ -185,6 +185,9 @@ func (t *topic) source() *site {
 	return t.active.other
 }
 
+// isStandby reports whether the topic is mirrored to a cluster.
+func (t *topic) isStandby(s *site) bool { return t.phase == mirroring && s != t.active }
+
 // replicated reports whether the operator expects the topic to be mirrored.
 func (t *topic) replicated() bool {
 	return t.phase == mirroring && !t.removed && !t.moving && t.on[t.active].exists()
@@ -216,6 +219,7 @@ func (r *replica) partition(i int) *partition {
 type partition struct {
 	start, stable, end int64
 	entries            []entry             // the committed records
+	hidden             []entry             // the entries after the last stable offset; see readHiddenCopies
 	messages           []storedMessage     // the committed records of the running clients
 	secondRecords      []string            // the IDs of the records of the second deployment
 	timestamps         map[int64]time.Time // of the entries, by offset
@@ -236,6 +240,12 @@ type entry struct {
 }
 
 func (e entry) String() string { return fmt.Sprintf("%s@%d", e.id, e.offset) }
+
+func (p *partition) add(known *record, r *kgo.Record) {
+	p.entries = append(p.entries, entry{known, r.Offset})
+	p.timestamps[r.Offset] = r.Timestamp
+	p.producerIDs[r.Offset] = r.ProducerID
+}
 
 func (p *partition) find(r *record) (entry, bool) {
 	if i := slices.IndexFunc(p.entries, func(e entry) bool { return e.record == r }); i >= 0 {
@@ -320,7 +330,11 @@ func (w *world) readReplica(t *topic, s *site, all settings) *replica {
 		r.id = metadata.Topics[0].TopicID
 		for i, described := range metadata.Topics[0].Partitions {
 			r.replicas = len(described.Replicas)
-			p, err := w.readPartition(ctx, s, name, metadata.Topics[0].TopicID, int32(i))
+			log := logAddress{site: s, topic: name, topicID: r.id, partition: int32(i)}
+			p, err := w.readPartition(ctx, log)
+			if err == nil {
+				err = w.readHiddenCopies(ctx, t, log, p)
+			}
 			if err != nil && !t.offline[s] {
 				return err
 			} else if err != nil {
@@ -360,37 +374,60 @@ func (r *replica) readConfigs(ctx context.Context, s *site, name string) error {
 	return resources[0].Err
 }
 
+// logAddress identifies a partition on one cluster.
+type logAddress struct {
+	site      *site
+	topic     string
+	topicID   [16]byte
+	partition int32
+}
+
+// The isolation levels of a Fetch request.
+const (
+	readUncommitted int8 = iota
+	readCommitted
+)
+
+func (a logAddress) fetch(ctx context.Context, offset int64, isolation int8) (*kmsg.FetchResponseTopicPartition, error) {
+	from := kmsg.NewFetchRequestTopicPartition()
+	from.Partition = a.partition
+	from.FetchOffset = offset
+	from.PartitionMaxBytes = 1 << 20
+	request := kmsg.NewPtrFetchRequest()
+	request.IsolationLevel = isolation
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: a.topic, TopicID: a.topicID, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
+
+	response, err := request.RequestWith(ctx, a.site.client.SeedBrokers()[0])
+	if err != nil || len(response.Topics) == 0 {
+		return nil, cmp.Or(err, errors.New("the fetch response has no topic"))
+	}
+	return &response.Topics[0].Partitions[0], nil
+}
+
 // readPartition reads a whole partition with the isolation level read_committed.
-func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]byte, number int32) (*partition, error) {
-	broker := s.client.SeedBrokers()[0]
+func (w *world) readPartition(ctx context.Context, log logAddress) (*partition, error) {
+	broker := log.site.client.SeedBrokers()[0]
 	p := &partition{timestamps: map[int64]time.Time{}, producerIDs: map[int64]int64{}}
 	earliest, err := (&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
-		Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: number, CurrentLeaderEpoch: -1, Timestamp: -2}},
+		Topic:      log.topic,
+		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: log.partition, CurrentLeaderEpoch: -1, Timestamp: -2}},
 	}}}).RequestWith(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
 	p.start = earliest.Topics[0].Partitions[0].Offset
 	for next := p.start; ; {
-		request, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		from.Partition = number
-		from.FetchOffset = next
-		from.PartitionMaxBytes = 1 << 20
-		request.IsolationLevel = 1
-		request.Topics = []kmsg.FetchRequestTopic{{Topic: name, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
-		response, err := request.RequestWith(ctx, broker)
-		if err != nil || len(response.Topics) == 0 {
-			return nil, cmp.Or(err, errors.New("the fetch response has no topic"))
+		response, err := log.fetch(ctx, next, readCommitted)
+		if err != nil {
+			return nil, err
 		}
-		options := kgo.ProcessFetchPartitionOpts{Offset: next, IsolationLevel: kgo.ReadCommitted(), Topic: name, Partition: number}
-		fetched, after := kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], decompressor{}, nil)
-		p.fenced = append(p.fenced, fencedProducers(response.Topics[0].Partitions[0].RecordBatches)...)
+		options := kgo.ProcessFetchPartitionOpts{Offset: next, IsolationLevel: kgo.ReadCommitted()}
+		fetched, after := kgo.ProcessFetchPartition(options, response, decompressor{}, nil)
+		p.fenced = append(p.fenced, fencedProducers(response.RecordBatches)...)
 		for _, r := range fetched.Records {
 			if known := w.records[recordID(r.Value, r.Headers)]; known != nil { // other records are fillers
-				p.entries = append(p.entries, entry{known, r.Offset})
-				p.timestamps[r.Offset] = r.Timestamp
-				p.producerIDs[r.Offset] = r.ProducerID
-				if known.timestamp.IsZero() && known.origin == s {
+				p.add(known, r)
+				if known.timestamp.IsZero() && known.origin == log.site {
 					known.timestamp = r.Timestamp
 				}
 			} else if m := w.clients.find(r.Value); m != nil {
@@ -404,4 +441,31 @@ func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]
 		}
 		next = after
 	}
+}
+
+// readHiddenCopies adds the mirrored records after the last stable offset. The cluster has stored them, so they are
+// neither lag nor lost. Property 11 requires a finding for them.
+func (w *world) readHiddenCopies(ctx context.Context, t *topic, log logAddress, p *partition) error {
+	for next := max(p.start, p.stable); next < p.end; {
+		response, err := log.fetch(ctx, next, readUncommitted)
+		if err != nil {
+			return err
+		}
+		fetched, after := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: next}, response, decompressor{}, nil)
+		for _, r := range fetched.Records {
+			known := w.records[recordID(r.Value, r.Headers)]
+			if known == nil || r.Attrs.IsTransactional() || r.Offset >= p.end {
+				continue
+			}
+			if known.origin != log.site || known.copied && t.isStandby(log.site) { // a reset copies a record to its origin
+				p.add(known, r)
+				p.hidden = append(p.hidden, entry{known, r.Offset})
+			}
+		}
+		if fetched.Err != nil || after == next {
+			return fetched.Err
+		}
+		next = after
+	}
+	return nil
 }

@@ -756,7 +756,7 @@ func (w *world) resetPartition(t *topic, r remedy) {
 // abortHanging aborts the transactions whose markers a log has lost. Their coordinator has completed them, so they never
 // time out (KIP-664).
 func (w *world) abortHanging(t *topic, s *site) {
-	mayBeRunning := w.transaction != nil || w.usedByClients(t)
+	mayBeRunning := w.transaction != nil || w.usedByClients(t) && !t.isStandby(s)
 	if mayBeRunning || !usable(t, s) || !t.had("lost") {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Equivalent reports why applications would find other records or keys in the mirrored topics of the target than on the
@@ -17,7 +18,34 @@ func Equivalent(observed *observe.Observation) finding.Set {
 		RebuildsComplete(observed),
 		Gaps(observed, finding.Fails),
 		LogStarts(observed),
+		targetTransactions(observed),
 		SamePartitions(observed),
 		Keys(observed),
 	)
+}
+
+// targetTransactions reports the target partitions in which read_committed consumers cannot reach the checkpoint. For
+// example, a former active cluster has lost the marker of a transaction, which then never times out (KIP-664).
+func targetTransactions(observed *observe.Observation) (found finding.Set) {
+	rule := finding.Refuses.On(status.TargetTransactionOpen).UnlessAccepted()
+	for _, p := range observed.Partitions {
+		checkpoint, started := observed.Started(p)
+		target := observed.TargetOf(p)
+		log := observed.Target.Of(target)
+		// A truncated partition needs a reset first, which copies the records of a committed transaction again. An earlier
+		// abort marker would take the offset of the lost commit marker, and could hide the loss from the worker.
+		if !started || log.Err != nil || log.LastStable >= log.End || observed.TargetLost(p) {
+			continue
+		}
+
+		// The checkpoint was read before the log, so a write between two ListOffsets requests causes no finding.
+		required := checkpoint.TargetOffset
+		if !observed.Exclusive(p) { // other producers may run transactions, so only one from before a failback counts
+			required = min(required, observed.Promotions.Returned[p.Topic].Start(checkpoint.TargetTopicID, p.Partition))
+		}
+		if log.LastStable < required {
+			found.AddPartition(rule, p, "the transaction is open "+observed.Target.DescribeOpenTransaction(target))
+		}
+	}
+	return found
 }
