@@ -23,6 +23,8 @@ type application struct {
 	// The sorted source topics that it writes. The route mirrors the outputs, or will after its next discovery.
 	outputs, unmirrored []string
 	renamed             []string // the internal topics that have another name on the target, where the application would not use them
+	// selected is the result of Mirror.Selected for outputs and unmirrored, as of the time when they were set.
+	selected map[string]string
 	// suspected holds the mirrored topics that it does not read, if it has no internal topic from which its outputs can
 	// be found.
 	suspected []string
@@ -30,6 +32,13 @@ type application struct {
 }
 
 func (a *application) stateful() bool { return a.streams || len(a.named) > 0 }
+
+// selectionChanged reports whether a topic that the application writes was added to the route, or removed from it. An idle
+// application would otherwise keep its conditions until the next survey.
+func (a *application) selectionChanged(mirror Mirror) bool {
+	written := slices.Concat(a.outputs, a.unmirrored)
+	return len(written) > 0 && !maps.Equal(a.selected, mirror.Selected(written))
+}
 
 // isStreamsMetadata reports whether Kafka Streams has written the metadata string of an offset. The string is in base64,
 // and has a version, the stream time, and in version 2 a map from names to the times up to which results were emitted
@@ -100,6 +109,7 @@ func (r *round) findApplications(ctx context.Context) error {
 		read := r.source.offsets[name].Offsets
 		m.streams = m.streams || r.isStreams(name, read)
 		due = due || m.commits == nil && len(read) > 0 || m.stateful() && (survey || !m.results.safe.has(read))
+		due = due || m.selectionChanged(r.deps.Mirror)
 	}
 
 	if !due || r.source.err != nil {
@@ -195,6 +205,7 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]str
 	known := slices.Concat(remembered.outputs, remembered.unmirrored)
 	remembered.outputs = nil
 	remembered.unmirrored = nil
+	remembered.selected = map[string]string{}
 	remembered.unknown = "it writes no topic that is known, apart from its internal topics"
 	unmatched := ""
 	for _, pattern := range remembered.named {
@@ -215,6 +226,9 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]str
 			remembered.outputs = append(remembered.outputs, topic)
 		default:
 			remembered.unmirrored = append(remembered.unmirrored, topic)
+		}
+		if target, mirrored := selected[topic]; mirrored {
+			remembered.selected[topic] = target
 		}
 		if len(remembered.named) > 0 || !slices.Contains(groups.StreamsGroups(topic), name) {
 			remembered.unknown = ""
