@@ -424,7 +424,9 @@ func hasRemovedTopic(ctx context.Context, env *environment, reverse direction) (
 	promoted := env.promotions.State().Promoted
 	for target, source := range sources {
 		retired := promoted[source] != nil && promoted[source].StandbyRetired()
-		if source == "" || retired || back.Promoted[target] != nil || !back.excluded(target) {
+		// The topic need not be excluded. `topics add` ends the exclusion before the snapshot lists the topic as mirrored, and
+		// the direction must not be removed in between.
+		if source == "" || retired || back.Promoted[target] != nil {
 			continue
 		}
 		inReverse, err := reverse.topicHistory(ctx, target)
