@@ -47,7 +47,8 @@ type sendSide struct {
 	marking  bool         // markers await a response; they precede all batches in flight
 	// incomplete is set when a takeover has removed records from the queue because the target reported that it has them.
 	// That report is not verified yet. If it turns out to be wrong, the records must be fetched again.
-	incomplete bool
+	incomplete   bool
+	firstRemoved time.Time // timestamp of the first removed record; valid only while incomplete is set
 
 	splitBytes int // larger batches are split because they do not fit into a request; 0 = unlimited
 	excess     int // size of the batch that was rejected as too large, if it exceeds the known limit; otherwise 0
@@ -278,6 +279,27 @@ func (o *sendSide) findTargetEnd() (last, next uint64) {
 	return last, noEntry
 }
 
+// oldest returns the timestamp of the first record after the checkpoint, and whether such a record has been queued.
+// Records that a takeover has removed from the queue still count. The takeover has only counted them, so the target may
+// lack them if compaction has removed earlier records from the source.
+func (o *sendSide) oldest() (time.Time, bool) {
+	if o.incomplete {
+		return o.firstRemoved, true
+	}
+	for i := o.queue.head; i < o.queue.tail; i++ {
+		if e := o.queue.at(i); len(e.batch) > 0 {
+			return e.firstTime(), true
+		}
+	}
+	return time.Time{}, false
+}
+
+// markIncomplete must be called before a takeover removes records from the queue.
+func (o *sendSide) markIncomplete() {
+	o.firstRemoved, _ = o.oldest()
+	o.incomplete = true
+}
+
 // dropStored frees queued batches that have already been copied to the target, and passes them to the offset map. It
 // frees only batches before the given index. It keeps the records of the target's last batch, because that batch may
 // have to be resent. The checkpoint does not move, so the freed batches can be fetched again if the target reported a
@@ -287,7 +309,7 @@ func (o *sendSide) dropStored(last uint64, offsetMap *mapTracker) {
 	start := o.takeover.LastBatchStart()
 	for q.head < last && (start < 0 || offsets.Ahead(q.at(q.head).end(), start) >= 0) {
 		if e := q.at(q.head); e.records > 0 {
-			o.incomplete = true
+			o.markIncomplete()
 			o.takeover.Dropped(e.sequenced())
 		}
 		offsetMap.pass(q.at(q.head))
@@ -327,6 +349,7 @@ func (o *sendSide) rebuild(first, last uint64, from batch.Producer) *route.Parti
 			"expected the rebuilt data to be exactly one batch of %d records", item.first, records))
 	}
 
+	o.markIncomplete()
 	o.mem.release(item)
 	item.single = false // item.first is no longer the offset of the first record
 	item.batch = pieces[0].Batch
@@ -341,6 +364,5 @@ func (o *sendSide) rebuild(first, last uint64, from batch.Producer) *route.Parti
 		earlier := o.queue.at(i)
 		earlier.records = max(0, min(earlier.records, int32(offsets.Ahead(earlier.seq, from.Sequence))))
 	}
-	o.incomplete = true
 	return nil
 }

@@ -176,15 +176,12 @@ func (l *Lane) caughtUpLocked() bool {
 		(l.out.takeover.Failures() == 0 || end <= l.pos.checkpoint.SourceOffset)
 }
 
-// oldestQueuedLocked returns the timestamp of the first queued record, which is the oldest fetched record that the
-// target has not acknowledged. It returns the zero time if there is no such record or the record has no timestamp. The
-// timestamp is read only for a status request, so it adds no work for each batch.
+// oldestQueuedLocked returns the timestamp of the oldest fetched record that the target has not acknowledged. It
+// returns the zero time if there is no such record or the record has no timestamp. The timestamp is read on demand, so
+// it adds no work for each batch.
 func (l *Lane) oldestQueuedLocked() time.Time {
-	q := &l.out.queue
-	for i := q.head; i < q.tail; i++ {
-		if e := q.at(i); len(e.batch) > 0 {
-			return e.firstTime()
-		}
+	if oldest, ok := l.out.oldest(); ok {
+		return oldest
 	}
 	for i := range l.in.entries {
 		if e := &l.in.entries[i]; len(e.batch) > 0 {
