@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // fakeCluster is the local backend with simulated workers, which reach their assigned states at once, and with hooks to
@@ -399,33 +400,24 @@ func (k *fakeKafka) set(change func()) {
 
 // fakeCheckpoints is an in-memory checkpoint store.
 type fakeCheckpoints struct {
+	storetest.Documents
+
 	mu    sync.Mutex
 	at    map[route.Partition]route.Offset
 	reads map[route.Partition]int
 
-	topicID   route.TopicID // the topic ID in every checkpoint
-	stored    offsets.Route
-	saveErr   error
-	documents sync.Map
+	topicID route.TopicID // the topic ID in every checkpoint
+	stored  offsets.Route
+	saveErr error
 }
 
-func (f *fakeCheckpoints) LoadDocuments(_ context.Context, names ...string) (offsets.Documents, error) {
-	found := offsets.Documents{}
-	for _, name := range names {
-		if text, stored := f.documents.Load(name); stored {
-			found[name] = text.([]byte)
-		}
-	}
-	return found, nil
-}
-
-func (f *fakeCheckpoints) SwapDocument(_ context.Context, name string, _, next []byte) error {
+func (f *fakeCheckpoints) SwapDocument(ctx context.Context, name string, old, next []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.saveErr == nil {
-		f.documents.Store(name, next)
+	if f.saveErr != nil {
+		return f.saveErr
 	}
-	return f.saveErr
+	return f.Documents.SwapDocument(ctx, name, old, next)
 }
 
 func (f *fakeCheckpoints) Route(context.Context) (offsets.Route, error) {

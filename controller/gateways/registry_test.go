@@ -1,9 +1,7 @@
 package gateways
 
 import (
-	"bytes"
 	"context"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,33 +11,23 @@ import (
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
 type store struct {
-	documents sync.Map
-	err       error // of every write
-}
+	storetest.Documents
 
-func (s *store) LoadDocuments(_ context.Context, names ...string) (offsets.Documents, error) {
-	found := offsets.Documents{}
-	for _, name := range names {
-		if text, stored := s.documents.Load(name); stored {
-			found[name] = text.([]byte)
-		}
-	}
-	return found, nil
+	err error // of every write
 }
 
 func (s *store) SwapDocument(ctx context.Context, name string, old, next []byte) error {
-	if now, _ := s.LoadDocuments(ctx, name); !bytes.Equal(now[name], old) {
-		return offsets.ErrConflict
-	} else if s.err == nil {
-		s.documents.Store(name, next)
+	if s.err != nil {
+		return s.err
 	}
-	return s.err
+	return s.Documents.SwapDocument(ctx, name, old, next)
 }
 
 // leader is the registry of one term.

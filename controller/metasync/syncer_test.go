@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,6 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // fixture is a Syncer for the topic "orders", between two in-memory clusters.
@@ -39,21 +39,12 @@ type fixture struct {
 
 // faultyStore has a checkpoint for every partition. Its writes can be made to fail.
 type faultyStore struct {
-	documents        sync.Map
+	storetest.Documents
+
 	padding, failing atomic.Bool
 }
 
 func (*faultyStore) Route(context.Context) (offsets.Route, error) { return offsets.Route{}, nil }
-
-func (s *faultyStore) LoadDocuments(_ context.Context, names ...string) (offsets.Documents, error) {
-	found := offsets.Documents{}
-	for _, name := range names {
-		if text, stored := s.documents.Load(name); stored {
-			found[name] = []byte(text.(string))
-		}
-	}
-	return found, nil
-}
 
 func (s *faultyStore) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	found := map[route.Partition]offsets.Checkpoint{}
@@ -66,14 +57,11 @@ func (s *faultyStore) Load(_ context.Context, parts []route.Partition) (map[rout
 	return found, nil
 }
 
-func (s *faultyStore) SwapDocument(_ context.Context, name string, old, next []byte) error {
+func (s *faultyStore) SwapDocument(ctx context.Context, name string, old, next []byte) error {
 	if s.failing.Load() {
 		return offsets.ErrUnavailable
 	}
-	if _, found := s.documents.LoadOrStore(name, string(next)); found && !s.documents.CompareAndSwap(name, string(old), string(next)) {
-		return offsets.ErrConflict
-	}
-	return nil
+	return s.Documents.SwapDocument(ctx, name, old, next)
 }
 
 // connect starts an in-memory cluster that has the given topics.
