@@ -78,6 +78,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 
 		AddsPartitions: cfg.AddsPartitions,
 		SharedTargets:  func() map[string]bool { return env.watcher.Foreign.SharedTargets() },
+		Search:         func(observed *observe.Observation) observe.Search { return env.watcher.Foreign.Search(observed) },
 		CompareStarts:  starts.Compare,
 	})
 

@@ -17,6 +17,7 @@ const (
 	acceptedGaps  = "accepted gaps"
 	differentKeys = "keys that may differ"
 	unattributed  = "any duplicates or records of other producers on the target"
+	replaced      = "any copies that other producers have replaced after a leader election on the target"
 	outlived      = "any old records that only the target retains"
 	uncompared    = "the last records of idle partitions that could not be compared"
 )
@@ -75,6 +76,7 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
 		unattributed:  started && (hadRecords || !part.FullySearched(targetStart)),
 		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0 || mayBeDeleted,
+		replaced:      started && mayBeReplaced(observed, p),
 		outlived:      started && deletedOnSource,
 		acceptedGaps:  hasAcceptedGap,
 		differentKeys: mayDiffer,
@@ -85,6 +87,14 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	}
 	slices.Sort(all)
 	return all
+}
+
+// mayBeReplaced reports whether the target can have lost copies in a leader election without a known gap.
+func mayBeReplaced(observed *observe.Observation, p route.Partition) bool {
+	part := observed.Cut(p)
+	log := observed.Target.Of(part.Target)
+	elected := observed.Target.LeaderEpoch(part.Target) > max(0, part.Checkpoint.ProducerStart.LeaderEpoch)
+	return elected && log.Start < log.End && (observed.Search.Unexamined[p] || !part.ShowsRegrowth(log.Start))
 }
 
 // noteFinding adds a difference to NotCounted that no partition shows.

@@ -32,6 +32,18 @@ type ForeignWatcher struct {
 	merged   map[string]bool               // the latest result of Deps.MergedTargets
 	mergedAt time.Time                     // when merged was read
 	examined map[route.Partition]candidate // what was read already
+	failures map[route.Partition]searchFailure
+}
+
+// failureTolerance is how long the periodic search of a partition may fail before the status shows it. A single failure is
+// normal during a rolling restart.
+const failureTolerance = 30 * time.Second
+
+// searchFailure describes the consecutive failures of the search of a partition.
+type searchFailure struct {
+	err      error
+	since    time.Time
+	reported bool
 }
 
 // candidate is a target partition that has other offsets between or after the copies.
@@ -116,18 +128,18 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	if err != nil {
 		return err
 	}
-	return w.examineExcept(ctx, observed, func(p route.Partition) bool {
+	return w.examineExcept(ctx, observed, failureTolerance, func(p route.Partition) bool {
 		return written[p.Topic] && !slices.Contains(equal[p.Topic], p.Partition)
 	})
 }
 
-// Examine is like Check, for the topics of an observation that has just been made.
+// Examine is like Check, for the topics of an observation that has just been made. Search reports its failures at once.
 func (w *ForeignWatcher) Examine(ctx context.Context, observed *observe.Observation) error {
-	return w.examineExcept(ctx, observed, func(route.Partition) bool { return false })
+	return w.examineExcept(ctx, observed, 0, func(route.Partition) bool { return false })
 }
 
 func (w *ForeignWatcher) examineExcept(
-	ctx context.Context, observed *observe.Observation, omitted func(route.Partition) bool,
+	ctx context.Context, observed *observe.Observation, tolerance time.Duration, omitted func(route.Partition) bool,
 ) error {
 	// The workers are read after the logs, so that they have seen the acknowledgements of their own records.
 	verdict, err := w.deps.Observer.Workers(ctx)
@@ -136,11 +148,57 @@ func (w *ForeignWatcher) examineExcept(
 	}
 	observed = observed.WithStatus(verdict, time.Now())
 
-	foreignErr := w.findForeign(ctx, observed, omitted)
-	regrowthErr := w.regrowth.check(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
+	candidates := candidatesOf(observed)
+	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { return omitted(p) })
+	unread, err := w.findForeign(ctx, observed, candidates)
+	failed := w.regrowth.check(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
 		return w.store(ctx, observed.Promotions, found)
 	})
-	return errors.Join(foreignErr, regrowthErr)
+	maps.Copy(failed, unread)
+	if err != nil {
+		for p := range candidates {
+			failed[p] = err
+		}
+	}
+
+	if errors.Is(ctx.Err(), context.Canceled) { // a canceled command shows nothing about the target
+		return ctx.Err()
+	}
+	w.setFailures(observed, failed, tolerance)
+	return err
+}
+
+// setFailures replaces the failures of the observed topics.
+func (w *ForeignWatcher) setFailures(observed *observe.Observation, failed map[route.Partition]error, tolerance time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if observed.Status.Route.Unreachable == "" { // during an outage, the search skips the partitions
+		maps.DeleteFunc(w.failures, func(p route.Partition, _ searchFailure) bool {
+			return observed.Selects(p.Topic) && failed[p] == nil
+		})
+	}
+	for p, err := range failed {
+		failure, repeated := w.failures[p]
+		if !repeated {
+			failure.since = time.Now()
+		}
+		failure.err = err
+		failure.reported = failure.reported || time.Since(failure.since) >= tolerance
+		w.failures[p] = failure
+	}
+}
+
+// Search returns the parts of an observation that the searches have not covered. It does no I/O.
+func (w *ForeignWatcher) Search(observed *observe.Observation) observe.Search {
+	search := observe.Search{Failed: map[route.Partition]error{}, Unexamined: w.regrowth.unexamined(observed)}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for p, failure := range w.failures {
+		if failure.reported {
+			search.Failed[p] = failure.err
+		}
+	}
+	return search
 }
 
 // store adds gaps, by source topic. before is the state from before the logs were read.
@@ -154,23 +212,22 @@ func (w *ForeignWatcher) store(ctx context.Context, before *history.State, found
 	})
 }
 
+// findForeign stores the gaps of the candidates, and returns the errors of single partitions.
 func (w *ForeignWatcher) findForeign(
-	ctx context.Context, observed *observe.Observation, omitted func(route.Partition) bool,
-) error {
+	ctx context.Context, observed *observe.Observation, candidates map[route.Partition]candidate,
+) (map[route.Partition]error, error) {
 	finder := w.deps.Finder
-	candidates := candidatesOf(observed)
-	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { return omitted(p) })
 	unread, err := w.toRead(ctx, observed, candidates)
 	if err != nil || len(unread) == 0 {
-		return err
+		return nil, err
 	}
 	found, failed, err := finder.FindForeign(ctx, finder.Target, observed.Target, unread)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	if err = w.store(ctx, observed.Promotions, found); err != nil {
-		return err
+		return nil, err
 	}
 
 	shared := w.SharedTargets()
@@ -182,7 +239,7 @@ func (w *ForeignWatcher) findForeign(
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.examined = candidates
-	return nil
+	return failed, nil
 }
 
 // toRead returns the target partitions of the candidates that have changed, unless other deployments merge topics there.

@@ -2,6 +2,8 @@ package gaps
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,10 +17,10 @@ import (
 const (
 	// outageDelay is the time after which the status of a partition shows an outage of the source.
 	outageDelay = 30 * time.Second
-	// A check examines at most the latest maxElections leader epochs of maxElected partitions. These limits spread the
-	// fetches of a new leader, which does not know what its predecessor has examined.
-	maxElections = 8
-	maxElected   = 512
+	// maxPastElections limits the fetches of a new leader, which does not know what its predecessor has examined.
+	maxPastElections = 8
+	// partitionsPerRound is the number of partitions after which a check keeps its progress, because it may time out.
+	partitionsPerRound = 512
 )
 
 // regrowthDetector finds the copies that the target has lost, and whose offsets another producer has filled again. If the
@@ -38,72 +40,119 @@ type examined struct {
 	acked       route.Offset
 	doneEpoch   int32 // the elections up to this leader epoch need no further check
 	at          time.Time
+	// The elections up to skippedEpoch are not examined. They can have replaced the offsets before coveredFrom.
+	skippedEpoch int32
+	coveredFrom  route.Offset
 }
 
-// check passes the gaps that it finds to store, by source topic. The next check repeats a partition that has failed.
+// check passes the gaps that it finds to store, by source topic. It returns the errors by source partition. The next check
+// repeats a partition that has failed.
 func (d *regrowthDetector) check(
 	ctx context.Context, target *boundary.Cluster, observed *observe.Observation, store func(map[string][]offsets.Gap) error,
-) error {
+) map[route.Partition]error {
 	due := d.due(observed)
-	found := map[string][]offsets.Gap{}
-	for age := int32(maxElections - 1); age >= 0; age-- {
-		for topic, gaps := range examineElections(ctx, target, observed, due, age) {
-			found[topic] = append(found[topic], gaps...)
+	failed := map[route.Partition]error{}
+	for chunk := range slices.Chunk(slices.SortedFunc(maps.Keys(due), route.Partition.Compare), partitionsPerRound) {
+		round := electionRound{due: map[route.Partition]*examined{}, found: map[string][]offsets.Gap{}, failed: failed}
+		var elections int32
+		for _, p := range chunk {
+			round.due[p] = due[p]
+			elections = max(elections, due[p].leaderEpoch-due[p].doneEpoch)
 		}
-	}
-	if len(found) > 0 {
-		if err := store(found); err != nil {
-			return err
+		for age := elections - 1; age >= 0; age-- {
+			round.examine(ctx, target, observed, age)
 		}
-	}
 
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for p, state := range due {
-		state.at = time.Now()
-		d.seen[p] = *state
+		var err error
+		if len(round.found) > 0 {
+			err = store(round.found)
+		}
+		d.mu.Lock()
+		for p, state := range round.due {
+			if err != nil {
+				failed[p] = err
+				continue
+			}
+			state.at = time.Now()
+			d.seen[p] = *state
+		}
+		d.mu.Unlock()
 	}
-	return nil
+	return failed
 }
 
-// examineElections examines the leader epochs that precede the current ones by age, and returns the gaps by source topic.
-// It updates due, and removes the partitions that the next check must repeat.
-func examineElections(
-	ctx context.Context, target *boundary.Cluster, observed *observe.Observation, due map[route.Partition]*examined, age int32,
-) map[string][]offsets.Gap {
+// unexamined returns observe.Search.Unexamined.
+func (d *regrowthDetector) unexamined(observed *observe.Observation) map[route.Partition]bool {
+	found := map[route.Partition]bool{}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, p := range observed.Partitions {
+		checkpoint := observed.CheckpointOf(p)
+		target := observed.TargetOf(p)
+		epoch := observed.Target.LeaderEpoch(target)
+		state := d.seen[p]
+		sameLog := state.target == target && state.topic == checkpoint.TargetTopicID
+		current := epoch <= state.doneEpoch || epoch == state.leaderEpoch && checkpoint.TargetOffset == state.acked
+		if !sameLog || !current || observed.Target.Of(target).Start < state.coveredFrom {
+			found[p] = true
+		}
+	}
+	return found
+}
+
+// electionRound examines the elections of some partitions, from the oldest to the latest.
+type electionRound struct {
+	due      map[route.Partition]*examined // without the partitions that the next check must repeat
+	previous map[route.Partition]boundary.Election
+	found    map[string][]offsets.Gap // by source topic
+	failed   map[route.Partition]error
+}
+
+// examine examines the leader epochs that precede the current ones by age.
+func (r *electionRound) examine(ctx context.Context, target *boundary.Cluster, observed *observe.Observation, age int32) {
 	var parts []boundary.CutPartition
 	epochs := map[route.Partition]int32{}
-	for p, state := range due {
+	for p, state := range r.due {
 		if epoch := state.leaderEpoch - age; epoch > state.doneEpoch {
 			parts = append(parts, observed.Cut(p))
 			epochs[state.target] = epoch
 		}
 	}
 	if len(parts) == 0 {
-		return nil
+		return
 	}
-	elections, failed := target.ExamineElections(ctx, parts, epochs)
+	elections, failed := target.ExamineElections(ctx, parts, epochs, r.previous)
+	r.previous = elections
+	maps.Copy(r.failed, failed)
 
-	found := map[string][]offsets.Gap{}
 	for i := range parts {
 		p := parts[i].Checkpoint.Partition
-		state := due[p]
+		state := r.due[p]
 		replaced := elections[p].Replaced
 		lost := replaced.From < replaced.To
 		// During an outage of the source, the applications may move early. The failover then finds the loss.
 		sourceUp := state.acked > replaced.To || observed.Source.Of(p).Err == nil || time.Since(state.at) >= outageDelay
 		if failed[p] != nil || lost && !sourceUp {
-			delete(due, p)
+			delete(r.due, p)
 			continue
 		}
 		if lost {
-			found[p.Topic] = append(found[p.Topic], parts[i].ReplacedGaps(replaced)...)
+			r.found[p.Topic] = append(r.found[p.Topic], parts[i].ReplacedGaps(replaced)...)
 		}
-		if !elections[p].Pending {
-			state.doneEpoch = epochs[state.target]
-		}
+		state.add(epochs[state.target], elections[p])
 	}
-	return found
+}
+
+// add records that the election of a leader epoch was examined.
+func (e *examined) add(epoch int32, election boundary.Election) {
+	if election.Start < 0 {
+		e.coveredFrom = e.acked
+	} else if e.skippedEpoch > 0 && epoch == e.skippedEpoch+1 {
+		e.coveredFrom = election.Start
+	}
+	if !election.Pending {
+		e.doneEpoch = epoch
+	}
 }
 
 // due returns the partitions that have an election to examine, each with the time of its previous check.
@@ -123,17 +172,20 @@ func (d *regrowthDetector) due(observed *observe.Observation) map[route.Partitio
 		earlier := d.seen[p]
 		if earlier.target != target || earlier.topic != checkpoint.TargetTopicID || epoch < earlier.leaderEpoch {
 			earlier = examined{target: target, topic: checkpoint.TargetTopicID, at: time.Now()}
+			if skipped := epoch - maxPastElections; skipped > max(0, checkpoint.ProducerStart.LeaderEpoch) {
+				earlier.skippedEpoch = skipped
+				earlier.doneEpoch = skipped
+			}
 			d.seen[p] = earlier
 		}
 		now := earlier
 		now.leaderEpoch = epoch
 		now.acked = checkpoint.TargetOffset
 		now.doneEpoch = max(now.doneEpoch, checkpoint.ProducerStart.LeaderEpoch)
-		switch {
-		case now == earlier || epoch <= now.doneEpoch:
+		if now == earlier || epoch <= now.doneEpoch {
 			now.at = time.Now()
 			d.seen[p] = now
-		case len(due) < maxElected:
+		} else {
 			due[p] = &now
 		}
 	}

@@ -76,8 +76,12 @@ func NewWatcher(poll time.Duration, deps Deps) *Watcher {
 		deps:       deps,
 		table:      deps.Finder.Table,
 		promotions: deps.Finder.Promotions,
-		Foreign:    &ForeignWatcher{deps: deps, regrowth: regrowthDetector{seen: map[route.Partition]examined{}}},
-		reported:   map[string]report{},
+		Foreign: &ForeignWatcher{
+			deps:     deps,
+			regrowth: regrowthDetector{seen: map[route.Partition]examined{}},
+			failures: map[route.Partition]searchFailure{},
+		},
+		reported: map[string]report{},
 	}
 }
 

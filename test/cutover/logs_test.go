@@ -521,3 +521,75 @@ func TestReportNamesRecordsThatOnlyOneClusterRetains(t *testing.T) {
 		require.Empty(t, notes["intact"])
 	})
 }
+
+// elect raises the leader epochs of all partitions of an embedded cluster.
+func (s *site) elect(times int) {
+	for range times {
+		s.fake.ShufflePartitionLeaders()
+	}
+}
+
+func TestUnreadableElectionIsNotShownAsReady(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.produce("orders", 2)
+		m := w.run()
+		m.checkpointed()
+		deny := func() (restore func()) {
+			fault := w.b.fake.Fault(kfake.Fault{
+				Keys: []kmsg.Key{kmsg.OffsetForLeaderEpoch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1,
+			})
+			w.b.elect(1)
+			return fault.Remove
+		}
+
+		restore := deny()
+		since := time.Now()
+		m.awaitVerdict(m.Route, func(s *api.Status) bool {
+			require.False(t, status.Has(s.Route.Conditions, status.ClustersNotCompared), "a short failure is normal")
+			return time.Since(since) > 25*time.Second
+		})
+		m.awaitCondition(status.ClustersNotCompared, true)
+		m.agreeOnBlockers()
+		restore()
+		m.awaitProblems()
+
+		deny()
+		require.Contains(t, codes(m.checkpointed().Warnings), status.ClustersNotCompared)
+		require.Equal(t, status.NotReady, m.currentVerdict().Failover)
+		require.Contains(t, codes(m.do(cutover.Promote).Warnings), status.ClustersNotCompared)
+	})
+}
+
+func TestReportNamesElectionsThatCanHideALoss(t *testing.T) {
+	for name, test := range map[string]struct {
+		route     string
+		elections int
+		want      bool
+	}{
+		"examined":      {elections: 12},
+		"at least once": {route: "delivery: at-least-once", elections: 1, want: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.route = test.route
+				w.a.create("orders", 1)
+				w.a.produce("orders", 2)
+				m := w.run()
+				require.NotContains(t, fmt.Sprint(m.checkpointed().Totals.NotCounted), "election")
+
+				w.b.elect(test.elections)
+				w.a.produce("orders", 2)
+				plan := m.checkpointed()
+				require.Equal(t, test.want, strings.Contains(fmt.Sprint(plan.Totals.NotCounted), "election"))
+
+				m.Stop() // the next leader examines only the latest elections
+				m = w.run()
+				m.caughtUp()
+				plan = m.do(cutover.Promote)
+				require.Contains(t, fmt.Sprint(plan.Totals.NotCounted), "election")
+				require.NotContains(t, codes(plan.Warnings), status.ClustersNotCompared)
+			})
+		})
+	}
+}

@@ -53,7 +53,11 @@ func FindBoundaries(
 	targetLogs := logscan.OpenAll(ctx, target.Client, targets)
 	defer sourceLogs.Close()
 	defer targetLogs.Close()
-	epochs := source.epochEnds(ctx, sourceLogs, parts)
+	copiedIn := map[route.Partition]int32{}
+	for i := range parts {
+		copiedIn[parts[i].Checkpoint.Partition] = parts[i].Checkpoint.LeaderEpoch
+	}
+	epochs := source.epochEnds(ctx, sourceLogs, copiedIn)
 
 	return EachPartition(parts, func(part *CutPartition) (found Boundary, err error) {
 		checkpoint := &part.Checkpoint
@@ -112,19 +116,19 @@ func FindBoundaries(
 func (c *Cluster) IntactUntil(
 	ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint,
 ) (map[route.Partition]route.Offset, error) {
-	var parts []CutPartition
+	epochs := map[route.Partition]int32{}
 	intact := map[route.Partition]route.Offset{}
 	for p, checkpoint := range checkpoints {
-		parts = append(parts, CutPartition{Checkpoint: checkpoint})
+		epochs[p] = checkpoint.LeaderEpoch
 		intact[p] = checkpoint.SourceOffset
 	}
-	if len(parts) == 0 {
+	if len(epochs) == 0 {
 		return intact, nil
 	}
 	logs := logscan.OpenAll(ctx, c.Client, slices.Collect(maps.Keys(checkpoints)))
 	defer logs.Close()
 
-	for p, epoch := range c.epochEnds(ctx, logs, parts) {
+	for p, epoch := range c.epochEnds(ctx, logs, epochs) {
 		if epoch.Err != nil {
 			return nil, fmt.Errorf("find the end of the leader epoch of %s on %s: %w", p, c.Name, epoch.Err)
 		}
@@ -135,20 +139,19 @@ func (c *Cluster) IntactUntil(
 	return intact, nil
 }
 
-// epochEnds returns the end offsets of the checkpoints' leader epochs, where the brokers support leader epochs.
+// epochEnds returns the end offset of one leader epoch of each partition, where the brokers support leader epochs.
 func (c *Cluster) epochEnds(
-	ctx context.Context, logs *logscan.Set, parts []CutPartition,
+	ctx context.Context, logs *logscan.Set, epochs map[route.Partition]int32,
 ) map[route.Partition]wire.EpochEnd {
 	byLeader := map[int32][]wire.EpochQuery{}
 	ends := map[route.Partition]wire.EpochEnd{}
-	for i := range parts {
-		at := &parts[i].Checkpoint
-		switch log, err := logs.Log(at.Partition, false); {
-		case at.LeaderEpoch < 0 || logscan.IsMissing(err):
+	for p, epoch := range epochs {
+		switch log, err := logs.Log(p, false); {
+		case epoch < 0 || logscan.IsMissing(err):
 		case err != nil:
-			ends[at.Partition] = wire.EpochEnd{Err: err}
+			ends[p] = wire.EpochEnd{Err: err}
 		default:
-			query := wire.EpochQuery{Partition: at.Partition, CurrentLeaderEpoch: -1, LeaderEpoch: at.LeaderEpoch}
+			query := wire.EpochQuery{Partition: p, CurrentLeaderEpoch: -1, LeaderEpoch: epoch}
 			byLeader[log.Leader()] = append(byLeader[log.Leader()], query)
 		}
 	}

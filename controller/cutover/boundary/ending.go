@@ -198,7 +198,7 @@ func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, targ
 
 	ending, err := readEnding(ctx, log, &part.Checkpoint, target.Filled)
 	if err == nil && ending.replacedIn > 0 {
-		epochs := target.epochEnds(ctx, logs, []CutPartition{part.targetIn(ending.replacedIn - 1)})
+		epochs := target.epochEnds(ctx, logs, map[route.Partition]int32{part.Target: ending.replacedIn - 1})
 		// A failed query must not delay a failover. FindBoundaries finds the loss when the source can be read.
 		if epoch, known := epochs[part.Target]; known && epoch.Err == nil {
 			ending, err = target.beforeRegrowth(ctx, log, &part.Checkpoint, ending, epoch.End)

@@ -110,7 +110,7 @@ func narrowUnproven(
 			}
 			return true, nil
 		})
-		if err != nil && !readDenied(err) {
+		if err != nil {
 			return nil, err
 		}
 

@@ -3,8 +3,6 @@ package boundary
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -45,14 +43,14 @@ func (c *Cluster) SetProducerStarts(
 	ctx context.Context, seeds []offsets.Checkpoint, listed *logscan.Snapshot, targetName func(string) string,
 ) {
 	targets := make([]route.Partition, len(seeds))
-	queries := make([]CutPartition, len(seeds))
+	epochs := map[route.Partition]int32{}
 	for i := range seeds {
 		targets[i] = route.Partition{Topic: targetName(seeds[i].Partition.Topic), Partition: seeds[i].TargetPartition()}
-		queries[i].Checkpoint = offsets.Checkpoint{Partition: targets[i], LeaderEpoch: listed.LeaderEpoch(targets[i])}
+		epochs[targets[i]] = listed.LeaderEpoch(targets[i])
 	}
 	logs := logscan.OpenAll(ctx, c.Client, targets)
 	defer logs.Close()
-	ends := c.epochEnds(ctx, logs, queries)
+	ends := c.epochEnds(ctx, logs, epochs)
 
 	for i, target := range targets {
 		epoch := int32(-1)
@@ -63,9 +61,22 @@ func (c *Cluster) SetProducerStarts(
 	}
 }
 
-// targetIn returns the argument of Cluster.epochEnds for a leader epoch of the target partition.
-func (p *CutPartition) targetIn(epoch int32) CutPartition {
-	return CutPartition{Checkpoint: offsets.Checkpoint{Partition: p.Target, LeaderEpoch: epoch}}
+// ShowsRegrowth reports whether the checkpoint would contradict a batch that has replaced any one of the copies. start is
+// the log start offset of the target.
+func (p *CutPartition) ShowsRegrowth(start route.Offset) bool {
+	checkpoint := &p.Checkpoint
+	first := max(start, checkpoint.StartPosition().Target)
+	producer := checkpoint.ProducerStart
+	otherProducerID := producer.LeaderEpoch < 0 && first < producer.Offset // of a padding, or of an earlier worker
+	if !checkpoint.Idempotent() || otherProducerID {
+		return false
+	}
+	for span := range checkpoint.Unmapped() {
+		if max(span.Target, first, producer.Offset) < span.TargetEnd {
+			return false
+		}
+	}
+	return true
 }
 
 // beforeRegrowth returns the ending that a log had at the end offset of a leader epoch. It keeps the given ending if a
@@ -90,6 +101,8 @@ func (c *Cluster) beforeRegrowth(
 
 // Election is the result of examining the start of a leader epoch of a target partition.
 type Election struct {
+	// Start is the first offset of the epoch. It is negative if the broker does not know it.
+	Start route.Offset
 	// Replaced holds the target offsets that were lost and filled again. It is empty after a clean election.
 	Replaced route.Range
 	// Pending is true if the checkpoint has not passed the start of the epoch. A later checkpoint can still show a loss.
@@ -97,28 +110,34 @@ type Election struct {
 }
 
 // ExamineElections examines one leader epoch of each target partition. epochs is by target partition, and the results
-// are by source partition. A broker that does not support or permit the requests shows no loss.
+// are by source partition. earlier has the results for the preceding epochs and the same checkpoints.
+//
+// Epochs that have no records, or whose records were deleted, have the same start offset. Only the first of them is read.
 func (c *Cluster) ExamineElections(
-	ctx context.Context, parts []CutPartition, epochs map[route.Partition]int32,
+	ctx context.Context, parts []CutPartition, epochs map[route.Partition]int32, earlier map[route.Partition]Election,
 ) (map[route.Partition]Election, map[route.Partition]error) {
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, c.Client, targets)
 	defer logs.Close()
-	queries := map[route.Partition]CutPartition{} // source partitions can share a target partition
-	for i := range parts {
-		queries[parts[i].Target] = parts[i].targetIn(epochs[parts[i].Target] - 1)
+	preceding := map[route.Partition]int32{}
+	for target, epoch := range epochs {
+		preceding[target] = epoch - 1
 	}
-	ends := c.epochEnds(ctx, logs, slices.Collect(maps.Values(queries)))
+	ends := c.epochEnds(ctx, logs, preceding)
 
 	return EachPartition(parts, func(part *CutPartition) (Election, error) {
 		previous, known := ends[part.Target]
-		var election Election
+		election := Election{Start: route.NoOffset}
 		err := previous.Err
 		if known && err == nil && previous.End >= 0 {
+			election.Start = previous.End
 			election.Pending = previous.End >= part.Checkpoint.TargetOffset
-			election.Replaced, err = part.replacedFrom(ctx, logs, previous.End)
+			if read, found := earlier[part.Checkpoint.Partition]; !found || read.Start != election.Start {
+				election.Replaced, err = part.replacedFrom(ctx, logs, election.Start)
+			}
 		}
-		if err != nil && !readDenied(err) {
+		expected := readDenied(err) && !part.Checkpoint.Idempotent() // at-least-once delivery needs no Read ACL
+		if err != nil && !expected {
 			return Election{}, fmt.Errorf("examine a leader election of %s on %s: %w", part.Target, c.Name, err)
 		}
 		return election, nil

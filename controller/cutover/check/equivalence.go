@@ -1,10 +1,12 @@
 package check
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -18,10 +20,22 @@ func Equivalent(observed *observe.Observation) finding.Set {
 		RebuildsComplete(observed),
 		Gaps(observed, finding.Fails),
 		LogStarts(observed),
+		failedSearches(observed),
 		targetTransactions(observed),
 		SamePartitions(observed),
 		Keys(observed),
 	)
+}
+
+// failedSearches reports the partitions that may have gaps which are not known.
+func failedSearches(observed *observe.Observation) (found finding.Set) {
+	failed := observed.Search.Failed
+	for _, p := range slices.SortedFunc(maps.Keys(failed), route.Partition.Compare) {
+		if observed.Selects(p.Topic) {
+			found.AddPartition(finding.Warns.On(status.ClustersNotCompared), p, failed[p].Error())
+		}
+	}
+	return found
 }
 
 // targetTransactions reports the target partitions in which read_committed consumers cannot reach the checkpoint. For

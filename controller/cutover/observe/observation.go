@@ -38,6 +38,14 @@ func TargetsOf(topics map[string]Topic) (targets []string) {
 	return slices.Compact(targets)
 }
 
+// Search describes the limits of the leader's search for foreign records and replaced copies, by source partition.
+type Search struct {
+	// Failed has the errors of the partitions that could not be searched. It can include topics that are not observed.
+	Failed map[route.Partition]error
+	// Unexamined has the partitions whose target may have had a leader election that was not examined.
+	Unexamined map[route.Partition]bool
+}
+
 // Observation is a snapshot of some topics: their status on the workers, their checkpoints, and their log offsets.
 type Observation struct {
 	Topics      map[string]Topic
@@ -59,6 +67,7 @@ type Observation struct {
 	Filled      bool // see boundary.Cluster
 	// StartsNotCompared has an error for each partition of which it is unknown whether DeletedOnTarget is a loss.
 	StartsNotCompared map[route.Partition]error
+	Search            Search
 	// SharedTargets has the target topics that are known to receive several source topics, also through other routes.
 	SharedTargets map[string]bool
 	// AddsPartitions is true if the workers add the partitions that a target topic lacks.

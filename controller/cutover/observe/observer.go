@@ -59,6 +59,8 @@ type Deps struct {
 	Gaps           GapTable
 	// SharedTargets returns Observation.SharedTargets. It does no I/O.
 	SharedTargets func() map[string]bool
+	// Search returns Observation.Search. It does no I/O.
+	Search func(*Observation) Search
 	// CompareStarts updates the known gaps from the log start offsets of an observation that began at the given time. It
 	// returns Observation.StartsNotCompared.
 	CompareStarts func(context.Context, *Observation, time.Time) map[route.Partition]error
@@ -210,6 +212,7 @@ func (o *Observer) Updated(observed *Observation) *Observation {
 	next := observed.Without(promoted)
 	next.Promotions = state
 	next.Gaps = o.deps.Gaps.Known()
+	next.Search = o.deps.Search(next)
 	o.assessKeys(next)
 	return next
 }
@@ -219,6 +222,7 @@ func (o *Observer) Updated(observed *Observation) *Observation {
 func (o *Observer) WithKnownGaps(ctx context.Context, observed *Observation) *Observation {
 	next := observed.WithGaps(o.deps.Gaps.Known())
 	next.SharedTargets = o.deps.SharedTargets()
+	next.Search = o.deps.Search(next)
 	o.readKeys(ctx, next)
 	return next
 }
@@ -293,6 +297,7 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		observed.StartsNotCompared = o.deps.CompareStarts(limited, observed, began)
 		observed.Gaps = o.deps.Gaps.Known()
 	}
+	observed.Search = o.deps.Search(observed)
 	o.readKeys(ctx, observed)
 	return observed, ctx.Err()
 }
