@@ -47,7 +47,8 @@ type direction interface {
 	seed(ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap) error
 	reclaim(ctx context.Context, topics []string, rebuilt map[string]*history.Rebuild) ([]metasync.Change, error)
 	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild) error
-	startDiscovery(ctx context.Context) error
+	excludeUnmoved(ctx context.Context, opposite direction) error
+	setPatterns(ctx context.Context, next history.Patterns, condition func() bool) error
 	refreshVerdict(ctx context.Context)
 	importPlans(ctx context.Context, plans []*storedPlan) error
 
@@ -253,8 +254,23 @@ func (d *localDirection) resume(
 	return d.listTopics(ctx)
 }
 
-func (d *localDirection) startDiscovery(ctx context.Context) error {
-	return d.env.promotions.Put(ctx, history.Change{Patterns: history.PatternsHere})
+// excludeUnmoved keeps the opposite direction from discovering the topics of unpromoted.others.
+func (d *localDirection) excludeUnmoved(ctx context.Context, opposite direction) error {
+	found, err := targetTopics(ctx, d.env, d.env.promotions.State())
+	if err != nil || len(found.others) == 0 {
+		return err
+	}
+	return opposite.stop(ctx, found.others)
+}
+
+// setPatterns stores next if the condition is true. The direction stores no promotion between the check and the write.
+func (d *localDirection) setPatterns(ctx context.Context, next history.Patterns, condition func() bool) error {
+	return d.env.promotions.Update(ctx, func(state *history.State) (change history.Change, _ error) {
+		if state.Patterns != next && condition() {
+			change.Patterns = next
+		}
+		return change, nil
+	})
 }
 
 func (d *localDirection) retire(ctx context.Context, topics []string, endsDiscovery bool) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -196,61 +197,100 @@ func selectedOnTarget(ctx context.Context, env *environment) (map[string]string,
 	return env.Topology.Select(names)
 }
 
-// handOverDiscovery lets one direction discover topics again, if a failback has ended the last promotion of a route
-// that was promoted as a whole, or has returned a topic to a direction whose last promoted topic is retired.
-func handOverDiscovery(ctx context.Context, env *environment, opposite direction) error {
-	both := env.directions()
-	if both.opposite != nil && !both.holdsPatterns() && both.swapped().mustResumeDiscovery() {
-		return opposite.startDiscovery(ctx)
-	}
-	if len(both.own.Unsettled()) > 0 || !both.holdsPatterns() {
-		return nil
-	}
-	if !both.own.mirrorsNothing() {
-		return env.own.startDiscovery(ctx)
+// nextDiscoverer returns the direction that must get discovery, or false if nothing must change. The direction that had
+// discovery last waits until its promoted topics are failed back or retired. It then resumes discovery if it mirrors a
+// topic. Otherwise the other direction gets discovery as soon as it mirrors a topic.
+//
+// failingBack is true if this direction has just failed back topics. They count as mirrored even if they were deleted.
+func (d directions) nextDiscoverer(failingBack bool) (next route.Direction, due bool) {
+	own, opposite := d.own, d.opposite
+	mirrors := func(s *snapshot) bool { return !s.mirrorsNothing() || failingBack && s == opposite }
+
+	last, other := own, opposite
+	switch {
+	case !own.mirroredKnown || d.oppositeUnknown():
+		return next, false
+	case opposite == nil:
+		return own.direction, own.Patterns == history.PatternsPromoted && len(own.Unsettled()) == 0 && mirrors(own)
+	case own.Patterns != history.PatternsPromoted && opposite.Patterns == history.PatternsPromoted:
+		last, other = opposite, own
+	case own.Patterns == history.PatternsOpposite && !mirrors(opposite):
+		// The opposite direction has lost its topics without a promotion. After `topics remove` or the loss of its state,
+		// applications still use its source, so only a retirement moves discovery.
+		return own.direction, mirrors(own) && own.hasRetiredStandby()
+	case !d.holdsPatterns():
+		return next, false
 	}
 
-	found, err := targetTopics(ctx, env, both.own.State)
-	if err != nil {
-		return err
+	settled := len(last.Unsettled()) == 0
+	// The other direction already discovers topics after an interrupted handover, or after the loss of its state.
+	if mirrors(last) && other.Patterns != history.PatternsHere {
+		return last.direction, settled
 	}
-	if len(found.others) > 0 {
-		if err = opposite.stop(ctx, found.others); err != nil {
+	return other.direction, settled && mirrors(other)
+}
+
+// reconcileDiscovery applies nextDiscoverer. It is idempotent, and it completes an interrupted call. A failover can
+// start at any time, so each write evaluates the rule again.
+func reconcileDiscovery(ctx context.Context, env *environment, failingBack bool) error {
+	next, due := env.directions().nextDiscoverer(failingBack)
+	if !due {
+		return nil
+	}
+	stillDue := func() bool {
+		latest, due := env.directions().nextDiscoverer(failingBack)
+		return due && latest == next
+	}
+
+	to := env.own
+	from, exists := env.opposite()
+	if from == nil && exists {
+		return route.ErrNotLeader
+	}
+	if from == nil {
+		return to.setPatterns(ctx, history.PatternsHere, stillDue)
+	}
+	if next != env.Route.Direction {
+		from, to = to, from
+	}
+
+	switch previous := from.snapshot().Patterns; {
+	case previous == history.PatternsHere:
+		if err := releaseDiscovery(ctx, env, from, stillDue); err != nil {
+			return err
+		}
+	case previous == history.PatternsPromoted, from == env.own && env.directions().holdsPatterns():
+		if err := from.excludeUnmoved(ctx, to); err != nil {
 			return err
 		}
 	}
-	if err = opposite.startDiscovery(ctx); err != nil {
+
+	mayStart := func() bool { return from.snapshot().Patterns != history.PatternsHere && stillDue() }
+	if err := to.setPatterns(ctx, history.PatternsHere, mayStart); err != nil {
 		return err
 	}
-	return env.promotions.Put(ctx, history.Change{Patterns: history.PatternsOpposite})
+	return from.setPatterns(ctx, history.PatternsOpposite, stillDue)
 }
 
-// followRemainingTopics moves discovery to the direction that still mirrors topics after a retirement.
-func followRemainingTopics(ctx context.Context, env *environment) error {
-	if env.directions().mustResumeDiscovery() {
-		return env.own.startDiscovery(ctx)
-	}
-	opposite, _ := env.opposite()
-	if opposite == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-	defer cancel()
-
-	back := opposite.snapshot()
-	switch {
-	case !back.mirrorsNothing():
-		return handOverDiscovery(ctx, env, opposite)
-	case env.directions().awaitsDiscoveryHere(): // an earlier attempt may have ended the opposite direction's discovery
-	case back.Patterns != history.PatternsHere || env.own.snapshot().mirrorsNothing():
-		return nil
-	}
+// releaseDiscovery ends discovery in the opposite direction, unless applications still have a topic on its source.
+func releaseDiscovery(ctx context.Context, env *environment, opposite direction, stillDue func() bool) error {
 	// This direction would discover the standby's copy of a removed topic.
 	if removed, err := hasRemovedTopic(ctx, env, opposite); err != nil || removed {
 		return err
 	}
-	if err := opposite.retire(ctx, nil, true); err != nil {
+	opposite.refreshVerdict(ctx) // it discovers the topics that were created in the meantime
+	if err := opposite.listTopics(ctx); err != nil {
 		return err
 	}
-	return env.own.startDiscovery(ctx)
+	return opposite.setPatterns(ctx, history.PatternsOpposite, stillDue)
+}
+
+// followRemainingTopics calls reconcileDiscovery outside a failback, when the source may be switched off.
+func followRemainingTopics(ctx context.Context, env *environment) error {
+	if stored := env.Topology.Reverse(); stored.Whole || len(stored.Pending) > 0 {
+		return nil // the reverse direction may still list retired topics as mirrored
+	}
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	return reconcileDiscovery(ctx, env, false)
 }

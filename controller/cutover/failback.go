@@ -339,7 +339,7 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 		if err = startMirroring(ctx, opposite, try, counts, rebuilt); err != nil {
 			return err
 		}
-		if err = handOverDiscovery(ctx, env, opposite); err != nil {
+		if err = reconcileDiscovery(ctx, env, true); err != nil {
 			return err
 		}
 		opposite.refreshVerdict(ctx)

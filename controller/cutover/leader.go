@@ -38,6 +38,9 @@ type leader struct {
 	loaded    chan struct{} // closed when the stored state has been read
 	planEnded chan struct{}
 	starting  backoff.Mutex // allows one start of a plan at a time
+	// tidying keeps plans from starting during background work that may wait for the source. A failover does not take this
+	// lock. Take it before starting.
+	tidying backoff.Mutex
 }
 
 // newLeader returns a term that ends with ctx. active returns the term that may store changes. It does no I/O.
@@ -302,60 +305,48 @@ func (l *leader) tidyRetirement(ctx context.Context) error {
 	if !ending.outdated(ctx) {
 		return nil
 	}
-	if err := l.starting.Lock(ctx); err != nil { // no failback may start in the meantime
+	if err := l.tidying.Lock(ctx); err != nil { // no failback may start in the meantime
 		return err
 	}
-	defer l.starting.Unlock()
+	defer l.tidying.Unlock()
 	if len(l.plans.List().Running()) > 0 {
 		return nil
 	}
 	return ending.tidy(ctx)
 }
 
-// tidyDiscovery moves discovery if a retirement could not, because the opposite direction was unavailable, or because no
-// direction mirrored a topic at that time.
+// tidyDiscovery moves discovery if no plan has done so, because a cluster was unavailable, the plan has ended early, or no
+// direction mirrored a topic at that time. The forward direction does this for both directions.
 func (l *leader) tidyDiscovery(ctx context.Context) error {
 	env := l.env
-	opposite, _ := env.opposite()
-	if env.cfg.ReadOnly || !env.directions().awaitsDiscovery() {
-		return nil
-	}
-	if stored := env.Topology.Reverse(); stored.Whole || len(stored.Pending) > 0 { // tidyRetirement comes first
+	next, due := env.directions().nextDiscoverer(false)
+	if !due || env.Route.Direction == route.Reverse || env.cfg.ReadOnly {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
 	defer cancel()
-	if _, err := env.Source.Client.Brokers(ctx); err != nil { // a cluster that is switched off must not delay a cutover
+	if _, err := env.Source.Client.Brokers(ctx); err != nil { // a cluster that is switched off must not delay a retirement
 		return err
 	}
 
-	next := opposite
-	switch both := env.directions(); {
-	case opposite == nil, both.mustResumeDiscovery():
-		next = env.own
-	case both.awaitsDiscoveryHere():
-		next = env.own
-		if removed, err := hasRemovedTopic(ctx, env, opposite); err != nil || removed {
-			return err
-		}
-		// The opposite direction keeps discovery if applications have created a topic on its source in the meantime.
-		opposite.refreshVerdict(ctx)
-		if err := opposite.listTopics(ctx); err != nil {
-			return err
-		}
-	}
-
-	if err := l.starting.Lock(ctx); err != nil {
+	if err := l.tidying.Lock(ctx); err != nil {
 		return err
 	}
-	defer l.starting.Unlock()
-	if !env.directions().awaitsDiscovery() {
+	defer l.tidying.Unlock()
+	if env.directions().hasRunningPlan() { // a promote ends discovery before it stores its promotions
 		return nil
 	}
 	if err := followRemainingTopics(ctx, env); err != nil {
 		return err
 	}
-	next.refreshVerdict(ctx)
+
+	discoverer := env.own
+	if next == route.Reverse {
+		discoverer, _ = env.opposite()
+	}
+	if discoverer != nil && discoverer.snapshot().Patterns == history.PatternsHere {
+		discoverer.refreshVerdict(ctx)
+	}
 	return nil
 }
 
@@ -406,7 +397,8 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 			return err
 		}
 	}
-	if keep {
+	_, handsOverDiscovery := env.directions().nextDiscoverer(false)
+	if keep || handsOverDiscovery {
 		return updateShare(ctx, env, reverse)
 	}
 	return env.Topology.RemoveReverse(ctx)

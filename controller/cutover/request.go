@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -81,8 +82,15 @@ type Request struct {
 	Omitted map[string]string `json:"omitted,omitempty"`
 }
 
-func (r *Request) omissions() (found finding.Set) {
-	for _, name := range slices.Sorted(maps.Keys(r.Omitted)) {
+// omissions returns the warnings for Omitted. The plan can include such a topic, because discovery runs after package
+// destination has decided. Omitted can have the name of the topic on either cluster.
+func (r *Request) omissions(included map[string]observe.Topic) (found finding.Set) {
+	omitted := maps.Clone(r.Omitted)
+	for name, topic := range included {
+		delete(omitted, name)
+		delete(omitted, topic.Target)
+	}
+	for _, name := range slices.Sorted(maps.Keys(omitted)) {
 		found.AddSubject(finding.Warns.On(status.TopicsOmitted), status.ScopeTopic, name, r.Omitted[name])
 	}
 	return found

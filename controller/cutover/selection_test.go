@@ -76,6 +76,18 @@ func TestRepeatedFailoverWarnsOfTheTopicsThatItOmitsNow(t *testing.T) {
 	}
 }
 
+func TestPlanDoesNotReportItsOwnTopicAsOmitted(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+
+	report, _ := p.lead(Request{Options: Options{Kind: Promote}, Omitted: map[string]string{"orders": "not discovered"}})
+
+	require.Equal(t, []string{"orders"}, report.Topics)
+	for _, warning := range report.Warnings {
+		require.NotEqual(t, status.TopicsOmitted, warning.Code)
+	}
+}
+
 // The directions have separate elections, so they can have different leaders for a moment.
 func TestRepeatedFailbackIsRetriableUntilOneProcessLeadsBothDirections(t *testing.T) {
 	t.Parallel()

@@ -48,6 +48,10 @@ func (s *snapshot) hasRetired() bool {
 	return len(s.Select(func(name string) bool { return !s.Promoted[name].Retired.IsZero() })) > 0
 }
 
+func (s *snapshot) hasRetiredStandby() bool {
+	return len(s.Select(func(name string) bool { return s.Promoted[name].StandbyRetired() })) > 0
+}
+
 func (s *snapshot) knows(name string) bool {
 	_, mirrored := s.mirrored[name]
 	return mirrored || s.Promoted[name] != nil || s.excluded(name)
@@ -99,6 +103,10 @@ func (d directions) swapped() directions {
 // oppositeUnknown reports whether the opposite direction exists, but this process has not listed its topics as its leader.
 func (d directions) oppositeUnknown() bool {
 	return d.oppositeExists && (d.opposite == nil || !d.opposite.mirroredKnown)
+}
+
+func (d directions) hasRunningPlan() bool {
+	return len(d.own.plans.Running()) > 0 || d.opposite != nil && len(d.opposite.plans.Running()) > 0
 }
 
 // handedOver reports whether a topic was failed back to a direction that exists, and whose status therefore covers it.
@@ -212,57 +220,6 @@ func (d directions) holdsPatterns() bool {
 		return d.own.direction != route.Reverse
 	}
 	return d.opposite.Patterns == history.PatternsOpposite
-}
-
-// awaitsDiscovery reports whether a direction that mirrors topics after a retirement has yet to start discovery. Discovery
-// does not change its direction while a plan is running.
-func (d directions) awaitsDiscovery() bool {
-	if d.mustResumeDiscovery() {
-		return true
-	}
-	if d.opposite == nil || len(d.own.plans.Running())+len(d.opposite.plans.Running()) > 0 {
-		return false
-	}
-	return d.awaitsDiscoveryOpposite() || d.awaitsDiscoveryHere()
-}
-
-// awaitsDiscoveryOpposite reports whether a retirement has ended the last promotion of a whole route, and the opposite
-// direction, which mirrors the remaining topics, must take over discovery.
-func (d directions) awaitsDiscoveryOpposite() bool {
-	if d.own.Patterns != history.PatternsPromoted || !d.own.idle() || d.opposite == nil {
-		return false
-	}
-	return d.own.hasRetired() && d.opposite.mirroredKnown && !d.opposite.mirrorsNothing()
-}
-
-// awaitsDiscoveryHere reports whether the last topic of the opposite direction is retired, and this direction, which
-// mirrors the remaining topics, must take discovery back. An interrupted attempt leaves neither direction with discovery.
-func (d directions) awaitsDiscoveryHere() bool {
-	if d.own.Patterns != history.PatternsOpposite || d.opposite == nil || d.opposite.Patterns == history.PatternsPromoted {
-		return false
-	}
-	failedBack := d.own.Select(func(name string) bool { return d.own.Promoted[name].Failback != "" })
-	retired := d.own.Select(func(name string) bool { return d.own.Promoted[name].StandbyRetired() })
-	allRetired := len(retired) > 0 && len(retired) == len(failedBack)
-	return allRetired && d.opposite.mirrorsNothing() && d.own.mirroredKnown && !d.own.mirrorsNothing()
-}
-
-// mustResumeDiscovery reports whether a retirement has ended the last promotion of a whole route, but this direction still
-// mirrors a topic. That topic has returned or was added since, or the cutover has ended before it reached the topic.
-func (d directions) mustResumeDiscovery() bool {
-	if d.own.Patterns != history.PatternsPromoted || len(d.own.Unsettled()) > 0 || !d.own.hasRetired() {
-		return false
-	}
-	if d.oppositeUnknown() || d.opposite != nil && d.opposite.Patterns == history.PatternsHere {
-		return false
-	}
-	for name := range d.own.mirrored {
-		// A running promote ends discovery before it stores its promotions.
-		if d.own.Promoted[name] == nil && !d.own.plans.Busy(name) {
-			return true
-		}
-	}
-	return false
 }
 
 // needsListing reports whether the direction has work to do, or has a topic that an interrupted rebuild has stopped.

@@ -23,6 +23,12 @@ import (
 
 // start implements Manager.Start for a valid request.
 func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
+	if !req.DryRun && req.Kind != Failover {
+		if err := current.tidying.Lock(ctx); err != nil {
+			return Plan{}, err
+		}
+		defer current.tidying.Unlock()
+	}
 	if !req.DryRun {
 		if err := current.starting.Lock(ctx); err != nil {
 			return Plan{}, err
@@ -46,7 +52,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 		req:      req,
 		chosen:   chosen,
 		replaced: replaced,
-		notes:    slices.Concat(chosen.found, conflicts, req.omissions()),
+		notes:    slices.Concat(chosen.found, conflicts, req.omissions(chosen.topics)),
 		data: planData{
 			Options:    req.Options,
 			Route:      env.Route.ID().Name,
@@ -118,7 +124,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	}
 
 	names := slices.Sorted(maps.Keys(d.chosen.finished))
-	warnings := d.req.omissions()
+	warnings := d.req.omissions(nil)
 	if err := d.chosen.discoveryErr; err != nil && d.req.Kind == Promote {
 		warnings.Add(finding.Warns.On(status.TopicsOmitted), "{source} may have new topics: "+err.Error())
 	}

@@ -181,10 +181,9 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return err
 	}
-	if env.promotions.State().Patterns == history.PatternsPromoted {
-		if err = env.own.startDiscovery(ctx); err != nil {
-			return err
-		}
+	hadDiscovery := func() bool { return env.promotions.State().Patterns == history.PatternsPromoted }
+	if err = env.own.setPatterns(ctx, history.PatternsHere, hadDiscovery); err != nil {
+		return err
 	}
 	if err = moveWithoutGateways(ctx, env, try); err != nil {
 		return err
