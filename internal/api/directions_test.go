@@ -216,6 +216,20 @@ func TestOneDirectionDoesNotStandForTheRoute(t *testing.T) {
 	}
 }
 
+func TestWaitWarnsOfAFailedOverTopicInEitherDirection(t *testing.T) {
+	t.Parallel()
+	for _, direction := range []route.Direction{route.Forward, route.Reverse} {
+		s := newSplitRoute(t, nil)
+		promoted := partition("payments", 0, 0)
+		promoted.Add(status.FailedOver, "")
+		s.mirrors[direction].partitions = append(s.mirrors[direction].partitions, promoted)
+
+		w := send(t, s.Server, http.MethodGet, "/api/v1/wait")
+		require.Equal(t, http.StatusOK, w.Code, direction)
+		require.Contains(t, w.Body.String(), status.FailedOver.Entry().Summary, direction)
+	}
+}
+
 func TestDirectionWithoutALeaderDoesNotBlockTheOther(t *testing.T) {
 	t.Parallel()
 	s := newSplitRoute(t, map[route.Direction]Leadership{route.Forward: standby{}})

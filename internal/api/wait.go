@@ -73,17 +73,37 @@ func waitInBothDirections(pair directionPair) error {
 	}
 
 	deadline := time.Now().Add(pair.ex.blockingTime())
-	if first := pair.repeat(r.Context(), pair.first); !first.succeeded() {
-		first.writeTo(pair.ex.response)
-		return nil
-	}
+	var results [2]WaitResponse
+	for i, direction := range pair.both() {
+		response := pair.repeat(r.Context(), direction)
+		if !response.succeeded() {
+			response.writeTo(pair.ex.response)
+			return nil
+		}
+		if err := response.decode(&results[i]); err != nil {
+			return err
+		}
 
-	remaining := max(time.Until(deadline), min(lookupTimeout, pair.ex.blockingTime()))
-	query.Set("timeout", remaining.String())
-	pair.ex.request = r.Clone(r.Context())
-	pair.ex.request.URL.RawQuery = query.Encode()
-	pair.serve(pair.second)
+		remaining := max(time.Until(deadline), min(lookupTimeout, pair.ex.blockingTime()))
+		query.Set("timeout", remaining.String())
+		pair.ex.request = r.Clone(r.Context())
+		pair.ex.request.URL.RawQuery = query.Encode()
+	}
+	respond(pair.ex.response, http.StatusOK, mergeWaitResponses(&results[0], &results[1]))
 	return nil
+}
+
+// mergeWaitResponses combines the responses of two directions that have caught up.
+func mergeWaitResponses(first, second *WaitResponse) WaitResponse {
+	merged := WaitResponse{
+		LagRecords: max(first.LagRecords, second.LagRecords),
+		Warnings:   slices.Concat(first.Warnings, second.Warnings),
+		Partial:    first.Partial || second.Partial,
+	}
+	if first.Message != "" { // there is nothing to wait for only if both directions have ended
+		merged.Message = second.Message
+	}
+	return merged
 }
 
 // waiter waits until a route has caught up.

@@ -322,7 +322,14 @@ func (w *world) readiness(route string) (view readinessView) {
 }
 
 func (w *world) caughtUp(within time.Duration) bool {
-	return w.causeway("wait", "--timeout", within.String()).ok
+	ok, _ := w.waitForMirror(within)
+	return ok
+}
+
+// waitForMirror runs `wait`. failedOver is true if the command warns of topics that no direction mirrors.
+func (w *world) waitForMirror(within time.Duration) (ok, failedOver bool) {
+	out := w.causeway("wait", "--timeout", within.String())
+	return out.ok, strings.Contains(string(out.stdout), "failed over, not replicated")
 }
 
 func (w *world) verify(t *topic) (equal bool, text string) {

@@ -569,9 +569,15 @@ func (w *world) checkCopied(claim string, t *topic) {
 }
 
 func (w *world) checkWait() {
-	if w.caughtUp(5 * time.Second) {
-		w.observe()
-		for _, t := range w.topics {
+	ok, failedOver := w.waitForMirror(5 * time.Second)
+	if !ok {
+		return
+	}
+	w.observe()
+	for _, t := range w.topics {
+		// If a repeated failback ends early, its topic is failed over again. `wait` only warns of such a topic.
+		warned := failedOver && t.stopped && t.stoppedBy != rebuildCopy
+		if !warned {
 			w.checkCopied("caught-up", t)
 		}
 	}
