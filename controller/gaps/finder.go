@@ -35,7 +35,10 @@ func (f *Finder) Measure(ctx context.Context, observed *observe.Observation, why
 		Promoted:    map[string]*history.Promotion{},
 		Failed:      map[route.Partition]error{},
 	}
-	truncated := f.findTruncated(ctx, observed)
+	var truncated map[route.Partition]bool
+	if why == ForGrowth { // the other purposes compare all boundaries
+		truncated = f.findTruncated(ctx, observed)
+	}
 	var unproven []boundary.CutPartition
 	for name := range observed.Topics {
 		if record := observed.Promotions.Promoted[name]; record != nil && record.Recorded && record.Failback == "" {

@@ -51,7 +51,7 @@ func (m *Measurement) Hanging(p route.Partition) bool {
 }
 
 // prepare resets the measurement of a topic, and returns the partitions whose boundaries must be compared. truncated
-// is the result of Finder.findTruncated.
+// is the result of Finder.findTruncated, which only ForGrowth needs.
 func (m *Measurement) prepare(
 	name string, why Purpose, truncated map[route.Partition]bool,
 ) (unproven []boundary.CutPartition) {
