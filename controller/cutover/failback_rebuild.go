@@ -84,6 +84,7 @@ func decideFromClusters(ctx context.Context, env *environment, try *attempt) (de
 
 // topicsForRebuilder returns the topics that a failback passes to the rebuilder. With --rebuild, they include the topics
 // that the source keeps, because the opposite direction may mirror them already, and must stop before it gets new checkpoints.
+// The rebuilder cannot delete those (check.RebuiltTopic.MayDelete).
 func topicsForRebuilder(try *attempt) map[string]bool {
 	topics := try.data.RebuiltTopics()
 	if try.data.Rebuild {
@@ -96,17 +97,19 @@ func topicsForRebuilder(try *attempt) map[string]bool {
 
 // rebuilderOfPromoted returns the rebuilder for the topics that a failback rebuilds, and that are not delayed.
 func rebuilderOfPromoted(env *environment, try *attempt) *rebuilder {
-	rebuilt := topicsForRebuilder(try)
+	included := topicsForRebuilder(try)
 	topics := try.undelayed().Topics
-	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return !rebuilt[name] })
+	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return !included[name] })
 	described := copiedToSource(env.directions(), try.observed, topics)
 
-	// A hanging transaction keeps a stranded tail from being measured, so it is no stored gap.
+	rebuilt := try.data.RebuiltTopics()
 	for name, topic := range described.Topics {
+		topic.MayDelete = rebuilt[name]
+		// A hanging transaction keeps a stranded tail from being measured, so it is no stored gap.
 		if record := try.measured.Promoted[name]; record != nil && !try.measured.SourceRecreated(name) {
 			topic.Gaps = append(topic.Gaps, record.UnknownTails()...)
-			described.Topics[name] = topic
 		}
+		described.Topics[name] = topic
 	}
 	return &rebuilder{Rebuild: described, env: env, try: try, owner: promotedTopics{env, try}, copying: try.opposite}
 }

@@ -92,6 +92,7 @@ func rebuilderOfCopies(env *environment, try *attempt) *rebuilder {
 		topics[name] = check.RebuiltTopic{
 			OnStandby: topic.Target,
 			OnActive:  name,
+			MayDelete: true, // the plan rebuilds all its topics
 			Saved:     cmp.Or(observed.Promotions.RebuildOf(name), &history.Rebuild{}).Definition,
 			Gaps:      gaps.Flipped(observed.Gaps[name]),
 		}

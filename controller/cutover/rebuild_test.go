@@ -3,6 +3,7 @@ package cutover
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -223,6 +224,38 @@ func TestRebuildKeepsARecordThatIsWrittenAfterItsStart(t *testing.T) {
 	plan, _ := a.pair.lead(rebuildRequest(status.OnlyCopy, status.StrandedRecords))
 	require.Equal(t, planstate.Failed, plan.State)
 	require.EqualValues(t, 6, a.logs().Of(orders()).End)
+}
+
+func TestRebuildDoesNotDeleteATopicThatItsPlanKeeps(t *testing.T) {
+	t.Parallel()
+	refused := false
+	for writes := int64(1); ; writes++ {
+		a := newPromotedPair(t)
+		b := &oldSource{t: t, fake: kfaketest.NewCluster(t)} // the topic is missing
+		a.pair.b = connect(t, cluster.Config{Name: "b", Bootstrap: b.fake.ListenAddrs()})
+		var written atomic.Int64
+		a.pair.forward.wrote = func() {
+			if written.Add(1) == writes {
+				require.NoError(t, b.fake.CreateTopic("orders", 2, nil))
+				b.produce(5) // the comparison finds a copy of each record
+			}
+		}
+
+		plan, _ := a.pair.lead(rebuildRequest())
+		at := fmt.Sprintf("created after write %d: %s", writes, plan.Reason)
+		require.Equal(t, plan.RebuiltTopics()["orders"], a.logs().Empty("orders"), at)
+		if plan.State != planstate.Done {
+			refused = true
+			require.Equal(t, []status.Code{status.TopicRecreated}, codesOf(plan.Blockers), at)
+			require.False(t, a.pair.reverse.assigned.Load(), at)
+			a.pair.run(rebuildRequest().Options) // the remedy
+			a.requireRebuilt(at)
+		}
+		if written.Load() < writes {
+			require.True(t, refused, "a full copy must not follow the old records")
+			return
+		}
+	}
 }
 
 func TestRebuildDeletesNothingThatItCannotRead(t *testing.T) {

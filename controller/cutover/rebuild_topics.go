@@ -156,6 +156,7 @@ func (r *topicReplacer) create(
 func alreadyDeleted(rebuild *check.Rebuild) (missing, existing []string) {
 	for _, name := range rebuild.Names() {
 		switch topic := rebuild.Topics[name]; {
+		case !topic.MayDelete: // finish may delete an empty topic
 		case topic.Saved == nil || topic.Saved.Partitions == 0 || !rebuild.Standby.Empty(topic.OnStandby):
 		case rebuild.Standby.Missing(route.Partition{Topic: topic.OnStandby}):
 			missing = append(missing, name)

@@ -31,6 +31,8 @@ type Rebuild struct {
 // RebuiltTopic is one topic of a Rebuild.
 type RebuiltTopic struct {
 	OnStandby, OnActive string // its names
+	// MayDelete is true if the plan states that the topic is rebuilt. No other topic is deleted, whatever the clusters hold.
+	MayDelete bool
 	// Saved is the definition that this plan or an earlier one has stored, or nil.
 	Saved *history.Definition
 	// Gaps holds the known gaps, with the standby as their source.
@@ -64,8 +66,11 @@ func (r *Rebuild) ActiveNames(names []string) (onActive []string) {
 	return onActive
 }
 
-// Deletes reports whether a topic has yet to be deleted. The standby keeps a topic that the active cluster lacks.
-func (r *Rebuild) Deletes(name string) bool {
+// Deletes reports whether a topic has yet to be deleted.
+func (r *Rebuild) Deletes(name string) bool { return r.Topics[name].MayDelete && r.needsDeletion(name) }
+
+// needsDeletion reports whether a full copy would follow old records. The standby keeps a topic that the active cluster lacks.
+func (r *Rebuild) needsDeletion(name string) bool {
 	topic := r.Topics[name]
 	return !r.Standby.Empty(topic.OnStandby) && !r.Active.Missing(route.Partition{Topic: topic.OnActive})
 }
@@ -105,6 +110,12 @@ func (r *Rebuild) RemainingGaps(name string) []offsets.Gap {
 // Replaceable checks what every rebuild needs. The records and the settings of the topics have separate checks. The rule
 // impossible is for a topic that the rebuild must not delete.
 func Replaceable(rebuild *Rebuild, createsTopics bool, impossible finding.Rule) (found finding.Set) {
+	for _, name := range rebuild.Names() {
+		if !rebuild.Topics[name].MayDelete && rebuild.needsDeletion(name) {
+			found.AddTopic(finding.Fails.On(status.TopicRecreated), name,
+				"it was missing on {active} when the plan decided to keep it on {standby}")
+		}
+	}
 	for _, name := range rebuild.ToDelete() {
 		if !createsTopics {
 			found.AddTopic(impossible, name,
