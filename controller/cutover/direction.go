@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -49,7 +50,7 @@ type direction interface {
 	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild) error
 	excludeUnmoved(ctx context.Context, opposite direction) error
 	setPatterns(ctx context.Context, next history.Patterns, condition func() bool) error
-	refreshVerdict(ctx context.Context)
+	refreshVerdict(ctx context.Context, resumed map[string]int32)
 	importPlans(ctx context.Context, plans []*storedPlan) error
 
 	// retire stops topics, accepts their gaps, and optionally ends discovery.
@@ -289,8 +290,10 @@ func (d *localDirection) retire(ctx context.Context, topics []string, endsDiscov
 }
 
 // refreshVerdict repeats the checks whose latest results lack the topics that have just been resumed. The verdict
-// reports a failure of these checks.
-func (d *localDirection) refreshVerdict(ctx context.Context) {
+// reports a failure of these checks. resumed holds the partition counts of those topics, and may be nil.
+func (d *localDirection) refreshVerdict(ctx context.Context, resumed map[string]int32) {
+	d.awaitStarted(ctx, resumed)
+
 	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
 	defer cancel()
 	_ = d.mirror.Discover(ctx)
@@ -301,6 +304,24 @@ func (d *localDirection) refreshVerdict(ctx context.Context) {
 		_ = d.env.Inventory.Refresh(ctx)
 	}
 	d.env.comparer.Refresh(ctx)
+}
+
+// awaitStarted waits at most Config.ReadTimeout until the workers have started some topics. `causeway status` would otherwise
+// exit with 1 directly after a successful plan.
+func (d *localDirection) awaitStarted(ctx context.Context, partitionCounts map[string]int32) {
+	if len(partitionCounts) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
+	defer cancel()
+	starting := func(p status.Partition) bool { return partitionCounts[p.Topic] > 0 && p.State == status.StateStarting }
+	for ctx.Err() == nil {
+		verdict, err := d.mirror.Status(ctx)
+		if err != nil || !slices.ContainsFunc(verdict.Partitions, starting) {
+			return
+		}
+		backoff.Sleep(ctx, d.env.cfg.Poll)
+	}
 }
 
 func (d *localDirection) importPlans(ctx context.Context, plans []*storedPlan) error {

@@ -278,7 +278,7 @@ func releaseDiscovery(ctx context.Context, env *environment, opposite direction,
 	if removed, err := hasRemovedTopic(ctx, env, opposite); err != nil || removed {
 		return err
 	}
-	opposite.refreshVerdict(ctx) // it discovers the topics that were created in the meantime
+	opposite.refreshVerdict(ctx, nil) // it discovers the topics that were created in the meantime
 	if err := opposite.listTopics(ctx); err != nil {
 		return err
 	}

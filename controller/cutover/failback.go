@@ -342,7 +342,7 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 		if err = reconcileDiscovery(ctx, env, true); err != nil {
 			return err
 		}
-		opposite.refreshVerdict(ctx)
+		opposite.refreshVerdict(ctx, counts)
 	}
 	return updateShare(ctx, env, opposite)
 }

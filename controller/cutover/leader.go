@@ -345,7 +345,7 @@ func (l *leader) tidyDiscovery(ctx context.Context) error {
 		discoverer, _ = env.opposite()
 	}
 	if discoverer != nil && discoverer.snapshot().Patterns == history.PatternsHere {
-		discoverer.refreshVerdict(ctx)
+		discoverer.refreshVerdict(ctx, nil)
 	}
 	return nil
 }

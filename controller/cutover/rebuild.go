@@ -257,7 +257,7 @@ func startFullCopy(ctx context.Context, env *environment, try *attempt) error {
 	if err := startMirroring(ctx, env.own, try, counts, rebuilt); err != nil {
 		return err
 	}
-	env.own.refreshVerdict(ctx)
+	env.own.refreshVerdict(ctx, counts)
 	return nil
 }
 

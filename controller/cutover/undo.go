@@ -188,6 +188,9 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 	if err = moveWithoutGateways(ctx, env, try); err != nil {
 		return err
 	}
-	env.own.refreshVerdict(ctx)
+	if try.data.movesClients() { // the gateways still hold their clients, which must not wait for the workers
+		counts = nil
+	}
+	env.own.refreshVerdict(ctx, counts)
 	return nil
 }

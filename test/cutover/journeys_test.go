@@ -385,3 +385,19 @@ func TestFailbackFindsAGroupOnAReplacedCluster(t *testing.T) {
 		m.complete(accepting(cutover.Failback, status.TopicRebuilt))
 	})
 }
+
+func TestStatusIsHealthyDirectlyAfterPromoteAndReverse(t *testing.T) {
+	for name, extra := range map[string]string{"standalone": "", "state in Kafka": stateInKafka} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.extra = extra
+				m := w.mirroring("orders")
+				for _, cluster := range []string{"b", "a", "b"} {
+					m.moveTo(cluster)
+					result := m.command("status")
+					require.Zero(t, result.Code, "on %s: %s%s", cluster, result.Stdout, result.Stderr)
+				}
+			})
+		})
+	}
+}
