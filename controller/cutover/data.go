@@ -35,7 +35,7 @@ type planData struct {
 	Created []string `json:"created,omitempty"`
 	// WithSource is true if the source was reachable when the plan started.
 	WithSource bool `json:"with_source"`
-	// AcceptedGaps is true if the start of the plan has accepted a gap. An early end of the plan does not revert that.
+	// AcceptedGaps is true if a gap was accepted since the previous plan. An early end of the plan does not revert that.
 	AcceptedGaps bool `json:"accepted_gaps,omitempty"`
 	// Generation is that of the gateways before the plan moves their clients.
 	Generation int32 `json:"generation,omitempty"`
@@ -83,8 +83,7 @@ func (d planData) ifStopped(text string) string {
 	if !d.AcceptedGaps {
 		return text
 	}
-	return "the gaps that the request has accepted stay accepted; " +
-		strings.Replace(text, NothingChanged, "nothing else was changed", 1)
+	return "the accepted gaps stay accepted; " + strings.Replace(text, NothingChanged, "nothing else was changed", 1)
 }
 
 // Context implements plan.Data.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/cmdline"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -47,7 +47,7 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 		for _, code := range []status.Code{status.FailedOver, status.Promoted, status.FailedBack, status.Retired} {
 			if outcome, found := status.Find(outcomes, code); found {
 				if names := topics[code]; !own.Promoted[names[0]].Settled() { // the other messages name their topic
-					outcome.Message += "; " + describeTopics(names)
+					outcome.Message += "; topics: " + human.FirstNames(names)
 				}
 				return promoted, append(conditions, outcome)
 			}
@@ -72,19 +72,12 @@ func remedyTopics(both directions) []string {
 	return slices.Sorted(maps.Keys(stopped))
 }
 
-// describeTopics names the first topics, for a message.
-func describeTopics(names []string) string {
-	const limit = 5
-	text := "topics: " + strings.Join(names[:min(len(names), limit)], ", ")
-	if len(names) > limit {
-		text += fmt.Sprintf(" and %d more", len(names)-limit)
-	}
-	return text
-}
+// reportedAfterRemoval reports whether a gap with a code is still a condition when its topic has left the direction. With
+// target_deleted_records, the source has the records, and the direction cannot rebuild the topic. The gap stays stored, so the
+// condition returns with the topic. The other gaps stay reported, because their records may be lost.
+func reportedAfterRemoval(code status.Code) bool { return code != status.TargetDeletedRecords }
 
-// gapConditions returns the conditions of the known gaps. It omits target_deleted_records for a topic that has left the
-// direction: the source has the records, and the direction cannot rebuild the topic. The gap stays stored, so the condition
-// returns with the topic. The other gaps stay reported, because their records may be lost.
+// gapConditions returns the conditions of the known gaps.
 //
 // A retired topic has no gap conditions, because the operator has given up the old source. The dry run of a failback or an
 // undo still stores the gaps that it finds there, and a dry run must not make the route unhealthy.
@@ -96,7 +89,7 @@ func gapConditions(current *leader, own *snapshot, assigned []string) []status.C
 			return !record.Retired.IsZero()
 		}
 		hasLeft := own.removed(name) && !slices.Contains(assigned, name)
-		return hasLeft && (c.Code == status.TargetDeletedRecords || retiredByOpposite[name])
+		return hasLeft && (!reportedAfterRemoval(c.Code) || retiredByOpposite[name])
 	})
 }
 

@@ -75,13 +75,27 @@ func (s *snapshot) hasGapsToReport(ignored []status.Ignore) bool {
 		}
 		for i := range known {
 			condition := gaps.CodeOf(&known[i]).Of(status.ScopeTopic, name, "")
-			omitted := condition.Code == status.TargetDeletedRecords || status.Ignored(ignored, condition) // see gapConditions
-			if known[i].Accepted.IsZero() && !omitted {
+			reported := reportedAfterRemoval(condition.Code) && !status.Ignored(ignored, condition)
+			if known[i].Accepted.IsZero() && reported {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// acceptedGapsSinceLastPlan reports whether a gap of some topics was accepted after the start of the latest plan. The request
+// for a plan does not show that, because the CLI accepts exported gaps with a separate request.
+func (s *snapshot) acceptedGapsSinceLastPlan(topics []string) bool {
+	var latest time.Time
+	for _, earlier := range s.plans.All() {
+		if earlier.Started.After(latest) {
+			latest = earlier.Started
+		}
+	}
+	return slices.ContainsFunc(topics, func(name string) bool {
+		return slices.ContainsFunc(s.gaps[name], func(g offsets.Gap) bool { return g.Accepted.After(latest) })
+	})
 }
 
 // ended and idle are the fields of Activity.

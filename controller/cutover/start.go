@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
@@ -115,7 +114,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 		if err = d.cancelReplaced(ctx); err != nil {
 			return Plan{}, err
 		}
-		if _, err = d.acceptGaps(ctx, d.chosen.names); err != nil {
+		if err = d.acceptGaps(ctx, d.chosen.names); err != nil {
 			return Plan{}, err
 		}
 		if err = endDiscovery(ctx, env.promotions, &d.data); err != nil {
@@ -245,11 +244,10 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 	if err := d.leader.plans.Prune(ctx); err != nil {
 		return Plan{}, err
 	}
-	accepted, err := d.acceptGaps(ctx, planned.Topics)
-	if err != nil {
+	if err := d.acceptGaps(ctx, planned.Topics); err != nil {
 		return Plan{}, err
 	}
-	planned.Data.AcceptedGaps = accepted
+	planned.Data.AcceptedGaps = d.leader.env.own.snapshot().acceptedGapsSinceLastPlan(planned.Topics)
 	if err := d.removeUnresponsive(ctx); err != nil {
 		return Plan{}, err
 	}
@@ -282,20 +280,14 @@ func (d *draft) acceptsGaps() bool {
 	return slices.ContainsFunc(gaps.Codes(), func(code status.Code) bool { return slices.Contains(d.req.Accept, code) })
 }
 
-// acceptGaps accepts those gaps of some topics whose codes the request accepts, and reports whether there was one.
-func (d *draft) acceptGaps(ctx context.Context, topics []string) (bool, error) {
+// acceptGaps accepts those gaps of some topics whose codes the request accepts.
+func (d *draft) acceptGaps(ctx context.Context, topics []string) error {
 	if !d.acceptsGaps() {
-		return false, nil
+		return nil
 	}
-	var accepted atomic.Bool
-	err := d.leader.env.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {
-		matches := slices.Contains(d.req.Accept, gaps.CodeOf(g))
-		if matches {
-			accepted.Store(true)
-		}
-		return matches
+	return d.leader.env.gaps.Accept(ctx, topics, func(g *offsets.Gap) bool {
+		return slices.Contains(d.req.Accept, gaps.CodeOf(g))
 	})
-	return accepted.Load(), err
 }
 
 // removeUnresponsive removes the gateways that the operator has declared as stopped. The switch still needs a gateway

@@ -59,7 +59,7 @@ type cutoverCommand struct {
 	stdout     io.Writer
 	stderr     io.Writer
 
-	acceptedGaps bool // the command has accepted exported gaps, which the plan does not record
+	acceptedGaps bool // the command has accepted exported gaps
 }
 
 func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
@@ -241,8 +241,8 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 		}
 	}
 
-	report := cutoverReport{Plan: plan, acceptedGaps: c.acceptedGaps}
-	report.Reason = report.afterAcceptance(plan.Reason)
+	plan.Unchanged = plan.Unchanged && !c.acceptedGaps
+	report := cutoverReport{Plan: plan}
 	reportErr := c.report(&report) // also for a plan that has ended early
 	return errors.Join(c.outcome(&report.Plan), reportErr)
 }
@@ -258,7 +258,7 @@ func (c *cutoverCommand) outcome(p *cutover.Plan) error {
 	switch {
 	case !p.State.Finished():
 		return fmt.Errorf("the %s is not finished for %s after its timeout, and continues on the server; see `causeway cutovers describe %s`",
-			p.Kind, firstNames(p.Remaining), p.ID)
+			p.Kind, human.FirstNames(p.Remaining), p.ID)
 	case p.State != planstate.Done:
 		return fmt.Errorf("%s: %s", p.Kind, briefReason(p))
 	case c.request.Kind == cutover.Promote && p.Totals.Missing != p.Totals.InGaps && !p.Unchanged:
@@ -691,7 +691,7 @@ func readProgress(ctx context.Context, mirror *client.Client, id string, overdue
 // report prints the report and saves it if that was requested.
 func (c *cutoverCommand) report(r *cutoverReport) error {
 	if r.Unchanged && c.out != "table" { // a table says it itself
-		fmt.Fprintln(c.stderr, r.afterAcceptance(unchangedText(&r.Plan)))
+		fmt.Fprintln(c.stderr, unchangedText(&r.Plan))
 		printFindings(c.stderr, "warning", r.Warnings)
 	}
 
@@ -725,7 +725,7 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 			for i := range plans {
 				p := &plans[i].item
 				t.row(plans[i].route, p.ID, string(p.Kind), t.colorize(string(p.State)), p.Started.Local().Format(time.DateTime),
-					firstNames(p.Topics))
+					human.FirstNames(p.Topics))
 			}
 		},
 	}

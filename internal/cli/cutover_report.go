@@ -24,16 +24,6 @@ type cutoverReport struct {
 	cutover.Plan
 
 	Readiness *cutover.Readiness `json:"readiness,omitempty"` // only for the dry run of a failover
-
-	acceptedGaps bool // see cutoverCommand
-}
-
-// afterAcceptance corrects a text about the changes of the plan, if the command has accepted gaps before the plan.
-func (r *cutoverReport) afterAcceptance(text string) string {
-	if !r.acceptedGaps {
-		return text
-	}
-	return strings.Replace(text, cutover.NothingChanged, "the exported gaps stay accepted; nothing else was changed", 1)
 }
 
 // refusal returns why the cutover of a dry run would not succeed, or nil. The readiness view is meant for a source that is
@@ -106,9 +96,9 @@ func printFindings(stderr io.Writer, label string, findings []finding.Finding) {
 // rows prints the long tables first, so that the result stays visible on a terminal.
 func (r *cutoverReport) rows(out *table) {
 	if len(r.Steps) == 0 && r.Unchanged {
-		out.row("Topics:", firstNames(r.Topics))
+		out.row("Topics:", human.FirstNames(r.Topics))
 		findingRows(out, "warning", r.Warnings)
-		out.row(r.afterAcceptance(unchangedText(&r.Plan)))
+		out.row(unchangedText(&r.Plan))
 		return
 	}
 	if len(r.Steps) == 0 && len(r.Blockers) > 0 { // no direction has made a plan
@@ -139,12 +129,12 @@ func (r *cutoverReport) rows(out *table) {
 
 	if r.Unchanged {
 		out.row("")
-		out.row(r.afterAcceptance(unchangedText(&r.Plan)))
+		out.row(unchangedText(&r.Plan))
 	}
 	if r.Next != "" {
 		out.row("")
 		if len(r.Remaining) > 0 {
-			out.row("The next step does not apply to " + firstNames(r.Remaining) + ".")
+			out.row("The next step does not apply to " + human.FirstNames(r.Remaining) + ".")
 		}
 		if hasFinding(r.Warnings, status.TopicsOmitted) {
 			out.row("The next step does not apply to the omitted topics.")
@@ -161,7 +151,7 @@ func unchangedText(p *cutover.Plan) string {
 
 	text := "The topics are already on " + p.Target + "; nothing was changed."
 	if hasFinding(p.Warnings, status.TopicsOmitted) {
-		text = "The " + string(p.Kind) + " is already done for " + firstNames(p.Topics) + "; nothing was changed."
+		text = "The " + string(p.Kind) + " is already done for " + human.FirstNames(p.Topics) + "; nothing was changed."
 	}
 	// A repetition exits with 0, but the operator may not have seen the result of the first command.
 	if p.Totals.Partitions > 0 && p.Totals.Missing != 0 {
@@ -237,9 +227,9 @@ func planSummary(out *table, plan *cutover.Plan) {
 	if plan.Totals.Partitions > 0 {
 		partitions = human.Plural(plan.Totals.Partitions, "partition")
 	}
-	out.row("Topics:", withDetail(firstNames(plan.Topics), partitions))
+	out.row("Topics:", withDetail(human.FirstNames(plan.Topics), partitions))
 	if plan.Next != "" && len(plan.Remaining) > 0 {
-		out.row("Not finished:", firstNames(plan.Remaining))
+		out.row("Not finished:", human.FirstNames(plan.Remaining))
 	}
 
 	// An unchanged response has not read the clusters, so it does not claim that there is no group or no missing record.
@@ -247,7 +237,7 @@ func planSummary(out *table, plan *cutover.Plan) {
 		out.row("Groups:", exactGroups(plan.Totals))
 	}
 	if len(plan.Gateways) > 0 {
-		out.row("Gateways:", firstNames(plan.Gateways))
+		out.row("Gateways:", human.FirstNames(plan.Gateways))
 		out.row("Clients:", outcomeCounts(plan.Clients))
 	}
 
@@ -436,15 +426,6 @@ func exactGroups(totals cutover.Totals) string {
 	return withDetail(exact, totals.Describe())
 }
 
-// firstNames joins the first names of a list, and counts the others.
-func firstNames(names []string) string {
-	const shown = 10
-	if len(names) <= shown {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %s more", strings.Join(names[:shown], ", "), human.Count(len(names)-shown))
-}
-
 // withDetail returns text followed by detail in parentheses, unless detail is empty.
 func withDetail(text, detail string) string {
 	if detail == "" {
@@ -466,7 +447,7 @@ func (s *stepProgress) show(p *cutover.Plan, now time.Time) {
 	if n := len(p.Topics) - len(p.Remaining); n > s.topics && len(p.Remaining) > 0 && p.Next != "" {
 		s.topics = n
 		fmt.Fprintf(s.w, "%d of %d topics are finished; not finished: %s. For the finished topics: %s\n",
-			n, len(p.Topics), firstNames(p.Remaining), p.Next)
+			n, len(p.Topics), human.FirstNames(p.Remaining), p.Next)
 	}
 
 	for ; s.finished < len(p.Steps); s.finished++ {

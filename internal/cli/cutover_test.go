@@ -406,19 +406,14 @@ func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 	}
 }
 
-func TestFailbackThatEndsEarlyReportsTheGapsThatItHasAccepted(t *testing.T) {
+func TestRepeatedFailbackThatAcceptsGapsIsNotReportedAsUnchanged(t *testing.T) {
 	t.Parallel()
 	for flags, accepts := range map[string]bool{"": false, "--accept stranded_records": true} {
-		f := &fakeCutovers{result: planstate.TimedOut}
-		f.change = func(_ string, p *cutover.Plan) {
-			if p.State == planstate.TimedOut {
-				p.Reason = "timed out; " + cutover.NothingChanged
-			}
-		}
+		f := &fakeCutovers{result: planstate.Done}
+		f.change = func(_ string, p *cutover.Plan) { p.Unchanged = p.State == planstate.Done }
 		file := filepath.Join(t.TempDir(), "stranded.jsonl")
 		code, stdout, stderr := f.run(t, "failback --yes --export-stranded "+file+" "+flags)
-		require.Equal(t, exitFailure, code, stderr)
-		require.Equal(t, accepts, strings.Contains(stdout, "accepted"), stdout)
+		require.Equal(t, exitOK, code, stderr)
 		require.Equal(t, !accepts, strings.Contains(stdout+stderr, cutover.NothingChanged), stderr)
 	}
 }

@@ -97,7 +97,7 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 // clientText joins names that a client has chosen. It replaces control characters, because any host that reaches a
 // gateway could otherwise send escape sequences to the operator's terminal.
 func clientText(names ...string) string {
-	return cmp.Or(strings.Join(strings.FieldsFunc(firstNames(names), unicode.IsControl), "?"), "-")
+	return cmp.Or(strings.Join(strings.FieldsFunc(human.FirstNames(names), unicode.IsControl), "?"), "-")
 }
 
 // moveRows prints what a cutover means for each client of the gateways.

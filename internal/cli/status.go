@@ -137,7 +137,7 @@ func verdictRows(out *table, info *api.RouteInfo) {
 		c := &routeStatus.Conditions[i]
 		text := string(c.Code) + ": " + c.String()
 		if len(c.Subjects) > 1 { // the summary and the message are about the first subject
-			text += "; also " + firstNames(c.Subjects[1:])
+			text += "; also " + human.FirstNames(c.Subjects[1:])
 		}
 		out.row(string(c.Severity), text)
 	}

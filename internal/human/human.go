@@ -37,6 +37,15 @@ func And(names []string) string {
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
+// FirstNames joins the first names of a list, and counts the others.
+func FirstNames(names []string) string {
+	const shown = 10
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %s more", strings.Join(names[:shown], ", "), Count(len(names)-shown))
+}
+
 // Bytes returns a size in the largest decimal unit in which it is at least 1, such as "4.2 kB".
 func Bytes[N ~int64 | ~int | ~float64](size N) string {
 	switch n := float64(size); {

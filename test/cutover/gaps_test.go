@@ -157,8 +157,11 @@ func TestPlanThatEndsEarlyReportsTheGapsThatItHasAccepted(t *testing.T) {
 		addGap()
 		canceled, err := m.CancelCutover(m.ctx(), m.begin(req).ID)
 		require.NoError(t, err)
+		addGap()
+		require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps())) // as the CLI does after an export
+		afterExport := m.finish(m.begin(req))
 
-		for _, reason := range []string{timedOut.Reason, canceled.Reason} {
+		for _, reason := range []string{timedOut.Reason, canceled.Reason, afterExport.Reason} {
 			require.Contains(t, reason, "accepted")
 			require.NotContains(t, reason, "nothing was changed")
 		}
