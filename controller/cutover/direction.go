@@ -142,6 +142,7 @@ func (d *localDirection) seed(
 		if err := d.env.gaps.Change(ctx, slices.Sorted(maps.Keys(inherited)), replace); err != nil {
 			return err
 		}
+		d.env.Source.SetLeaderEpochs(ctx, seeds)
 	}
 
 	topics := map[string]observe.Topic{}

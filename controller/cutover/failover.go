@@ -148,7 +148,7 @@ func checkSourceLost(_ context.Context, env *environment, try *attempt) error {
 func releaseStoredStep() step {
 	return step{
 		Name:        "release",
-		Description: "Apply the topic configs and the ACLs that were withheld",
+		Description: "Apply the topic configs and the ACLs that were withheld, as last read from {source}",
 		Commits:     true,
 		Do: func(ctx context.Context, env *environment, try *attempt) error {
 			restoreDeleted(ctx, env, try)

@@ -16,6 +16,7 @@ const (
 	expired       = "any old records that the target no longer retains"
 	acceptedGaps  = "accepted gaps"
 	differentKeys = "keys that may differ"
+	cleanedKeys   = "any keys that compaction has removed from only one cluster"
 	unattributed  = "any duplicates or records of other producers on the target"
 	replaced      = "any copies that other producers have replaced after a leader election on the target"
 	outlived      = "any old records that only the target retains"
@@ -71,6 +72,9 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	oldest := checkpoint.Translate(observed.Source.Of(p).Start)
 	mayBeDeleted := oldest.Precision == offsets.Earlier && oldest.Offset < targetStart
 	deletedOnSource := observed.Source.Of(p).Start > start.Source && oldest.Offset > max(targetStart, start.Target)
+	// No metadata shows whether a past election was unclean, or whether delete.retention.ms was lower for a while.
+	elected := observed.Source.LeaderEpoch(p) > 0 || observed.Target.LeaderEpoch(observed.TargetOf(p)) > 0
+	mayBeCleaned := observed.Compacted[p.Topic] && (elected || checkpoint.Continuity.CompactedMs > 0)
 	for text, applies := range map[string]bool{
 		beforeStart:   start.Source > observed.Source.Of(p).Start,
 		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
@@ -80,6 +84,7 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 		outlived:      started && deletedOnSource,
 		acceptedGaps:  hasAcceptedGap,
 		differentKeys: mayDiffer,
+		cleanedKeys:   mayBeCleaned && !mayDiffer,
 	} {
 		if applies {
 			all = append(all, text)

@@ -30,12 +30,6 @@ func (p policy) compacts(risk keyRisk) bool {
 	return topicconfig.Compacts(p.configs) || risk.CompactedMs > p.readAt.UnixMilli()
 }
 
-// hidesCompaction reports whether any copied batch may have lacked records. The header of a compressed message in the
-// formats 0 and 1 has only its last offset, so a worker cannot see that the log cleaner has removed records.
-func (p policy) hidesCompaction() bool {
-	return topicconfig.LegacyFormat(p.configs) && topicconfig.Compacts(p.configs)
-}
-
 // policies caches the policies of the source topics. It is safe for concurrent use.
 type policies struct {
 	source, target Cluster
@@ -117,8 +111,6 @@ func (c Cluster) describe(ctx context.Context, topics ...string) (map[string]map
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	names := []string{
-		topicconfig.CleanupPolicy, topicconfig.DeleteRetentionMs, topicconfig.RetentionMs, topicconfig.MessageFormatVersion,
-	}
+	names := []string{topicconfig.CleanupPolicy, topicconfig.DeleteRetentionMs, topicconfig.RetentionMs}
 	return c.Configs.DescribeTopicConfigs(ctx, names, topics...)
 }

@@ -107,7 +107,7 @@ func (j *Job) SetReports(reports map[string]*status.Report, at time.Time) {
 }
 
 // risks returns the partitions that have a risk.
-func (j *Job) risks(facts *Facts, known *policies) map[route.Partition]keyRisk {
+func (j *Job) risks(facts *Facts) map[route.Partition]keyRisk {
 	j.mu.Lock()
 	reported := j.reported
 	j.mu.Unlock()
@@ -124,7 +124,7 @@ func (j *Job) risks(facts *Facts, known *policies) map[route.Partition]keyRisk {
 		}
 		delete(all, p)
 		checkpoint.Continuity = checkpoint.Continuity.Merge(reported[p])
-		if risk := riskOf(&checkpoint, facts.Gaps[p.Topic], known.of(p.Topic)); !risk.none() {
+		if risk := riskOf(&checkpoint, facts.Gaps[p.Topic]); !risk.none() {
 			all[p] = risk
 		}
 	}
@@ -155,7 +155,7 @@ func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
 	defer cancel()
 
 	atRisk := map[string]bool{}
-	for p := range j.risks(facts, current.policies) {
+	for p := range j.risks(facts) {
 		atRisk[p.Topic] = true
 	}
 	if len(atRisk) > 0 {
@@ -184,7 +184,7 @@ func (j *Job) Assess(facts *Facts) (verdicts map[route.Partition]Verdict, unprov
 
 	verdicts = map[route.Partition]Verdict{}
 	unproven = map[route.Partition]bool{}
-	for p, risk := range j.risks(facts, current.policies) {
+	for p, risk := range j.risks(facts) {
 		verdict, tracked := current.partitions.verdictOf(p, risk)
 		if verdict == (Verdict{}) {
 			continue
@@ -203,6 +203,21 @@ func (j *Job) Assess(facts *Facts) (verdicts map[route.Partition]Verdict, unprov
 		}
 	}
 	return verdicts, unproven
+}
+
+// Compacted returns the source topics of facts that are known to be compacted. It does no I/O.
+func (j *Job) Compacted(facts *Facts) map[string]bool {
+	current := j.current.Load()
+	if current == nil {
+		return nil
+	}
+	compacted := map[string]bool{}
+	for topic := range facts.Targets {
+		if current.policies.of(topic).compacts(keyRisk{}) {
+			compacted[topic] = true
+		}
+	}
+	return compacted
 }
 
 // Equal returns the compacted partitions whose keys count as equal, by source topic. Only a new risk, such as a longer gap,

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // The first copy fetches a compacted range one minute after its start.
@@ -29,17 +28,4 @@ func TestFirstCopyMustBeFasterThanTheLowestTombstoneRetention(t *testing.T) {
 		require.Equal(t, want, round(time.Hour))
 		require.Equal(t, want, round(time.Hour))
 	}
-}
-
-func TestAnyCopyFromACompactedTopicInAnOldFormatIsARisk(t *testing.T) {
-	t.Parallel()
-	checkpoint := offsets.Checkpoint{Continuity: route.Continuity{BeganMs: 1, Equal: true}, AckedAt: time.Now()}
-	riskWith := func(cleanup, format string) keyRisk {
-		configs := map[string]string{"cleanup.policy": cleanup, "message.format.version": format}
-		return riskOf(&checkpoint, nil, policy{configs: configs})
-	}
-	require.False(t, riskWith("compact", "0.10.2-IV0").none())
-	require.True(t, riskWith("delete", "0.10.2-IV0").none())
-	require.True(t, riskWith("compact", "3.0-IV1").none())
-	require.True(t, riskWith("compact", "").none())
 }

@@ -156,7 +156,7 @@ func (t *term) readState(ctx context.Context, topics map[string]Topic) (map[rout
 
 	readings := map[route.Partition]*reading{}
 	for p, checkpoint := range checkpoints {
-		risk := riskOf(&checkpoint, gaps[p.Topic], t.policies.of(p.Topic))
+		risk := riskOf(&checkpoint, gaps[p.Topic])
 		mirrored := checkpoint.SourceOffset >= 0 && !checkpoint.Sealed
 		if mirrored && t.policies.of(p.Topic).compacts(risk) {
 			readings[p] = &reading{checkpoint: checkpoint, risk: risk, target: topics[p.Topic].Target}

@@ -23,11 +23,8 @@ type keyRisk struct {
 	gapOffsets int64 // the total length of the known gaps since the copy began
 }
 
-func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap, topic policy) keyRisk {
+func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
 	risk := keyRisk{Continuity: checkpoint.Continuity}
-	if topic.hidesCompaction() && !checkpoint.AckedAt.IsZero() {
-		risk.CompactedMs = max(risk.CompactedMs, checkpoint.AckedAt.UnixMilli())
-	}
 	for _, gap := range gaps {
 		sameLog := gap.Partition == checkpoint.Partition.Partition && !gap.TopicID.Differs(checkpoint.SourceTopicID)
 		began := risk.From.Source

@@ -39,6 +39,9 @@ type fakeMirror struct {
 	lag        atomic.Int64
 	err        error // the error of WaitCaughtUp
 	lost       error // the error of ConfirmTarget
+
+	differences []status.Condition // the status has them after ConfirmTarget
+	compared    atomic.Bool
 }
 
 // partition returns a partition that has the given conditions. Without conditions, it is being copied.
@@ -66,6 +69,9 @@ func (f *fakeMirror) Status() *status.Status {
 	for i := range facts.Expected { // the controller measures the same lag
 		facts.Expected[i].LagRecords = f.partitions[i].LagRecords
 	}
+	if f.compared.Load() {
+		facts.Comparison.Differences = status.Observed(now, f.differences...)
+	}
 	if !f.partial {
 		facts.CompleteAt = now
 	}
@@ -74,7 +80,10 @@ func (f *fakeMirror) Status() *status.Status {
 
 func (f *fakeMirror) Excluded() []status.Excluded { return f.excluded }
 
-func (f *fakeMirror) ConfirmTarget(context.Context, string) error { return f.lost }
+func (f *fakeMirror) ConfirmTarget(context.Context, string) error {
+	f.compared.Store(true)
+	return f.lost
+}
 
 func (f *fakeMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int64, bool, error) {
 	if f.err != nil {

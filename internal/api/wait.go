@@ -185,8 +185,13 @@ func (h waiter) awaitCaughtUp(ctx context.Context, topic string, limit int64) (l
 			return lag, false, err
 		}
 		if _, blocked := h.mirror.Status().Obstacle(topic); !blocked {
-			err = h.mirror.ConfirmTarget(ctx, topic)
-			return lag, err == nil, err
+			if err = h.mirror.ConfirmTarget(ctx, topic); err != nil {
+				return lag, false, err
+			}
+			// ConfirmTarget has compared the clusters, and may have found an obstacle.
+			if _, blocked = h.mirror.Status().Obstacle(topic); !blocked {
+				return lag, true, nil
+			}
 		}
 		if !backoff.Sleep(ctx, pause) {
 			return lag, false, nil

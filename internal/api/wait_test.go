@@ -68,3 +68,18 @@ func TestWaitFailsIfTheTargetHasLostRecords(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, code)
 	require.Contains(t, body, "orders-0 ends at offset 3")
 }
+
+func TestWaitDoesNotSucceedWhileATransactionHidesMirroredRecords(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	orders := partition("orders", 0, 0)
+	h.mirror.partitions = []status.Partition{partition("bills", 0, 0), orders}
+	h.mirror.differences = []status.Condition{status.TargetTransactionOpen.OfPartition(orders.Source(), "")}
+
+	code, _, body := h.do(t, "GET", "/api/v1/wait?timeout=1ms&topic=orders")
+	require.Equal(t, http.StatusRequestTimeout, code, body)
+	require.Contains(t, body, status.TargetTransactionOpen.Entry().Summary)
+
+	code, _, body = h.do(t, "GET", "/api/v1/wait?timeout=1ms&topic=bills")
+	require.Equal(t, http.StatusOK, code, body)
+}

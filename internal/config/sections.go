@@ -140,8 +140,8 @@ type Topics struct {
 	// Whether to create missing topics on the target, and to add missing partitions to existing ones (see
 	// partition_mismatch). If false, the mirror does neither, and discovery skips missing topics unless the workers spill.
 	Create bool `yaml:"create" default:"true" flag:"create-topics" help:"create missing topics on the target"`
-	// How often to check the source for new topics and partitions. A value above 30s slows down only the sync of configs
-	// and ACLs.
+	// How often to check the source for new topics and partitions, and to sync configs and ACLs. A value above 30s counts
+	// as 30s.
 	DiscoverInterval yamlconf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
 
 	// The replication factor of created topics; 0 or -1 uses the target's default.replication.factor. It does not apply to
@@ -154,8 +154,8 @@ type Topics struct {
 	ModuloAsFallback bool `yaml:"-"`
 }
 
-// CheckInterval returns how often the leader lists the source topics, and the workers check their target topics. It has
-// an upper limit, because a route stays ready until these checks find a new topic, or an idle one that has lost records.
+// CheckInterval returns DiscoverInterval with an upper limit. A route stays ready until a check finds a new topic, a
+// revoked ACL, or an idle target topic that has lost records.
 func (t Topics) CheckInterval() time.Duration {
 	const limit = 30 * time.Second
 	return min(t.DiscoverInterval.Duration(), limit)

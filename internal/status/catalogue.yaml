@@ -714,6 +714,7 @@
   details: >-
     Consumers with `isolation.level=read_committed` would stop at the transaction after a cutover. Mirroring continues.
     A transaction hangs if the target has lost its marker, for example in an unclean leader election.
+  records: true
   failover: not ready
 - code: config_conflict
   severity: warning

@@ -160,6 +160,11 @@ func (s *Status) addComparison(facts *Facts, reported []Condition, sourceReadAt,
 	if unknown, found := Find(differences, ClustersNotCompared); found {
 		s.Limits = append(s.Limits, unknown)
 	}
+	for _, c := range differences {
+		if c.Code.Entry().Records {
+			s.dataPath = append(s.dataPath, c)
+		}
+	}
 	all := slices.Concat(reported, differences)
 	return append(all, facts.Comparison.unreported(all)...)
 }
@@ -491,7 +496,8 @@ func (r *Route) Problems() []string {
 func (s *Status) Obstacle(topic string) (obstacle Condition, found bool) {
 	var relevant []Condition
 	for _, c := range s.dataPath {
-		if topic == "" || c.Scope != ScopeTopic || slices.Contains(c.Subjects, topic) {
+		namesTopics := c.Scope == ScopeTopic || c.Scope == ScopePartition
+		if topic == "" || !namesTopics || slices.Contains(c.SourceTopics(), topic) {
 			relevant = append(relevant, c)
 		}
 	}

@@ -30,7 +30,7 @@ func (w *Worker) Monitor(ctx context.Context) {
 			degraded = announce(w.deps.Events, degraded, w.conditions(time.Now()))
 		}
 	})
-	interval := w.settings.Load().Topics.DiscoverInterval.Duration()
+	interval := w.settings.Load().Topics.CheckInterval()
 	for running := true; running; running = backoff.Sleep(ctx, interval) {
 		w.checkMappingFile(ctx)
 	}

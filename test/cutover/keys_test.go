@@ -424,3 +424,15 @@ func TestKeysAreComparedAfterFurtherWritesToTheStandby(t *testing.T) {
 		})
 	}
 }
+
+func TestReportSaysThatAKeyCanVanishInALeaderElection(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m := w.mirroringUsers("first=1 a=1")
+		require.Empty(t, m.checkpointed().Totals.NotCounted)
+
+		w.a.fake.ShufflePartitionLeaders()
+		require.Contains(t, fmt.Sprint(m.checkpointed().Totals.NotCounted), "compaction")
+		m.awaitProblems()
+		require.Contains(t, fmt.Sprint(m.do(cutover.Promote).Totals.NotCounted), "compaction")
+	})
+}

@@ -252,8 +252,8 @@ func (w *world) settle() status {
 // settleOnce waits for at least settleTime, and checks the status.
 func (w *world) settleOnce() status {
 	time.Sleep(max(0, time.Until(w.lagEnd)) + settleTime)
-	if w.has("slow-discovery") && slices.ContainsFunc(w.topics, func(t *topic) bool { return t.had("lost", "deleted", "created") }) {
-		time.Sleep(10 * time.Second) // the mirror then checks the topics of both clusters only every 30 s
+	if w.has("slow-discovery") {
+		time.Sleep(10 * time.Second) // the mirror then checks the topics and the ACLs only every 30 s
 	}
 	w.awaitIdleMembers()
 	w.checkProgress()

@@ -284,8 +284,6 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 			t.ownACLs[access] = true
 		case c.warnsOfAccess("access_restored", t, access) && stopsClients(from, access):
 			delete(t.revoked, access)
-		case to.access[access] && !from.access[access] && w.mayMissRevocation(c):
-			t.ownACLs[access] = true
 		case t.revoked[access] && to.access[access] && !from.access[access]:
 			w.violate(4, "revoked-access-returns/"+access, t, "%s allows the access after the %s", t.active.other.name, c.kind)
 		}
@@ -318,14 +316,6 @@ func (w *world) checkFlawless(t *topic, c *cutover) {
 			}
 		}
 	}
-}
-
-// mayMissRevocation reports whether a cutover may apply ACLs that are older than the latest step `settle`. A failover
-// that cannot read the source uses the last round of ACL sync, which runs every route.topics.discover_interval. A new
-// ACL must still reach the standby, because the inventory starts a round for it.
-func (w *world) mayMissRevocation(c *cutover) bool {
-	readSource := slices.Contains(w.accepted, sourceReachable) && !c.sourceUnknown
-	return c.kind == failover && !readSource && w.discoverInterval() > settleTime
 }
 
 // stopsClients reports whether no principal is left with the operation of an access. The guides stop the clients in that way.

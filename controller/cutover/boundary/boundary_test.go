@@ -324,3 +324,21 @@ func TestFillersBetweenRecordsAreFoundUntilTheyAreRemoved(t *testing.T) {
 	require.True(t, boundaries[p].Inexact, "the stranded tail has a copied record")
 	require.EqualValues(t, 2, boundaries[p].Checkpoint.TargetOffset, "a failback does not copy that record back")
 }
+
+func TestSeedShowsATruncationBeforeTheFirstStart(t *testing.T) {
+	t.Parallel()
+	_, target, parts := mirroredLogs(t)
+	cut := Boundary{Checkpoint: parts[0].Checkpoint}
+	p := parts[0].Target
+	seeds := []offsets.Checkpoint{cut.ReverseSeed(p, 0, cut.Checkpoint.SourceOffset)}
+	target.SetLeaderEpochs(t.Context(), seeds)
+
+	target.fake.ControlKey(int16(kmsg.OffsetForLeaderEpoch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		return &kmsg.OffsetForLeaderEpochResponse{Version: req.GetVersion(), Topics: []kmsg.OffsetForLeaderEpochResponseTopic{{
+			Topic: p.Topic, Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{EndOffset: 6}},
+		}}}, nil, true
+	})
+	intact, err := target.IntactUntil(t.Context(), map[route.Partition]offsets.Checkpoint{p: seeds[0]})
+	require.NoError(t, err)
+	require.EqualValues(t, 6, intact[p])
+}

@@ -1,8 +1,10 @@
 package boundary
 
 import (
+	"context"
 	"strconv"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -26,6 +28,17 @@ func (b *Boundary) ReverseSeed(target route.Partition, targetStart, sourceEnd ro
 	}
 	built.Add(seed.SourceOffset, seed.TargetOffset, 0) // the stranded tail has no mirrored record
 	return seed.WithMap(&built)
+}
+
+// SetLeaderEpochs completes the seeds whose source is this cluster. A worker may start much later. Only the leader epoch
+// then shows that the log was truncated below the seed and has grown again (KIP-320).
+func (c *Cluster) SetLeaderEpochs(ctx context.Context, seeds []offsets.Checkpoint) {
+	epochs, _ := logscan.MissingLeaderEpochs(ctx, c.Client, seeds) // the worker repeats a failed read, and reports it
+	for i := range seeds {
+		if epoch, found := epochs[seeds[i].Partition]; found {
+			seeds[i].LeaderEpoch = epoch
+		}
+	}
 }
 
 // UndoSeed returns the checkpoint at which the same direction resumes. targetEnd is the log end offset of the target

@@ -20,7 +20,9 @@ func (o *Observer) readKeys(ctx context.Context, observed *Observation) {
 // assessKeys is like readKeys, but does no I/O.
 func (o *Observer) assessKeys(observed *Observation) {
 	if o.deps.Keys != nil {
-		observed.Keys, observed.UnprovenKeys = o.deps.Keys.Assess(keyFacts(observed))
+		facts := keyFacts(observed)
+		observed.Keys, observed.UnprovenKeys = o.deps.Keys.Assess(facts)
+		observed.Compacted = o.deps.Keys.Compacted(facts)
 	}
 }
 

@@ -60,6 +60,8 @@ type Observation struct {
 	Keys map[route.Partition]keys.Verdict
 	// UnprovenKeys also has the partitions that would be suspect if their topic were compacted.
 	UnprovenKeys map[route.Partition]bool
+	// Compacted has the source topics that are known to be compacted.
+	Compacted map[string]bool
 
 	Source, Target *logscan.Snapshot
 	// Replacement is set if another cluster is at the source's address. The source then counts as unreachable.

@@ -2,11 +2,13 @@ package controlplane
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // A topic that discovery adds only after an outage of the target would not be spilled during the outage.
@@ -27,4 +29,11 @@ func TestControllerDefaultsEqualThoseOfTheFile(t *testing.T) {
 	require.Equal(t, want.Discovery.Interval, got.Discovery.Interval)
 	got.Discovery, got.Backup = want.Discovery, want.Backup
 	require.Equal(t, want, got)
+}
+
+func TestLongDiscoverIntervalDoesNotDelayTheRevocationOfAnACL(t *testing.T) {
+	t.Parallel()
+	var settings config.Route
+	settings.Topics.DiscoverInterval = yamlconf.Duration(time.Hour)
+	require.Equal(t, 30*time.Second, metaSyncConfig(&settings).Interval)
 }

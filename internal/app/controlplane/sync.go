@@ -25,7 +25,7 @@ func metaSyncConfig(f *config.Route) metasync.Config {
 	return metasync.Config{
 		Configs:         f.Sync.Configs,
 		ACLs:            f.Sync.ACLs.Enabled,
-		Interval:        f.Topics.DiscoverInterval.Duration(),
+		Interval:        f.Topics.CheckInterval(),
 		Timeout:         syncTimeout,
 		RaisesSizeLimit: mirror.PoliciesOf(f.On).Oversized == mirror.Raise,
 		DropLoops:       f.Loops == config.LoopsDrop,

@@ -218,12 +218,23 @@ func (b Batch) Dense() bool {
 }
 
 // LacksOffsetsFrom reports whether an offset between from and the end of the batch has no record. The header of a
-// compressed legacy message has only its last offset, so the result for such a message is false.
+// compressed legacy message has only its last offset, so such a message is decoded with Each.
 func (b Batch) LacksOffsetsFrom(from route.Offset) bool {
-	if b.legacy() {
-		return b.Codec() == None && b.BaseOffset() > from
+	if !b.legacy() {
+		return b.BaseOffset() > from || !b.Dense()
 	}
-	return b.BaseOffset() > from || !b.Dense()
+	if b.Codec() == None {
+		return b.BaseOffset() > from
+	}
+
+	expected := from
+	err := Each(b, func(r *Record) error {
+		if r.Offset == expected {
+			expected++
+		}
+		return nil
+	})
+	return err != nil || expected < b.NextOffset()
 }
 
 // Abort reports whether the batch is a transaction abort marker.
