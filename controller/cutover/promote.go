@@ -336,7 +336,7 @@ func recordOffsets(ctx context.Context, env *environment, try *attempt) error {
 	if len(try.observed.Topics) == 0 {
 		return nil
 	}
-	if err = storeEndings(ctx, env.promotions, env.gaps, try.observed.Names(), parts); err != nil {
+	if err = storeEndings(ctx, env.promotions, env.gaps, try.observed, parts); err != nil {
 		return err
 	}
 
@@ -424,12 +424,14 @@ func readEndings(
 // storeEndings stores where the copies end. It first stores the records of other producers between the copies as known
 // gaps, so that a crash cannot leave them unreported.
 func storeEndings(
-	ctx context.Context, store *history.Store, known *gaps.Table, topics []string, parts []boundary.CutPartition,
+	ctx context.Context, store *history.Store, known *gaps.Table, observed *observe.Observation,
+	parts []boundary.CutPartition,
 ) error {
 	records := map[string]*history.Promotion{}
-	for _, name := range topics {
+	for _, name := range observed.Names() {
 		records[name] = store.State().Promoted[name].Clone()
 		records[name].Recorded = true
+		records[name].ExtraStarts = extraStarts(observed, records[name])
 	}
 	foreign := map[string][]offsets.Gap{}
 	for _, part := range parts {
@@ -450,6 +452,20 @@ func storeEndings(
 		return err
 	}
 	return store.Put(ctx, history.Change{Promoted: records})
+}
+
+// extraStarts returns the value of history.Promotion.ExtraStarts.
+func extraStarts(observed *observe.Observation, record *history.Promotion) map[int32]route.Offset {
+	starts := map[int32]route.Offset{}
+	for _, p := range observed.Target.Partitions(record.Target) {
+		if start := observed.Target.Of(p).Start; int(p.Partition) >= len(record.Partitions) && start > 0 {
+			starts[p.Partition] = start
+		}
+	}
+	if len(starts) == 0 {
+		return nil
+	}
+	return starts
 }
 
 // reportOffsets adds the cutover offsets of recorded topics to the report. If the source was reachable at the start,

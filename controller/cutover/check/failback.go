@@ -51,12 +51,38 @@ func (r *Reversal) SeedOf(p route.Partition) (seed offsets.Checkpoint, exists bo
 // LateStarts returns the log start offsets of the target partitions that begin after their cutover offsets.
 func (r *Reversal) LateStarts() map[route.Partition]route.Offset {
 	starts := map[route.Partition]route.Offset{}
-	for _, p := range r.Partitions {
-		if to := r.TargetOf(p); r.Boundaries[p].Checkpoint.TargetOffset < r.Target.Of(to).Start {
-			starts[to] = r.Target.Of(to).Start
+	for name, topic := range r.Topics {
+		for _, gap := range r.deletedSinceCutover(name) {
+			starts[route.Partition{Topic: topic.Target, Partition: gap.Partition}] = gap.To
 		}
 	}
 	return starts
+}
+
+// deletedSinceCutover returns the ranges of a topic that the target has deleted before they could be copied. Applications
+// also write to the partitions that only the target has, although those have no cutover offsets.
+func (r *Reversal) deletedSinceCutover(name string) (deleted []offsets.Gap) {
+	record := r.Promoted[name]
+	for _, to := range r.Target.Partitions(record.Target) {
+		gap := offsets.Gap{
+			Kind:      offsets.GapTruncated,
+			OnTarget:  true,
+			TopicID:   r.Target.Topics[to.Topic].ID,
+			Partition: to.Partition,
+			To:        r.Target.Of(to).Start,
+		}
+		if int(to.Partition) < len(record.Partitions) {
+			cut := r.Boundaries[route.Partition{Topic: name, Partition: to.Partition}].Checkpoint
+			gap.From = cut.TargetOffset
+			gap.TopicID = cut.TargetTopicID
+		} else if !r.Target.Recreated(record.Target, record.TargetID) {
+			gap.From = record.ExtraStarts[to.Partition]
+		}
+		if r.Target.Of(to).Err == nil && gap.From < gap.To {
+			deleted = append(deleted, gap)
+		}
+	}
+	return deleted
 }
 
 // sourceCounts returns the number of mirrored and promoted source topics of each target topic.
@@ -117,36 +143,31 @@ func Reversible(
 func Seeds(
 	reversal *Reversal, purged map[route.Partition]bool, now time.Time,
 ) (deleted map[string][]offsets.Gap, found finding.Set) {
-	deleted = map[string][]offsets.Gap{}
 	for _, partition := range reversal.Partitions {
 		seed, exists := reversal.SeedOf(partition)
 		if seed.Partition.Partition != partition.Partition {
 			found.AddPartition(finding.Fails.On(status.FailbackImpossible), partition,
 				"it was mirrored to a partition with another number")
 		}
-		if !exists {
-			continue
-		}
-		from := reversal.Boundaries[partition].Checkpoint.TargetOffset
-		if from < seed.SourceOffset && !purged[seed.Partition] {
-			deleted[partition.Topic] = append(deleted[partition.Topic], offsets.Gap{
-				Kind:      offsets.GapTruncated,
-				OnTarget:  true,
-				TopicID:   seed.SourceTopicID,
-				Partition: partition.Partition,
-				From:      from,
-				To:        seed.SourceOffset,
-				At:        now,
-				Accepted:  now,
-			})
-			found.AddPartition(finding.Fails.On(status.LogTruncated).UnlessAccepted(), partition,
-				fmt.Sprintf("offsets %d to %d", from, seed.SourceOffset-1))
-		}
-		if !reversal.Filled {
+		if !exists || !reversal.Filled {
 			continue
 		}
 		if shifts := seedShifts(&seed, reversal.Target.Of(seed.Partition).Start); shifts != "" {
 			found.AddPartition(finding.Warns.On(status.OffsetsDiffer), partition, shifts)
+		}
+	}
+
+	deleted = map[string][]offsets.Gap{}
+	for _, name := range reversal.Names() {
+		for _, gap := range reversal.deletedSinceCutover(name) {
+			if purged[route.Partition{Topic: reversal.Topics[name].Target, Partition: gap.Partition}] {
+				continue
+			}
+			gap.At = now
+			gap.Accepted = now
+			deleted[name] = append(deleted[name], gap)
+			found.AddPartition(finding.Fails.On(status.LogTruncated).UnlessAccepted(),
+				route.Partition{Topic: name, Partition: gap.Partition}, fmt.Sprintf("offsets %d to %d", gap.From, gap.To-1))
 		}
 	}
 	return deleted, found
