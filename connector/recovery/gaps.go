@@ -46,6 +46,7 @@ func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
 		Inexact: !d.at.Clean || d.at.TargetOffset < d.next.TargetOffset,
 	}
 	var lost offsets.Gap
+	keepsOlder := false // the target still has the offsets before the lost ones
 	switch {
 	case d.missing[d.source] != nil: // nothing shows how far the partition was copied
 		lost = offsets.Gap{Kind: offsets.GapSkipped, To: d.next.SourceOffset, Inexact: d.next.TargetOffset != 0}
@@ -56,17 +57,20 @@ func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
 		lost = d.lostGap(0)
 	case d.at.LostOffsets > 0, d.next.TargetOffset < d.at.TargetOffset && d.at.TargetPartition() == d.target.Partition:
 		lost = d.lostGap(d.next.TargetOffset)
+		keepsOlder = d.next.TargetOffset > 0 && d.at.LostOffsets < d.at.TargetOffset
 	}
 
-	if lost.From < lost.To { // a reset to the log start offset copies everything that can be copied, so it leaves no gap
+	// A new copy begins at the source's log start offset, like the first one, so earlier offsets are no gap. After older
+	// copies, the lost records are missing in the middle of the target's log, even if the source has deleted them.
+	if lost.From < lost.To && !keepsOlder {
 		start, err := d.sourceOffset(ctx, wire.AtStart)
 		if err != nil {
 			return err
 		}
 		lost.From = max(lost.From, start)
-		if err = d.storeGap(ctx, lost); err != nil {
-			return err
-		}
+	}
+	if err := d.storeGap(ctx, lost); err != nil {
+		return err
 	}
 	if skipped.From < 0 {
 		return nil

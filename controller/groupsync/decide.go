@@ -68,6 +68,11 @@ func (s *situation) keepsCurrent() bool {
 		sameRoute(s.written, &s.want) && !rewound(s.written, &s.want)
 }
 
+// alreadyExact reports whether an earlier round has written the exact translation of the same source offsets.
+func (s *situation) alreadyExact() bool {
+	return s.written != nil && s.written.exact && !s.written.outdated && slices.Equal(s.written.sources, s.want.sources)
+}
+
 // passedCopies reports whether a client has committed an offset on the target that is beyond the mirrored records.
 func (s *situation) passedCopies() bool {
 	return s.written == nil && s.current > s.copiesEnd

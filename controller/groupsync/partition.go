@@ -152,13 +152,32 @@ func (s *sourcePartition) translate(committed commit) (offsets.Translation, Resu
 		return offsets.Translation{}, resultOf(BeyondSourceEnd,
 			fmt.Sprintf("offset %d is beyond the log end offset of the source partition", committed.offset))
 	}
-	t, cached := s.translations[committed.offset]
-	if !cached {
-		t = s.checkpoint.Translate(max(0, committed.offset)) // a group without a commit has read nothing
-		s.translations[committed.offset] = t
-	}
+	t := s.lookUp(max(0, committed.offset)) // a group without a commit has read nothing
 	if t.Precision == offsets.Unknown {
 		return t, resultOf(NotMirroring, t.Reason)
 	}
 	return t, Result{}
+}
+
+// lookUp translates a source offset with the offset map.
+func (s *sourcePartition) lookUp(offset route.Offset) offsets.Translation {
+	t, cached := s.translations[offset]
+	if !cached {
+		t = s.checkpoint.Translate(offset)
+		s.translations[offset] = t
+	}
+	return t
+}
+
+// hasUnreadCopyBefore reports whether the offset map shows that a group with the given committed source offset would skip
+// a record at the given target offset. Records that the target has deleted do not count.
+func (s *sourcePartition) hasUnreadCopyBefore(committed, target route.Offset) bool {
+	next := max(0, committed)
+	for _, span := range s.unmapped {
+		if span.Source <= next && next < span.SourceEnd {
+			next = span.SourceEnd
+		}
+	}
+	t := s.lookUp(next)
+	return t.Precision == offsets.Exact && max(t.Offset, s.targetLog.Start) < min(target, s.checkpoint.TargetOffset)
 }

@@ -133,6 +133,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		return
 	}
 	p.adoptFormerSource(sources[0], &facts)
+	p.checkWrittenOffset(&facts)
 	refining := p.refine(sources, all, &facts)
 
 	partition := p.partition(sources[0])
@@ -148,8 +149,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	facts.logEnd = log.End
 	facts.ownRecords = moved && partition.checkpoint.NextForeign(facts.current) < facts.want.offset
 
-	wasExact := facts.written != nil && facts.written.exact && facts.current >= log.Start &&
-		slices.Equal(facts.written.sources, facts.want.sources)
+	wasExact := facts.alreadyExact() && facts.current >= log.Start
 	if facts.keepsCurrent() && facts.current >= position.Offset && (facts.current > log.Start || wasExact) {
 		position.Offset = facts.current
 		if wasExact {
@@ -302,6 +302,19 @@ func (p *plan) adoptFormerSource(source route.Partition, facts *situation) {
 	}
 }
 
+// checkWrittenOffset marks the offset of an earlier round as outdated if it now skips a record. After a truncation of the
+// target, a reset can copy the records to lower offsets than they had before.
+func (p *plan) checkWrittenOffset(facts *situation) {
+	skips := func(source sourceOffset) bool {
+		return p.partition(source.partition).hasUnreadCopyBefore(source.offset, facts.current)
+	}
+	if facts.written != nil && slices.ContainsFunc(facts.want.sources, skips) {
+		written := *facts.written
+		written.outdated = true
+		facts.written = &written
+	}
+}
+
 // addCommit adds the commit of a decision, if the offset or its metadata must change. It reports whether the application
 // loses its metadata.
 func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *decision, written *syncRecord) (dropped bool) {
@@ -380,8 +393,7 @@ func (p *plan) translate(sources []route.Partition, facts *situation) ([]offsets
 
 // refine replaces an inexact translation with the result of the refiner. It reports whether that result is still to come.
 func (p *plan) refine(sources []route.Partition, all []offsets.Translation, facts *situation) bool {
-	alreadyExact := facts.written != nil && facts.written.exact && slices.Equal(facts.written.sources, facts.want.sources)
-	if alreadyExact || len(sources) > 1 || all[0].Precision != offsets.Earlier || facts.want.sources[0].offset < 0 {
+	if facts.alreadyExact() || len(sources) > 1 || all[0].Precision != offsets.Earlier || facts.want.sources[0].offset < 0 {
 		return false
 	}
 	if p.topics[sources[0].Topic].reversed { // no worker of this route knows the partition

@@ -39,7 +39,7 @@ type syncRecord struct {
 	origin   string    // digest of the topic on which a consumer committed the offset; see originOf
 	sources  []sourceOffset
 
-	// outdated is true if the group has the previous commit, and that is too high for the sources. It is not stored.
+	// outdated is true if the group's commit on the target may be too high for the sources. It is not stored.
 	outdated bool
 }
 

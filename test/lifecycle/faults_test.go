@@ -163,7 +163,11 @@ func (w *world) readAfterLoss(t *topic, s *site) {
 				}
 			case t.phase == mirroring:
 				e.copied, e.inGap = false, e.inGap && !t.on[t.active].partition(i).has(e.record)
+				e.copyLost = true
 			}
+		}
+		if s != t.active && p.end > 0 && t.on[s].partition(i).end == 0 {
+			t.note("cleared", s)
 		}
 	}
 }

@@ -56,6 +56,7 @@ type record struct {
 	inGap      bool // the mirror has reported that it does not copy the record, or the operator has skipped it
 	saved      bool // the operator has accepted its gap, and has exported it or does not need it
 	copied     bool // both clusters have had it
+	copyLost   bool // the standby has lost a copy of it
 
 	topicID     [16]byte      // of the topic to which it was produced
 	firstOffset int64         // on its origin

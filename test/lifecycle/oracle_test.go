@@ -681,7 +681,9 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 	}
 	for _, g := range t.groups {
 		for r, unread := range g.unread {
-			reported := r.inGap || w.omits(t.active, r)
+			// After the loss of a whole log, a reset starts a new copy at the log start offset, like a rebuild.
+			beforeNewCopy := r.copyLost && t.had("cleared") && t.had("reset")
+			reported := r.inGap || w.omits(t.active, r) || beforeNewCopy
 			if unread && r.purged && !r.copied && !reported && !t.on[t.active].partition(r.partition).has(r) {
 				w.violate(1, "ready-despite-truncation", t, "%s was deleted before it was copied or read, and the status shows no gap", r.id)
 			}
