@@ -266,7 +266,10 @@ func (m *Manager) Compare(ctx context.Context) {
 		return
 	}
 	env := current.env
-	env.comparer.Refresh(ctx)
+	if observed := env.comparer.Refresh(ctx); observed != nil {
+		// Equal offsets can hide copies that another producer has replaced. The periodic search reports failed reads.
+		env.watcher.Foreign.ExamineElections(ctx, observed)
+	}
 
 	starting := func(group groupsync.Group) bool { return group.Problem == groupsync.NotMirroring }
 	if synced := env.lastSync(); synced != nil && slices.ContainsFunc(synced.Groups, starting) {

@@ -151,9 +151,7 @@ func (w *ForeignWatcher) examineExcept(
 	candidates := candidatesOf(observed)
 	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { return omitted(p) })
 	unread, err := w.findForeign(ctx, observed, candidates)
-	failed := w.regrowth.check(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
-		return w.store(ctx, observed.Promotions, found)
-	})
+	failed := w.ExamineElections(ctx, observed)
 	maps.Copy(failed, unread)
 	if err != nil {
 		for p := range candidates {
@@ -166,6 +164,14 @@ func (w *ForeignWatcher) examineExcept(
 	}
 	w.setFailures(observed, failed, tolerance)
 	return err
+}
+
+// ExamineElections is the part of Examine that stores the gaps of replaced copies. It returns the errors by source
+// partition. It does no I/O unless a target partition has had a leader election.
+func (w *ForeignWatcher) ExamineElections(ctx context.Context, observed *observe.Observation) map[route.Partition]error {
+	return w.regrowth.check(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
+		return w.store(ctx, observed.Promotions, found)
+	})
 }
 
 // setFailures replaces the failures of the observed topics.

@@ -2,6 +2,7 @@ package gaps
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -28,6 +30,8 @@ const (
 // the expected offset, so the worker notices nothing. The evidence is in the checkpoint and the log. The detector's own
 // state only avoids repeated requests. It is safe for concurrent use.
 type regrowthDetector struct {
+	observer *observe.Observer
+
 	mu   sync.Mutex
 	seen map[route.Partition]examined // by source partition
 }
@@ -50,10 +54,22 @@ type examined struct {
 func (d *regrowthDetector) check(
 	ctx context.Context, target *boundary.Cluster, observed *observe.Observation, store func(map[string][]offsets.Gap) error,
 ) map[route.Partition]error {
+	source := sync.OnceValue(func() *logscan.Snapshot {
+		if errors.Is(observed.Source.Err, observe.ErrNotRead) {
+			return d.observer.Source(ctx, observed.Names()...)
+		}
+		return observed.Source
+	})
+
 	due := d.due(observed)
 	failed := map[route.Partition]error{}
 	for chunk := range slices.Chunk(slices.SortedFunc(maps.Keys(due), route.Partition.Compare), partitionsPerRound) {
-		round := electionRound{due: map[route.Partition]*examined{}, found: map[string][]offsets.Gap{}, failed: failed}
+		round := electionRound{
+			source: source,
+			due:    map[route.Partition]*examined{},
+			found:  map[string][]offsets.Gap{},
+			failed: failed,
+		}
 		var elections int32
 		for _, p := range chunk {
 			round.due[p] = due[p]
@@ -102,6 +118,7 @@ func (d *regrowthDetector) unexamined(observed *observe.Observation) map[route.P
 
 // electionRound examines the elections of some partitions, from the oldest to the latest.
 type electionRound struct {
+	source   func() *logscan.Snapshot      // may send requests, so it is called only after a loss
 	due      map[route.Partition]*examined // without the partitions that the next check must repeat
 	previous map[route.Partition]boundary.Election
 	found    map[string][]offsets.Gap // by source topic
@@ -131,8 +148,8 @@ func (r *electionRound) examine(ctx context.Context, target *boundary.Cluster, o
 		replaced := elections[p].Replaced
 		lost := replaced.From < replaced.To
 		// During an outage of the source, the applications may move early. The failover then finds the loss.
-		sourceUp := state.acked > replaced.To || observed.Source.Of(p).Err == nil || time.Since(state.at) >= outageDelay
-		if failed[p] != nil || lost && !sourceUp {
+		mayHaveMoved := lost && state.acked <= replaced.To && time.Since(state.at) < outageDelay
+		if failed[p] != nil || mayHaveMoved && r.source().Of(p).Err != nil {
 			delete(r.due, p)
 			continue
 		}

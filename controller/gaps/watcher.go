@@ -78,7 +78,7 @@ func NewWatcher(poll time.Duration, deps Deps) *Watcher {
 		promotions: deps.Finder.Promotions,
 		Foreign: &ForeignWatcher{
 			deps:     deps,
-			regrowth: regrowthDetector{seen: map[route.Partition]examined{}},
+			regrowth: regrowthDetector{observer: deps.Observer, seen: map[route.Partition]examined{}},
 			failures: map[route.Partition]searchFailure{},
 		},
 		reported: map[string]report{},
