@@ -237,7 +237,8 @@ func (w *world) compact(t *topic, s *site) {
 	}
 }
 
-// settleTime covers a session timeout, the discovery of topics, and a round of each sync and measurement.
+// settleTime covers an election, the discovery of topics, and a round of each sync and measurement. An election takes
+// two session timeouts if a process is lost while its JoinGroup request waits for the expiry of another member.
 const settleTime = 25 * time.Second
 
 // settle lets time pass, after which the status must be up to date.

@@ -47,6 +47,18 @@ func (w *world) selected(s selection) []*topic {
 	return slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t != s.topic && (!s.whole || t.route != s.topic.route) })
 }
 
+// awaitFailoverDecision waits, because no operator decides on a failover at once. The status and the dry run are
+// comparable only after the election of a leader, which can take longer than that decision.
+func (w *world) awaitFailoverDecision() {
+	delay := 15 * time.Second
+	if w.has("dry-runs") && !w.steady {
+		delay = settleTime
+		w.steady = true
+	}
+	time.Sleep(delay)
+	w.observe()
+}
+
 // cutOver runs a cutover. With accept, the operator repeats a refused command and accepts its blockers. It returns the
 // last result.
 func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverResult) {
@@ -61,9 +73,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	}
 	synced := len(w.faults) <= 1 && w.aclsSynced
 	if kind == failover && len(w.faults) > 0 {
-		time.Sleep(15 * time.Second) // nobody decides on a failover at once
-		w.observe()
-		w.steady = w.steady || w.has("dry-runs")
+		w.awaitFailoverDecision()
 	}
 	w.stopConsumers(kind, s)
 	expected := w.mustSucceed(kind, s)
