@@ -716,6 +716,8 @@ type cutover struct {
 	exact         exactness
 	memberOutcome string              // what the cutover means for the running group member
 	warnings      map[string][]string // the messages, by code
+
+	id string // of the plan; it starts with the time
 }
 
 // warnsOf reports whether a warning with a code names a topic.
@@ -778,7 +780,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 	for _, p := range plans {
 		w.cutovers[p.ID] = true
 		c := cutover{
-			kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining), patterns: p.WholeRoute,
+			id: p.ID, kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining), patterns: p.WholeRoute,
 			gaps: map[partitionID]offsetRange{}, exact: exactness{}, warnings: map[string][]string{},
 			missing: map[partitionID]int64{}, decisions: p.Decisions, stopped: strings.Contains(p.Reason, stoppedNotice),
 		}

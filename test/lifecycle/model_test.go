@@ -111,6 +111,7 @@ type topic struct {
 	transactional   bool
 	unsynced        map[*site]bool  // the clusters with an ACL that the mirror does not sync
 	stoppedBy       string          // the kind of the command that has stopped the topic
+	lastPlan        string          // the ID of the latest cutover that has finished for the topic
 	stranded        []entry         // the records that the latest promotion has left behind
 	lostFences      []fence         // removed by a deletion of the topic or by a truncation
 	revoked         map[string]bool // access that was revoked on the active cluster

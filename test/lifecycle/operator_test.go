@@ -423,7 +423,7 @@ func (w *world) learnCutovers() {
 					t.stopped = true
 					t.stoppedBy = c.kind
 				}
-			case skipped(t):
+			case skipped(t), c.supersededFor(t):
 			case unnamed && (keepsPromotion || t == w.topics[2] && c.partlyFailedBack()) && !slices.Contains(c.topics, t.name):
 				if t.phase == mirroring && promotes(c.kind) { // only the last failback includes the topic
 					w.checkCutover(t, &c)
@@ -438,8 +438,17 @@ func (w *world) learnCutovers() {
 	w.followMigration()
 }
 
+// supersededFor reports whether a retirement has no lasting effect on a topic. While the cluster a is unreachable, the
+// forward direction can retire a topic that has moved back to a, and warns with active_cluster_unknown. When a returns,
+// its promotion applies again, unless the whole route was retired. The model may read that plan only after later ones.
+func (c *cutover) supersededFor(t *topic) bool {
+	movedBack := t.phase == promoted && t.route != c.route
+	return c.kind == retire && !c.patterns && (movedBack || c.id < t.lastPlan)
+}
+
 // applyCutover checks a cutover that has finished for a topic, and updates the model.
 func (w *world) applyCutover(t *topic, c *cutover) {
+	t.lastPlan = max(t.lastPlan, c.id)
 	if promotes(c.kind) && t.phase == mirroring {
 		w.checkCutover(t, c)
 	}
