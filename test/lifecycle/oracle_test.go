@@ -683,7 +683,8 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 		for r, unread := range g.unread {
 			// After the loss of a whole log, a reset starts a new copy at the log start offset, like a rebuild.
 			beforeNewCopy := r.copyLost && t.had("cleared") && t.had("reset")
-			reported := r.inGap || w.omits(t.active, r) || beforeNewCopy
+			omitted := w.omits(t.active, r) || w.omits(r.origin, r) // its origin may be the standby by now
+			reported := r.inGap || omitted || beforeNewCopy
 			if unread && r.purged && !r.copied && !reported && !t.on[t.active].partition(r.partition).has(r) {
 				w.violate(1, "ready-despite-truncation", t, "%s was deleted before it was copied or read, and the status shows no gap", r.id)
 			}
