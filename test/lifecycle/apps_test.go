@@ -101,6 +101,7 @@ func (w *world) write(client *kgo.Client, t *topic, s *site, count int, adjust f
 			r := &record{id: w.unique("r"), origin: s, stray: s != t.active, aborted: true, partition: p, generation: t.generation}
 			r.key = w.nextKey()
 			r.topic = t.name
+			r.sent = time.Now()
 			r.tombstone = w.hasAny("drop-tombstones", "tombstones") && w.serial%3 == 0
 			r.private = w.has("header-filter") && w.serial%5 < 2
 			if adjust != nil {

@@ -60,6 +60,7 @@ type record struct {
 
 	topicID     [16]byte      // of the topic to which it was produced
 	firstOffset int64         // on its origin
+	sent        time.Time     // unlike at, it is also set for an aborted record
 	timestamp   time.Time     // on its origin, once the oracle has read it there
 	age         time.Duration // of the timestamp that the producer has set
 	deleted     time.Time     // when the first tombstone for it was written

@@ -482,12 +482,28 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 		t.stopped = false
 	}
 	t.onlyByPattern = t.onlyByPattern && t.phase != mirroring && !slices.Contains(c.topics, t.name)
+	w.noteLateWrite(t, c)
 
 	// The new standby can be too long because of a stranded tail, which may be an aborted transaction, or because of a fence.
 	t.undrained = t.undrained || c.kind == failover || c.disturbed
 	explained := c.kind == undo || t.had("stranded") || t.undrained && t.transactional
 	t.shifted = t.shifted || explained && c.warnsOf("offsets_differ", t)
 	t.removed = t.removed || c.warnsOf("topic_on_both_clusters", t) // the route leaves it out
+}
+
+// noteLateWrite handles a cutover that turns the active cluster directly into a standby. A write after the last read of
+// the plan is a write to that standby. The report cannot warn of it, but the status does.
+func (w *world) noteLateWrite(t *topic, c *cutover) {
+	if c.kind != reverse && c.kind != undo {
+		return
+	}
+	for _, r := range w.records {
+		raced := r.topic == t.name && r.origin != t.active && !r.sent.Before(c.started)
+		if raced && (c.kind == undo || r.firstOffset >= c.gaps[partitionID{t.name, r.partition}].from) {
+			t.note("written", r.origin)
+			return
+		}
+	}
 }
 
 // forgetPurged lets the groups skip the records that the active cluster has deleted. A rebuild starts a new copy of what that
