@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -224,6 +225,31 @@ func (m *Manager) Promotions() ([]Promotion, bool) {
 		return listPromotions(current.env.promotions.State()), true
 	}
 	return nil, false
+}
+
+// DescribePromotions is like Promotions, but waits until a new leader has read them, and adds their StandbySettings.
+func (m *Manager) DescribePromotions(ctx context.Context) ([]Promotion, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	all := listPromotions(current.env.promotions.State())
+	var failedBack []string
+	for i := range all {
+		if all[i].FailedBack {
+			failedBack = append(failedBack, all[i].TargetTopic)
+		}
+	}
+
+	records, err := topicconfig.Records(current.env.Store).Get(ctx, failedBack)
+	if err != nil {
+		return nil, fmt.Errorf("read the original configs of the topics: %w", err)
+	}
+	for i := range all {
+		all[i].StandbySettings = records[all[i].TargetTopic].Original.Configs
+	}
+	return all, nil
 }
 
 // Readiness describes what a failover of the topics that match the patterns would leave behind. It changes nothing,

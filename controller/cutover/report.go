@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
 // Plan is a cutover: first its plan, then its progress, and finally its report.
@@ -350,6 +351,9 @@ type Promotion struct {
 	Stranded int64 `json:"stranded"`
 	// Partitions is sorted. SourceEnd and Missing describe the stranded tail.
 	Partitions []Partition `json:"partitions"`
+	// StandbySettings has the configs of the target topic that the reverse direction neither copies nor compares. Only
+	// Manager.DescribePromotions sets it, for a topic that was failed back.
+	StandbySettings map[string]topicconfig.Setting `json:"standby_settings,omitempty"`
 
 	written int64 // see history.Promotion.Written
 }

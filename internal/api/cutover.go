@@ -98,7 +98,7 @@ type Cutovers interface {
 	Plans(ctx context.Context) ([]cutover.Plan, error)
 	Placement(ctx context.Context, discover bool) (cutover.Placement, error)
 	TopicHistory(ctx context.Context, name string) (cutover.TopicHistory, error)
-	Promotions() ([]cutover.Promotion, bool)
+	DescribePromotions(ctx context.Context) ([]cutover.Promotion, error)
 	Readiness(ctx context.Context, patterns []string) (cutover.Readiness, error)
 }
 
@@ -141,10 +141,10 @@ func (h cutoverLists) plans(ctx context.Context, wanted page) (List[cutover.Plan
 }
 
 func (h cutoverLists) promotions(ctx context.Context, wanted page) (List[cutover.Promotion], error) {
-	if _, err := h.cutovers.Plans(ctx); err != nil { // waits until a new leader has read the promotions
+	promotions, err := h.cutovers.DescribePromotions(ctx)
+	if err != nil {
 		return List[cutover.Promotion]{}, err
 	}
-	promotions, _ := h.cutovers.Promotions()
 	return promotionLister().list(promotions, wanted)
 }
 

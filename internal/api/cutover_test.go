@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -90,8 +91,13 @@ func (f fakeCutovers) Placement(context.Context, bool) (cutover.Placement, error
 	return cutover.Placement{Topics: []cutover.PlacedTopic{topic}}, f.err
 }
 
-func (fakeCutovers) Promotions() ([]cutover.Promotion, bool) {
-	return []cutover.Promotion{{Kind: cutover.Promote, Retired: time.Now(), Partitions: samplePlan().Partitions}}, true
+func (f fakeCutovers) DescribePromotions(context.Context) ([]cutover.Promotion, error) {
+	return []cutover.Promotion{{
+		Kind:            cutover.Promote,
+		Retired:         time.Now(),
+		Partitions:      samplePlan().Partitions,
+		StandbySettings: map[string]topicconfig.Setting{topicconfig.RetentionMs: {Own: "1000", Standby: []string{"-1"}}},
+	}}, f.err
 }
 
 func (f fakeCutovers) Gaps(context.Context) ([]gaps.Gap, error) {

@@ -2064,6 +2064,14 @@ components:
         stranded: {type: integer, format: int64, description: 'The source offsets after the cutover offsets, or -1 if the old source could not be read.'}
         retired: {type: string, format: date-time, description: 'When the move was declared final. Absent otherwise.'}
         partitions: {type: array, items: {$ref: '#/components/schemas/CutoverPartition'}}
+        standby_settings:
+          type: object
+          description: After a failback, the topic configs that the reverse direction neither copies nor compares, by name.
+          additionalProperties:
+            type: object
+            properties:
+              own: {type: string, description: The value on the source before the cutover. Absent if it is unknown.}
+              standby: {type: array, items: {type: string}, description: The values that are meant only for the target.}
     FailoverReadiness:
       type: object
       required: [failover, ready, failover_possible, failover_blockers, at, source_reachable, recovery_point_seconds, recovery_point_records, totals, promoted_topics, group_sync, problems, groups, differences]

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
@@ -209,6 +210,7 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 	name := cmp.Or(v.routes.api.route, routeName(cfg.Route))
 	known := *cfg
 	known.Promotions = map[string]verify.Promotion{}
+	known.Originals = map[string]topicconfig.Original{}
 	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) error {
 		list, err := selectedRoutes(ctx, c.ForRoute(name))
 		if err != nil {
@@ -261,6 +263,8 @@ func (v *verifyCommand) addDirection(
 		topic := promoted[i].Topic
 		if cfg.Reversed {
 			topic = one.TargetTopic
+		} else {
+			cfg.Originals[one.TargetTopic] = topicconfig.Original{Configs: one.StandbySettings}
 		}
 		if !one.FailedBack {
 			ends := map[int32]route.Offset{}

@@ -119,10 +119,11 @@ func (v *verification) checkRetention(
 		rules := policy
 		if v.promotionOf(sourcesOf[name][0]).Reversed { // a failback needs a target topic that has only one source topic
 			sources = []topicconfig.Source{{Partitions: standby.Partitions, Configs: standby.Configs}}
+			original := v.Originals[name]
 			name = sourcesOf[name][0]
 			standby = topicconfig.Target{Partitions: source.partitions[name], Configs: sourceConfigs[name]}
 			rules = policy.Reverse()
-			sources[0] = rules.WithoutStandbySettings(sources[0], topicconfig.Original{}, standby.Configs)
+			sources[0] = rules.WithoutStandbySettings(sources[0], original, standby.Configs)
 		}
 		conflicts := rules.Conflicts(sources, standby)
 		if risk := topicconfig.Describe(name, topicconfig.Deleting(conflicts)); risk != "" {

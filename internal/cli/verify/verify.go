@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -54,7 +55,9 @@ type Config struct {
 	Reversed bool
 	// Promotions replaces Reversed for the topics that have had a cutover. Its keys are the source topics of File.
 	Promotions map[string]Promotion
-	Gaps       []gaps.Gap // the known gaps of the route
+	// Originals has the standby settings of the topics that were failed back. Its keys are the target topics of File.
+	Originals map[string]topicconfig.Original
+	Gaps      []gaps.Gap // the known gaps of the route
 	// GapsUnknown is the reason why Gaps could not be read, or "".
 	GapsUnknown string
 }
