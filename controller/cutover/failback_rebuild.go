@@ -59,7 +59,14 @@ func decideFromClusters(ctx context.Context, env *environment, try *attempt) (de
 		onSource, _ = source.settings(ctx, measured.Names()) // the configs of the target almost always decide alone
 	}
 
-	for _, name := range measured.Names() {
+	for _, name := range try.undelayed().Names() {
+		if !measured.Selects(name) { // see mirroredBack
+			if decision, decided := check.DecideMirroredBack(try.observed, name); decided {
+				decisions = append(decisions, decision)
+			}
+			continue
+		}
+
 		copyName := measured.Topics[name].Target
 		decision := check.Decide(measured, name, check.DecisionFacts{
 			SourceConfigs: onSource[name].Effective,

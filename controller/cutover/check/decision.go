@@ -53,6 +53,34 @@ func missingOnTarget(topic string) Decision {
 	return Decision{Topic: topic, Action: Continues, Reason: "it does not exist on {target}, so nothing is copied"}
 }
 
+func mustRebuild(topic string, code status.Code, reason string) Decision {
+	return Decision{Topic: topic, Action: Rebuilt, Codes: []status.Code{code}, Reason: reason}
+}
+
+func sourceReplaced(observed *observe.Observation, topic string) Decision {
+	return mustRebuild(topic, status.SourceReplaced,
+		"another cluster is at the address of {source}, with the ID "+observed.Source.ClusterID)
+}
+
+func sourceRecreated(topic string) Decision {
+	return mustRebuild(topic, status.TopicRecreated, "it was deleted or recreated on {source}")
+}
+
+// DecideMirroredBack is like Decide, for a topic that the opposite direction mirrors without a failback. If the source
+// returns empty, that direction has lost its state. Its first leader may not know the promotions, and then starts a new
+// copy. decided is false unless the source has lost the promoted topic and the target still has it.
+func DecideMirroredBack(observed *observe.Observation, name string) (decision Decision, decided bool) {
+	record := observed.Promotions.Promoted[name]
+	switch {
+	case record == nil || observed.Target.Missing(route.Partition{Topic: record.Target}):
+	case observed.Replacement != nil:
+		return sourceReplaced(observed, name), true
+	case observed.Source.Recreated(name, record.SourceID):
+		return sourceRecreated(name), true
+	}
+	return Decision{}, false
+}
+
 // DecisionFacts is what Decide needs to know about a topic apart from its logs.
 type DecisionFacts struct {
 	SourceConfigs, TargetConfigs map[string]string // the effective configs; nil if unknown
@@ -69,21 +97,18 @@ type risk struct {
 // Decide decides whether a failback rebuilds a topic. The reason may have the placeholders {source} and {target}.
 func Decide(measured *gaps.Measurement, name string, facts DecisionFacts) Decision {
 	record := measured.Promoted[name]
-	lost := func(code status.Code, reason string) Decision {
-		return Decision{Topic: name, Action: Rebuilt, Codes: []status.Code{code}, Reason: reason}
-	}
 	switch {
 	case measured.Replacement != nil:
-		return lost(status.SourceReplaced,
-			"another cluster is at the address of {source}, with the ID "+measured.Source.ClusterID)
+		return sourceReplaced(measured.Observation, name)
 	case measured.Target.Missing(route.Partition{Topic: measured.Topics[name].Target}):
 		return missingOnTarget(name)
 	case record == nil && measured.Promotions.Promoted[name] != nil:
-		return lost(status.CutoverInexact, "it was mirrored back and then retired, so its cutover offsets are outdated")
+		return mustRebuild(name, status.CutoverInexact,
+			"it was mirrored back and then retired, so its cutover offsets are outdated")
 	case record == nil:
 		return Decision{Topic: name, Action: Copied, Reason: "it was created on {target}"}
 	case measured.SourceRecreated(name), record.Rebuilt.Deleted() && record.SourceID.IsZero():
-		return lost(status.TopicRecreated, "it was deleted or recreated on {source}")
+		return sourceRecreated(name)
 	}
 
 	decision := Decision{Topic: name, Action: Continues}
