@@ -342,10 +342,9 @@ func (s *store) Save(_ context.Context, cs []offsets.Checkpoint) error {
 }
 
 // waits reports whether the worker must wait for a new source record before it can verify the target's last sequence
-// number. Normally the worker verifies that number by resending a batch. It cannot resend in two cases: the target has
-// expired the producer ID, or the target's last batch starts before the checkpoint.
+// number. Normally the worker verifies that number by resending a batch. It cannot resend if the target has expired the
+// producer ID, or if the start of the target's last batch is unknown.
 func (o *owner) waits() bool {
 	m := &o.lane.out.takeover
-	start := m.LastBatchStart()
-	return m.State() == takeover.Reconciling && !m.CanResend() && (start < 0 || offsets.Ahead(o.lane.pos.checkpoint.Sequence, start) < 0)
+	return m.State() == takeover.Reconciling && !m.CanResend() && m.LastBatchStart() < 0
 }

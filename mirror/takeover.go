@@ -203,7 +203,7 @@ func (l *Lane) reconcileLocked() {
 		b := queue.at(last).sequenced()
 		stored = &b
 	}
-	switch machine.Reconcile(stored, next != noEntry) {
+	switch machine.Reconcile(l.out.headSequence(), stored, next != noEntry) {
 	case takeover.KeepReading:
 		if last != noEntry {
 			l.out.dropStored(last, &l.pos.offsets)
@@ -236,8 +236,8 @@ func (l *Lane) confirmLocked(i uint64) {
 }
 
 // acceptLogLocked advances the checkpoint past the given queue entry without an acknowledgement, because a read of the
-// target's log has found the records. It is used when the broker has expired the producer ID. Resending a batch to get
-// an acknowledgement would then create duplicates, and a new source record may never arrive. Advancing is safe because
+// target's log has found the records. It is used when the last batch cannot be rebuilt, or would be stored twice
+// because the broker has expired the producer ID. A new source record may never arrive. Advancing is safe because
 // the records are below the high watermark, so they are fully replicated. The next batch is still sent alone with
 // acks=all.
 func (l *Lane) acceptLogLocked(last uint64) {
@@ -272,10 +272,7 @@ func (l *Lane) rebuildLastLocked(last uint64) {
 	for first > q.head && offsets.Ahead(start, q.at(first).seq) > 0 {
 		first--
 	}
-	// A batch that begins before the checkpoint cannot be resent. In that case, wait for a new source record.
-	if offsets.Ahead(q.at(first).seq, start) >= 0 {
-		l.confirmRebuiltLocked(first, last, start)
-	}
+	l.confirmRebuiltLocked(first, last, start)
 }
 
 // confirmRebuiltLocked confirms the takeover with a new batch, which has the records from the given sequence to the end

@@ -205,6 +205,7 @@ func TestReconcileSteps(t *testing.T) {
 		"no newer batch":           {result: state(15), last: &Batch{First: 12, End: 15}, want: ResendLast},
 		"same boundaries":          {result: inLog(12, 15), rejected: true, last: &Batch{First: 12, End: 15}, want: ResendLast},
 		"other boundaries":         {result: inLog(11, 15), rejected: true, last: &Batch{First: 12, End: 15}, want: RebuildLast},
+		"starts before the queue":  {result: inLog(9, 15), rejected: true, last: &Batch{First: 12, End: 15}, want: AcceptLog},
 		"expired ID":               {result: expired(12, 15), last: &Batch{First: 12, End: 15}, want: AcceptLog},
 		"expired ID, newer batch":  {result: expired(12, 15), last: &Batch{First: 12, End: 15}, hasNext: true, want: SendNext},
 		"expired ID, earlier only": {result: expired(12, 15), last: &Batch{First: 10, End: 12}, want: KeepReading},
@@ -220,7 +221,7 @@ func TestReconcileSteps(t *testing.T) {
 				require.True(t, r.NeedsLog())
 			}
 			require.Equal(t, Reconcile, r.respond(row.result, nil).Action)
-			require.Equal(t, row.want, r.Reconcile(row.last, row.hasNext))
+			require.Equal(t, row.want, r.Reconcile(10, row.last, row.hasNext))
 		})
 	}
 }

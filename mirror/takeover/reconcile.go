@@ -57,20 +57,21 @@ const (
 	SendNext                // send the first batch that the target lacks, leaving out any records that it already has
 	ResendLast              // resend the target's last batch, which the broker acknowledges as a duplicate
 	RebuildLast             // rebuild the target's last batch with the boundaries that an earlier worker used, and resend it
-	AcceptLog               // a resent batch would be stored twice: move the checkpoint to LastBatchEnd instead
+	AcceptLog               // the last batch cannot be resent: move the checkpoint to LastBatchEnd instead
 )
 
 // Reconcile chooses the next action while the worker skips already copied records. The argument last is the newest
 // queued batch that is completely on the target, or nil. hasNext is true if the queue has a record that is not on the
-// target yet. The caller must call BeginConfirm after every result except KeepReading.
+// target yet. head is the sequence of the first queued record. The caller must call BeginConfirm after every result
+// except KeepReading.
 //
 // The checkpoint may move past the skipped records only when they are known to be replicated, and a query result does
 // not show that. The cases below are the ways to get that proof, the cheapest first.
-func (m *Machine) Reconcile(last *Batch, hasNext bool) Step {
+func (m *Machine) Reconcile(head int32, last *Batch, hasNext bool) Step {
 	atEnd := last != nil && last.End == m.expected
-	replicated := m.last.expired && m.LastBatchEnd() > 0
+	replicated := (m.last.expired || m.last.visible()) && m.LastBatchEnd() > 0
 	switch {
-	case atEnd && replicated && m.needsNewEpoch():
+	case atEnd && replicated && m.last.expired && m.needsNewEpoch():
 		// A broker before KIP-360 has forgotten the producer ID and would reject the next batch. Accept the log, so that
 		// the new producer epoch starts after the stored records instead of copying them again.
 	case hasNext:
@@ -82,12 +83,15 @@ func (m *Machine) Reconcile(last *Batch, hasNext bool) Step {
 		// There is no new record, and an idle partition may not get one for days. The broker recognizes the resent batch,
 		// appends nothing, and responds when the original is replicated.
 		return ResendLast
-	case m.LastBatchStart() >= 0:
+	case m.LastBatchStart() >= 0 && offsets.Ahead(head, m.LastBatchStart()) >= 0:
 		// The broker has rejected the resent batch, and the log shows that the original has other boundaries.
 		return RebuildLast
 	case !replicated:
 		return KeepReading // nothing can be resent safely, so wait for a new source record
 	}
+
+	// The producer ID may have expired, or the queue has too few records to rebuild the batch. For example, compaction
+	// has removed some of them from the source.
 	m.errs.failures = 0
 	return AcceptLog
 }
