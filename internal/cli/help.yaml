@@ -76,8 +76,8 @@ causeway verify:
 causeway wait:
   text: |
     The command does not succeed while a cluster is unreachable, a topic is missing, or a partition is halted, degraded
-    or has an unknown lag. On timeout, it prints the reason and exits with 1. It reads no records, so only `verify`
-    detects that the target has deleted some of them. For workers without an API, it compares only source offsets.
+    or has an unknown lag. On timeout, it prints the reason and exits with 1. It compares offsets, and only `verify`
+    compares the records. For workers without an API, it compares only source offsets.
     It does not wait for a topic that is promoted or failed over.
   examples: causeway wait --topics orders --timeout 60s
 

@@ -25,6 +25,11 @@ import (
 func (p *process) checkpointed() (preview cutover.Plan) {
 	p.t.Helper()
 	p.caughtUp()
+	return p.previewPromote()
+}
+
+func (p *process) previewPromote() cutover.Plan {
+	p.t.Helper()
 	preview, err := p.request(request{Kind: cutover.Promote, DryRun: true})
 	require.NoError(p.t, err)
 	return preview
@@ -442,7 +447,7 @@ func TestRetentionBySizeDoesNotExplainAnEmptyLog(t *testing.T) {
 		m := w.run()
 		m.checkpointed()
 		require.NoError(t, w.b.fake.DeleteRecords(users, 0, 2))
-		require.Contains(t, codes(m.checkpointed().Blockers), status.TargetDeletedRecords)
+		require.Contains(t, codes(m.previewPromote().Blockers), status.TargetDeletedRecords)
 	})
 }
 
@@ -460,7 +465,7 @@ func TestManySupersededValuesAreNoLoss(t *testing.T) {
 		require.NoError(t, w.b.fake.DeleteRecords(users, 0, keys))
 		require.Empty(t, m.checkpointed().Blockers)
 		require.NoError(t, w.b.fake.DeleteRecords(users, 0, keys+1))
-		require.Contains(t, codes(m.checkpointed().Blockers), status.TargetDeletedRecords)
+		require.Contains(t, codes(m.previewPromote().Blockers), status.TargetDeletedRecords)
 	})
 }
 
