@@ -169,6 +169,12 @@ func (b *MapBuilder) ExpectCopies(floor route.Offset, records int64) {
 	b.again.until = max(b.again.until, b.end.source+records)
 }
 
+// LimitCopies notes that the source has lost its records from an offset on, so they are never copied again. Translations
+// would otherwise stay at the first copy until producers have filled all lost offsets.
+func (b *MapBuilder) LimitCopies(lostFrom route.Offset) {
+	b.again.until = min(b.again.until, int64(lostFrom))
+}
+
 // DismissCopies undoes ExpectCopies for a floor at which the target has turned out to have no records.
 func (b *MapBuilder) DismissCopies(floor route.Offset) {
 	if b.again.floor == int64(floor) {

@@ -25,7 +25,7 @@ type decision struct {
 	sourceReplaced bool               // the source topic was recreated, even if it has no topic ID that shows it
 	repeatsStrays  bool               // a reset copies records again that reached a recreated target topic (see locateTarget)
 	hasHoles       bool               // copying resumes after records on the target that may have markers between them
-	sourceLost     route.Offset       // a reset has found that the source has lost this many offsets before the checkpoint
+	sourceLost     route.Offset       // the leader epochs show that the source has lost this many offsets before the checkpoint
 	onStored       []func()           // run after next has been stored in a new epoch
 }
 

@@ -140,6 +140,11 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if !d.sourceReplaced {
 		d.next = d.next.Continuing(d.at)
 	}
+	if d.sourceLost > 0 { // storeSurplus has reported the copies of the lost records
+		built := d.next.MapBuilder()
+		built.LimitCopies(d.at.SourceOffset - d.sourceLost)
+		d.next = d.next.WithMap(&built)
+	}
 
 	// The map is lost, and equal end offsets do not prove identical offsets: a later hole may have absorbed a surplus
 	// marker. Without a record in its first segment, the map would look like the result of a padding.

@@ -23,6 +23,11 @@ var errKeepCheckpoint = errors.New("keep the stored checkpoint")
 // applyRestart sets d.next to the offset at which a restarted partition resumes. It is used when the partition could
 // not continue from its checkpoint.
 func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) error {
+	if restart.Cause == mirror.Diverged || restart.Cause == mirror.CopyAgain {
+		// After an error, the offset map expects a second copy of all offsets, so no group skips a record.
+		d.sourceLost, _ = sourceLoss(ctx, d.deps.Source, d.pair, &d.at)
+	}
+
 	switch restart.Cause {
 	// After an unclean leader election, the source can have other records at offsets that were already copied. The leader
 	// epochs show that the logs diverge at restart.At (KIP-320). Kafka cannot remove the end of the target log, so the
