@@ -12,7 +12,7 @@
 // The producer never resends a batch and never chooses offsets or sequences. The lanes do that.
 //
 // [Producer.Run] owns all goroutines. There is one control loop and one sender per connection. Each group of producer
-// state queries also runs in its own goroutine.
+// state queries also runs in its own goroutine, and one goroutine retries a failed Metadata request.
 //
 // This package must not import fetcher, mirror, handler or connector.
 package producer

@@ -49,7 +49,8 @@ type Producer struct {
 	spare          []*request
 	down           error // error of the last Metadata request
 	downAt         time.Time
-	unresponsive   error // describes an unresponsive broker
+	lastTopics     []string // topics of the last Metadata request
+	unresponsive   error    // describes an unresponsive broker
 	unresponsiveAt time.Time
 	failedDials    map[int32]dialFailures // by broker
 }
@@ -128,7 +129,7 @@ func (p *Producer) Reachable() (since time.Time, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.slotCount) == 0 {
-		p.down = nil // without lanes, no Metadata request is sent that could clear the failure
+		p.down = nil // without lanes, the producer does not need the target
 	}
 	if p.down == nil && p.unresponsive != nil {
 		return p.unresponsiveAt, p.unresponsive
@@ -180,18 +181,46 @@ func (p *Producer) dial(ctx context.Context, broker int32) (*wire.Conn, error) {
 	return nil, err
 }
 
-func (p *Producer) recordMetadataResult(err error) {
+// metadata sends a Metadata request, and records its result for the Reachable method.
+func (p *Producer) metadata(ctx context.Context, topics []string) (*wire.Metadata, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
+	defer cancel()
+	metadata, err := p.client.Metadata(ctx, topics...)
+	p.recordMetadataResult(topics, err)
+	return metadata, err
+}
+
+func (p *Producer) recordMetadataResult(topics []string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil && p.down == nil {
 		p.downAt = time.Now()
 	}
 	p.down = err
+	p.lastTopics = topics
+}
+
+// metadataRetryInterval is the interval of retryMetadata.
+const metadataRetryInterval = time.Second
+
+// retryMetadata repeats the last Metadata request if it has failed. The lane that needed the request may have stopped or
+// moved to another worker since. Healthy lanes send no Metadata request, so they would never clear the failure.
+func (p *Producer) retryMetadata(ctx context.Context) {
+	p.mu.Lock()
+	failed := p.down != nil
+	topics := p.lastTopics
+	p.mu.Unlock()
+	if failed {
+		_, _ = p.metadata(ctx, topics) // Reachable reports the error
+	}
 }
 
 // Run sends the batches of all lanes until ctx ends. It then fails the in-flight batches, waits for its goroutines and
 // returns nil. Call it only once.
 func (p *Producer) Run(ctx context.Context) error {
+	p.links.Go(func() {
+		backoff.Every(ctx, metadataRetryInterval, func() { p.retryMetadata(ctx) })
+	})
 	p.control(ctx)
 	p.links.Wait()
 	return nil

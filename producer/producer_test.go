@@ -482,22 +482,38 @@ func TestStopFailsInFlightBatches(t *testing.T) {
 
 func TestUnreachableClusterIsReported(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 1, nil)
-	l := r.lane(0, 0)
-	l.add(1)
-	r.finish(l)
-	_, down := r.p.Reachable()
+	p := New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry()})
+	slot := p.Slot(route.Partition{Topic: "t"})
+	_, down := p.Reachable()
 	require.NoError(t, down)
 	before := time.Now()
-	r.p.recordMetadataResult(io.ErrUnexpectedEOF)
-	r.p.recordMetadataResult(io.EOF)
-	since, down := r.p.Reachable()
+	p.recordMetadataResult([]string{"t"}, io.ErrUnexpectedEOF)
+	p.recordMetadataResult([]string{"t"}, io.EOF)
+	since, down := p.Reachable()
 	require.ErrorIs(t, down, io.EOF)
 	require.WithinRange(t, since, before, time.Now())
 
-	l.slot.Detach()
-	_, down = r.p.Reachable()
-	require.NoError(t, down, "without lanes, no request could clear the failure")
+	slot.Detach()
+	_, down = p.Reachable()
+	require.NoError(t, down, "without lanes, the producer does not need the target")
+}
+
+// Regression test: the lane whose Metadata request has failed moves to another worker, and the remaining lane is idle.
+func TestTargetDoesNotStayUnreachableAfterTheFailedLaneHasMoved(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, nil)
+	idle := r.lane(0, 0)
+	idle.add(1)
+	r.finish(idle)
+
+	moved := r.unattached(1, 0)
+	r.p.recordMetadataResult([]string{"t"}, io.EOF)
+	moved.slot.Detach()
+
+	testkit.AwaitTrue(t, func() bool {
+		_, down := r.p.Reachable()
+		return down == nil
+	}, "the target is reported as reachable again")
 }
 
 func TestClassify(t *testing.T) {

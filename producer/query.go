@@ -29,10 +29,7 @@ func (p *Producer) runQueries(ctx context.Context, queries []query) {
 	for _, q := range queries {
 		topics[q.slot.target.Topic] = true
 	}
-	queryCtx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
-	metadata, err := p.client.Metadata(queryCtx, slices.Collect(maps.Keys(topics))...)
-	cancel()
-	p.recordMetadataResult(err)
+	metadata, err := p.metadata(ctx, slices.Collect(maps.Keys(topics)))
 	if err != nil {
 		f := classify(err)
 		f.Class = route.Unreachable
