@@ -17,6 +17,7 @@ func (a *attempt) firstContinuity(part newPartition) route.Continuity {
 		BeganMs:      time.Now().UnixMilli(),
 		Equal:        part.targetEnd == 0 || modulo || a.cfg.DropLoops,
 		From:         route.OffsetPair{Source: part.start, Target: part.targetEnd},
+		Partitions:   int32(len(a.pair.Source.Partitions)),
 		SourceFilter: a.pair.Mapping.Fingerprint,
 	}
 	if part.skips {
@@ -35,6 +36,7 @@ func (d *decision) nextContinuity() route.Continuity {
 	diverged := d.part.Restart.Cause == mirror.Diverged || d.part.Restart.Cause == mirror.CopyAgain || d.sourceLost > 0
 
 	next := d.at.Continuity
+	next.Partitions = cmp.Or(next.Partitions, int32(len(d.pair.Source.Partitions))) // a lost or foreign checkpoint has none
 	next.SourceFilter = cmp.Or(next.SourceFilter, d.pair.Mapping.Fingerprint)
 	sameFilter := true
 	if next.SourceFilter != d.pair.Mapping.Fingerprint { // the target may lack keys that the present filter keeps

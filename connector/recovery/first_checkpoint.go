@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -153,8 +154,7 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 }
 
 // startOffsets lists the start offsets of new partitions. Config.StartAt applies only to the partitions that exist when
-// the route first runs. A partition that appears later starts at its log start offset, or its first records would be
-// lost.
+// the route first runs. A partition that appears later starts at its first record, or that record would be lost.
 func (a *attempt) startOffsets(
 	ctx context.Context, r offsets.Route, initial int32, leaders map[route.Partition]int32,
 ) (listed, error) {
@@ -175,9 +175,51 @@ func (a *attempt) startOffsets(
 	if err != nil {
 		return nil, err
 	}
-	rest, err := offsetsAt(ctx, a.deps.Source.ListOffsets, later, wire.AtStart, a.cfg.ReadCommitted)
+	rest, err := a.earliestOffsets(ctx, later)
 	maps.Copy(found, rest)
 	return found, err
+}
+
+// earliestOffsets lists the start offsets of new partitions that are copied in full.
+//
+// A partition that existed when the copy of its topic began starts at its log start offset, because earlier deletions are
+// no loss. A partition that was added since then starts at offset 0. If the source has already deleted records, the lane
+// gets OFFSET_OUT_OF_RANGE and applies route.on.truncated, as it does for the other partitions of the topic.
+func (a *attempt) earliestOffsets(ctx context.Context, leaders map[route.Partition]int32) (listed, error) {
+	starts, err := offsetsAt(ctx, a.deps.Source.ListOffsets, leaders, wire.AtStart, a.cfg.ReadCommitted)
+	if err != nil {
+		return nil, err
+	}
+
+	originalCount := sync.OnceValues(func() (int32, error) { return a.originalPartitionCount(ctx) })
+	for p, start := range starts {
+		if start.Offset <= 0 {
+			continue
+		}
+		count, err := originalCount()
+		if err != nil {
+			return nil, err
+		}
+		if p.Partition >= count {
+			start.Offset = 0
+			starts[p] = start
+		}
+	}
+	return starts, nil
+}
+
+// originalPartitionCount returns how many partitions the source topic had when its copy began. A checkpoint alone does not
+// show that the topic has grown, because the partitions of a first start can start at different times on different workers.
+func (a *attempt) originalPartitionCount(ctx context.Context) (int32, error) {
+	all := a.allSourcePartitions()
+	stored, _, err := a.loadReadable(ctx, all) // an unreadable checkpoint halts only its own partition
+	count := int32(len(all))
+	for _, checkpoint := range stored {
+		if earlier := checkpoint.Continuity.Partitions; earlier > 0 {
+			count = min(count, earlier)
+		}
+	}
+	return count, err
 }
 
 // allSourcePartitions lists all partitions of the source topic, including those of other workers.

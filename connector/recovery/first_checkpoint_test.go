@@ -5,11 +5,52 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
+
+// Partition 1 starts after partition 0, and its log start offset is 1. The lane reports a loss if it starts before that.
+func TestDeletedRecordsAreALossOnlyInAnAddedPartition(t *testing.T) {
+	t.Parallel()
+	for originalCount, want := range map[int32]route.Offset{1: 0, 2: 1} {
+		f := newFixture(t, kfake.SeedTopics(2, "orders", "copy"))
+		client := kfaketest.NewClient(t, f.broker, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for range 2 {
+			require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 1}).FirstErr())
+		}
+		deletion := kmsg.NewPtrDeleteRecordsRequest()
+		deletion.Topics = []kmsg.DeleteRecordsRequestTopic{{
+			Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 1, Offset: 1}},
+		}}
+		_, err := deletion.RequestWith(t.Context(), client)
+		require.NoError(t, err)
+		meta, err := f.deps.Source.Metadata(t.Context(), "orders", "copy")
+		require.NoError(t, err)
+
+		start := func(partition, count int32) route.Offset {
+			pair := &topics.Pair{
+				Mapping: handler.Topic{Source: "orders", Target: "copy"},
+				Source:  meta.Topics["orders"], Target: meta.Topics["copy"], Alignment: align(t, count, 2),
+			}
+			pair.Source.Partitions = pair.Source.Partitions[:count]
+			p := route.Partition{Topic: "orders", Partition: partition}
+			result, err := f.Resolve(t.Context(), pair, []*Partition{{Source: p}})
+			require.NoError(t, err)
+			require.Empty(t, result.Failures)
+			return result.Checkpoints[p].SourceOffset
+		}
+		start(0, originalCount)
+		require.Equal(t, want, start(1, 2), "the copy began with %d partitions", originalCount)
+	}
+}
 
 // A record that is appended between the two ListOffsets requests is newer than the start time, and must not be skipped.
 func TestStartAtATimeSkipsNoRecordThatIsAppendedMeanwhile(t *testing.T) {

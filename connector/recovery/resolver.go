@@ -263,31 +263,60 @@ func sourcesOf(parts []*Partition) []route.Partition {
 	return sources
 }
 
-// load sets a.stored. An unreadable checkpoint halts only its own partition.
+// loadReadable returns the checkpoints of some partitions, and the errors of the checkpoints that cannot be read.
 //
 // The error of a Load for many partitions does not say which checkpoint is unreadable. Unless the whole store has failed,
-// the checkpoints are therefore loaded again one at a time. A partition that has run on this worker must have a
-// checkpoint. If the store returns none, the checkpoint was deleted, and the partition must not start as a new one.
-func (a *attempt) load(ctx context.Context) (err error) {
-	a.stored, err = a.deps.Store.Load(ctx, sourcesOf(a.parts))
-	if err != nil {
+// the checkpoints are therefore loaded again one at a time.
+func (r *Resolver) loadReadable(
+	ctx context.Context, parts []route.Partition,
+) (stored map[route.Partition]offsets.Checkpoint, unreadable map[route.Partition]error, err error) {
+	storeFailed := func(err error) bool {
 		_, failed := errors.AsType[*offsets.StorageError](err)
-		if failed || errors.Is(err, offsets.ErrUnavailable) || ctx.Err() != nil {
-			return offsets.WrapError("load checkpoints", err)
-		}
-		a.stored = map[route.Partition]offsets.Checkpoint{}
-		a.excludeFailed(func(p *Partition) error {
-			switch one, err := a.deps.Store.Load(ctx, []route.Partition{p.Source}); {
-			case errors.Is(err, offsets.ErrMissing):
-				a.markMissing(p.Source, err)
-			case err != nil:
-				return offsets.WrapError("load checkpoint", err)
-			default:
-				maps.Copy(a.stored, one)
-			}
-			return nil
-		})
+		return failed || errors.Is(err, offsets.ErrUnavailable) || ctx.Err() != nil
 	}
+	stored, err = r.deps.Store.Load(ctx, parts)
+	if err == nil {
+		return stored, nil, nil
+	}
+	if storeFailed(err) {
+		return nil, nil, offsets.WrapError("load checkpoints", err)
+	}
+
+	stored = map[route.Partition]offsets.Checkpoint{}
+	unreadable = map[route.Partition]error{}
+	for _, p := range parts {
+		switch one, err := r.deps.Store.Load(ctx, []route.Partition{p}); {
+		case err == nil:
+			maps.Copy(stored, one)
+		case storeFailed(err):
+			return nil, nil, offsets.WrapError("load checkpoint", err)
+		default:
+			unreadable[p] = err
+		}
+	}
+	return stored, unreadable, nil
+}
+
+// load sets a.stored. An unreadable checkpoint halts only its own partition.
+//
+// A partition that has run on this worker must have a checkpoint. If the store returns none, the checkpoint was deleted,
+// and the partition must not start as a new one.
+func (a *attempt) load(ctx context.Context) error {
+	stored, unreadable, err := a.loadReadable(ctx, sourcesOf(a.parts))
+	if err != nil {
+		return err
+	}
+	a.stored = stored
+	a.excludeFailed(func(p *Partition) error {
+		switch err := unreadable[p.Source]; {
+		case errors.Is(err, offsets.ErrMissing):
+			a.markMissing(p.Source, err)
+		case err != nil:
+			return offsets.WrapError("load checkpoint", err)
+		}
+		return nil
+	})
+
 	a.fullCopies = map[route.Partition]*offsets.Checkpoint{}
 	for _, p := range a.parts {
 		if c := a.stored[p.Source]; c.IsSeed() && c.SourceOffset < 0 && !c.Sealed {

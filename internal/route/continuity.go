@@ -14,6 +14,9 @@ type Continuity struct {
 	From OffsetPair `json:"from,omitzero"`
 	// Start is the configured start position. The other cluster is not meant to have the records before it.
 	Start OffsetPair `json:"start,omitzero"`
+	// Partitions is the partition count of the source topic when the direction began to copy this partition, or 0 if it is
+	// unknown. Any further partition was added to a mirrored topic, so the target is meant to have all of its records.
+	Partitions int32 `json:"partitions,omitzero"`
 	// CaughtUpMs is when the worker first fetched up to the end of the source. It is 0 during the first copy.
 	CaughtUpMs int64 `json:"caught_up_ms,omitzero"`
 	// CompactedMs is when the worker last fetched a range from which the log cleaner had removed records. If it is 0, the
@@ -42,6 +45,7 @@ func (c Continuity) Interrupted(now time.Time) Continuity {
 	return Continuity{
 		BeganMs:      max(now.UnixMilli(), c.BeganMs+1),
 		Start:        c.Start,
+		Partitions:   c.Partitions,
 		SourceFilter: c.SourceFilter,
 		TargetFilter: c.TargetFilter,
 	}

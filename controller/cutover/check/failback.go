@@ -45,6 +45,7 @@ func (r *Reversal) SeedOf(p route.Partition) (seed offsets.Checkpoint, exists bo
 	seamless := seed.SourceOffset == cut.TargetOffset && seed.TargetOffset == cut.SourceOffset && !at.Inexact
 	from := route.OffsetPair{Source: seed.SourceOffset, Target: seed.TargetOffset}
 	seed.Continuity = cut.Continuity.Reversed(from, proven && seamless)
+	seed.Continuity.Partitions = int32(len(r.Target.Topics[to.Topic].Partitions))
 	return seed, r.Target.Of(to).Err == nil
 }
 
