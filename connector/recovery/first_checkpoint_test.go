@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,7 +41,8 @@ func TestDeletedRecordsAreALossOnlyInAnAddedPartition(t *testing.T) {
 				Mapping: handler.Topic{Source: "orders", Target: "copy"},
 				Source:  meta.Topics["orders"], Target: meta.Topics["copy"], Alignment: align(t, count, 2),
 			}
-			pair.Source.Partitions = pair.Source.Partitions[:count]
+			pair.Source.Partitions = slices.DeleteFunc(slices.Clone(pair.Source.Partitions),
+				func(p wire.PartitionMetadata) bool { return p.Partition >= count })
 			p := route.Partition{Topic: "orders", Partition: partition}
 			result, err := f.Resolve(t.Context(), pair, []*Partition{{Source: p}})
 			require.NoError(t, err)
