@@ -134,6 +134,7 @@ func (*fakeRoute) Permit(string, string) error                           { retur
 func (*fakeRoute) Targets(context.Context) (map[string]bool, error)      { return map[string]bool{}, nil }
 func (*fakeRoute) Reverse() route.ReverseState                           { return route.ReverseState{} }
 func (*fakeRoute) SetRetirement(context.Context, route.Retirement) error { return nil }
+func (*fakeRoute) ReadReverse(context.Context) (*history.State, error)   { return &history.State{}, nil }
 func (*fakeRoute) Paused() bool                                          { return false }
 func (*fakeRoute) Others() Others                                        { return Others{} }
 func (*fakeRoute) Allows(map[string]observe.Topic) error                 { return nil }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
@@ -174,6 +175,8 @@ type Topology interface {
 	RemoveReverse(ctx context.Context) error
 	// Reverse returns what the catalogs say about the reverse direction. It does no I/O.
 	Reverse() route.ReverseState
+	// ReadReverse reads the promotions of a stored reverse direction, which need not run.
+	ReadReverse(ctx context.Context) (*history.State, error)
 	// SetRetirement stores what the reverse direction must no longer do. It needs only the route's configured target.
 	SetRetirement(ctx context.Context, retired route.Retirement) error
 }

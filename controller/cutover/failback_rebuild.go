@@ -149,11 +149,12 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 		}
 	}
 
+	back := oppositePromotions(ctx, env, try)
 	both := env.directions()
 	known.AllPromoted = both.own.mirrorsNothing()
 	for name, topic := range rebuilt.Topics {
 		record := try.observed.Promotions.Promoted[name]
-		known.PromotedBack[name] = record != nil && both.promotedBack(topic.OnActive, record.At)
+		known.PromotedBack[name] = record != nil && back.Supersedes(record)
 		if both.opposite != nil && both.opposite.StoppedByRebuild(topic.OnActive) { // that direction has the settings
 			try.found.AddTopic(finding.Fails.On(status.RebuildInterrupted).UnlessAccepted(), name, "")
 		}
@@ -164,6 +165,26 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 	inUse := finding.Waits.On(status.StandbyInUse).UnlessAccepted()
 	rebuilt.checkStandby(ctx, finding.Fails.On(status.FailbackImpossible), inUse)
 	return nil
+}
+
+// oppositePromotions returns the state of the opposite direction, or an empty state if it is unknown. It is never unknown
+// in the step that deletes topics, because that step has attempt.opposite.
+func oppositePromotions(ctx context.Context, env *environment, try *attempt) *history.State {
+	if try.opposite != nil {
+		return try.opposite.snapshot().State
+	}
+	if opposite := env.directions().opposite; opposite != nil {
+		return opposite.State
+	}
+
+	if stored := env.Topology.Reverse(); stored.Whole && stored.Stored && try.observed.Source.Err == nil {
+		limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+		defer cancel()
+		if back, err := env.Topology.ReadReverse(limited); err == nil {
+			return back
+		}
+	}
+	return &history.State{}
 }
 
 // recordForeignOnSource stores the records that applications have written to the source since a failback, as gaps of
@@ -177,7 +198,7 @@ func recordForeignOnSource(
 	for _, name := range rebuild.ToDelete() {
 		target := rebuild.Topics[name].OnActive
 		record := both.own.Promoted[name]
-		if record == nil || record.Failback == "" || both.promotedBack(target, record.At) {
+		if record == nil || record.Failback == "" || both.movedBack(record) {
 			continue
 		}
 		for _, p := range rebuild.Standby.Partitions(name) {

@@ -84,7 +84,7 @@ func chooseForRebuild(directions, string, *history.Promotion) choice { return in
 
 func chooseForForcedFailback(both directions, _ string, record *history.Promotion) choice {
 	// A rebuild that has ended early leaves the topic stopped in the opposite direction.
-	stillStandby := both.opposite != nil && !both.promotedBack(record.Target, record.At)
+	stillStandby := both.opposite != nil && !both.movedBack(record)
 	if record.Failback == "" || !both.oppositeExists || stillStandby {
 		return includeTopic
 	}
@@ -100,7 +100,7 @@ func chooseForUndo(_ directions, _ string, record *history.Promotion) choice {
 
 func chooseForRetire(both directions, name string, record *history.Promotion) choice {
 	switch {
-	case record.Failback != "" && both.promotedBack(record.Target, record.At):
+	case record.Failback != "" && both.movedBack(record):
 		return wrongDirection
 	case !record.Retired.IsZero() && !both.mirrorsBack(record.Target):
 		return alreadyDone
@@ -271,7 +271,7 @@ func (s *selected) refuseReturned(name string, by selector) {
 	switch record := s.both.own.Promoted[name]; {
 	case !s.both.oppositeExists && !record.StandbyRetired():
 		s.found.AddTopic(finding.Refuses.On(status.OppositeStateMissing), name, "")
-	case by.BeforeFailback && !s.both.promotedBack(record.Target, record.At):
+	case by.BeforeFailback && !s.both.movedBack(record):
 		s.found.AddTopic(finding.Refuses.On(status.NotPromoted), name, "a failback has ended its promotion")
 	default:
 		s.found.AddTopic(finding.Refuses.On(status.RouteConflict), name, "")

@@ -212,6 +212,11 @@ func (d directions) promotedBack(target string, since time.Time) bool {
 	return record != nil && record.Failback == "" && record.At.After(since)
 }
 
+// movedBack reports whether a promotion of the opposite direction supersedes one of this direction.
+func (d directions) movedBack(record *history.Promotion) bool {
+	return d.opposite != nil && d.opposite.Supersedes(record)
+}
+
 // retiredWith reports whether the route has only retired topics, once some further topics are retired.
 func (d directions) retiredWith(retiring func(name string) bool) bool {
 	for name, record := range d.own.Promoted {

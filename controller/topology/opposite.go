@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -255,6 +256,11 @@ func (o *Opposite) RemoveReverse(ctx context.Context) error {
 
 // Reverse implements cutover.Opposite.
 func (o *Opposite) Reverse() route.ReverseState { return o.routes.Catalog.Reverse(o.id().Name) }
+
+// ReadReverse implements cutover.Opposite.
+func (o *Opposite) ReadReverse(ctx context.Context) (*history.State, error) {
+	return o.routes.Catalog.ReadPromotions(ctx, o.reverseID())
+}
 
 // SetRetirement implements cutover.Opposite. Only the forward direction may call it.
 func (o *Opposite) SetRetirement(ctx context.Context, retired route.Retirement) error {

@@ -7,8 +7,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -101,6 +103,27 @@ func (e *routeEditor) SetRetirement(ctx context.Context, name, target string, re
 		}
 		return nil
 	})
+}
+
+// ReadPromotions implements controlplane.Routes.
+func (e *routeEditor) ReadPromotions(ctx context.Context, id route.ID) (*history.State, error) {
+	var stored []route.Spec
+	e.supervisor.inspect(func(d *definitions) { stored = slices.Clone(d.stored) })
+	i := slices.IndexFunc(stored, func(spec route.Spec) bool { return spec.ID() == id })
+	if i < 0 {
+		return nil, &route.NotFoundError{What: "route", Name: id.String()}
+	}
+	cfg, err := e.directory.file().ForRoute(&stored[i])
+	if err != nil {
+		return nil, err
+	}
+
+	backend, err := e.process.backend.OpenRoute(ctx, cfg, prometheus.NewRegistry(), e.process.log)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = backend.Close() }() // nothing was written
+	return history.Read(ctx, backend.Store, cfg.RouteName())
 }
 
 // changeOn changes the catalog of the routes into a target.

@@ -402,6 +402,7 @@ func (w *world) learnCutovers() {
 	}
 	for _, c := range finished {
 		c.pendingCutover = w.pending
+		c.limitRetirement(w.topics)
 		skipped := func(t *topic) bool { return c.kind == reverse && c.warnsOf("already_done", t) }
 		onlyPromoted := len(c.promoted) > 0 && len(c.remaining) == len(c.topics) // the opposite direction has not started
 		progressed := onlyPromoted || len(c.remaining) < len(c.topics)
@@ -440,10 +441,21 @@ func (w *world) learnCutovers() {
 
 // supersededFor reports whether a retirement has no lasting effect on a topic. While the cluster a is unreachable, the
 // forward direction can retire a topic that has moved back to a, and warns with active_cluster_unknown. When a returns,
-// its promotion applies again, unless the whole route was retired. The model may read that plan only after later ones.
+// its promotion applies again. The model may read that plan only after later ones.
 func (c *cutover) supersededFor(t *topic) bool {
-	movedBack := t.phase == promoted && t.route != c.route
-	return c.kind == retire && !c.patterns && (movedBack || c.id < t.lastPlan)
+	return c.kind == retire && !c.patterns && c.missesMoveOf(t)
+}
+
+func (c *cutover) missesMoveOf(t *topic) bool {
+	return t.phase == promoted && t.route != c.route || c.id < t.lastPlan
+}
+
+// limitRetirement turns a retirement of the whole route into one of its named topics, if one of them has moved back.
+func (c *cutover) limitRetirement(topics []*topic) {
+	movedBack := func(t *topic) bool { return slices.Contains(c.topics, t.name) && c.missesMoveOf(t) }
+	if c.kind == retire && slices.ContainsFunc(topics, movedBack) {
+		c.patterns = false
+	}
 }
 
 // applyCutover checks a cutover that has finished for a topic, and updates the model.

@@ -14,6 +14,9 @@ import (
 // KindPromote is Promotion.Kind after a planned cutover.
 const KindPromote = "promote"
 
+// kindFailback is the Kind of a topic that was created on the target, so that this direction has never promoted it.
+const kindFailback = "failback"
+
 // Promotion is the stored state of a promoted topic.
 type Promotion struct {
 	Target     string        `json:"target"`

@@ -69,6 +69,17 @@ func (s *State) Unsettled() []string {
 	return slices.DeleteFunc(names, func(name string) bool { return s.Promoted[name].Settled() })
 }
 
+// Supersedes reports whether this direction has promoted a topic after a promotion of the opposite direction.
+// Applications then use the target of this direction.
+func (s *State) Supersedes(opposite *Promotion) bool {
+	own := s.Promoted[opposite.Target]
+	if own == nil || own.Failback != "" {
+		return false
+	}
+	// A retirement can add the row of a topic that was created on the target. Its time is not that of a move.
+	return opposite.Kind == kindFailback || own.At.After(opposite.At)
+}
+
 // Select returns the promotions of some topics.
 func (s *State) Select(selected func(topic string) bool) map[string]*Promotion {
 	promoted := maps.Clone(s.Promoted)

@@ -188,6 +188,15 @@ func (s *Store) Restore(
 	return s.loadOver(ctx, s.State())
 }
 
+// Read returns the stored state of a direction. It needs no leader.
+func Read(ctx context.Context, documents offsets.DocumentStore, direction route.Route) (*State, error) {
+	store := NewStore(documents, direction, func() bool { return false })
+	if err := store.Load(ctx); err != nil {
+		return nil, fmt.Errorf("read the promoted topics of route %s: %w", direction.ID(), err)
+	}
+	return store.State(), nil
+}
+
 // PromotedTopics is the result of Promoted.
 type PromotedTopics struct {
 	Topics map[string]bool // those of the requested topics that have been promoted one by one
