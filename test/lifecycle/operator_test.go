@@ -408,9 +408,11 @@ func (w *world) learnCutovers() {
 		progressed := onlyPromoted || len(c.remaining) < len(c.topics)
 		keepsPromotion := onlyPromoted || slices.ContainsFunc(all, func(t *topic) bool { return skipped(t) && t.phase == promoted })
 		for _, t := range w.topics { // a rebuild also covers the topics that were failed back
+			// An unfinished rebuild has taken its topic out of the direction, like `topics remove`.
+			excluded := t.removed || t.stopped && t.on[t.active].exists() && c.kind != retire
 			// A cutover of a whole route also covers the topics that do not exist yet.
 			unnamed := slices.Contains(all, t) && (c.patterns || c.whole && promotes(c.kind) && c.route == forward && w.topics[2].route == forward) &&
-				progressed && !t.removed && (t.phase != retired || !promotes(c.kind) && !t.on[t.active].exists())
+				progressed && !excluded && (t.phase != retired || !promotes(c.kind) && !t.on[t.active].exists())
 			switch {
 			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):
 				w.checkCutover(t, &c)
