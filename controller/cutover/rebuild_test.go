@@ -3,12 +3,14 @@ package cutover
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -224,6 +226,23 @@ func TestRebuildKeepsARecordThatIsWrittenAfterItsStart(t *testing.T) {
 	plan, _ := a.pair.lead(rebuildRequest(status.OnlyCopy, status.StrandedRecords))
 	require.Equal(t, planstate.Failed, plan.State)
 	require.EqualValues(t, 6, a.logs().Of(orders()).End)
+}
+
+func TestRebuildKeepsAConfigThatIsSetAfterItsStart(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	operator := kadm.NewClient(kfaketest.NewClient(t, a.fake))
+	a.pair.reverse.wrote = sync.OnceFunc(func() { // the step "delete" stops the opposite direction
+		change := []kadm.AlterConfig{{Name: topicconfig.RetentionBytes, Value: new("1000000000")}}
+		_, err := operator.AlterTopicConfigs(t.Context(), change, "orders")
+		require.NoError(t, err)
+	})
+	a.pair.run(rebuildRequest(status.OnlyCopy).Options)
+
+	settings, failed := a.DescribeTopicSettings(t.Context(), nil, "orders")
+	require.Empty(t, failed)
+	require.True(t, a.logs().Empty("orders"))
+	require.Equal(t, "1000000000", settings["orders"].Overrides[topicconfig.RetentionBytes])
 }
 
 func TestRebuildDoesNotDeleteATopicThatItsPlanKeeps(t *testing.T) {

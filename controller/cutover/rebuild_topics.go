@@ -123,6 +123,26 @@ func (r *topicReplacer) definitions(
 	return found, problems
 }
 
+// stillDefines reads the configs of a topic again, and reports whether a result of definitions is still valid. An
+// operator can change a config during the comparison, or while the preceding topics are replaced.
+func (r *topicReplacer) stillDefines(
+	ctx context.Context, rebuild *check.Rebuild, name string, definition *history.Definition,
+) bool {
+	if definition.Partitions == 0 { // the operator has accepted the loss of the settings
+		return true
+	}
+
+	found, _ := r.describe(ctx, rebuild, []string{name}) // the next attempt reports an error
+	switch now := found[name]; {
+	case now == nil:
+		return false
+	case definition == rebuild.Topics[name].Saved: // it describes the topic that was deleted earlier
+		return now.MayBeAutomatic() || definition.Matches(now)
+	default:
+		return maps.Equal(definition.Configs, now.Configs)
+	}
+}
+
 // replace deletes a topic and creates it at once, which leaves little time for a client to cause an automatic creation.
 // The next attempt checks the result. A broker that is still deleting the topic responds that it exists.
 func (r *topicReplacer) replace(

@@ -342,7 +342,8 @@ func (r *rebuilder) deleteCompared(ctx context.Context, definitions map[string]*
 	}
 	unfinished := errReplacing // the next attempt checks the result
 	for _, name := range r.ToDelete() {
-		if r.unchangedSince(ctx, r.Topics[name], byTopic[name]) {
+		sameConfigs := try.memory.replacer.stillDefines(ctx, r.Rebuild, name, definitions[name])
+		if sameConfigs && r.unchangedSince(ctx, r.Topics[name], byTopic[name]) {
 			try.add(try.memory.replacer.replace(ctx, name, r.Topics[name].OnStandby, definitions[name]))
 		} else {
 			unfinished = errChanged

@@ -11,7 +11,7 @@ import (
 )
 
 // raceWindow is the time between a comparison of the clusters and the deletion that it allows. Kafka cannot do both in one
-// request, so Causeway cannot protect a record that becomes the only copy within that time.
+// request, so Causeway cannot protect a record that becomes the only copy within that time, or a new setting.
 const raceWindow = 50 * time.Millisecond
 
 // possessions is what the clusters hold of one topic.
@@ -61,6 +61,46 @@ type storedCopy struct {
 type definition struct {
 	partitions, replicas int
 	configs              map[string]string // the topic-level configs; nil if the mirror has created the topic
+
+	// beforeRace is the definition of the topic racedID before a step within a rebuild. It is kept beyond the raceWindow
+	// only if that topic was deleted by then.
+	beforeRace *definition
+	racedID    [16]byte
+}
+
+// beginRace sets beforeRace.
+func (t *topic) beginRace() {
+	for s, own := range t.definitions {
+		if own != nil && t.on[s].exists() {
+			own.beforeRace = &definition{partitions: own.partitions, configs: maps.Clone(own.configs)}
+			own.racedID = t.on[s].id
+		}
+	}
+}
+
+// endRace follows the read that ends the raceWindow.
+func (t *topic) endRace() {
+	for s, own := range t.definitions {
+		if own != nil && t.on[s].exists() {
+			own.beforeRace = nil
+		}
+	}
+}
+
+// dropLateChanges forgets the changes that a topic has lost because it was deleted within the raceWindow.
+func (d *definition) dropLateChanges(now *replica) {
+	if d.beforeRace == nil || now.id == d.racedID {
+		return
+	}
+	if now.partitionCount == d.beforeRace.partitions {
+		d.partitions = now.partitionCount
+	}
+	for key := range d.configs {
+		if earlier := d.beforeRace.configs[key]; now.topicConfigs[key] == earlier {
+			d.configs[key] = earlier
+		}
+	}
+	d.beforeRace = nil
 }
 
 type setting struct{ key, value string }
@@ -269,6 +309,7 @@ func (w *world) checkDefinition(t *topic, s *site) {
 	t.compactedIDs[now.id] = now.hasPolicy("compact")
 
 	own := t.definitions[s]
+	own.dropLateChanges(now)
 	inUse := s == t.active && !t.moving && !w.racing
 	if now.partitionCount < own.partitions || now.partitionCount > own.partitions && (inUse || w.has("modulo")) {
 		w.violate(10, "partitions-changed", t, "%s had %d partitions, and has %d", s.name, own.partitions, now.partitionCount)

@@ -369,9 +369,15 @@ func (w *world) race(kind string, st step) {
 		return
 	}
 	w.read(false)
+	for _, t := range w.topics {
+		t.beginRace()
+	}
 	w.perform(st)
 	time.Sleep(raceWindow)
 	w.read(false)
+	for _, t := range w.topics {
+		t.endRace()
+	}
 }
 
 // pendingCutover describes the latest cutover command.
