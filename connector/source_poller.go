@@ -22,8 +22,8 @@ type sourcePoller struct {
 // laneSet maps source partitions to their lanes.
 type laneSet map[route.Partition]*mirror.Lane
 
-// checkTruncation sends ListOffsets for each partition whose fetch position seems to be beyond the end of the source
-// log. The fetch responses of an idle partition do not repeat the end offset (KIP-227), so they cannot show whether the
+// checkTruncation sends ListOffsets for each partition whose source log seems to have fewer records than were
+// copied. The fetch responses of an idle partition do not repeat the end offset (KIP-227), so they cannot show whether the
 // log was really truncated.
 func (s *sourcePoller) checkTruncation(ctx context.Context) {
 	lanes := laneSet{}

@@ -370,7 +370,8 @@ func (l *Lane) idleLocked() bool {
 	switch {
 	case l.closingLocked(), l.pos.dirty, l.pos.reload, l.pos.bumpRequested(), l.merging.backlog, l.check.unresolved() != nil:
 		return false
-	case l.holds == 0 && (l.in.withheld || l.in.listedEndUnconfirmed()): // the source's end offset must be listed
+	case l.holds == 0 && (l.in.withheld || l.in.listedEndUnconfirmed()), l.recopyExhaustedLocked():
+		// The source's end offset must be listed.
 		return false
 	}
 	return l.in.idle() && l.out.idle()

@@ -28,7 +28,9 @@ type mapTracker struct {
 	bumped bool
 	// The copies start at the target offset firstCopy. The current epoch has replaced them at the target offset copiedAt.
 	firstCopy, copiedAt route.Offset
-	large               bool // the lane is counted in Stream.largeMaps
+	// endBeforeListing is the source offset at which placed ended before the latest ListOffsets request to the source.
+	endBeforeListing route.Offset
+	large            bool // the lane is counted in Stream.largeMaps
 }
 
 // unlistedRange is a range of source offsets whose records are not known individually.
@@ -144,6 +146,28 @@ func (t *mapTracker) dismissCopies(from route.Offset) bool {
 	t.copiedAt = 0
 	t.placed.DismissCopies(from)
 	return true
+}
+
+// recopyExhaustedLocked reports whether the lane has copied the source to its end, although the offset map expects more
+// second copies. The expected number is too high if the source has removed records since their first copy, for example by
+// compaction, or if the unexpected records on the target were not copies.
+func (l *Lane) recopyExhaustedLocked() bool {
+	placed := &l.pos.offsets.placed
+	end, _ := placed.End()
+	return placed.AwaitsCopies() && end == l.in.position && l.in.exhausted()
+}
+
+// finishRecopyLocked ends the second copy if it had reached the source's end offset before that offset was listed.
+//
+// A fetch response cannot prove that. The previous owner may have copied more records since the response, and a new
+// leader's high watermark can lag. Such a leader rejects ListOffsets with OFFSET_NOT_AVAILABLE (KIP-207).
+func (l *Lane) finishRecopyLocked(listed route.Offset) {
+	t := &l.pos.offsets
+	if l.recopyExhaustedLocked() && listed == l.in.position && listed == t.endBeforeListing {
+		t.copiedAt = 0
+		t.placed.LimitCopies(listed)
+		l.pos.moved()
+	}
 }
 
 // placeBetweenMarkers gives the pending records those offsets of a target range that hold no marker.

@@ -107,6 +107,35 @@ func TestMapPointsToTheFirstCopyAfterAnEpochBump(t *testing.T) {
 	r.requireExact(map[route.Offset]route.Offset{101: 4, 103: 6})
 }
 
+// The previous epoch has stored the records 100 to 108, and compaction has left two of them on the source.
+func TestGroupsLeaveTheFirstCopyWhenTheSourceHasNoMoreRecords(t *testing.T) {
+	t.Parallel()
+	at := firstAt(100)
+	at.ProducerEpoch = 1
+	r := newRig(t, at, Plan{})
+	r.respond(fresh)
+	r.feed(108, batchSpec{base: 107, numbers: []int{107}})
+	r.take(0, 107)
+	r.ok(9)
+	require.True(t, r.lane.SourceExhausted())
+	r.lane.HandleSourceEnd(109) // the fetch response was out of date
+	require.Equal(t, offsets.Earlier, r.commit().Translate(108).Precision)
+
+	r.feed(109, batchSpec{base: 108, numbers: []int{108}})
+	r.take(1, 108)
+	require.False(t, r.lane.SourceExhausted(), "the last record is still in flight")
+	r.ok(10)
+	require.Equal(t, offsets.Earlier, r.commit().Translate(109).Precision)
+	require.True(t, r.lane.SourceExhausted())
+	r.lane.HandleSourceEnd(109)
+	r.requireExact(map[route.Offset]route.Offset{108: 10, 109: 11})
+
+	r.feed(110, batchSpec{base: 109, numbers: []int{109}})
+	r.take(2, 109)
+	r.ok(11)
+	r.requireExact(map[route.Offset]route.Offset{110: 12})
+}
+
 func TestLongTakeoverKeepsItsNewestRecordsExact(t *testing.T) {
 	t.Parallel()
 	const records = 3 * maxPendingRuns

@@ -169,10 +169,13 @@ func (b *MapBuilder) ExpectCopies(floor route.Offset, records int64) {
 	b.again.until = max(b.again.until, b.end.source+records)
 }
 
-// LimitCopies notes that the source has lost its records from an offset on, so they are never copied again. Translations
-// would otherwise stay at the first copy until producers have filled all lost offsets.
-func (b *MapBuilder) LimitCopies(lostFrom route.Offset) {
-	b.again.until = min(b.again.until, int64(lostFrom))
+// AwaitsCopies reports whether translations stay at a first copy, because the second copy is not known to be complete.
+func (b *MapBuilder) AwaitsCopies() bool { return b.again.until > b.end.source }
+
+// LimitCopies notes that the source has no record of the first copy from an offset on, so the second copy ends there.
+// Translations would otherwise stay at the first copy until producers have filled all expected offsets.
+func (b *MapBuilder) LimitCopies(end route.Offset) {
+	b.again.until = min(b.again.until, int64(end))
 }
 
 // DismissCopies undoes ExpectCopies for a floor at which the target has turned out to have no records.
