@@ -8,7 +8,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -84,14 +83,26 @@ type Request struct {
 
 // omissions returns the warnings for Omitted. The plan can include such a topic, because discovery runs after package
 // destination has decided. Omitted can have the name of the topic on either cluster.
-func (r *Request) omissions(included map[string]observe.Topic) (found finding.Set) {
-	omitted := maps.Clone(r.Omitted)
-	for name, topic := range included {
+//
+// A failover also names the topics that were stopped after a failback. The opposite direction knows whether a rebuild has
+// stopped them, but its state is on the lost cluster.
+func (r *Request) omissions(chosen *selected) (found finding.Set) {
+	omitted := map[string]string{}
+	own := chosen.both.own
+	for name := range own.Returned {
+		requested := len(r.Topics) == 0 || matchesAny(r.Topics, name)
+		if r.Kind == Failover && requested && own.excluded(name) && own.removed(name) {
+			omitted[name] = "stopped by a rebuild, a cutover or an operator; its copy on {target} may be incomplete"
+		}
+	}
+	maps.Copy(omitted, r.Omitted)
+
+	for name, topic := range chosen.topics {
 		delete(omitted, name)
 		delete(omitted, topic.Target)
 	}
 	for _, name := range slices.Sorted(maps.Keys(omitted)) {
-		found.AddSubject(finding.Warns.On(status.TopicsOmitted), status.ScopeTopic, name, r.Omitted[name])
+		found.AddSubject(finding.Warns.On(status.TopicsOmitted), status.ScopeTopic, name, omitted[name])
 	}
 	return found
 }

@@ -51,7 +51,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 		req:      req,
 		chosen:   chosen,
 		replaced: replaced,
-		notes:    slices.Concat(chosen.found, conflicts, req.omissions(chosen.topics)),
+		notes:    slices.Concat(chosen.found, conflicts, req.omissions(chosen)),
 		data: planData{
 			Options:    req.Options,
 			Route:      env.Route.ID().Name,
@@ -123,7 +123,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	}
 
 	names := slices.Sorted(maps.Keys(d.chosen.finished))
-	warnings := d.req.omissions(nil)
+	warnings := d.req.omissions(d.chosen)
 	if err := d.chosen.discoveryErr; err != nil && d.req.Kind == Promote {
 		warnings.Add(finding.Warns.On(status.TopicsOmitted), "{source} may have new topics: "+err.Error())
 	}

@@ -27,6 +27,9 @@ func failOver(asked query, inbound, outbound side, coming match, own topicList) 
 	if worthWaiting && !missing {
 		if leaving, err := asked.patterns.in(outbound); err == nil {
 			asked.req.Omitted = notOnDestination(leaving.topics.owned().without(own), handedOver)
+			for _, stopped := range leaving.topics.at(cutover.StageFailedBack).without(coming.topics) {
+				asked.req.Omitted[stopped.TargetTopic] = unplacedReason
+			}
 			return asked.run(inbound, slices.Concat(coming.patterns, unmatchedInBoth(coming, leaving)))
 		}
 	}

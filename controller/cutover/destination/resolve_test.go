@@ -134,6 +134,7 @@ func TestResolve(t *testing.T) {
 		{"failover>a", "lost", "x:promoted", "reverse !.*"},
 		{"failover>a", "x:failed_back y:promoted z:mirrored", "x:promoted", "reverse !y"},
 		{"failover>a x y", "x:failed_back y:promoted", "x:promoted", "reverse x !y"},
+		{"failover>a x y", "x:failed_back y:failed_back", "x:mirrored", "reverse x !y"},
 		{"failover>a x y", "x:failed_back y:mirrored:promote", "x:mirrored", "reverse x !y"},
 		{"failover>a x y", "x>ax:failed_back y>ay:mirrored", "ax>x:mirrored", "reverse ax"},
 		{"failover>a x y", "lost", "ax>x:mirrored", "reverse ax !y"},
