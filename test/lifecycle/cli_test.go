@@ -537,6 +537,7 @@ type groupReport struct {
 type plan struct {
 	ID, Kind, State    string
 	Reason             string
+	Direction          string
 	Reverse, Rebuild   bool
 	WholeRoute         bool `json:"whole_route"`
 	Topics, Remaining  []string
@@ -717,7 +718,8 @@ type cutover struct {
 	memberOutcome string              // what the cutover means for the running group member
 	warnings      map[string][]string // the messages, by code
 
-	id string // of the plan; it starts with the time
+	id        string // of the plan; it starts with the time
+	direction string // that has run the plan
 }
 
 // warnsOf reports whether a warning with a code names a topic.
@@ -783,6 +785,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 			id: p.ID, kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining), patterns: p.WholeRoute,
 			gaps: map[partitionID]offsetRange{}, exact: exactness{}, warnings: map[string][]string{},
 			missing: map[partitionID]int64{}, decisions: p.Decisions, stopped: strings.Contains(p.Reason, stoppedNotice),
+			direction: p.Direction,
 		}
 		for _, one := range promotions.Items {
 			if one.Plan == p.ID {

@@ -408,6 +408,9 @@ func (w *world) learnCutovers() {
 	}
 	for _, c := range finished {
 		c.pendingCutover = w.pending
+		if c.kind == retire { // the forward direction runs it if the state of the reverse direction is unreachable
+			c.route = c.direction
+		}
 		c.limitRetirement(w.topics)
 		skipped := func(t *topic) bool { return c.kind == reverse && c.warnsOf("already_done", t) }
 		onlyPromoted := len(c.promoted) > 0 && len(c.remaining) == len(c.topics) // the opposite direction has not started
