@@ -210,7 +210,6 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 	name := cmp.Or(v.routes.api.route, routeName(cfg.Route))
 	known := *cfg
 	known.Promotions = map[string]verify.Promotion{}
-	known.Originals = map[string]topicconfig.Original{}
 	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) error {
 		list, err := selectedRoutes(ctx, c.ForRoute(name))
 		if err != nil {
@@ -221,6 +220,9 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 			if err != nil {
 				return err
 			}
+		}
+		if reverse := (route.ID{Name: name, Direction: route.Reverse}); list.Has(reverse) {
+			known.Originals = v.readOriginals(ctx, c.ForDirection(reverse.Opposite()))
 		}
 		return nil
 	})
@@ -233,6 +235,23 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 	if !errors.Is(err, errNoMirror) {
 		fmt.Fprintf(v.stderr, "warning: route %s: %s\n", name, cfg.GapsUnknown)
 	}
+}
+
+// readOriginals returns verify.Config.Originals. The forward direction has them, even if it is no longer listed because
+// all its topics were failed back. The records can be compared without them, so an error is only a warning.
+func (v *verifyCommand) readOriginals(ctx context.Context, forward *client.Client) map[string]topicconfig.Original {
+	promoted, err := forward.Promotions(ctx)
+	if err != nil {
+		fmt.Fprintf(v.stderr, "warning: route %s: failed to read which topic configs are meant to differ: %s\n",
+			forward.Route, redact.Text(err.Error()))
+		return nil
+	}
+
+	originals := map[string]topicconfig.Original{}
+	for i := range promoted {
+		originals[promoted[i].TargetTopic] = topicconfig.Original{Configs: promoted[i].StandbySettings}
+	}
+	return originals
 }
 
 // addDirection adds the promotions and the known gaps of one direction of a route to a comparison.
@@ -263,8 +282,6 @@ func (v *verifyCommand) addDirection(
 		topic := promoted[i].Topic
 		if cfg.Reversed {
 			topic = one.TargetTopic
-		} else {
-			cfg.Originals[one.TargetTopic] = topicconfig.Original{Configs: one.StandbySettings}
 		}
 		if !one.FailedBack {
 			ends := map[int32]route.Offset{}
