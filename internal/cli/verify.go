@@ -217,6 +217,9 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 		}
 		for i := range slices.Backward(list.Routes) { // the first direction sets Reversed last
 			err = v.addDirection(ctx, c.ForDirection(list.Routes[i].ID()), &list.Routes[i], &known)
+			if err == nil && i > 0 {
+				err = addMirroredTopics(ctx, c.ForDirection(list.Routes[i].ID()), &known)
+			}
 			if err != nil {
 				return err
 			}
@@ -300,6 +303,26 @@ func (v *verifyCommand) addDirection(
 			info.Name, human.Plural(count, "topic"), info.Target)
 	}
 	return err
+}
+
+// addMirroredTopics assigns the topics of a direction to cfg.Reversed, which addDirection has set. No promotion shows the
+// direction of a topic that the reverse direction has discovered.
+func addMirroredTopics(ctx context.Context, c *client.Client, cfg *verify.Config) error {
+	topics, err := client.All[api.Topic](ctx, c, "/api/v1/topics", nil)
+	if err != nil {
+		return err
+	}
+
+	for i := range topics {
+		name := topics[i].Topic
+		if cfg.Reversed {
+			name = topics[i].TargetTopic
+		}
+		if _, known := cfg.Promotions[name]; !known {
+			cfg.Promotions[name] = verify.Promotion{Reversed: cfg.Reversed}
+		}
+	}
+	return nil
 }
 
 // rangeNotes lists the offsets of a result that were not compared: those before the start, and the known gaps.

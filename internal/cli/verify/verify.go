@@ -53,7 +53,7 @@ type Config struct {
 	// Reversed is true if the route now mirrors from the target of File to its source. The comparison keeps the
 	// direction of File.
 	Reversed bool
-	// Promotions replaces Reversed for the topics that have had a cutover. Its keys are the source topics of File.
+	// Promotions replaces Reversed for single topics, such as the promoted ones. Its keys are the source topics of File.
 	Promotions map[string]Promotion
 	// Originals has the standby settings of the topics that were failed back. Its keys are the target topics of File.
 	Originals map[string]topicconfig.Original
