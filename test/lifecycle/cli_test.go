@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -624,6 +625,7 @@ type cutoverResult struct {
 	purged      bool            // the export has failed, because records of a gap were deleted
 	inexact     []string        // the topics for which a blocker announces duplicates
 	exported    exportedRecords // nil without an export
+	announced   []uniqueRange   // see announcedRanges
 }
 
 // cutoverArgs returns a command line. A failback writes its export to a file, unless that is "".
@@ -661,6 +663,36 @@ func refusalCodes(out output) (codes []string) {
 	return codes
 }
 
+var (
+	printedLoss  = regexp.MustCompile(`(?m)^warning: (.*) \((stranded_records|only_copy)\)$`)
+	printedRange = regexp.MustCompile(`(\S+)-(\d+) \(\S+ records? at offsets (\d+) to (\d+)\)`)
+)
+
+// announcedRanges returns the ranges that a command has listed before its plan has deleted anything. The text has no
+// topic IDs. If the text omits ranges, the report supplies them.
+func announcedRanges(out output) (listed []uniqueRange) {
+	var report struct {
+		Unique []uniqueRange `json:"unique_records"`
+	}
+	_ = json.Unmarshal(out.stdout, &report) // a command that has lost its server prints no report
+
+	for _, warning := range printedLoss.FindAllStringSubmatch(out.text, -1) {
+		code := warning[2]
+		for _, match := range printedRange.FindAllStringSubmatch(warning[1], -1) {
+			partition, _ := strconv.Atoi(match[2]) // the pattern allows only digits
+			from, _ := strconv.ParseInt(match[3], 10, 64)
+			last, _ := strconv.ParseInt(match[4], 10, 64)
+			listed = append(listed, uniqueRange{Topic: match[1], Code: code, Partition: partition, From: from, To: last + 1})
+		}
+		for _, one := range report.Unique {
+			if one.Code == code && strings.HasSuffix(warning[1], " more") {
+				listed = append(listed, one)
+			}
+		}
+	}
+	return listed
+}
+
 func (w *world) cutoverCommand(kind string, s selection, accept []string) func() cutoverResult {
 	export := w.path(w.unique("export"))
 	preview := w.command(append(w.cutoverArgs(kind, s, nil, ""), "--dry-run")...)
@@ -674,6 +706,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		}
 		result.decisions = p.Decisions
 		result.blockers = p.Blockers
+		result.announced = announcedRanges(out)
 		result.refusedWith = refusalCodes(out)
 		for _, b := range p.Blockers {
 			result.codes, result.remedies = append(result.codes, b.Code), append(result.remedies, w.remediesOf(s.route, b)...)

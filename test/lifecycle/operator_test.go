@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"encoding/base64"
 	"maps"
 	"regexp"
 	"slices"
@@ -185,6 +186,26 @@ func (w *world) review(kind string, s selection, accept []string) {
 	w.givenUp = slices.DeleteFunc(listed, func(one uniqueRange) bool { return !slices.Contains(accept, one.Code) })
 }
 
+// giveUpAnnounced gives up the records that a command has listed under the accepted codes. The command starts with a dry
+// run of its own, which can list more than the operator's review if a step has happened in between.
+func (w *world) giveUpAnnounced(result cutoverResult, accept []string) {
+	if !w.pending.disturbed || len(result.refusedWith) > 0 {
+		return
+	}
+	for _, one := range result.announced {
+		if !slices.Contains(accept, one.Code) {
+			continue
+		}
+		t := w.topicNamed(modelName(one.Topic))
+		standby := t.on[t.active.other]
+		if before := w.pending.before[t]; before != nil && before[t.active.other].exists() {
+			standby = before[t.active.other]
+		}
+		one.TopicID = base64.RawURLEncoding.EncodeToString(standby.id[:])
+		w.givenUp = append(w.givenUp, one)
+	}
+}
+
 // alignPartitions follows the remedy for a topic of the running clients that has more partitions on the standby.
 func (w *world) alignPartitions() (grown bool) {
 	for _, t := range w.topics {
@@ -284,6 +305,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	if len(result.refusedWith) > 0 {
 		w.abandoned = w.abandoned[:abandonedBefore]
 	}
+	w.giveUpAnnounced(result, accept)
 	w.checkAgreement(read, result)
 	w.steady = w.steady && len(result.refusedWith) > 0
 	if !result.done {
