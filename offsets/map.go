@@ -306,6 +306,11 @@ func (c Checkpoint) Continuing(previous Checkpoint) Checkpoint {
 	}
 	b := previous.MapBuilder()
 	if c.positioned() {
+		// The target has stored later records at the offsets of the lost copies, so its log end offset does not show where
+		// the loss starts. With the old entries, a consumer would skip those later records.
+		if previous.positioned() && previous.LostOffsets > c.LostOffsets {
+			b.MoveTo(previous.SourceOffset, max(0, previous.TargetOffset-previous.LostOffsets))
+		}
 		// Records after the previous checkpoint that were in flight may be copied again.
 		surplus := c.TargetOffset - previous.TargetOffset
 		if previous.positioned() && surplus > max(0, c.SourceOffset-previous.SourceOffset) {

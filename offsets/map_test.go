@@ -142,6 +142,22 @@ func TestResetAfterACrashUsesTheRecordsThatWereInFlight(t *testing.T) {
 	requireTranslation(t, at(&b).Translate(48), 49, Exact)
 }
 
+func TestConsumerDoesNotSkipRecordsAtTheOffsetsOfLostCopies(t *testing.T) {
+	t.Parallel()
+	halted := withHoles()
+	halted.LostOffsets = halted.TargetOffset - 15
+	for _, logEnd := range []route.Offset{18, 42, 50} {
+		next := withHoles()
+		next.SourceOffset = 100
+		next.TargetOffset = logEnd
+		next = next.Continuing(halted)
+		requireTranslation(t, next.Translate(15), 14, Exact)
+		requireTranslation(t, next.Translate(17), 15, Earlier)
+		requireTranslation(t, next.Translate(47), 15, Earlier)
+		requireTranslation(t, next.Translate(100), logEnd, Exact)
+	}
+}
+
 func TestMapIsNotContinuedInAnotherLog(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*Checkpoint){
