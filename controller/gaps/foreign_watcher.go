@@ -322,16 +322,28 @@ func additionalPartitions(observed *observe.Observation, name string) map[route.
 //
 // During an outage of the source, the applications may move before the failover, and a failback copies their records.
 // The search therefore needs evidence that the source is up: a worker fetches the partition, or a promote has read its
-// offsets. A paused partition has only the probes of the cluster.
+// offsets. A paused or halted partition has only the probes of the cluster.
 func endOfCopies(observed *observe.Observation, part *boundary.CutPartition) (end route.Offset, searchable bool) {
 	p := part.Checkpoint.Partition
 	reported := observed.Reported(p)
-	probed := reported.State == status.StatePaused && observed.Status.Route.Unreachable == ""
+	halted := haltedBySource(reported)
+	probed := (halted || reported.State == status.StatePaused) && observed.Status.Route.Unreachable == ""
 	sourceUp := reported.State == status.StateMirroring || observed.Source.Of(p).Err == nil || probed
 	if observe.Sending(reported) {
 		return reported.TargetEnd, sourceUp || part.Returned != nil
 	}
-	return part.Checkpoint.TargetOffset, sourceUp && reported.Halt() == nil && !part.Checkpoint.Padding.Active()
+	describesTarget := (halted || reported.Halt() == nil) && !part.Checkpoint.Padding.Active()
+	return part.Checkpoint.TargetOffset, sourceUp && describesTarget
+}
+
+// haltedBySource reports whether the source log or one of its records has halted a partition. The checkpoint then still
+// describes the target. The search must not wait for the reset, which can remove the earlier copies from the offset map.
+func haltedBySource(reported *status.Partition) bool {
+	halt := reported.Halt()
+	return halt != nil && slices.Contains([]status.Code{
+		status.SourceTruncated, status.SourceDiverged, status.SourceTopicRecreated,
+		status.RecordTooLarge, status.RecordRejected, status.BatchCorrupt,
+	}, halt.Code)
 }
 
 // hasForeign reports whether other producers have written to the target since the direction has started, and whether
