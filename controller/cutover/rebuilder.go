@@ -205,21 +205,17 @@ func (r *rebuilder) scan(ctx context.Context, purpose string, expiredBefore map[
 	return results, err
 }
 
-// compacted returns the topics to delete that both clusters are known to compact. It omits a topic whose copies on the
-// active cluster have new timestamps. The scan recognizes no such copy, and would take every original for compacted.
+// compacted returns the topics to delete that both clusters are known to compact.
 func (r *rebuilder) compacted(ctx context.Context) *check.Rebuild {
 	standby, active := rebuildClusters(r.env, r.OnTarget)
 	own, _ := standby.settings(ctx, r.StandbyNames(r.ToDelete())) // without the configs, more records are listed
 	other, _ := active.settings(ctx, r.ActiveNames(r.ToDelete()))
-	policy := r.env.cfg.TopicConfigs
-	onConfiguredSource := r.OnTarget == policy.IsReverse()
 
 	omitted := map[string]bool{}
 	for name, topic := range r.Topics {
 		onStandby := own[topic.OnStandby].Effective
 		onActive := other[topic.OnActive].Effective
-		newTimestamps := onConfiguredSource && policy.ReplacesTimestamps(onStandby, onActive)
-		omitted[name] = newTimestamps || !check.CompactedAlike(onStandby, onActive)
+		omitted[name] = !check.CompactedAlike(onStandby, onActive)
 	}
 	return r.Without(omitted)
 }

@@ -1,7 +1,6 @@
 package topicconfig
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -48,14 +47,6 @@ func (p Policy) Reverse() Policy {
 
 // IsReverse reports whether the policy is a result of Reverse.
 func (p Policy) IsReverse() bool { return p.reversed }
-
-// ReplacesTimestamps reports whether the copies of the forward direction may have new timestamps. The arguments are the
-// effective configs on the route's configured source and target.
-func (p Policy) ReplacesTimestamps(source, target map[string]string) bool {
-	const appendTime = "LogAppendTime"
-	overridden := cmp.Or(p.Overrides[TimestampType], p.sourceOverrides[TimestampType]) == appendTime
-	return overridden || target[TimestampType] == appendTime && source[TimestampType] != appendTime
-}
 
 // Settings returns Original.Configs for a target topic. current has the topic's effective configs, set has those that are
 // set on the topic itself, and planned has the effective configs after config sync and a cutover.

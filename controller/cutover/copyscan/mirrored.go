@@ -28,6 +28,7 @@ type Mirrored struct {
 	FilteredBy string
 
 	activeStart route.Offset // the log start offset of the active cluster for which Range is valid
+	activeEnd   route.Offset // the offset after the mirrored records on the active cluster
 }
 
 // NewMirrored describes the mirrored records up to an end offset. The checkpoint maps the offsets of the active cluster to
@@ -44,6 +45,7 @@ func NewMirrored(checkpoint *offsets.Checkpoint, activeStart, end route.Offset) 
 		Except:      []offsets.Gap{notCovered},
 		FilteredBy:  checkpoint.Continuity.TargetFilter,
 		activeStart: activeStart,
+		activeEnd:   checkpoint.SourceOffset + max(0, end-checkpoint.TargetOffset),
 	}
 }
 

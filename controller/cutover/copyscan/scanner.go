@@ -230,6 +230,7 @@ func (s *Scanner) scanPartition(ctx context.Context, result *Result, progress fu
 	result.activeID = other.TopicID
 
 	ranges := rangeBuilder{result: result}
+	hasAppendTime := false
 	search := logscan.CopySearch{
 		Log:           readable,
 		Other:         other,
@@ -237,20 +238,24 @@ func (s *Scanner) scanPartition(ctx context.Context, result *Result, progress fu
 		ExpiredBefore: result.ExpiredBefore,
 		Transform:     result.Transform,
 		Dispensable:   result.Mirrored.mayHave,
+		OnAppendTime:  func() { hasAppendTime = true },
 		Window:        scanWindow,
 		Progress:      progress,
 	}
-	if err = search.Run(ctx, ranges.add); err != nil {
+	if err = ranges.compare(ctx, search, all); err != nil {
 		return err
 	}
 
-	// An open transaction hides the records after the last stable offset, including committed ones. They have copies
-	// if the transaction is open only because the standby has lost its commit marker.
-	all.Start = max(all.Start, readable.End)
-	search.Log = all
-	search.Other.Start = max(other.Start, result.Copies.To)
-	if err = search.Run(ctx, ranges.add); err != nil {
-		return err
+	if hasAppendTime && result.Compacted > 0 {
+		replaced, err := ranges.timestampsReplaced(ctx, search, all)
+		if err != nil {
+			return err
+		}
+		if replaced { // the next pass lists every record without an equal copy
+			*result = Result{Input: result.Input}
+			result.Mirrored = Mirrored{}
+			return s.scanPartition(ctx, result, progress)
+		}
 	}
 
 	if fits, err := ranges.tail.fits(ctx, other); fits || err != nil {
@@ -272,6 +277,34 @@ type rangeBuilder struct {
 	// stranded record proves nothing, because an operator may have produced it again at any later offset.
 	covered bool
 	tail    compactedTail
+	missing int64 // the number of mirrored records without a copy
+}
+
+// compare adds all records of the standby. all is the log of the search with the isolation level read_uncommitted.
+func (b *rangeBuilder) compare(ctx context.Context, search logscan.CopySearch, all logscan.Log) error {
+	if err := search.Run(ctx, b.add); err != nil {
+		return err
+	}
+
+	// An open transaction hides the records after the last stable offset, including committed ones. They have copies
+	// if the transaction is open only because the standby has lost its commit marker.
+	all.Start = max(all.Start, search.Log.End)
+	search.Log = all
+	search.Other.Start = max(search.Other.Start, b.result.Copies.To)
+	return search.Run(ctx, b.add)
+}
+
+// timestampsReplaced reports whether the active cluster still has some of the missing records, with other timestamps. Such
+// records were not compacted, and only the standby may have their original timestamps. The topic configs cannot show
+// that, because a cutover changes message.timestamp.type.
+func (b *rangeBuilder) timestampsReplaced(ctx context.Context, search logscan.CopySearch, all logscan.Log) (bool, error) {
+	search.AnyTimestamp = true
+	search.Other.End = min(search.Other.End, b.result.Mirrored.activeEnd) // an application may write a value again
+	again := rangeBuilder{result: &Result{Input: b.result.Input}}
+	if err := again.compare(ctx, search, all); err != nil {
+		return false, err
+	}
+	return again.missing < b.missing, nil
 }
 
 func (b *rangeBuilder) addCompacted(offset route.Offset) {
@@ -299,6 +332,9 @@ func (b *rangeBuilder) addCopied(offset, copyOffset route.Offset) {
 
 func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 	result := b.result
+	if copyOffset == logscan.NoCopyNeeded {
+		b.missing++
+	}
 	if copyOffset == logscan.NoCopyNeeded && (offset >= result.Mirrored.From || b.covered) {
 		b.addCompacted(offset)
 		return

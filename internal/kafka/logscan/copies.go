@@ -3,6 +3,7 @@ package logscan
 import (
 	"bytes"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -27,6 +28,10 @@ type CopySearch struct {
 	Transform func(*batch.Record) (batch.Verdict, error)
 	// Dispensable, if set, selects the records of Log that need no copy. It may change the record.
 	Dispensable func(*batch.Record) bool
+	// AnyTimestamp limits the search to the dispensable records, and accepts copies with any timestamp.
+	AnyTimestamp bool
+	// OnAppendTime, if set, is called for each batch of Other that has the timestamp type LogAppendTime.
+	OnAppendTime func()
 	// Window is the number of records of each log that are kept in memory. Each takes about 100 bytes.
 	Window int
 	// Progress, if set, is called with the number of records of each batch that is read from either log.
@@ -181,6 +186,9 @@ func (w *window) fill(ctx context.Context) error {
 		if w.search.Progress != nil {
 			w.search.Progress(int64(b.Records()))
 		}
+		if w.isOther && b.AppendTime() && w.search.OnAppendTime != nil {
+			w.search.OnAppendTime()
+		}
 		return true, batch.Each(b, func(r *batch.Record) error {
 			// A batch can have records before the log start offset, and no consumer can read those.
 			if r.Offset >= from && r.Offset < w.log.End {
@@ -202,6 +210,9 @@ func (w *window) hash(b batch.Batch, r *batch.Record) hashedRecord {
 		if verdict, err := search.Transform(r); err == nil && verdict == batch.Changed {
 			hashed.content = search.contentOf(b, *r)
 		}
+	}
+	if search.AnyTimestamp && (w.isOther || hashed.dispensable) {
+		hashed.content.timestamp = math.MinInt64
 	}
 	return hashed
 }
