@@ -138,7 +138,9 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	d.next.Foreign = false
 	d.next.Map = (offsets.Map{})
 	if !d.sourceReplaced {
-		d.next = d.next.Continuing(d.at)
+		previous := d.at
+		previous.LostOffsets = max(previous.LostOffsets, d.targetLost)
+		d.next = d.next.Continuing(previous)
 	}
 	if d.sourceLost > 0 { // storeSurplus has reported the copies of the lost records
 		built := d.next.MapBuilder()

@@ -112,8 +112,13 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 	}
 	if log, err := logscan.Open(ctx, d.deps.Target, target, false); err == nil { // otherwise the checkpoint must suffice
 		surplus.From = max(surplus.From, log.Start)
-		if !d.at.Clean { // copies may follow the checkpoint
+		switch {
+		case !d.at.Clean: // copies may follow the checkpoint
 			surplus.To = log.End
+		// Records of other producers may follow the surplus copies. In the new offset map, both can look like the copies of
+		// an earlier mirror, which the leader does not search (see Checkpoint.ForeignRanges).
+		case surplus.From < surplus.To && target == d.target:
+			surplus.To = max(surplus.To, d.next.TargetOffset)
 		}
 	}
 	d.deps.Events.AddGap(route.Partition{Topic: d.source.Topic, Partition: target.Partition}, surplus)

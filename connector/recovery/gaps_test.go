@@ -59,6 +59,9 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 			change: func(c *offsets.Checkpoint) { c.SourceTopicID = other }, logStart: 2,
 			want: append([]offsets.Gap{{Kind: offsets.GapTruncated, To: 2}}, surplus(2)...),
 		},
+		"reset back after records of another producer": {
+			reset: "earliest", change: func(c *offsets.Checkpoint) { c.TargetOffset = 7 }, want: surplus(0),
+		},
 		"reset in place after a loss": {
 			reset: "10", want: skipped(7, 10, true),
 			change: func(c *offsets.Checkpoint) {
@@ -120,6 +123,26 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 			require.Equal(t, row.want, stored["t"])
 		})
 	}
+}
+
+// The target has lost the copies from offset 7 on, and has stored a later batch at the offsets 7 to 9.
+func TestConsumerDoesNotSkipRecordsAfterALossThatWasNotCommitted(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.cfg.On.TargetLost = mirror.Continue
+	f.deps.Events.SetStore(f.deps.Store, 10)
+	f.produce(10)
+	at := f.store(func(c *offsets.Checkpoint) {
+		c.SourceOffset = 10
+		c.TargetOffset = 10
+		c.Sequence = 10
+	})
+
+	_, err := f.resume(at, mirror.EpochBump{Cause: mirror.Lost, End: 7, ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch})
+	require.NoError(t, err)
+	next := f.load()
+	require.Equal(t, offsets.Translation{Offset: 6, Precision: offsets.Exact}, next.Translate(6))
+	require.Equal(t, offsets.Translation{Offset: 7, Precision: offsets.Earlier, Reason: offsets.ReasonApproximate}, next.Translate(9))
 }
 
 // The route has written the target offsets 0 to 7, and another producer the offsets 8 and 9.

@@ -64,6 +64,7 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 		kept := d.next.TargetOffset
 		if restart.End >= 0 {
 			kept = min(kept, restart.End)
+			d.targetLost = max(0, d.at.TargetOffset-restart.End)
 		}
 		if err := d.storeGap(ctx, d.lostGap(kept)); err != nil {
 			return err
