@@ -309,7 +309,8 @@ func (c Checkpoint) Continuing(previous Checkpoint) Checkpoint {
 		// The target has stored later records at the offsets of the lost copies, so its log end offset does not show where
 		// the loss starts. With the old entries, a consumer would skip those later records.
 		if previous.positioned() && previous.LostOffsets > c.LostOffsets {
-			b.MoveTo(previous.SourceOffset, max(0, previous.TargetOffset-previous.LostOffsets))
+			previous.TargetOffset = max(0, previous.TargetOffset-previous.LostOffsets)
+			b.MoveTo(previous.SourceOffset, previous.TargetOffset)
 		}
 		// Records after the previous checkpoint that were in flight may be copied again.
 		surplus := c.TargetOffset - previous.TargetOffset

@@ -158,6 +158,16 @@ func TestConsumerDoesNotSkipRecordsAtTheOffsetsOfLostCopies(t *testing.T) {
 	}
 }
 
+func TestRecordsAtLostOffsetsAreUsedUntilTheyAreCopiedAgain(t *testing.T) {
+	t.Parallel()
+	halted := withHoles()
+	halted.LostOffsets = halted.TargetOffset - 15
+	next := withHoles()
+	next.TargetOffset = 20 // five records after the checkpoint were stored at the lost offsets
+	next = next.Continuing(halted)
+	require.EqualValues(t, 15, next.Translate(next.SourceOffset+2).Offset)
+}
+
 func TestMapIsNotContinuedInAnotherLog(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*Checkpoint){

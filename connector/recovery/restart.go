@@ -24,7 +24,7 @@ var errKeepCheckpoint = errors.New("keep the stored checkpoint")
 // not continue from its checkpoint.
 func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) error {
 	if restart.Cause == mirror.Diverged || restart.Cause == mirror.CopyAgain {
-		// After an error, the offset map expects a second copy of all offsets, so no group skips a record.
+		// If the query fails, the offset map expects a second copy of all offsets, so no group skips a record.
 		d.sourceLost, _ = sourceLoss(ctx, d.deps.Source, d.pair, &d.at)
 	}
 
