@@ -111,6 +111,9 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	for name, known := range finder.Table.Known() {
 		written[name] = !all && hasForeign(known, before.Returned[name])
 	}
+	for _, p := range w.failedPartitions() { // only another search clears a failure
+		written[p.Topic] = false
+	}
 	equal := w.deps.EqualKeys()
 	topics := maps.Clone(mirrored)
 	maps.DeleteFunc(topics, func(name string, topic observe.Topic) bool {
@@ -172,6 +175,12 @@ func (w *ForeignWatcher) ExamineElections(ctx context.Context, observed *observe
 	return w.regrowth.check(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
 		return w.store(ctx, observed.Promotions, found)
 	})
+}
+
+func (w *ForeignWatcher) failedPartitions() []route.Partition {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Collect(maps.Keys(w.failures))
 }
 
 // setFailures replaces the failures of the observed topics.

@@ -187,7 +187,11 @@ func (d *regrowthDetector) due(observed *observe.Observation) map[route.Partitio
 
 		epoch := observed.Target.LeaderEpoch(target)
 		earlier := d.seen[p]
-		if earlier.target != target || earlier.topic != checkpoint.TargetTopicID || epoch < earlier.leaderEpoch {
+		sameLog := earlier.target == target && earlier.topic == checkpoint.TargetTopicID
+		if sameLog && !earlier.topic.IsZero() && epoch < earlier.leaderEpoch {
+			continue // a concurrent check had newer metadata
+		}
+		if !sameLog || epoch < earlier.leaderEpoch {
 			earlier = examined{target: target, topic: checkpoint.TargetTopicID, at: time.Now()}
 			if skipped := epoch - maxPastElections; skipped > max(0, checkpoint.ProducerStart.LeaderEpoch) {
 				earlier.skippedEpoch = skipped
