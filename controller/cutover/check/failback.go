@@ -45,8 +45,19 @@ func (r *Reversal) SeedOf(p route.Partition) (seed offsets.Checkpoint, exists bo
 	seamless := seed.SourceOffset == cut.TargetOffset && seed.TargetOffset == cut.SourceOffset && !at.Inexact
 	from := route.OffsetPair{Source: seed.SourceOffset, Target: seed.TargetOffset}
 	seed.Continuity = cut.Continuity.Reversed(from, proven && seamless)
-	seed.Continuity.Partitions = int32(len(r.Target.Topics[to.Topic].Partitions))
+	seed.Continuity.Partitions = r.firstCompletePartition(p.Topic)
 	return seed, r.Target.Of(to).Err == nil
+}
+
+// firstCompletePartition returns the number from which all partitions on the target have no seed and still start at
+// offset 0. The opposite direction treats them as added partitions, so a deletion before their start becomes a known gap.
+func (r *Reversal) firstCompletePartition(name string) int32 {
+	record := r.Promoted[name]
+	last := route.Partition{Topic: record.Target, Partition: int32(len(r.Target.Topics[record.Target].Partitions)) - 1}
+	for int(last.Partition) >= len(record.Partitions) && r.Target.Of(last).Err == nil && r.Target.Of(last).Start == 0 {
+		last.Partition--
+	}
+	return last.Partition + 1
 }
 
 // LateStarts returns the log start offsets of the target partitions that begin after their cutover offsets.
