@@ -438,7 +438,8 @@ func (w *world) checkExport(t *topic, exported exportedRecords, rebuilds bool) {
 			// An earlier cutover has reported the records that are older than the last period in which the cluster was active.
 			recent := e.generation == t.generation || e.generation == t.generation-1 && !e.stray
 			// Of the gaps that the operator has exported and accepted, only the stranded tail is exported again.
-			saved := e.saved && (t.phase != promoted || e.skipped)
+			passedByReset := e.skipped || e.copyLost && t.had("reset")
+			saved := e.saved && (t.phase != promoted || passedByReset)
 			optional := onlyOpenGaps && (t.acceptedGaps || e.generation == t.generation)
 			if !exported.has(e.id) && !e.copied && recent && !saved && !optional {
 				w.violate(4, "export-incomplete", t, "the export lacks %v of partition %d, which only %s has", e, i, old.name)
