@@ -217,7 +217,13 @@ func caughtUpResponse(verdict *status.Route, topic string, lag int64) WaitRespon
 	if verdict.Failover == "" { // the route has ended, whatever it has left behind
 		return WaitResponse{Topic: topic, LagRecords: -1, Message: "nothing to wait for: " + verdict.Summary}
 	}
-	return WaitResponse{Topic: topic, LagRecords: lag, Warnings: verdict.Problems(), Partial: verdict.Partial}
+
+	warnings := verdict.Problems()
+	// Only the comparison shows whether the target has deleted records, or whether an open transaction hides them.
+	if unknown, found := status.Find(verdict.Conditions, status.ClustersNotCompared); found && !verdict.Partial {
+		warnings = append(warnings, unknown.String())
+	}
+	return WaitResponse{Topic: topic, LagRecords: lag, Warnings: warnings, Partial: verdict.Partial}
 }
 
 // whyNotCaughtUp adds the cause that the status shows to the finding of a wait, which may be empty.

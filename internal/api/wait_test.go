@@ -83,3 +83,14 @@ func TestWaitDoesNotSucceedWhileATransactionHidesMirroredRecords(t *testing.T) {
 	code, _, body = h.do(t, "GET", "/api/v1/wait?timeout=1ms&topic=bills")
 	require.Equal(t, http.StatusOK, code, body)
 }
+
+func TestWaitWarnsIfTheClustersWereNotCompared(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	h.mirror.partitions = []status.Partition{partition("orders", 0, 0)}
+	h.mirror.differences = []status.Condition{status.ClustersNotCompared.OfRoute("")}
+
+	code, _, body := h.do(t, "GET", "/api/v1/wait?timeout=1ms")
+	require.Equal(t, http.StatusOK, code, body)
+	require.Contains(t, body, status.ClustersNotCompared.Entry().Summary)
+}

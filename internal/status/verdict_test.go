@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -190,6 +191,7 @@ func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
 		before := Evaluate(f, now)
 		for range 3 {
 			hadFault := first(f.Comparison.Differences.Conditions, func(e *Entry) bool { return e.Severity != Info }) != nil
+			lackedRecords := first(f.Comparison.Differences.Conditions, concernsRecords) != nil
 			change, at := "let time pass", now.Add(time.Duration(r.IntN(60))*time.Second)
 			if r.IntN(5) > 0 {
 				change, at = weaken(r, f), now
@@ -203,6 +205,10 @@ func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
 			if hadFault && len(f.Comparison.Differences.Conditions) == 0 { // a missing comparison limits only the readiness
 				delete(was, "healthy")
 				delete(was, "mirroring")
+			}
+			if lackedRecords && len(f.Comparison.Differences.Conditions) == 0 { // `causeway wait` warns instead
+				maps.DeleteFunc(was, func(part string, _ float64) bool { return strings.HasPrefix(part, "obstacle") })
+				delete(was, "caught up")
 			}
 			for part, is := range badness(after) {
 				if is < was[part] {
