@@ -67,7 +67,7 @@ func remedyTopics(both directions) []string {
 	}
 	stopped := both.own.Select(func(name string) bool {
 		record := both.own.Promoted[name]
-		return record.Retired.IsZero() && (both.dropped(name) || !both.handedOver(record))
+		return record.Retired.IsZero() && (both.reportsDropped(name) || !both.handedOver(record))
 	})
 	return slices.Sorted(maps.Keys(stopped))
 }
@@ -97,7 +97,7 @@ func gapConditions(current *leader, own *snapshot, assigned []string) []status.C
 func outcomeOf(promotion *Promotion, both directions, of route.Route) status.Condition {
 	name := promotion.Topic
 	here := cmdline.Scope{Topics: []string{name}, Route: of.ID().Name}
-	switch dropped := both.dropped(name); {
+	switch dropped := both.reportsDropped(name); {
 	case !promotion.Retired.IsZero():
 		return status.Retired.OfRoute("").From(promotion.Retired)
 	case dropped && both.own.Rebuilt(name) != nil:
