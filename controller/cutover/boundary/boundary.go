@@ -406,7 +406,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 		pairs = pairing{source: from, target: translate(from), before: true, loose: loose}
 
 		err = s.compare(ctx, &pairs, to, end, maxCompared)
-		if readDenied(err) && !checkpoint.Idempotent() {
+		if expectedDenial(err, checkpoint.Idempotent()) {
 			// At-least-once delivery needs no Read ACL on the target, so a retry would fail too. The leader epoch and
 			// the log end offset are then the only evidence.
 			return s.at(limit, translate(limit), checkpoint.MapBuilder(),

@@ -204,7 +204,7 @@ func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, targ
 			ending, err = target.beforeRegrowth(ctx, log, &part.Checkpoint, ending, epoch.End)
 		}
 	}
-	if readDenied(err) && !part.Checkpoint.Idempotent() { // at-least-once delivery needs no Read ACL
+	if expectedDenial(err, part.Checkpoint.Idempotent()) {
 		return ending, nil
 	}
 	if err != nil {
@@ -216,6 +216,9 @@ func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, targ
 }
 
 func readDenied(err error) bool { return errclass.Of(err) == errclass.Authorization }
+
+// expectedDenial reports whether a read of the target was denied with at-least-once delivery, which needs no Read ACL.
+func expectedDenial(err error, idempotent bool) bool { return readDenied(err) && !idempotent }
 
 // mayBeCopy reports whether a target batch after a checkpoint can hold the source records that follow the checkpoint.
 func mayBeCopy(c *offsets.Checkpoint, b batch.Batch) bool {

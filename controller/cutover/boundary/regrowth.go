@@ -136,8 +136,7 @@ func (c *Cluster) ExamineElections(
 				election.Replaced, err = part.replacedFrom(ctx, logs, election.Start)
 			}
 		}
-		expected := readDenied(err) && !part.Checkpoint.Idempotent() // at-least-once delivery needs no Read ACL
-		if err != nil && !expected {
+		if err != nil && !expectedDenial(err, part.Checkpoint.Idempotent()) {
 			return Election{}, fmt.Errorf("examine a leader election of %s on %s: %w", part.Target, c.Name, err)
 		}
 		return election, nil
