@@ -87,15 +87,12 @@ func (r *topicReplacer) definitions(
 	names := rebuild.ToDelete()
 	found, failed := r.describe(ctx, rebuild, names)
 	for name, d := range found {
-		// After an interrupted rebuild, the stored definition may be the only copy of the topic's settings.
-		switch earlier := rebuild.Topics[name].Saved; {
-		case earlier == nil || earlier.Partitions == 0:
-		case d.ID == earlier.ID && d.ID != route.TopicID{}: // the topic was not deleted
-		case d.MayBeAutomatic() || earlier.Matches(d):
-			found[name] = earlier
-		default:
+		earlier := rebuild.Topics[name].Saved
+		updated, ok := earlier.Updated(d)
+		if !ok {
 			problems.AddTopic(settingsLost(effect), name, earlier.DescribeChange(d))
 		}
+		found[name] = updated
 	}
 
 	var specs []admin.TopicSpec
@@ -133,14 +130,33 @@ func (r *topicReplacer) stillDefines(
 	}
 
 	found, _ := r.describe(ctx, rebuild, []string{name}) // the next attempt reports an error
-	switch now := found[name]; {
-	case now == nil:
+	if found[name] == nil {
 		return false
-	case definition == rebuild.Topics[name].Saved: // it describes the topic that was deleted earlier
-		return now.MayBeAutomatic() || definition.Matches(now)
-	default:
-		return maps.Equal(definition.Configs, now.Configs)
 	}
+	updated, _ := rebuild.Topics[name].Saved.Updated(found[name])
+	return maps.Equal(definition.Configs, updated.Configs)
+}
+
+// newlyCreated returns the updated definitions of the deleted topics that exist again with their own settings, unless
+// their new IDs are already stored.
+func (r *topicReplacer) newlyCreated(ctx context.Context, rebuild *check.Rebuild) map[string]*history.Definition {
+	var names []string
+	for name, topic := range rebuild.Topics {
+		saved := topic.Saved
+		id := rebuild.Standby.Topics[topic.OnStandby].ID
+		if saved.Deleted() && id.Differs(saved.ID) && id != saved.Created {
+			names = append(names, name)
+		}
+	}
+
+	created := map[string]*history.Definition{}
+	present, _ := r.describe(ctx, rebuild, names) // definitions and finish report the errors
+	for name, now := range present {
+		if updated, _ := rebuild.Topics[name].Saved.Updated(now); updated.Created == now.ID {
+			created[name] = updated
+		}
+	}
+	return created
 }
 
 // replace deletes a topic and creates it at once, which leaves little time for a client to cause an automatic creation.
@@ -255,10 +271,13 @@ func (r *topicReplacer) finish(
 
 	// Config sync changes only the topics that its direction has created, and recognizes them by their IDs.
 	topics := slices.Collect(maps.Keys(created))
-	err := records.Update(ctx, topics, func(topic string, _ topicconfig.Record, _ bool) (topicconfig.Record, bool) {
+	err := records.Update(ctx, topics, func(topic string, stored topicconfig.Record, _ bool) (topicconfig.Record, bool) {
 		name := created[topic]
 		saved := rebuild.Topics[name].Saved
 		record := saved.Record
+		if len(stored.Lifted) > 0 { // an interrupted rebuild may have lifted configs of the new topic
+			record.Lifted = stored.Lifted
+		}
 		if record.Owns(saved.ID, saved.Configs) {
 			record.Created = present[name].ID
 		}

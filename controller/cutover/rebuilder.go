@@ -267,6 +267,10 @@ func (r *rebuilder) replace(ctx context.Context) error {
 	if err := r.stopWorkers(ctx); err != nil {
 		return err
 	}
+	// If the plan ends early, the next plan must distinguish the new topics from those that a broker has created.
+	if err := r.storeDefinitions(ctx, try.memory.replacer.newlyCreated(ctx, r.Rebuild)); err != nil {
+		return err
+	}
 	found, err := try.memory.replacer.finish(ctx, r.Rebuild, r.copying.topicRecords(), try.accepts(status.TopicSettingsLost))
 	try.add(found)
 	if err != nil {
@@ -374,7 +378,7 @@ func (r *rebuilder) saveDefinitions(
 	all := map[string]*history.Definition{}
 	for _, name := range r.ToDelete() {
 		saved := *definitions[name]
-		if definitions[name] != r.Topics[name].Saved { // otherwise it describes the topic that was deleted earlier
+		if !saved.Deleted() { // otherwise it describes the topic that was deleted earlier
 			saved.Record = records[r.Topics[name].OnStandby]
 			for i := range results[name] {
 				saved.Copies = append(saved.Copies, results[name][i].Copies)
@@ -382,6 +386,10 @@ func (r *rebuilder) saveDefinitions(
 		}
 		all[name] = &saved
 	}
+	return r.storeDefinitions(ctx, all)
+}
+
+func (r *rebuilder) storeDefinitions(ctx context.Context, all map[string]*history.Definition) error {
 	return r.env.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
 		return r.owner.withDefinitions(state, all)
 	})

@@ -26,6 +26,8 @@ type Definition struct {
 	Record topicconfig.Record `json:"record,omitzero"`
 	// Copies holds the offsets of the copies that have allowed the deletion, by partition. It is empty before that.
 	Copies []route.Range `json:"copies,omitempty"`
+	// Created is the ID of the new topic, once the rebuild has seen that topic with these settings.
+	Created route.TopicID `json:"created,omitzero"`
 
 	Effective map[string]string `json:"-"` // Configs with the defaults of the brokers; it is not stored
 }
@@ -49,14 +51,39 @@ func (d *Definition) String() string {
 }
 
 // Matches reports whether a topic has these settings. It may have more, because a cluster can add configs to each new
-// topic.
+// topic. The topic with the ID Created always matches, because its settings were changed on purpose if they differ.
 func (d *Definition) Matches(other *Definition) bool {
+	if !d.Created.IsZero() && other.ID == d.Created {
+		return true
+	}
 	for key, value := range d.Configs {
 		if !topicconfig.SameValue(value, other.Configs[key]) {
 			return false
 		}
 	}
 	return other.Partitions == d.Partitions && other.ReplicationFactor >= d.ReplicationFactor
+}
+
+// Updated returns the definition to store for the topic that the standby has now. After an interrupted rebuild, d may be
+// the only copy of the topic's settings. ok is false if the result lacks those settings. d may be nil.
+func (d *Definition) Updated(now *Definition) (updated *Definition, ok bool) {
+	switch {
+	case d == nil || d.Partitions == 0:
+		return now, true
+	case now.ID == d.ID && !d.ID.IsZero(): // the topic was not deleted
+		return now, true
+	case d.Matches(now): // an operator may have changed the new topic
+		updated = new(*now)
+		updated.ID = d.ID
+		updated.Record = d.Record
+		updated.Copies = d.Copies
+		updated.Created = now.ID
+		return updated, true
+	case now.MayBeAutomatic():
+		return d, true
+	default:
+		return now, false
+	}
 }
 
 // DescribeChange compares these settings with the present ones.
