@@ -195,6 +195,7 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 	every(reloadTick, func(ctx context.Context) { c.reloader.tick(ctx, time.Now()) })
 	every(timers.PollInterval, c.targets.checkSizeLimits)
 	every(timers.PollInterval, c.poller.checkTruncation)
+	every(timers.PollInterval, c.poller.finishRecopies)
 	every(timers.PollInterval, c.poller.refreshLag)
 	every(c.cfg.LoopInterval, c.targets.checkTargets)
 	writers := &writerMonitor{table: c.table, target: c.deps.Target.Data, readCommitted: c.cfg.readCommitted()}

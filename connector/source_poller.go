@@ -22,8 +22,8 @@ type sourcePoller struct {
 // laneSet maps source partitions to their lanes.
 type laneSet map[route.Partition]*mirror.Lane
 
-// checkTruncation sends ListOffsets for each partition whose source log seems to have fewer records than were
-// copied. The fetch responses of an idle partition do not repeat the end offset (KIP-227), so they cannot show whether the
+// checkTruncation sends ListOffsets for each partition whose fetch position seems to be beyond the end of the source
+// log. The fetch responses of an idle partition do not repeat the end offset (KIP-227), so they cannot show whether the
 // log was really truncated.
 func (s *sourcePoller) checkTruncation(ctx context.Context) {
 	lanes := laneSet{}
@@ -37,6 +37,31 @@ func (s *sourcePoller) checkTruncation(ctx context.Context) {
 	ends, _ := s.listEnds(ctx, lanes, s.readCommitted)
 	for p, end := range ends {
 		lanes[p].HandleSourceEnd(end)
+	}
+}
+
+// finishRecopies ends the second copy of each partition that has provably reached the end of the source log.
+func (s *sourcePoller) finishRecopies(ctx context.Context) {
+	lanes := laneSet{}
+	reached := map[route.Partition]route.Offset{}
+	s.table.mu.Lock()
+	for _, p := range s.table.activeLocked() {
+		if end, exhausted := p.lane.RecopyExhausted(); exhausted {
+			lanes[p.source] = p.lane
+			reached[p.source] = end
+		}
+	}
+	s.table.mu.Unlock()
+	if len(lanes) == 0 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for p, end := range s.source.ConfirmedLogEnds(ctx, slices.Collect(maps.Keys(lanes))) {
+		if end == reached[p] {
+			lanes[p].FinishRecopy(end)
+		}
 	}
 }
 

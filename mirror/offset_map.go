@@ -28,9 +28,7 @@ type mapTracker struct {
 	bumped bool
 	// The copies start at the target offset firstCopy. The current epoch has replaced them at the target offset copiedAt.
 	firstCopy, copiedAt route.Offset
-	// endBeforeListing is the source offset at which placed ended before the latest ListOffsets request to the source.
-	endBeforeListing route.Offset
-	large            bool // the lane is counted in Stream.largeMaps
+	large               bool // the lane is counted in Stream.largeMaps
 }
 
 // unlistedRange is a range of source offsets whose records are not known individually.
@@ -157,15 +155,23 @@ func (l *Lane) recopyExhaustedLocked() bool {
 	return placed.AwaitsCopies() && end == l.in.position && l.in.exhausted()
 }
 
-// finishRecopyLocked ends the second copy if it had reached the source's end offset before that offset was listed.
-//
-// A fetch response cannot prove that. The previous owner may have copied more records since the response, and a new
-// leader's high watermark can lag. Such a leader rejects ListOffsets with OFFSET_NOT_AVAILABLE (KIP-207).
-func (l *Lane) finishRecopyLocked(listed route.Offset) {
+// RecopyExhausted returns the source offset at which a second copy has found no more records. A fetch response cannot prove
+// that the first copy ends there too, because the previous owner may have read further, also from another leader.
+func (l *Lane) RecopyExhausted() (end route.Offset, exhausted bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.in.position, l.recopyExhaustedLocked()
+}
+
+// FinishRecopy ends the second copy at the result of RecopyExhausted. After that call, the caller must have proven that the
+// source log ends there. With an old end offset, groups would skip the records that only the first copy has.
+func (l *Lane) FinishRecopy(end route.Offset) {
+	l.lock()
+	defer l.mu.Unlock()
 	t := &l.pos.offsets
-	if l.recopyExhaustedLocked() && listed == l.in.position && listed == t.endBeforeListing {
+	if l.recopyExhaustedLocked() && end == l.in.position {
 		t.copiedAt = 0
-		t.placed.LimitCopies(listed)
+		t.placed.LimitCopies(end)
 		l.pos.moved()
 	}
 }

@@ -117,17 +117,19 @@ func TestGroupsLeaveTheFirstCopyWhenTheSourceHasNoMoreRecords(t *testing.T) {
 	r.feed(108, batchSpec{base: 107, numbers: []int{107}})
 	r.take(0, 107)
 	r.ok(9)
-	require.True(t, r.lane.SourceExhausted())
-	r.lane.HandleSourceEnd(109) // the fetch response was out of date
+	r.lane.SourceExhausted()
+	r.lane.HandleSourceEnd(108) // a former leader has answered both Fetch and ListOffsets
 	require.Equal(t, offsets.Earlier, r.commit().Translate(108).Precision)
 
 	r.feed(109, batchSpec{base: 108, numbers: []int{108}})
 	r.take(1, 108)
-	require.False(t, r.lane.SourceExhausted(), "the last record is still in flight")
+	_, exhausted := r.lane.RecopyExhausted()
+	require.False(t, exhausted, "the last record is still in flight")
 	r.ok(10)
 	require.Equal(t, offsets.Earlier, r.commit().Translate(109).Precision)
-	require.True(t, r.lane.SourceExhausted())
-	r.lane.HandleSourceEnd(109)
+	end, exhausted := r.lane.RecopyExhausted()
+	require.True(t, exhausted)
+	r.lane.FinishRecopy(end)
 	r.requireExact(map[route.Offset]route.Offset{108: 10, 109: 11})
 
 	r.feed(110, batchSpec{base: 109, numbers: []int{109}})

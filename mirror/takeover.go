@@ -415,8 +415,7 @@ func (l *Lane) SourceExhausted() bool {
 	if short {
 		l.out.takeover.SourceExhausted(now, l.in.position)
 	}
-	l.pos.offsets.endBeforeListing, _ = l.pos.offsets.placed.End()
-	return short || l.recopyExhaustedLocked()
+	return short
 }
 
 // HandleSourceEnd processes the source's end offset, listed after SourceExhausted returned true.
@@ -424,8 +423,6 @@ func (l *Lane) HandleSourceEnd(end route.Offset) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
-	l.finishRecopyLocked(end)
-
 	c := &l.pos.checkpoint
 	missing := l.shortfallLocked()
 	switch {

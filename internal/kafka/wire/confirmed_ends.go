@@ -1,0 +1,99 @@
+package wire
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// confirmTimeout limits how long a replica that does not respond delays the partitions of other brokers.
+const confirmTimeout = 5 * time.Second
+
+// ConfirmedLogEnds returns log end offsets that cannot be out of date: they follow each record that a consumer has read
+// before the call, unless the cluster has lost that record. It omits the partitions for which it cannot prove that.
+//
+// EndOffsets does not guarantee this. A former leader responds until it learns of the election, which can take any time.
+// Its successor was one of its replicas, so every replica must confirm the leader. The high watermark of a new leader can
+// also lag, and a broker before KIP-207 returns it anyway. The log end offset does not lag.
+func (c *Client) ConfirmedLogEnds(ctx context.Context, parts []route.Partition) map[route.Partition]route.Offset {
+	leaders, metadata, err := c.FindLeaders(ctx, parts)
+	if err != nil {
+		return nil
+	}
+	byReplica := map[int32][]route.Partition{}
+	for p := range leaders {
+		for _, replica := range metadata.Topics[p.Topic].partition(p.Partition).Replicas {
+			byReplica[replica] = append(byReplica[replica], p)
+		}
+	}
+
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for replica, hosted := range byReplica {
+		wg.Go(func() {
+			topics := c.topicsKnownTo(ctx, replica, hosted)
+			mu.Lock()
+			defer mu.Unlock()
+			for _, p := range hosted {
+				if !sameLeadership(metadata.Topics[p.Topic], topics[p.Topic], p.Partition) {
+					delete(leaders, p)
+				}
+			}
+		})
+	}
+	wg.Wait()
+
+	listed, _ := c.ListOffsets(ctx, leaders, AtLogEnd, false) // each entry has its error
+	ends := make(map[route.Partition]route.Offset, len(listed))
+	for p, end := range listed {
+		if end.Err == nil {
+			ends[p] = end.Offset
+		}
+	}
+	return ends
+}
+
+// topicsKnownTo returns one broker's metadata for the topics of some partitions, or nil if the request fails.
+func (c *Client) topicsKnownTo(ctx context.Context, broker int32, parts []route.Partition) map[string]TopicMetadata {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest()
+	for name := range byTopic(parts) {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(name)})
+	}
+	resp, err := request[*kmsg.MetadataResponse](ctx, c, broker, req)
+	if err != nil {
+		return nil
+	}
+
+	topics := map[string]TopicMetadata{}
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; t.Topic != nil {
+			topics[*t.Topic] = c.topicMetadata(t)
+		}
+	}
+	return topics
+}
+
+// sameLeadership reports whether two descriptions of a topic agree on the leader and the replicas of a partition.
+func sameLeadership(one, other TopicMetadata, partition int32) bool {
+	a := one.partition(partition)
+	b := other.partition(partition)
+	sameLeader := a.Leader == b.Leader && a.LeaderEpoch == b.LeaderEpoch
+	return one.ID == other.ID && sameLeader && slices.Equal(a.Replicas, b.Replicas)
+}
+
+// partition returns the metadata of a partition. An unknown partition has no leader.
+func (t TopicMetadata) partition(number int32) PartitionMetadata {
+	for _, p := range t.Partitions {
+		if p.Partition == number {
+			return p
+		}
+	}
+	return PartitionMetadata{Partition: number, Leader: -1, LeaderEpoch: -1}
+}
