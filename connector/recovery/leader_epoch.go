@@ -2,12 +2,16 @@ package recovery
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 )
+
+// leaderEpochTimeout limits how long a broker that does not respond delays a start attempt.
+const leaderEpochTimeout = 10 * time.Second
 
 // addLeaderEpochs sets the source's leader epoch in the resolved checkpoints that have none, because their offset was
 // not reached by fetching. Such an offset comes from route.start or a reset, for example. The worker stores
@@ -16,19 +20,25 @@ import (
 // Only the leader epoch shows that a log was truncated below the checkpoint and has grown again (KIP-320). Without it,
 // an idle partition would skip the new records before its checkpoint, and report nothing.
 //
-// A failed read does not prevent the start. The partition then gets a leader epoch with its first batch.
+// A partition whose read fails therefore does not start. The status shows the error, and the next attempt reads again.
 func (a *attempt) addLeaderEpochs(ctx context.Context) {
-	epochs, err := logscan.MissingLeaderEpochs(ctx, a.deps.Source, slices.Collect(maps.Values(a.result.Checkpoints)))
-	if err != nil {
-		a.deps.Log.Warn("failed to read a source leader epoch; the divergence check starts with the first batch",
-			"topic", a.pair.Mapping.Source, "error", err)
-	}
+	ctx, cancel := context.WithTimeout(ctx, leaderEpochTimeout)
+	defer cancel()
+	epochs := logscan.MissingLeaderEpochs(ctx, a.deps.Source, slices.Collect(maps.Values(a.result.Checkpoints)))
 
-	for p, epoch := range epochs {
-		at := a.result.Checkpoints[p]
-		at.LeaderEpoch = epoch
-		// The lane must still check for late batches of the old producer epoch. The store keeps the later time.
-		at.AckedAt = time.Time{}
-		a.result.Checkpoints[p] = at
-	}
+	a.excludeFailed(func(p *Partition) error {
+		at := a.result.Checkpoints[p.Source]
+		read, found := epochs[p.Source]
+		if read.Err != nil {
+			delete(a.result.Checkpoints, p.Source)
+			return fmt.Errorf("source: read the leader epoch before offset %d: %w", at.SourceOffset, read.Err)
+		}
+		if found && read.Epoch >= 0 {
+			at.LeaderEpoch = read.Epoch
+			// The lane must still check for late batches of the old producer epoch. The store keeps the later time.
+			at.AckedAt = time.Time{}
+			a.result.Checkpoints[p.Source] = at
+		}
+		return nil
+	})
 }

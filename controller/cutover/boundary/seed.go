@@ -3,6 +3,7 @@ package boundary
 import (
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -30,13 +31,18 @@ func (b *Boundary) ReverseSeed(target route.Partition, targetStart, sourceEnd ro
 	return seed.WithMap(&built)
 }
 
+// leaderEpochTimeout limits how long SetLeaderEpochs delays a failback.
+const leaderEpochTimeout = 5 * time.Second
+
 // SetLeaderEpochs completes the seeds whose source is this cluster. A worker may start much later. Only the leader epoch
 // then shows that the log was truncated below the seed and has grown again (KIP-320).
 func (c *Cluster) SetLeaderEpochs(ctx context.Context, seeds []offsets.Checkpoint) {
-	epochs, _ := logscan.MissingLeaderEpochs(ctx, c.Client, seeds) // the worker repeats a failed read, and reports it
+	ctx, cancel := context.WithTimeout(ctx, leaderEpochTimeout)
+	defer cancel()
+	epochs := logscan.MissingLeaderEpochs(ctx, c.Client, seeds)
 	for i := range seeds {
-		if epoch, found := epochs[seeds[i].Partition]; found {
-			seeds[i].LeaderEpoch = epoch
+		if read, found := epochs[seeds[i].Partition]; found {
+			seeds[i].LeaderEpoch = read.Epoch // the worker repeats a failed read before it starts the partition
 		}
 	}
 }

@@ -2,10 +2,10 @@ package logscan
 
 import (
 	"context"
-	"slices"
+	"errors"
 	"sync"
-	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -14,55 +14,66 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-const (
-	// leaderEpochTimeout limits how long MissingLeaderEpochs delays a failback or the start of a topic.
-	leaderEpochTimeout   = 5 * time.Second
-	concurrentEpochReads = 4
-)
+const concurrentEpochReads = 4 // for each broker
 
-// MissingLeaderEpochs reads the source's leader epoch for the checkpoints that have none, because their offset was not
-// reached by fetching. It returns the epochs that it has found, also with an error.
-func MissingLeaderEpochs(
-	ctx context.Context, source *wire.Client, checkpoints []offsets.Checkpoint,
-) (map[route.Partition]int32, error) {
-	missing := slices.DeleteFunc(slices.Clone(checkpoints), func(at offsets.Checkpoint) bool {
-		// In an opened producer epoch, a takeover takes the leader epoch as proof that the copied records are unchanged.
-		return at.LeaderEpoch >= 0 || at.SourceOffset <= 0 || at.Opened
-	})
-	epochs := map[route.Partition]int32{}
-	if len(missing) == 0 {
-		return epochs, nil
-	}
-
-	parts := make([]route.Partition, len(missing))
-	for i := range missing {
-		parts[i] = missing[i].Partition
-	}
-	ctx, cancel := context.WithTimeout(ctx, leaderEpochTimeout)
-	defer cancel()
-	logs := OpenAll(ctx, source, parts)
-	defer logs.Close()
-
-	var mu sync.Mutex
-	var group errgroup.Group
-	group.SetLimit(concurrentEpochReads)
-	for i, p := range parts {
-		group.Go(func() error {
-			epoch, err := leaderEpochBefore(ctx, logs, &missing[i])
-			mu.Lock()
-			defer mu.Unlock()
-			if epoch >= 0 {
-				epochs[p] = epoch
-			}
-			return err
-		})
-	}
-	err := group.Wait()
-	return epochs, err
+// LeaderEpoch is the result of reading the leader epoch before a checkpoint.
+type LeaderEpoch struct {
+	Epoch int32 // -1 if the log has no valid batch there, and with an error
+	Err   error
 }
 
-// leaderEpochBefore returns the leader epoch of the last source offset before a checkpoint. It returns -1 if the log does
-// not have that offset, and with an error.
+// MissingLeaderEpochs reads the source's leader epoch for the checkpoints that have none, because their offset was not
+// reached by fetching. The result has an entry for each of them. A broker that does not respond until ctx ends fails only
+// its own partitions.
+func MissingLeaderEpochs(
+	ctx context.Context, source *wire.Client, checkpoints []offsets.Checkpoint,
+) map[route.Partition]LeaderEpoch {
+	var parts []route.Partition
+	missing := map[route.Partition]*offsets.Checkpoint{}
+	for i := range checkpoints {
+		// In an opened producer epoch, a takeover takes the leader epoch as proof that the copied records are unchanged.
+		if at := &checkpoints[i]; at.LeaderEpoch < 0 && at.SourceOffset > 0 && !at.Opened {
+			parts = append(parts, at.Partition)
+			missing[at.Partition] = at
+		}
+	}
+	if len(parts) == 0 {
+		return nil
+	}
+
+	leaders, _, _ := source.FindLeaders(ctx, parts) // OpenAll reports a partition whose leader is unknown
+	byLeader := map[int32][]route.Partition{}
+	for _, p := range parts {
+		byLeader[leaders[p]] = append(byLeader[leaders[p]], p)
+	}
+
+	epochs := map[route.Partition]LeaderEpoch{}
+	var mu sync.Mutex
+	var brokers sync.WaitGroup
+	for _, led := range byLeader {
+		brokers.Go(func() {
+			logs := OpenAll(ctx, source, led)
+			defer logs.Close()
+			var reads errgroup.Group
+			reads.SetLimit(concurrentEpochReads)
+			for _, p := range led {
+				reads.Go(func() error {
+					epoch, err := leaderEpochBefore(ctx, logs, missing[p])
+					mu.Lock()
+					defer mu.Unlock()
+					epochs[p] = LeaderEpoch{Epoch: epoch, Err: err}
+					return nil
+				})
+			}
+			_ = reads.Wait() // the errors are in epochs
+		})
+	}
+	brokers.Wait()
+	return epochs
+}
+
+// leaderEpochBefore returns the leader epoch of the last source offset before a checkpoint. It returns -1 if the log has
+// no valid batch at that offset, and with an error.
 func leaderEpochBefore(ctx context.Context, logs *Set, at *offsets.Checkpoint) (int32, error) {
 	log, err := logs.Log(at.Partition, false)
 	if err != nil || at.SourceTopicID.Differs(log.TopicID) {
@@ -75,5 +86,9 @@ func leaderEpochBefore(ctx context.Context, logs *Set, at *offsets.Checkpoint) (
 		epoch = b.LeaderEpoch()
 		return false, nil
 	})
+	// No retry can help, and a reset past a corrupt batch is the remedy for that batch.
+	if _, corrupt := errors.AsType[*batch.CorruptError](err); corrupt || errors.Is(err, kerr.CorruptMessage) {
+		return -1, nil
+	}
 	return epoch, err
 }
