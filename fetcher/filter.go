@@ -46,7 +46,8 @@ func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (
 				Reason: "overlaps the previous batch",
 			}
 		}
-		// Only the fetcher can distinguish removed records from markers and aborted transactions.
+		// Only the fetcher can distinguish removed records from markers and aborted transactions. The lane checks
+		// compressed legacy messages, because decoding can wait for memory.
 		l.compacted = l.compacted || current.LacksOffsetsFrom(end.Offset)
 		end = route.Position{Offset: current.NextOffset(), LeaderEpoch: current.LeaderEpoch()}
 		l.marks.Last = markOf(current)

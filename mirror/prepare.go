@@ -30,6 +30,7 @@ type preparer struct {
 	from      route.Offset // source offset at which the input batches start
 	producer  batch.Producer
 	queued    int64 // bytes used by the partition's prepared batches, including the output so far
+	compacted bool  // see detectCompaction
 }
 
 // freeEntries is the number of fetch queue entries that a lane may use without charging them to the memory budget. One
@@ -81,6 +82,9 @@ func (l *Lane) handle(prep *preparer) {
 		l.mem.releaseAll(rest)
 		l.mem.releaseAll(prep.out)
 		return
+	}
+	if prep.compacted {
+		l.pos.fetched(l.stream.now(), true, false)
 	}
 	if l.out.slow() {
 		detach(prep.out)
@@ -138,6 +142,7 @@ func total(es []entry) (bytes int64) {
 // free.
 func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
 	h.out = h.out[:0]
+	h.compacted = false
 	h.keepHoles = merge.keepHoles
 	for i := 0; i < len(h.in); {
 		count := merge.group(h.in[i:], &h.rejected)
@@ -264,6 +269,21 @@ func (h *preparer) skip(first route.Offset, last *entry) {
 	h.out = append(h.out, entry{first: first, next: last.next, epoch: last.epoch, seq: h.producer.Sequence})
 }
 
+// detectCompaction makes a rewrite set h.compacted if a source offset has no record. The fetcher cannot see such an offset
+// in a compressed legacy message. The legacy formats have no transactions, so only the log cleaner leaves holes.
+func (h *preparer) detectCompaction(o *batch.Options) {
+	expected := o.From
+	keep := o.Map
+	o.Map = func(r *batch.Record) (batch.Verdict, error) {
+		h.compacted = h.compacted || r.Offset > expected
+		expected = r.Offset + 1
+		if keep == nil {
+			return batch.Keep, nil
+		}
+		return keep(r)
+	}
+}
+
 func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	o.MaxOutput = h.output.allowance(h.queued)
 	if o.MaxOutput == 0 {
@@ -272,6 +292,9 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	h.batches = h.batches[:0]
 	for i := range es {
 		h.batches = append(h.batches, es[i].batch)
+	}
+	if slices.ContainsFunc(h.batches, batch.Batch.HidesOffsets) {
+		h.detectCompaction(&o)
 	}
 
 	pieces, err := h.rewriter.Rewrite(h.batches, o)

@@ -217,24 +217,16 @@ func (b Batch) Dense() bool {
 	return !b.legacy() && b.Records() > 0 && int64(b.Records()) == int64(b.LastOffsetDelta())+1
 }
 
-// LacksOffsetsFrom reports whether an offset between from and the end of the batch has no record. The header of a
-// compressed legacy message has only its last offset, so such a message is decoded with Each.
-func (b Batch) LacksOffsetsFrom(from route.Offset) bool {
-	if !b.legacy() {
-		return b.BaseOffset() > from || !b.Dense()
-	}
-	if b.Codec() == None {
-		return b.BaseOffset() > from
-	}
+// HidesOffsets reports whether the batch is a compressed legacy message, whose header has only its last offset.
+func (b Batch) HidesOffsets() bool { return b.legacy() && b.Codec() != None }
 
-	expected := from
-	err := Each(b, func(r *Record) error {
-		if r.Offset == expected {
-			expected++
-		}
-		return nil
-	})
-	return err != nil || expected < b.NextOffset()
+// LacksOffsetsFrom reports whether the header shows that an offset between from and the end of the batch has no record.
+// It decodes nothing, so the result is false if HidesOffsets is true.
+func (b Batch) LacksOffsetsFrom(from route.Offset) bool {
+	if b.legacy() {
+		return !b.HidesOffsets() && b.BaseOffset() > from
+	}
+	return b.BaseOffset() > from || !b.Dense()
 }
 
 // Abort reports whether the batch is a transaction abort marker.

@@ -108,16 +108,3 @@ func TestLegacyHeader(t *testing.T) {
 		require.Panics(t, func() { b.Patch(Producer{}) })
 	}
 }
-
-func TestRemovedTombstoneInACompressedLegacyMessageIsNoticed(t *testing.T) {
-	t.Parallel()
-	for magic := range int8(2) {
-		message := wrapped(t, magic, 9, Gzip, entry(magic, 8, 0, nil, nil), entry(magic, 9, 0, nil, nil))
-		require.False(t, message.LacksOffsetsFrom(8))
-		require.False(t, message.LacksOffsetsFrom(9))
-		require.True(t, message.LacksOffsetsFrom(7))
-
-		message = wrapped(t, magic, 9, Gzip, entry(magic, 7, 0, nil, nil), entry(magic, 9, 0, nil, nil))
-		require.True(t, message.LacksOffsetsFrom(7))
-	}
-}
