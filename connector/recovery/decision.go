@@ -24,6 +24,7 @@ type decision struct {
 	next           offsets.Checkpoint // the checkpoint that is being computed; not valid after an error
 	sourceReplaced bool               // the source topic was recreated, even if it has no topic ID that shows it
 	repeatsStrays  bool               // a reset copies records again that reached a recreated target topic (see locateTarget)
+	unmatched      bool               // a reset to the target's last record found no source record to compare (see locateTarget)
 	hasHoles       bool               // copying resumes after records on the target that may have markers between them
 	sourceLost     route.Offset       // the leader epochs show that the source has lost this many offsets before the checkpoint
 	targetLost     route.Offset       // the lane's value of at.LostOffsets, which is not stored if the last commit has failed

@@ -96,7 +96,7 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 	case d.at.TargetOffset < 0 || d.at.TargetTopicID.Differs(d.next.TargetTopicID):
 		return nil
 	case d.sourceReplaced || d.at.SourceTopicID.Differs(d.next.SourceTopicID) || target != d.target:
-	case reset != nil && reset.To.IsTarget() && !d.repeatsStrays:
+	case reset != nil && reset.To.IsTarget() && !d.repeatsStrays && !d.unmatched:
 		// The checkpoint moves back only over offsets without copies.
 		return nil
 	case validUntil < d.at.SourceOffset && d.next.TargetOffset >= d.at.TargetOffset: // the target has lost nothing

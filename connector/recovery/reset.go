@@ -127,6 +127,9 @@ func (d *decision) locateReset(ctx context.Context, to route.OffsetSpec) error {
 // for a producer ID accepts any sequence number (KIP-360), so a recreated topic stores the next batches of a running
 // partition. The worker sees the loss only in the offset of the Produce response. Resuming after these stray records
 // would skip all earlier records, and the partition would look healthy.
+//
+// If the source has deleted all of its records, only the checkpoint shows which of them the target lacks. The reset then
+// stores the same gaps as a reset to an offset.
 func (d *decision) locateTarget(ctx context.Context) error {
 	found, err := d.seekAfterTarget(ctx)
 	if err != nil {
@@ -136,8 +139,13 @@ func (d *decision) locateTarget(ctx context.Context) error {
 	lostAll := recreated || d.at.LostOffsets >= d.at.TargetOffset
 	switch strays := d.strayRecords(found, recreated); {
 	case found.targetEnd == 0:
-	case strays == 0:
+	case strays == 0 && found.matched:
 		return nil
+	case strays == 0:
+		d.unmatched = true
+		if found.targetEnd > d.at.TargetOffset { // the target may have the records that follow the checkpoint
+			return nil
+		}
 	case lostAll || int64(found.tail.Offset) < strays: // the target has none of the records before the checkpoint
 		d.repeatsStrays = true
 	default:
@@ -238,7 +246,8 @@ func sourceLoss(ctx context.Context, source *wire.Client, pair *topics.Pair, at 
 
 // storeReset reports which records the reset skips or repeats, and then stores d.next.
 func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
-	if !to.IsTarget() && !d.at.SourceTopicID.Differs(d.next.SourceTopicID) {
+	followsLastCopy := to.IsTarget() && !d.unmatched
+	if !followsLastCopy && !d.at.SourceTopicID.Differs(d.next.SourceTopicID) {
 		lost, err := sourceLoss(ctx, d.deps.Source, d.pair, &d.at)
 		if err != nil {
 			return fmt.Errorf("source: %w", err)
@@ -260,11 +269,10 @@ func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
 	case d.repeatsStrays:
 		reports = append(reports, d.event(events.DuplicatesPossible, events.Warning,
 			"records that reached the recreated target topic before the partition halted are stored twice", reason))
-	// The partition is reset to the offset that follows the last copied record, so no record is skipped or repeated.
-	case to.IsTarget():
-	case now > was:
+	case now > was && !followsLastCopy:
 		reports = append(reports, d.event(events.RangeSkipped, events.Error,
 			"an operator reset the checkpoint past records that were not copied", reason).Range(was, now-1))
+	case to.IsTarget(): // no record is repeated
 	case now < was:
 		reports = append(reports, d.recopyEvent(reason))
 	// A checkpoint from a backup can be out of date even if its Clean flag is set.
@@ -276,7 +284,7 @@ func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
 	if err := d.flushEvents(ctx); err != nil {
 		return err
 	}
-	if !to.IsTarget() {
+	if !followsLastCopy {
 		if err := d.storeResetGaps(ctx, was); err != nil {
 			return err
 		}

@@ -178,6 +178,8 @@ type searchResult struct {
 	evidence  string // the evidence that the source partition was copied before; empty if there is none
 	resume    route.Offset
 	targetEnd route.Offset
+	// matched is set if the source record before resume is the original of the tail.
+	matched bool
 	// dense is set if the sequence number of the tail shows that every earlier offset of the target holds a copied record.
 	dense bool
 	// unconfirmed is set if resume is the only offset of an empty source log, so that no record could be compared.
@@ -376,6 +378,7 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 	}
 
 	result.resume = match.After
+	result.matched = true
 	result.dense = result.ours && result.tail.Offset-s.target.Start == route.Offset(result.tail.Sequence)
 	result.followedBy, err = s.followers(ctx, result.tail.Offset+1)
 	return result, wrap("target", err)
