@@ -394,21 +394,24 @@ func (d *localDirection) findCopies(
 	// The logs are listed after the checkpoints, so that a running worker does not look like a truncation.
 	stored, _ := boundary.LoadEach(ctx, d.env.Store, slices.Collect(maps.Keys(parts)))
 	active := d.env.observer.Source(ctx, rebuild.ActiveNames(rebuild.Names())...)
+	standby := logscan.Describe(ctx, target.Client, rebuild.StandbyNames(rebuild.Names()), d.env.cfg.ReadTimeout)
 	intact, err := d.env.Source.IntactUntil(ctx, stored) // the worker of a paused partition notices no divergence
 	if err != nil {
 		return nil, err
 	}
 	for p, checkpoint := range stored {
 		to := parts[p]
-		if err = cmp.Or(failed[p], active.Err, active.Offline(p)); err != nil {
+		if err = cmp.Or(failed[p], active.Err, active.Offline(p), standby.Err, standby.Offline(to)); err != nil {
 			return nil, fmt.Errorf("find the copies of partition %s: %w", p, err)
 		}
-		fit := checkpoint.Fit(active.StateOf(p), offsets.LogState{TopicID: rebuild.Standby.Topics[to.Topic].ID})
+		fit := checkpoint.Fit(active.StateOf(p), standby.StateOf(to))
 		counts := route.PartitionCounts{
 			Source: int32(len(active.Partitions(p.Topic))),
 			Target: int32(len(rebuild.Standby.Partitions(to.Topic))),
 		}
-		if fit.Source != offsets.LogUnchanged || fit.Target != offsets.LogUnchanged || counts.MergesAny() {
+		// After a loss on the standby, the offset map still has the lost offsets, and any record can be stored there now.
+		// LostOffsets does not show where the loss starts, because an application may have written before the worker.
+		if fit != (offsets.Fit{}) || checkpoint.LostOffsets > 0 || counts.MergesAny() {
 			continue
 		}
 
@@ -418,6 +421,7 @@ func (d *localDirection) findCopies(
 			end = min(end, checkpoint.Translate(intact[p]).Offset)
 		}
 		copies := copyscan.NewMirrored(&checkpoint, active.Of(p).Start, end)
+		copies.Replacing = func(b batch.Batch) bool { return boundary.ReplacesCopies(&checkpoint, b) }
 		copies.Except = append(copies.Except, foreign[p.Topic]...)
 		if !checkpoint.Idempotent() { // FindForeign omits these ranges, because they may be duplicates
 			for _, other := range checkpoint.ForeignRanges(0) {

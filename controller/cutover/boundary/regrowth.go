@@ -29,6 +29,9 @@ func replacedIn(c *offsets.Checkpoint, b batch.Batch) int32 {
 	return 0
 }
 
+// ReplacesCopies reports whether a target batch of another producer has replaced records that the checkpoint has passed.
+func ReplacesCopies(c *offsets.Checkpoint, b batch.Batch) bool { return replacedIn(c, b) > 0 }
+
 // replacedBeforeStart is the part of replacedIn that also applies to transaction markers.
 func replacedBeforeStart(c *offsets.Checkpoint, b batch.Batch) int32 {
 	if c.ProducerStart.Contradicts(b.BaseOffset(), b.LeaderEpoch()) {

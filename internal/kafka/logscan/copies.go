@@ -28,6 +28,8 @@ type CopySearch struct {
 	Transform func(*batch.Record) (batch.Verdict, error)
 	// Dispensable, if set, selects the records of Log that need no copy. It may change the record.
 	Dispensable func(*batch.Record) bool
+	// Indispensable, if set, selects the batches of Log to which Dispensable does not apply.
+	Indispensable func(batch.Batch) bool
 	// AnyTimestamp limits the search to the dispensable records, and accepts copies with any timestamp.
 	AnyTimestamp bool
 	// OnAppendTime, if set, is called for each batch of Other that has the timestamp type LogAppendTime.
@@ -189,10 +191,11 @@ func (w *window) fill(ctx context.Context) error {
 		if w.isOther && b.AppendTime() && w.search.OnAppendTime != nil {
 			w.search.OnAppendTime()
 		}
+		indispensable := !w.isOther && w.search.Indispensable != nil && w.search.Indispensable(b)
 		return true, batch.Each(b, func(r *batch.Record) error {
 			// A batch can have records before the log start offset, and no consumer can read those.
 			if r.Offset >= from && r.Offset < w.log.End {
-				w.records = append(w.records, w.hash(b, r))
+				w.records = append(w.records, w.hash(b, r, indispensable))
 			}
 			return nil
 		})
@@ -200,12 +203,12 @@ func (w *window) fill(ctx context.Context) error {
 }
 
 // hash may change the record.
-func (w *window) hash(b batch.Batch, r *batch.Record) hashedRecord {
+func (w *window) hash(b batch.Batch, r *batch.Record, indispensable bool) hashedRecord {
 	search := w.search
 	hashed := hashedRecord{offset: r.Offset, content: search.contentOf(b, *r)}
 	switch {
 	case !w.isOther:
-		hashed.dispensable = search.Dispensable != nil && search.Dispensable(r)
+		hashed.dispensable = !indispensable && search.Dispensable != nil && search.Dispensable(r)
 	case search.Transform != nil:
 		if verdict, err := search.Transform(r); err == nil && verdict == batch.Changed {
 			hashed.content = search.contentOf(b, *r)
