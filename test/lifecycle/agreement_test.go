@@ -12,10 +12,10 @@ import (
 type forecast struct {
 	selection
 
-	kind    string
-	accepts bool
-	route   *routeStatus // nil unless the command moves exactly the topics that the status of a direction covers
-	dryRun  plan
+	kind   string
+	accept []string
+	route  *routeStatus // nil unless the command moves exactly the topics that the status of a direction covers
+	dryRun plan
 }
 
 // readForecast returns nil if the clusters or the mirror may be changing. A dry run also refreshes what the mirror knows,
@@ -26,9 +26,9 @@ func (w *world) readForecast(kind string, s selection, accept []string) *forecas
 		return nil
 	}
 
-	read := &forecast{selection: s, kind: kind, accepts: len(accept) > 0}
+	read := &forecast{selection: s, kind: kind, accept: accept}
 	mirrored := !slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.phase != mirroring || t.stopped })
-	if promotes(kind) && s.whole && mirrored && !read.accepts {
+	if promotes(kind) && s.whole && mirrored && len(accept) == 0 {
 		read.route = w.status().routes[s.route]
 	}
 	read.dryRun = w.dryRun(kind, s, accept)
@@ -113,6 +113,9 @@ func (w *world) checkDryRun(read *forecast, result cutoverResult) {
 	surprises := without(result.codes, codesOf(read.dryRun.Warnings)...)
 	if slices.Contains(codesOf(read.dryRun.Warnings), keysNotCompared) { // the plan has waited for the comparison
 		surprises = without(surprises, keysDiffer)
+	}
+	if result.previewed { // for example after a failed export
+		surprises = without(surprises, read.accept...)
 	}
 	if len(blockers) == 0 && !result.done && len(surprises) > 0 && w.clients == nil {
 		w.violate(12, "dry-run-misses/"+read.kind+"/"+strings.Join(surprises, "+"), read.topic, "%s", result.output)

@@ -618,6 +618,7 @@ type cutoverResult struct {
 	blockers    []condition
 	decisions   decisions
 	codes       []string // of the blockers
+	previewed   bool     // the command has reported no blockers, so they are those of a later dry run without --accept
 	refusedWith []string // the codes that the command has printed, if it has started no plan
 	acceptable  []string // the codes, if the operator can accept all blockers
 	remedies    []remedy
@@ -701,7 +702,8 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		out, p := command(), plan{}
 		_ = json.Unmarshal(out.stdout, &p) // a refused command prints no report
 		result := cutoverResult{done: p.State == "done", hung: out.hung, output: strings.ReplaceAll(out.text, w.dir, ""), topics: modelNames(p.Topics)}
-		if !result.done && !out.hung && len(p.Blockers) == 0 {
+		result.previewed = !result.done && !out.hung && len(p.Blockers) == 0
+		if result.previewed {
 			_ = json.Unmarshal(preview().stdout, &p)
 		}
 		result.decisions = p.Decisions
@@ -998,6 +1000,9 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	// The operator has tried to add the topic again, and prefers a rebuild if the message offers one.
 	if strings.Contains(c.Message, "cutovers retire") && !strings.Contains(c.Message, rebuild+" --topics") {
 		r.intent = retire
+	}
+	if c.Code == "open_transaction" && strings.Contains(c.Message, "has lost the marker") {
+		r.intent = abortOnSource
 	}
 	if c.Code == topicNotMirrored {
 		r.intent = copyBack
