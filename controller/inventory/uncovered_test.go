@@ -108,6 +108,8 @@ func TestUncoveredItems(t *testing.T) {
 		"timestamp type":                     {change: sets("message.timestamp.type", "LogAppendTime", "CreateTime"), want: differs},
 		"excluded config":                    {change: sets("segment.ms", "5", "9")},
 		"overridden config":                  {change: sets("flush.ms", "5", "9")},
+		"equal despite an override":          {change: sets("flush.ms", "5", "5")},
+		"neither equal nor overridden":       {change: sets("flush.ms", "5", "7"), want: differs},
 		"another spelling":                   {change: sets("min.cleanable.dirty.ratio", "0.50", "0.5")},
 		"higher size limit":                  {change: sets("max.message.bytes", "5", "9")},
 		"retention of two partitions in one": {change: sets("retention.bytes", "5", "10")},

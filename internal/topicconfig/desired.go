@@ -193,6 +193,7 @@ func (p Policy) Differences(set map[string]string, sources []Source, target Targ
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		have := target.Configs[key]
 		switch {
+		case SameValue(set[key], have): // also despite an override, which a topic lacks if the route has not created it
 		case p.excludes(key), SameValue(cmp.Or(p.Overrides[key], set[key]), have):
 		case slices.Contains(CopiedKeys(), key) && changes[key] == "": // several sources share the target topic
 		case key == MaxMessageBytes && limitOrUnlimited(target.Configs, key) > limitOrUnlimited(set, key):
