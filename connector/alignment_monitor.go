@@ -63,6 +63,8 @@ func (m *alignmentMonitor) check(context.Context) {
 	}
 }
 
+const reasonUnverified = "the target may have records after the checkpoint, and their offsets are not verified yet"
+
 // judgeOffsets returns whether the offsets of a running partition are identical, and the reason if they are not.
 func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string) {
 	switch {
@@ -82,6 +84,8 @@ func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string)
 		return status.AlignmentUnknown, route.DescribeShifts(a.Shifted) + "; `causeway verify --preserve-offsets` compares them"
 	case a.Target != a.Source:
 		return status.AlignmentUnknown, fmt.Sprintf("the target is not known to have reached offset %d yet", a.Source)
+	case a.Unverified:
+		return status.AlignmentUnknown, reasonUnverified
 	}
 	return status.AlignmentIdentical, ""
 }

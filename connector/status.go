@@ -211,7 +211,8 @@ func (r *Status) addOffsetsLocked(s *status.Partition, p *partition) {
 	a := p.lane.Alignment()
 	s.ShiftedOffsets = a.Shifted
 	s.Offsets, s.OffsetsReason = judgeOffsets(a, p.resume.NotPadded)
-	if s.Offsets != status.AlignmentIdentical {
+	// A takeover is no sign of a difference. If it does not finish, the lane reports the cause.
+	if s.Offsets != status.AlignmentIdentical && s.OffsetsReason != reasonUnverified {
 		s.Add(status.OffsetsDiffer, s.OffsetsReason)
 	}
 }

@@ -20,6 +20,8 @@ type aligner struct {
 	// displacedTo is the source offset after the first record of the latest batch that was stored at other offsets, and
 	// that the checkpoint could not pass at once.
 	displacedTo route.Offset
+	// unverified is set while the target may have copies after the checkpoint whose offsets the lane has not seen.
+	unverified bool
 }
 
 func newAligner(s *Stream, plan *Plan, at *offsets.Checkpoint) *aligner {
@@ -27,7 +29,7 @@ func newAligner(s *Stream, plan *Plan, at *offsets.Checkpoint) *aligner {
 	if plan.Skipped.Cause == RecordsDeleted && plan.Skipped.LostOffsets > align.MaxMarkersAfterLoss {
 		cfg.MaxMarkers = align.MaxMarkersAfterLoss
 	}
-	return &aligner{Machine: align.New(cfg, at)}
+	return &aligner{Machine: align.New(cfg, at), unverified: !at.Clean && at.Idempotent()}
 }
 
 // maxLogReads limits aligner.logReads. If another producer keeps writing, every batch has an unexpected offset.
@@ -151,6 +153,7 @@ func (l *Lane) acceptOffsetLocked(e *entry, base route.Offset) bool {
 	}
 	a.Stored(l.stream.now(), base, a.duplicate)
 	a.logReads = 0
+	a.unverified = false
 	return true
 }
 
@@ -161,6 +164,7 @@ type Alignment struct {
 	Filling        bool          // markers are about to close the difference between Source and Target
 	Refusal        string        // why holes are not being filled, or ""
 	Displaced      bool          // the target has stored a batch after the checkpoint at other offsets
+	Unverified     bool          // a takeover has not yet found the offsets of the copies after the checkpoint
 }
 
 // Alignment returns the lane's alignment.
@@ -171,6 +175,7 @@ func (l *Lane) Alignment() Alignment {
 	a := Alignment{Source: c.SourceOffset, Target: c.TargetOffset, Shifted: c.Shifted(l.in.extent.Start)}
 	if l.align != nil {
 		a.Displaced = c.LostOffsets > 0 || c.SourceOffset < l.align.displacedTo
+		a.Unverified = l.align.unverified
 		a.Refusal = l.align.Refusal()
 		a.Filling = a.Target < a.Source && l.align.Missing(a.Source) > 0 && a.Refusal == ""
 	}

@@ -44,6 +44,7 @@ func (l *Lane) HandleQueryResult(result offsets.QueryResult, err *route.Partitio
 	}
 	if l.align != nil && (d.Action == takeover.Confirm || d.Action == takeover.Reconcile) {
 		l.align.Queried(now, &result)
+		l.align.unverified = d.Action == takeover.Reconcile && l.out.takeover.StoredFrom(l.pos.checkpoint.Sequence) > 0
 		l.pos.offsets.markers = result.Markers
 	}
 	l.applyLocked(d)
@@ -254,6 +255,9 @@ func (l *Lane) acceptLogLocked(last uint64) {
 		l.out.pop()
 	}
 	l.pos.offsets.place(end)
+	if l.align != nil {
+		l.align.unverified = false
+	}
 	l.out.incomplete = false
 	l.confirmLocked(q.head)
 	l.trimLocked()
