@@ -420,7 +420,7 @@ func (d *localDirection) findCopies(
 		if !checkpoint.Idempotent() || intact[p] < checkpoint.SourceOffset {
 			end = min(end, checkpoint.Translate(intact[p]).Offset)
 		}
-		copies := copyscan.NewMirrored(&checkpoint, active.Of(p).Start, end)
+		copies := copyscan.NewMirrored(&checkpoint, active.Of(p).Start, active.Of(p).End, end)
 		copies.Replacing = func(b batch.Batch) bool { return boundary.ReplacesCopies(&checkpoint, b) }
 		copies.Except = append(copies.Except, foreign[p.Topic]...)
 		if !checkpoint.Idempotent() { // FindForeign omits these ranges, because they may be duplicates

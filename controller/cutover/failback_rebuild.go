@@ -332,7 +332,7 @@ func (o promotedTopics) mirrored(
 		to := measured.TargetOf(p)
 		reversed := (&boundary.Boundary{Checkpoint: checkpoint}).ReverseSeed(to, 0, checkpoint.SourceOffset)
 		reversed.Continuity = checkpoint.Continuity.Reversed(route.OffsetPair{}, false)
-		all[p] = copyscan.NewMirrored(&reversed, rebuild.Active.Of(to).Start, cut.Source)
+		all[p] = copyscan.NewMirrored(&reversed, rebuild.Active.Of(to).Start, cut.Target, cut.Source)
 	}
 
 	opposite, _ := o.env.opposite()

@@ -30,12 +30,15 @@ type Mirrored struct {
 	FilteredBy string
 
 	activeStart route.Offset // the log start offset of the active cluster for which Range is valid
-	activeEnd   route.Offset // the offset after the mirrored records on the active cluster
+	activeEnd   route.Offset // the active cluster has no mirrored record at or after this offset
 }
 
 // NewMirrored describes the mirrored records up to an end offset. The checkpoint maps the offsets of the active cluster to
 // those of the standby, and activeStart is the log start offset of the active cluster.
-func NewMirrored(checkpoint *offsets.Checkpoint, activeStart, end route.Offset) Mirrored {
+//
+// activeEnd must be after all mirrored records on the active cluster. It does not follow from the checkpoint, because
+// transaction markers and the records of other producers can lie between the later copies.
+func NewMirrored(checkpoint *offsets.Checkpoint, activeStart, activeEnd, end route.Offset) Mirrored {
 	// An earlier mirror may have copied some records before the start, which proves nothing about the others.
 	start := max(checkpoint.StartPosition().Target, checkpoint.Continuity.Start.Target)
 	notCovered := offsets.Gap{
@@ -47,7 +50,7 @@ func NewMirrored(checkpoint *offsets.Checkpoint, activeStart, end route.Offset) 
 		Except:      []offsets.Gap{notCovered},
 		FilteredBy:  checkpoint.Continuity.TargetFilter,
 		activeStart: activeStart,
-		activeEnd:   checkpoint.SourceOffset + max(0, end-checkpoint.TargetOffset),
+		activeEnd:   activeEnd,
 	}
 }
 
@@ -70,9 +73,14 @@ func mirroredRange(checkpoint *offsets.Checkpoint, activeStart, end route.Offset
 	return route.Range{From: first.Offset, To: end}
 }
 
-// mayHave does not check the start of the range. It may change the record.
+// mayHaveOffset does not check the start of the range.
+func (m *Mirrored) mayHaveOffset(offset route.Offset) bool {
+	return offset < m.To && gapAt(m.Except, offset) < 0
+}
+
+// mayHave is like mayHaveOffset, but also applies the filter. It may change the record.
 func (m *Mirrored) mayHave(r *batch.Record) bool {
-	if r.Offset >= m.To || gapAt(m.Except, r.Offset) >= 0 {
+	if !m.mayHaveOffset(r.Offset) {
 		return false
 	}
 	if m.Filter == nil {

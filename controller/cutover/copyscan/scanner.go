@@ -278,7 +278,7 @@ type rangeBuilder struct {
 	// stranded record proves nothing, because an operator may have produced it again at any later offset.
 	covered bool
 	tail    compactedTail
-	missing int64 // the number of mirrored records without a copy
+	missing int64 // the number of mirrored records without a copy before Mirrored.activeEnd
 }
 
 // compare adds all records of the standby. all is the log of the search with the isolation level read_uncommitted.
@@ -333,7 +333,8 @@ func (b *rangeBuilder) addCopied(offset, copyOffset route.Offset) {
 
 func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 	result := b.result
-	if copyOffset == logscan.NoCopyNeeded {
+	producedAgain := copyOffset >= result.Mirrored.activeEnd && result.Mirrored.mayHaveOffset(offset)
+	if copyOffset == logscan.NoCopyNeeded || producedAgain {
 		b.missing++
 	}
 	if copyOffset == logscan.NoCopyNeeded && (offset >= result.Mirrored.From || b.covered) {

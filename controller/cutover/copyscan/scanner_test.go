@@ -2,14 +2,18 @@ package copyscan
 
 import (
 	"context"
+	"hash/crc32"
+	"slices"
 	"testing"
 	"time"
+	"unicode"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
@@ -35,6 +39,11 @@ func newCluster(t *testing.T, n, size int) *boundary.Cluster {
 	for range n { // all records are equal, also between two clusters
 		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, size), Timestamp: time.UnixMilli(1)}).FirstErr())
 	}
+	return connect(t, fake)
+}
+
+func connect(t *testing.T, fake *kfake.Cluster) *boundary.Cluster {
+	t.Helper()
 	client, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
@@ -67,7 +76,7 @@ func TestScanContinuesAfterItsCallerHasGivenUp(t *testing.T) {
 func TestDeletedRecordsAreNotTakenForCompacted(t *testing.T) {
 	t.Parallel()
 	identical := offsets.Checkpoint{SourceOffset: 10, TargetOffset: 10, Sequence: 10}
-	result := Result{Input: Input{Standby: orders(), Active: orders(), Mirrored: NewMirrored(&identical, 2, 10)}}
+	result := Result{Input: Input{Standby: orders(), Active: orders(), Mirrored: NewMirrored(&identical, 2, 10, 10)}}
 	ranges := rangeBuilder{result: &result}
 	ranges.add(0, 9) // an application has produced the record again
 	ranges.add(1, logscan.NoCopyNeeded)
@@ -78,6 +87,73 @@ func TestDeletedRecordsAreNotTakenForCompacted(t *testing.T) {
 
 	require.True(t, result.StillValid(logsOf(0, 0, 0), logsOf(0, 2, 10)))
 	require.False(t, result.StillValid(logsOf(0, 0, 0), logsOf(0, 3, 10)), "retention has run while the scan was queued")
+}
+
+// clusterWith returns a cluster whose topic orders has a record for each letter. A capital letter stands for the same
+// value with the timestamp type LogAppendTime.
+func clusterWith(t *testing.T, letters string) *boundary.Cluster {
+	t.Helper()
+	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+	client := kfaketest.NewClient(t, fake, kgo.DefaultProduceTopic("orders"), kgo.ProducerLinger(0))
+	var batches [][]byte
+	for offset, letter := range letters {
+		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{}).FirstErr()) // for the log end offset
+
+		record := kmsg.Record{Length: 7, Value: []byte{byte(unicode.ToLower(letter))}}
+		one := kmsg.RecordBatch{FirstOffset: int64(offset), Magic: 2, ProducerID: -1, NumRecords: 1, Records: record.AppendTo(nil)}
+		if unicode.IsUpper(letter) {
+			one.Attributes = 8
+			one.MaxTimestamp = 1000
+		}
+		const afterLength, afterCRC = 12, 21
+		raw := one.AppendTo(nil)
+		one.Length = int32(len(raw) - afterLength)
+		one.CRC = int32(crc32.Checksum(raw[afterCRC:], crc32.MakeTable(crc32.Castagnoli)))
+		batches = append(batches, one.AppendTo(nil))
+	}
+
+	// kfake ignores message.timestamp.type.
+	fake.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		fetch, ok := req.(*kmsg.FetchRequest)
+		if !ok || len(fetch.Topics) == 0 {
+			return nil, nil, false
+		}
+		asked := fetch.Topics[0]
+		partition := kmsg.NewFetchResponseTopicPartition()
+		partition.HighWatermark = int64(len(batches))
+		partition.LastStableOffset = partition.HighWatermark
+		partition.RecordBatches = slices.Concat(batches[asked.Partitions[0].FetchOffset:]...)
+		topic := kmsg.FetchResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{partition}}
+		return &kmsg.FetchResponse{Version: fetch.Version, Topics: []kmsg.FetchResponseTopic{topic}}, nil, true
+	})
+	return connect(t, fake)
+}
+
+func TestOriginalOfACopyWithANewTimestampIsNotTakenForCompacted(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		active    string
+		activeEnd route.Offset
+		compacted int64
+	}{
+		"foreign records precede the copy":          {"axxBc", 5, 0},
+		"an application has repeated another value": {"aBxc", 3, 0},
+		"an application has repeated this value":    {"axcB", 3, 1},
+	} {
+		ctx, end := context.WithCancel(t.Context())
+		s := NewScanner(ctx, clusterWith(t, "abc"), clusterWith(t, test.active))
+		afterFirst := offsets.Checkpoint{SourceOffset: 1, TargetOffset: 1, Sequence: 1}
+		input := Input{Standby: orders(), Active: orders(), Mirrored: NewMirrored(&afterFirst, 0, test.activeEnd, 3)}
+		results, err := s.Poll(ctx, ForDryRun, []Input{input})
+		end()
+		s.Wait()
+
+		require.NoError(t, err, name)
+		require.NoError(t, results[0].Err, name)
+		require.Equal(t, test.compacted, results[0].Compacted, name)
+		require.Len(t, results[0].Unique, int(1-test.compacted), name)
+	}
 }
 
 func logsOf(id byte, start, end route.Offset) *logscan.Snapshot {
