@@ -334,6 +334,59 @@ func TestRebuildReplacesATopicThatABrokerHasCreatedAutomatically(t *testing.T) {
 	}
 }
 
+func TestRepeatedRebuildKeepsChangesToTheNewTopic(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		partitions int
+		configs    map[string]string
+		empty      bool
+	}{
+		"grown, without configs": {partitions: 3},
+		"grown and empty":        {partitions: 3, empty: true},
+		"changed config":         {partitions: 2, configs: map[string]string{"min.insync.replicas": "1", "retention.ms": "-1"}},
+		"added config":           {partitions: 2, configs: topicconfig.With(ownSettings().Configs, map[string]string{"segment.ms": "9000"})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := newPromotedPair(t)
+			a.afterDelete = sync.OnceFunc(func() {
+				require.NoError(t, a.CreateTopic(t.Context(), ownSettings()))
+				if !test.empty {
+					a.produce(4) // these records end the plan
+				}
+			})
+			a.pair.forward.wrote = func() {
+				stored, err := history.Read(t.Context(), a.pair.forward, route.Route{})
+				require.NoError(t, err)
+				if saved := stored.Rebuilt("orders"); test.empty && saved != nil && !saved.Created.IsZero() {
+					a.pair.kill()
+				}
+			}
+			req := rebuildRequest(status.OnlyCopy, status.StrandedRecords)
+			plan, _ := a.pair.lead(req)
+			require.NotEqual(t, planstate.Done, plan.State)
+			a.pair.forward.wrote = func() {}
+
+			operator := kadm.NewClient(kfaketest.NewClient(t, a.fake))
+			_, err := operator.UpdatePartitions(t.Context(), test.partitions, "orders")
+			require.NoError(t, err)
+			var configs []kadm.AlterConfig
+			for key, value := range test.configs {
+				configs = append(configs, kadm.AlterConfig{Name: key, Value: &value})
+			}
+			_, err = operator.AlterTopicConfigsState(t.Context(), configs, "orders")
+			require.NoError(t, err)
+
+			a.pair.run(req.Options)
+			require.True(t, a.logs().Empty("orders"))
+			require.Len(t, a.logs().Partitions("orders"), test.partitions)
+			settings, failed := a.DescribeTopicSettings(t.Context(), nil, "orders")
+			require.Empty(t, failed)
+			require.Equal(t, fmt.Sprint(test.configs), fmt.Sprint(settings["orders"].Overrides))
+		})
+	}
+}
+
 func TestRebuildCanBeRepeatedAndKeepsTheRecordsWrittenSinceAFailback(t *testing.T) {
 	t.Parallel()
 	a := newPromotedPair(t)
