@@ -71,6 +71,7 @@ type fakeRoute struct {
 	manager  *Manager
 	unmapped bool // the target topic is unknown
 	excluded bool
+	follower bool // another process leads the direction
 }
 
 func (r *fakeRoute) write(ctx context.Context, do func() error) error {
@@ -209,7 +210,10 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	}
 	manage(route.Forward, p.forward, p.reverse, p.a, p.b)
 	manage(route.Reverse, p.reverse, p.forward, p.b, p.a)
-	runs := []func(context.Context) error{p.forward.manager.Lead(ctx), p.reverse.manager.Lead(ctx)}
+	runs := []func(context.Context) error{p.forward.manager.Lead(ctx)}
+	if !p.reverse.follower {
+		runs = append(runs, p.reverse.manager.Lead(ctx))
+	}
 	for _, run := range runs {
 		leader.Go(func() { _ = run(ctx) })
 	}

@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -149,12 +150,16 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 		}
 	}
 
-	back := oppositePromotions(ctx, env, try)
+	back, unreadable := oppositePromotions(ctx, env, try)
 	both := env.directions()
 	known.AllPromoted = both.own.mirrorsNothing()
 	for name, topic := range rebuilt.Topics {
 		record := try.observed.Promotions.Promoted[name]
-		known.PromotedBack[name] = record != nil && back.Supersedes(record)
+		if unreadable == nil {
+			known.PromotedBack[name] = record != nil && back.Supersedes(record)
+		} else if rebuilt.Deletes(name) { // a source that has returned empty has no state to read
+			try.found.AddTopic(finding.Waits.On(status.PromotionsUnknown), name, unreadable.Error())
+		}
 		if both.opposite != nil && both.opposite.StoppedByRebuild(topic.OnActive) { // that direction has the settings
 			try.found.AddTopic(finding.Fails.On(status.RebuildInterrupted).UnlessAccepted(), name, "")
 		}
@@ -167,24 +172,25 @@ func checkReplaceable(ctx context.Context, env *environment, try *attempt) (err 
 	return nil
 }
 
-// oppositePromotions returns the state of the opposite direction, or an empty state if it is unknown. It is never unknown
-// in the step that deletes topics, because that step has attempt.opposite.
-func oppositePromotions(ctx context.Context, env *environment, try *attempt) *history.State {
-	if try.opposite != nil {
-		return try.opposite.snapshot().State
-	}
-	if opposite := env.directions().opposite; opposite != nil {
-		return opposite.State
-	}
+// oppositePromotions returns the state of the opposite direction, which is empty if there is no such direction.
+func oppositePromotions(ctx context.Context, env *environment, try *attempt) (*history.State, error) {
+	both := env.directions()
+	stored := env.Topology.Reverse()
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
 
-	if stored := env.Topology.Reverse(); stored.Whole && stored.Stored && try.observed.Source.Err == nil {
-		limited, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
-		defer cancel()
-		if back, err := env.Topology.ReadReverse(limited); err == nil {
-			return back
-		}
+	switch {
+	case try.opposite != nil:
+		return try.opposite.snapshot().State, nil
+	case both.opposite != nil:
+		return both.opposite.State, nil
+	case try.observed.Replacement != nil: // the state was lost with the old source
+	case stored.Stored && env.Route.Direction == route.Forward:
+		return env.Topology.ReadReverse(ctx)
+	case both.oppositeExists, stored.Unread && both.own.hasRetiredStandby():
+		return nil, errors.New("this process has not read the state of the opposite direction")
 	}
-	return &history.State{}
+	return &history.State{}, nil
 }
 
 // recordForeignOnSource stores the records that applications have written to the source since a failback, as gaps of

@@ -188,6 +188,13 @@ func TestCopiesThatAreLostDuringARebuildBecomeAKnownGap(t *testing.T) {
 	require.Zero(t, gaps["orders"][0].Accepted)
 }
 
+func TestDryRunDoesNotTakeAnUnknownReverseStateForEmpty(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.pair.reverse.follower = true
+	require.Contains(t, codesOf(a.dryRun(rebuildRequest(status.OnlyCopy)).Warnings), status.PromotionsUnknown)
+}
+
 func TestRebuildIsRefusedIfPartitionsWereMerged(t *testing.T) {
 	t.Parallel()
 	a := newPromotedPair(t)
