@@ -199,6 +199,7 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
 		r.manager = New(cfg, Deps{
 			PurgedOnTarget: new(groups.Client).Purged, // it sends no request without a repartition topic
+			KnownExcluded:  r.Excluded,
 
 			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
 			Route: route.Route{Name: "a-b", Direction: way}, Store: r, Mirror: r, Selection: r, Assignment: r, Lineage: r,

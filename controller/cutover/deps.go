@@ -228,6 +228,8 @@ type Deps struct {
 	SourceAdmin, TargetAdmin TopicAdmin
 	// UnboundTarget reaches the cluster at the target's address, even if it has replaced the target.
 	UnboundTarget *wire.Client
+	// KnownExcluded is like Selection.Excluded, but needs no leadership. It is false while the state is unknown.
+	KnownExcluded func(topic string) bool
 }
 
 // loadedOpposite implements environment.opposite.

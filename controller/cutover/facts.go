@@ -28,12 +28,12 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 
 	var outcomes []status.Condition
 	topics := map[status.Code][]string{}
-	selected := remedyTopics(both)
+	selected := remedyTopics(both, current.dropped)
 	for _, promotion := range listPromotions(own.State) {
 		if _, stopping := slices.BinarySearch(assigned, promotion.Topic); stopping {
 			continue
 		}
-		outcome := outcomeOf(&promotion, both, env.Route)
+		outcome := outcomeOf(&promotion, both, env.Route, current.dropped.has(both, promotion.Topic))
 		outcome.RemedyTopics = selected
 		outcomes = append(outcomes, outcome)
 		topics[outcome.Code] = append(topics[outcome.Code], promotion.Topic)
@@ -58,7 +58,7 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 
 // remedyTopics returns the topics that a failback, an undo or a retirement must name, because the command for the whole
 // route would also select retired topics. It returns nil if no topic is retired.
-func remedyTopics(both directions) []string {
+func remedyTopics(both directions, dropped *droppedTopics) []string {
 	if !both.own.hasRetired() && (both.opposite == nil || !both.opposite.hasRetired()) {
 		return nil
 	}
@@ -67,7 +67,7 @@ func remedyTopics(both directions) []string {
 	}
 	stopped := both.own.Select(func(name string) bool {
 		record := both.own.Promoted[name]
-		return record.Retired.IsZero() && (both.reportsDropped(name) || !both.handedOver(record))
+		return record.Retired.IsZero() && (dropped.has(both, name) || !both.handedOver(record))
 	})
 	return slices.Sorted(maps.Keys(stopped))
 }
@@ -94,10 +94,10 @@ func gapConditions(current *leader, own *snapshot, assigned []string) []status.C
 }
 
 // outcomeOf returns what has become of a promoted topic, as a condition of the route.
-func outcomeOf(promotion *Promotion, both directions, of route.Route) status.Condition {
+func outcomeOf(promotion *Promotion, both directions, of route.Route, dropped bool) status.Condition {
 	name := promotion.Topic
 	here := cmdline.Scope{Topics: []string{name}, Route: of.ID().Name}
-	switch dropped := both.reportsDropped(name); {
+	switch {
 	case !promotion.Retired.IsZero():
 		return status.Retired.OfRoute("").From(promotion.Retired)
 	case dropped && both.own.Rebuilt(name) != nil:

@@ -33,6 +33,7 @@ type leader struct {
 	plans   *plan.Store[planData]
 	engine  *plan.Engine[planData]
 	retired *retiredTopics
+	dropped *droppedTopics
 
 	done      <-chan struct{}
 	loaded    chan struct{} // closed when the stored state has been read
@@ -109,6 +110,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 	})
 
 	created.retired = &retiredTopics{env: env}
+	created.dropped = &droppedTopics{env: env, opposite: deps.Opposite}
 	env.consumers = newConsumerWatcher(env, deps.SyncsGroup)
 
 	env.registry = gateways.New(deps.Store, deps.Route)
@@ -227,7 +229,7 @@ func (l *leader) checkPromoted(ctx context.Context) {
 	// The parts are independent, so all run even if one fails.
 	parts := []func(context.Context) error{
 		l.env.own.listTopics, l.env.gaps.Read, l.tidyRetirement, l.tidyDiscovery, l.tidyDirections,
-		l.env.watcher.CheckSource, l.retired.rediscover,
+		l.env.watcher.CheckSource, l.retired.rediscover, l.dropped.refresh,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

@@ -3,6 +3,7 @@ package cutover
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -31,4 +32,28 @@ func TestRemovedDirectionStartsNoPlan(t *testing.T) {
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, status.NotPromoted, refused.Blockers[0].Code)
 	require.Empty(t, reverse.plans.List().All())
+}
+
+func TestRemovedTopicIsReportedWhileTheDirectionsHaveDifferentLeaders(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	p.run(Options{Kind: Promote})
+	p.run(Options{Kind: Failback})
+	p.reverse.follower = true
+	reported := func() bool {
+		ctx, stop := context.WithCancel(t.Context())
+		defer p.start(ctx).Wait()
+		defer stop()
+		current, err := p.forward.manager.leading(ctx)
+		require.NoError(t, err)
+		require.NoError(t, current.dropped.refresh(ctx))
+		_, conditions := p.forward.manager.Facts(nil)
+		return status.Has(conditions, status.FailedOver)
+	}
+
+	require.False(t, reported())
+	p.reverse.excluded = true
+	require.True(t, reported())
+	changePromotion(t, p.reverse, func(record *history.Promotion) { *record = history.Promotion{Target: "orders", At: time.Now()} })
+	require.False(t, reported(), "the reverse direction has promoted the topic")
 }

@@ -142,15 +142,6 @@ func (d directions) dropped(name string) bool {
 	return (back == nil || back.Failback != "") && d.opposite.excluded(record.Target)
 }
 
-// reportsDropped is like dropped, for the status. A process that does not lead the opposite direction relies on the
-// stored start of a rebuild, because the opposite direction reports that rebuild only if one process leads both.
-func (d directions) reportsDropped(name string) bool {
-	if d.oppositeExists && d.opposite == nil {
-		return d.own.Promoted[name].Rebuilding() && !d.own.plans.Busy(name)
-	}
-	return d.dropped(name)
-}
-
 // failingBack returns the promotions of the opposite direction for which a failback is running.
 func (d directions) failingBack() (records []*history.Promotion) {
 	if d.opposite == nil {

@@ -238,6 +238,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		Mirror:         adapter,
 		Selection:      adapter,
 		Assignment:     adapter,
+		KnownExcluded:  c.knownExcluded,
 		Lineage:        adapter.lineage,
 		Opposite:       c.newOpposite(),
 		Ignored:        c.reloaded.ignoredItems,
@@ -258,6 +259,15 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		deps.Configs = c.configs
 	}
 	return cutover.New(cfg, deps)
+}
+
+// knownExcluded implements cutover.Deps.KnownExcluded.
+func (c *Controller) knownExcluded(topic string) bool {
+	if c.deps.State == nil { // on ZooKeeper, one process leads all directions
+		return false
+	}
+	latest := c.deps.State()
+	return latest != nil && latest.Excluded[topic]
 }
 
 func (c *Controller) newCutoverMirror() *cutoverMirror {
