@@ -269,7 +269,8 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 	for _, p := range reversal.Partitions {
 		if seed, exists := reversal.SeedOf(p); exists {
 			seeds = append(seeds, seed)
-			inherited[seed.Partition.Topic] = gaps.WithoutCopied(inherited[seed.Partition.Topic], &seed)
+			remaining := gaps.WithoutCopied(inherited[seed.Partition.Topic], &seed)
+			inherited[seed.Partition.Topic] = gaps.WithReusedOffsets(remaining, &seed)
 		}
 	}
 

@@ -147,6 +147,17 @@ func seedOwn(ctx context.Context, env *environment, try *attempt) error {
 		})
 	}
 
+	err := env.gaps.Change(ctx, slices.Sorted(maps.Keys(orphans)), func(topic string, known []offsets.Gap) []offsets.Gap {
+		for i := 0; i < len(seeds) && len(known) > 0; i++ {
+			if seeds[i].Partition.Topic == topic {
+				known = gaps.WithReusedOffsets(known, &seeds[i])
+			}
+		}
+		return known
+	})
+	if err != nil {
+		return err
+	}
 	if err := env.gaps.Add(ctx, orphans); err != nil {
 		return err
 	}

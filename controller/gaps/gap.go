@@ -74,6 +74,32 @@ func WithoutCopied(gaps []offsets.Gap, seed *offsets.Checkpoint) []offsets.Gap {
 	return slices.DeleteFunc(gaps, func(g offsets.Gap) bool { return g.From == g.To })
 }
 
+// WithReusedOffsets corrects the gaps on the target for a direction that starts at a seed. A gap extends past the seed only
+// if the target has lost the end of its log, and new copies then get those offsets. That part of the gap still reports the
+// loss, but is inexact. If it is accepted, it is removed, because the acceptance must not cover later records.
+func WithReusedOffsets(gaps []offsets.Gap, seed *offsets.Checkpoint) (corrected []offsets.Gap) {
+	end := seed.TargetOffset
+	for _, gap := range gaps {
+		sameLog := gap.OnTarget && gap.Partition == seed.TargetPartition() && !gap.TopicID.Differs(seed.TargetTopicID)
+		if !sameLog || end < 0 || gap.To <= end {
+			corrected = append(corrected, gap)
+			continue
+		}
+
+		if gap.From < end {
+			kept := gap
+			kept.To = end
+			corrected = append(corrected, kept)
+		}
+		if gap.Accepted.IsZero() {
+			gap.From = max(gap.From, end)
+			gap.Inexact = true
+			corrected = append(corrected, gap)
+		}
+	}
+	return corrected
+}
+
 // Contains reports whether a stored gap has all offsets of a gap that a client has listed. A stranded tail can grow in
 // between.
 func Contains(stored *offsets.Gap, listed *Gap) bool {
