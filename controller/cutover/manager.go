@@ -293,7 +293,7 @@ func (m *Manager) Compare(ctx context.Context) {
 	}
 	env := current.env
 	if observed := env.comparer.Refresh(ctx); observed != nil {
-		// Equal offsets can hide copies that another producer has replaced. The periodic search reports failed reads.
+		// Equal offsets can hide copies that another producer has replaced.
 		env.watcher.Foreign.ExamineElections(ctx, observed)
 	}
 

@@ -154,7 +154,7 @@ func (w *ForeignWatcher) examineExcept(
 	candidates := candidatesOf(observed)
 	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { return omitted(p) })
 	unread, err := w.findForeign(ctx, observed, candidates)
-	failed := w.ExamineElections(ctx, observed)
+	failed := w.findReplaced(ctx, observed)
 	maps.Copy(failed, unread)
 	if err != nil {
 		for p := range candidates {
@@ -169,9 +169,20 @@ func (w *ForeignWatcher) examineExcept(
 	return err
 }
 
-// ExamineElections is the part of Examine that stores the gaps of replaced copies. It returns the errors by source
-// partition. It does no I/O unless a target partition has had a leader election.
-func (w *ForeignWatcher) ExamineElections(ctx context.Context, observed *observe.Observation) map[route.Partition]error {
+// ExamineElections is the part of Examine that finds replaced copies. It does no I/O unless a target partition has had a
+// leader election. Search reports its failures at once, and until a complete search of the partition succeeds.
+func (w *ForeignWatcher) ExamineElections(ctx context.Context, observed *observe.Observation) {
+	failed := w.findReplaced(ctx, observed)
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.addFailuresLocked(failed, 0)
+}
+
+// findReplaced stores the gaps of replaced copies, and returns the errors by source partition.
+func (w *ForeignWatcher) findReplaced(ctx context.Context, observed *observe.Observation) map[route.Partition]error {
 	return w.regrowth.check(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
 		return w.store(ctx, observed.Promotions, found)
 	})
@@ -192,6 +203,10 @@ func (w *ForeignWatcher) setFailures(observed *observe.Observation, failed map[r
 			return observed.Selects(p.Topic) && failed[p] == nil
 		})
 	}
+	w.addFailuresLocked(failed, tolerance)
+}
+
+func (w *ForeignWatcher) addFailuresLocked(failed map[route.Partition]error, tolerance time.Duration) {
 	for p, err := range failed {
 		failure, repeated := w.failures[p]
 		if !repeated {

@@ -566,6 +566,26 @@ func TestUnreadableElectionIsNotShownAsReady(t *testing.T) {
 	})
 }
 
+func TestWaitWarnsOfAnUnreadableElection(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.produce("orders", 2)
+		m := w.run()
+		m.checkpointed()
+		fault := w.b.fake.Fault(kfake.Fault{
+			Keys: []kmsg.Key{kmsg.OffsetForLeaderEpoch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1,
+		})
+		w.b.elect(1)
+
+		var response api.WaitResponse
+		require.NoError(t, m.Get(m.ctx(), "/api/v1/wait", nil, &response))
+		require.Contains(t, fmt.Sprint(response.Warnings), status.ClustersNotCompared.Entry().Summary)
+
+		fault.Remove()
+		m.awaitCondition(status.ClustersNotCompared, false)
+	})
+}
+
 func TestReportNamesElectionsThatCanHideALoss(t *testing.T) {
 	for name, test := range map[string]struct {
 		route     string
