@@ -86,9 +86,10 @@ type ForeignRange struct {
 
 // ForeignRanges returns the foreign ranges, at or after from, that lie between mirrored records.
 //
-// The offsets that the target had at the start are omitted if the first mirrored record is not the source's first one,
-// because they may hold the copies of an earlier mirror. Otherwise they are one inexact range, because that mirror's
-// records were copied again.
+// The offsets that the target had at the start are omitted if the copy does not start at source offset 0, because they
+// may hold the copies of an earlier mirror. Otherwise they are one inexact range, because that mirror's records are
+// copied again. After a reset, more offsets can precede the first mirrored record of the map. ProducerStart separates
+// them from those that the target had at the start.
 //
 // A takeover or a reset can leave a segment that is not exact. Its source offsets that were filtered, compacted or skipped
 // can outnumber the records of other producers, so a segment with unexplained target offsets is an unproven range.
@@ -111,11 +112,11 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 		hole := run.target - run.records
 		end := at.after(run.total())
 		switch {
-		case begun || run.records == 0:
+		case begun:
 		case at.source+run.source == run.records:
 			add(0, at.target+hole, ForeignRange{Inexact: true})
 			start = max(start, at.target+hole)
-		case c.beganOnEmptyTarget():
+		case run.records == 0, c.beganOnEmptyTarget():
 		case !run.exact || at == position{}: // the hole includes what the target had at the start
 			start = max(start, at.target+hole)
 			ownFrom = max(ownFrom, at.target+hole)
@@ -123,12 +124,12 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 		begun = begun || run.records > 0
 
 		switch {
-		case !begun || hole == 0:
+		case hole == 0, !begun && run.exact:
 		case run.exact && run.count <= maxGaps:
 			for first := at.target; first < end.target; first += run.target {
 				add(first, first+hole, ForeignRange{Copies: skipped + run.knownHole()})
 			}
-		case run.exact, (run.target-run.source)*run.count > max(0, start-at.target):
+		case run.exact, begun && (run.target-run.source)*run.count > max(0, start-at.target):
 			add(at.target, end.target, ForeignRange{Inexact: true, Copies: skipped + end.source - at.source})
 		case c.Idempotent() && at.target+hole*run.count > ownFrom:
 			add(max(at.target, ownFrom), end.target, ForeignRange{Inexact: true, Unproven: true})

@@ -55,8 +55,19 @@ func TestForeignRangesIncludeWhatAnEarlierMirrorWritesAfterTheStart(t *testing.T
 	var b MapBuilder
 	b.MoveTo(100, 100)
 	b.Add(100, 120, 20)
-	found := Checkpoint{SourceOffset: 120, TargetOffset: 140}.WithMap(&b).ForeignRanges(0)
+	found := Checkpoint{SourceOffset: 120, TargetOffset: 140, ProducerStart: NewProducerStart(100, -1)}.WithMap(&b).ForeignRanges(0)
 	require.Equal(t, []ForeignRange{{From: 100, To: 120}}, found)
+}
+
+func TestForeignRangesIncludeWhatAResetPassesBeforeTheFirstCopy(t *testing.T) {
+	t.Parallel()
+	first := Checkpoint{SourceOffset: 100, TargetOffset: 90, ProducerStart: NewProducerStart(90, -1)}
+	require.Empty(t, first.ForeignRanges(0))
+
+	reset := first
+	reset.SourceOffset = 102
+	reset.TargetOffset = 93
+	require.Equal(t, []ForeignRange{{From: 90, To: 93, Inexact: true, Unproven: true}}, reset.Continuing(first).ForeignRanges(0))
 }
 
 func TestForeignRangesIncludeUnexplainedOffsetsOfInexactSegments(t *testing.T) {

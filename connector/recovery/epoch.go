@@ -130,7 +130,7 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 		return err
 	}
 	d.next.Continuity = d.nextContinuity()
-	d.next.ProducerStart = d.next.ProducerStartAfter(d.at)
+	d.next.ProducerStart = d.nextProducerStart()
 	d.next.Sequence = 0
 	d.next.Opened = false
 	d.next.Clean = false
@@ -173,6 +173,15 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 		run()
 	}
 	return nil
+}
+
+// nextProducerStart returns the ProducerStart of d.next. In a recreated target topic, records with other producer IDs are
+// copies only if a reset has matched the last one with the source. Otherwise the leader must report them as foreign.
+func (d *decision) nextProducerStart() offsets.ProducerStart {
+	if d.at.TargetTopicID.Differs(d.next.TargetTopicID) && !d.resetsAfterLastCopy() {
+		return offsets.ProducerStart{}
+	}
+	return d.next.ProducerStartAfter(d.at)
 }
 
 // With at-least-once delivery, checkpoints have no producer ID (ADR 26). They still have an epoch, which only the

@@ -90,19 +90,23 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 		Inexact:  true,
 	}
 	target := route.Partition{Topic: d.target.Topic, Partition: d.at.TargetPartition()}
-	reset := d.part.Reset.Load()
+	recreated := d.at.TargetTopicID.Differs(d.next.TargetTopicID)
 	validUntil := min(d.next.SourceOffset, d.at.SourceOffset-d.sourceLost)
 	switch {
-	case d.at.TargetOffset < 0 || d.at.TargetTopicID.Differs(d.next.TargetTopicID):
+	// The recreated topic may have stray records (see locateTarget).
+	case recreated && d.next.TargetOffset > 0 && d.next.SourceOffset <= d.at.SourceOffset:
+		return d.storeRepeated(ctx, 0)
+	case recreated, d.at.TargetOffset < 0:
 		return nil
 	case d.sourceReplaced || d.at.SourceTopicID.Differs(d.next.SourceTopicID) || target != d.target:
-	case reset != nil && reset.To.IsTarget() && !d.repeatsStrays && !d.unmatched:
+	case d.resetsAfterLastCopy():
 		// The checkpoint moves back only over offsets without copies.
 		return nil
-	case validUntil < d.at.SourceOffset && d.next.TargetOffset >= d.at.TargetOffset: // the target has lost nothing
+	case validUntil < d.at.SourceOffset:
 		surplus.From = d.at.Translate(validUntil).Offset
+		surplus.To = min(surplus.To, d.next.TargetOffset) // the target may have lost the later copies
 	case d.next.SourceOffset == d.at.SourceOffset:
-		return d.storeRepeated(ctx)
+		return d.storeRepeated(ctx, d.at.TargetOffset)
 	default:
 		return nil
 	}
@@ -115,8 +119,8 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 		switch {
 		case !d.at.Clean: // copies may follow the checkpoint
 			surplus.To = log.End
-		// Records of other producers may follow the surplus copies. In the new offset map, both can look like the copies of
-		// an earlier mirror, which the leader does not search (see Checkpoint.ForeignRanges).
+		// Records of other producers may follow the surplus copies. The new offset map has one unproven range for both,
+		// and the leader searches only the beginning of such a range.
 		case surplus.From < surplus.To && target == d.target:
 			surplus.To = max(surplus.To, d.next.TargetOffset)
 		}
@@ -127,12 +131,13 @@ func (d *decision) storeSurplus(ctx context.Context) error {
 
 // storeRepeated stores the copies that follow the checkpoint on the target, because a new producer epoch at the same source
 // offset copies their records again. The leader could not count these duplicates in a shared target partition, or if the
-// source has offsets without records. With at-least-once delivery, the user has chosen duplicates.
-func (d *decision) storeRepeated(ctx context.Context) error {
+// source has offsets without records. With at-least-once delivery, the user has chosen duplicates. from is the first target
+// offset that can have such a copy.
+func (d *decision) storeRepeated(ctx context.Context, from route.Offset) error {
 	if d.cfg.AtLeastOnce || !d.at.Idempotent() || d.at.Foreign || d.at.Padding.Active() {
 		return nil
 	}
-	copies, err := d.copiesAfterCheckpoint(ctx)
+	copies, err := d.copiesAfterCheckpoint(ctx, from)
 	if err != nil && !denied(err) { // without the Read ACL, the lane halts the partition and names the remedy
 		return fmt.Errorf("search for copies after the checkpoint: %w", err)
 	}
@@ -142,7 +147,7 @@ func (d *decision) storeRepeated(ctx context.Context) error {
 	d.deps.Events.AddGap(route.Partition{Topic: d.source.Topic, Partition: d.target.Partition}, offsets.Gap{
 		Kind:     offsets.GapSurplus,
 		OnTarget: true,
-		TopicID:  d.at.TargetTopicID,
+		TopicID:  d.next.TargetTopicID,
 		From:     copies.From,
 		To:       copies.To,
 		Inexact:  true,
@@ -153,7 +158,7 @@ func (d *decision) storeRepeated(ctx context.Context) error {
 // copiesAfterCheckpoint returns the target offsets that hold the partition's records with later sequence numbers than the
 // stored checkpoint has. The range can include records of other producers. The target log is read only if the producer
 // state shows such records, or is unknown.
-func (d *decision) copiesAfterCheckpoint(ctx context.Context) (route.Range, error) {
+func (d *decision) copiesAfterCheckpoint(ctx context.Context, from route.Offset) (route.Range, error) {
 	follows := func(epoch int16, sequence int32) bool {
 		return epoch > d.at.ProducerEpoch || epoch == d.at.ProducerEpoch && offsets.Ahead(d.at.Sequence, sequence) >= 0
 	}
@@ -170,7 +175,7 @@ func (d *decision) copiesAfterCheckpoint(ctx context.Context) (route.Range, erro
 	if err != nil {
 		return route.Range{}, err
 	}
-	log.Start = max(log.Start, d.at.TargetOffset)
+	log.Start = max(log.Start, from)
 	last, err := log.Tail(ctx, func(id int64) bool { return id == d.at.ProducerID }, producerSearchBytes)
 	switch {
 	case err != nil:

@@ -62,6 +62,8 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 		"reset back after records of another producer": {
 			reset: "earliest", change: func(c *offsets.Checkpoint) { c.TargetOffset = 7 }, want: surplus(0),
 		},
+		"reset back after a loss":      {reset: "earliest", logStart: 2, change: aligned, want: surplus(2)},
+		"reset to the start of a loss": {reset: "10", change: aligned},
 		"reset in place after a loss": {
 			reset: "10", want: skipped(7, 10, true),
 			change: func(c *offsets.Checkpoint) {
@@ -152,12 +154,14 @@ func TestCopiesThatANewEpochRepeatsAreAKnownGap(t *testing.T) {
 		acknowledged int32
 		logStart     int64
 		expired      bool
+		recreated    bool
 		want         []route.Range
 	}{
 		"records were in flight":      {acknowledged: 5, want: []route.Range{{From: 5, To: 8}}},
 		"the producer ID has expired": {acknowledged: 5, expired: true, want: []route.Range{{From: 5, To: 8}}},
 		"some copies are deleted":     {acknowledged: 5, logStart: 7, want: []route.Range{{From: 7, To: 8}}},
 		"all copies are deleted":      {acknowledged: 5, logStart: 10},
+		"the target was recreated":    {acknowledged: 5, recreated: true, want: []route.Range{{From: 0, To: 8}}},
 		"nothing was in flight":       {acknowledged: 8},
 		"only other records follow":   {acknowledged: 8, expired: true},
 	} {
@@ -176,7 +180,12 @@ func TestCopiesThatANewEpochRepeatsAreAKnownGap(t *testing.T) {
 				c.ProducerID = id
 				c.Sequence = row.acknowledged
 				c.TargetOffset = route.Offset(row.acknowledged)
+				if row.recreated {
+					c.SourceOffset = 0
+					c.TargetTopicID = route.TopicID{9}
+				}
 			})
+			f.cfg.On.TargetLost = mirror.Continue
 
 			_, err = f.resume(at, mirror.EpochBump{Cause: mirror.Uncounted, ProducerID: id})
 			require.NoError(t, err)

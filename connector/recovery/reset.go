@@ -169,6 +169,12 @@ func (d *decision) locateTarget(ctx context.Context) error {
 	return err
 }
 
+// resetsAfterLastCopy reports whether locateTarget has moved d.next to the record after the target's last copy.
+func (d *decision) resetsAfterLastCopy() bool {
+	reset := d.part.Reset.Load()
+	return reset != nil && reset.To.IsTarget() && !d.repeatsStrays && !d.unmatched
+}
+
 // strayRecords returns how many records the target stored after it had lost earlier ones, or 0. Such records follow the
 // checkpoint in the source, but have lower target offsets than the checkpoint allows.
 func (d *decision) strayRecords(found searchResult, recreated bool) int64 {
