@@ -19,6 +19,7 @@ type advice struct {
 	hasGateways    bool
 	paused         bool // the direction that has the topics is paused
 	stranded       bool // the topics have stranded records that are not accepted
+	incomplete     bool // the target may lack the last records of a partition
 }
 
 // adviceFor returns Plan.Next.
@@ -32,6 +33,7 @@ func adviceFor(env *environment, data *planData) string {
 		switched:    data.movesClients(),
 		hasGateways: len(env.registry.View().Instances) > 0,
 		paused:      both.own.paused(),
+		incomplete:  slices.ContainsFunc(data.Partitions, func(p Partition) bool { return p.Missing != p.InGaps }),
 	}
 	if used.Reverses {
 		next.id = next.id.Opposite()
@@ -70,6 +72,14 @@ func (a *advice) resumeRoute() string {
 
 func (a *advice) afterPromotion() string {
 	return a.clients("Start", a.target) + " New records have no second copy until you run `" + a.scope.Line("failback") + "`."
+}
+
+// afterFailover cannot name the split transactions, because the copies on the target are not transactional.
+func (a *advice) afterFailover() string {
+	if !a.incomplete {
+		return a.afterPromotion()
+	}
+	return a.afterPromotion() + " If producers use transactions, " + a.target + " can have only a part of a transaction."
 }
 
 func (a *advice) afterReverse() string {

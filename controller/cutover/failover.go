@@ -48,7 +48,7 @@ func failover() *procedure {
 		Move:         gateways.Move{Forced: true},
 		WithGateways: failoverWithSwitch,
 		Texts:        []status.Procedure{status.InFailover},
-		Next:         (*advice).afterPromotion,
+		Next:         (*advice).afterFailover,
 	}
 }
 

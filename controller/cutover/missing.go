@@ -16,7 +16,7 @@ const (
 	expired       = "any old records that the target no longer retains"
 	acceptedGaps  = "accepted gaps"
 	differentKeys = "keys that may differ"
-	cleanedKeys   = "any keys that compaction has removed from only one cluster"
+	cleanedKeys   = "any differences that compaction has hidden"
 	unattributed  = "any duplicates or records of other producers on the target"
 	replaced      = "any copies that other producers have replaced after a leader election on the target"
 	outlived      = "any old records that only the target retains"

@@ -132,7 +132,7 @@ func failoverWithSwitch() *procedure {
 		Move:        gateways.Move{Forced: true},
 		AfterCommit: addNewTopics,
 		Texts:       []status.Procedure{status.InFailover},
-		Next:        (*advice).afterPromotion,
+		Next:        (*advice).afterFailover,
 	}
 }
 
