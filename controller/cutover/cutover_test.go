@@ -71,7 +71,8 @@ type fakeRoute struct {
 	manager  *Manager
 	unmapped bool // the target topic is unknown
 	excluded bool
-	follower bool // another process leads the direction
+	follower bool                  // another process leads the direction
+	onRemove func(context.Context) // may be nil
 }
 
 func (r *fakeRoute) write(ctx context.Context, do func() error) error {
@@ -96,6 +97,13 @@ func (r *fakeRoute) Stop(ctx context.Context, _ []string) error {
 
 func (r *fakeRoute) Resume(ctx context.Context, _ map[string]int32) error {
 	return r.write(ctx, func() error { r.assigned.Store(true); return nil })
+}
+
+func (r *fakeRoute) RemoveReverse(ctx context.Context) error {
+	if r.onRemove != nil {
+		r.onRemove(ctx)
+	}
+	return nil
 }
 
 func (r *fakeRoute) Topics(context.Context) (map[string]observe.Topic, error) {
@@ -146,7 +154,6 @@ func (*fakeRoute) Record(context.Context) error                          { retur
 func (*fakeRoute) DeleteHops(context.Context, []string) error            { return nil }
 func (*fakeRoute) Prepare(context.Context) error                         { return nil }
 func (*fakeRoute) Rebind(context.Context) error                          { return nil }
-func (*fakeRoute) RemoveReverse(context.Context) error                   { return nil }
 func (*fakeRoute) SetShare(context.Context, route.Share) error           { return nil }
 func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error { return nil }
 func (*fakeRoute) Select([]string) (map[string]string, error)            { return map[string]string{}, nil }
@@ -431,4 +438,31 @@ func TestReadinessPromisesNoChangeOfADisabledSync(t *testing.T) {
 			require.Equal(t, string(planned), found[1-disabled].Status)
 		}
 	}
+}
+
+func TestRemovalOfTheReverseDirectionDoesNotDelayAFailover(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	removing := make(chan struct{})
+	signal := sync.OnceFunc(func() { close(removing) })
+	p.reverse.onRemove = func(ctx context.Context) { // the source has the catalog entry, and does not respond
+		signal()
+		<-ctx.Done()
+	}
+	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
+	running := p.start(ctx)
+	defer running.Wait()
+	defer stop()
+
+	current, err := p.forward.manager.leading(ctx)
+	require.NoError(t, err)
+	running.Go(func() { current.checkPromoted(ctx) })
+	select {
+	case <-removing:
+	case <-ctx.Done():
+		t.Fatal("the leader has not removed the reverse direction")
+	}
+
+	_, err = p.forward.manager.Start(ctx, Request{Options: Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}}})
+	require.NoError(t, err)
 }

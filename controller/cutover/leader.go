@@ -379,31 +379,43 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 		return err
 	}
 
-	// No plan may start in either direction during the removal. The lock of the forward direction comes last, so that its
-	// failover never waits for a request of the reverse direction.
+	// The writes below wait for the source, so a failover of this direction may start in the meantime. It does not need the
+	// reverse direction. No other plan may start in either direction.
+	if err := l.tidying.Lock(ctx); err != nil {
+		return err
+	}
+	defer l.tidying.Unlock()
 	if err := reverse.startLock().Lock(ctx); err != nil {
 		return err
 	}
 	defer reverse.startLock().Unlock()
-	if err := l.starting.Lock(ctx); err != nil {
-		return err
-	}
-	defer l.starting.Unlock()
+	_, handsOverDiscovery := env.directions().nextDiscoverer(false)
 	if env.own.snapshot().changedSince(own) || reverse.snapshot().changedSince(back) {
 		return nil
 	}
 
 	if !env.registry.View().Owned() { // the last topics have left the reverse direction without a failback
-		always := func(*gateways.View) bool { return true }
-		if err := reverse.gatewaySide().Registry.HandOver(ctx, env.registry, always); err != nil {
+		if err := l.takeGateways(ctx, reverse); err != nil {
 			return err
 		}
 	}
-	_, handsOverDiscovery := env.directions().nextDiscoverer(false)
 	if keep || handsOverDiscovery {
 		return updateShare(ctx, env, reverse)
 	}
 	return env.Topology.RemoveReverse(ctx)
+}
+
+// takeGateways makes this direction the owner of the gateways. Even a failover must wait for that. Neither direction owns
+// the gateways between the two writes, so a plan would neither move their clients nor report them.
+func (l *leader) takeGateways(ctx context.Context, reverse direction) error {
+	if err := l.starting.Lock(ctx); err != nil {
+		return err
+	}
+	defer l.starting.Unlock()
+	if len(l.plans.List().Running()) > 0 {
+		return errors.New("cannot take over the gateways while a cutover is running")
+	}
+	return reverse.gatewaySide().Registry.HandOver(ctx, l.env.registry, func(*gateways.View) bool { return true })
 }
 
 // hasRemovedTopic reports whether an operator has removed a topic that only the reverse direction has ever mirrored, and
