@@ -91,8 +91,9 @@ type topic struct {
 	route      string // the direction that mirrors the topic, or has promoted it
 	active     *site  // the cluster that applications must use
 	phase      phase
-	generation int  // the number of cutovers
-	moving     bool // a cutover command has ended without a result, so the active cluster is not known
+	generation int      // the number of cutovers
+	moving     bool     // a cutover command has ended without a result, so the active cluster is not known
+	beforeMove replicas // the topic when the latest command started that found it not moving
 	on         replicas
 	offline    map[*site]bool
 	groups     map[string]*group

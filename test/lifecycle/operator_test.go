@@ -270,6 +270,11 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 
 	read := w.readForecast(kind, s, accept)
 	before := map[*topic]replicas{} // a rebuild deletes the exported records
+	for _, t := range w.selected(s) {
+		if !t.moving { // otherwise the plan of an earlier command may have deleted the topic since
+			t.beforeMove = maps.Clone(t.on)
+		}
+	}
 	w.pending = pendingCutover{selection: s, synced: synced, disturbed: w.postponed != nil, started: time.Now(), before: before}
 	for _, t := range w.selected(s) {
 		before[t] = maps.Clone(t.on)
@@ -448,7 +453,7 @@ func (w *world) learnCutovers() {
 			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):
 				w.checkCutover(t, &c)
 			case slices.Contains(c.remaining, t.name):
-				if before := c.before[t]; before != nil && before[t.active.other].id != t.on[t.active.other].id {
+				if before := t.beforeMove; before != nil && before[t.active.other].id != t.on[t.active.other].id {
 					t.note("emptied", t.active.other)
 				}
 				// The command has not printed the notice if it was interrupted, or has lost its server.
