@@ -67,7 +67,7 @@ func newMemory(env *environment, data *planData) *memory {
 		growth:    cmp.Or(data.growth, &observe.Growth{}),
 		heldEnds:  map[route.Partition]route.Offset{},
 		compacted: map[route.Partition]finding.Set{},
-		replacer:  &topicReplacer{cfg: env.cfg, standby: standby, replaced: map[string]int{}},
+		replacer:  newTopicReplacer(env.cfg, standby),
 	}
 }
 

@@ -252,6 +252,25 @@ func TestRebuildKeepsAConfigThatIsSetAfterItsStart(t *testing.T) {
 	require.Equal(t, "1000000000", settings["orders"].Overrides[topicconfig.RetentionBytes])
 }
 
+// growsNewTopics adds a third partition to each topic as soon as it is created.
+type growsNewTopics struct{ *oldSource }
+
+func (g growsNewTopics) CreateTopicWithID(ctx context.Context, spec admin.TopicSpec) (route.TopicID, error) {
+	id, err := g.Client.CreateTopicWithID(ctx, spec)
+	if err == nil {
+		_, err = g.CreatePartitions(ctx, spec.Name, 3)
+	}
+	return id, err
+}
+
+func TestRebuildIsNotBlockedByAChangeToItsNewTopic(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.pair.sourceAdmin = growsNewTopics{a}
+	a.pair.run(rebuildRequest(status.OnlyCopy).Options)
+	require.Len(t, a.logs().Partitions("orders"), 3)
+}
+
 func TestRebuildDoesNotDeleteATopicThatItsPlanKeeps(t *testing.T) {
 	t.Parallel()
 	refused := false

@@ -35,6 +35,23 @@ type topicReplacer struct {
 
 	replaced   map[string]int // has the topics whose creation was requested, with the number of replacements by finish
 	graceUntil time.Time      // the plan does not time out earlier
+
+	created map[string]route.TopicID // from the CreateTopics responses; the next attempt stores them
+}
+
+func newTopicReplacer(cfg Config, standby adminCluster) *topicReplacer {
+	return &topicReplacer{cfg: cfg, standby: standby, replaced: map[string]int{}, created: map[string]route.TopicID{}}
+}
+
+// saved returns the stored definition of a topic, or nil. The result has the ID of the topic that this plan has created,
+// because an operator can change that topic before the plan has read its settings.
+func (r *topicReplacer) saved(rebuild *check.Rebuild, name string) *history.Definition {
+	saved := rebuild.Topics[name].Saved
+	if saved != nil && !r.created[name].IsZero() {
+		saved = new(*saved)
+		saved.Created = r.created[name]
+	}
+	return saved
 }
 
 // settingsLost is the rule for a topic that cannot be created from its definition.
@@ -87,7 +104,7 @@ func (r *topicReplacer) definitions(
 	names := rebuild.ToDelete()
 	found, failed := r.describe(ctx, rebuild, names)
 	for name, d := range found {
-		earlier := rebuild.Topics[name].Saved
+		earlier := r.saved(rebuild, name)
 		updated, ok := earlier.Updated(d)
 		if !ok {
 			problems.AddTopic(settingsLost(effect), name, earlier.DescribeChange(d))
@@ -133,7 +150,7 @@ func (r *topicReplacer) stillDefines(
 	if found[name] == nil {
 		return false
 	}
-	updated, _ := rebuild.Topics[name].Saved.Updated(found[name])
+	updated, _ := r.saved(rebuild, name).Updated(found[name])
 	return maps.Equal(definition.Configs, updated.Configs)
 }
 
@@ -152,7 +169,7 @@ func (r *topicReplacer) newlyCreated(ctx context.Context, rebuild *check.Rebuild
 	created := map[string]*history.Definition{}
 	present, _ := r.describe(ctx, rebuild, names) // definitions and finish report the errors
 	for name, now := range present {
-		if updated, _ := rebuild.Topics[name].Saved.Updated(now); updated.Created == now.ID {
+		if updated, _ := r.saved(rebuild, name).Updated(now); updated.Created == now.ID {
 			created[name] = updated
 		}
 	}
@@ -168,6 +185,7 @@ func (r *topicReplacer) replace(
 		found.AddTopic(finding.Delays.On(status.TopicNotDeleted), name, err.Error())
 		return found
 	}
+	delete(r.created, name)
 	return r.create(ctx, name, onStandby, definition)
 }
 
@@ -182,7 +200,11 @@ func (r *topicReplacer) create(
 	if definition.Partitions == 0 {
 		return nil
 	}
-	if err := r.standby.admin.CreateTopic(ctx, definition.Spec(onStandby)); err != nil {
+	id, err := r.standby.admin.CreateTopicWithID(ctx, definition.Spec(onStandby))
+	if !id.IsZero() { // after stale metadata, a repeated request finds that the topic exists
+		r.created[name] = id
+	}
+	if err != nil {
 		found.AddTopic(settingsLost(finding.Delays), name, fmt.Sprintf("%s: %v", definition, err))
 	}
 	return found
@@ -209,7 +231,7 @@ func (r *topicReplacer) previewFinish(ctx context.Context, rebuild *check.Rebuil
 	missing, existing := alreadyDeleted(rebuild)
 	present, failed := r.describe(ctx, rebuild, existing)
 	for _, name := range existing {
-		switch saved := rebuild.Topics[name].Saved; {
+		switch saved := r.saved(rebuild, name); {
 		case failed[name] != nil:
 			found.AddTopic(rule, name, failed[name].Error())
 		case !saved.Matches(present[name]) && !present[name].MayBeAutomatic():
@@ -252,7 +274,7 @@ func (r *topicReplacer) finish(
 	created := map[string]string{} // by the name on the standby
 	for _, name := range existing {
 		onStandby := rebuild.Topics[name].OnStandby
-		switch saved := rebuild.Topics[name].Saved; {
+		switch saved := r.saved(rebuild, name); {
 		case failed[name] != nil:
 			found.AddTopic(settingsLost(finding.Delays), name, failed[name].Error())
 		case saved.Matches(present[name]):

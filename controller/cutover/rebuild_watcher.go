@@ -105,7 +105,8 @@ func restoreDeleted(ctx context.Context, env *environment, try *attempt) {
 		if saved == nil || saved.Partitions == 0 || env.Selection.Permit(name, rebuild.Target) != nil {
 			continue
 		}
-		if err := env.TargetAdmin.CreateTopic(ctx, saved.Spec(rebuild.Target)); err != nil { // an existing topic is no error
+		_, err := env.TargetAdmin.CreateTopicWithID(ctx, saved.Spec(rebuild.Target)) // an existing topic is no error
+		if err != nil {
 			try.found.AddTopic(finding.Warns.On(status.TopicSettingsLost), name, fmt.Sprintf("%s: %v", saved, err))
 		}
 	}

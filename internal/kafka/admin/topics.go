@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // TopicSpec is a topic to be created.
@@ -31,10 +32,23 @@ func (c *Client) CreateTopic(ctx context.Context, spec TopicSpec) error {
 	return c.CreateTopics(ctx, spec)[spec.Name]
 }
 
+// CreateTopicWithID is like CreateTopic, and returns the ID of the new topic. The ID is zero if the topic already
+// existed, or if the cluster has no topic IDs (KIP-516).
+func (c *Client) CreateTopicWithID(ctx context.Context, spec TopicSpec) (route.TopicID, error) {
+	result := c.createTopics(ctx, "create topic", []TopicSpec{spec}, false)
+	return result.ids[spec.Name], result.failed[spec.Name]
+}
+
+// creation is the result of CreateTopics requests, by topic name.
+type creation struct {
+	ids    map[string]route.TopicID
+	failed map[string]error
+}
+
 // CreateTopics is like CreateTopic, but batches many topics into each request. It returns the errors by topic name. The
 // names must be unique.
 func (c *Client) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
-	return c.createTopics(ctx, "create topic", specs, false)
+	return c.createTopics(ctx, "create topic", specs, false).failed
 }
 
 // DeleteTopic starts the deletion of a topic. It succeeds if the topic does not exist.
@@ -58,7 +72,8 @@ const (
 
 func (c *Client) createTopics(
 	ctx context.Context, operation string, specs []TopicSpec, validateOnly bool,
-) map[string]error {
+) creation {
+	ids := map[string]route.TopicID{}
 	failed := map[string]error{}
 	for len(specs) > 0 {
 		details := map[string]*sarama.TopicDetail{}
@@ -72,20 +87,22 @@ func (c *Client) createTopics(
 			specs = specs[1:]
 		}
 
-		topicErrs, err := do(ctx, c, operation, func(s *session) (map[string]error, error) {
+		result, err := do(ctx, c, operation, func(s *session) (creation, error) {
 			return s.createTopics(details, validateOnly)
 		})
 		for name := range details {
 			switch {
 			case err != nil:
 				failed[name] = fmt.Errorf("topic %s: %w", name, err)
-			case topicErrs[name] != nil:
+			case result.failed[name] != nil:
 				failed[name] = fmt.Errorf("%s %s on %s: %w", operation, name, c.cfg.Label(),
-					withKafkaNames(c.denied(cluster.TopicACL("Create", name), topicErrs[name])))
+					withKafkaNames(c.denied(cluster.TopicACL("Create", name), result.failed[name])))
+			default:
+				ids[name] = result.ids[name]
 			}
 		}
 	}
-	return failed
+	return creation{ids: ids, failed: failed}
 }
 
 func (s TopicSpec) detail() *sarama.TopicDetail {
@@ -126,22 +143,23 @@ func (c *Client) createPartitions(
 	})
 }
 
-// createTopics sends one CreateTopics request and returns the errors by topic. It bypasses sarama's ClusterAdmin, which
+// createTopics sends one CreateTopics request and returns the results by topic. It bypasses sarama's ClusterAdmin, which
 // can create only one topic per request.
-func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateOnly bool) (map[string]error, error) {
+func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateOnly bool) (creation, error) {
 	controller, err := s.client.Controller()
 	if err != nil {
-		return nil, err
+		return creation{}, err
 	}
 	if err := s.adaptToBroker(controller, details); err != nil {
-		return nil, err
+		return creation{}, err
 	}
 
 	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details,
 		adminTimeout, validateOnly))
 	if err != nil {
-		return nil, err
+		return creation{}, err
 	}
+	ids := map[string]route.TopicID{}
 	failed := map[string]error{}
 	for name := range details {
 		switch reply := response.TopicErrors[name]; {
@@ -150,12 +168,14 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateO
 		case errors.Is(reply.Err, sarama.ErrNotController):
 			// NOT_CONTROLLER applies to the whole request. The retry uses a new sarama client, which finds the new
 			// controller.
-			return nil, reply
+			return creation{}, reply
 		case reply.Err != sarama.ErrNoError && !errors.Is(reply.Err, sarama.ErrTopicAlreadyExists):
 			failed[name] = reply
+		case reply.Err == sarama.ErrNoError && response.TopicResults[name] != nil:
+			ids[name] = route.TopicID(response.TopicResults[name].TopicID)
 		}
 	}
-	return failed, nil
+	return creation{ids: ids, failed: failed}, nil
 }
 
 // hasPartitions polls until the topic has at least the given number of partitions. It returns false if the time limit
@@ -175,7 +195,7 @@ func (s *session) hasPartitions(ctx context.Context, topic string, count int32, 
 
 // TryTopics checks whether CreateTopics would succeed, without creating anything (KIP-4, validate only).
 func (c *Client) TryTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
-	return c.createTopics(ctx, "try to create topic", specs, true)
+	return c.createTopics(ctx, "try to create topic", specs, true).failed
 }
 
 // adaptToBroker prepares a CreateTopics request for an old controller. Before version 4 of the request (Kafka 2.4,
