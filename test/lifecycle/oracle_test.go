@@ -388,20 +388,23 @@ func (w *world) checkUndo(t *topic, c *cutover) {
 }
 
 // unreadAndDeleted returns the records that a group could still read on the active cluster, and that the standby has purged.
-func unreadAndDeleted(t *topic, name string, i int) []entry {
+func (w *world) unreadAndDeleted(t *topic, name string, i int) []entry {
 	from := t.on[t.active].partition(i)
 	position, committed := from.commits[name]
 	return slices.DeleteFunc(slices.Clone(from.entries), func(e entry) bool {
 		unread := committed && e.offset >= position && t.groups[name].unread[e.record]
 		deleted := e.copied && e.purged && !t.on[t.active.other].partition(i).has(e.record)
-		return !unread || !deleted
+		// A rebuild applies the filter also to the records that an earlier topic of the standby has had and purged.
+		_, wasInPresentTopic := t.deletions[copyID{e.record, t.on[t.active.other].id}]
+		omitted := !wasInPresentTopic && w.omits(t.active, e.record)
+		return !unread || !deleted || omitted
 	})
 }
 
 func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	skipped, repeated, committed := w.resume(t, name, i)
 	reported, exact := c.exact[name][partitionID{t.name, i}]
-	if deleted := unreadAndDeleted(t, name, i); len(deleted) > 0 && c.kind != failover && !c.changed && len(w.accepted) == 0 {
+	if deleted := w.unreadAndDeleted(t, name, i); len(deleted) > 0 && c.kind != failover && !c.changed && len(w.accepted) == 0 {
 		w.violate(3, "group-skips-deleted/"+c.kind, t, "%s has not read %v of partition %d, which the standby has deleted", name, deleted, i)
 	}
 	// After a failover, exact refers to the last commit that the mirror has seen.
