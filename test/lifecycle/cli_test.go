@@ -725,6 +725,12 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 				result.remedies = append(result.remedies, remedy{intent: abortOnStandby, route: s.route})
 			}
 		}
+		if !result.done && mayRebuild(kind) { // a failed export has no blocker, and prints the command while it waits
+			for _, abort := range abortCommand.FindAllStringSubmatch(out.text, -1) {
+				t := w.topicNamed(modelName(abort[1]))
+				result.remedies = append(result.remedies, remedy{intent: abortOnStandby, topic: t, route: s.route})
+			}
+		}
 		result.stopped = strings.Contains(out.text, stoppedNotice)
 		result.purged = strings.Contains(out.text, "has already deleted")
 		if out.ok {
@@ -973,6 +979,7 @@ func (s status) remedies() (all []remedy) {
 var (
 	remedyCommand = regexp.MustCompile("causeway (failback --rebuild|failback|routes resume|topics rebuild|topics resume|topics remove|partitions reset|gaps accept)")
 	configCommand = regexp.MustCompile(`kafka-configs.sh \S+ \S+ --alter --topic (\S+) --add-config '([^=]+)=\[?([^]']+)`)
+	abortCommand  = regexp.MustCompile(`kafka-transactions.sh \S+ \S+ abort --topic (\S+)`)
 	resetPosition = regexp.MustCompile(`--to (target|earliest|latest|\d+)`)
 	topicName     = regexp.MustCompile(`\bt\d`)
 	subjectName   = regexp.MustCompile(`\b(t\d)(?:-(\d))?\b`)

@@ -708,6 +708,9 @@ func (w *world) followRemedies() {
 		if t := r.topic; r.intent == removeTopic && t != nil && !t.on[t.active].exists() {
 			w.removeTopic(t)
 		}
+		if r.intent == abortOnStandby {
+			w.follow(r, false)
+		}
 	}
 	w.settled = false
 }
@@ -756,6 +759,7 @@ func (w *world) follow(r remedy, nested bool) {
 			w.read(false) // the records after the transaction are now readable
 		case abortOnStandby:
 			w.abortHanging(t, t.active.other)
+			w.read(false)
 		case resumeTopic:
 			w.setTopicPaused(t, false)
 		case removeTopic:
