@@ -104,7 +104,8 @@ type Lane struct {
 	active bool
 }
 
-// phase is the stage of a lane's life. A lane fetches and sends only in phaseRunning, and never returns to it.
+// phase is the stage of a lane's life. A lane fetches and sends new records only in phaseRunning, and never
+// returns to it.
 //
 //	Running ── close ──► Draining ── no batch in flight ──► Drained
 //	                        │                                  ▲
@@ -193,9 +194,40 @@ func (l *Lane) close() <-chan struct{} {
 	return l.drained
 }
 
-// checkDrainedLocked enters phaseDrained if the lane is closed and has no batch in flight.
+// resendsInDrainLocked reports whether a closed lane must resend its next batch, because the outcome of an earlier request
+// is unknown. The checkpoint then covers that request. Otherwise the next owner must compare its records with the source,
+// where compaction may have removed them by then. A drain sends no new record, no marker and no query.
+func (l *Lane) resendsInDrainLocked() bool {
+	out := &l.out
+	maySend := l.phase == phaseDraining && l.holds == 0 && l.align == nil && !l.pos.bumpRequested()
+	if !maySend || !out.outcomeUnknown(l.pos.checkpoint.Sequence) {
+		return false
+	}
+	index, ok := out.next()
+	return ok && offsets.Ahead(out.queue.at(index).end(), out.ambiguousEnd) >= 0
+}
+
+// drainError returns an error if a closed lane may leave records after its checkpoint.
+func (l *Lane) drainError() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.phase != phaseDrained:
+		return errDrainTimeout
+	case l.out.outcomeUnknown(l.pos.checkpoint.Sequence):
+		return errOutcomeUnknown
+	}
+	return nil
+}
+
+var (
+	errDrainTimeout   = errors.New("drain: timed out waiting for the responses to batches in flight")
+	errOutcomeUnknown = errors.New("drain: a Produce request has failed, and the target may have stored its batches")
+)
+
+// checkDrainedLocked enters phaseDrained if the lane is closed and has no batch in flight or to resend.
 func (l *Lane) checkDrainedLocked() {
-	if l.phase != phaseDraining && l.phase != phaseAbandoned || l.out.busy() {
+	if l.phase != phaseDraining && l.phase != phaseAbandoned || l.out.busy() || l.resendsInDrainLocked() {
 		return
 	}
 	if l.phase == phaseAbandoned {

@@ -179,6 +179,40 @@ func TestDrainWaitsForTheBatchInFlightAndIsClean(t *testing.T) {
 	require.Equal(t, "w1", c.Writer)
 }
 
+// The broker can still append both batches of the closed connection, although the query has found neither.
+func TestDrainLeavesNoBatchOfAClosedConnectionAfterACleanCheckpoint(t *testing.T) {
+	t.Parallel()
+	for _, suspended := range []bool{false, true} {
+		r := newRig(t, firstAt(0), Plan{})
+		r.confirmFirst()
+		r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
+		r.feed(5, batchSpec{base: 4, numbers: []int{4}})
+		r.take(2, 2)
+		r.take(3, 3)
+		r.fail(route.Ambiguous)
+		r.fail(route.Ambiguous)
+		r.respond(lastSequence(1))
+		r.take(2, 2)
+		drained := r.lane.close()
+		r.ok(2)
+		requireOpen(t, drained)
+
+		var want error
+		if suspended {
+			r.lane.Suspend()
+			want = errOutcomeUnknown
+		} else {
+			r.take(3, 3)
+			require.Zero(t, r.lane.Next(), "the lane sends new batches while closing")
+			r.ok(3)
+		}
+		require.Zero(t, r.lane.Next())
+		requireClosed(t, drained)
+		require.ErrorIs(t, r.mirror.Drain(t.Context(), t.Context(), r.lane), want)
+		require.Equal(t, !suspended, r.commit().Clean)
+	}
+}
+
 func TestDrainTimeoutLeavesAnUncleanCheckpoint(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), Plan{})

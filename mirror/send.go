@@ -51,7 +51,10 @@ func (l *Lane) Take() batch.Batch {
 // in flight, because a takeover cannot begin before the responses have arrived.
 func (l *Lane) nextLocked() (uint64, align.Step) {
 	o := &l.out
-	if l.stoppedLocked() || !o.takeover.Producing() {
+	if l.closingLocked() {
+		defer l.checkDrainedLocked() // the lane may have become unable to resend since the last response
+	}
+	if l.stoppedLocked() && !l.resendsInDrainLocked() || !o.takeover.Producing() {
 		return 0, align.Hold
 	}
 	index, ok := o.next()
@@ -99,6 +102,8 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 	index := out.inFlight.pop()
 	if err != nil && err.Class == route.Ambiguous {
 		m.OutcomeUnknown(now)
+		out.ambiguous = out.idempotent()
+		out.ambiguousEnd = out.sentEnd
 	}
 	first := base
 	if err == nil && m.State() == takeover.Confirming && !m.CopiesOldRecords(now) { // see missingRecords for old records
@@ -168,6 +173,7 @@ func (l *Lane) ackedLocked(index uint64, base route.Offset, now time.Time) {
 		end = base + route.Offset(item.records)
 	}
 	l.pos.advance(item, end)
+	out.ambiguous = out.outcomeUnknown(checkpoint.Sequence)
 	checkpoint.Opened = true
 	checkpoint.AckedAt = now
 	for k := queue.head; k < index; k++ {

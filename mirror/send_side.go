@@ -50,6 +50,11 @@ type sendSide struct {
 	incomplete   bool
 	firstRemoved time.Time // timestamp of the first removed record; valid only while incomplete is set
 
+	// ambiguous is set after a failure that leaves open whether the target stores the batches, until the checkpoint
+	// reaches the sequence ambiguousEnd.
+	ambiguous    bool
+	ambiguousEnd int32
+
 	splitBytes int // larger batches are split because they do not fit into a request; 0 = unlimited
 	excess     int // size of the batch that was rejected as too large, if it exceeds the known limit; otherwise 0
 }
@@ -104,7 +109,13 @@ func (o *sendSide) inSync(checkpoint int32) bool {
 
 // clean reports whether the target has none of this route's records after the checkpoint with the given sequence.
 func (o *sendSide) clean(checkpoint int32) bool {
-	return o.inSync(checkpoint) && !o.busy() && o.sent == o.queue.head
+	return o.inSync(checkpoint) && !o.busy() && o.sent == o.queue.head && !o.outcomeUnknown(checkpoint)
+}
+
+// outcomeUnknown reports whether a failed request may have appended records after the checkpoint with the given sequence.
+// A query cannot exclude that, because a broker can still process the requests of a closed connection later.
+func (o *sendSide) outcomeUnknown(checkpoint int32) bool {
+	return o.ambiguous && offsets.Ahead(checkpoint, o.ambiguousEnd) > 0
 }
 
 // settled reports whether no request of this lane can append a record after the checkpoint with the given sequence. A

@@ -129,24 +129,19 @@ func (*Mirror) Close(l *Lane) { l.close() }
 
 // Drain closes a lane, waits until no batch is in flight or ctx is done, and commits the checkpoint. If ctx is done,
 // the commit uses a fallback context, the argument late. A caller that drains many lanes should pass the same fallback
-// context for all of them. Drain returns an error if batches were still in flight or the commit failed.
+// context for all of them. Drain returns an error if the outcome of a batch is unknown or the commit failed.
 func (*Mirror) Drain(ctx, late context.Context, lane *Lane) error {
 	drained := lane.close()
 	select {
 	case <-drained:
 	case <-ctx.Done():
 	}
+	incomplete := lane.drainError()
 	if ctx.Err() == nil {
-		return lane.stream.commitLane(ctx, lane)
-	}
-	var timeoutErr error
-	select {
-	case <-drained: // if the lane drained just as ctx ended, the select statement may have chosen either case
-	default:
-		timeoutErr = errors.New("drain: timed out waiting for the responses to batches in flight")
+		return errors.Join(incomplete, lane.stream.commitLane(ctx, lane))
 	}
 	// The acknowledged offsets are committed after a timeout too.
-	return errors.Join(timeoutErr, lane.stream.commitLane(late, lane))
+	return errors.Join(incomplete, lane.stream.commitLane(late, lane))
 }
 
 // Remove removes a lane and frees its memory. The fetcher and the producer must have stopped using it. If the lane could

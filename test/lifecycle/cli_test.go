@@ -118,6 +118,11 @@ func (w *world) reportedUnmatchedRecords(t *topic) bool {
 	return event.MatchString(w.logs.String())
 }
 
+// reportedIncompleteDrain reports whether a worker has logged that it stopped a partition with unacknowledged batches.
+func (w *world) reportedIncompleteDrain(t *topic) bool {
+	return regexp.MustCompile(`type=drain_incomplete .*topic=\S*` + t.name + ` `).MatchString(w.logs.String())
+}
+
 // awaitsSourceRecords reports whether a takeover has found fewer records on the source than on the target.
 func (s status) awaitsSourceRecords() bool {
 	return strings.Contains(s.String(), "records after the checkpoint that were not found on the source")

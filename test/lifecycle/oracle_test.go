@@ -919,7 +919,7 @@ func (w *world) repeatedByTakeover(t *topic) bool {
 
 // takeoverMayLackRecords reports whether a cluster may have removed records that were copied after a stored checkpoint.
 func (w *world) takeoverMayLackRecords(t *topic) bool {
-	return (w.crashed || w.cutOff) && (w.compacted(t) || t.had("purged"))
+	return (w.compacted(t) || t.had("purged")) && (w.crashed || w.cutOff || !w.lagEnd.IsZero() && w.reportedIncompleteDrain(t))
 }
 
 func (w *world) mostEventful() *topic {
