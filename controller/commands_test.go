@@ -82,7 +82,7 @@ func TestCommandsAreStoredForTheWorkers(t *testing.T) {
 		require.NoError(t, term.Topics.Add(ctx, "orders", 2))
 		p := part("orders", 1)
 		r.source.set(func() { r.source.ends[p] = 50 })
-		for _, text := range []string{"earliest", "50", "2026-01-02T03:04:05Z"} {
+		for _, text := range []string{"earliest", "latest", "50", "2026-01-02T03:04:05Z"} {
 			require.NoError(t, term.Partitions.Reset(ctx, p, offsetSpec(t, text)))
 			left, _ := r.cluster.lastCommand(p)
 			require.Equal(t, "reset to "+text, left.String())
@@ -109,21 +109,6 @@ func TestCommandsAreStoredForTheWorkers(t *testing.T) {
 		var gone *route.NotFoundError
 		require.ErrorAs(t, term.Partitions.Reset(ctx, part("orders", 2), offsetSpec(t, "earliest")), &gone)
 		require.ErrorAs(t, term.Partitions.Retry(ctx, part("nowhere", 0)), &gone)
-	})
-}
-
-func TestPendingResetToLatestSkipsNoLaterRecord(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, DefaultConfig(), "w1")
-		term := r.lead(t)
-		require.NoError(t, term.Topics.Add(t.Context(), "orders", 1))
-		p := part("orders", 0)
-		require.Error(t, term.Partitions.Reset(t.Context(), p, offsetSpec(t, "latest")), "the end offset is unknown")
-
-		r.source.set(func() { r.source.ends[p] = 50 })
-		require.NoError(t, term.Partitions.Reset(t.Context(), p, offsetSpec(t, "latest")))
-		stored, _ := r.cluster.lastCommand(p)
-		require.Equal(t, "reset to 50", stored.String())
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -153,9 +152,18 @@ func (c *PartitionCommands) Reset(ctx context.Context, partition route.Partition
 	if c.resetError != nil {
 		return fmt.Errorf("%w: %w", route.ErrUnsupported, c.resetError)
 	}
-	to, err := c.resolveReset(ctx, partition, to)
-	if err != nil {
-		return err
+	if at, ok := to.Offset(); ok && c.source != nil {
+		ends, err := c.source.Ends(ctx, []route.Partition{partition})
+		if err != nil {
+			return fmt.Errorf("list the end offset of the source: %w", err)
+		}
+		if end, known := ends[partition]; known && at > end {
+			return &route.InvalidError{
+				Key:    "to",
+				Value:  at,
+				Reason: fmt.Sprintf("the source partition ends at offset %d", end),
+			}
+		}
 	}
 
 	command := route.Command{To: &to}
@@ -175,37 +183,6 @@ func (c *PartitionCommands) Reset(ctx context.Context, partition route.Partition
 		return fmt.Errorf("%w: %s", route.ErrInvalid, rejection)
 	}
 	return nil
-}
-
-// resolveReset compares the position of a reset with the present end offset of the source, and replaces "latest" with that
-// offset. A reset can stay pending during a long outage. It must not skip the records that are produced in that time.
-func (c *PartitionCommands) resolveReset(
-	ctx context.Context, partition route.Partition, to route.OffsetSpec,
-) (route.OffsetSpec, error) {
-	at, exact := to.Offset()
-	latest := to.String() == route.OffsetLatest
-	if c.source == nil || !exact && !latest {
-		return to, nil
-	}
-
-	ends, err := c.source.Ends(ctx, []route.Partition{partition})
-	if err != nil {
-		return to, fmt.Errorf("list the end offset of the source: %w", err)
-	}
-	end, known := ends[partition]
-	switch {
-	case latest && known:
-		return route.ParseOffsetSpec(strconv.FormatInt(int64(end), 10))
-	case latest:
-		return to, &route.InvalidError{
-			Key:    "to",
-			Value:  route.OffsetLatest,
-			Reason: fmt.Sprintf("the source has returned no end offset for %s; retry when the partition has a leader", partition),
-		}
-	case known && at > end:
-		return to, &route.InvalidError{Key: "to", Value: at, Reason: fmt.Sprintf("the source partition ends at offset %d", end)}
-	}
-	return to, nil
 }
 
 // Retry makes the worker retry a halted partition immediately, and resets the partition if it is in the ERROR state. It

@@ -85,8 +85,8 @@ func callOtherEndpoints(t *testing.T, s *site) {
 }
 
 // awaitCommands waits until the workers have executed all admin commands. A reset to the latest offset can stay pending
-// while its partition moves between workers. If the test produced records during that time, the delayed reset could
-// copy them again.
+// while its partition moves between workers. If the test produced records during that time, the delayed reset would
+// skip them.
 func awaitCommands(t *testing.T, zookeeper, cluster string) {
 	t.Helper()
 	zkSession, err := helix.Open(t.Context(), helix.Config{ZooKeeper: zookeeper, Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}, hclog.NewNullLogger())
