@@ -38,7 +38,7 @@ func (m *alignmentMonitor) check(context.Context) {
 			end = a.Shifted[n-1].To
 		}
 		switch verdict, reason := judgeOffsets(a, part.resume.NotPadded); {
-		case verdict == status.AlignmentIdentical:
+		case verdict == status.AlignmentIdentical && !a.Unverified:
 			part.reportedShift = 0
 		case verdict == status.AlignmentDifferent && end != part.reportedShift:
 			part.reportedShift = end
@@ -63,9 +63,8 @@ func (m *alignmentMonitor) check(context.Context) {
 	}
 }
 
-const reasonUnverified = "the target may have records after the checkpoint, and their offsets are not verified yet"
-
-// judgeOffsets returns whether the offsets of a running partition are identical, and the reason if they are not.
+// judgeOffsets returns whether the offsets that a running partition has seen are identical, and the reason if they are
+// not. The result does not cover the copies that a takeover has yet to verify (Alignment.Unverified).
 func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string) {
 	switch {
 	case a.Target >= 0 && a.Target != a.Source && !a.Filling:
@@ -84,8 +83,6 @@ func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string)
 		return status.AlignmentUnknown, route.DescribeShifts(a.Shifted) + "; `causeway verify --preserve-offsets` compares them"
 	case a.Target != a.Source:
 		return status.AlignmentUnknown, fmt.Sprintf("the target is not known to have reached offset %d yet", a.Source)
-	case a.Unverified:
-		return status.AlignmentUnknown, reasonUnverified
 	}
 	return status.AlignmentIdentical, ""
 }

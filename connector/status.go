@@ -211,9 +211,13 @@ func (r *Status) addOffsetsLocked(s *status.Partition, p *partition) {
 	a := p.lane.Alignment()
 	s.ShiftedOffsets = a.Shifted
 	s.Offsets, s.OffsetsReason = judgeOffsets(a, p.resume.NotPadded)
-	// A takeover is no sign of a difference. If it does not finish, the lane reports the cause.
-	if s.Offsets != status.AlignmentIdentical && s.OffsetsReason != reasonUnverified {
+	switch {
+	case s.Offsets != status.AlignmentIdentical:
 		s.Add(status.OffsetsDiffer, s.OffsetsReason)
+	// A takeover is no sign of a difference. If it does not finish, the lane reports the cause.
+	case a.Unverified:
+		s.Offsets = status.AlignmentUnknown
+		s.OffsetsReason = "the target may have records after the checkpoint, and their offsets are not verified yet"
 	}
 }
 
