@@ -102,7 +102,10 @@ causeway partitions move:
 causeway partitions pause:
   examples: causeway partitions pause --topic orders --partition 1
 causeway partitions reset:
-  text: With `--to target`, omit `--partition` to reset the whole topic.
+  text: |
+    With `--to target`, omit `--partition` to reset the whole topic.
+    `latest` is the end offset at the time when the worker applies the reset.
+    `causeway gaps list` shows the skipped offsets.
   examples: causeway partitions reset --topic orders --partition 2 --to earliest
 causeway partitions resume:
   examples: causeway partitions resume --topic orders --partition 1

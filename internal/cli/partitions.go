@@ -247,6 +247,11 @@ func reset(
 	done = fmt.Sprintf("reset to %s requested; the worker applies it when both clusters are reachable; "+
 		"`causeway events` then shows range_skipped or duplicates_possible if records are skipped or stored twice",
 		string(to))
+	if to == route.OffsetLatest {
+		done += "; warning: latest is the end offset at the time when the worker applies the reset, " +
+			"so records that are produced until then are skipped too; `causeway gaps list` shows their offsets"
+	}
+
 	since := url.Values{"topic": {partition.Topic}}
 	for i := range before.Items {
 		since.Set("since", strconv.FormatInt(before.Items[i].ID, 10))

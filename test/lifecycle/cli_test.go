@@ -484,12 +484,13 @@ func (w *world) syncGroup(group string) {
 	w.causeway("groups", "sync", group, "--route", routeName)
 }
 
-func (w *world) resetTo(t *topic, r remedy) bool {
+func (w *world) resetTo(t *topic, r remedy) (ok, skipsLaterRecords bool) {
 	args := []string{"partitions", "reset", "--yes", "--route", routeName, "--topic", w.sourceName(t), "--to", r.position}
 	if r.partition != "" {
 		args = append(args, "--partition", r.partition)
 	}
-	return w.causeway(args...).ok
+	out := w.causeway(args...)
+	return out.ok, bytes.Contains(out.stdout, []byte("records that are produced until then are skipped too"))
 }
 
 // The codes of the blockers and warnings that announce a loss of records, of a group's position, or of access.

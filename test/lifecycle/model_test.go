@@ -35,6 +35,7 @@ type model struct {
 	commitsBlocked bool        // a worker may have been unable to store its checkpoints when the leader requested that
 	cutOff         bool        // a process may have lost its partitions while it could not store its checkpoints
 
+	pendingSkips     []pendingSkip
 	members          []*member
 	offsets          *pendingOffsets // nil unless a transaction has offsets
 	hasNeighbor      bool            // another deployment has promoted its topic

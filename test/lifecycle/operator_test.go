@@ -835,7 +835,12 @@ func (w *world) resetPartition(t *topic, r remedy) {
 			e.inGap = e.inGap || r.position != "earliest"
 		}
 	}
-	if !w.resetTo(t, r) && r.position == "target" { // the error asks the operator to choose an offset
+
+	ok, skipsLaterRecords := w.resetTo(t, r)
+	if skipsLaterRecords {
+		w.notePendingSkip(t, r)
+	}
+	if !ok && r.position == "target" { // the error asks the operator to choose an offset
 		for i := range t.on[t.active].partitions {
 			w.resetPartition(t, remedy{route: r.route, partition: strconv.Itoa(i), position: "earliest"})
 		}

@@ -33,6 +33,7 @@ func (w *world) violate(property int, class string, t *topic, format string, arg
 func (w *world) observe() {
 	w.supervise()
 	w.read(false)
+	w.pendingSkips = slices.DeleteFunc(w.pendingSkips, w.learnSkipped)
 	if w.moving() {
 		w.learnCutovers()
 	}

@@ -3,6 +3,7 @@ package lifecycle
 // This file has the options and the actions with which the standby holds less than its source, or has other settings.
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -288,6 +289,53 @@ func (w *world) skip(t *topic) {
 	}
 	w.setTopicPaused(t, false)
 	w.settled = false
+}
+
+// pendingSkip is a reset to latest that the worker had not applied when the command returned.
+type pendingSkip struct {
+	topic     *topic
+	source    *site
+	partition int
+	since     time.Time
+}
+
+func (w *world) notePendingSkip(t *topic, r remedy) {
+	i, err := strconv.Atoi(r.partition)
+	require.NoError(w.t, err)
+	w.pendingSkips = append(w.pendingSkips, pendingSkip{topic: t, source: t.active, partition: i, since: time.Now()})
+	w.settled = false
+}
+
+// learnSkipped notes the records that were produced while a reset was pending, if a gap lists them. It reports whether the
+// reset must have been applied: the mirror has copied a later record, or has settled. The gap does not prove that, because
+// a worker that fails to store the checkpoint reads the end offset again.
+func (w *world) learnSkipped(reset pendingSkip) (applied bool) {
+	t := reset.topic
+	gaps, known := w.listGaps(t.route)
+	if t.moving { // the other direction may have inherited the gaps
+		inherited, _ := w.listGaps(opposite(t.route))
+		gaps = append(gaps, inherited...)
+	}
+
+	var later []entry
+	for _, r := range w.records { // the source may have deleted some of them
+		sameLog := r.topicID == t.on[reset.source].id && r.origin == reset.source && r.partition == reset.partition
+		if sameLog && !r.sent.Before(reset.since) {
+			later = append(later, entry{r, r.firstOffset})
+		}
+	}
+	slices.SortFunc(later, func(a, b entry) int { return cmp.Compare(a.offset, b.offset) })
+
+	for _, e := range later {
+		if e.copied {
+			return known
+		}
+		if slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Kind == "skipped" && g.has(t, reset.source, e) }) {
+			e.skipped = true
+			e.inGap = true
+		}
+	}
+	return w.settled
 }
 
 func (r *replica) hasPolicy(policy string) bool {
