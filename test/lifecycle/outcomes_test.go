@@ -37,6 +37,14 @@ func (w *world) checkTopicsCopied(verdict status) {
 
 // mustRetire reports whether the operator can give up the standby. That needs only the active cluster.
 func (w *world) mustRetire(s selection) bool {
+	// Without --topics, the command also selects the topics of the forward direction. Only the state on b shows whether
+	// those were promoted, and thus which cluster the command gives up.
+	inForward := func(t *topic) bool { return t.route == forward && t.on[t.active].exists() && !t.removed }
+	movedBack := s.topic.route == backward && s.topic.phase != mirroring
+	if s.whole && movedBack && len(w.faults) > 0 && slices.ContainsFunc(w.topics, inForward) {
+		return false
+	}
+
 	obstacle := func(t *topic) bool {
 		moved := t.phase != mirroring || t.route == backward
 		return t.on[t.active].exists() && (!moved || t.active != s.topic.active) || t.removed
