@@ -24,9 +24,22 @@ func limits(env *environment, try *attempt, observed *observe.Observation) findi
 	return found.Beyond(try.found)
 }
 
+// delayedDifferences warns of the differences in the delayed topics, which the checks of the steps omit. The operator
+// confirms the plan for these topics too, and a failover moves them without another prompt when the delay ends. The
+// plan does not keep the warnings, because the steps then check the topics.
+func delayedDifferences(env *environment, try *attempt) finding.Set {
+	if len(try.delayed()) == 0 {
+		return nil
+	}
+	found := check.Equivalent(try.observed)
+	found = append(found, env.comparer.Earlier(try.observed).Except(found)...)
+	return found.Except(try.found).AsWarnings()
+}
+
 // checkPromoteLimits makes a promote stop for whatever makes its topics not ready.
 func checkPromoteLimits(_ context.Context, env *environment, try *attempt) error {
 	try.background.Wait() // for a refresh of the inventory
+	try.add(delayedDifferences(env, try))
 	try.add(limits(env, try, try.observed))
 	try.note(applicationLimits(env, try).Except(try.found))
 	return nil
@@ -46,6 +59,7 @@ func checkFailoverLimits(_ context.Context, env *environment, try *attempt) erro
 	try.background.Wait()
 	// The command does not trust the status about an outage, and finds out by storing its plan.
 	try.add(check.Outages(env.observer.WithLastStatus(try.observed)))
+	try.add(delayedDifferences(env, try))
 	try.note(limits(env, try, try.observed))
 	try.note(applicationLimits(env, try).AsWarnings().Except(try.notes))
 	return nil
