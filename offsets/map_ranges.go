@@ -98,6 +98,7 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 	var at position
 	start := int64(from)
 	skipped := int64(0) // the source offsets without records that directly precede the segment
+	initial := int64(0) // the target had at most this many offsets at the start
 	begun := false
 	ownFrom := int64(c.ProducerStart.Offset) // earlier copies may have other producer IDs
 	add := func(from, to int64, found ForeignRange) {
@@ -118,8 +119,7 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 			start = max(start, at.target+hole)
 		case run.records == 0, c.beganOnEmptyTarget():
 		case !run.exact || at == position{}: // the hole includes what the target had at the start
-			start = max(start, at.target+hole)
-			ownFrom = max(ownFrom, at.target+hole)
+			initial = at.target + hole
 		}
 		begun = begun || run.records > 0
 
@@ -127,10 +127,10 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 		case hole == 0, !begun && run.exact:
 		case run.exact && run.count <= maxGaps:
 			for first := at.target; first < end.target; first += run.target {
-				add(first, first+hole, ForeignRange{Copies: skipped + run.knownHole()})
+				add(max(first, initial), first+hole, ForeignRange{Copies: skipped + run.knownHole()})
 			}
-		case run.exact, begun && (run.target-run.source)*run.count > max(0, start-at.target):
-			add(at.target, end.target, ForeignRange{Inexact: true, Copies: skipped + end.source - at.source})
+		case run.exact, begun && (run.target-run.source)*run.count > max(0, start-at.target, initial-at.target):
+			add(max(at.target, initial), end.target, ForeignRange{Inexact: true, Copies: skipped + end.source - at.source})
 		case c.Idempotent() && at.target+hole*run.count > ownFrom:
 			add(max(at.target, ownFrom), end.target, ForeignRange{Inexact: true, Unproven: true})
 		}

@@ -78,13 +78,24 @@ func TestForeignRangesIncludeUnexplainedOffsetsOfInexactSegments(t *testing.T) {
 	b.MoveTo(30, 12) // a reset
 	c := Checkpoint{SourceOffset: 30, TargetOffset: 12}.WithMap(&b)
 	all := []ForeignRange{{From: 0, To: 6, Inexact: true, Unproven: true}, {From: 11, To: 12, Inexact: true, Unproven: true}}
-	require.Equal(t, all[1:], c.ForeignRanges(0), "the first segment may have the copy of an earlier mirror")
-
-	c.Continuity.Equal = true
 	require.Equal(t, all, c.ForeignRanges(0))
+
+	c.ProducerStart.Offset = 1
+	require.Equal(t, all[1:], c.ForeignRanges(0), "the target had the other record at the start")
 
 	c.ProducerStart.Offset = 12
 	require.Empty(t, c.ForeignRanges(0))
+}
+
+func TestForeignRecordInAnInexactFirstSegmentIsSearched(t *testing.T) {
+	t.Parallel()
+	for _, had := range []route.Offset{0, 90} {
+		var b MapBuilder
+		b.MoveTo(100, had)
+		b.Cover(110, had+6, 5)
+		c := Checkpoint{SourceOffset: 110, TargetOffset: had + 6, ProducerStart: NewProducerStart(had, -1)}.WithMap(&b)
+		require.Equal(t, []ForeignRange{{From: had, To: had + 6, Inexact: true, Unproven: true}}, c.ForeignRanges(0))
+	}
 }
 
 func TestCopiedBeforeNeverIncludesARecordThatTheTargetHas(t *testing.T) {
