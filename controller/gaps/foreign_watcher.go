@@ -155,6 +155,11 @@ func (w *ForeignWatcher) examineExcept(
 	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { return omitted(p) })
 	unread, err := w.findForeign(ctx, observed, candidates)
 	failed := w.findReplaced(ctx, observed)
+	if tolerance > 0 { // a promote tolerates no failure, and does not wait for old elections
+		maps.Copy(failed, w.regrowth.checkSkipped(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
+			return w.store(ctx, observed.Promotions, found)
+		}))
+	}
 	maps.Copy(failed, unread)
 	if err != nil {
 		for p := range candidates {

@@ -19,7 +19,8 @@ import (
 const (
 	// outageDelay is the time after which the status of a partition shows an outage of the source.
 	outageDelay = 30 * time.Second
-	// maxPastElections limits the fetches of a new leader, which does not know what its predecessor has examined.
+	// maxPastElections limits the first check of a new leader, which does not know what its predecessor has examined.
+	// A promote may wait for that check. checkSkipped examines the older elections.
 	maxPastElections = 8
 	// partitionsPerRound is the number of partitions after which a check keeps its progress, because it may time out.
 	partitionsPerRound = 512
@@ -44,7 +45,7 @@ type examined struct {
 	acked       route.Offset
 	doneEpoch   int32 // the elections up to this leader epoch need no further check
 	at          time.Time
-	// The elections up to skippedEpoch are not examined. They can have replaced the offsets before coveredFrom.
+	// The elections up to skippedEpoch are not examined yet. They can have replaced the offsets before coveredFrom.
 	skippedEpoch int32
 	coveredFrom  route.Offset
 }
@@ -95,6 +96,61 @@ func (d *regrowthDetector) check(
 		d.mu.Unlock()
 	}
 	return failed
+}
+
+// checkSkipped is like check, for the latest skipped election of each partition. Repeated calls reach the log start offset.
+func (d *regrowthDetector) checkSkipped(
+	ctx context.Context, target *boundary.Cluster, observed *observe.Observation, store func(map[string][]offsets.Gap) error,
+) map[route.Partition]error {
+	due := d.skipped(observed)
+	failed := map[route.Partition]error{}
+	for chunk := range slices.Chunk(slices.SortedFunc(maps.Keys(due), route.Partition.Compare), partitionsPerRound) {
+		var parts []boundary.CutPartition
+		epochs := map[route.Partition]int32{}
+		following := map[route.Partition]boundary.Election{}
+		for _, p := range chunk {
+			parts = append(parts, observed.Cut(p))
+			epochs[due[p].target] = due[p].skippedEpoch
+			following[p] = boundary.Election{Start: due[p].coveredFrom}
+		}
+		elections, unread := target.ExamineElections(ctx, parts, epochs, following)
+
+		for i, p := range chunk {
+			err := unread[p]
+			if replaced := elections[p].Replaced; replaced.From < replaced.To {
+				err = store(map[string][]offsets.Gap{p.Topic: parts[i].ReplacedGaps(replaced)})
+			}
+			if err != nil {
+				failed[p] = err
+				continue
+			}
+			d.mu.Lock()
+			if state := d.seen[p]; state.sameSkipped(due[p]) {
+				state.addSkipped(elections[p], parts[i].Checkpoint.ProducerStart)
+				d.seen[p] = state
+			}
+			d.mu.Unlock()
+		}
+	}
+	return failed
+}
+
+// skipped returns the partitions in which a skipped election can have replaced offsets that the target retains.
+func (d *regrowthDetector) skipped(observed *observe.Observation) map[route.Partition]examined {
+	due := map[route.Partition]examined{}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, p := range observed.Partitions {
+		state := d.seen[p]
+		if state.skippedEpoch == 0 || !examinable(observed, p) {
+			continue
+		}
+		sameLog := state.target == observed.TargetOf(p) && state.topic == observed.CheckpointOf(p).TargetTopicID
+		if sameLog && observed.Target.Of(state.target).Start < state.coveredFrom {
+			due[p] = state
+		}
+	}
+	return due
 }
 
 // unexamined returns observe.Search.Unexamined.
@@ -164,6 +220,7 @@ func (r *electionRound) examine(ctx context.Context, target *boundary.Cluster, o
 func (e *examined) add(epoch int32, election boundary.Election) {
 	if election.Start < 0 {
 		e.coveredFrom = e.acked
+		e.skippedEpoch = 0 // addSkipped must not lower coveredFrom
 	} else if e.skippedEpoch > 0 && epoch == e.skippedEpoch+1 {
 		e.coveredFrom = election.Start
 	}
@@ -172,19 +229,46 @@ func (e *examined) add(epoch int32, election boundary.Election) {
 	}
 }
 
+// sameSkipped reports whether two states have skipped the same elections of the same log.
+func (e *examined) sameSkipped(other examined) bool {
+	return e.target == other.target && e.topic == other.topic && e.skippedEpoch == other.skippedEpoch
+}
+
+// addSkipped records that the election of skippedEpoch was examined.
+func (e *examined) addSkipped(election boundary.Election, producer offsets.ProducerStart) {
+	switch {
+	case election.Start < 0: // the broker does not know the older epochs either
+		e.skippedEpoch = 0
+	case election.Pending && election.Start < e.coveredFrom: // a later checkpoint can still show a loss
+	case e.skippedEpoch-1 <= max(0, producer.LeaderEpoch):
+		e.skippedEpoch = 0
+		e.coveredFrom = 0
+	default:
+		e.skippedEpoch--
+		e.coveredFrom = election.Start
+	}
+}
+
+// examinable reports whether a partition is mirroring, and whether its checkpoint describes the observed target log.
+func examinable(observed *observe.Observation, p route.Partition) bool {
+	checkpoint, started := observed.Started(p)
+	target := observed.TargetOf(p)
+	mirroring := started && observed.Reported(p).State == status.StateMirroring && !observed.TargetLost(p)
+	return mirroring && target.Partition == checkpoint.TargetPartition() && observed.Target.Of(target).Err == nil
+}
+
 // due returns the partitions that have an election to examine, each with the time of its previous check.
 func (d *regrowthDetector) due(observed *observe.Observation) map[route.Partition]*examined {
 	due := map[route.Partition]*examined{}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range observed.Partitions {
-		checkpoint, started := observed.Started(p)
-		target := observed.TargetOf(p)
-		mirroring := started && observed.Reported(p).State == status.StateMirroring && !observed.TargetLost(p)
-		if !mirroring || target.Partition != checkpoint.TargetPartition() || observed.Target.Of(target).Err != nil {
+		if !examinable(observed, p) {
 			continue
 		}
 
+		checkpoint, _ := observed.Started(p)
+		target := observed.TargetOf(p)
 		epoch := observed.Target.LeaderEpoch(target)
 		earlier := d.seen[p]
 		sameLog := earlier.target == target && earlier.topic == checkpoint.TargetTopicID

@@ -81,7 +81,7 @@ func (c *Cluster) ForeignGaps(
 }
 
 // maxUnprovenOffsets limits the search of an unproven range. In a thinned offset map, the range can cover most of the log,
-// and reading it would delay a failover.
+// and reading it would delay a failover. A search in the background would read it again after each change of the leader.
 const maxUnprovenOffsets = 1 << 14
 
 // FullySearched reports whether the search for records of other producers covers all of ForeignRanges. start is the log

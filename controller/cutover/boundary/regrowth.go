@@ -113,7 +113,7 @@ type Election struct {
 }
 
 // ExamineElections examines one leader epoch of each target partition. epochs is by target partition, and the results
-// are by source partition. earlier has the results for the preceding epochs and the same checkpoints.
+// are by source partition. earlier has the results for adjacent epochs that were examined already.
 //
 // Epochs that have no records, or whose records were deleted, have the same start offset. Only the first of them is read.
 func (c *Cluster) ExamineElections(
