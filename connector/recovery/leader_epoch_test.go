@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// newUnreadableStart returns a function that resolves a partition at a chosen offset. The first Fetch fails.
-func newUnreadableStart(t *testing.T, failure *kerr.Error) (*fixture, func() Result) {
+// newChosenStart returns a function that resolves a partition at an offset that was not reached by fetching.
+func newChosenStart(t *testing.T) (*fixture, func() Result) {
 	t.Helper()
 	f := newFixture(t)
 	f.produce(5)
@@ -21,7 +21,6 @@ func newUnreadableStart(t *testing.T, failure *kerr.Error) (*fixture, func() Res
 		c.Sequence = 0
 		c.Fingerprint = (&attempt{Resolver: f.Resolver, pair: f.pair}).fingerprint(c.Partition)
 	})
-	f.broker.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "t", Err: failure, Count: 1})
 	return f, func() Result {
 		result, err := f.Resolve(t.Context(), f.pair, []*Partition{{Source: f.at.Partition}})
 		require.NoError(t, err)
@@ -31,7 +30,8 @@ func newUnreadableStart(t *testing.T, failure *kerr.Error) (*fixture, func() Res
 
 func TestPartitionDoesNotStartWhileItsLeaderEpochCannotBeRead(t *testing.T) {
 	t.Parallel()
-	f, resolve := newUnreadableStart(t, kerr.NotLeaderForPartition)
+	f, resolve := newChosenStart(t)
+	f.broker.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "t", Err: kerr.NotLeaderForPartition, Count: 1})
 	result := resolve()
 	require.Empty(t, result.Checkpoints)
 	require.Len(t, result.Failures, 1)
@@ -44,6 +44,24 @@ func TestPartitionDoesNotStartWhileItsLeaderEpochCannotBeRead(t *testing.T) {
 
 func TestPartitionStartsAfterACorruptBatch(t *testing.T) {
 	t.Parallel()
-	_, resolve := newUnreadableStart(t, kerr.CorruptMessage)
+	f, resolve := newChosenStart(t)
+	f.broker.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "t", Err: kerr.CorruptMessage, Count: 1})
+	require.Len(t, resolve().Checkpoints, 1)
+}
+
+func TestPartitionStartsIfTheLogCleanerHasRemovedTheLastBatch(t *testing.T) {
+	t.Parallel()
+	f, resolve := newChosenStart(t)
+	f.broker.ControlKey(kmsg.Fetch.Int16(), func(request kmsg.Request) (kmsg.Response, error, bool) {
+		f.broker.KeepControl()
+		topic := request.(*kmsg.FetchRequest).Topics[0]
+		empty := kmsg.NewFetchResponseTopicPartition()
+		empty.HighWatermark = 5
+		response := request.ResponseKind().(*kmsg.FetchResponse)
+		response.Topics = []kmsg.FetchResponseTopic{
+			{Topic: topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{empty}},
+		}
+		return response, nil, true
+	})
 	require.Len(t, resolve().Checkpoints, 1)
 }

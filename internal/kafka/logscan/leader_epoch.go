@@ -87,7 +87,8 @@ func leaderEpochBefore(ctx context.Context, logs *Set, at *offsets.Checkpoint) (
 		return false, nil
 	})
 	// No retry can help, and a reset past a corrupt batch is the remedy for that batch.
-	if _, corrupt := errors.AsType[*batch.CorruptError](err); corrupt || errors.Is(err, kerr.CorruptMessage) {
+	_, corrupt := errors.AsType[*batch.CorruptError](err)
+	if corrupt || errors.Is(err, kerr.CorruptMessage) || errors.Is(err, errNoBatch) {
 		return -1, nil
 	}
 	return epoch, err

@@ -140,6 +140,9 @@ func (l Log) walk(
 	return !reader.hasHoles, nil
 }
 
+// errNoBatch occurs if the log cleaner has removed the last batch of an idle partition, for example.
+var errNoBatch = errors.New("the broker returned no records although its high watermark is higher")
+
 // scanner holds the state of one scan of an offset range.
 type scanner struct {
 	log      Log
@@ -166,6 +169,9 @@ func (r *scanner) fetch(ctx context.Context, at route.Offset, size int32) (route
 		return at, err
 	}
 	defer s.Release()
+	if len(a.RecordBatches) == 0 && route.Offset(a.HighWatermark) >= r.to {
+		return at, errNoBatch
+	}
 	r.aborted.Reset(a.AbortedTransactions, r.log.committed)
 	return r.scan(a.RecordBatches, at)
 }
