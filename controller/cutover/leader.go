@@ -379,8 +379,8 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 		return err
 	}
 
-	// The writes below wait for the source, so a failover of this direction may start in the meantime. It does not need the
-	// reverse direction. No other plan may start in either direction.
+	// The writes below wait for the source, so a failover of this direction may start in the meantime, except during
+	// takeGateways. No other plan may start in either direction.
 	if err := l.tidying.Lock(ctx); err != nil {
 		return err
 	}
@@ -408,6 +408,9 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 // takeGateways makes this direction the owner of the gateways. Even a failover must wait for that. Neither direction owns
 // the gateways between the two writes, so a plan would neither move their clients nor report them.
 func (l *leader) takeGateways(ctx context.Context, reverse direction) error {
+	if _, err := l.env.Source.Client.Brokers(ctx); err != nil { // a source that is already lost must not delay a failover
+		return err
+	}
 	if err := l.starting.Lock(ctx); err != nil {
 		return err
 	}
