@@ -100,21 +100,22 @@ type Lane struct {
 	phase   phase
 	drained chan struct{} // created when the lane leaves phaseRunning, and closed in phaseDrained
 	holds   hold
+	// queriedInDrain is true once the closed lane has received the result of a query.
+	queriedInDrain bool
 	// active is true while the lane is in its stream's set of lanes that need periodic work, such as commits.
 	active bool
 }
 
-// phase is the stage of a lane's life. A lane fetches and sends new records only in phaseRunning, and never
-// returns to it.
+// phase is the stage of a lane's life. A lane fetches only in phaseRunning, and never returns to it.
 //
-//	Running ── close ──► Draining ── no batch in flight ──► Drained
+//	Running ── close ──► Draining ── no request is left ──► Drained
 //	                        │                                  ▲
 //	                        └── discard ──► Abandoned ─────────┘
 type phase int8
 
 const (
 	phaseRunning  phase = iota
-	phaseDraining       // the lane waits for the responses to its batches in flight
+	phaseDraining       // the lane waits for the batches in flight, and retries those with an unknown outcome
 	// phaseAbandoned means that the lane was removed before it had drained. A connection may still be reading the batches
 	// in flight, so their memory is freed only after the last response.
 	phaseAbandoned
@@ -181,7 +182,7 @@ func (l *Lane) resetLocked() {
 	l.wake.Source()
 }
 
-// close stops the lane's fetches and sends. The returned channel is closed when no batch is in flight any more.
+// close stops the lane's fetches and starts the drain. The returned channel is closed when no batch is in flight or to resend.
 func (l *Lane) close() <-chan struct{} {
 	l.lock()
 	defer l.mu.Unlock()
@@ -194,17 +195,36 @@ func (l *Lane) close() <-chan struct{} {
 	return l.drained
 }
 
-// resendsInDrainLocked reports whether a closed lane must resend its next batch, because the outcome of an earlier request
-// is unknown. The checkpoint then covers that request. Otherwise the next owner must compare its records with the source,
-// where compaction may have removed them by then. A drain sends no new record, no marker and no query.
-func (l *Lane) resendsInDrainLocked() bool {
-	out := &l.out
+// retriesInDrainLocked reports whether a closed lane may still send requests, because the outcome of an earlier request is
+// unknown. If they succeed, the checkpoint covers that request. Otherwise the next owner must compare its records with the
+// source, where compaction may have removed them by then. An aligned lane never retries, because it may need markers.
+func (l *Lane) retriesInDrainLocked() bool {
 	maySend := l.phase == phaseDraining && l.holds == 0 && l.align == nil && !l.pos.bumpRequested()
-	if !maySend || !out.outcomeUnknown(l.pos.checkpoint.Sequence) {
+	return maySend && l.out.outcomeUnknown(l.pos.checkpoint.Sequence)
+}
+
+// queriesInDrainLocked reports whether a closed lane waits for a query, which must precede the resend. A drain waits for
+// one query at most. It does not wait for a backoff, or for a target that has already failed a retry.
+func (l *Lane) queriesInDrainLocked() bool {
+	m := &l.out.takeover
+	if !l.retriesInDrainLocked() || l.queriedInDrain || m.State() != takeover.Querying {
 		return false
 	}
+	return m.Failures() <= 1 && m.QueryDue(l.stream.now(), &l.pos.checkpoint)
+}
+
+// mayQueryLocked reports whether the lane's phase and holds allow a query.
+func (l *Lane) mayQueryLocked() bool { return !l.stoppedLocked() || l.queriesInDrainLocked() }
+
+// resendsInDrainLocked reports whether a closed lane must send its next batch. That batch is new only if it confirms a query
+// that has found all earlier batches on the target.
+func (l *Lane) resendsInDrainLocked() bool {
+	if !l.retriesInDrainLocked() {
+		return false
+	}
+	out := &l.out
 	index, ok := out.next()
-	return ok && offsets.Ahead(out.queue.at(index).end(), out.ambiguousEnd) >= 0
+	return ok && (out.state() == takeover.Confirming || offsets.Ahead(out.queue.at(index).end(), out.ambiguousEnd) >= 0)
 }
 
 // drainError returns an error if a closed lane may leave records after its checkpoint.
@@ -227,7 +247,10 @@ var (
 
 // checkDrainedLocked enters phaseDrained if the lane is closed and has no batch in flight or to resend.
 func (l *Lane) checkDrainedLocked() {
-	if l.phase != phaseDraining && l.phase != phaseAbandoned || l.out.busy() || l.resendsInDrainLocked() {
+	if l.phase != phaseDraining && l.phase != phaseAbandoned {
+		return
+	}
+	if l.out.busy() || l.queriesInDrainLocked() || l.resendsInDrainLocked() {
 		return
 	}
 	if l.phase == phaseAbandoned {
@@ -244,8 +267,9 @@ func (l *Lane) discard() {
 	defer l.mu.Unlock()
 	l.merging.setBacklog(false)
 	l.pos.releaseMap()
-	if l.out.busy() {
+	if l.phase != phaseDrained {
 		l.phase = phaseAbandoned
+		l.checkDrainedLocked()
 		return
 	}
 	l.resetLocked()
@@ -279,6 +303,7 @@ func (l *Lane) setHold(h hold, on bool) {
 	}
 
 	l.holds ^= h
+	l.checkDrainedLocked() // a hold ends the retries of a drain
 	if on && h == holdPaused {
 		l.freeIfPausedLocked()
 	}

@@ -206,10 +206,55 @@ func TestDrainLeavesNoBatchOfAClosedConnectionAfterACleanCheckpoint(t *testing.T
 			require.Zero(t, r.lane.Next(), "the lane sends new batches while closing")
 			r.ok(3)
 		}
-		require.Zero(t, r.lane.Next())
 		requireClosed(t, drained)
+		require.Zero(t, r.lane.Next())
 		require.ErrorIs(t, r.mirror.Drain(t.Context(), t.Context(), r.lane), want)
 		require.Equal(t, !suspended, r.commit().Clean)
+	}
+}
+
+func TestConnectionResetDoesNotEndADrain(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		then func(*rig)
+		want error
+	}{
+		"batch is missing": {then: func(r *rig) {
+			r.respond(lastSequence(1))
+			r.take(2, 2)
+			r.ok(2)
+		}},
+		"batch is stored": {then: func(r *rig) {
+			r.respond(lastSequence(2))
+			r.take(3, 3)
+			r.ok(3)
+		}},
+		"resend fails": {want: errOutcomeUnknown, then: func(r *rig) {
+			r.respond(lastSequence(1))
+			r.take(2, 2)
+			r.fail(route.Ambiguous)
+		}},
+		"query fails": {want: errOutcomeUnknown, then: func(r *rig) {
+			r.lane.NextQuery()
+			r.lane.HandleQueryResult(offsets.QueryResult{}, partitionError(route.Unreachable, "CODE"))
+		}},
+		"lane is discarded": {want: errOutcomeUnknown, then: func(r *rig) { r.lane.discard() }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, firstAt(0), Plan{})
+			r.confirmFirst()
+			r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
+			r.take(2, 2)
+			drained := r.lane.close()
+			r.fail(route.Ambiguous)
+			requireOpen(t, drained)
+
+			row.then(r)
+			requireClosed(t, drained)
+			require.Zero(t, r.lane.Next())
+			require.ErrorIs(t, r.lane.drainError(), row.want)
+		})
 	}
 }
 

@@ -22,7 +22,7 @@ func (l *Lane) Next() int {
 		return len(l.out.queue.at(i).batch)
 	case step == align.Fill:
 		return 1
-	case l.out.takeover.WantsQuery() && !l.stoppedLocked():
+	case l.out.takeover.WantsQuery() && l.mayQueryLocked():
 		return -1
 	}
 	return 0
@@ -51,9 +51,6 @@ func (l *Lane) Take() batch.Batch {
 // in flight, because a takeover cannot begin before the responses have arrived.
 func (l *Lane) nextLocked() (uint64, align.Step) {
 	o := &l.out
-	if l.closingLocked() {
-		defer l.checkDrainedLocked() // the lane may have become unable to resend since the last response
-	}
 	if l.stoppedLocked() && !l.resendsInDrainLocked() || !o.takeover.Producing() {
 		return 0, align.Hold
 	}
@@ -64,6 +61,7 @@ func (l *Lane) nextLocked() (uint64, align.Step) {
 	if ok && !o.busy() {
 		if e := o.queue.at(index); !o.takeover.CheckBeforeSend(l.stream.now(), e.batch.MaxTimestamp(), e.fetched, o.incomplete) {
 			l.rewindLocked()
+			l.checkDrainedLocked()
 			l.activateLocked() // Next does not add the lane to the active set
 			return 0, align.Query
 		}
@@ -102,7 +100,7 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 	index := out.inFlight.pop()
 	if err != nil && err.Class == route.Ambiguous {
 		m.OutcomeUnknown(now)
-		out.ambiguous = out.idempotent()
+		out.ambiguous = out.idempotent() // without a producer ID, a resend in a drain could only add a duplicate
 		out.ambiguousEnd = out.sentEnd
 	}
 	first := base

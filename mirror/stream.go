@@ -124,10 +124,10 @@ func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	return lane
 }
 
-// Close stops a lane's fetches and sends. Use Drain to wait for the batches in flight.
+// Close stops a lane's fetches and starts its drain, which may resend batches with an unknown outcome. Use Drain to wait.
 func (*Mirror) Close(l *Lane) { l.close() }
 
-// Drain closes a lane, waits until no batch is in flight or ctx is done, and commits the checkpoint. If ctx is done,
+// Drain closes a lane, waits until no batch is in flight or to resend, and commits the checkpoint. If ctx ends the wait,
 // the commit uses a fallback context, the argument late. A caller that drains many lanes should pass the same fallback
 // context for all of them. Drain returns an error if the outcome of a batch is unknown or the commit failed.
 func (*Mirror) Drain(ctx, late context.Context, lane *Lane) error {

@@ -27,7 +27,7 @@ func (l *Lane) NextQuery() (q offsets.Query, due time.Time) {
 	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.stoppedLocked() {
+	if !l.mayQueryLocked() {
 		return q, due
 	}
 	return l.out.takeover.NextQuery(now, &l.pos.checkpoint)
@@ -52,6 +52,8 @@ func (l *Lane) HandleQueryResult(result offsets.QueryResult, err *route.Partitio
 		l.skipUnsentLocked()
 		l.clearErrorLocked()
 	}
+	l.queriedInDrain = l.closingLocked()
+	l.checkDrainedLocked()
 	l.wake.Sink()
 	l.wakeFetcherLocked(now)
 }

@@ -160,6 +160,9 @@ func (l *link) waitForWork(ctx context.Context) bool {
 // its current leader.
 func (l *link) failQueued(err error) {
 	f := classify(err)
+	if f != nil && f.Class == route.Ambiguous { // the outcome is known, because the batches are never sent
+		f.Class = route.Unreachable
+	}
 	for s := l.pop(); s != nil; s = l.pop() {
 		s.queued.Store(false)
 		switch n := s.lane.Next(); {

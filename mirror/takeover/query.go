@@ -28,6 +28,11 @@ const StaleViewTimeout = time.Minute
 // WantsQuery reports whether NextQuery would return a query, now or after the backoff.
 func (m *Machine) WantsQuery() bool { return m.state == Querying && !m.queryInFlight }
 
+// QueryDue reports whether neither a backoff nor the wait for late writes delays a query.
+func (m *Machine) QueryDue(now time.Time, checkpoint *offsets.Checkpoint) bool {
+	return !now.Before(m.queryAt) && !m.AwaitsLateWrites(now, checkpoint)
+}
+
 // NextQuery starts a query. If the backoff has not ended, it returns no query and the time at which to call again.
 func (m *Machine) NextQuery(now time.Time, checkpoint *offsets.Checkpoint) (query offsets.Query, due time.Time) {
 	if !m.WantsQuery() {
