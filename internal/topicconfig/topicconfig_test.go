@@ -224,8 +224,9 @@ func TestDifferenceNamesTheOverrideThatTheTargetLacks(t *testing.T) {
 		return policy("retention.ms=9000", "").Differences(parse(onSource), sources(onSource), target)
 	}
 	require.Empty(t, differences("retention.ms=9000"))
+	require.Empty(t, differences(onSource), "applications would find the same config after a cutover")
 
-	found := differences(onSource)
+	found := differences("retention.ms=500")
 	require.Len(t, found, 1)
-	require.Regexp(t, "retention.ms=9000.*override.*1000", found[0])
+	require.Regexp(t, "retention.ms=9000.*override.*500", found[0])
 }
