@@ -279,7 +279,13 @@ type promotedTopics struct {
 }
 
 func (o promotedTopics) stop(ctx context.Context, rebuild *check.Rebuild) error {
-	// If the plan ends early, the status must show that these topics are no longer mirrored.
+	// If the plan ends early, the status must show that these topics are no longer mirrored. This direction reports
+	// that, but is not listed if it has failed back all its topics.
+	if o.env.own.snapshot().idle() {
+		if err := o.env.Topology.SetShare(ctx, route.ShareSome); err != nil {
+			return err
+		}
+	}
 	err := o.env.promotions.Update(ctx, func(state *history.State) (history.Change, error) {
 		begun := map[string]*history.Promotion{}
 		for name := range rebuild.Topics {

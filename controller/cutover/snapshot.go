@@ -241,10 +241,10 @@ func (d directions) holdsPatterns() bool {
 	return d.opposite.Patterns == history.PatternsOpposite
 }
 
-// needsListing reports whether the direction has work to do, or has a topic that an interrupted rebuild has stopped.
+// needsListing reports whether the direction has work to do, or has a topic that an unfinished rebuild has stopped.
 func (d directions) needsListing() bool {
 	for name, record := range d.own.Promoted {
-		if record.Rebuilding() && d.dropped(name) {
+		if record.Rebuilding() && (d.dropped(name) || d.own.plans.Busy(name)) {
 			return true
 		}
 	}
