@@ -67,7 +67,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			Continuity:    a.firstContinuity(part),
 			Writer:        a.cfg.Worker, Clean: true, // nothing has been sent yet
 		}
-		if first.ProducerID, err = a.firstProducerID(ctx, part.Source, part.targetEnd); err != nil {
+		if err = a.setFirstProducer(ctx, &first); err != nil {
 			return err
 		}
 		if first, err = a.withPadding(ctx, first); err != nil {
@@ -230,6 +230,22 @@ func (a *attempt) allSourcePartitions() []route.Partition {
 		all[i] = route.Partition{Topic: a.pair.Mapping.Source, Partition: a.pair.Source.Partitions[i].Partition}
 	}
 	return all
+}
+
+// setFirstProducer chooses the producer ID and epoch of a first checkpoint. The seed of a rebuild has an epoch that fences
+// the workers of the deleted target topic. A partition that is not empty may have a fence marker for that producer ID.
+func (a *attempt) setFirstProducer(ctx context.Context, first *offsets.Checkpoint) (err error) {
+	if seed := a.fullCopies[first.Partition]; seed != nil {
+		first.Owners = seed.Owners
+		unused := first.TargetOffset == 0 && !a.pair.SharesTarget(first.Partition)
+		if seed.Idempotent() && unused && !a.cfg.AtLeastOnce {
+			first.ProducerID = seed.ProducerID
+			first.ProducerEpoch = seed.ProducerEpoch
+			return nil
+		}
+	}
+	first.ProducerID, err = a.firstProducerID(ctx, first.Partition, first.TargetOffset)
+	return err
 }
 
 // firstProducerID returns the producer ID for a new partition. targetEnd is the log end offset of the target partition.

@@ -45,7 +45,7 @@ type direction interface {
 
 	// A failback and an undo call these methods, in this order.
 	stop(ctx context.Context, topics []string) error
-	seed(ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap) error
+	seed(ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap, replaced replacedTargets) error
 	reclaim(ctx context.Context, topics []string, rebuilt map[string]*history.Rebuild) ([]metasync.Change, error)
 	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild) error
 	excludeUnmoved(ctx context.Context, opposite direction) error
@@ -62,7 +62,7 @@ type direction interface {
 		ctx context.Context, target *boundary.Cluster, listed *logscan.Snapshot, parts map[route.Partition]route.Partition,
 	) (map[route.Partition]error, error)
 	topicRecords() offsets.Table[topicconfig.Record]
-	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint) error
+	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets) error
 	recordHandler(topic string) (handle func(*batch.Record) (batch.Verdict, error), fingerprint string)
 	findCopies(
 		ctx context.Context, target *boundary.Cluster, rebuild *check.Rebuild,
@@ -131,7 +131,7 @@ func (d *localDirection) topicHistory(ctx context.Context, name string) (TopicHi
 // seed replaces the checkpoints of stopped topics. inherited is nil unless the topics come from the opposite direction.
 // It then replaces their gaps, and the caller must have verified both cluster IDs.
 func (d *localDirection) seed(
-	ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap,
+	ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap, replaced replacedTargets,
 ) error {
 	if inherited != nil {
 		// A cluster may have been replaced since this direction last ran.
@@ -152,7 +152,7 @@ func (d *localDirection) seed(
 	}
 	listed := d.env.observer.Target(ctx, observe.TargetsOf(topics)...)
 	d.env.Target.SetProducerStarts(ctx, seeds, listed, d.env.TargetName)
-	if err := d.storeCheckpoints(ctx, seeds); err != nil {
+	if err := d.storeCheckpoints(ctx, seeds, replaced); err != nil {
 		return err
 	}
 
@@ -184,8 +184,11 @@ func returnedAt(
 }
 
 // storeCheckpoints gives the seeds a new producer ID, because the target may still have the producer state or the fence
-// from the last time that this direction mirrored the topics.
-func (d *localDirection) storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint) (err error) {
+// from the last time that this direction mirrored the topics. A target topic that a rebuild has replaced has neither, so
+// its seeds keep their producer IDs. replaced may be nil.
+func (d *localDirection) storeCheckpoints(
+	ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets,
+) (err error) {
 	id := int64(-1)
 	if !d.env.cfg.AtLeastOnce {
 		if id, _, err = d.env.Target.Client.InitProducerID(ctx); err != nil {
@@ -210,6 +213,9 @@ func (d *localDirection) storeCheckpoints(ctx context.Context, seeds []offsets.C
 		}
 		if old, exists := stored[p]; exists {
 			requests[i].Old = &old
+			if !d.env.cfg.AtLeastOnce && replaced.covers(&old) {
+				requests[i].Next = boundary.InNextEpoch(seeds[i], &old)
+			}
 		}
 	}
 	if err = d.env.Store.BeginAll(ctx, requests); err != nil {

@@ -285,7 +285,7 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 	if err := try.opposite.stop(ctx, slices.Sorted(maps.Keys(inherited))); err != nil {
 		return err
 	}
-	return try.opposite.seed(ctx, seeds, inherited)
+	return try.opposite.seed(ctx, seeds, inherited, replacedTargetsOf(inFull))
 }
 
 // neitherDirection is step.IfStopped for a step that starts mirroring. An operator can cancel such a step when it is

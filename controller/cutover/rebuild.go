@@ -232,7 +232,7 @@ func seedFullCopy(ctx context.Context, env *environment, try *attempt) error {
 			returned[name] = &boundary.Returned{}
 		}
 	}
-	if err := env.own.storeCheckpoints(ctx, seeds); err != nil {
+	if err := env.own.storeCheckpoints(ctx, seeds, replacedTargetsOf(rebuilt.Rebuild)); err != nil {
 		return err
 	}
 	if err := env.promotions.Put(ctx, history.Change{Returned: returned}); err != nil {

@@ -161,7 +161,7 @@ func seedOwn(ctx context.Context, env *environment, try *attempt) error {
 	if err := env.gaps.Add(ctx, orphans); err != nil {
 		return err
 	}
-	return env.own.seed(ctx, seeds, nil)
+	return env.own.seed(ctx, seeds, nil, nil)
 }
 
 // resumeOwn ends the promotions. The stranded tails are then mirrored, so they are no longer gaps.

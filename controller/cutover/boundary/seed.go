@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -64,6 +65,20 @@ func (b *Boundary) UndoSeed(targetEnd route.Offset) offsets.Checkpoint {
 		seed.Fingerprint += offsets.TargetMark + strconv.Itoa(int(n))
 	}
 	return seed.WithMap(&built)
+}
+
+// InNextEpoch returns a FullCopySeed that continues the producer ID of the checkpoint of a deleted target topic.
+//
+// A frozen worker can still have that checkpoint, and a Produce request names its topic without an ID. The new topic would
+// accept the worker's batches in the same epoch, and also next to another producer ID. It rejects them once it has a batch
+// of a higher epoch (KIP-98). Unlike a fence marker, that takes no offset. Until then, the owners stay listed.
+func InNextEpoch(seed offsets.Checkpoint, old *offsets.Checkpoint) offsets.Checkpoint {
+	if old.Idempotent() && old.ProducerEpoch < wire.FenceEpoch-1 {
+		seed.ProducerID = old.ProducerID
+		seed.ProducerEpoch = old.ProducerEpoch + 1
+		seed.Owners = old.Owners
+	}
+	return seed
 }
 
 // FullCopySeed returns the checkpoint with which a partition is copied from its log start offset, like a new partition.
