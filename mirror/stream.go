@@ -138,10 +138,12 @@ func (*Mirror) Drain(ctx, late context.Context, lane *Lane) error {
 	}
 	incomplete := lane.drainError()
 	if ctx.Err() == nil {
-		return errors.Join(incomplete, lane.stream.commitLane(ctx, lane))
+		err := lane.stream.commitLane(ctx, lane)
+		return errors.Join(incomplete, err)
 	}
 	// The acknowledged offsets are committed after a timeout too.
-	return errors.Join(incomplete, lane.stream.commitLane(late, lane))
+	err := lane.stream.commitLane(late, lane)
+	return errors.Join(incomplete, err)
 }
 
 // Remove removes a lane and frees its memory. The fetcher and the producer must have stopped using it. If the lane could
