@@ -145,8 +145,7 @@ func (d *regrowthDetector) skipped(observed *observe.Observation) map[route.Part
 		if state.skippedEpoch == 0 || !examinable(observed, p) {
 			continue
 		}
-		sameLog := state.target == observed.TargetOf(p) && state.topic == observed.CheckpointOf(p).TargetTopicID
-		if sameLog && observed.Target.Of(state.target).Start < state.coveredFrom {
+		if state.sameLog(observed, p) && observed.Target.Of(state.target).Start < state.coveredFrom {
 			due[p] = state
 		}
 	}
@@ -163,9 +162,8 @@ func (d *regrowthDetector) unexamined(observed *observe.Observation) map[route.P
 		target := observed.TargetOf(p)
 		epoch := observed.Target.LeaderEpoch(target)
 		state := d.seen[p]
-		sameLog := state.target == target && state.topic == checkpoint.TargetTopicID
 		current := epoch <= state.doneEpoch || epoch == state.leaderEpoch && checkpoint.TargetOffset == state.acked
-		if !sameLog || !current || observed.Target.Of(target).Start < state.coveredFrom {
+		if !state.sameLog(observed, p) || !current || observed.Target.Of(target).Start < state.coveredFrom {
 			found[p] = true
 		}
 	}
@@ -227,6 +225,11 @@ func (e *examined) add(epoch int32, election boundary.Election) {
 	if !election.Pending {
 		e.doneEpoch = epoch
 	}
+}
+
+// sameLog reports whether the state describes the present target log of a source partition.
+func (e *examined) sameLog(observed *observe.Observation, p route.Partition) bool {
+	return e.target == observed.TargetOf(p) && e.topic == observed.CheckpointOf(p).TargetTopicID
 }
 
 // sameSkipped reports whether two states have skipped the same elections of the same log.
