@@ -203,3 +203,35 @@ func TestWaitForLateMarkersIsAFailureOnlyIfRequestsKeepFailing(t *testing.T) {
 	loseMarker()
 	require.True(t, failing())
 }
+
+func TestDrainWithPreservedOffsetsResendsBatchesThatNeedNoMarkers(t *testing.T) {
+	t.Parallel()
+	for _, markerStored := range []bool{true, false} {
+		r, _ := newAlignedRig(t)
+		r.lane.HandleMarkers(3, nil)
+		r.feed(5, batchSpec{base: 4, numbers: []int{4}})
+		r.takeMarkers(1)
+		r.take(2, 4)
+		r.feed(6)
+		drained := r.lane.close()
+		r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "LINK"))
+		r.fail(route.Ambiguous)
+		requireOpen(t, drained)
+
+		var want error
+		if markerStored {
+			r.respond(scanned(1, 4, route.Range{From: 2, To: 4}))
+			r.take(2, 4)
+			r.ok(4)
+		} else {
+			r.respond(scanned(1, 3, route.Range{From: 2, To: 3}))
+			want = errOutcomeUnknown
+		}
+		requireClosed(t, drained)
+		r.takeMarkers(0)
+		require.ErrorIs(t, r.lane.drainError(), want)
+		stored := r.commit()
+		require.Equal(t, markerStored, stored.Clean)
+		require.True(t, stored.Identical())
+	}
+}

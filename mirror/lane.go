@@ -197,9 +197,9 @@ func (l *Lane) close() <-chan struct{} {
 
 // retriesInDrainLocked reports whether a closed lane may still send requests, because the outcome of an earlier request is
 // unknown. If they succeed, the checkpoint covers that request. Otherwise the next owner must compare its records with the
-// source, where compaction may have removed them by then. An aligned lane never retries, because it may need markers.
+// source, where compaction may have removed them by then.
 func (l *Lane) retriesInDrainLocked() bool {
-	maySend := l.phase == phaseDraining && l.holds == 0 && l.align == nil && !l.pos.bumpRequested()
+	maySend := l.phase == phaseDraining && l.holds == 0 && !l.pos.bumpRequested()
 	return maySend && l.out.outcomeUnknown(l.pos.checkpoint.Sequence)
 }
 
@@ -217,14 +217,17 @@ func (l *Lane) queriesInDrainLocked() bool {
 func (l *Lane) mayQueryLocked() bool { return !l.stoppedLocked() || l.queriesInDrainLocked() }
 
 // resendsInDrainLocked reports whether a closed lane must send its next batch. That batch is new only if it confirms a query
-// that has found all earlier batches on the target.
+// that has found all earlier batches on the target. A closed lane sends no markers, so it stops at a hole that is not filled.
 func (l *Lane) resendsInDrainLocked() bool {
 	if !l.retriesInDrainLocked() {
 		return false
 	}
 	out := &l.out
 	index, ok := out.next()
-	return ok && (out.state() == takeover.Confirming || offsets.Ahead(out.queue.at(index).end(), out.ambiguousEnd) >= 0)
+	if !ok || l.align != nil && !l.align.Filled(l.wantedLocked(index)) {
+		return false
+	}
+	return out.state() == takeover.Confirming || offsets.Ahead(out.queue.at(index).end(), out.ambiguousEnd) >= 0
 }
 
 // drainError returns an error if a closed lane may leave records after its checkpoint.

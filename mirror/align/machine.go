@@ -117,6 +117,9 @@ func (m *Machine) Missing(want route.Offset) int64 {
 	return max(0, int64(want-m.end))
 }
 
+// Filled reports whether the target's log is known to reach a source offset. Next then returns Send for that offset.
+func (m *Machine) Filled(want route.Offset) bool { return want <= m.end }
+
 // Delay describes a noticeable wait before a source offset, or returns "". No batch may be in flight.
 func (m *Machine) Delay(want route.Offset) string {
 	switch n := m.Missing(want); {
