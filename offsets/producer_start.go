@@ -9,6 +9,14 @@ type ProducerStart struct {
 	Offset route.Offset `json:"offset"`
 	// LeaderEpoch is a leader epoch by whose end the target had reached Offset (KIP-320), or -1 if unknown.
 	LeaderEpoch int32 `json:"leader_epoch"`
+	// ProducerEpoch is the producer epoch in which a rebuild began the copy, or 0.
+	ProducerEpoch int16 `json:"producer_epoch,omitzero"`
+}
+
+// HasProducer reports whether a target batch with this producer ID and epoch can belong to the checkpoint's copy. An epoch
+// from before a rebuild cannot: a frozen worker has sent that batch for the deleted topic.
+func (c Checkpoint) HasProducer(id int64, epoch int16) bool {
+	return id == c.ProducerID && (!c.Idempotent() || epoch >= c.ProducerStart.ProducerEpoch)
 }
 
 // NewProducerStart returns a ProducerStart. It is the zero value unless the offset is positive.
@@ -38,7 +46,11 @@ func (c Checkpoint) ProducerStartAfter(previous Checkpoint) ProducerStart {
 	if otherLog || otherProducer && end > start.Offset {
 		return NewProducerStart(end, -1)
 	}
-	return NewProducerStart(min(start.Offset, end), start.LeaderEpoch)
+	next := NewProducerStart(min(start.Offset, end), start.LeaderEpoch)
+	if !otherProducer {
+		next.ProducerEpoch = start.ProducerEpoch
+	}
+	return next
 }
 
 // NextOwnCopy returns the first target offset, at or after from, that must hold a copy with the checkpoint's producer ID.

@@ -26,15 +26,15 @@ func TestOnlyMappedCopiesAfterTheProducerStartAreOwn(t *testing.T) {
 }
 
 func TestProducerStartInANewProducerEpoch(t *testing.T) {
-	previous := Checkpoint{TargetOffset: 9, TargetTopicID: route.TopicID{1}, ProducerStart: ProducerStart{5, 2}}
+	previous := Checkpoint{TargetOffset: 9, TargetTopicID: route.TopicID{1}, ProducerStart: NewProducerStart(5, 2)}
 	for name, test := range map[string]struct {
 		next Checkpoint
 		want ProducerStart
 	}{
-		"same producer ID": {Checkpoint{TargetOffset: 9}, ProducerStart{5, 2}},
-		"new producer ID":  {Checkpoint{TargetOffset: 9, ProducerID: 1}, ProducerStart{9, -1}},
-		"shorter log":      {Checkpoint{TargetOffset: 3}, ProducerStart{3, 2}},
-		"recreated topic":  {Checkpoint{TargetOffset: 3, TargetTopicID: route.TopicID{2}}, ProducerStart{3, -1}},
+		"same producer ID": {Checkpoint{TargetOffset: 9}, NewProducerStart(5, 2)},
+		"new producer ID":  {Checkpoint{TargetOffset: 9, ProducerID: 1}, NewProducerStart(9, -1)},
+		"shorter log":      {Checkpoint{TargetOffset: 3}, NewProducerStart(3, 2)},
+		"recreated topic":  {Checkpoint{TargetOffset: 3, TargetTopicID: route.TopicID{2}}, NewProducerStart(3, -1)},
 	} {
 		require.Equal(t, test.want, test.next.ProducerStartAfter(previous), name)
 	}

@@ -235,12 +235,21 @@ func (a *attempt) allSourcePartitions() []route.Partition {
 // setFirstProducer chooses the producer ID and epoch of a first checkpoint. The seed of a rebuild has an epoch that fences
 // the workers of the deleted target topic. A partition that is not empty may have a fence marker for that producer ID.
 func (a *attempt) setFirstProducer(ctx context.Context, first *offsets.Checkpoint) (err error) {
-	if seed := a.fullCopies[first.Partition]; seed != nil {
+	seed := a.fullCopies[first.Partition]
+	if seed != nil {
 		first.Owners = seed.Owners
-		unused := first.TargetOffset == 0 && !a.pair.SharesTarget(first.Partition)
-		if seed.Idempotent() && unused && !a.cfg.AtLeastOnce {
+	}
+
+	rebuilt := seed != nil && seed.ProducerEpoch > 0 && !a.cfg.AtLeastOnce
+	if rebuilt {
+		// The rebuild left the partition empty, so it has no copies of an earlier mirror. The leader must search all of it.
+		first.ProducerStart = offsets.ProducerStart{}
+	}
+	if rebuilt && first.TargetOffset == 0 && !a.pair.SharesTarget(first.Partition) {
+		first.ProducerEpoch = seed.ProducerEpoch
+		first.ProducerStart.ProducerEpoch = seed.ProducerEpoch
+		if seed.Idempotent() {
 			first.ProducerID = seed.ProducerID
-			first.ProducerEpoch = seed.ProducerEpoch
 			return nil
 		}
 	}

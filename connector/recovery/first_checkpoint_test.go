@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
@@ -106,4 +107,30 @@ func TestResponseWithoutAClusterIDKeepsTheStoredID(t *testing.T) {
 		_, err = f.CheckClusters(t.Context(), ids[0], ids[1])
 		require.True(t, status.IsHalt(err), err)
 	}
+}
+
+func TestStaleBatchDoesNotPassForACopyAfterARebuild(t *testing.T) {
+	t.Parallel()
+	start := func(f *fixture) offsets.Checkpoint {
+		seed := f.store(func(c *offsets.Checkpoint) {
+			*c = offsets.NotStarted(c.Partition)
+			c.Fingerprint = offsets.SeedFingerprint
+			c.ProducerEpoch = 3
+		})
+		result, err := f.Resolve(t.Context(), f.pair, []*Partition{{Source: seed.Partition}})
+		require.NoError(t, err)
+		require.Empty(t, result.Failures)
+		return f.load()
+	}
+
+	first := start(newFixture(t))
+	require.EqualValues(t, 3, first.ProducerEpoch)
+	first.ProducerStart = first.ProducerStartAfter(first)
+	require.True(t, first.HasProducer(first.ProducerID, 3))
+	require.False(t, first.HasProducer(first.ProducerID, 2))
+
+	written := newFixture(t)
+	written.produce(3)
+	require.NoError(t, written.broker.DeleteRecords("t", 0, 1))
+	require.Equal(t, []offsets.ForeignRange{{To: 3, Inexact: true, Unproven: true}}, start(written).ForeignRanges(0))
 }

@@ -213,7 +213,8 @@ func afterPadding(checkpoint offsets.Checkpoint, result padding.Result) offsets.
 	built := checkpoint.MapBuilder()
 	checkpoint.SourceOffset = from + result.Copied
 	checkpoint.TargetOffset = result.End
-	checkpoint.ProducerStart = offsets.NewProducerStart(result.End, -1) // the copies have the producer ID of the padding
+	checkpoint.ProducerStart.Offset = result.End // the copies have the producer ID of the padding
+	checkpoint.ProducerStart.LeaderEpoch = -1
 	checkpoint.LeaderEpoch = result.LeaderEpoch
 	checkpoint.AckedAt = time.Now() // the partition has held copied records now; see mayPad
 	checkpoint.Continuity = checkpoint.Continuity.Compacted(time.Now())

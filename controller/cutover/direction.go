@@ -185,7 +185,7 @@ func returnedAt(
 
 // storeCheckpoints gives the seeds a new producer ID, because the target may still have the producer state or the fence
 // from the last time that this direction mirrored the topics. A target topic that a rebuild has replaced has neither, so
-// its seeds keep their producer IDs. replaced may be nil.
+// its seeds get the next producer epoch. replaced may be nil.
 func (d *localDirection) storeCheckpoints(
 	ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets,
 ) (err error) {
@@ -213,8 +213,8 @@ func (d *localDirection) storeCheckpoints(
 		}
 		if old, exists := stored[p]; exists {
 			requests[i].Old = &old
-			if !d.env.cfg.AtLeastOnce && replaced.covers(&old) {
-				requests[i].Next = boundary.InNextEpoch(seeds[i], &old)
+			if _, rebuilt := replaced[p.Topic]; rebuilt && !d.env.cfg.AtLeastOnce {
+				requests[i].Next = boundary.InNextEpoch(seeds[i], &old, replaced.covers(&old))
 			}
 		}
 	}

@@ -435,7 +435,7 @@ func fullCopySeeds(active *logscan.Snapshot, topic string, knownPartitions int) 
 }
 
 // replacedTargets has the old IDs of the topics that a rebuild has deleted and created again on the present standby, by
-// their names on the active cluster.
+// their names on the active cluster. The other topics that are missing or empty there have the zero ID.
 type replacedTargets map[string]route.TopicID
 
 func replacedTargetsOf(rebuild *check.Rebuild) replacedTargets {
@@ -444,6 +444,8 @@ func replacedTargetsOf(rebuild *check.Rebuild) replacedTargets {
 		present := rebuild.Standby.Topics[topic.OnStandby].ID
 		if topic.Saved.Deleted() && !present.IsZero() && topic.Saved.Created == present {
 			replaced[topic.OnActive] = topic.Saved.ID
+		} else if rebuild.Standby.Empty(topic.OnStandby) {
+			replaced[topic.OnActive] = route.TopicID{}
 		}
 	}
 	return replaced
@@ -452,8 +454,8 @@ func replacedTargetsOf(rebuild *check.Rebuild) replacedTargets {
 // covers reports whether a checkpoint describes one of the deleted topics, or is the seed of an earlier attempt. The
 // producer ID of any other checkpoint may come from a cluster that was replaced, and may now belong to an application.
 func (r replacedTargets) covers(c *offsets.Checkpoint) bool {
-	deleted, found := r[c.Partition.Topic]
-	return found && (c.TargetTopicID == deleted || c.IsSeed() && c.SourceOffset < 0)
+	deleted := r[c.Partition.Topic]
+	return !deleted.IsZero() && (c.TargetTopicID == deleted || c.IsSeed() && c.SourceOffset < 0)
 }
 
 // progressOf returns the state of a new copy that has to reach the present end of a topic of the active cluster.

@@ -222,7 +222,7 @@ func expectedDenial(err error, idempotent bool) bool { return readDenied(err) &&
 
 // mayBeCopy reports whether a target batch after a checkpoint can hold the source records that follow the checkpoint.
 func mayBeCopy(c *offsets.Checkpoint, b batch.Batch) bool {
-	return b.ProducerID() == c.ProducerID && (c.Idempotent() || !c.Clean && c.SourceOffset >= 0)
+	return c.HasProducer(b.ProducerID(), b.ProducerEpoch()) && (c.Idempotent() || !c.Clean && c.SourceOffset >= 0)
 }
 
 // recordsAfter returns the number of records from a checkpoint to the end of a batch of its producer epoch.

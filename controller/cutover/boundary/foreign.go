@@ -48,7 +48,7 @@ func (c *Cluster) ForeignGaps(
 	if err != nil {
 		return nil, nil, err
 	}
-	if ranges, err = narrowUnproven(ctx, log, part.Checkpoint.ProducerID, ranges); err != nil {
+	if ranges, err = narrowUnproven(ctx, log, &part.Checkpoint, ranges); err != nil {
 		return nil, nil, err
 	}
 
@@ -95,7 +95,7 @@ func (p *CutPartition) FullySearched(start route.Offset) bool {
 // narrowUnproven replaces each unproven range with the batches of other producers in it. If an open transaction begins in
 // the range, the rest cannot be read and stays in the result.
 func narrowUnproven(
-	ctx context.Context, log logscan.Log, producerID int64, ranges []offsets.ForeignRange,
+	ctx context.Context, log logscan.Log, checkpoint *offsets.Checkpoint, ranges []offsets.ForeignRange,
 ) (narrowed []offsets.ForeignRange, err error) {
 	for _, foreign := range ranges {
 		if !foreign.Unproven {
@@ -105,7 +105,7 @@ func narrowUnproven(
 
 		var others route.Ranges
 		err = log.Each(ctx, foreign.From, min(foreign.To, foreign.From+maxUnprovenOffsets), func(b batch.Batch) (bool, error) {
-			if b.ProducerID() != producerID {
+			if !checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()) {
 				others = others.With(route.Range{From: max(foreign.From, b.BaseOffset()), To: min(foreign.To, b.NextOffset())})
 			}
 			return true, nil
@@ -135,7 +135,7 @@ func kindOf(
 	err = log.Each(ctx, foreign.From, foreign.To, func(b batch.Batch) (bool, error) {
 		copies += int64(min(foreign.To, b.NextOffset()) - max(foreign.From, b.BaseOffset()))
 		switch {
-		case !checkpoint.Idempotent() || b.ProducerID() != checkpoint.ProducerID:
+		case !checkpoint.Idempotent() || !checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()):
 			kind = offsets.GapForeign
 		case copies > foreign.Copies:
 			kind = offsets.GapSurplus

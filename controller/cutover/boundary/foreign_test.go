@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -34,4 +35,24 @@ func TestInexactEntriesAndOtherProducerIDsHideReplacedCopies(t *testing.T) {
 	part.Checkpoint.ProducerStart = offsets.NewProducerStart(25, -1)
 	require.False(t, part.ShowsRegrowth(24))
 	require.True(t, part.ShowsRegrowth(25))
+}
+
+// The source log starts at offset 100, so the offset map alone would allow 100 copies before the first known one.
+func TestBatchFromBeforeARebuildIsAKnownGap(t *testing.T) {
+	t.Parallel()
+	p := numbered(0)
+	target := embeddedLogs(t, 1)
+	require.NoError(t, target.send(p, batch.Producer{ID: 7}, testRecord{1, 1}))
+	require.NoError(t, target.send(p, batch.Producer{ID: 7, Epoch: 1}, testRecord{1, 1}))
+	var built offsets.MapBuilder
+	built.MoveTo(100, 0)
+	built.Add(100, 1, 1)
+	c := offsets.Checkpoint{Partition: p, SourceOffset: 101, TargetOffset: 2, ProducerID: 7, ProducerEpoch: 1, Sequence: 1}
+
+	for firstEpoch, want := range map[int16]int{0: 0, 1: 1} {
+		c.ProducerStart.ProducerEpoch = firstEpoch
+		endings, failed := FindEndings(t.Context(), target.Cluster, []CutPartition{{Checkpoint: c.WithMap(&built), Target: p}})
+		require.Empty(t, failed)
+		require.Len(t, endings[p].Gaps, want)
+	}
 }

@@ -67,15 +67,26 @@ func (b *Boundary) UndoSeed(targetEnd route.Offset) offsets.Checkpoint {
 	return seed.WithMap(&built)
 }
 
-// InNextEpoch returns a FullCopySeed that continues the producer ID of the checkpoint of a deleted target topic.
+// InNextEpoch returns a FullCopySeed with a higher producer epoch than the checkpoint from before a rebuild.
 //
 // A frozen worker can still have that checkpoint, and a Produce request names its topic without an ID. The new topic would
 // accept the worker's batches in the same epoch, and also next to another producer ID. It rejects them once it has a batch
 // of a higher epoch (KIP-98). Unlike a fence marker, that takes no offset. Until then, the owners stay listed.
-func InNextEpoch(seed offsets.Checkpoint, old *offsets.Checkpoint) offsets.Checkpoint {
-	if old.Idempotent() && old.ProducerEpoch < wire.FenceEpoch-1 {
+//
+// Unless keepID is set, the next worker chooses the producer ID. That is usually the route's ID, which any earlier owner may
+// have used. In that owner's epoch, the broker could drop a new batch as a duplicate of an old one.
+func InNextEpoch(seed offsets.Checkpoint, old *offsets.Checkpoint, keepID bool) offsets.Checkpoint {
+	newest := old.ProducerEpoch
+	for _, owner := range old.Owners.List() {
+		newest = max(newest, owner.ProducerEpoch)
+	}
+	if newest < 0 || newest >= wire.FenceEpoch-1 {
+		return seed
+	}
+
+	seed.ProducerEpoch = newest + 1
+	if keepID && old.Idempotent() {
 		seed.ProducerID = old.ProducerID
-		seed.ProducerEpoch = old.ProducerEpoch + 1
 		seed.Owners = old.Owners
 	}
 	return seed
