@@ -119,6 +119,31 @@ func (g Gap) Without(others []Gap) (parts []Gap) {
 	return []Gap{g}
 }
 
+// AfterTruncation corrects the gaps of a topic after the log of lost was truncated at lost.From. New records reuse the
+// offsets from there on. That part of a gap still reports the loss, but is inexact. If it is accepted, it is removed,
+// because the acceptance must not cover the new records.
+func AfterTruncation(known []Gap, lost Gap) (corrected []Gap) {
+	end := lost.From
+	for _, gap := range known {
+		if !gap.sameLog(lost) || end < 0 || gap.To <= end {
+			corrected = append(corrected, gap)
+			continue
+		}
+
+		if gap.From < end {
+			kept := gap
+			kept.To = end
+			corrected = append(corrected, kept)
+		}
+		if gap.Accepted.IsZero() {
+			gap.From = max(gap.From, end)
+			gap.Inexact = true
+			corrected = append(corrected, gap)
+		}
+	}
+	return corrected
+}
+
 // joinGaps joins adjacent gaps, and then the nearest gaps until the limit is kept. It works in place.
 func joinGaps(all []Gap) []Gap {
 	slices.SortStableFunc(all, func(a, b Gap) int { return cmp.Or(compareLogs(a, b), cmp.Compare(a.From, b.From)) })

@@ -126,6 +126,9 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if err = d.loosenGaps(ctx); err != nil {
 		return err
 	}
+	if err = d.truncateTargetGaps(ctx); err != nil {
+		return err
+	}
 	if err = d.storeSurplus(ctx); err != nil {
 		return err
 	}

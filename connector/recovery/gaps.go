@@ -38,6 +38,10 @@ func (d *decision) lostGap(kept route.Offset) offsets.Gap {
 
 // storeResetGaps stores the ranges that a reset leaves without a copy. was is the source offset that copying had reached.
 func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
+	if err := d.truncateSourceGaps(ctx, d.at.SourceOffset-d.sourceLost); err != nil {
+		return err
+	}
+
 	// Records that were in flight after the checkpoint may be on the target.
 	skipped := offsets.Gap{
 		Kind:    offsets.GapSkipped,
@@ -186,6 +190,39 @@ func (d *decision) copiesAfterCheckpoint(ctx context.Context, from route.Offset)
 		return route.Range{From: log.Start, To: log.End}, nil
 	}
 	return route.Range{}, nil
+}
+
+// truncateSourceGaps corrects the known gaps if the source has lost offsets before the checkpoint. kept is the offset at
+// which the loss starts. Call it before storing a gap of the new records, because an old gap would cover that gap.
+func (d *decision) truncateSourceGaps(ctx context.Context, kept route.Offset) error {
+	if kept >= d.at.SourceOffset {
+		return nil
+	}
+	return d.truncateGaps(ctx, offsets.Gap{TopicID: d.at.SourceTopicID, Partition: d.source.Partition, From: kept})
+}
+
+// truncateTargetGaps corrects the known gaps if the target ends before the checkpoint. It keeps the gaps before the log end
+// offset, because the leader may have found them after the loss.
+func (d *decision) truncateTargetGaps(ctx context.Context) error {
+	if d.next.TargetOffset >= d.at.TargetOffset || d.at.TargetPartition() != d.target.Partition {
+		return nil
+	}
+	return d.truncateGaps(ctx, offsets.Gap{
+		OnTarget:  true,
+		TopicID:   d.next.TargetTopicID,
+		Partition: d.target.Partition,
+		From:      d.next.TargetOffset,
+	})
+}
+
+func (d *decision) truncateGaps(ctx context.Context, lost offsets.Gap) error {
+	err := offsets.ChangeGaps(ctx, d.deps.Store, []string{d.source.Topic}, func(_ string, known []offsets.Gap) []offsets.Gap {
+		return offsets.AfterTruncation(known, lost)
+	})
+	if err != nil {
+		return offsets.WrapError("handle a log truncation", err)
+	}
+	return nil
 }
 
 // loosenGaps marks the known gaps after d.next as inexact if the checkpoint moves back, because their offsets are about to

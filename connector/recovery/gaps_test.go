@@ -127,6 +127,60 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 	}
 }
 
+// Each cluster has a gap at the offsets 6 to 11. The checkpoint is at offset 14, and a truncated log ends at offset 10.
+func TestOldGapDoesNotHideRecordsAtReusedOffsets(t *testing.T) {
+	t.Parallel()
+	accepted := time.Unix(1, 0).UTC()
+	skipped := func(to route.Offset) offsets.Gap {
+		return offsets.Gap{Kind: offsets.GapSkipped, From: 6, To: to, Accepted: accepted}
+	}
+	foreign := func(to route.Offset) offsets.Gap {
+		return offsets.Gap{Kind: offsets.GapForeign, OnTarget: true, From: 6, To: to, Accepted: accepted}
+	}
+	for name, row := range map[string]struct {
+		restart mirror.EpochBump
+		reset   bool
+		want    []offsets.Gap
+	}{
+		"no truncation":    {restart: mirror.EpochBump{Cause: mirror.Uncounted}, want: []offsets.Gap{skipped(12), foreign(12)}},
+		"source truncated": {restart: mirror.EpochBump{Cause: mirror.Diverged, At: 10}, want: []offsets.Gap{skipped(10), foreign(12)}},
+		"target truncated": {restart: mirror.EpochBump{Cause: mirror.Lost, End: 10}, want: []offsets.Gap{skipped(12), foreign(10)}},
+		"reset after both": {reset: true, want: []offsets.Gap{skipped(10), foreign(10)}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t)
+			f.deps.Events.SetStore(f.deps.Store, 10)
+			f.produce(10)
+			at := f.store(func(c *offsets.Checkpoint) {
+				c.SourceOffset = 14
+				c.TargetOffset = 14
+				c.Sequence = 14
+				c.LeaderEpoch = 0
+			})
+			require.NoError(t, offsets.AddGaps(t.Context(), f.deps.Store, map[string][]offsets.Gap{"t": {skipped(12), foreign(12)}}))
+
+			row.restart.ProducerID = at.ProducerID
+			d := f.decision(at, row.restart)
+			if row.reset {
+				to, err := route.ParseOffsetSpec("latest")
+				require.NoError(t, err)
+				d.part.Reset.Store(&ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
+			}
+			require.NoError(t, d.decide(t.Context()))
+
+			stored, err := offsets.Gaps(f.deps.Store).Load(t.Context())
+			require.NoError(t, err)
+			require.Subset(t, stored["t"], row.want)
+			for _, gap := range stored["t"] {
+				if !gap.Accepted.IsZero() {
+					require.Contains(t, row.want, gap)
+				}
+			}
+		})
+	}
+}
+
 // The target has lost the copies from offset 7 on, and has stored a later batch at the offsets 7 to 9.
 func TestConsumerDoesNotSkipRecordsAfterALossThatWasNotCommitted(t *testing.T) {
 	t.Parallel()

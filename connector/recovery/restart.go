@@ -40,7 +40,7 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 				"the source log has diverged; copying resumed at the first offset that differs. "+
 					"Records that the source has lost remain on the target",
 				restart.Reason).Range(restart.At, d.at.SourceOffset-1))
-			return nil
+			return d.truncateSourceGaps(ctx, restart.At)
 		}
 	case mirror.CopyAgain: // the policy is to copy the whole source log again
 		first, err := d.sourceOffset(ctx, wire.AtStart)
@@ -51,7 +51,7 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 		d.next.SourceMarks = route.LogMarks{}
 		if first < d.at.SourceOffset {
 			d.emitWhenStored(d.recopyEvent(restart.Reason))
-			return nil
+			return d.truncateSourceGaps(ctx, d.at.SourceOffset-d.sourceLost)
 		}
 	case mirror.RecordSkipped, mirror.RecordsDeleted, mirror.ProducerIDForgotten:
 		return d.restartAtCheckpoint(ctx, restart)

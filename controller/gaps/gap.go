@@ -75,29 +75,14 @@ func WithoutCopied(gaps []offsets.Gap, seed *offsets.Checkpoint) []offsets.Gap {
 }
 
 // WithReusedOffsets corrects the gaps on the target for a direction that starts at a seed. A gap extends past the seed only
-// if the target has lost the end of its log, and new copies then get those offsets. That part of the gap still reports the
-// loss, but is inexact. If it is accepted, it is removed, because the acceptance must not cover later records.
-func WithReusedOffsets(gaps []offsets.Gap, seed *offsets.Checkpoint) (corrected []offsets.Gap) {
-	end := seed.TargetOffset
-	for _, gap := range gaps {
-		sameLog := gap.OnTarget && gap.Partition == seed.TargetPartition() && !gap.TopicID.Differs(seed.TargetTopicID)
-		if !sameLog || end < 0 || gap.To <= end {
-			corrected = append(corrected, gap)
-			continue
-		}
-
-		if gap.From < end {
-			kept := gap
-			kept.To = end
-			corrected = append(corrected, kept)
-		}
-		if gap.Accepted.IsZero() {
-			gap.From = max(gap.From, end)
-			gap.Inexact = true
-			corrected = append(corrected, gap)
-		}
-	}
-	return corrected
+// if the target has lost the end of its log, and new copies then get those offsets.
+func WithReusedOffsets(gaps []offsets.Gap, seed *offsets.Checkpoint) []offsets.Gap {
+	return offsets.AfterTruncation(gaps, offsets.Gap{
+		OnTarget:  true,
+		TopicID:   seed.TargetTopicID,
+		Partition: seed.TargetPartition(),
+		From:      seed.TargetOffset,
+	})
 }
 
 // Contains reports whether a stored gap has all offsets of a gap that a client has listed. A stranded tail can grow in
