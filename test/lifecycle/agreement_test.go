@@ -33,10 +33,24 @@ func (w *world) readForecast(kind string, s selection, accept []string) *forecas
 	}
 	read.dryRun = w.dryRun(kind, s, accept)
 	w.logf("the dry run has the blockers %v and the warnings %v", codesOf(read.dryRun.Blockers), codesOf(read.dryRun.Warnings))
-	if read.route != nil && len(w.faults) > 0 {
+	// The dry run syncs the groups and reads the inventory, which can end a limit.
+	mayHaveEnded := func(c condition) bool { return c.Failover == readyWithLimits && read.omits(c) }
+	if read.route != nil && (len(w.faults) > 0 || slices.ContainsFunc(read.route.conditions, mayHaveEnded)) {
 		read.route.conditions = withoutEnded(read.route.conditions, w.status().routes[s.route])
 	}
 	return read
+}
+
+// listed returns the codes of the dry run.
+func (f *forecast) listed() []string {
+	return codesOf(slices.Concat(f.dryRun.Blockers, f.dryRun.Warnings))
+}
+
+// omits reports whether the dry run lacks a condition that limits the readiness. failover_blocked only repeats the
+// blockers. A dry run probes the source itself, and a failover requires that the source is unreachable.
+func (f *forecast) omits(c condition) bool {
+	implied := c.Code == failoverBlocked || c.Code == "source_unreachable"
+	return c.Failover != "" && !implied && !slices.Contains(f.listed(), c.Code)
 }
 
 // withoutEnded removes the conditions that a later status no longer has. During a fault, a dry run takes several seconds,
@@ -76,14 +90,12 @@ func (w *world) checkAgreement(read *forecast, result cutoverResult) {
 		return
 	}
 
-	listed := codesOf(slices.Concat(read.dryRun.Blockers, read.dryRun.Warnings))
 	// The checks end at a cluster that the command needs and cannot reach. That blocker cannot be accepted.
 	unreachable := func(c condition) bool { return c.Code == "source_unreachable" || c.Code == "target_unreachable" }
 	complete := len(read.dryRun.Partitions) > 0 && !slices.ContainsFunc(read.dryRun.Blockers, unreachable)
 	for _, c := range read.route.conditions {
-		limits := c.Failover == notReady && c.Code != failoverBlocked // that condition only repeats the blockers
-		if limits && !slices.Contains(listed, c.Code) && complete && !w.concernsMovedTopics(c, read.selection) {
-			w.violate(12, "not-ready-but-not-in-plan/"+c.Code, read.topic, "the %s lists only %v: %s", read.kind, listed, c.Message)
+		if read.omits(c) && complete && !w.concernsMovedTopics(c, read.selection) {
+			w.violate(12, "not-ready-but-not-in-plan/"+c.Code, read.topic, "the %s lists only %v: %s", read.kind, read.listed(), c.Message)
 		}
 	}
 	if read.kind == failover {

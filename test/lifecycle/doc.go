@@ -34,7 +34,7 @@
 //     latest value of each key on the standby, apart from configured differences. A report of 0 missing offsets is true. The
 //     status reports no difference that does not exist, and calls no marker and no copy the record of another producer.
 //  12. While nothing changes, the status, the dry run and the command agree on whether a cutover is possible, and on its
-//     codes. The plan names everything that makes the route not ready. A run that never compares them fails.
+//     codes. The plan names everything that limits the readiness. A run that never compares them fails.
 //  13. Every journey can be finished. New topics have a copy after a migration, a standby can be retired while it is off, and
 //     a replaced source needs no restart. A stranded tail, a planned promote and another deployment raise no alarm.
 //
