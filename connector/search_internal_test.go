@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
@@ -35,5 +37,46 @@ func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
 		started := time.Now()
 		c.recovery.Wait()
 		require.Less(t, time.Since(started), requestTimeout/2, "the search has waited for its request timeout")
+	})
+}
+
+// The next start attempt of every topic waits until startTopic has returned.
+func TestHungLeaderEpochReadDoesNotDelayOtherTopics(t *testing.T) {
+	t.Parallel()
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		c, broker := idleWithBroker(t)
+		topic, part := assignOne(t, c, func(at *offsets.Checkpoint) {
+			at.Opened = false
+			at.Sequence = 0
+		})
+		var responds atomic.Bool
+		broker.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			broker.KeepControl()
+			return nil, nil, !responds.Load()
+		})
+		attempt := func() time.Duration {
+			started := time.Now()
+			topic.parts = []*partition{part}
+			require.NoError(t, c.starter.startTopic(t.Context(), topic))
+			return time.Since(started)
+		}
+		<-c.table.startRequests // from the assignment
+
+		require.LessOrEqual(t, attempt(), time.Second)
+		require.Zero(t, attempt(), "the read is still running")
+		<-c.table.startRequests
+		require.Zero(t, attempt(), "the read has timed out")
+		require.Zero(t, attempt(), "the read is retried")
+		require.Nil(t, part.lane)
+		require.Contains(t, part.reason, "read the leader epoch before offset 5")
+
+		<-c.table.startRequests
+		responds.Store(true)
+		retry := time.NewTicker(c.starter.maxBackoff)
+		defer retry.Stop()
+		for since := time.Now(); part.lane == nil; <-retry.C { // the client must first replace the hung connection
+			require.Less(t, time.Since(since), 4*requestTimeout, part.reason)
+			attempt()
+		}
 	})
 }

@@ -21,5 +21,6 @@
 //
 // LossChecker finds the running partitions whose target has lost records (target_loss.go).
 //
-// The only background goroutines are those of log searches (search.go). Resolver.Wait waits for them.
+// The only background goroutines are those of log searches (search.go) and leader epoch reads.
+// Resolver.Wait waits for them.
 package recovery

@@ -21,8 +21,13 @@ func newChosenStart(t *testing.T) (*fixture, func() Result) {
 		c.Sequence = 0
 		c.Fingerprint = (&attempt{Resolver: f.Resolver, pair: f.pair}).fingerprint(c.Partition)
 	})
+	parts := []*Partition{{Source: f.at.Partition}}
 	return f, func() Result {
-		result, err := f.Resolve(t.Context(), f.pair, []*Partition{{Source: f.at.Partition}})
+		result, err := f.Resolve(t.Context(), f.pair, parts)
+		if parts[0].leaderEpoch.pending != nil { // on a slow machine
+			f.Wait()
+			result, err = f.Resolve(t.Context(), f.pair, parts)
+		}
 		require.NoError(t, err)
 		return result
 	}

@@ -57,7 +57,7 @@ type Deps struct {
 	// DiscardSource discards a source partition's spill files. It also clears the data that detects a recreated source
 	// topic.
 	DiscardSource func(p route.Partition, reason string) error
-	// Wake requests another call of Resolve, because a background log search has finished. It must not block.
+	// Wake requests another call of Resolve, because a background log search or read has finished. It must not block.
 	Wake func()
 }
 
@@ -77,7 +77,8 @@ type Partition struct {
 	// NotPadded is the reason why the padding of the target partition ended early, or "". Resolve sets it.
 	NotPadded string
 
-	searches [searchKinds]*search
+	searches    [searchKinds]*search
+	leaderEpoch leaderEpochState
 }
 
 // Result is the outcome of Resolve.
@@ -106,6 +107,8 @@ type Resolver struct {
 	searchSlots chan struct{} // a semaphore that limits the number of concurrent log searches
 	searching   sync.WaitGroup
 
+	leaderEpochs *leaderEpochReader
+
 	mu        sync.Mutex // guards the maps
 	replaced  map[route.TopicID]bool
 	histories map[route.Partition]*history
@@ -126,12 +129,17 @@ func New(cfg Config, deps Deps) *Resolver {
 		searchSlots: make(chan struct{}, concurrentSearches),
 		replaced:    map[route.TopicID]bool{},
 		histories:   map[route.Partition]*history{},
+
+		leaderEpochs: &leaderEpochReader{source: deps.Source, wake: deps.Wake, slots: map[int32]chan struct{}{}},
 	}
 }
 
-// Wait waits for the background log searches to exit. A search is canceled when the context that was passed to Resolve
-// ends.
-func (r *Resolver) Wait() { r.searching.Wait() }
+// Wait waits for the background log searches and leader epoch reads to exit. They are canceled when the context that was
+// passed to Resolve ends.
+func (r *Resolver) Wait() {
+	r.searching.Wait()
+	r.leaderEpochs.running.Wait()
+}
 
 // Replaced reports whether a topic ID belongs to a topic that has since been recreated. A topic never gets an old ID
 // back, so a broker that returns such an ID has stale metadata.

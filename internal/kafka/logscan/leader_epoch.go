@@ -22,6 +22,12 @@ type LeaderEpoch struct {
 	Err   error
 }
 
+// NeedsLeaderEpoch reports whether MissingLeaderEpochs reads the leader epoch for a checkpoint.
+func NeedsLeaderEpoch(at *offsets.Checkpoint) bool {
+	// In an opened producer epoch, a takeover takes the leader epoch as proof that the copied records are unchanged.
+	return at.LeaderEpoch < 0 && at.SourceOffset > 0 && !at.Opened
+}
+
 // MissingLeaderEpochs reads the source's leader epoch for the checkpoints that have none, because their offset was not
 // reached by fetching. The result has an entry for each of them. A broker that does not respond until ctx ends fails only
 // its own partitions.
@@ -31,8 +37,7 @@ func MissingLeaderEpochs(
 	var parts []route.Partition
 	missing := map[route.Partition]*offsets.Checkpoint{}
 	for i := range checkpoints {
-		// In an opened producer epoch, a takeover takes the leader epoch as proof that the copied records are unchanged.
-		if at := &checkpoints[i]; at.LeaderEpoch < 0 && at.SourceOffset > 0 && !at.Opened {
+		if at := &checkpoints[i]; NeedsLeaderEpoch(at) {
 			parts = append(parts, at.Partition)
 			missing[at.Partition] = at
 		}
