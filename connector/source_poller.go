@@ -59,8 +59,9 @@ func (s *sourcePoller) finishRecopies(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for p, end := range s.source.ConfirmedLogEnds(ctx, slices.Collect(maps.Keys(lanes))) {
-		if end == reached[p] {
-			lanes[p].FinishRecopy(end)
+		lanes[p].SetRecopyError(end.Err)
+		if end.Err == nil && end.Offset == reached[p] {
+			lanes[p].FinishRecopy(end.Offset)
 		}
 	}
 }

@@ -21,7 +21,9 @@ func TestEndOffsetOfAFormerLeaderIsNotConfirmed(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	parts := []route.Partition{{Topic: "t"}}
-	require.Equal(t, map[route.Partition]route.Offset{parts[0]: 0}, client.ConfirmedLogEnds(t.Context(), parts))
+	end := client.ConfirmedLogEnds(t.Context(), parts)[parts[0]]
+	require.NoError(t, end.Err)
+	require.Zero(t, end.Offset)
 
 	// Only the successor knows of its election. The former leader still responds to ListOffsets.
 	successor := (source.LeaderFor("t", 0) + 1) % 3
@@ -34,5 +36,5 @@ func TestEndOffsetOfAFormerLeaderIsNotConfirmed(t *testing.T) {
 		source.KeepControl()
 		return response, nil, source.CurrentNode() == successor
 	})
-	require.Empty(t, client.ConfirmedLogEnds(t.Context(), parts))
+	require.ErrorContains(t, client.ConfirmedLogEnds(t.Context(), parts)[parts[0]].Err, "the replica on broker")
 }

@@ -163,6 +163,13 @@ func (l *Lane) RecopyExhausted() (end route.Offset, exhausted bool) {
 	return l.in.position, l.recopyExhaustedLocked()
 }
 
+// SetRecopyError records why the source's log end offset could not be confirmed for FinishRecopy. nil clears the error.
+func (l *Lane) SetRecopyError(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.report.recopyError = err
+}
+
 // FinishRecopy ends the second copy at the result of RecopyExhausted. After that call, the caller must have proven that the
 // source log ends there. With an old end offset, groups would skip the records that only the first copy has.
 func (l *Lane) FinishRecopy(end route.Offset) {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"math"
 	"testing"
 
@@ -129,7 +130,11 @@ func TestGroupsLeaveTheFirstCopyWhenTheSourceHasNoMoreRecords(t *testing.T) {
 	require.Equal(t, offsets.Earlier, r.commit().Translate(109).Precision)
 	end, exhausted := r.lane.RecopyExhausted()
 	require.True(t, exhausted)
+	r.lane.SetRecopyError(errors.New("broker 2 is offline"))
+	require.Contains(t, r.lane.Status().LastError, "broker 2 is offline")
+	require.Empty(t, r.lane.Status().Conditions)
 	r.lane.FinishRecopy(end)
+	require.Empty(t, r.lane.Status().LastError)
 	r.requireExact(map[route.Offset]route.Offset{108: 10, 109: 11})
 
 	r.feed(110, batchSpec{base: 109, numbers: []int{109}})

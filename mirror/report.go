@@ -29,11 +29,12 @@ type reporter struct {
 	source route.Partition
 	log    *events.Log
 
-	conditions condition
-	deleted    span // the range of deleted source offsets in the latest source_truncated event
-	purged     bool // the deleted range at the fetch position was purged, so it is no loss
-	lastError  string
-	note       string // describes the records that the lane has skipped
+	conditions  condition
+	deleted     span // the range of deleted source offsets in the latest source_truncated event
+	purged      bool // the deleted range at the fetch position was purged, so it is no loss
+	lastError   string
+	recopyError error  // see Lane.SetRecopyError
+	note        string // describes the records that the lane has skipped
 
 	// The fetch side and the send side halt and recover independently. Lane.noteProgressLocked ends both halts.
 	sourceHalt, targetHalt halt

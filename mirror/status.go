@@ -29,7 +29,7 @@ func (l *Lane) Status() status.Partition {
 	report.TargetEnd = c.TargetOffset
 	report.UnexpectedEnd = l.pos.offsets.unexpectedEnd
 	report.BytesPerSecond = l.meter.meanAt(now)
-	report.LastError = l.report.lastError
+	report.LastError = l.lastErrorLocked()
 	if !c.Continuity.Complete() {
 		report.Continuity = c.Continuity
 	}
@@ -267,4 +267,13 @@ func (l *Lane) SourceOffsets() route.LogOffsets {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.in.reportedOffsets()
+}
+
+// lastErrorLocked returns the lane's latest error, or else the reason why its second copy cannot end. That reason is not a
+// condition, because copying continues and a restart of a source broker can cause it.
+func (l *Lane) lastErrorLocked() string {
+	if l.report.lastError != "" || l.report.recopyError == nil || !l.recopyExhaustedLocked() {
+		return l.report.lastError
+	}
+	return "translated offsets stay earlier until the source's log end offset is confirmed: " + l.report.recopyError.Error()
 }

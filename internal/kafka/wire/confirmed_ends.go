@@ -1,11 +1,16 @@
 package wire
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -14,16 +19,22 @@ import (
 // confirmTimeout limits how long a replica that does not respond delays the partitions of other brokers.
 const confirmTimeout = 5 * time.Second
 
+var errOtherLeadership = errors.New("its metadata has another leader or other replicas")
+
 // ConfirmedLogEnds returns log end offsets that cannot be out of date: they follow each record that a consumer has read
-// before the call, unless the cluster has lost that record. It omits the partitions for which it cannot prove that.
+// before the call, unless the cluster has lost that record. If it cannot prove that, the partition's entry has an error.
 //
 // EndOffsets does not guarantee this. A former leader responds until it learns of the election, which can take any time.
 // Its successor was one of its replicas, so every replica must confirm the leader. The high watermark of a new leader can
 // also lag, and a broker before KIP-207 returns it anyway. The log end offset does not lag.
-func (c *Client) ConfirmedLogEnds(ctx context.Context, parts []route.Partition) map[route.Partition]route.Offset {
+func (c *Client) ConfirmedLogEnds(ctx context.Context, parts []route.Partition) map[route.Partition]ListedOffset {
 	leaders, metadata, err := c.FindLeaders(ctx, parts)
+	ends := make(map[route.Partition]ListedOffset, len(parts))
+	for _, p := range parts { // the entry is replaced if the partition has a leader
+		ends[p] = ListedOffset{Offset: route.NoOffset, Err: cmp.Or[error](err, kerr.LeaderNotAvailable)}
+	}
 	if err != nil {
-		return nil
+		return ends
 	}
 	byReplica := map[int32][]route.Partition{}
 	for p := range leaders {
@@ -36,12 +47,15 @@ func (c *Client) ConfirmedLogEnds(ctx context.Context, parts []route.Partition) 
 	var wg sync.WaitGroup
 	for replica, hosted := range byReplica {
 		wg.Go(func() {
-			topics := c.topicsKnownTo(ctx, replica, hosted)
+			topics, err := c.topicsKnownTo(ctx, replica, hosted)
+			unconfirmed := fmt.Errorf("the replica on broker %d has not confirmed the leader: %w",
+				replica, cmp.Or(err, errOtherLeadership))
 			mu.Lock()
 			defer mu.Unlock()
 			for _, p := range hosted {
 				if !sameLeadership(metadata.Topics[p.Topic], topics[p.Topic], p.Partition) {
 					delete(leaders, p)
+					ends[p] = ListedOffset{Offset: route.NoOffset, Err: unconfirmed}
 				}
 			}
 		})
@@ -49,17 +63,14 @@ func (c *Client) ConfirmedLogEnds(ctx context.Context, parts []route.Partition) 
 	wg.Wait()
 
 	listed, _ := c.ListOffsets(ctx, leaders, AtLogEnd, false) // each entry has its error
-	ends := make(map[route.Partition]route.Offset, len(listed))
-	for p, end := range listed {
-		if end.Err == nil {
-			ends[p] = end.Offset
-		}
-	}
+	maps.Copy(ends, listed)
 	return ends
 }
 
-// topicsKnownTo returns one broker's metadata for the topics of some partitions, or nil if the request fails.
-func (c *Client) topicsKnownTo(ctx context.Context, broker int32, parts []route.Partition) map[string]TopicMetadata {
+// topicsKnownTo returns one broker's metadata for the topics of some partitions.
+func (c *Client) topicsKnownTo(
+	ctx context.Context, broker int32, parts []route.Partition,
+) (map[string]TopicMetadata, error) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
@@ -68,7 +79,7 @@ func (c *Client) topicsKnownTo(ctx context.Context, broker int32, parts []route.
 	}
 	resp, err := request[*kmsg.MetadataResponse](ctx, c, broker, req)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 
 	topics := map[string]TopicMetadata{}
@@ -77,7 +88,7 @@ func (c *Client) topicsKnownTo(ctx context.Context, broker int32, parts []route.
 			topics[*t.Topic] = c.topicMetadata(t)
 		}
 	}
-	return topics
+	return topics, nil
 }
 
 // sameLeadership reports whether two descriptions of a topic agree on the leader and the replicas of a partition.
