@@ -77,7 +77,7 @@ func (w *world) noteErasedKeys(t *topic, s *site, before *replica) {
 			continue
 		}
 		for _, older := range w.recordsOfKey(newer) {
-			if older.compactedOn == s {
+			if slices.Contains(older.compactedOn, s) {
 				t.erased[copyID{older, before.id}] = true
 			}
 		}

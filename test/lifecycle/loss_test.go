@@ -48,6 +48,10 @@ func (h holding) hasOriginal() bool {
 	return slices.ContainsFunc(h.copies, func(c storedCopy) bool { return !c.restamped })
 }
 
+func (h holding) isOn(s *site) bool {
+	return slices.ContainsFunc(h.copies, func(c storedCopy) bool { return c.site == s })
+}
+
 // storedCopy is the place of a record.
 type storedCopy struct {
 	site      *site
@@ -155,7 +159,7 @@ func (w *world) checkLosses(t *topic) {
 			switch {
 			case slices.Contains(now.copies, c):
 			case w.wasCompacted(t, id, c):
-				w.records[id].compactedOn = c.site
+				w.records[id].compactedOn = append(w.records[id].compactedOn, c.site)
 				now.since = time.Now()
 			case c.site == t.removedOn:
 				now.since = time.Now()
@@ -167,6 +171,9 @@ func (w *world) checkLosses(t *topic) {
 			}
 		}
 
+		if r := w.records[id]; r != nil { // a cluster may still have a duplicate, or may have a new copy
+			r.compactedOn = slices.DeleteFunc(r.compactedOn, now.isOn)
+		}
 		t.holdings[id] = now
 		switch {
 		case len(destroyed.copies) == 0 || time.Since(before.since) <= raceWindow:
@@ -200,7 +207,8 @@ func (w *world) wasCompacted(t *topic, id string, c storedCopy) bool {
 // already. That is no loss if both topics are compacted.
 func (w *world) isSuperseded(t *topic, id string, c storedCopy) bool {
 	r := w.records[id]
-	return r != nil && r.copied && r.compactedOn == c.site.other && t.on[c.site].id != c.topicID && t.compactedIDs[c.topicID]
+	compacted := r != nil && r.copied && slices.Contains(r.compactedOn, c.site.other)
+	return compacted && t.on[c.site].id != c.topicID && t.compactedIDs[c.topicID]
 }
 
 // isIntended reports whether a user has chosen the current value of a config, on a topic or in the route's configuration.

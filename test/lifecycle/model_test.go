@@ -65,7 +65,7 @@ type record struct {
 	timestamp   time.Time     // on its origin, once the oracle has read it there
 	age         time.Duration // of the timestamp that the producer has set
 	deleted     time.Time     // when the first tombstone for it was written
-	compactedOn *site         // the cluster whose log cleaner has removed it last, or nil
+	compactedOn []*site       // the clusters whose log cleaners have removed their last copy of it
 	tombstone   bool
 	private     bool // it has the header that the filter drops
 	large       bool // it exceeds the size limit of the cluster b
