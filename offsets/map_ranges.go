@@ -100,7 +100,7 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 	skipped := int64(0) // the source offsets without records that directly precede the segment
 	initial := int64(0) // the target had at most this many offsets at the start
 	begun := false
-	ownFrom := int64(c.ProducerStart.Offset) // earlier copies may have other producer IDs
+	ownFrom := c.ownCopiesFrom()
 	add := func(from, to int64, found ForeignRange) {
 		found.From = route.Offset(max(from, start))
 		found.To = route.Offset(to)
@@ -123,6 +123,9 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 		}
 		begun = begun || run.records > 0
 
+		if run.exact && (!begun || at.target < initial) { // the part of the hole after the start
+			add(max(at.target, ownFrom), at.target+hole, ForeignRange{Inexact: true, Unproven: true})
+		}
 		switch {
 		case hole == 0, !begun && run.exact:
 		case run.exact && run.count <= maxGaps:
@@ -131,7 +134,7 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 			}
 		case run.exact, begun && (run.target-run.source)*run.count > max(0, start-at.target, initial-at.target):
 			add(max(at.target, initial), end.target, ForeignRange{Inexact: true, Copies: skipped + end.source - at.source})
-		case c.Idempotent() && at.target+hole*run.count > ownFrom:
+		case at.target+hole*run.count > ownFrom:
 			add(max(at.target, ownFrom), end.target, ForeignRange{Inexact: true, Unproven: true})
 		}
 
@@ -142,6 +145,14 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []ForeignRange) {
 		at = end
 	}
 	return ranges
+}
+
+// ownCopiesFrom returns the target offset from which the producer ID identifies the copies.
+func (c Checkpoint) ownCopiesFrom() int64 {
+	if !c.Idempotent() {
+		return maxOffset
+	}
+	return int64(c.ProducerStart.Offset)
 }
 
 // beganOnEmptyTarget reports whether the target is known to have no copies of an earlier mirror or producer ID.

@@ -47,7 +47,18 @@ func TestForeignRangesOmitTheCopiesOfAnEarlierMirror(t *testing.T) {
 	t.Parallel()
 	var b MapBuilder
 	b.Add(90, 100, 5)
-	require.Empty(t, Checkpoint{SourceOffset: 95, TargetOffset: 105}.WithMap(&b).ForeignRanges(0))
+	c := Checkpoint{SourceOffset: 95, TargetOffset: 105, ProducerStart: NewProducerStart(100, -1)}.WithMap(&b)
+	require.Empty(t, c.ForeignRanges(0))
+}
+
+func TestForeignRecordBeforeTheFirstCopyIsSearched(t *testing.T) {
+	t.Parallel()
+	for _, records := range []route.Offset{0, 5} {
+		var b MapBuilder
+		b.Add(90, 3, int64(records))
+		c := Checkpoint{SourceOffset: 90 + records, TargetOffset: 3 + records}.WithMap(&b)
+		require.Equal(t, []ForeignRange{{From: 0, To: 3, Inexact: true, Unproven: true}}, c.ForeignRanges(0))
+	}
 }
 
 func TestForeignRangesIncludeWhatAnEarlierMirrorWritesAfterTheStart(t *testing.T) {

@@ -213,6 +213,7 @@ func (l *leader) load(ctx context.Context) error {
 	if err := l.env.registry.Load(ctx); err != nil {
 		return err
 	}
+	_ = l.env.watcher.Foreign.LoadProgress(ctx) // a failover does not need it, and watchStandby repeats a failed read
 
 	stored := l.env.own.snapshot()
 	hasHistory := len(stored.plans.All())+len(stored.Promoted)+len(stored.Returned) > 0

@@ -78,7 +78,7 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	for text, applies := range map[string]bool{
 		beforeStart:   start.Source > observed.Source.Of(p).Start,
 		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
-		unattributed:  started && (hadRecords || !part.FullySearched(targetStart)),
+		unattributed:  started && (hadRecords || !part.Exclusive()),
 		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0 || mayBeDeleted,
 		replaced:      started && mayBeReplaced(observed, p),
 		outlived:      started && deletedOnSource,

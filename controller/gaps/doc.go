@@ -5,6 +5,7 @@
 //     written to a standby.
 //   - StartComparer finds the records that the target has deleted before they expired.
 //   - Watcher and ForeignWatcher repeat the searches of Finder. Watcher reports the gaps that are not accepted to the status.
+//     ForeignWatcher spreads a long search over several checks, and stores the progress for the next leader.
 //   - Service lists, exports and accepts gaps for the API.
 //
 // A gap is stored before the cutover offsets that imply it, so a crash never leaves a missing record unreported.

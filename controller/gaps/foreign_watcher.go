@@ -27,12 +27,15 @@ import (
 type ForeignWatcher struct {
 	deps     Deps
 	regrowth regrowthDetector
+	progress *progressTable
 
 	mu       sync.Mutex
 	merged   map[string]bool               // the latest result of Deps.MergedTargets
 	mergedAt time.Time                     // when merged was read
 	examined map[route.Partition]candidate // what was read already
 	failures map[route.Partition]searchFailure
+	// unfinished has the partitions whose search had not ended at their latest observation.
+	unfinished map[route.Partition]bool
 }
 
 // failureTolerance is how long the periodic search of a partition may fail before the status shows it. A single failure is
@@ -111,7 +114,7 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	for name, known := range finder.Table.Known() {
 		written[name] = !all && hasForeign(known, before.Returned[name])
 	}
-	for _, p := range w.failedPartitions() { // only another search clears a failure
+	for _, p := range w.incompletePartitions() { // only another search clears their condition
 		written[p.Topic] = false
 	}
 	equal := w.deps.EqualKeys()
@@ -131,9 +134,27 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	if err != nil {
 		return err
 	}
-	return w.examineExcept(ctx, observed, failureTolerance, func(p route.Partition) bool {
+	err = w.examineExcept(ctx, observed, failureTolerance, func(p route.Partition) bool {
 		return written[p.Topic] && !slices.Contains(equal[p.Topic], p.Partition)
 	})
+	if all { // a list of the gaps is correct without stored progress
+		return err
+	}
+	return errors.Join(err, w.saveProgress(ctx, observed))
+}
+
+// LoadProgress reads how far the earlier leaders have searched.
+func (w *ForeignWatcher) LoadProgress(ctx context.Context) error { return w.progress.load(ctx) }
+
+func (w *ForeignWatcher) saveProgress(ctx context.Context, observed *observe.Observation) error {
+	var parts []boundary.CutPartition
+	for _, p := range observed.Partitions {
+		if describesTarget(observed, p) {
+			w.regrowth.recordProgress(observed, p)
+			parts = append(parts, observed.Cut(p))
+		}
+	}
+	return w.progress.save(ctx, parts, func(target route.Partition) route.Offset { return observed.Target.Of(target).Start })
 }
 
 // Examine is like Check, for the topics of an observation that has just been made. Search reports its failures at once.
@@ -153,12 +174,12 @@ func (w *ForeignWatcher) examineExcept(
 
 	candidates := candidatesOf(observed)
 	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { return omitted(p) })
+	searched := slices.Collect(maps.Keys(candidates))
 	unread, err := w.findForeign(ctx, observed, candidates)
 	failed := w.findReplaced(ctx, observed)
-	if tolerance > 0 { // a promote tolerates no failure, and does not wait for old elections
-		maps.Copy(failed, w.regrowth.checkSkipped(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
-			return w.store(ctx, observed.Promotions, found)
-		}))
+	if tolerance > 0 && err == nil { // a promote tolerates no failure, and does not wait for long ranges
+		searched = slices.DeleteFunc(searched, func(p route.Partition) bool { return unread[p] != nil })
+		maps.Copy(failed, w.searchLongRanges(ctx, observed, searched))
 	}
 	maps.Copy(failed, unread)
 	if err != nil {
@@ -188,15 +209,94 @@ func (w *ForeignWatcher) ExamineElections(ctx context.Context, observed *observe
 
 // findReplaced stores the gaps of replaced copies, and returns the errors by source partition.
 func (w *ForeignWatcher) findReplaced(ctx context.Context, observed *observe.Observation) map[route.Partition]error {
-	return w.regrowth.check(ctx, w.deps.Finder.Target, observed, func(found map[string][]offsets.Gap) error {
-		return w.store(ctx, observed.Promotions, found)
-	})
+	store := func(found map[string][]offsets.Gap) error { return w.store(ctx, observed.Promotions, found) }
+	failed := w.regrowth.check(ctx, w.deps.Finder.Target, observed, store)
+	for range maxPastElections {
+		w.regrowth.checkSkipped(ctx, w.deps.Finder.Target, observed, store, failed)
+	}
+	return failed
 }
 
-func (w *ForeignWatcher) failedPartitions() []route.Partition {
+// searchLongRanges continues the search of partitions whose short ranges findForeign has covered. It returns the errors by
+// source partition.
+func (w *ForeignWatcher) searchLongRanges(
+	ctx context.Context, observed *observe.Observation, partitions []route.Partition,
+) map[route.Partition]error {
+	shared := w.SharedTargets()
+	var due []boundary.CutPartition
+	from := map[route.Partition]boundary.Searched{}
+	for _, p := range partitions {
+		if !describesTarget(observed, p) || shared[observed.TargetOf(p).Topic] {
+			continue
+		}
+		part := observed.Cut(p)
+		end := part.SearchEnd(observed.Target)
+		from[p] = w.progress.of(&part.Checkpoint).Searched
+		var certain boundary.Searched
+		if from[p].LeaderEpoch == end.LeaderEpoch {
+			certain = from[p]
+		}
+		if len(part.Unsearched(observed.Target.Of(part.Target).Start, certain)) > 0 {
+			due = append(due, part)
+			continue
+		}
+		// When the offset map joins these entries later, the resulting range needs no search.
+		w.progress.change(&part.Checkpoint, func(row *progress) { row.Searched = end })
+	}
+	if len(due) == 0 {
+		return nil
+	}
+
+	steps, failed := w.deps.Finder.Target.ContinueSearch(ctx, due, observed.Target, from)
+	for i := range due {
+		p := due[i].Checkpoint.Partition
+		if failed[p] != nil {
+			continue
+		}
+		if err := w.storeStep(ctx, observed.Promotions, &due[i].Checkpoint, steps[p]); err != nil {
+			failed[p] = err
+		}
+	}
+	return failed
+}
+
+// storeStep stores the gaps of a step, and then advances the progress.
+func (w *ForeignWatcher) storeStep(
+	ctx context.Context, before *history.State, checkpoint *offsets.Checkpoint, step boundary.SearchStep,
+) error {
+	if len(step.Gaps) > 0 {
+		found := map[string][]offsets.Gap{checkpoint.Partition.Topic: step.Gaps}
+		if err := w.store(ctx, before, found); err != nil || len(found) == 0 { // store removes the topics of a cutover
+			return err
+		}
+	}
+	w.progress.change(checkpoint, func(row *progress) { row.Searched = step.Searched })
+	return nil
+}
+
+// remaining describes the work that later checks must do for a partition, or returns "".
+func (w *ForeignWatcher) remaining(observed *observe.Observation, p route.Partition) string {
+	if !describesTarget(observed, p) {
+		return ""
+	}
+	part := observed.Cut(p)
+	var count route.Offset
+	for _, r := range part.Unsearched(observed.Target.Of(part.Target).Start, w.progress.of(&part.Checkpoint).Searched) {
+		count += r.To - r.From
+	}
+	if count > 0 {
+		return fmt.Sprintf("the search for records of other producers is running (offsets left: %d)", count)
+	}
+	if elections := w.regrowth.remaining(observed, p); elections > 0 {
+		return fmt.Sprintf("the search for replaced copies is running (leader elections left: %d)", elections)
+	}
+	return ""
+}
+
+func (w *ForeignWatcher) incompletePartitions() []route.Partition {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Collect(maps.Keys(w.failures))
+	return slices.AppendSeq(slices.Collect(maps.Keys(w.failures)), maps.Keys(w.unfinished))
 }
 
 // setFailures replaces the failures of the observed topics.
@@ -225,12 +325,22 @@ func (w *ForeignWatcher) addFailuresLocked(failed map[route.Partition]error, tol
 
 // Search returns the parts of an observation that the searches have not covered. It does no I/O.
 func (w *ForeignWatcher) Search(observed *observe.Observation) observe.Search {
-	search := observe.Search{Failed: map[route.Partition]error{}, Unexamined: w.regrowth.unexamined(observed)}
+	search := observe.Search{Incomplete: map[route.Partition]string{}, Unexamined: w.regrowth.unexamined(observed)}
+	for _, p := range observed.Partitions {
+		if text := w.remaining(observed, p); text != "" {
+			search.Incomplete[p] = text
+		}
+	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	maps.DeleteFunc(w.unfinished, func(p route.Partition, _ bool) bool { return observed.Selects(p.Topic) })
+	for p := range search.Incomplete {
+		w.unfinished[p] = true
+	}
 	for p, failure := range w.failures {
 		if failure.reported {
-			search.Failed[p] = failure.err
+			search.Incomplete[p] = failure.err.Error()
 		}
 	}
 	return search
@@ -361,8 +471,8 @@ func endOfCopies(observed *observe.Observation, part *boundary.CutPartition) (en
 	if observe.Sending(reported) {
 		return reported.TargetEnd, sourceUp || part.Returned != nil
 	}
-	describesTarget := (halted || reported.Halt() == nil) && !part.Checkpoint.Padding.Active()
-	return part.Checkpoint.TargetOffset, sourceUp && describesTarget
+	current := (halted || reported.Halt() == nil) && !part.Checkpoint.Padding.Active()
+	return part.Checkpoint.TargetOffset, sourceUp && current
 }
 
 // haltedBySource reports whether the source log or one of its records has halted a partition. The checkpoint then still

@@ -19,8 +19,8 @@ import (
 const (
 	// outageDelay is the time after which the status of a partition shows an outage of the source.
 	outageDelay = 30 * time.Second
-	// maxPastElections limits the first check of a new leader, which does not know what its predecessor has examined.
-	// A promote may wait for that check. checkSkipped examines the older elections.
+	// maxPastElections is the number of latest elections that a new leader always examines. It also limits the older
+	// elections that each check examines if no progress was stored. A promote may wait for a check.
 	maxPastElections = 8
 	// partitionsPerRound is the number of partitions after which a check keeps its progress, because it may time out.
 	partitionsPerRound = 512
@@ -32,6 +32,7 @@ const (
 // state only avoids repeated requests. It is safe for concurrent use.
 type regrowthDetector struct {
 	observer *observe.Observer
+	progress *progressTable
 
 	mu   sync.Mutex
 	seen map[route.Partition]examined // by source partition
@@ -99,11 +100,13 @@ func (d *regrowthDetector) check(
 }
 
 // checkSkipped is like check, for the latest skipped election of each partition. Repeated calls reach the log start offset.
+// It omits the partitions in failed, and adds its own errors.
 func (d *regrowthDetector) checkSkipped(
 	ctx context.Context, target *boundary.Cluster, observed *observe.Observation, store func(map[string][]offsets.Gap) error,
-) map[route.Partition]error {
+	failed map[route.Partition]error,
+) {
 	due := d.skipped(observed)
-	failed := map[route.Partition]error{}
+	maps.DeleteFunc(due, func(p route.Partition, _ examined) bool { return failed[p] != nil })
 	for chunk := range slices.Chunk(slices.SortedFunc(maps.Keys(due), route.Partition.Compare), partitionsPerRound) {
 		var parts []boundary.CutPartition
 		epochs := map[route.Partition]int32{}
@@ -132,7 +135,6 @@ func (d *regrowthDetector) checkSkipped(
 			d.mu.Unlock()
 		}
 	}
-	return failed
 }
 
 // skipped returns the partitions in which a skipped election can have replaced offsets that the target retains.
@@ -150,6 +152,50 @@ func (d *regrowthDetector) skipped(observed *observe.Observation) map[route.Part
 		}
 	}
 	return due
+}
+
+// remaining returns the number of old elections that can have replaced copies, and that later checks must examine.
+func (d *regrowthDetector) remaining(observed *observe.Observation, p route.Partition) int32 {
+	checkpoint := observed.CheckpointOf(p)
+	target := observed.TargetOf(p)
+	d.mu.Lock()
+	state := d.seen[p]
+	d.mu.Unlock()
+	if !state.sameLog(observed, p) {
+		state = d.initial(&checkpoint, target, observed.Target.LeaderEpoch(target))
+	}
+	return state.remaining(&checkpoint, observed.Target.Of(target).Start)
+}
+
+// initial returns the state of a partition that this leader has not checked.
+func (d *regrowthDetector) initial(checkpoint *offsets.Checkpoint, target route.Partition, epoch int32) examined {
+	state := examined{target: target, topic: checkpoint.TargetTopicID, at: time.Now()}
+	old := epoch - maxPastElections
+	stored := d.progress.of(checkpoint).Elections
+	switch {
+	case old <= max(0, checkpoint.ProducerStart.LeaderEpoch):
+	case 0 < stored.LeaderEpoch && stored.LeaderEpoch <= epoch:
+		state.doneEpoch = min(old, stored.DoneEpoch)
+		state.skippedEpoch = stored.SkippedEpoch
+		state.coveredFrom = stored.CoveredFrom
+	default:
+		state.doneEpoch = old
+		state.skippedEpoch = old
+	}
+	return state
+}
+
+// recordProgress copies the state of a partition to the progress table, if the next leader would skip elections.
+func (d *regrowthDetector) recordProgress(observed *observe.Observation, p route.Partition) {
+	d.mu.Lock()
+	state := d.seen[p]
+	d.mu.Unlock()
+	if state.sameLog(observed, p) && state.leaderEpoch > maxPastElections {
+		checkpoint := observed.CheckpointOf(p)
+		d.progress.change(&checkpoint, func(row *progress) {
+			row.Elections = electionProgress{state.leaderEpoch, state.doneEpoch, state.skippedEpoch, state.coveredFrom}
+		})
+	}
 }
 
 // unexamined returns observe.Search.Unexamined.
@@ -227,6 +273,23 @@ func (e *examined) add(epoch int32, election boundary.Election) {
 	}
 }
 
+// remaining implements regrowthDetector.remaining. start is the log start offset of the target.
+func (e *examined) remaining(checkpoint *offsets.Checkpoint, start route.Offset) int32 {
+	producer := checkpoint.ProducerStart
+	count := max(0, e.skippedEpoch-max(0, producer.LeaderEpoch))
+	if producer.LeaderEpoch < 0 { // no batch before that offset can contradict the checkpoint
+		start = max(start, producer.Offset)
+	}
+	end := e.coveredFrom
+	if e.leaderEpoch == 0 && end == 0 && count > maxPastElections { // the first check has not run, and may not suffice
+		end = checkpoint.TargetOffset
+	}
+	if !checkpoint.Idempotent() || end <= start {
+		return 0
+	}
+	return count
+}
+
 // sameLog reports whether the state describes the present target log of a source partition.
 func (e *examined) sameLog(observed *observe.Observation, p route.Partition) bool {
 	return e.target == observed.TargetOf(p) && e.topic == observed.CheckpointOf(p).TargetTopicID
@@ -239,10 +302,12 @@ func (e *examined) sameSkipped(other examined) bool {
 
 // addSkipped records that the election of skippedEpoch was examined.
 func (e *examined) addSkipped(election boundary.Election, producer offsets.ProducerStart) {
+	if election.Pending && election.Start < e.coveredFrom { // check repeats it, because a later checkpoint can show a loss
+		e.doneEpoch = min(e.doneEpoch, e.skippedEpoch-1)
+	}
 	switch {
 	case election.Start < 0: // the broker does not know the older epochs either
 		e.skippedEpoch = 0
-	case election.Pending && election.Start < e.coveredFrom: // a later checkpoint can still show a loss
 	case e.skippedEpoch-1 <= max(0, producer.LeaderEpoch):
 		e.skippedEpoch = 0
 		e.coveredFrom = 0
@@ -254,10 +319,15 @@ func (e *examined) addSkipped(election boundary.Election, producer offsets.Produ
 
 // examinable reports whether a partition is mirroring, and whether its checkpoint describes the observed target log.
 func examinable(observed *observe.Observation, p route.Partition) bool {
+	return describesTarget(observed, p) && observed.Reported(p).State == status.StateMirroring
+}
+
+// describesTarget reports whether the checkpoint of a partition describes the observed target log.
+func describesTarget(observed *observe.Observation, p route.Partition) bool {
 	checkpoint, started := observed.Started(p)
 	target := observed.TargetOf(p)
-	mirroring := started && observed.Reported(p).State == status.StateMirroring && !observed.TargetLost(p)
-	return mirroring && target.Partition == checkpoint.TargetPartition() && observed.Target.Of(target).Err == nil
+	intact := started && !observed.TargetLost(p)
+	return intact && target.Partition == checkpoint.TargetPartition() && observed.Target.Of(target).Err == nil
 }
 
 // due returns the partitions that have an election to examine, each with the time of its previous check.
@@ -279,11 +349,7 @@ func (d *regrowthDetector) due(observed *observe.Observation) map[route.Partitio
 			continue // a concurrent check had newer metadata
 		}
 		if !sameLog || epoch < earlier.leaderEpoch {
-			earlier = examined{target: target, topic: checkpoint.TargetTopicID, at: time.Now()}
-			if skipped := epoch - maxPastElections; skipped > max(0, checkpoint.ProducerStart.LeaderEpoch) {
-				earlier.skippedEpoch = skipped
-				earlier.doneEpoch = skipped
-			}
+			earlier = d.initial(&checkpoint, target, epoch)
 			d.seen[p] = earlier
 		}
 		now := earlier

@@ -71,15 +71,18 @@ type report struct {
 
 // NewWatcher returns a Watcher. poll is the pause before it retries discovery.
 func NewWatcher(poll time.Duration, deps Deps) *Watcher {
+	searches := newProgressTable(deps.Finder.Table.store)
 	return &Watcher{
 		poll:       poll,
 		deps:       deps,
 		table:      deps.Finder.Table,
 		promotions: deps.Finder.Promotions,
 		Foreign: &ForeignWatcher{
-			deps:     deps,
-			regrowth: regrowthDetector{observer: deps.Observer, seen: map[route.Partition]examined{}},
-			failures: map[route.Partition]searchFailure{},
+			deps:       deps,
+			progress:   searches,
+			regrowth:   regrowthDetector{observer: deps.Observer, progress: searches, seen: map[route.Partition]examined{}},
+			failures:   map[route.Partition]searchFailure{},
+			unfinished: map[route.Partition]bool{},
 		},
 		reported: map[string]report{},
 	}

@@ -1015,7 +1015,7 @@
     None, unless this lasts. Then `causeway failover --to TARGET --dry-run --route ROUTE` shows what cannot be read.
   details: >-
     A new topic is compared within seconds. A leader that was elected during an outage of the source cannot compare the
-    logs, but it can fail over. If a partition is named, the search for records of other producers has failed there.
+    logs, but it can fail over. If a partition is named, the search for records of other producers is incomplete.
   failover: not ready
 - code: failover_blocked
   severity: info

@@ -608,15 +608,9 @@ func TestReportNamesElectionsThatCanHideALoss(t *testing.T) {
 				plan := m.checkpointed()
 				require.Equal(t, test.want, strings.Contains(fmt.Sprint(plan.Totals.NotCounted), "election"))
 
-				m.Stop() // the next leader examines the latest elections first
+				m.Stop()
 				m = w.run()
 				m.caughtUp()
-				require.Contains(t, fmt.Sprint(m.previewPromote().Totals.NotCounted), "election")
-
-				for range test.elections {
-					since := time.Now()
-					m.awaitVerdict(m.Route, func(*api.Status) bool { return time.Since(since) > 10*time.Second })
-				}
 				plan = m.do(cutover.Promote)
 				require.Equal(t, test.want, strings.Contains(fmt.Sprint(plan.Totals.NotCounted), "election"))
 				require.NotContains(t, codes(plan.Warnings), status.ClustersNotCompared)

@@ -2,7 +2,6 @@ package boundary
 
 import (
 	"context"
-	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -53,15 +52,7 @@ func (c *Cluster) ForeignGaps(
 	}
 
 	for _, foreign := range ranges {
-		gap := offsets.Gap{
-			Kind:      offsets.GapForeign,
-			OnTarget:  true,
-			TopicID:   part.Checkpoint.TargetTopicID,
-			Partition: part.Target.Partition,
-			From:      foreign.From,
-			To:        foreign.To,
-			Inexact:   foreign.Inexact,
-		}
+		gap := part.foreignGap(foreign)
 		kind := offsets.GapForeign
 		if len(gaps) < maxForeignRanges { // a busy producer must not delay a failover
 			if kind, err = kindOf(ctx, log, &part.Checkpoint, foreign); err != nil {
@@ -80,17 +71,21 @@ func (c *Cluster) ForeignGaps(
 	return gaps, undecided, nil
 }
 
-// maxUnprovenOffsets limits the search of an unproven range. In a thinned offset map, the range can cover most of the log,
-// and reading it would delay a failover. A search in the background would read it again after each change of the leader.
-const maxUnprovenOffsets = 1 << 14
-
-// FullySearched reports whether the search for records of other producers covers all of ForeignRanges. start is the log
-// start offset of the target.
-func (p *CutPartition) FullySearched(start route.Offset) bool {
-	return p.Exclusive() && !slices.ContainsFunc(p.ForeignRanges(start), func(r offsets.ForeignRange) bool {
-		return r.Unproven && r.To-r.From > maxUnprovenOffsets
-	})
+func (p *CutPartition) foreignGap(foreign offsets.ForeignRange) offsets.Gap {
+	return offsets.Gap{
+		Kind:      offsets.GapForeign,
+		OnTarget:  true,
+		TopicID:   p.Checkpoint.TargetTopicID,
+		Partition: p.Target.Partition,
+		From:      foreign.From,
+		To:        foreign.To,
+		Inexact:   foreign.Inexact,
+	}
 }
+
+// maxUnprovenOffsets limits what ForeignGaps reads of an unproven range. In a thinned offset map, the range can cover most
+// of the log, and reading it would delay a failover. ContinueSearch reads longer ranges in the background.
+const maxUnprovenOffsets = 1 << 14
 
 // narrowUnproven replaces each unproven range with the batches of other producers in it. If an open transaction begins in
 // the range, the rest cannot be read and stays in the result.

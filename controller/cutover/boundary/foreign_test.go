@@ -9,7 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-func TestLongUnprovenRangeIsNotFullySearched(t *testing.T) {
+func TestLongUnprovenRangeNeedsASearchToItsEnd(t *testing.T) {
 	t.Parallel()
 	const copied = 10
 	const end = copied + maxUnprovenOffsets + 1
@@ -18,8 +18,9 @@ func TestLongUnprovenRangeIsNotFullySearched(t *testing.T) {
 	built.MoveTo(2*end, end)
 	part := CutPartition{Checkpoint: offsets.Checkpoint{SourceOffset: 2 * end, TargetOffset: end}.WithMap(&built)}
 
-	require.False(t, part.FullySearched(0))
-	require.True(t, part.FullySearched(copied+1), "the target retains only as many offsets as are searched")
+	require.Len(t, part.Unsearched(0, Searched{To: end - 1}), 1)
+	require.Empty(t, part.Unsearched(0, Searched{To: end}))
+	require.Empty(t, part.Unsearched(copied+1, Searched{}), "the target retains only as many offsets as are searched")
 }
 
 func TestInexactEntriesAndOtherProducerIDsHideReplacedCopies(t *testing.T) {

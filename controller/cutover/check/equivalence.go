@@ -20,19 +20,19 @@ func Equivalent(observed *observe.Observation) finding.Set {
 		RebuildsComplete(observed),
 		Gaps(observed, finding.Fails),
 		LogStarts(observed),
-		failedSearches(observed),
+		incompleteSearches(observed),
 		targetTransactions(observed),
 		SamePartitions(observed),
 		Keys(observed),
 	)
 }
 
-// failedSearches reports the partitions that may have gaps which are not known.
-func failedSearches(observed *observe.Observation) (found finding.Set) {
-	failed := observed.Search.Failed
-	for _, p := range slices.SortedFunc(maps.Keys(failed), route.Partition.Compare) {
+// incompleteSearches reports the partitions that may have gaps which are not known.
+func incompleteSearches(observed *observe.Observation) (found finding.Set) {
+	reasons := observed.Search.Incomplete
+	for _, p := range slices.SortedFunc(maps.Keys(reasons), route.Partition.Compare) {
 		if observed.Selects(p.Topic) {
-			found.AddPartition(finding.Warns.On(status.ClustersNotCompared), p, failed[p].Error())
+			found.AddPartition(finding.Warns.On(status.ClustersNotCompared), p, reasons[p])
 		}
 	}
 	return found

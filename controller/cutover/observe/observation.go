@@ -40,8 +40,9 @@ func TargetsOf(topics map[string]Topic) (targets []string) {
 
 // Search describes the limits of the leader's search for foreign records and replaced copies, by source partition.
 type Search struct {
-	// Failed has the errors of the partitions that could not be searched. It can include topics that are not observed.
-	Failed map[route.Partition]error
+	// Incomplete has the error or the progress of each search that has failed or has not ended. It can include topics that
+	// are not observed.
+	Incomplete map[route.Partition]string
 	// Unexamined has the partitions whose target may have had a leader election that was not examined.
 	Unexamined map[route.Partition]bool
 }

@@ -1,0 +1,44 @@
+package gaps
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+func TestNewLeaderRepeatsOnlyTheSearchOfAnotherCopy(t *testing.T) {
+	t.Parallel()
+	const end, epoch = 100_000, 40
+	var built offsets.MapBuilder
+	built.Cover(2*end, end, 1)
+	p := route.Partition{Topic: "orders"}
+	copied := offsets.Checkpoint{Partition: p, SourceOffset: 2 * end, TargetOffset: end}.WithMap(&built)
+
+	store := offsets.Documents{}
+	first := newProgressTable(store)
+	first.change(&copied, func(row *progress) {
+		row.Searched = boundary.Searched{To: end, LeaderEpoch: epoch}
+		row.Elections = electionProgress{LeaderEpoch: epoch, DoneEpoch: epoch}
+	})
+	parts := []boundary.CutPartition{{Checkpoint: copied}}
+	require.NoError(t, first.save(t.Context(), parts, func(route.Partition) route.Offset { return 0 }))
+
+	next := regrowthDetector{progress: newProgressTable(store)}
+	require.NoError(t, next.progress.load(t.Context()))
+	for name, change := range map[string]func(*offsets.Checkpoint){
+		"same":      func(*offsets.Checkpoint) {},
+		"reset":     func(c *offsets.Checkpoint) { c.Continuity.BeganMs++ },
+		"recreated": func(c *offsets.Checkpoint) { c.TargetTopicID = route.TopicID{1} },
+		"producer":  func(c *offsets.Checkpoint) { c.ProducerID++ },
+	} {
+		part := parts[0]
+		change(&part.Checkpoint)
+		state := next.initial(&part.Checkpoint, p, epoch)
+		require.Equal(t, name != "same", state.remaining(&part.Checkpoint, 0) > 0, name)
+		require.Equal(t, name != "same", len(part.Unsearched(0, next.progress.of(&part.Checkpoint).Searched)) > 0, name)
+	}
+}
