@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
@@ -269,6 +270,30 @@ func TestRebuildIsNotBlockedByAChangeToItsNewTopic(t *testing.T) {
 	a.pair.sourceAdmin = growsNewTopics{a}
 	a.pair.run(rebuildRequest(status.OnlyCopy).Options)
 	require.Len(t, a.logs().Partitions("orders"), 3)
+}
+
+func TestRebuildReportsSettingsThatTheClusterReplacesAtTheCreation(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*kmsg.CreateTopicsRequestTopic){
+		"partitions":         func(topic *kmsg.CreateTopicsRequestTopic) { topic.NumPartitions = 3 },
+		"replication factor": func(topic *kmsg.CreateTopicsRequestTopic) { topic.ReplicationFactor = 1 },
+		"config":             func(topic *kmsg.CreateTopicsRequestTopic) { topic.Configs[0].Value = new("1") },
+	} {
+		a := newPromotedPair(t)
+		a.fake.ControlKey(int16(kmsg.CreateTopics), func(request kmsg.Request) (kmsg.Response, error, bool) {
+			if create, ok := request.(*kmsg.CreateTopicsRequest); ok {
+				change(&create.Topics[0])
+			}
+			return nil, nil, false
+		})
+		replacer := newTopicReplacer(DefaultConfig(), adminCluster{admin: a, timeout: time.Minute})
+		saved := &history.Definition{Partitions: 2, ReplicationFactor: 2, Configs: ownSettings().Configs}
+		require.Empty(t, replacer.replace(t.Context(), "orders", "orders", saved), name)
+
+		topics := map[string]check.RebuiltTopic{"orders": {OnStandby: "orders", Saved: saved, MayDelete: true}}
+		found := replacer.previewFinish(t.Context(), &check.Rebuild{Standby: a.logs(), Topics: topics})
+		require.True(t, found.Has(status.TopicSettingsLost), name)
+	}
 }
 
 func TestRebuildDoesNotDeleteATopicThatItsPlanKeeps(t *testing.T) {

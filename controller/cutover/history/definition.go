@@ -26,7 +26,7 @@ type Definition struct {
 	Record topicconfig.Record `json:"record,omitzero"`
 	// Copies holds the offsets of the copies that have allowed the deletion, by partition. It is empty before that.
 	Copies []route.Range `json:"copies,omitempty"`
-	// Created is the ID of the new topic, if the rebuild has created it or has seen it with these settings.
+	// Created is the ID of the new topic, if the rebuild has seen it with these settings, at its creation or later.
 	Created route.TopicID `json:"created,omitzero"`
 
 	Effective map[string]string `json:"-"` // Configs with the defaults of the brokers; it is not stored

@@ -33,7 +33,7 @@ func (c *Client) CreateTopic(ctx context.Context, spec TopicSpec) error {
 }
 
 // CreateTopicWithID is like CreateTopic, and returns the ID of the new topic. The ID is zero if the topic already
-// existed, or if the cluster has no topic IDs (KIP-516).
+// existed, if the cluster has no topic IDs (KIP-516), or if the response does not confirm the settings of spec.
 func (c *Client) CreateTopicWithID(ctx context.Context, spec TopicSpec) (route.TopicID, error) {
 	result := c.createTopics(ctx, "create topic", []TopicSpec{spec}, false)
 	return result.ids[spec.Name], result.failed[spec.Name]
@@ -171,11 +171,26 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateO
 			return creation{}, reply
 		case reply.Err != sarama.ErrNoError && !errors.Is(reply.Err, sarama.ErrTopicAlreadyExists):
 			failed[name] = reply
-		case reply.Err == sarama.ErrNoError && response.TopicResults[name] != nil:
+		case reply.Err == sarama.ErrNoError && createdAsRequested(details[name], response.TopicResults[name]):
 			ids[name] = route.TopicID(response.TopicResults[name].TopicID)
 		}
 	}
 	return creation{ids: ids, failed: failed}, nil
+}
+
+// createdAsRequested reports whether a CreateTopics response confirms the requested settings (KIP-525). A managed service
+// or a proxy may replace a setting instead of rejecting the request. Further configs and replicas are allowed.
+func createdAsRequested(requested *sarama.TopicDetail, created *sarama.CreatableTopicResult) bool {
+	if created == nil {
+		return false
+	}
+	for key, value := range requested.ConfigEntries {
+		if config := created.Configs[key]; config == nil || config.Value == nil || *config.Value != *value {
+			return false
+		}
+	}
+	samePartitions := requested.NumPartitions == -1 || created.NumPartitions == requested.NumPartitions
+	return samePartitions && created.ReplicationFactor >= requested.ReplicationFactor
 }
 
 // hasPartitions polls until the topic has at least the given number of partitions. It returns false if the time limit
