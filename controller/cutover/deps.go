@@ -229,6 +229,7 @@ type Deps struct {
 	// UnboundTarget reaches the cluster at the target's address, even if it has replaced the target.
 	UnboundTarget *wire.Client
 	// KnownExcluded is like Selection.Excluded, but needs no leadership. It is false while the state is unknown.
+	// Only the status uses it. True would report each topic that was failed back as stopped whenever a process starts.
 	KnownExcluded func(topic string) bool
 }
 
