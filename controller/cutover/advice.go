@@ -121,5 +121,6 @@ func (a *advice) afterUndo() string {
 }
 
 func (a *advice) afterRetire() string {
-	return "Nothing more is needed. The clients stay on " + a.target + ", and the topics no longer need " + a.source + "."
+	return "Nothing more is needed. The clients stay on " + a.target + ", and the topics no longer need " + a.source + ". " +
+		"If a replaced cluster loses the state, the route mirrors them again unless they are in route.topics.exclude."
 }

@@ -282,7 +282,7 @@ func stopTopics(ctx context.Context, env *environment, try *attempt) error {
 func recordStep(do stepFunc) step {
 	return step{
 		Name:        "record",
-		Description: "Fence the workers, and record the cutover offsets",
+		Description: "Fence the workers (recreating a topic ends its fence), and record the cutover offsets",
 		Commits:     true,
 		Observe:     observeStopped,
 		Rechecks:    []stepFunc{pure(check.Target)},

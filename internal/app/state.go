@@ -140,7 +140,8 @@ func (s *state) OpenRoute(
 	conn, err := loc.open(ctx, false)
 	if errors.Is(err, errReplaced) {
 		resume := cmdline.Scope{}.Line("routes resume " + f.RouteName().ID().Name)
-		return nil, fmt.Errorf("%w; correct the address, or run `%s` to copy all topics to the new cluster "+
+		return nil, fmt.Errorf("%w; correct the address, or run `%s` to copy all topics to the new cluster, "+
+			"including removed and retired topics that are not in route.topics.exclude "+
 			"(see docs/guides/operations.md#replace-a-cluster)", err, resume)
 	}
 	if err != nil {
