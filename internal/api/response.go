@@ -54,7 +54,7 @@ func writeFailure(w http.ResponseWriter, err error) {
 		if failure.retrySoon {
 			w.Header().Set("Retry-After", "1")
 		}
-		writeError(w, failure.status, failure.code, failure.message)
+		writeError(w, failure.status, failure.code, err.Error())
 		return
 	}
 	if refused, ok := errors.AsType[*finding.RefusedError](err); ok {

@@ -200,3 +200,16 @@ func TestNameOfBothClustersMeansTheTarget(t *testing.T) {
 		cutover.Request{Options: cutover.Options{Kind: cutover.Promote, To: "a"}})
 	require.Equal(t, "forward", outcome(&decision, err))
 }
+
+func TestRefusedRetirementNamesTheTopicsThatNeedNoLostDirection(t *testing.T) {
+	t.Parallel()
+	of := Route{Name: "r", Source: "a", Target: "b", Forward: directionOf(t, "lost"), Reverse: directionOf(t, "x:retired")}
+	req := cutover.Request{Options: cutover.Options{Kind: cutover.Retire}}
+	_, err := Resolve(of, req)
+	require.ErrorIs(t, err, errNoLeader)
+	require.ErrorContains(t, err, "`causeway cutovers retire --topics x --route r`")
+
+	req.Topics = []string{"x"}
+	decision, err := Resolve(of, req)
+	require.Equal(t, "reverse x", outcome(&decision, err))
+}

@@ -1,10 +1,12 @@
 package destination
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 )
 
 // retire decides about a retirement. The direction whose target the clients use runs it, because its state is on the
@@ -24,6 +26,10 @@ func retire(asked query, forward, reverse side) (Decision, error) {
 		named := len(asked.patterns) > 0 && len(back.unmatched) == 0
 		if len(returned) > 0 && (named || !forward.Listed) {
 			return inReverse, nil
+		}
+		if len(returned) > 0 {
+			command := cmdline.Scope{Topics: returned.names(), Route: asked.route.Name}.Line("cutovers retire")
+			err = fmt.Errorf("%w; to retire only the topics that have moved to %s, run `%s`", err, reverse.target, command)
 		}
 		return Decision{}, err
 	}
