@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -15,15 +16,16 @@ const (
 	reasonStale  = "the source offset is the last known one, and the group may have read further since then"
 )
 
-func reasonTargetWins(routeName string) string {
+func reasonTargetWins(routeName, group string) string {
 	return "a consumer or an operator has committed this offset on the target; " +
 		"it is kept until the group moves past it on the source, or until you run " +
-		route.CommandLine(routeName, "groups sync GROUP --force --topics TOPIC")
+		cmdline.WithGroup(route.CommandLine(routeName, "groups sync GROUP --force --topics TOPIC"), group)
 }
 
-func reasonOtherRoute(routeName string) string {
+func reasonOtherRoute(routeName, group string) string {
 	return "another route syncs this group to the same target partition; exclude the group from one of the routes, " +
-		"or run " + route.CommandLine(routeName, "groups sync GROUP --force") + " if the other route no longer exists"
+		"or run " + cmdline.WithGroup(route.CommandLine(routeName, "groups sync GROUP --force"), group) +
+		" if the other route no longer exists"
 }
 
 // plan holds the outcome of a round for one group.
@@ -238,9 +240,9 @@ func (p *plan) explain(end *outcome, effect Effect, inexact string) (Result, Cau
 	case p.obstacle.State != "":
 		return p.obstacle, p.obstacle.Problem.cause()
 	case end.problem == OtherRoute:
-		return resultOf(OtherRoute, reasonOtherRoute(p.routeName())), CauseLasting
+		return resultOf(OtherRoute, reasonOtherRoute(p.routeName(), p.name)), CauseLasting
 	case end.problem != "":
-		result := resultOf(TargetOffsetWins, reasonTargetWins(p.routeName()))
+		result := resultOf(TargetOffsetWins, reasonTargetWins(p.routeName(), p.name))
 		if end.moved {
 			result.Reason = reasonMovedAlready
 		}

@@ -127,3 +127,16 @@ func Commands(text string) (lines []string) {
 	}
 	return lines
 }
+
+var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// IsPlain reports whether a name is safe in a command line. A client can choose any group ID.
+func IsPlain(name string) bool { return plainName.MatchString(name) }
+
+// WithGroup replaces the placeholder GROUP in a text, if the group ID is safe in a command line.
+func WithGroup(text, group string) string {
+	if !IsPlain(group) {
+		return text
+	}
+	return strings.NewReplacer(" GROUP ", " "+group+" ", " GROUP`", " "+group+"`").Replace(text)
+}

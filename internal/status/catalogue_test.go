@@ -91,3 +91,20 @@ func TestRemediesNameTheTopicsOfTheirCondition(t *testing.T) {
 		}
 	}
 }
+
+func TestRemediesNameTheOnlyGroupOrPartitionOfTheirCondition(t *testing.T) {
+	t.Parallel()
+	for _, entry := range Catalogue() {
+		for unwanted, condition := range map[string]Condition{
+			"--partition N": entry.Code.Of(ScopePartition, "new-orders-3", ""),
+			" GROUP":        entry.Code.Of(ScopeGroup, "billing", ""),
+			"$(id)":         entry.Code.Of(ScopeGroup, "$(id)", ""),
+		} {
+			for _, line := range cmdline.Commands(Group([]Condition{condition}, cmdline.Scope{}, now)[0].Remedy) {
+				if strings.Contains(line, unwanted) {
+					t.Errorf("%s: %s has %s", entry.Code, line, unwanted)
+				}
+			}
+		}
+	}
+}

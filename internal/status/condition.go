@@ -151,10 +151,25 @@ func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Cond
 			scope.Topics = c.RemedyTopics
 			c.Remedy = cmdline.WithTopics(e.Remedy)
 		}
-		c.Remedy = scope.Complete(cmp.Or(c.Remedy, e.Remedy))
+		c.Remedy = c.FillSubject(scope.Complete(cmp.Or(c.Remedy, e.Remedy)))
 		c.Failover = e.Failover
 	}
 	return grouped
+}
+
+// FillSubject replaces the placeholder for a group or a partition in a remedy, if the condition has only one subject.
+func (c *Condition) FillSubject(remedy string) string {
+	if len(c.Subjects) != 1 {
+		return remedy
+	}
+	subject := c.Subjects[0]
+	if c.Scope == ScopeGroup {
+		return cmdline.WithGroup(remedy, subject)
+	}
+	if c.Scope == ScopePartition {
+		return strings.ReplaceAll(remedy, "--partition N", "--partition "+subject[strings.LastIndexByte(subject, '-')+1:])
+	}
+	return remedy
 }
 
 func (c *Condition) add(other *Condition) {

@@ -3,7 +3,6 @@ package finding
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -74,9 +73,6 @@ func (c Context) withClusters(text string) string {
 	return strings.NewReplacer(append(roles, "{source}", source, "{target}", target)...).Replace(text)
 }
 
-// plainName matches the group IDs that are safe in a command line. A client can choose any ID.
-var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
-
 // maxExamples is the number of subjects that a message names.
 const maxExamples = 10
 
@@ -117,7 +113,7 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 	}
 
 	remedy := cmp.Or(rule.Code.Entry().Cases[rule.Case], text.Remedy)
-	remedy = c.fillRemedy(remedy, scope, items)
+	remedy = found.FillSubject(c.fillRemedy(remedy, scope, items))
 	found.Remedy = strings.NewReplacer("{to_source}", rule.ToSource, "{to_target}", rule.ToTarget).Replace(remedy)
 	found.Commands = cmdline.Commands(found.Remedy)
 	if rule.Acceptable {
@@ -128,7 +124,7 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 
 // topicsForCommands returns Topics, or else the subject if that is a topic.
 func (i *Item) topicsForCommands() []string {
-	if len(i.Topics) == 0 && i.Scope == status.ScopeTopic && plainName.MatchString(i.Subject) {
+	if len(i.Topics) == 0 && i.Scope == status.ScopeTopic && cmdline.IsPlain(i.Subject) {
 		return []string{i.Subject}
 	}
 	return i.Topics
@@ -137,7 +133,7 @@ func (i *Item) topicsForCommands() []string {
 // fillRemedy is like Fill. A command takes only one group, so it gets the first group with that group's topics.
 func (c Context) fillRemedy(remedy string, scope cmdline.Scope, items []Item) string {
 	first := slices.IndexFunc(items, func(item Item) bool {
-		return item.Scope == status.ScopeGroup && plainName.MatchString(item.Subject)
+		return item.Scope == status.ScopeGroup && cmdline.IsPlain(item.Subject)
 	})
 	if first < 0 || !strings.Contains(remedy, " GROUP") {
 		return c.Fill(remedy, scope)
@@ -147,7 +143,7 @@ func (c Context) fillRemedy(remedy string, scope cmdline.Scope, items []Item) st
 		remedy += " Do the same for the other groups."
 	}
 	scope.Topics = items[first].Topics
-	return strings.ReplaceAll(c.Fill(remedy, scope), " GROUP", " "+items[first].Subject)
+	return cmdline.WithGroup(c.Fill(remedy, scope), items[first].Subject)
 }
 
 // merge adds a finding, or combines it with one that has the same texts. For example, both the inventory and the
