@@ -46,6 +46,9 @@ type Gap struct {
 	Inexact  bool      `json:"inexact,omitempty"`
 	At       time.Time `json:"at"`                // when the gap was found
 	Accepted time.Time `json:"accepted,omitzero"` // when an operator accepted the gap; zero before that
+	// NextLeaderEpoch is the first leader epoch that can have replaced the records of a stranded or foreign gap, or 0 if
+	// that is unknown.
+	NextLeaderEpoch int32 `json:"next_leader_epoch,omitzero"`
 }
 
 // Gaps returns the table of a route's known gaps. Its keys are source topics, also for the gaps on the target.
@@ -70,7 +73,7 @@ func ChangeGaps(ctx context.Context, s DocumentStore, topics []string, change fu
 	return nil
 }
 
-// A topic keeps maxGaps gaps, and gapsPerPartition more for each partition that has a gap. A gap takes up to 250 bytes.
+// A topic keeps maxGaps gaps, and gapsPerPartition more for each partition that has a gap. A gap takes up to 280 bytes.
 const (
 	maxGaps          = 200
 	gapsPerPartition = 2
@@ -80,7 +83,8 @@ const (
 // arguments.
 //
 // Only the offsets that no known gap covers are added, so an accepted gap never accepts the range next to it. Adjacent
-// gaps become one if they are not accepted, and agree in Kind and Inexact. If the topic has too many gaps, the nearest
+// gaps become one if they are not accepted, and agree in Kind, Inexact and leader epoch.
+// If the topic has too many gaps, the nearest
 // ones are joined into Inexact gaps. A gap whose end is unknown is never changed, and covers no other gap.
 func WithGaps(known []Gap, added ...Gap) []Gap {
 	var open, closed []Gap
@@ -177,8 +181,9 @@ func joinGaps(all []Gap) []Gap {
 }
 
 func (g Gap) continuedBy(next Gap) bool {
+	sameEpoch := g.NextLeaderEpoch == next.NextLeaderEpoch || min(g.NextLeaderEpoch, next.NextLeaderEpoch) == 0
 	return compareLogs(g, next) == 0 && next.From <= g.To && g.Kind == next.Kind && g.Inexact == next.Inexact &&
-		g.Accepted.IsZero() && next.Accepted.IsZero()
+		g.Accepted.IsZero() && next.Accepted.IsZero() && sameEpoch
 }
 
 // joinCost ranks two neighbouring gaps. Gaps that differ in kind or acceptance are joined last. Otherwise the distance
@@ -208,6 +213,9 @@ func (g Gap) join(next Gap) Gap {
 	}
 	if next.Accepted.IsZero() {
 		g.Accepted = time.Time{}
+	}
+	if g.NextLeaderEpoch == 0 || next.NextLeaderEpoch > 0 && next.NextLeaderEpoch < g.NextLeaderEpoch {
+		g.NextLeaderEpoch = next.NextLeaderEpoch
 	}
 	g.Inexact = g.Inexact || next.Inexact || g.To < next.From
 	g.To = max(g.To, next.To)

@@ -84,6 +84,9 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		SharedTargets:  func() map[string]bool { return env.watcher.Foreign.SharedTargets() },
 		Search:         func(observed *observe.Observation) observe.Search { return env.watcher.Foreign.Search(observed) },
 		CompareStarts:  starts.Compare,
+		ApplyElections: func(ctx context.Context, observed *observe.Observation) error {
+			return env.finder.ApplyElections(ctx, observed)
+		},
 	})
 
 	env.finder = &gaps.Finder{

@@ -135,6 +135,7 @@ func (f *Finder) findTails(ctx context.Context, measured *Measurement, why Purpo
 		tail.Kind = offsets.GapStranded
 		tail.TopicID = measured.Source.Topics[p.Topic].ID
 		tail.Partition = p.Partition
+		tail.NextLeaderEpoch = measured.Source.LeaderEpoch(p) + 1
 		// After an error, the gap may include markers.
 		if end, err := f.Source.EndOfRecords(ctx, logs, p, tail.From, tail.To); err == nil {
 			tail.To = end
@@ -189,7 +190,12 @@ func (f *Finder) FindForeign(
 
 	maps.Copy(failed, unread)
 	for p, found := range afterCopies {
-		gaps[p.Topic] = slices.Concat(gaps[p.Topic], endings[p].Gaps, found)
+		for _, gap := range slices.Concat(endings[p].Gaps, found) {
+			if gap.OnTarget && gap.Kind == offsets.GapForeign {
+				gap.NextLeaderEpoch = listed.LeaderEpoch(parts[p]) + 1
+			}
+			gaps[p.Topic] = append(gaps[p.Topic], gap)
+		}
 	}
 	return gaps, failed, nil
 }

@@ -53,6 +53,12 @@ type searchFailure struct {
 type candidate struct {
 	topic  route.TopicID
 	ranges []offsets.ForeignRange
+	// leaderEpoch causes another read after an election, because the same ranges can then have other records.
+	leaderEpoch int32
+}
+
+func (c candidate) equal(other candidate) bool {
+	return c.topic == other.topic && c.leaderEpoch == other.leaderEpoch && slices.Equal(c.ranges, other.ranges)
 }
 
 // SharedTargets returns the target topics that receive several source topics: from this direction, from another route of
@@ -394,7 +400,7 @@ func (w *ForeignWatcher) toRead(
 	unread := map[route.Partition]route.Partition{}
 	w.mu.Lock()
 	for p, now := range candidates {
-		if earlier := w.examined[p]; earlier.topic != now.topic || !slices.Equal(earlier.ranges, now.ranges) {
+		if !w.examined[p].equal(now) {
 			unread[p] = observed.TargetOf(p)
 		}
 	}
@@ -430,7 +436,11 @@ func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
 			ranges = append(ranges, offsets.ForeignRange{From: end, To: log.End})
 		}
 		if len(ranges) > 0 {
-			candidates[p] = candidate{topic: part.Checkpoint.TargetTopicID, ranges: ranges}
+			candidates[p] = candidate{
+				topic:       part.Checkpoint.TargetTopicID,
+				ranges:      ranges,
+				leaderEpoch: observed.Target.LeaderEpoch(part.Target),
+			}
 		}
 		if p.Partition == 0 {
 			maps.Copy(candidates, additionalPartitions(observed, p.Topic))
@@ -449,8 +459,9 @@ func additionalPartitions(observed *observe.Observation, name string) map[route.
 		log := observed.Target.Of(p)
 		if p.Partition >= mirrored && log.Err == nil && log.Start < log.End {
 			candidates[route.Partition{Topic: name, Partition: p.Partition}] = candidate{
-				topic:  observed.Target.Topics[topic.Target].ID,
-				ranges: []offsets.ForeignRange{{From: log.Start, To: log.End}},
+				topic:       observed.Target.Topics[topic.Target].ID,
+				ranges:      []offsets.ForeignRange{{From: log.Start, To: log.End}},
+				leaderEpoch: observed.Target.LeaderEpoch(p),
 			}
 		}
 	}

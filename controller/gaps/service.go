@@ -124,13 +124,11 @@ func (s *Service) GapRecords(ctx context.Context, gap Gap) (boundary.GapPage, er
 	if err = watcher.deps.Selection.Permit(gap.Topic, target); err != nil { // stored state must not give access to other topics
 		return boundary.GapPage{}, err
 	}
-	cluster := watcher.deps.Finder.Source
 	p := route.Partition{Topic: gap.Topic, Partition: gap.Partition}
 	if gap.OnTarget {
-		cluster = watcher.deps.Finder.Target
 		p.Topic = target
 	}
-	page, err := cluster.ReadGap(ctx, p, gap.TopicID, gap.From, gap.To)
+	page, err := watcher.deps.Finder.cluster(gap.OnTarget).ReadGap(ctx, p, gap.TopicID, gap.From, gap.To)
 	if _, open := errors.AsType[boundary.OpenTransactionError](err); open {
 		return page, finding.Refusal("", status.OpenTransaction, err.Error()) // the remedy needs no route
 	}

@@ -2045,6 +2045,7 @@ components:
         inexact: {type: boolean, description: 'True if the other cluster may have some records of the range. Absent otherwise.'}
         at: {type: string, format: date-time, description: 'When the gap was found.'}
         accepted: {type: string, format: date-time, description: 'When an operator accepted the gap. Absent before that.'}
+        next_leader_epoch: {type: integer, format: int32, description: 'The first leader epoch that can have replaced the records. Absent if unknown.'}
     PromotionList:
       type: object
       required: [items, next]

@@ -152,6 +152,7 @@ func (w *world) readAfterLoss(t *topic, s *site) {
 	before := t.on[s]
 	w.read(true)
 	t.noteLostFences(s, before)
+	w.shortenAbandoned(t, s)
 	for i, p := range before.partitions {
 		for _, e := range p.entries {
 			switch {

@@ -638,6 +638,16 @@ func (w *world) abandonStranded(s selection, codes ...string) {
 	}
 }
 
+// shortenAbandoned removes the offsets that a cluster has lost. The operator has not accepted their next records.
+func (w *world) shortenAbandoned(t *topic, s *site) {
+	for i := range w.abandoned {
+		accepted := &w.abandoned[i]
+		if accepted.has(t, storedCopy{topicID: t.on[s].id, partition: accepted.Partition, offset: accepted.From}) {
+			accepted.To = min(accepted.To, t.on[s].partition(accepted.Partition).end)
+		}
+	}
+}
+
 // giveUpGaps lets the groups skip the records that are in gaps.
 func giveUpGaps(topics []*topic) {
 	for _, t := range topics {

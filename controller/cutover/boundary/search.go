@@ -103,7 +103,7 @@ func (s *SearchStep) read(
 	for _, r := range ranges {
 		err := log.Each(ctx, r.From, min(r.To, s.Searched.To), func(b batch.Batch) (bool, error) {
 			end := min(r.To, b.NextOffset())
-			if b.ProducerID() != part.Checkpoint.ProducerID {
+			if !part.Checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()) {
 				others = others.With(route.Range{From: max(r.From, b.BaseOffset()), To: end})
 			}
 			more := withinLimit(b) && len(others) < maxForeignRanges

@@ -61,6 +61,8 @@ type Deps struct {
 	SharedTargets func() map[string]bool
 	// Search returns Observation.Search. It does no I/O.
 	Search func(*Observation) Search
+	// ApplyElections updates the known gaps whose records a new partition leader can have replaced.
+	ApplyElections func(context.Context, *Observation) error
 	// CompareStarts updates the known gaps from the log start offsets of an observation that began at the given time. It
 	// returns Observation.StartsNotCompared.
 	CompareStarts func(context.Context, *Observation, time.Time) map[route.Partition]error
@@ -291,9 +293,13 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 			Err: fmt.Errorf("its cluster ID is %s, but the route has copied from cluster %s", id, stored.SourceCluster),
 		}
 	}
+
+	limited, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	// A failure must not prevent a failover. The next observation retries, and a rebuild does not rely on such a gap.
+	_ = o.deps.ApplyElections(limited, observed)
+	observed.Gaps = o.deps.Gaps.Known()
 	if observed.Source.Err == nil && observed.Target.Err == nil {
-		limited, cancel := context.WithTimeout(ctx, o.timeout)
-		defer cancel()
 		observed.StartsNotCompared = o.deps.CompareStarts(limited, observed, began)
 		observed.Gaps = o.deps.Gaps.Known()
 	}
