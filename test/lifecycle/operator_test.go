@@ -276,6 +276,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		}
 	}
 	w.pending = pendingCutover{selection: s, synced: synced, disturbed: w.postponed != nil, started: time.Now(), before: before}
+	w.pending.requested = kind
 	for _, t := range w.selected(s) {
 		before[t] = maps.Clone(t.on)
 	}
@@ -411,9 +412,10 @@ func (w *world) race(kind string, st step) {
 type pendingCutover struct {
 	selection
 
-	synced    bool // the mirror had the time to sync the ACLs
-	disturbed bool // a step has happened within the command
-	changed   bool // that step may have changed the clusters, or what the mirror can know about them
+	requested string // the kind of cutover
+	synced    bool   // the mirror had the time to sync the ACLs
+	disturbed bool   // a step has happened within the command
+	changed   bool   // that step may have changed the clusters, or what the mirror can know about them
 	started   time.Time
 	before    map[*topic]replicas // the selected topics, when the command started
 	absent    []*topic            // the topics, selected or not, that their active cluster did not have then

@@ -72,7 +72,12 @@ func (w *world) checkResults(s *site) {
 		w.compacted(input) || output.offline[s] || w.transaction != nil {
 		return
 	}
-	missing := func(r *record) bool { // a failback or a retirement needs the operator to accept the stranded records
+	if s == input.active.other && w.mayHaveReleasedCommits(input, output) {
+		return // the first read after the report of the cutover checks these commits
+	}
+	// After a failback or a retirement of the output, its stranded results are never mirrored. Commits no longer wait for
+	// them, and the route is not ready because of outputs_not_mirrored.
+	missing := func(r *record) bool {
 		expected := r.origin != s && !r.purged && !w.omits(r.origin, r)
 		return expected && !r.copied && (!r.inGap || output.phase == promoted && r.generation == output.generation-1)
 	}
@@ -80,12 +85,32 @@ func (w *world) checkResults(s *site) {
 		commit, committed := p.commits[processor]
 		for _, e := range p.entries {
 			e.unprotected = e.unprotected || !committed && s == input.active && e.origin != s
+			if output.phase == retired && input.phase == mirroring { // an undo does not lower the released commits
+				stranded := slices.ContainsFunc(slices.Concat(e.results...), func(r *record) bool { return r.inGap })
+				e.unprotected = e.unprotected || stranded
+			}
 			complete := slices.ContainsFunc(e.results, func(results []*record) bool { return !slices.ContainsFunc(results, missing) })
 			if e.offset < commit && len(e.results) > 0 && !complete && !e.unprotected {
 				w.violate(3, "progress-ahead-of-results", input, "%s has committed offset %d in partition %d on %s, which lacks the results of %v", processor, commit, i, s.name, e)
 			}
 		}
 	}
+}
+
+// mayHaveReleasedCommits reports whether a command whose report the model has not read may have failed back or retired the
+// processor's output, while the commits of its input are still synced.
+func (w *world) mayHaveReleasedCommits(input, output *topic) bool {
+	inProgress := output.moving || w.racing && w.pending.before[output] != nil
+	if !inProgress || input.phase != mirroring {
+		return false
+	}
+	switch w.pending.requested {
+	case failback, rebuild, retire:
+		return true
+	case reverse:
+		return w.pending.before[input] == nil
+	}
+	return false
 }
 
 // checkLog checks that a cluster stores only committed records, and each of them once.
