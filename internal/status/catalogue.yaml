@@ -1411,7 +1411,8 @@
   in:
     failover:
       remedy: >-
-        None. A later failback rebuilds these topics.
+        Deleting a topic on the target also deletes its synced offsets, so set the offsets of its consumer groups before
+        they start there. A later failback rebuilds these topics.
     failback:
       remedy: >-
         Copy them in full with `causeway failback --rebuild --topics TOPIC --route ROUTE`.

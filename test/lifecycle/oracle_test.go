@@ -448,11 +448,28 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	case c.kind == failover && w.usedStandby(t, name) && c.warnsOfGroup(name): // a client must not block a failover
 	case c.kind == failover && committed && !slices.ContainsFunc(skipped, neverRead):
 	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.changed || c.kind == failover && !t.groups[name].known:
+	case c.kind == failover && w.unknownToLeader(t, name):
 	case committed && (c.kind != failover || !t.had("rewound")):
 		w.violate(3, "group-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
 	case !committed:
 		w.violate(3, "group-without-commit-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
 	}
+}
+
+// unknownToLeader reports whether the leader cannot know that a group reads a topic. The scenario has deleted the standby's
+// topic with the group's offsets and sync records, and the leader has been unable to read the source since its election.
+func (w *world) unknownToLeader(t *topic, name string) bool {
+	hasCommit := slices.ContainsFunc(t.on[t.active.other].partitions, func(p *partition) bool {
+		_, committed := p.commits[name]
+		return committed
+	})
+	if hasCommit || !t.had("deleted-standby", "replaced-standby") {
+		return false
+	}
+	elected := w.lastElection()
+	return slices.ContainsFunc(t.active.unreadable, func(fault *period) bool {
+		return fault.near(elected) && fault.near(w.pending.started)
+	})
 }
 
 // checkExport checks that an export has the records that only the old source has, and no others. A rebuild joins the ranges
