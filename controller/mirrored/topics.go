@@ -172,8 +172,8 @@ func (t *Topics) ForGroupSync(names []string, stopped map[string]bool) map[strin
 
 		for n := range assigned.Partitions {
 			p := known.Partition(assigned.Owner(n), route.Partition{Topic: name, Partition: n})
-			if p != nil && p.Halt() != nil {
-				topic.Suspended[n] = p.Halt().String() // the cause may be a diverged log, for which the offset map is wrong
+			if p != nil && p.OffsetMapRisk() != nil {
+				topic.Suspended[n] = p.OffsetMapRisk().String()
 			}
 		}
 		topics[name] = topic

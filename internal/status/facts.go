@@ -195,6 +195,15 @@ func (p *Partition) Halt() *Condition {
 	return first(p.Conditions, func(e *Entry) bool { return e.State == StateHalted || e.State == StateStopped })
 }
 
+// OffsetMapRisk returns the condition because of which the offset map may be wrong, or nil. The cause of a halt may be a
+// diverged log. A loss on the target counts before it is confirmed, because other records may have the lost offsets.
+func (p *Partition) OffsetMapRisk() *Condition {
+	if halt := p.Halt(); halt != nil {
+		return halt
+	}
+	return first(p.Conditions, func(e *Entry) bool { return e.Code == TargetMayLackRecords })
+}
+
 // TargetLost reports whether the target may have lost records that it has acknowledged. The offsets then do not show how
 // much is missing.
 func (p *Partition) TargetLost() bool {

@@ -117,12 +117,13 @@ func (w *world) concernsMovedTopics(c condition, s selection) bool {
 // only time out because of something that the dry run has announced.
 func (w *world) checkDryRun(read *forecast, result cutoverResult) {
 	blockers := codesOf(read.dryRun.Blockers)
-	if differing := disagreement(blockers, result.refusedWith); differing != "" {
+	changed := read.confirmedLoss(result)
+	if differing := disagreement(without(blockers, changed...), without(result.refusedWith, changed...)); differing != "" {
 		w.violate(12, "dry-run-differs/"+read.kind+"/"+differing, read.topic, "the dry run has the blockers %v: %s", blockers, result.output)
 	}
 
 	// A dry run cannot know how the running clients and the gateways will respond to a hold.
-	surprises := without(result.codes, codesOf(read.dryRun.Warnings)...)
+	surprises := without(result.codes, slices.Concat(codesOf(read.dryRun.Warnings), changed)...)
 	if slices.Contains(codesOf(read.dryRun.Warnings), keysNotCompared) { // the plan has waited for the comparison
 		surprises = without(surprises, keysDiffer)
 	}
@@ -132,6 +133,18 @@ func (w *world) checkDryRun(read *forecast, result cutoverResult) {
 	if len(blockers) == 0 && !result.done && len(surprises) > 0 && w.clients == nil {
 		w.violate(12, "dry-run-misses/"+read.kind+"/"+strings.Join(surprises, "+"), read.topic, "%s", result.output)
 	}
+}
+
+// confirmedLoss returns the codes that have changed if the grace period of a loss on the target has ended after the dry
+// run. The dry run has announced that the worker then halts the partition.
+func (f *forecast) confirmedLoss(result cutoverResult) []string {
+	const suspected = "target_may_lack_records"
+	halted := []string{"target_lost_records", "partition_halted"}
+	hasHalted := slices.ContainsFunc(halted, func(code string) bool { return slices.Contains(result.codes, code) })
+	if hasHalted && slices.Contains(f.listed(), suspected) {
+		return append(halted, suspected)
+	}
+	return nil
 }
 
 // checkFailoverVerdict checks what the status says about a failover. The status assumes that the source is lost.
