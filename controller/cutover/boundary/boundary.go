@@ -375,6 +375,18 @@ func (s *comparison) firstComparable() route.Offset {
 	return max(s.source.Start, s.originalOf(s.target.Start))
 }
 
+// rangeStart returns the first source offset of a range that rewind compares. No range crosses the offset at which a
+// failback has started this direction. The earlier source records are copies, which added headers or LogAppendTime can
+// make differ from their originals. A record without a pair would prevent all later pairs in its range.
+func (s *comparison) rangeStart(to, size route.Offset) route.Offset {
+	if returned := s.Returned.Start(s.Checkpoint.TargetTopicID, s.Checkpoint.Partition.Partition); returned > 0 {
+		if first := s.originalOf(returned); first < to {
+			return max(first, to-size)
+		}
+	}
+	return to - size
+}
+
 // rewind compares the records before the checkpoint, in ranges that move backward and grow, until one record is equal.
 // It reports false if the source has no record before the checkpoint that the target may lack.
 //
@@ -393,7 +405,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 	start := s.firstComparable()
 	size := route.Offset(1)
 	for to := limit; to > start && len(pairs.runs) == 0; size = min(8*size, maxCompared) {
-		from := max(start, to-size)
+		from := max(start, s.rangeStart(to, size))
 
 		// The offset map has a size limit, so an old offset may translate to an earlier target offset than that of its
 		// copy. As the end of the range, that offset would exclude copies. As the start, it includes copies of earlier
