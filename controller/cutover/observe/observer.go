@@ -294,18 +294,25 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		}
 	}
 
-	limited, cancel := context.WithTimeout(ctx, o.timeout)
-	defer cancel()
-	// A failure must not prevent a failover. The next observation retries, and a rebuild does not rely on such a gap.
-	_ = o.deps.ApplyElections(limited, observed)
-	observed.Gaps = o.deps.Gaps.Known()
+	o.applyElections(ctx, observed)
 	if observed.Source.Err == nil && observed.Target.Err == nil {
+		limited, cancel := context.WithTimeout(ctx, o.timeout)
+		defer cancel()
 		observed.StartsNotCompared = o.deps.CompareStarts(limited, observed, began)
 		observed.Gaps = o.deps.Gaps.Known()
 	}
 	observed.Search = o.deps.Search(observed)
 	o.readKeys(ctx, observed)
 	return observed, ctx.Err()
+}
+
+// applyElections ignores a failure, which must not prevent a failover. The next observation retries, and a rebuild does not
+// rely on a gap whose election was not examined.
+func (o *Observer) applyElections(ctx context.Context, observed *Observation) {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	_ = o.deps.ApplyElections(ctx, observed)
+	observed.Gaps = o.deps.Gaps.Known()
 }
 
 // Source reads only the offsets of source topics.
