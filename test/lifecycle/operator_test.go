@@ -109,6 +109,10 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 			}
 		}
 		result = w.attempt(kind, s, w.accepted, synced)
+		if kind == failback && w.acceptBlockersOfContinuing(s, result) {
+			expected = expected && !result.disturbed
+			result = w.attempt(kind, s, w.accepted, synced)
+		}
 	}
 	purged := func(t *topic) bool { return t.had("purged", "deleted", "replaced", "lost") }
 	if result.purged {

@@ -44,6 +44,26 @@ func (w *world) acceptRisks(s selection, refused cutoverResult) {
 	}
 }
 
+// acceptBlockersOfContinuing accepts the blockers that appear only after acceptRisks, because they do not apply to a rebuilt
+// topic. An example is log_truncated. It reports whether the operator has accepted another code.
+func (w *world) acceptBlockersOfContinuing(s selection, result cutoverResult) bool {
+	avoidedRebuild := w.has("avoids-rebuilds") && slices.Contains(w.accepted, topicRebuilt)
+	if !avoidedRebuild || len(without(result.refusedWith, w.accepted...)) == 0 {
+		return false
+	}
+	blockers := w.dryRun(failback, s, w.accepted).Blockers
+	added := without(codesOf(blockers), w.accepted...)
+	if len(added) == 0 || slices.ContainsFunc(blockers, func(b condition) bool { return !b.Acceptable }) {
+		return false
+	}
+
+	w.accepted = append(w.accepted, added...)
+	if w.hasAccepted(gapBlockers) {
+		giveUpGaps(w.selected(s))
+	}
+	return true
+}
+
 // canRebuildCopy reports whether only the mirror uses the selected topics on the standby.
 func (w *world) canRebuildCopy(s selection) bool {
 	unsuitable := func(t *topic) bool {
