@@ -66,6 +66,10 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	if w.moving() {
 		return result // the operator waits for the running cutover
 	}
+	if w.splitsClients(kind, s) && w.gatewaysUnregistered() {
+		w.logf("the operator omits the %s, because no gateway can report the clients that it would split", kind)
+		return result
+	}
 	if kind == rebuild {
 		s = s.forRebuild()
 	}

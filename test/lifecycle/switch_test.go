@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 // switchModel is what the operator knows about the gateways. They must forward to the active cluster of t1.
@@ -60,6 +62,31 @@ func (w *world) openGateways() {
 
 func (w *world) usedByClients(t *topic) bool {
 	return w.clients != nil && slices.Contains(w.clients.topics, t)
+}
+
+// splitsClients reports whether a cutover would leave the gateways and a topic of their clients on different clusters.
+func (w *world) splitsClients(kind string, s selection) bool {
+	if !promotes(kind) && kind != undo {
+		return false
+	}
+	moved := w.selected(s)
+	movesUsedTopic := slices.ContainsFunc(moved, w.usedByClients)
+	return slices.ContainsFunc(w.topics, func(t *topic) bool {
+		stays := !slices.Contains(moved, t) && t.active == s.topic.active && t.on[t.active].exists()
+		// The gateways move with the last topic of a direction.
+		return stays && (movesUsedTopic || w.usedByClients(t) && t.route != s.topic.route)
+	})
+}
+
+// gatewaysUnregistered reports whether faults have left the route without a registered gateway. A gateway without --state
+// ends its registration when it stops. The mirror then cannot know that clients are waiting for the gateway.
+func (w *world) gatewaysUnregistered() bool {
+	reports := func(g *gateway) bool { return g.stop != nil && !g.frozen && g.links["api"] == simulation.Up }
+	if slices.ContainsFunc(w.gateways, reports) {
+		return false
+	}
+	listed, _ := w.listGateways()
+	return len(listed) == 0
 }
 
 func (w *world) moving() bool {
