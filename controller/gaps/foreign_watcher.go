@@ -99,12 +99,15 @@ func (w *ForeignWatcher) ReadLineage(ctx context.Context) error {
 	return nil
 }
 
+// mergedInterval is how long ForeignWatcher.merged is used before it is read again.
+const mergedInterval = time.Minute
+
 // lineageDue reports whether a topic may have stopped being shared. Such a topic is no candidate, so toRead does not read
 // its lineage records again.
 func (w *ForeignWatcher) lineageDue() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.merged) > 0 && time.Since(w.mergedAt) >= recheckInterval
+	return len(w.merged) > 0 && time.Since(w.mergedAt) >= mergedInterval
 }
 
 // Check stores the gaps that it finds. It reads only the partitions whose offsets show that there may be one. Unless all is

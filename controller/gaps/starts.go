@@ -50,19 +50,14 @@ type outcome struct {
 	err       error
 }
 
-// A result is reused while the offsets stay the same. After these intervals, the retention may have changed, records
-// may have expired, or an error may have ended.
-const (
-	recheckInterval = time.Minute
-	retryInterval   = time.Second
-)
+// recheckInterval is how long a result is reused for the same offsets. It only limits the requests of a cutover that
+// polls. An operator may raise the retention just before a promote, and the deleted records are then a difference. A
+// recheck reads no records while the retention stays the same.
+const recheckInterval = time.Second
 
 func (o *outcome) known() bool { return !o.checkedAt.IsZero() && o.err == nil }
 
-func (o *outcome) due() bool {
-	age := time.Since(o.checkedAt)
-	return age >= recheckInterval || o.err != nil && age >= retryInterval
-}
+func (o *outcome) due() bool { return time.Since(o.checkedAt) >= recheckInterval }
 
 // Compare implements observe.Deps.CompareStarts. It does no I/O if the target has deleted nothing that the source has.
 func (c *StartComparer) Compare(
