@@ -85,3 +85,22 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 	caughtUp(t, c, "orders")
 	require.EqualValues(t, 3, kc.PartitionInfo(target.Topic, 0).HighWatermark)
 }
+
+func TestLateStartAddsNoPartitionsToAPromotedTopic(t *testing.T) {
+	t.Parallel()
+	kc, err := embedded.NewCluster(t.Context(), kfake.NumBrokers(1),
+		kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "orders-copy"))
+	require.NoError(t, err)
+	t.Cleanup(kc.Close)
+	store := openDir(t, t.TempDir())
+	p := route.Partition{Topic: "orders"}
+	require.NoError(t, store.Begin(t.Context(), nil, offsets.NotStarted(p).Seal()))
+
+	c, _ := startOn(t, kc.ListenAddrs(), kc.ListenAddrs(), store, func(cfg *connector.Config) { cfg.AddPartitions = true })
+	c.Assignment.Add(p)
+	testkit.AwaitTrue(t, func() bool {
+		reports := c.Status.Partitions()
+		return len(reports) == 1 && strings.Contains(reports[0].LastError, offsets.ErrSealed.Error())
+	})
+	require.Len(t, kc.PartitionInfos("orders-copy"), 1)
+}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
@@ -172,9 +173,9 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 		return err
 	}
 
-	failed, changed := a.starter.topics.Provision(ctx, a.pairs(), target)
-	for name, err := range failed {
-		a.exclude(name, err)
+	changed, err := a.provision(ctx, target)
+	if err != nil {
+		return err
 	}
 	if changed {
 		if target, err = a.starter.target.Data.Metadata(ctx, names...); err != nil {
@@ -186,7 +187,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 		return nil
 	}
 
-	failed, err = a.starter.topics.Describe(ctx, a.pairs(), target)
+	failed, err := a.starter.topics.Describe(ctx, a.pairs(), target)
 	for name, err := range failed {
 		a.exclude(name, err)
 	}
@@ -197,6 +198,53 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 		return err
 	}
 	a.joinTargets(ctx)
+	return nil
+}
+
+// provision creates and grows the target topics, and reports whether the target's metadata has changed.
+func (a *startAttempt) provision(ctx context.Context, target *wire.Metadata) (bool, error) {
+	if err := a.excludePromoted(ctx, target); err != nil {
+		return false, err
+	}
+	failed, changed := a.starter.topics.Provision(ctx, a.pairs(), target)
+	for name, err := range failed {
+		a.exclude(name, err)
+	}
+	return changed, nil
+}
+
+// excludePromoted removes the sealed partitions of the topics that would be created or grown. An attempt can outlast its
+// assignment, for example if it waits for the source during a failover. New partitions would then change the partition of
+// each key for the applications on the target.
+func (a *startAttempt) excludePromoted(ctx context.Context, target *wire.Metadata) error {
+	var parts []*recovery.Partition
+	for _, t := range a.topics {
+		if len(target.Topics[t.Mapping.Target].Partitions) < len(t.Source.Partitions) {
+			for _, p := range t.parts {
+				parts = append(parts, &p.resume)
+			}
+		}
+	}
+	if len(parts) == 0 {
+		return nil
+	}
+	sealed, err := a.starter.recovery.CheckSeals(ctx, parts)
+	if err != nil {
+		return err
+	}
+
+	for name, t := range a.topics {
+		t.parts = slices.DeleteFunc(t.parts, func(p *partition) bool {
+			reason := sealed[p.source]
+			if reason != nil {
+				a.starter.reporter.markWaiting([]*partition{p}, starting, reason)
+			}
+			return reason != nil
+		})
+		if len(t.parts) == 0 {
+			delete(a.topics, name)
+		}
+	}
 	return nil
 }
 
@@ -211,7 +259,7 @@ func (a *startAttempt) joinTargets(ctx context.Context) {
 	unwritten := slices.DeleteFunc(a.pairs(), func(pair *topics.Pair) bool {
 		return slices.ContainsFunc(a.topics[pair.Mapping.Source].parts, func(p *partition) bool {
 			checkpoint, found := stored[p.source]
-			return found && !checkpoint.TargetTopicID.Differs(pair.Target.ID)
+			return checkpoint.Sealed || found && !checkpoint.TargetTopicID.Differs(pair.Target.ID)
 		})
 	})
 	for name, reason := range a.starter.topics.Join(ctx, unwritten) {

@@ -236,6 +236,23 @@ func (a *attempt) resolve(ctx context.Context) error {
 	return nil
 }
 
+// CheckSeals does only the check of Resolve for sealed checkpoints. It returns the errors of the sealed partitions.
+func (r *Resolver) CheckSeals(ctx context.Context, parts []*Partition) (map[route.Partition]error, error) {
+	stored, _, err := r.loadReadable(ctx, sourcesOf(parts)) // Resolve reports the unreadable checkpoints
+	if err != nil {
+		return nil, err
+	}
+
+	a := &attempt{Resolver: r, stored: stored}
+	sealed := map[route.Partition]error{}
+	for _, p := range parts {
+		if reason := a.checkSeal(p); reason != nil {
+			sealed[p.Source] = reason
+		}
+	}
+	return sealed, nil
+}
+
 // checkSeal returns offsets.ErrSealed for a partition of a promoted topic. It also rejects a pending reset, which would
 // otherwise be applied when the promotion ends.
 func (a *attempt) checkSeal(p *Partition) error {
