@@ -134,9 +134,20 @@ var electionLine = regexp.MustCompile(`(\S+) \[INFO\] +\S+ elected as leader`)
 func (w *world) lastElection() time.Time {
 	lines := electionLine.FindAllStringSubmatch(w.logs.String(), -1)
 	require.NotEmpty(w.t, lines)
-	elected, err := time.Parse("2006-01-02T15:04:05.000Z0700", lines[len(lines)-1][1])
+	return w.logTime(lines[len(lines)-1][1])
+}
+
+// recordedBefore reports whether a promotion had compared the logs and stored its cutover offsets before a time.
+func (w *world) recordedBefore(c *cutover, limit time.Time) bool {
+	finished := regexp.MustCompile(`(\S+) \[INFO\] +\S+ cutover step finished.* plan=` + c.id + ` step=record `)
+	line := finished.FindStringSubmatch(w.logs.String())
+	return line != nil && w.logTime(line[1]).Before(limit)
+}
+
+func (w *world) logTime(text string) time.Time {
+	parsed, err := time.Parse("2006-01-02T15:04:05.000Z0700", text)
 	require.NoError(w.t, err)
-	return elected
+	return parsed
 }
 
 type listedGateway struct {

@@ -149,6 +149,9 @@ func (w *world) loseNewest(t *topic, s *site, batches int) {
 
 // readAfterLoss excuses the records that the active cluster itself has lost. A standby must get its records again.
 func (w *world) readAfterLoss(t *topic, s *site) {
+	if s != t.active {
+		t.standbyLoss = time.Now()
+	}
 	before := t.on[s]
 	w.read(true)
 	t.noteLostFences(s, before)

@@ -122,6 +122,8 @@ type topic struct {
 	history         []string        // the unusual events, which the class of a violation names
 
 	acceptedGaps bool // the operator has accepted gaps, possibly without an export
+
+	standbyLoss time.Time // when the topic was last deleted or truncated on its standby
 }
 
 // group is a consumer group in one topic.

@@ -256,6 +256,7 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 	if t.stranded = w.unmirrored(t); len(t.stranded) > 0 {
 		t.note("stranded", t.active)
 	}
+	w.noteLateLoss(t, c)
 	w.checkFlawless(t, c)
 	w.checkPendingOffsets(t, c)
 	w.checkUnsyncedAccess(t, c)
@@ -316,6 +317,24 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 	}
 	t.move(promoted)
 	t.onlyByPattern = !slices.Contains(c.topics, t.name)
+}
+
+// noteLateLoss handles a destination that has lost copies after the promotion had compared the logs, but before the model
+// has read the report. The topic was promoted by then, so this is a loss of the active cluster, and needs no gap.
+func (w *world) noteLateLoss(t *topic, c *cutover) {
+	if t.standbyLoss.Before(c.started) || !w.recordedBefore(c, t.standbyLoss.Add(raceWindow)) {
+		return
+	}
+	for _, e := range t.stranded {
+		id := partitionID{t.name, e.partition}
+		if compared := c.missing[id] >= 0; !compared || e.offset >= c.gaps[id].from {
+			continue
+		}
+		e.copied = true
+		for _, g := range t.groups {
+			delete(g.unread, e.record)
+		}
+	}
 }
 
 // checkFlawless checks the cutover of a topic that was ready, whatever the report says. Even a failover leaves no record
