@@ -828,6 +828,9 @@ func (w *world) checkRecovery() {
 	w.retireShared()
 	const rounds = 10 // a partition waits two minutes for the records that its target has lost
 	for round := range rounds + 1 {
+		if w.moving() { // the owners of the applications must first know which cluster is active
+			w.settle()
+		}
 		w.correctApplications()
 		status := w.settle()
 		if round == 0 && !w.over() {
