@@ -135,6 +135,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Promotions: env.promotions.State,
 		Groups:     env.lastSync,
 		Ignored:    deps.Ignored,
+		Search:     created.searchStarted,
 	})
 	admission := &gateways.Direction{
 		Registry: env.registry,
@@ -261,6 +262,15 @@ func (l *leader) watchStandby(ctx context.Context) {
 		for _, topic := range mirrored {
 			pause += time.Duration(topic.Partitions) * standbyPausePerPartition
 		}
+	}
+}
+
+// searchStarted runs the first search of watchStandby for the partitions that have started.
+func (l *leader) searchStarted(ctx context.Context, observed *observe.Observation) {
+	ctx, cancel := context.WithTimeout(ctx, l.env.cfg.ReadTimeout)
+	defer cancel()
+	if err := l.env.watcher.Foreign.CheckStarted(ctx, observed); err != nil {
+		l.log.Debug("failed the first search of the standby; the periodic search retries", "error", err)
 	}
 }
 

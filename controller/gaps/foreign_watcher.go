@@ -36,6 +36,8 @@ type ForeignWatcher struct {
 	failures map[route.Partition]searchFailure
 	// unfinished has the partitions whose search had not ended at their latest observation.
 	unfinished map[route.Partition]bool
+	// started has the partitions for which CheckStarted has run a search.
+	started map[route.Partition]bool
 }
 
 // failureTolerance is how long the periodic search of a partition may fail before the status shows it. A single failure is
@@ -150,6 +152,28 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 		return err
 	}
 	return errors.Join(err, w.saveProgress(ctx, observed))
+}
+
+// CheckStarted runs Check if an observation is the first of this term in which some partition is mirroring. The periodic
+// search would be too late for the first verdict, because the target may have changed while no leader was running. It does
+// not repeat a failed search; the periodic search does that.
+func (w *ForeignWatcher) CheckStarted(ctx context.Context, observed *observe.Observation) error {
+	w.mu.Lock()
+	added := slices.DeleteFunc(slices.Clone(observed.Partitions), func(p route.Partition) bool {
+		return w.started[p] || observed.Reported(p).State != status.StateMirroring
+	})
+	w.mu.Unlock()
+	if len(added) == 0 || observed.Target.Err != nil {
+		return nil
+	}
+
+	err := w.Check(ctx, false)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range added {
+		w.started[p] = true
+	}
+	return err
 }
 
 // LoadProgress reads how far the earlier leaders have searched.

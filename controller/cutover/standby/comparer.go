@@ -43,7 +43,7 @@ const (
 	grace = 20 * time.Second
 )
 
-// Deps are the dependencies of a Comparer. The functions do no I/O.
+// Deps are the dependencies of a Comparer. The functions do no I/O, except Search.
 type Deps struct {
 	Log        hclog.Logger
 	Route      route.Route
@@ -54,6 +54,8 @@ type Deps struct {
 	Groups func() *groupsync.Status
 	// Ignored returns the entries of route.readiness.ignore.
 	Ignored func() []status.Ignore
+	// Search stores the gaps that must be known before the status uses an observation.
+	Search func(context.Context, *observe.Observation)
 }
 
 // Comparer compares the clusters of one direction during one term of leadership. It is safe for concurrent use.
@@ -152,7 +154,12 @@ func (c *Comparer) observe(ctx context.Context) (*observe.Observation, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.deps.Observer.Background(ctx, c.unpromoted(topics), c.known.Load().latest)
+	observed, err := c.deps.Observer.Background(ctx, c.unpromoted(topics), c.known.Load().latest)
+	if err != nil {
+		return nil, err
+	}
+	c.deps.Search(ctx, observed)
+	return observed, nil
 }
 
 // Refresh observes the clusters now, and returns the observation. After an error, it returns nil, and the previous
