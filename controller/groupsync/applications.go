@@ -33,11 +33,25 @@ type application struct {
 
 func (a *application) stateful() bool { return a.streams || len(a.named) > 0 }
 
-// selectionChanged reports whether a topic that the application writes was added to the route, or removed from it. An idle
-// application would otherwise keep its conditions until the next survey.
-func (a *application) selectionChanged(mirror Mirror) bool {
+// outputsChanged reports whether the selection or a cutover has changed what the route does with a topic that an
+// application writes. An idle application would otherwise keep its conditions until the next survey.
+func (r *round) outputsChanged(a *application) bool {
 	written := slices.Concat(a.outputs, a.unmirrored)
-	return len(written) > 0 && !maps.Equal(a.selected, mirror.Selected(written))
+	if len(written) == 0 || r.cutoversErr != nil {
+		return false
+	}
+	selected := r.deps.Mirror.Selected(written)
+	outputs := slices.DeleteFunc(written, func(topic string) bool { return !r.waitsForOutput(topic, selected) })
+	return !maps.Equal(a.selected, selected) || !slices.Equal(a.outputs, outputs)
+}
+
+// waitsForOutput reports whether commits wait for the results in a topic. selected is the result of Mirror.Selected.
+//
+// A failover of only the output may have left results on the source. A rebuild stops an output only for a while, and the
+// commits must wait until the target has the results again.
+func (r *round) waitsForOutput(topic string, selected map[string]string) bool {
+	_, mirrored := selected[topic]
+	return mirrored || r.cutovers.Resuming[topic] || r.cutovers.Promoted[topic] && !r.cutovers.Settled[topic]
 }
 
 // isStreamsMetadata reports whether Kafka Streams has written the metadata string of an offset. The string is in base64,
@@ -109,7 +123,7 @@ func (r *round) findApplications(ctx context.Context) error {
 		read := r.source.offsets[name].Offsets
 		m.streams = m.streams || r.isStreams(name, read)
 		due = due || m.commits == nil && len(read) > 0 || m.stateful() && (survey || !m.results.safe.has(read))
-		due = due || m.selectionChanged(r.deps.Mirror)
+		due = due || r.outputsChanged(&m.application)
 	}
 
 	if !due || r.source.err != nil {
@@ -217,12 +231,10 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]str
 	}
 
 	for _, topic := range topics {
-		switch _, mirrored := selected[topic]; {
+		switch {
 		case !found(topic) && !slices.Contains(known, topic):
 			continue
-		// A failover of only the output may have left results on the source. A rebuild stops an output only for a
-		// while, and the commits must wait until the target has the results again.
-		case mirrored || r.cutovers.Resuming[topic] || r.cutovers.Promoted[topic] && !r.cutovers.Settled[topic]:
+		case r.waitsForOutput(topic, selected):
 			remembered.outputs = append(remembered.outputs, topic)
 		default:
 			remembered.unmirrored = append(remembered.unmirrored, topic)
