@@ -141,7 +141,7 @@ func (w *world) lastElection() time.Time {
 func (w *world) recordedBefore(c *cutover, limit time.Time) bool {
 	finished := regexp.MustCompile(`(\S+) \[INFO\] +\S+ cutover step finished.* plan=` + c.id + ` step=record `)
 	line := finished.FindStringSubmatch(w.logs.String())
-	return line != nil && w.logTime(line[1]).Before(limit)
+	return len(line) > 1 && w.logTime(line[1]).Before(limit)
 }
 
 func (w *world) logTime(text string) time.Time {
