@@ -151,7 +151,10 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	if all { // a list of the gaps is correct without stored progress
 		return err
 	}
-	return errors.Join(err, w.saveProgress(ctx, observed))
+
+	// The progress has only completed searches, so it is stored even if another search has failed.
+	saveErr := w.saveProgress(ctx, observed)
+	return errors.Join(err, saveErr)
 }
 
 // CheckStarted runs Check if an observation is the first of this term in which some partition is mirroring. The periodic
