@@ -277,6 +277,7 @@ func (w *world) settleOnce() status {
 	}
 	w.observe()
 	status := w.status()
+	w.learnResumed(status)
 	w.checkTopicsCopied(status)
 	w.checkStatus(status)
 	w.checkAlarms(status)

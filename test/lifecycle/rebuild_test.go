@@ -145,6 +145,16 @@ func (w *world) noteRebuilt(t *topic, c *cutover) {
 	t.note("rebuilt", t.active.other)
 }
 
+// learnResumed applies all checks to the topics of an interrupted rebuild again, once the mirror claims to be healthy.
+// Copying can resume without another rebuild, for example because the state was lost with a replaced standby.
+func (w *world) learnResumed(status status) {
+	for _, t := range w.topics {
+		if w.settled && status.healthy && t.replicated() {
+			t.stopped = false
+		}
+	}
+}
+
 // repeatRebuild follows the advice of a rebuild that has ended early.
 func (w *world) repeatRebuild(t *topic) cutoverResult {
 	kind := rebuild
