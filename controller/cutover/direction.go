@@ -427,7 +427,8 @@ func (d *localDirection) findCopies(
 			end = min(end, checkpoint.Translate(intact[p]).Offset)
 		}
 		copies := copyscan.NewMirrored(&checkpoint, active.Of(p).Start, active.Of(p).End, end)
-		copies.Replacing = func(b batch.Batch) bool { return boundary.ReplacesCopies(&checkpoint, b) }
+		part := boundary.CutPartition{Checkpoint: checkpoint, Target: to, Returned: d.env.promotions.State().Returned[p.Topic]}
+		copies.Foreign = part.UnreportedForeign(rebuild.Standby.Of(to).Start)
 		copies.Except = append(copies.Except, foreign[p.Topic]...)
 		if !checkpoint.Idempotent() { // FindForeign omits these ranges, because they may be duplicates
 			for _, other := range checkpoint.ForeignRanges(0) {

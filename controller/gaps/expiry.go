@@ -3,6 +3,7 @@ package gaps
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"maps"
@@ -55,9 +56,11 @@ type expiryCheck struct {
 	targetErr error        // why allowed lacks the configs of the target, which can only shorten it
 }
 
-// decide stores an outcome. After an error, an earlier result for the same offsets stays.
+// decide stores an outcome. An error replaces an earlier result without a loss, because the retention may be longer now.
+// A known loss stays, and a canceled command shows nothing about the clusters.
 func (c *expiryCheck) decide(early bool, err error) {
-	if err == nil || !c.known() {
+	survivesError := c.known() && (c.early || errors.Is(err, context.Canceled))
+	if err == nil || !survivesError {
 		c.outcome = outcome{retention: c.allowed, early: early, err: err}
 	}
 	c.checkedAt = time.Now()

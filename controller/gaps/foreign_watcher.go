@@ -36,8 +36,8 @@ type ForeignWatcher struct {
 	failures map[route.Partition]searchFailure
 	// unfinished has the partitions whose search had not ended at their latest observation.
 	unfinished map[route.Partition]bool
-	// started has the partitions for which CheckStarted has run a search.
-	started map[route.Partition]bool
+	// started has the leader epoch of the target at the latest search of CheckStarted, by source partition.
+	started map[route.Partition]int32
 }
 
 // failureTolerance is how long the periodic search of a partition may fail before the status shows it. A single failure is
@@ -118,6 +118,18 @@ func (w *ForeignWatcher) lineageDue() bool {
 // It never omits a compacted partition whose keys count as equal. route.readiness.ignore can hide the gap, and only a longer
 // gap causes another comparison. A suspect partition is omitted, or a busy producer would keep restarting its comparison.
 func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
+	observed, err := w.searchTarget(ctx, all)
+	if observed == nil || all { // a list of the gaps is correct without stored progress
+		return err
+	}
+
+	// The progress has only completed searches, so it is stored even if another search has failed.
+	saveErr := w.saveProgress(ctx, observed)
+	return errors.Join(err, saveErr)
+}
+
+// searchTarget is Check without storing the progress. It returns its observation, or nil if it has made none.
+func (w *ForeignWatcher) searchTarget(ctx context.Context, all bool) (observed *observe.Observation, err error) {
 	finder := w.deps.Finder
 	before := finder.Promotions.State()
 	mirrored, _ := w.deps.Observer.LastTopics()
@@ -135,54 +147,79 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 		return !isStandby || written[name] && len(equal[name]) == 0
 	})
 	if len(topics) == 0 {
-		return nil
+		return observed, nil
 	}
 
 	if w.lineageDue() {
 		_ = w.ReadLineage(ctx) // the next check tries again, and the other topics must not wait for that
 	}
-	observed, err := w.deps.Observer.Logs(ctx, topics, observe.TargetOnly)
+	observed, err = w.deps.Observer.Logs(ctx, topics, observe.TargetOnly)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	err = w.examineExcept(ctx, observed, failureTolerance, func(p route.Partition) bool {
+	return observed, w.examineExcept(ctx, observed, failureTolerance, func(p route.Partition) bool {
 		return written[p.Topic] && !slices.Contains(equal[p.Topic], p.Partition)
 	})
-	if all { // a list of the gaps is correct without stored progress
-		return err
-	}
-
-	// The progress has only completed searches, so it is stored even if another search has failed.
-	saveErr := w.saveProgress(ctx, observed)
-	return errors.Join(err, saveErr)
 }
 
-// CheckStarted runs Check if an observation is the first of this term in which some partition is mirroring. The periodic
-// search would be too late for the first verdict, because the target may have changed while no leader was running. It does
-// not repeat a failed search; the periodic search does that.
+// CheckStarted searches the target if a verdict on an observation cannot wait for the periodic search. The partitions
+// concerned have no valid earlier result, so Search reports their failures at once. Only the periodic search retries.
 func (w *ForeignWatcher) CheckStarted(ctx context.Context, observed *observe.Observation) error {
-	w.mu.Lock()
-	added := slices.DeleteFunc(slices.Clone(observed.Partitions), func(p route.Partition) bool {
-		return w.started[p] || observed.Reported(p).State != status.StateMirroring
-	})
-	w.mu.Unlock()
-	if len(added) == 0 || observed.Target.Err != nil {
+	due := w.dueBeforeVerdict(observed)
+	if len(due) == 0 {
 		return nil
 	}
+	searched, err := w.searchTarget(ctx, false)
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return ctx.Err()
+	}
 
-	err := w.Check(ctx, false)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, p := range added {
-		w.started[p] = true
+	failed := map[route.Partition]error{}
+	for _, p := range due {
+		target := observed.TargetOf(p)
+		w.started[p] = observed.Target.LeaderEpoch(target)
+		cause := cmp.Or(w.failures[p].err, err)
+		if searched != nil && searched.Selects(p.Topic) { // the search skips a partition without offsets
+			cause = cmp.Or(cause, searched.Target.Err, searched.Target.Offline(target))
+		}
+		if cause != nil {
+			failed[p] = cause
+		}
 	}
+	w.addFailuresLocked(failed, 0)
 	return err
+}
+
+// dueBeforeVerdict returns the partitions that are mirroring for the first time in this term, because the target may have
+// changed while no leader was running. It adds those whose search is incomplete after a new election of the partition
+// leader. Otherwise a rolling restart would limit the readiness.
+func (w *ForeignWatcher) dueBeforeVerdict(observed *observe.Observation) (due []route.Partition) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range observed.Partitions {
+		target := observed.TargetOf(p)
+		if observed.Reported(p).State != status.StateMirroring || observed.Target.Of(target).Err != nil {
+			continue
+		}
+		epoch, started := w.started[p]
+		if !started || epoch != observed.Target.LeaderEpoch(target) && observed.Search.Incomplete[p] != "" {
+			due = append(due, p)
+		}
+	}
+	return due
 }
 
 // LoadProgress reads how far the earlier leaders have searched.
 func (w *ForeignWatcher) LoadProgress(ctx context.Context) error { return w.progress.load(ctx) }
 
 func (w *ForeignWatcher) saveProgress(ctx context.Context, observed *observe.Observation) error {
+	mirrored, _ := w.deps.Observer.LastTopics()
+	if err := w.progress.prune(ctx, mirrored); err != nil {
+		return err
+	}
+
 	var parts []boundary.CutPartition
 	for _, p := range observed.Partitions {
 		if describesTarget(observed, p) {
@@ -316,15 +353,16 @@ func (w *ForeignWatcher) remaining(observed *observe.Observation, p route.Partit
 		return ""
 	}
 	part := observed.Cut(p)
+	searched := w.progress.of(&part.Checkpoint).Searched.ValidIn(observed.Target.LeaderEpoch(part.Target))
 	var count route.Offset
-	for _, r := range part.Unsearched(observed.Target.Of(part.Target).Start, w.progress.of(&part.Checkpoint).Searched) {
+	for _, r := range part.Unsearched(observed.Target.Of(part.Target).Start, searched) {
 		count += r.To - r.From
 	}
 	if count > 0 {
-		return fmt.Sprintf("the search for records of other producers is running (offsets left: %d)", count)
+		return fmt.Sprintf("the search for records of other producers is incomplete (offsets left: %d)", count)
 	}
 	if elections := w.regrowth.remaining(observed, p); elections > 0 {
-		return fmt.Sprintf("the search for replaced copies is running (leader elections left: %d)", elections)
+		return fmt.Sprintf("the search for replaced copies is incomplete (leader elections left: %d)", elections)
 	}
 	return ""
 }

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -103,6 +105,29 @@ func (t *progressTable) change(c *offsets.Checkpoint, change func(*progress)) {
 	t.current[c.Partition.String()] = row
 }
 
+// prune deletes the stored rows of the topics that are not mirrored. The progress stays in memory, so save stores it again
+// if a topic returns during this term.
+func (t *progressTable) prune(ctx context.Context, mirrored map[string]observe.Topic) error {
+	t.mu.Lock()
+	obsolete := slices.DeleteFunc(slices.Collect(maps.Keys(t.stored)), func(key string) bool {
+		topic := key[:max(0, strings.LastIndex(key, "-"))]
+		_, isMirrored := mirrored[topic]
+		return isMirrored
+	})
+	t.mu.Unlock()
+
+	err := t.table.Update(ctx, obsolete, func(string, progress, bool) (progress, bool) { return progress{}, false })
+	if err != nil {
+		return fmt.Errorf("delete obsolete progress of the search for foreign records: %w", err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range obsolete {
+		delete(t.stored, key)
+	}
+	return nil
+}
+
 // save stores the rows that spare the next leader some work, so copying alone causes no write. start returns the log
 // start offset of a target partition.
 func (t *progressTable) save(
@@ -119,7 +144,8 @@ func (t *progressTable) save(
 		now := validFor(t.current, &part.Checkpoint)
 		old := validFor(t.stored, &part.Checkpoint)
 		t.mu.Unlock()
-		searched := now.Searched != old.Searched && len(part.Unsearched(start(part.Target), old.Searched)) > 0
+		valid := old.Searched.ValidIn(now.Searched.LeaderEpoch)
+		searched := now.Searched != old.Searched && len(part.Unsearched(start(part.Target), valid)) > 0
 		if searched || now.Elections != old.Elections {
 			rows[part.Checkpoint.Partition.String()] = now
 		}

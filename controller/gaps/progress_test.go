@@ -6,9 +6,23 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
+
+func TestProgressOfARemovedTopicIsDeleted(t *testing.T) {
+	t.Parallel()
+	searches := newProgressTable(offsets.Documents{})
+	keep := func(string, progress, bool) (progress, bool) { return progress{}, true }
+	require.NoError(t, searches.table.Update(t.Context(), []string{"orders-1", "orders-1-0"}, keep))
+	require.NoError(t, searches.load(t.Context()))
+
+	require.NoError(t, searches.prune(t.Context(), map[string]observe.Topic{"orders-1": {}}))
+	rows, err := searches.table.Load(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, map[string]progress{"orders-1-0": {}}, rows)
+}
 
 func TestNewLeaderRepeatsOnlyTheSearchOfAnotherCopy(t *testing.T) {
 	t.Parallel()

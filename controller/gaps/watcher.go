@@ -83,7 +83,7 @@ func NewWatcher(poll time.Duration, deps Deps) *Watcher {
 			regrowth:   regrowthDetector{observer: deps.Observer, progress: searches, seen: map[route.Partition]examined{}},
 			failures:   map[route.Partition]searchFailure{},
 			unfinished: map[route.Partition]bool{},
-			started:    map[route.Partition]bool{},
+			started:    map[route.Partition]int32{},
 		},
 		reported: map[string]report{},
 	}

@@ -3,6 +3,7 @@ package boundary
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -26,6 +27,14 @@ type Searched struct {
 	LeaderEpoch int32 `json:"leader_epoch"`
 }
 
+// ValidIn returns the position, or no progress if the leader epoch is later than that of the search.
+func (s Searched) ValidIn(leaderEpoch int32) Searched {
+	if s.LeaderEpoch < leaderEpoch {
+		return Searched{}
+	}
+	return s
+}
+
 // Unsearched returns the offsets after a position in the ranges that are too long for ForeignGaps. start is the log
 // start offset of the target.
 func (p *CutPartition) Unsearched(start route.Offset, searched Searched) (rest []route.Range) {
@@ -38,6 +47,19 @@ func (p *CutPartition) Unsearched(start route.Offset, searched Searched) (rest [
 		}
 	}
 	return rest
+}
+
+// UnreportedForeign returns a function that selects the batches of other producers that ForeignGaps can miss: those that
+// have replaced copies, and those in long ranges. start is the log start offset of the target.
+func (p *CutPartition) UnreportedForeign(start route.Offset) func(batch.Batch) bool {
+	long := p.Unsearched(start, Searched{})
+	return func(b batch.Batch) bool {
+		if p.Checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()) {
+			return false
+		}
+		overlaps := func(r route.Range) bool { return r.From < b.NextOffset() && b.BaseOffset() < r.To }
+		return ReplacesCopies(&p.Checkpoint, b) || slices.ContainsFunc(long, overlaps)
+	}
 }
 
 // SearchStep is the result of ContinueSearch for one partition.

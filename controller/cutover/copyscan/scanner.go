@@ -238,7 +238,7 @@ func (s *Scanner) scanPartition(ctx context.Context, result *Result, progress fu
 		ExpiredBefore: result.ExpiredBefore,
 		Transform:     result.Transform,
 		Dispensable:   result.Mirrored.mayHave,
-		Indispensable: result.Mirrored.Replacing,
+		Indispensable: result.Mirrored.Foreign,
 		OnAppendTime:  func() { hasAppendTime = true },
 		Window:        scanWindow,
 		Progress:      progress,
