@@ -11,6 +11,7 @@ type Election struct {
 	LeaderEpoch int32        // the present leader epoch
 	Kept        route.Offset // the end offset of the leader epoch in which the records were seen (KIP-320)
 	End         route.Offset // the high watermark; at least Kept
+	FoundMs     int64        // the present Unix time in milliseconds
 }
 
 // SeenIn reports whether the gap is known to describe the records that the leader of an epoch has at its offsets.
@@ -28,6 +29,7 @@ func (g Gap) AfterElection(e Election) (parts []Gap) {
 	replaced.From = max(g.From, e.Kept)
 	replaced.To = min(g.To, e.End)
 	replaced.Accepted = time.Time{}
+	replaced.ReplacedMs = e.FoundMs
 	replaced.Inexact = g.Inexact || g.OnTarget // the new records of a target can be copies
 
 	unused := g

@@ -49,6 +49,8 @@ type Gap struct {
 	// NextLeaderEpoch is the first leader epoch that can have replaced the records of a stranded or foreign gap, or 0 if
 	// that is unknown.
 	NextLeaderEpoch int32 `json:"next_leader_epoch,omitzero"`
+	// ReplacedMs is the Unix time in milliseconds at which other records were last found at these offsets, or 0.
+	ReplacedMs int64 `json:"replaced_ms,omitzero"`
 }
 
 // Gaps returns the table of a route's known gaps. Its keys are source topics, also for the gaps on the target.
@@ -73,7 +75,7 @@ func ChangeGaps(ctx context.Context, s DocumentStore, topics []string, change fu
 	return nil
 }
 
-// A topic keeps maxGaps gaps, and gapsPerPartition more for each partition that has a gap. A gap takes up to 280 bytes.
+// A topic keeps maxGaps gaps, and gapsPerPartition more for each partition that has a gap. A gap takes up to 310 bytes.
 const (
 	maxGaps          = 200
 	gapsPerPartition = 2
@@ -218,6 +220,7 @@ func (g Gap) join(next Gap) Gap {
 		g.NextLeaderEpoch = next.NextLeaderEpoch
 	}
 	g.Inexact = g.Inexact || next.Inexact || g.To < next.From
+	g.ReplacedMs = max(g.ReplacedMs, next.ReplacedMs)
 	g.To = max(g.To, next.To)
 	return g
 }

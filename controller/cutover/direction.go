@@ -401,13 +401,10 @@ func (d *localDirection) findCopies(
 	stored, _ := boundary.LoadEach(ctx, d.env.Store, slices.Collect(maps.Keys(parts)))
 	active := d.env.observer.Source(ctx, rebuild.ActiveNames(rebuild.Names())...)
 	standby := logscan.Describe(ctx, target.Client, rebuild.StandbyNames(rebuild.Names()), d.env.cfg.ReadTimeout)
-	intact, err := d.env.Source.IntactUntil(ctx, stored) // the worker of a paused partition notices no divergence
-	if err != nil {
-		return nil, err
-	}
+	intact, unread := d.env.Source.IntactUntil(ctx, stored) // the worker of a paused partition notices no divergence
 	for p, checkpoint := range stored {
 		to := parts[p]
-		if err = cmp.Or(failed[p], active.Err, active.Offline(p), standby.Err, standby.Offline(to)); err != nil {
+		if err = cmp.Or(failed[p], unread[p], active.Err, active.Offline(p), standby.Err, standby.Offline(to)); err != nil {
 			return nil, fmt.Errorf("find the copies of partition %s: %w", p, err)
 		}
 		fit := checkpoint.Fit(active.StateOf(p), standby.StateOf(to))

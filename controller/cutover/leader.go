@@ -72,6 +72,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Store:         deps.Store,
 	})
 	env.observer = observe.New(cfg.ReadTimeout, observe.Deps{
+		Log:        deps.Log,
 		Keys:       deps.Keys,
 		Mirror:     deps.Mirror,
 		Store:      deps.Store,

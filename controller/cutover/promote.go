@@ -448,6 +448,7 @@ func storeEndings(
 		foreign[p.Topic] = slices.Concat(foreign[p.Topic], part.Ending.Gaps, part.Ending.Undecided, part.LostRecords())
 	}
 
+	gaps.SetLeaderEpochs(observed, foreign)
 	if err := known.Add(ctx, foreign); err != nil {
 		return err
 	}

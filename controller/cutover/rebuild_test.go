@@ -145,8 +145,8 @@ func TestRebuildIsBlockedByEachKindOfUniqueRecordSeparately(t *testing.T) {
 	plan := a.dryRun(rebuildRequest())
 	id := a.logs().Topics["orders"].ID
 	require.Equal(t, []copyscan.UniqueRange{
-		{Topic: "orders", TopicID: id, From: 3, To: 5, Records: 2, Code: status.OnlyCopy},
-		{Topic: "orders", TopicID: id, From: 5, To: 6, Records: 1, Code: status.StrandedRecords},
+		{Topic: "orders", TopicID: id, From: 3, To: 5, Records: 2, Code: status.OnlyCopy, NextLeaderEpoch: 1},
+		{Topic: "orders", TopicID: id, From: 5, To: 6, Records: 1, Code: status.StrandedRecords, NextLeaderEpoch: 1},
 	}, plan.UniqueRecords)
 	require.Equal(t, []status.Code{status.OnlyCopy, status.StrandedRecords}, codesOf(plan.Blockers))
 	require.Equal(t, []status.Code{status.OnlyCopy}, codesOf(a.dryRun(rebuildRequest(status.StrandedRecords, status.KnownGaps)).Blockers))

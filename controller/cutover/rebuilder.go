@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -164,13 +165,47 @@ func (r *rebuilder) listUniqueRecords(ctx context.Context, expiredBefore map[str
 	discard = slices.DeleteFunc(slices.Clone(discard), func(listed copyscan.UniqueRange) bool {
 		return !try.Plan.Active(listed.Topic) || listed.OnTarget != r.OnTarget
 	})
-	allowed := check.NewDiscarded(discard, r.Rebuild)
 	if discard != nil {
-		try.note(check.UnlistedRecords(ranges, allowed))
+		try.note(check.UnlistedRecords(ranges, r.stillDiscarded(ctx, discard)))
 		ranges = discard
 	}
 	try.data.UniqueRecords = ranges
-	try.note(check.UniqueRecords(ranges, allowed))
+	try.note(check.UniqueRecords(ranges, check.NewDiscarded(discard, r.Rebuild)))
+}
+
+// stillDiscarded is like check.NewDiscarded, but omits the offsets that a leader election has truncated since the ranges
+// were listed. The operator has not seen their present records. If that is unknown, the topic gets a finding that delays it.
+func (r *rebuilder) stillDiscarded(ctx context.Context, listed []copyscan.UniqueRange) check.Discarded {
+	onStandby := func(one *copyscan.UniqueRange) route.Partition {
+		return route.Partition{Topic: r.Topics[one.Topic].OnStandby, Partition: one.Partition}
+	}
+	elected := map[route.Partition]offsets.Checkpoint{}
+	for _, one := range listed {
+		p := onStandby(&one)
+		if !r.Deletes(one.Topic) || one.Gap().SeenIn(r.Standby.LeaderEpoch(p)) {
+			continue
+		}
+		epoch := max(1, one.NextLeaderEpoch) - 1
+		if other, exists := elected[p]; !exists || epoch < other.LeaderEpoch {
+			elected[p] = offsets.Checkpoint{Partition: one.Source(), SourceOffset: math.MaxInt64, LeaderEpoch: epoch}
+		}
+	}
+
+	standby, _ := rebuildClusters(r.env, r.OnTarget)
+	ctx, cancel := context.WithTimeout(ctx, standby.timeout)
+	defer cancel()
+	intact, failed := standby.IntactUntil(ctx, elected)
+	for _, p := range slices.SortedFunc(maps.Keys(failed), route.Partition.Compare) {
+		r.try.found.AddPartition(finding.Delays.On(status.LogsNotCompared), elected[p].Partition, failed[p].Error())
+	}
+
+	listed = slices.Clone(listed)
+	for i := range listed {
+		if end, read := intact[onStandby(&listed[i])]; read {
+			listed[i].To = min(listed[i].To, end)
+		}
+	}
+	return check.NewDiscarded(listed, r.Rebuild)
 }
 
 // scan compares the topics to delete with the active cluster. It returns a plan.ProgressError if that takes longer than
@@ -232,6 +267,8 @@ func (r *rebuilder) inputFor(name string, p route.Partition, mirrored copyscan.M
 		Mirrored:     mirrored,
 		AddedHeaders: r.env.addedHeaders(name, r.try.data.Topics[name].Target),
 	}
+	input.StandbyEpoch = r.Standby.LeaderEpoch(input.Standby)
+	input.ActiveEpoch = r.Active.LeaderEpoch(input.Active)
 
 	fromStandby := r.env.own
 	if r.OnTarget {
@@ -322,7 +359,7 @@ func (r *rebuilder) deleteCompared(ctx context.Context, definitions map[string]*
 	if err != nil {
 		return err
 	}
-	allowed := check.NewDiscarded(try.data.UniqueRecords, r.Rebuild)
+	allowed := r.stillDiscarded(ctx, try.data.UniqueRecords)
 	byTopic := map[string][]copyscan.Result{}
 	for i := range results {
 		try.add(check.UnlistedRecords(results[i].Unique, allowed))

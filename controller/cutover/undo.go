@@ -158,6 +158,7 @@ func seedOwn(ctx context.Context, env *environment, try *attempt) error {
 	if err != nil {
 		return err
 	}
+	gaps.SetLeaderEpochs(measured.Observation, orphans)
 	if err := env.gaps.Add(ctx, orphans); err != nil {
 		return err
 	}

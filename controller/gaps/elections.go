@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
@@ -18,6 +19,19 @@ type electionQuery struct {
 	onTarget        bool
 	partition       route.Partition // on the cluster that has the records
 	nextLeaderEpoch int32
+}
+
+// SetLeaderEpochs gives new gaps the leader epochs of an observation from before their records were read. found is by
+// source topic. Call it before the gaps are stored, because an operator can accept them before the next observation.
+func SetLeaderEpochs(observed *observe.Observation, found map[string][]offsets.Gap) {
+	for name, gaps := range found {
+		for i := range gaps {
+			if gap := &gaps[i]; ofApplications(gap) && gap.NextLeaderEpoch == 0 {
+				query, _ := queryFor(observed, name, gap)
+				gap.NextLeaderEpoch = query.snapshot(observed).LeaderEpoch(query.partition) + 1
+			}
+		}
+	}
 }
 
 // ApplyElections updates the stranded and foreign gaps of an observation whose partitions have had a leader election.
@@ -56,6 +70,18 @@ func (f *Finder) ApplyElections(ctx context.Context, observed *observe.Observati
 	return errors.Join(readErr, storeErr)
 }
 
+// unexaminedAcceptances returns the partitions that have an accepted gap for which ApplyElections has not succeeded.
+func unexaminedAcceptances(observed *observe.Observation) (partitions []route.Partition) {
+	for name := range observed.Topics {
+		for _, gap := range observed.Gaps[name] {
+			if _, elected := queryFor(observed, name, &gap); elected && !gap.Accepted.IsZero() {
+				partitions = append(partitions, route.Partition{Topic: name, Partition: gap.Partition})
+			}
+		}
+	}
+	return partitions
+}
+
 // queryFor reports whether the present leader of a gap's partition can have other records at the gap's offsets.
 func queryFor(observed *observe.Observation, name string, gap *offsets.Gap) (query electionQuery, elected bool) {
 	query = electionQuery{
@@ -66,13 +92,19 @@ func queryFor(observed *observe.Observation, name string, gap *offsets.Gap) (que
 	if gap.OnTarget {
 		query.partition.Topic = observed.Topics[name].Target
 	}
+	if !gap.Accepted.IsZero() { // if the leader epoch is unknown, any election can have followed the acceptance
+		query.nextLeaderEpoch = max(1, gap.NextLeaderEpoch)
+	}
 
 	listed := query.snapshot(observed)
 	log := listed.Of(query.partition)
-	ofApplications := gap.Kind == offsets.GapStranded || gap.Kind == offsets.GapForeign
 	readable := log.Err == nil && !listed.Recreated(query.partition.Topic, gap.TopicID)
 	inLog := gap.From < log.End && log.Start < gap.To
-	return query, ofApplications && readable && inLog && !gap.SeenIn(listed.LeaderEpoch(query.partition))
+	return query, ofApplications(gap) && readable && inLog && !gap.SeenIn(listed.LeaderEpoch(query.partition))
+}
+
+func ofApplications(gap *offsets.Gap) bool {
+	return gap.Kind == offsets.GapStranded || gap.Kind == offsets.GapForeign
 }
 
 func (q electionQuery) snapshot(observed *observe.Observation) *logscan.Snapshot {
@@ -105,14 +137,19 @@ func (f *Finder) readElections(
 		}
 		queries = later
 
-		intact, err := f.cluster(first.onTarget).IntactUntil(ctx, positions)
-		if err != nil {
-			failures = append(failures, err)
-			continue
-		}
+		intact, failed := f.cluster(first.onTarget).IntactUntil(ctx, positions)
 		for _, query := range sent {
 			p := query.partition
-			elections[query] = offsets.Election{LeaderEpoch: listed.LeaderEpoch(p), Kept: intact[p], End: listed.Of(p).End}
+			if failed[p] != nil {
+				failures = append(failures, failed[p])
+				continue
+			}
+			elections[query] = offsets.Election{
+				LeaderEpoch: listed.LeaderEpoch(p),
+				Kept:        intact[p],
+				End:         listed.Of(p).End,
+				FoundMs:     time.Now().UnixMilli(),
+			}
 		}
 	}
 	return elections, errors.Join(failures...)

@@ -77,9 +77,9 @@ func (f *Finder) findTruncated(ctx context.Context, observed *observe.Observatio
 		}
 	}
 
-	intact, err := f.Source.IntactUntil(ctx, elected)
+	intact, failed := f.Source.IntactUntil(ctx, elected)
 	for p := range elected {
-		truncated[p] = err != nil || intact[p] < elected[p].SourceOffset
+		truncated[p] = failed[p] != nil || intact[p] < elected[p].SourceOffset
 	}
 	return truncated
 }

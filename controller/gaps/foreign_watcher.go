@@ -282,7 +282,7 @@ func (w *ForeignWatcher) ExamineElections(ctx context.Context, observed *observe
 
 // findReplaced stores the gaps of replaced copies, and returns the errors by source partition.
 func (w *ForeignWatcher) findReplaced(ctx context.Context, observed *observe.Observation) map[route.Partition]error {
-	store := func(found map[string][]offsets.Gap) error { return w.store(ctx, observed.Promotions, found) }
+	store := func(found map[string][]offsets.Gap) error { return w.store(ctx, observed, found) }
 	failed := w.regrowth.check(ctx, w.deps.Finder.Target, observed, store)
 	for range maxPastElections {
 		w.regrowth.checkSkipped(ctx, w.deps.Finder.Target, observed, store, failed)
@@ -326,7 +326,7 @@ func (w *ForeignWatcher) searchLongRanges(
 		if failed[p] != nil {
 			continue
 		}
-		if err := w.storeStep(ctx, observed.Promotions, &due[i].Checkpoint, steps[p]); err != nil {
+		if err := w.storeStep(ctx, observed, &due[i].Checkpoint, steps[p]); err != nil {
 			failed[p] = err
 		}
 	}
@@ -335,11 +335,11 @@ func (w *ForeignWatcher) searchLongRanges(
 
 // storeStep stores the gaps of a step, and then advances the progress.
 func (w *ForeignWatcher) storeStep(
-	ctx context.Context, before *history.State, checkpoint *offsets.Checkpoint, step boundary.SearchStep,
+	ctx context.Context, observed *observe.Observation, checkpoint *offsets.Checkpoint, step boundary.SearchStep,
 ) error {
 	if len(step.Gaps) > 0 {
 		found := map[string][]offsets.Gap{checkpoint.Partition.Topic: step.Gaps}
-		if err := w.store(ctx, before, found); err != nil || len(found) == 0 { // store removes the topics of a cutover
+		if err := w.store(ctx, observed, found); err != nil || len(found) == 0 { // store removes the topics of a cutover
 			return err
 		}
 	}
@@ -412,6 +412,9 @@ func (w *ForeignWatcher) Search(observed *observe.Observation) observe.Search {
 	for p := range search.Incomplete {
 		w.unfinished[p] = true
 	}
+	for _, p := range unexaminedAcceptances(observed) {
+		search.Incomplete[p] = "an accepted gap has not been checked for new records since a partition leader election"
+	}
 	for p, failure := range w.failures {
 		if failure.reported {
 			search.Incomplete[p] = failure.err.Error()
@@ -420,8 +423,10 @@ func (w *ForeignWatcher) Search(observed *observe.Observation) observe.Search {
 	return search
 }
 
-// store adds gaps, by source topic. before is the state from before the logs were read.
-func (w *ForeignWatcher) store(ctx context.Context, before *history.State, found map[string][]offsets.Gap) error {
+// store adds gaps, by source topic. The observation is from before their records were read.
+func (w *ForeignWatcher) store(ctx context.Context, observed *observe.Observation, found map[string][]offsets.Gap) error {
+	SetLeaderEpochs(observed, found)
+	before := observed.Promotions
 	finder := w.deps.Finder
 	return finder.Promotions.Update(ctx, func(now *history.State) (history.Change, error) {
 		maps.DeleteFunc(found, func(name string, _ []offsets.Gap) bool { // a cutover may have moved the applications
@@ -445,7 +450,7 @@ func (w *ForeignWatcher) findForeign(
 		return nil, err
 	}
 
-	if err = w.store(ctx, observed.Promotions, found); err != nil {
+	if err = w.store(ctx, observed, found); err != nil {
 		return nil, err
 	}
 

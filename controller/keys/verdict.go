@@ -21,6 +21,7 @@ type keyRisk struct {
 	route.Continuity
 
 	gapOffsets int64 // the total length of the known gaps since the copy began
+	replacedMs int64 // the latest offsets.Gap.ReplacedMs of those gaps
 }
 
 func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
@@ -34,6 +35,7 @@ func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
 		}
 		if end := max(gap.To, gap.From+1); sameLog && end > began { // the end of a stranded tail can be unknown
 			risk.gapOffsets += int64(end - gap.From)
+			risk.replacedMs = max(risk.replacedMs, gap.ReplacedMs)
 		}
 	}
 	return risk
@@ -51,11 +53,12 @@ func (risk keyRisk) harmless(tombstoneRetention time.Duration) bool {
 	return risk.none() || risk.Equal && risk.gapOffsets == 0 && inFirstCopy && inTime
 }
 
-// result is the stored knowledge about the keys of a partition. Its first three fields are the risk that it covers.
+// result is the stored knowledge about the keys of a partition. Its first four fields are the risk that it covers.
 type result struct {
 	BeganMs     int64 `json:"began_ms"`
 	CompactedMs int64 `json:"compacted_ms,omitzero"`
 	GapOffsets  int64 `json:"gap_offsets,omitzero"`
+	ReplacedMs  int64 `json:"replaced_ms,omitzero"`
 	difference
 }
 
@@ -78,11 +81,21 @@ func resultTable(store offsets.DocumentStore) offsets.Table[result] {
 }
 
 func resultFor(risk keyRisk, found difference) result {
-	return result{BeganMs: risk.BeganMs, CompactedMs: risk.CompactedMs, GapOffsets: risk.gapOffsets, difference: found}
+	return result{
+		BeganMs:     risk.BeganMs,
+		CompactedMs: risk.CompactedMs,
+		GapOffsets:  risk.gapOffsets,
+		ReplacedMs:  risk.replacedMs,
+		difference:  found,
+	}
 }
 
 func (r result) covers(risk keyRisk) bool {
-	return r.BeganMs == risk.BeganMs && risk.CompactedMs <= r.CompactedMs && risk.gapOffsets <= r.GapOffsets
+	return r.BeganMs == risk.BeganMs && risk.CompactedMs <= r.CompactedMs && r.coversGaps(risk)
+}
+
+func (r result) coversGaps(risk keyRisk) bool {
+	return risk.gapOffsets <= r.GapOffsets && risk.replacedMs <= r.ReplacedMs
 }
 
 // cause explains why a result does not cover a risk.
@@ -91,7 +104,7 @@ func (r result) cause(risk keyRisk) string {
 		r = result{}
 	}
 	switch {
-	case risk.gapOffsets > r.GapOffsets:
+	case !r.coversGaps(risk):
 		return "it has a known gap"
 	case !risk.Equal && r.BeganMs == 0:
 		return "mirroring began or resumed on a target that already had records"

@@ -1854,6 +1854,7 @@ components:
         records: {type: integer, format: int64, description: The number of records without a copy. The range can also have other records.}
         on_target: {type: boolean, nullable: true, description: 'True if the target of the plan has the records. The topic is always named as on the source.'}
         code: {type: string, enum: [stranded_records, only_copy]}
+        next_leader_epoch: {type: integer, format: int32, description: 'The first leader epoch that can have replaced the records. Absent if unknown.'}
     GatewayList:
       type: object
       required: [gateways]
@@ -2046,6 +2047,7 @@ components:
         at: {type: string, format: date-time, description: 'When the gap was found.'}
         accepted: {type: string, format: date-time, description: 'When an operator accepted the gap. Absent before that.'}
         next_leader_epoch: {type: integer, format: int32, description: 'The first leader epoch that can have replaced the records. Absent if unknown.'}
+        replaced_ms: {type: integer, format: int64, description: 'When other records were last found at these offsets, in Unix milliseconds.'}
     PromotionList:
       type: object
       required: [items, next]

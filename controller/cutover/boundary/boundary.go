@@ -113,30 +113,32 @@ func FindBoundaries(
 
 // IntactUntil returns the source offset before which the log is still the one that a checkpoint has passed. After an
 // unclean leader election, a log can have other records from there on although it is as long as before (KIP-320).
+// Each partition is in one of the two results.
 func (c *Cluster) IntactUntil(
 	ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint,
-) (map[route.Partition]route.Offset, error) {
+) (intact map[route.Partition]route.Offset, failed map[route.Partition]error) {
 	epochs := map[route.Partition]int32{}
-	intact := map[route.Partition]route.Offset{}
+	intact = map[route.Partition]route.Offset{}
+	failed = map[route.Partition]error{}
 	for p, checkpoint := range checkpoints {
 		epochs[p] = checkpoint.LeaderEpoch
 		intact[p] = checkpoint.SourceOffset
 	}
 	if len(epochs) == 0 {
-		return intact, nil
+		return intact, failed
 	}
 	logs := logscan.OpenAll(ctx, c.Client, slices.Collect(maps.Keys(checkpoints)))
 	defer logs.Close()
 
 	for p, epoch := range c.epochEnds(ctx, logs, epochs) {
 		if epoch.Err != nil {
-			return nil, fmt.Errorf("find the end of the leader epoch of %s on %s: %w", p, c.Name, epoch.Err)
-		}
-		if epoch.End >= 0 {
+			failed[p] = fmt.Errorf("find the end of the leader epoch of %s on %s: %w", p, c.Name, epoch.Err)
+			delete(intact, p)
+		} else if epoch.End >= 0 {
 			intact[p] = min(intact[p], epoch.End)
 		}
 	}
-	return intact, nil
+	return intact, failed
 }
 
 // epochEnds returns the end offset of one leader epoch of each partition, where the brokers support leader epochs.

@@ -338,7 +338,7 @@ func TestSeedShowsATruncationBeforeTheFirstStart(t *testing.T) {
 			Topic: p.Topic, Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{EndOffset: 6}},
 		}}}, nil, true
 	})
-	intact, err := target.IntactUntil(t.Context(), map[route.Partition]offsets.Checkpoint{p: seeds[0]})
-	require.NoError(t, err)
+	intact, failed := target.IntactUntil(t.Context(), map[route.Partition]offsets.Checkpoint{p: seeds[0]})
+	require.Empty(t, failed)
 	require.EqualValues(t, 6, intact[p])
 }

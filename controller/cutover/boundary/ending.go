@@ -113,6 +113,8 @@ func (p *CutPartition) LostRecords() []offsets.Gap {
 		From:      c.OriginalOf(c.TargetOffset - c.LostOffsets),
 		To:        c.SourceOffset,
 		Inexact:   true,
+
+		NextLeaderEpoch: c.LeaderEpoch + 1, // a failover cannot read the source
 	}}
 }
 

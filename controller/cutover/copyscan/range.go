@@ -21,6 +21,8 @@ type UniqueRange struct {
 	Records int64 `json:"records"`
 	// Code is that of the blocker: stranded_records or only_copy.
 	Code status.Code `json:"code"`
+	// NextLeaderEpoch is the first leader epoch that can have replaced the records, or 0 if that is unknown.
+	NextLeaderEpoch int32 `json:"next_leader_epoch,omitzero"`
 }
 
 // Gap returns the range in the form that gaps.Service.GapRecords takes.
@@ -32,6 +34,8 @@ func (r *UniqueRange) Gap() offsets.Gap {
 		Partition: r.Partition,
 		From:      r.From,
 		To:        r.To,
+
+		NextLeaderEpoch: r.NextLeaderEpoch,
 	}
 }
 

@@ -59,6 +59,8 @@ type Input struct {
 	Stranded        []offsets.Gap   // they decide the code of a range
 	Mirrored        Mirrored        // empty unless both topics are compacted
 
+	StandbyEpoch, ActiveEpoch int32 // the leader epochs before the scan, or -1
+
 	// logscan.CopySearch describes these fields.
 	ExpiredBefore int64
 	AddedHeaders  []batch.Header
@@ -360,6 +362,8 @@ func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 			Partition: result.Standby.Partition,
 			From:      offset,
 			Code:      status.OnlyCopy,
+
+			NextLeaderEpoch: result.StandbyEpoch + 1,
 		}
 		if gap >= 0 {
 			next.Code = status.StrandedRecords
@@ -376,6 +380,10 @@ func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 // StillValid reports whether the standby has no new record, and the active cluster has deleted no copy. The offsets do
 // not show what the active cluster has compacted since the scan, so the plan warns if it compacts earlier.
 func (r *Result) StillValid(standby, active *logscan.Snapshot) bool {
+	// After an unclean election, a log can have other records although it is as long as before.
+	if standby.LeaderEpoch(r.Standby) > r.StandbyEpoch || active.LeaderEpoch(r.Active) > r.ActiveEpoch {
+		return false
+	}
 	own := standby.Of(r.Standby)
 	if own.Err != nil || standby.Recreated(r.Standby.Topic, r.standbyID) || own.End != r.standbyEnd {
 		return false

@@ -82,7 +82,7 @@ func TestDeletedRecordsAreNotTakenForCompacted(t *testing.T) {
 	ranges.add(1, logscan.NoCopyNeeded)
 	ranges.add(2, logscan.NoCopyNeeded)
 	ranges.add(3, 3)
-	require.Equal(t, []UniqueRange{{Topic: "orders", From: 1, To: 2, Records: 1, Code: status.OnlyCopy}}, result.Unique)
+	require.Equal(t, []UniqueRange{{Topic: "orders", From: 1, To: 2, Records: 1, Code: status.OnlyCopy, NextLeaderEpoch: 1}}, result.Unique)
 	require.EqualValues(t, 1, result.Compacted)
 
 	require.True(t, result.StillValid(logsOf(0, 0, 0), logsOf(0, 2, 10)))
@@ -161,6 +161,17 @@ func logsOf(id byte, start, end route.Offset) *logscan.Snapshot {
 		Topics:  map[string]wire.TopicMetadata{"orders": {ID: route.TopicID{id}}},
 		Offsets: map[route.Partition]wire.LogOffsets{orders(): {LogOffsets: route.LogOffsets{Start: start, End: end}}},
 	}
+}
+
+func TestScanResultIsVoidAfterAnElection(t *testing.T) {
+	t.Parallel()
+	r := Result{Input: Input{Standby: orders(), Active: orders()}, standbyEnd: 5}
+	before := logsOf(0, 0, 5)
+	elected := logsOf(0, 0, 5)
+	elected.Topics["orders"] = wire.TopicMetadata{Partitions: []wire.PartitionMetadata{{LeaderEpoch: 1}}}
+	require.True(t, r.StillValid(before, before))
+	require.False(t, r.StillValid(elected, before))
+	require.False(t, r.StillValid(before, elected))
 }
 
 func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/keys"
@@ -50,6 +52,7 @@ type GapTable interface {
 
 // Deps are the dependencies of an Observer.
 type Deps struct {
+	Log            hclog.Logger
 	Mirror         Mirror
 	Store          Store
 	Keys           *keys.Job
@@ -306,12 +309,14 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 	return observed, ctx.Err()
 }
 
-// applyElections ignores a failure, which must not prevent a failover. The next observation retries, and a rebuild does not
-// rely on a gap whose election was not examined.
+// applyElections only logs a failure, which must not prevent a failover. The next observation retries. Until then,
+// Observation.Search reports the partition of an accepted gap, and a rebuild does not rely on that gap.
 func (o *Observer) applyElections(ctx context.Context, observed *Observation) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	_ = o.deps.ApplyElections(ctx, observed)
+	if err := o.deps.ApplyElections(ctx, observed); err != nil && !errors.Is(err, context.Canceled) {
+		o.deps.Log.Warn("failed to check the known gaps after a partition leader election; retrying", "error", err)
+	}
 	observed.Gaps = o.deps.Gaps.Known()
 }
 
