@@ -52,7 +52,7 @@ func newFixture(t *testing.T, opts ...kfake.Opt) *fixture {
 		Mapping: handler.Topic{Source: "t", Target: "t"}, Source: meta.Topics["t"], Target: meta.Topics["t"], Alignment: align(t, 1, 1),
 	}}
 	f.Resolver = New(Config{Worker: "w1", StartAt: wire.AtStart, ReadCommitted: true, On: mirror.PoliciesOf(nil)}, Deps{
-		Log: log, Store: store, Source: client, Target: client, Wake: func() {}, Padder: padding.New(padding.DefaultConfig(), padding.Deps{}), LineageProducers: func(string) []int64 { return nil },
+		Log: log, Store: store, Source: client, Target: client, Wake: func() {}, Padder: padding.New(padding.DefaultConfig(), padding.Deps{}), LineageProducers: func(string) ([]int64, bool) { return nil, true },
 		Events: events.NewLog(route.Route{Source: "src", Target: "dst", Instance: "1"}, "w1", 100, log, prometheus.NewRegistry()),
 	})
 	require.NoError(t, store.Begin(t.Context(), nil, offsets.Checkpoint{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -32,9 +33,19 @@ func (e *targetHasCopyError) Error() string { return e.text }
 // Is makes errors.Is(err, offsets.ErrMissing) true.
 func (*targetHasCopyError) Is(target error) bool { return target == offsets.ErrMissing }
 
+// errLineageUnread is the reason why a partition without a checkpoint has not started while it may not be new.
+var errLineageUnread = errors.New("the route's lineage record, which shows whether a checkpoint was lost, " +
+	"has not been read yet; check the group coordinators of the target")
+
 // findLostCheckpoints marks the partitions that have no checkpoint but were mirrored before. It returns errSearching
 // until all searches of the target logs have finished.
 func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition) error {
+	// A complete copy to an empty target is correct even if a checkpoint was lost, so it does not wait.
+	needsLineage := slices.ContainsFunc(parts, func(p newPartition) bool { return p.skips || p.targetEnd > 0 })
+	if _, known := a.deps.LineageProducers(a.pair.Mapping.Source); needsLineage && !known {
+		return errLineageUnread
+	}
+
 	lost := func(p newPartition, evidence string) {
 		a.markMissing(p.Source, &targetHasCopyError{fmt.Sprintf("%s has no checkpoint, but %s", p.Source, evidence)})
 	}

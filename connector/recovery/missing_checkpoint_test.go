@@ -39,7 +39,7 @@ func TestStartAtTargetHaltsAfterAPromotion(t *testing.T) {
 			require.NoError(t, err)
 			t.Cleanup(func() { f.Wait(); require.NoError(t, empty.Close()) })
 			f.cfg.StartAtTarget, f.cfg.DropLoops = true, row.twoWay
-			f.deps.Store, f.deps.LineageProducers = empty, func(string) []int64 { return []int64{id} }
+			f.deps.Store, f.deps.LineageProducers = empty, func(string) ([]int64, bool) { return []int64{id}, true }
 
 			parts := []*Partition{{Source: p}}
 			var result Result
@@ -68,4 +68,21 @@ func TestPaddingDoesNotEraseAnUnknownOffsetMap(t *testing.T) {
 	require.NoError(t, d.bumpEpoch(t.Context()))
 	require.Zero(t, f.load().Padding)
 	require.True(t, f.load().Map.HasRecords())
+}
+
+func TestLostCheckpointDoesNotStartAsNewWhileTheLineageRecordIsUnread(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.produce(3)
+	empty, err := storetest.OpenDir(t.TempDir())
+	require.NoError(t, err)
+	t.Cleanup(func() { f.Wait(); require.NoError(t, empty.Close()) })
+	f.cfg.StartAt = wire.AtEnd
+	f.deps.Store = empty
+	f.deps.LineageProducers = func(string) ([]int64, bool) { return nil, false }
+
+	result, err := f.Resolve(t.Context(), f.pair, []*Partition{{Source: route.Partition{Topic: "t"}}})
+	require.NoError(t, err)
+	require.Empty(t, result.Checkpoints)
+	require.ErrorIs(t, result.Failures[0].Err, errLineageUnread)
 }

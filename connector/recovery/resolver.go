@@ -53,7 +53,8 @@ type Deps struct {
 	Topics         *topics.Manager // writes dead letters
 	Padder         Padder
 	// LineageProducers returns the producer IDs in the route's lineage record for a source topic, without I/O.
-	LineageProducers func(topic string) []int64
+	// known is false until the lineage record has been read.
+	LineageProducers func(topic string) (ids []int64, known bool)
 	// DiscardSource discards a source partition's spill files. It also clears the data that detects a recreated source
 	// topic.
 	DiscardSource func(p route.Partition, reason string) error

@@ -237,9 +237,8 @@ type knownProducers struct {
 
 func (a *attempt) loadProducers(ctx context.Context) (knownProducers, error) {
 	// Read the lineage record before the checkpoints, because workers write a producer ID to a checkpoint first and to the
-	// lineage record afterwards. The lineage record may not exist. By the time a new partition starts, loop detection has
-	// either read the lineage records or reported an error.
-	inLineage := a.deps.LineageProducers(a.pair.Mapping.Source)
+	// lineage record afterwards. The lineage record may not exist. findLostCheckpoints waits until it has been read.
+	inLineage, _ := a.deps.LineageProducers(a.pair.Mapping.Source)
 	r, err := a.deps.Store.Route(ctx)
 	if err != nil {
 		return knownProducers{}, fmt.Errorf("load route: %w", err)

@@ -96,6 +96,7 @@ type Watch struct {
 	topics          map[string]*watchedTopic // by source topic
 	upstream        map[string][]Hop         // the lineage record entries last read from the source, including expired ones, by topic
 	stored          map[string]Record        // this route's lineage records as last read or written, by target topic
+	ownRead         bool                     // a read of this route's lineage records has succeeded or was denied
 	texts           map[string]string        // the encoded form of the stored lineage records
 	failures        map[string]*failure      // the operations that are failing, by event message
 	truncated       map[string]bool          // target topics whose lineage record exceeded the size limit
@@ -108,6 +109,7 @@ type Watch struct {
 	mu        sync.Mutex
 	rejected  map[string]*LoopError // by source topic; guarded by mu
 	producers map[string]ids        // by source topic: the result of Producers; guarded by mu
+	disabled  bool                  // a cluster has no ID, so there are no lineage records; guarded by mu
 	announced map[string]ids        // new producer IDs not yet merged into w.topics, by source topic; guarded by mu
 }
 
@@ -161,12 +163,17 @@ func (w *Watch) SetSelection(s *Selection) { w.currentSelection.Store(s) }
 func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]string) map[string]*LoopError {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
-	if ends.Source == "" || ends.Target == "" {
+	disabled := ends.Source == "" || ends.Target == ""
+	w.mu.Lock()
+	w.disabled = disabled
+	w.mu.Unlock()
+	if disabled {
 		return nil
 	}
 	if !w.ends.sameClusters(ends) { // producer IDs are valid only on the cluster that has allocated them
 		clear(w.topics)
 		clear(w.filters)
+		w.ownRead = false
 	}
 
 	w.ends = ends
@@ -199,6 +206,10 @@ func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[strin
 		}
 	}
 
+	if fresh && !w.ownRead {
+		w.retry(ctx, w.readOwnRecords)
+		w.evaluate()
+	}
 	if !fresh || len(w.changedRecords(topics)) == 0 {
 		return w.rejectedAmong(topics)
 	}
@@ -255,12 +266,13 @@ func (w *Watch) Rejected() map[string]*LoopError {
 }
 
 // Producers returns the producer IDs that this route has used to copy a source topic. The IDs come from the cached
-// lineage record of the topic. The list is empty if the lineage record has expired or could not be read. Producers does
-// no I/O.
-func (w *Watch) Producers(topic string) []int64 {
+// lineage record of the topic. The list is empty if the lineage record has expired, or if the target denies access.
+// known is false while the first read is pending or being retried. Producers does no I/O.
+func (w *Watch) Producers(topic string) (producers []int64, known bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(w.producers[topic])
+	producers, known = w.producers[topic]
+	return slices.Clone(producers), known || w.disabled
 }
 
 func (w *Watch) rejectedAmong(topics map[string]string) map[string]*LoopError {
@@ -307,6 +319,9 @@ func (w *Watch) readOwnRecords(ctx context.Context) error {
 	if w.recordResult(msgOwnRead, err) {
 		w.setStored(texts)
 	}
+	if errclass.Of(err) == errclass.Authorization || errors.Is(err, errclass.ErrUnsupported) { // a restricted target
+		w.ownRead = true
+	}
 	return err
 }
 
@@ -323,6 +338,7 @@ func (w *Watch) readSourceRecords(ctx context.Context) error {
 
 // setStored replaces the cached lineage records of this route. texts is keyed by target topic.
 func (w *Watch) setStored(texts map[string]string) {
+	w.ownRead = true
 	w.texts = map[string]string{}
 	w.stored = map[string]Record{}
 	for topic, text := range texts {
@@ -464,7 +480,9 @@ func (w *Watch) evaluate() {
 		delete(w.announced, topic)
 		w.mu.Unlock()
 		w.restoreFromRecord(topic, c)
-		producers[topic] = c.ids
+		if w.ownRead {
+			producers[topic] = c.ids
+		}
 		hop := w.ownHop(topic, c)
 		hop.Upstream = Fresh(w.upstream[topic])
 		if why := Detect(Candidate{Hop: hop, Target: ClusterTopic{w.ends.Target, c.target}}); why != nil {
@@ -495,6 +513,9 @@ func (w *Watch) restoreFromRecord(topic string, c *watchedTopic) {
 // changedRecords returns the lineage records that need to be rewritten for the given topics. The result is keyed by
 // target topic.
 func (w *Watch) changedRecords(topics map[string]string) map[string]string {
+	if !w.ownRead { // a write would erase the stored producer IDs, which are the evidence of lost checkpoints
+		return nil
+	}
 	rejected := w.Rejected()
 	hops := map[string][]Hop{}
 	for topic, target := range topics {

@@ -290,7 +290,13 @@ func TestMirroringContinuesWithoutRecordAccess(t *testing.T) {
 					time.Sleep(reportAfter)
 					require.Empty(t, m.review(t.Context()))
 				}
-				require.Equal(t, []events.Type{events.LoopsUnseen, events.LoopsUnseen, events.LoopsUnseen}, m.eventTypes(), "one event for each of the two reads, and one for the write")
+				want := []events.Type{events.LoopsUnseen, events.LoopsUnseen} // one for each read
+				if name == "missing ACL" {
+					want = append(want, events.LoopsUnseen) // for the write
+				}
+				require.Equal(t, want, m.eventTypes())
+				_, known := m.Producers("t")
+				require.Equal(t, name == "missing ACL", known)
 				w["A"].fail(nil)
 				w["B"].fail(nil)
 				require.Empty(t, m.review(t.Context()))
@@ -316,5 +322,25 @@ func TestPreviewFindsNoLoopForATopicThatWasFailedBack(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, ended, seen["t"] != nil)
 		}
+	})
+}
+
+func TestFailedReadDoesNotEraseTheProducerIDsOfLostCheckpoints(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := clusters{}
+		lost := w.mirror("A", "B", "t")
+		require.Empty(t, lost.start(t.Context()))
+
+		m := w.mirror("A", "B", "t")
+		m.ends.Producer++
+		w["B"].fail(kerr.CoordinatorNotAvailable)
+		require.Empty(t, m.Admit(t.Context(), m.ends, m.topics))
+		w["B"].fail(nil)
+		require.Empty(t, m.Declare(t.Context(), m.topics))
+
+		producers, known := m.Producers("t")
+		require.True(t, known)
+		require.Contains(t, producers, lost.ends.Producer)
 	})
 }
