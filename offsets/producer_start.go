@@ -59,16 +59,24 @@ func (c Checkpoint) NextOwnCopy(from route.Offset) (offset route.Offset, found b
 	if !c.Idempotent() {
 		return 0, false
 	}
-	first := int64(max(from, c.ProducerStart.Offset))
+	next, found := c.NextCopy(max(from, c.ProducerStart.Offset))
+	return next.Target, found
+}
+
+// NextCopy returns the offsets of the first copy with an exact entry in the offset map, at or after a target offset.
+func (c Checkpoint) NextCopy(from route.Offset) (next route.OffsetPair, found bool) {
+	first := int64(from)
 	_, encoded := c.CurrentMap().split()
 	var at position
 	for run := range decodeSeries(encoded) {
 		end := at.after(run.total())
 		if run.exact && run.records > 0 && first < end.target {
 			passed := max(0, first-at.target) / run.target
-			return route.Offset(max(first, at.target+(passed+1)*run.target-run.records)), true
+			end = at.after(series{run.segment, passed + 1}.total())
+			rest := min(run.records, end.target-first)
+			return route.OffsetPair{Source: route.Offset(end.source - rest), Target: route.Offset(end.target - rest)}, true
 		}
 		at = end
 	}
-	return 0, false
+	return next, false
 }

@@ -496,7 +496,7 @@ func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
 		_, started := observed.Started(p)
 		part := observed.Cut(p)
 		log := observed.Target.Of(part.Target)
-		if !started || !part.Exclusive() || log.Err != nil || observed.TargetLost(p) {
+		if !started || !part.OnlyWriter() || log.Err != nil || observed.TargetLost(p) {
 			continue
 		}
 		end, searchable := endOfCopies(observed, &part)

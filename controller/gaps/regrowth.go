@@ -31,8 +31,9 @@ const (
 // the expected offset, so the worker notices nothing. The evidence is in the checkpoint and the log. The detector's own
 // state only avoids repeated requests. It is safe for concurrent use.
 type regrowthDetector struct {
-	observer *observe.Observer
-	progress *progressTable
+	observer  *observe.Observer
+	originals *boundary.Cluster // the source
+	progress  *progressTable
 
 	mu   sync.Mutex
 	seen map[route.Partition]examined // by source partition
@@ -67,10 +68,11 @@ func (d *regrowthDetector) check(
 	failed := map[route.Partition]error{}
 	for chunk := range slices.Chunk(slices.SortedFunc(maps.Keys(due), route.Partition.Compare), partitionsPerRound) {
 		round := electionRound{
-			source: source,
-			due:    map[route.Partition]*examined{},
-			found:  map[string][]offsets.Gap{},
-			failed: failed,
+			originals: d.originals,
+			source:    source,
+			due:       map[route.Partition]*examined{},
+			found:     map[string][]offsets.Gap{},
+			failed:    failed,
 		}
 		var elections int32
 		for _, p := range chunk {
@@ -116,7 +118,7 @@ func (d *regrowthDetector) checkSkipped(
 			epochs[due[p].target] = due[p].skippedEpoch
 			following[p] = boundary.Election{Start: due[p].coveredFrom}
 		}
-		elections, unread := target.ExamineElections(ctx, parts, epochs, following)
+		elections, unread := target.ExamineElections(ctx, d.originals, parts, epochs, following)
 
 		for i, p := range chunk {
 			err := unread[p]
@@ -218,11 +220,12 @@ func (d *regrowthDetector) unexamined(observed *observe.Observation) map[route.P
 
 // electionRound examines the elections of some partitions, from the oldest to the latest.
 type electionRound struct {
-	source   func() *logscan.Snapshot      // may send requests, so it is called only after a loss
-	due      map[route.Partition]*examined // without the partitions that the next check must repeat
-	previous map[route.Partition]boundary.Election
-	found    map[string][]offsets.Gap // by source topic
-	failed   map[route.Partition]error
+	originals *boundary.Cluster
+	source    func() *logscan.Snapshot      // may send requests, so it is called only after a loss
+	due       map[route.Partition]*examined // without the partitions that the next check must repeat
+	previous  map[route.Partition]boundary.Election
+	found     map[string][]offsets.Gap // by source topic
+	failed    map[route.Partition]error
 }
 
 // examine examines the leader epochs that precede the current ones by age.
@@ -238,7 +241,7 @@ func (r *electionRound) examine(ctx context.Context, target *boundary.Cluster, o
 	if len(parts) == 0 {
 		return
 	}
-	elections, failed := target.ExamineElections(ctx, parts, epochs, r.previous)
+	elections, failed := target.ExamineElections(ctx, r.originals, parts, epochs, r.previous)
 	r.previous = elections
 	maps.Copy(r.failed, failed)
 
@@ -277,14 +280,14 @@ func (e *examined) add(epoch int32, election boundary.Election) {
 func (e *examined) remaining(checkpoint *offsets.Checkpoint, start route.Offset) int32 {
 	producer := checkpoint.ProducerStart
 	count := max(0, e.skippedEpoch-max(0, producer.LeaderEpoch))
-	if producer.LeaderEpoch < 0 { // no batch before that offset can contradict the checkpoint
-		start = max(start, producer.Offset)
+	if producer.LeaderEpoch < 0 { // only a copy can show a loss
+		start = max(start, min(producer.Offset, checkpoint.StartPosition().Target))
 	}
 	end := e.coveredFrom
 	if e.leaderEpoch == 0 && end == 0 && count > maxPastElections { // the first check has not run, and may not suffice
 		end = checkpoint.TargetOffset
 	}
-	if !checkpoint.Idempotent() || end <= start {
+	if end <= start {
 		return 0
 	}
 	return count

@@ -78,9 +78,14 @@ func NewWatcher(poll time.Duration, deps Deps) *Watcher {
 		table:      deps.Finder.Table,
 		promotions: deps.Finder.Promotions,
 		Foreign: &ForeignWatcher{
-			deps:       deps,
-			progress:   searches,
-			regrowth:   regrowthDetector{observer: deps.Observer, progress: searches, seen: map[route.Partition]examined{}},
+			deps:     deps,
+			progress: searches,
+			regrowth: regrowthDetector{
+				observer:  deps.Observer,
+				originals: deps.Finder.Source,
+				progress:  searches,
+				seen:      map[route.Partition]examined{},
+			},
 			failures:   map[route.Partition]searchFailure{},
 			unfinished: map[route.Partition]bool{},
 			started:    map[route.Partition]int32{},

@@ -11,7 +11,18 @@ import (
 
 // Exclusive reports whether the target partition should have exactly one copy of each source record, and nothing else.
 func (p *CutPartition) Exclusive() bool {
-	return p.Checkpoint.Idempotent() && !p.Checkpoint.TwoWay() && !p.Shared
+	return p.Checkpoint.Idempotent() && p.OnlyWriter()
+}
+
+// OnlyWriter is like Exclusive, but allows the duplicates of at-least-once delivery.
+func (p *CutPartition) OnlyWriter() bool {
+	c := &p.Checkpoint
+	return (c.Idempotent() || atLeastOnce(c)) && !c.TwoWay() && !p.Shared
+}
+
+// atLeastOnce reports whether a worker copies without a producer ID. Every batch without one then counts as a copy.
+func atLeastOnce(c *offsets.Checkpoint) bool {
+	return !c.Idempotent() && c.SourceOffset >= 0 && !c.IsSeed() && !c.Foreign
 }
 
 // ForeignRanges returns the other target offsets that the offset map has between the copies. start is the log start
@@ -24,7 +35,7 @@ func (p *CutPartition) ForeignRanges(start route.Offset) []offsets.ForeignRange 
 // foreignBefore returns the foreign ranges before an ending. A failback starts after them, so the source never gets their
 // records.
 func (p *CutPartition) foreignBefore(ending *Ending, start route.Offset) []offsets.ForeignRange {
-	if !p.Exclusive() {
+	if !p.OnlyWriter() {
 		return nil
 	}
 	ranges := p.ForeignRanges(start)
@@ -130,6 +141,8 @@ func kindOf(
 	err = log.Each(ctx, foreign.From, foreign.To, func(b batch.Batch) (bool, error) {
 		copies += int64(min(foreign.To, b.NextOffset()) - max(foreign.From, b.BaseOffset()))
 		switch {
+		case atLeastOnce(checkpoint) && b.ProducerID() < 0:
+			return copies <= maxCopiesRead, nil
 		case !checkpoint.Idempotent() || !checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()):
 			kind = offsets.GapForeign
 		case copies > foreign.Copies:
@@ -139,6 +152,9 @@ func kindOf(
 		}
 		return kind == "", nil
 	})
+	if readDenied(err) && atLeastOnce(checkpoint) { // the offsets alone can be duplicates
+		return "", nil
+	}
 	if readDenied(err) {
 		return offsets.GapForeign, nil
 	}

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -56,4 +58,52 @@ func TestBatchFromBeforeARebuildIsAKnownGap(t *testing.T) {
 		require.Empty(t, failed)
 		require.Len(t, endings[p].Gaps, want)
 	}
+}
+
+func TestReplacedCopyIsFoundWithoutItsProducerID(t *testing.T) {
+	t.Parallel()
+	p := numbered(0)
+	source := embeddedLogs(t, 1)
+	target := embeddedLogs(t, 1)
+	require.NoError(t, source.send(p, batch.Producer{ID: 7}, testRecord{0, 0}, testRecord{1, 1}, testRecord{2, 2}))
+	require.NoError(t, target.send(p, batch.Producer{ID: 7}, testRecord{1, 9}, testRecord{2, 2}))
+	logs := logscan.OpenAll(t.Context(), target.Client, []route.Partition{p})
+	defer logs.Close()
+	var built offsets.MapBuilder
+	built.Add(1, 0, 2)
+
+	for name, c := range map[string]offsets.Checkpoint{
+		"at-least-once":       {ProducerID: -1},
+		"earlier producer ID": {ProducerID: 8, ProducerStart: offsets.NewProducerStart(2, -1)},
+	} {
+		c.Partition = p
+		c.SourceOffset = 3
+		c.TargetOffset = 2
+		part := CutPartition{Checkpoint: c.WithMap(&built), Target: p}
+		for epochStart, want := range map[route.Offset]route.Range{0: {To: 1}, 1: {}} {
+			replaced, err := part.replacedFrom(t.Context(), source.Cluster, logs, epochStart)
+			require.NoError(t, err)
+			require.Equal(t, want, replaced, name)
+		}
+	}
+}
+
+func TestAtLeastOnceReportsOtherProducersButNoDuplicates(t *testing.T) {
+	t.Parallel()
+	p := numbered(0)
+	target := embeddedLogs(t, 1)
+	none := batch.Producer{ID: -1, Epoch: -1, Sequence: -1}
+	for _, by := range []batch.Producer{none, none, none, {ID: 7}, none} {
+		require.NoError(t, target.send(p, by, testRecord{1, 1}))
+	}
+	var built offsets.MapBuilder
+	for n := range route.Offset(3) {
+		built.Add(n, 2*n, 1)
+	}
+	c := offsets.Checkpoint{Partition: p, SourceOffset: 3, TargetOffset: 5, ProducerID: -1}.WithMap(&built)
+
+	endings, failed := FindEndings(t.Context(), target.Cluster, []CutPartition{{Checkpoint: c, Target: p}})
+	require.Empty(t, failed)
+	require.Len(t, endings[p].Gaps, 1)
+	require.EqualValues(t, 3, endings[p].Gaps[0].From)
 }

@@ -117,7 +117,8 @@ type Election struct {
 //
 // Epochs that have no records, or whose records were deleted, have the same start offset. Only the first of them is read.
 func (c *Cluster) ExamineElections(
-	ctx context.Context, parts []CutPartition, epochs map[route.Partition]int32, earlier map[route.Partition]Election,
+	ctx context.Context, source *Cluster, parts []CutPartition,
+	epochs map[route.Partition]int32, earlier map[route.Partition]Election,
 ) (map[route.Partition]Election, map[route.Partition]error) {
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, c.Client, targets)
@@ -136,7 +137,7 @@ func (c *Cluster) ExamineElections(
 			election.Start = previous.End
 			election.Pending = previous.End >= part.Checkpoint.TargetOffset
 			if read, found := earlier[part.Checkpoint.Partition]; !found || read.Start != election.Start {
-				election.Replaced, err = part.replacedFrom(ctx, logs, election.Start)
+				election.Replaced, err = part.replacedFrom(ctx, source, logs, election.Start)
 			}
 		}
 		if err != nil && !expectedDenial(err, part.Checkpoint.Idempotent()) {
@@ -146,16 +147,31 @@ func (c *Cluster) ExamineElections(
 	})
 }
 
-// replacedFrom returns the replaced offsets at the start of a leader epoch. After a clean election, it reads at most one
-// batch. It finds nothing if the worker has written to the lost offsets first, because the worker then notices the loss.
+// replacedFrom returns the replaced offsets at the start of a leader epoch. It finds nothing if the worker has written to
+// the lost offsets first, because the worker then notices the loss.
 func (p *CutPartition) replacedFrom(
-	ctx context.Context, logs *logscan.Set, epochStart route.Offset,
+	ctx context.Context, source *Cluster, logs *logscan.Set, epochStart route.Offset,
 ) (replaced route.Range, err error) {
 	checkpoint := &p.Checkpoint
 	log, err := logs.Log(p.Target, false)
 	if err != nil || checkpoint.TargetTopicID.Differs(log.TopicID) {
 		return replaced, err
 	}
+	if replaced, err = p.replacedByHeaders(ctx, log, epochStart); err != nil {
+		return replaced, err
+	}
+	earlier, err := p.replacedByContent(ctx, source, log, epochStart)
+	if earlier.To > 0 {
+		replaced = route.Range{From: earlier.From, To: max(earlier.To, replaced.To)}
+	}
+	return replaced, err
+}
+
+// replacedByHeaders finds the batches that contradict the checkpoint. After a clean election, it reads at most one batch.
+func (p *CutPartition) replacedByHeaders(
+	ctx context.Context, log logscan.Log, epochStart route.Offset,
+) (replaced route.Range, err error) {
+	checkpoint := &p.Checkpoint
 	from, found := checkpoint.NextOwnCopy(epochStart)
 	if start := checkpoint.ProducerStart; epochStart < start.Offset && start.LeaderEpoch >= 0 {
 		from = epochStart
