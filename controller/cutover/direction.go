@@ -418,14 +418,19 @@ func (d *localDirection) findCopies(
 			continue
 		}
 
+		// The source offsets of the copies after the checkpoint are unknown. If the active cluster has had an election since,
+		// it may have lost their originals.
+		elected := active.LeaderEpoch(p) > max(0, checkpoint.LeaderEpoch)
+
 		// FindForeign cannot read beyond an open transaction, and needs a producer ID to recognize the latest copies.
 		end := rebuild.Standby.Of(to).LastStable
-		if !checkpoint.Idempotent() || intact[p] < checkpoint.SourceOffset {
+		if !checkpoint.Idempotent() || elected || intact[p] < checkpoint.SourceOffset {
 			end = min(end, checkpoint.Translate(intact[p]).Offset)
 		}
 		copies := copyscan.NewMirrored(&checkpoint, active.Of(p).Start, active.Of(p).End, end)
 		part := boundary.CutPartition{Checkpoint: checkpoint, Target: to, Returned: d.env.promotions.State().Returned[p.Topic]}
-		copies.Foreign = part.UnreportedForeign(rebuild.Standby.Of(to).Start)
+		isForeign := part.UnreportedForeign(rebuild.Standby.Of(to).Start)
+		copies.ExceptBatch = func(b batch.Batch) bool { return isForeign(b) || elected && part.FollowsCheckpoint(b) }
 		copies.Except = append(copies.Except, foreign[p.Topic]...)
 		if !checkpoint.Idempotent() { // FindForeign omits these ranges, because they may be duplicates
 			for _, other := range checkpoint.ForeignRanges(0) {

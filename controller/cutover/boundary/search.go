@@ -62,6 +62,14 @@ func (p *CutPartition) UnreportedForeign(start route.Offset) func(batch.Batch) b
 	}
 }
 
+// FollowsCheckpoint reports whether a target batch has copies that the checkpoint has not passed. If the target has lost
+// records, it can have stored such a batch before the checkpoint's target offset.
+func (p *CutPartition) FollowsCheckpoint(b batch.Batch) bool {
+	c := &p.Checkpoint
+	sameEpoch := c.Idempotent() && b.ProducerID() == c.ProducerID && b.ProducerEpoch() == c.ProducerEpoch
+	return sameEpoch && recordsAfter(c, b) > 0
+}
+
 // SearchStep is the result of ContinueSearch for one partition.
 type SearchStep struct {
 	Searched Searched

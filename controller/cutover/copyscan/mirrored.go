@@ -22,8 +22,8 @@ type Mirrored struct {
 
 	// Except holds the offsets that were never mirrored, or that the active cluster has deleted or lost.
 	Except []offsets.Gap
-	// Foreign, if set, selects the batches of other producers that Except may lack.
-	Foreign func(batch.Batch) bool
+	// ExceptBatch, if set, selects such batches whose offsets Except may lack.
+	ExceptBatch func(batch.Batch) bool
 	// Filter is that of the direction that has copied from the standby, or nil.
 	Filter func(*batch.Record) (batch.Verdict, error)
 	// FilteredBy is the fingerprint of the filter that was in use when the records were copied from the standby, or "".

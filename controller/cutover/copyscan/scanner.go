@@ -240,7 +240,7 @@ func (s *Scanner) scanPartition(ctx context.Context, result *Result, progress fu
 		ExpiredBefore: result.ExpiredBefore,
 		Transform:     result.Transform,
 		Dispensable:   result.Mirrored.mayHave,
-		Indispensable: result.Mirrored.Foreign,
+		Indispensable: result.Mirrored.ExceptBatch,
 		OnAppendTime:  func() { hasAppendTime = true },
 		Window:        scanWindow,
 		Progress:      progress,
