@@ -230,8 +230,25 @@ func (w *world) replace(s *site) {
 	for _, t := range w.topics {
 		t.noteDeleted(s)
 		t.note("replaced", s)
+		t.awaitsNewCopy = true
 		delete(t.unsynced, s)
 	}
+}
+
+// followNewCopy excuses the records that are deleted before the copy to a replaced standby starts. The checkpoints and
+// the gaps were lost with the cluster, so that copy starts at the log start offset.
+func (t *topic) followNewCopy() {
+	if !t.awaitsNewCopy {
+		return
+	}
+	forgetPurged(t)
+
+	standby := t.active.other
+	createdByMirror := t.definitions[standby] != nil && t.definitions[standby].configs == nil
+	hasCopy := slices.ContainsFunc(t.on[standby].partitions, func(p *partition) bool {
+		return slices.ContainsFunc(p.entries, func(e entry) bool { return !e.stray })
+	})
+	t.awaitsNewCopy = !createdByMirror && !hasCopy
 }
 
 func (w *world) compact(t *topic, s *site) {

@@ -61,6 +61,7 @@ func (w *world) read(byApplication bool) {
 		for _, s := range w.sites {
 			w.checkDefinition(t, s)
 		}
+		t.followNewCopy()
 	}
 	w.followListings()
 }
