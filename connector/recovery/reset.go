@@ -274,7 +274,7 @@ func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
 	case was < 0: // nothing was copied yet, and the start offset was not known
 	case d.repeatsStrays:
 		reports = append(reports, d.event(events.DuplicatesPossible, events.Warning,
-			"records that reached the recreated target topic before the partition halted are stored twice", reason))
+			"records that reached the target between the loss of its log and the halt are stored twice", reason))
 	case now > was && !followsLastCopy:
 		reports = append(reports, d.event(events.RangeSkipped, events.Error,
 			"an operator reset the checkpoint past records that were not copied", reason).Range(was, now-1))

@@ -168,6 +168,7 @@ func (w *world) readAfterLoss(t *topic, s *site) {
 			case t.phase == mirroring:
 				e.copied, e.inGap = false, e.inGap && !t.on[t.active].partition(i).has(e.record)
 				e.copyLost = true
+				e.needsReset = !e.stray
 			}
 		}
 		if s != t.active && p.end > 0 && t.on[s].partition(i).end == 0 {

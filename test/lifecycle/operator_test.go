@@ -836,7 +836,8 @@ func (w *world) resetPartition(t *topic, r remedy) {
 		return
 	}
 	t.note("reset", t.active)
-	for i, p := range t.on[t.active].partitions { // see "Copying lost records again" in guarantees.md
+	t.recopied = t.recopied || w.copiedPastLoss(t)
+	for i, p := range t.on[t.active].partitions { // see "Copying lost records again" in failure-policies.md
 		lost := w.lacking(t, t.active, i)
 		for _, e := range p.entries { // a recreated topic is also filled with the records that it need not have
 			if t.had("deleted-standby") && (e.purged || e.beforeStart) && !t.on[t.active.other].partition(i).has(e.record) {
@@ -857,12 +858,41 @@ func (w *world) resetPartition(t *topic, r remedy) {
 	}
 
 	ok, skipsLaterRecords := w.resetTo(t, r)
+	if ok {
+		w.forgetLostCopies(t)
+	}
 	if skipsLaterRecords {
 		w.notePendingSkip(t, r)
 	}
 	if !ok && r.position == "target" { // the error asks the operator to choose an offset
 		for i := range t.on[t.active].partitions {
 			w.resetPartition(t, remedy{route: r.route, partition: strconv.Itoa(i), position: "earliest"})
+		}
+	}
+}
+
+// copiedPastLoss reports whether the standby has stored later copies in a partition after it had lost earlier ones. A reset
+// repeats the later copies, even if the lost records are compactable, or if the source has removed them.
+func (w *world) copiedPastLoss(t *topic) bool {
+	for _, lost := range w.records {
+		if lost.topic != t.name || !lost.needsReset || lost.copied {
+			continue
+		}
+		isLaterCopy := func(e entry) bool {
+			return !e.stray && (e.sent.After(lost.sent) || e.topicID == lost.topicID && e.firstOffset > lost.firstOffset)
+		}
+		if slices.ContainsFunc(t.on[t.active.other].partition(lost.partition).entries, isLaterCopy) {
+			return true
+		}
+	}
+	return false
+}
+
+// forgetLostCopies notes that a reset or a rebuild has handled the standby's losses, so they excuse no later duplicate.
+func (w *world) forgetLostCopies(t *topic) {
+	for _, r := range w.records {
+		if r.topic == t.name {
+			r.needsReset = false
 		}
 	}
 }

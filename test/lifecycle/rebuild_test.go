@@ -139,6 +139,7 @@ func (w *world) noteRebuilt(t *topic, c *cutover) {
 		g.known = false
 	}
 	forgetPurged(t)
+	w.forgetLostCopies(t)
 	t.stopped = false
 	t.shifted = false
 	t.copiedBack = t.copiedBack || t.active == w.sites[1]
