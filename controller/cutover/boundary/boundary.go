@@ -100,11 +100,11 @@ func FindBoundaries(
 		if err = compared.recheckEnding(ctx); err != nil && !readDenied(err) {
 			return found, fmt.Errorf("target partition %s: %w", part.Target, err)
 		}
-		limit := min(checkpoint.SourceOffset, compared.source.End)
+		intact := compared.source.End
 		if epoch, known := epochs[checkpoint.Partition]; known && epoch.End >= 0 {
-			limit = min(limit, epoch.End)
+			intact = min(intact, epoch.End)
 		}
-		if found, err = compared.findWithLaterCopies(ctx, limit); err != nil {
+		if found, err = compared.findWithLaterCopies(ctx, intact); err != nil {
 			return found, fmt.Errorf("compare %s with target partition %s: %w", checkpoint.Partition, part.Target, err)
 		}
 		return found, nil
@@ -260,9 +260,12 @@ func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset)
 
 // findWithLaterCopies is like find, but the boundary is inexact if both logs have a record after it. A failback would
 // copy that record to the source a second time. A worker that the fence could not stop can cause that, and so can a
-// worker that has continued after one of the logs had lost records.
-func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset) (Boundary, error) {
-	b, err := s.find(ctx, limit)
+// worker that has continued after one of the logs had lost records. No election has truncated the source before intact.
+func (s *comparison) findWithLaterCopies(ctx context.Context, intact route.Offset) (Boundary, error) {
+	b, err := s.find(ctx, min(s.Checkpoint.SourceOffset, intact))
+	if err == nil {
+		b, err = s.beforeLostCommits(ctx, b, intact)
+	}
 	b.Assumed = s.assumed
 	if s.unconfirmed && !b.Inexact {
 		b.Inexact = true
@@ -276,6 +279,29 @@ func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset
 		}
 	}
 	return b, err
+}
+
+// beforeLostCommits moves a boundary before the transactions whose commit markers the source may have lost.
+//
+// Such a transaction hangs until it is aborted. Its records precede the truncation, but consumers can then read them only
+// on the target. The logs do not show whether a lost marker was a commit marker, so every such transaction counts.
+func (s *comparison) beforeLostCommits(ctx context.Context, b Boundary, intact route.Offset) (Boundary, error) {
+	found := &b.Checkpoint
+	if found.SourceOffset < s.Checkpoint.SourceOffset { // a restored disk starts no leader epoch
+		intact = min(intact, found.SourceOffset)
+	}
+	first, err := s.source.StartOfAborted(ctx, intact)
+	if err != nil {
+		return b, err
+	}
+
+	first = max(first, s.source.Start, found.StartPosition().Source)
+	copied := found.Translate(first)
+	target := max(0, copied.Offset)
+	if first >= min(intact, found.SourceOffset) || target >= min(found.TargetOffset, s.Ending.End) {
+		return b, nil
+	}
+	return s.at(first, target, found.MapBuilder(), reasonLost, b.Inexact || copied.Precision != offsets.Exact), nil
 }
 
 // findWithoutOffsets is find for a checkpoint that has no offsets. Nothing was mirrored, unless a padding has copied

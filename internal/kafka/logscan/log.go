@@ -22,6 +22,7 @@ type Log struct {
 	broker    int32
 	isr       []int32 // set only by Open
 	committed bool
+	onAborted func(first route.Offset) // if set, it is called for each aborted transaction in a Fetch response
 	// Start is the log start offset. End is the high watermark, or the last stable offset if the log was opened in
 	// read_committed mode.
 	Start, End route.Offset
@@ -93,6 +94,18 @@ func (l Log) InSyncReplicas() []Log {
 func (l Log) Each(ctx context.Context, from, to route.Offset, visit func(batch.Batch) (more bool, err error)) error {
 	_, err := l.walk(ctx, from, to, visit)
 	return err
+}
+
+// StartOfAborted returns the first offset of the oldest aborted transaction that was still open at an offset. It returns
+// that offset if there is none, or if the log was not opened in read_committed mode.
+func (l Log) StartOfAborted(ctx context.Context, at route.Offset) (route.Offset, error) {
+	start := at
+	l.onAborted = func(first route.Offset) { start = min(start, first) }
+	err := l.Each(ctx, at, at+1, func(batch.Batch) (bool, error) { return false, nil })
+	if errors.Is(err, errNoBatch) { // no abort marker follows
+		return at, nil
+	}
+	return start, err
 }
 
 // walk is like Each. It also reports whether the scanned offset range is complete. A range is complete if compaction
@@ -171,6 +184,11 @@ func (r *scanner) fetch(ctx context.Context, at route.Offset, size int32) (route
 	defer s.Release()
 	if len(a.RecordBatches) == 0 && route.Offset(a.HighWatermark) >= r.to {
 		return at, errNoBatch
+	}
+	if r.log.onAborted != nil {
+		for _, transaction := range a.AbortedTransactions {
+			r.log.onAborted(route.Offset(transaction.FirstOffset))
+		}
 	}
 	r.aborted.Reset(a.AbortedTransactions, r.log.committed)
 	return r.scan(a.RecordBatches, at)
