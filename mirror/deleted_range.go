@@ -108,8 +108,8 @@ func (r *reporter) skipNote(from, to route.Offset) string {
 // that it matches the target.
 //
 // Some of the deleted source offsets may never have been copied, for example transaction markers and compacted or
-// filtered records. The lane then advances its sequence number too far, and sends some records that the target already
-// has. That can cause duplicates, but no loss.
+// filtered records. The lane then advances its sequence number too far. verifyCountLocked corrects that, or requests
+// a new producer epoch, whose duplicates become a known gap.
 func (l *Lane) countOverDeletedRangeLocked(lost int64) {
 	o := &l.out
 	c := &l.pos.checkpoint

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -157,6 +158,60 @@ func (d *decision) storeRepeated(ctx context.Context, from route.Offset) error {
 		Inexact:  true,
 	})
 	return d.flushEvents(ctx)
+}
+
+// addRepeatedAfterDeletion adds a gap if the records that were in flight reach past a range that the source has deleted. The
+// new producer epoch copies those records again. Their number does not show that, because the range can have offsets without
+// records, so the first remaining source record is compared with them. After a filter or a transform, any copy can be repeated.
+func (d *decision) addRepeatedAfterDeletion(ctx context.Context) error {
+	from := max(0, d.at.TargetOffset)
+	if from >= d.next.TargetOffset {
+		return nil
+	}
+	first, found, err := d.nextSourceDigest(ctx)
+	if err != nil || !found {
+		return err
+	}
+	target, err := d.openTarget(ctx)
+	if err != nil {
+		return err
+	}
+
+	repeated := offsets.Gap{Kind: offsets.GapSurplus, OnTarget: true, TopicID: d.next.TargetTopicID, Inexact: true}
+	err = target.Each(ctx, from, d.next.TargetOffset, func(b batch.Batch) (bool, error) {
+		if b.ProducerID() != d.at.ProducerID {
+			return true, nil
+		}
+		err := batch.Each(b, func(r *batch.Record) error {
+			if repeated.To == 0 && r.Offset >= from && (d.at.Rewrites() || r.Digest() == first) {
+				repeated.From = r.Offset
+				repeated.To = d.next.TargetOffset
+			}
+			return nil
+		})
+		return repeated.To == 0, err
+	})
+	d.deps.Events.AddGap(route.Partition{Topic: d.source.Topic, Partition: d.target.Partition}, repeated)
+	return wrap("target", err)
+}
+
+// nextSourceDigest returns the digest of the first source record at or after d.next.
+func (d *decision) nextSourceDigest(ctx context.Context) (digest uint64, found bool, err error) {
+	source, err := d.openSource(ctx, d.source)
+	if err != nil {
+		return 0, false, err
+	}
+	err = source.Each(ctx, d.next.SourceOffset, source.End, func(b batch.Batch) (bool, error) {
+		err := batch.Each(b, func(r *batch.Record) error {
+			if !found && r.Offset >= d.next.SourceOffset {
+				digest = r.Digest()
+				found = true
+			}
+			return nil
+		})
+		return !found, err
+	})
+	return digest, found, wrap("source", err)
 }
 
 // copiesAfterCheckpoint returns the target offsets that hold the partition's records with later sequence numbers than the

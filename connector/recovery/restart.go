@@ -100,6 +100,11 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 		// The source deleted records before they were copied; the lane emitted the event.
 		d.seek(restart.To)
 		d.next.TargetOffset = cmp.Or(restart.End, d.at.TargetOffset)
+		if restart.LostOffsets == 0 { // otherwise the deleted range is a known gap
+			if err := d.addRepeatedAfterDeletion(ctx); err != nil && !denied(err) {
+				return fmt.Errorf("search for copies of the records after the deleted range: %w", err)
+			}
+		}
 		return d.flushEvents(ctx)
 	}
 	d.onStored = append(d.onStored, func() {

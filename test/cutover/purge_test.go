@@ -148,6 +148,29 @@ func TestRecordsThatArePurgedAfterACrashAreNoLoss(t *testing.T) {
 	})
 }
 
+// The purged range has transaction markers and aborted records, so its length does not show how many copies it has.
+func TestRepeatsAfterPurgedRecordsInFlightAreAGap(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = streamsReadiness
+		w.a.create(repartition, 1)
+		w.a.produce(repartition, 2)
+		m := w.run()
+		m.checkpointed()
+		w.a.transact(repartition)
+		w.a.produce(repartition, 2)
+		w.b.AwaitValues(repartition, w.a.Values(repartition))
+		m.Kill()
+		w.a.process(repartition, 8)
+
+		m = w.run()
+		m.checkpointed()
+		require.Greater(t, w.b.EndOffsets(repartition)[0], int64(10))
+		found := m.gapRanges()
+		require.Len(t, found, 1)
+		require.Contains(t, found[0], "surplus b")
+	})
+}
+
 // deleteFour writes 6 records to each topic, and deletes 4 of them. Only repartition is purged: the group has not read all
 // deleted records of subscribers, orders is an ordinary topic, and the last topic belongs to another application.
 func (s *site) deleteFour() (left map[string][]string) {
