@@ -135,8 +135,8 @@ func (*fakeRoute) All(context.Context) (map[string]lineage.Promotion, error) {
 
 func (*fakeRoute) SelectedPromoted(context.Context, bool) ([]string, error) { return nil, nil }
 
-func (*fakeRoute) MergedTargets(context.Context) (map[string]bool, error) {
-	return map[string]bool{}, nil
+func (*fakeRoute) TargetWriters(context.Context) (map[string]lineage.Writers, error) {
+	return map[string]lineage.Writers{}, nil
 }
 
 func (*fakeRoute) Permit(string, string) error                           { return nil }

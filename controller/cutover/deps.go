@@ -102,8 +102,8 @@ type Lineage interface {
 	SelectedPromoted(ctx context.Context, allRoutes bool) ([]string, error)
 	// Targets returns the target topics that have a record of any route.
 	Targets(ctx context.Context) (map[string]bool, error)
-	// MergedTargets returns the target topics into which the routes of all deployments copy several source topics.
-	MergedTargets(ctx context.Context) (map[string]bool, error)
+	// TargetWriters returns the sources and producer IDs of the routes of all deployments, by target topic.
+	TargetWriters(ctx context.Context) (map[string]lineage.Writers, error)
 	// DeleteHops removes the route from the records of target topics. They still list the promotions.
 	DeleteHops(ctx context.Context, targets []string) error
 }

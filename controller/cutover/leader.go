@@ -106,7 +106,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Selection:       deps.Selection,
 		TargetName:      deps.TargetName,
 		OtherWriters:    func() map[string]route.ID { return env.Topology.Others().Writers },
-		MergedTargets:   func(ctx context.Context) (map[string]bool, error) { return env.Lineage.MergedTargets(ctx) },
+		TargetWriters:   func(ctx context.Context) (map[string]lineage.Writers, error) { return env.Lineage.TargetWriters(ctx) },
 		EqualKeys:       deps.Keys.Equal,
 		Busy:            func(topic string) bool { return created.plans.List().Busy(topic) },
 		HandedOver:      func(record *history.Promotion) bool { return env.directions().handedOver(record) },

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -29,11 +30,11 @@ type ForeignWatcher struct {
 	regrowth regrowthDetector
 	progress *progressTable
 
-	mu       sync.Mutex
-	merged   map[string]bool               // the latest result of Deps.MergedTargets
-	mergedAt time.Time                     // when merged was read
-	examined map[route.Partition]candidate // what was read already
-	failures map[route.Partition]searchFailure
+	mu        sync.Mutex
+	writers   map[string]lineage.Writers    // the latest result of Deps.TargetWriters
+	writersAt time.Time                     // when writers was read
+	examined  map[route.Partition]candidate // what was read already
+	failures  map[route.Partition]searchFailure
 	// unfinished has the partitions whose search had not ended at their latest observation.
 	unfinished map[route.Partition]bool
 	// started has the leader epoch of the target at the latest search of CheckStarted, by source partition.
@@ -83,33 +84,34 @@ func (w *ForeignWatcher) SharedTargets() map[string]bool {
 	for name, target := range targetOf {
 		_, seen := shared[target]
 		// After a failback, the lineage records can still name a cluster that was replaced.
-		shared[target] = seen || writers[target].Name != "" || w.merged[target] && state.Returned[name] == nil
+		shared[target] = seen || writers[target].Name != "" || w.writers[target].Merged() && state.Returned[name] == nil
 	}
 	return shared
 }
 
 // ReadLineage updates the part of SharedTargets that concerns other deployments.
 func (w *ForeignWatcher) ReadLineage(ctx context.Context) error {
-	merged, err := w.deps.MergedTargets(ctx)
+	writers, err := w.deps.TargetWriters(ctx)
 	if err != nil {
 		return fmt.Errorf("list the routes that write to %s: %w", w.deps.Route.Target, err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.merged = merged
-	w.mergedAt = time.Now()
+	w.writers = writers
+	w.writersAt = time.Now()
 	return nil
 }
 
-// mergedInterval is how long ForeignWatcher.merged is used before it is read again.
-const mergedInterval = time.Minute
+// writersInterval is how long ForeignWatcher.writers is used before it is read again.
+const writersInterval = time.Minute
 
 // lineageDue reports whether a topic may have stopped being shared. Such a topic is no candidate, so toRead does not read
 // its lineage records again.
 func (w *ForeignWatcher) lineageDue() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.merged) > 0 && time.Since(w.mergedAt) >= mergedInterval
+	merged := slices.ContainsFunc(slices.Collect(maps.Values(w.writers)), lineage.Writers.Merged)
+	return merged && time.Since(w.writersAt) >= writersInterval
 }
 
 // Check stores the gaps that it finds. It reads only the partitions whose offsets show that there may be one. Unless all is
@@ -255,6 +257,7 @@ func (w *ForeignWatcher) examineExcept(
 		maps.Copy(failed, w.searchLongRanges(ctx, observed, searched))
 	}
 	maps.Copy(failed, unread)
+	maps.Copy(failed, w.searchShared(ctx, observed, omitted))
 	if err != nil {
 		for p := range candidates {
 			failed[p] = err
@@ -392,7 +395,7 @@ func (w *ForeignWatcher) addFailuresLocked(failed map[route.Partition]error, tol
 			failure.since = time.Now()
 		}
 		failure.err = err
-		failure.reported = failure.reported || time.Since(failure.since) >= tolerance
+		failure.reported = failure.reported || time.Since(failure.since) >= tolerance || errors.Is(err, errSearchIncomplete)
 		w.failures[p] = failure
 	}
 }

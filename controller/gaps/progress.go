@@ -20,6 +20,7 @@ type progress struct {
 	Copy      copyID            `json:"copy"`
 	Searched  boundary.Searched `json:"searched,omitzero"`
 	Elections electionProgress  `json:"elections,omitzero"`
+	Shared    sharedProgress    `json:"shared,omitzero"`
 }
 
 // copyID identifies the copy for which progress is valid. A reset, a rebuild, a failback, a recreated topic and a
@@ -146,7 +147,8 @@ func (t *progressTable) save(
 		t.mu.Unlock()
 		valid := old.Searched.ValidIn(now.Searched.LeaderEpoch)
 		searched := now.Searched != old.Searched && len(part.Unsearched(start(part.Target), valid)) > 0
-		if searched || now.Elections != old.Elections {
+		counted := now.Shared.Uncounted != old.Shared.Uncounted || now.Shared.Uncounted < 0 && now.Shared != old.Shared
+		if searched || counted || now.Elections != old.Elections {
 			rows[part.Checkpoint.Partition.String()] = now
 		}
 	}

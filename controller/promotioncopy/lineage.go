@@ -1,7 +1,6 @@
 package promotioncopy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -257,11 +256,10 @@ func (l *Lineage) Targets(ctx context.Context) (map[string]bool, error) {
 	return targets, err
 }
 
-// MergedTargets returns the target topics into which the routes of all deployments copy several source topics. A route
+// TargetWriters returns the sources and producer IDs of the routes of all deployments, by target topic. A route
 // that has stopped renewing its lineage record no longer counts. This route always counts, also after a long outage.
-func (l *Lineage) MergedTargets(ctx context.Context) (map[string]bool, error) {
-	first := map[string]lineage.ClusterTopic{}
-	merged := map[string]bool{}
+func (l *Lineage) TargetWriters(ctx context.Context) (map[string]lineage.Writers, error) {
+	all := map[string]lineage.Writers{}
 	source := sync.OnceValue(func() string { return l.sourceID(ctx) })
 	err := l.eachRecord(ctx, func(target, text string) {
 		record, _ := lineage.Parse(text) // an invalid lineage record is empty
@@ -270,13 +268,15 @@ func (l *Lineage) MergedTargets(ctx context.Context) (map[string]bool, error) {
 			if hop.Stale() && (l.deps.Topics.TargetName(hop.Topic) != target || hop.Cluster != source()) {
 				continue
 			}
-			first[target] = cmp.Or(first[target], hop.From())
-			if first[target] != hop.From() {
-				merged[target] = true
+			writers := all[target]
+			if !slices.Contains(writers.Sources, hop.From()) {
+				writers.Sources = append(writers.Sources, hop.From())
 			}
+			writers.Producers = append(writers.Producers, hop.Producers...)
+			all[target] = writers
 		}
 	})
-	return merged, err
+	return all, err
 }
 
 // eachRecord visits the lineage records of all routes. It omits those that the principal may not read.

@@ -232,6 +232,37 @@ func TestSharedTargetPartitionsHaveNoForeignRecords(t *testing.T) {
 	})
 }
 
+func TestOtherProducerInASharedTargetIsAGap(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics += ", mapping: {east: sales, west: sales}"
+		w.a.create("east", 1)
+		w.a.create("west", 1)
+		m := w.run()
+		copyBoth := func() {
+			w.a.produce("east", 1)
+			w.a.produce("west", 1)
+			m.checkpointed()
+		}
+		copyBoth()
+		_, end := w.b.begin("sales", 1)
+		end(kgo.TryAbort)
+		copyBoth()
+		require.Empty(t, m.gaps())
+
+		m.Kill()
+		w.b.produce("sales", 1)
+		m = w.run()
+		copyBoth()
+		m.awaitProblems(status.KnownGaps)
+		want := []string{"foreign b 6-7", "foreign b 6-7"} // one for each source topic
+		require.Equal(t, want, m.gapRanges())
+		require.Contains(t, codes(m.do(cutover.Promote, "east").Warnings), status.KnownGaps)
+
+		w.b.produce("sales", 1) // an application of the promoted topic
+		require.Equal(t, want, m.gapRanges())
+	})
+}
+
 func TestAbortedTransactionOnTheStandbyIsNoForeignRecord(t *testing.T) {
 	for name, line := range map[string]string{"halt": "on: {foreign_writer: halt}", "identical offsets": preserveOffsets} {
 		t.Run(name, func(t *testing.T) {

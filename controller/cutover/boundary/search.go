@@ -81,6 +81,58 @@ type SearchStep struct {
 func (c *Cluster) ContinueSearch(
 	ctx context.Context, parts []CutPartition, listed *logscan.Snapshot, from map[route.Partition]Searched,
 ) (map[route.Partition]SearchStep, map[route.Partition]error) {
+	return c.search(ctx, parts, listed, from, func(part *CutPartition, searched Searched) searchScope {
+		return searchScope{
+			ranges: part.Unsearched(listed.Of(part.Target).Start, searched),
+			end:    part.SearchEnd(listed).To,
+			isCopy: part.Checkpoint.HasProducer,
+		}
+	})
+}
+
+// SharedScope describes a search of shared target partitions.
+type SharedScope struct {
+	Within    map[route.Partition]route.Range // the target offsets, by source partition
+	Producers []int64                         // the producer IDs of the copies
+}
+
+// SearchShared is like ContinueSearch for shared target partitions.
+func (c *Cluster) SearchShared(
+	ctx context.Context, parts []CutPartition, listed *logscan.Snapshot, from map[route.Partition]Searched, scope SharedScope,
+) (map[route.Partition]SearchStep, map[route.Partition]error) {
+	return c.search(ctx, parts, listed, from, func(part *CutPartition, searched Searched) searchScope {
+		rest := scope.Within[part.Checkpoint.Partition]
+		rest.From = max(rest.From, searched.To)
+		return searchScope{
+			ranges: []route.Range{rest},
+			end:    rest.To,
+			isCopy: func(id int64, _ int16) bool { return slices.Contains(scope.Producers, id) },
+		}
+	})
+}
+
+// IdentifiedFrom returns the target offset from which the checkpoint's producer ID identifies the partition's records.
+// Earlier records can come from an earlier producer ID, from an earlier mirror, or from before a failback or an undo.
+func (p *CutPartition) IdentifiedFrom() route.Offset {
+	c := &p.Checkpoint
+	from := p.Returned.Start(c.TargetTopicID, p.Target.Partition)
+	if c.OriginalOf(c.ProducerStart.Offset) > 0 || c.StartPosition().Source > 0 {
+		return max(from, c.ProducerStart.Offset)
+	}
+	return from
+}
+
+// searchScope is what remains of the search of a partition.
+type searchScope struct {
+	ranges []route.Range
+	end    route.Offset
+	isCopy func(producerID int64, producerEpoch int16) bool
+}
+
+func (c *Cluster) search(
+	ctx context.Context, parts []CutPartition, listed *logscan.Snapshot, from map[route.Partition]Searched,
+	scopeAfter func(*CutPartition, Searched) searchScope,
+) (map[route.Partition]SearchStep, map[route.Partition]error) {
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, c.Client, targets)
 	defer logs.Close()
@@ -106,13 +158,16 @@ func (c *Cluster) ContinueSearch(
 			searched.To = min(searched.To, max(0, ends[part.Target].End))
 		}
 
-		step := SearchStep{Searched: part.SearchEnd(listed)}
-		step.Searched.To = min(step.Searched.To, log.End)
+		scope := scopeAfter(part, searched)
+		step := SearchStep{Searched: Searched{To: min(scope.end, log.End), LeaderEpoch: listed.LeaderEpoch(part.Target)}}
 		bytes := searchStepBytes / len(parts)
-		err = step.read(ctx, log, part, part.Unsearched(listed.Of(part.Target).Start, searched), func(b batch.Batch) bool {
+		err = step.read(ctx, log, part, scope, func(b batch.Batch) bool {
 			bytes -= len(b)
 			return bytes > 0 && time.Now().Before(deadline)
 		})
+		if readDenied(err) && atLeastOnce(&part.Checkpoint) { // the offsets alone can be duplicates
+			return step, nil
+		}
 		return step, err
 	})
 }
@@ -127,13 +182,13 @@ func (p *CutPartition) SearchEnd(listed *logscan.Snapshot) Searched {
 
 // read adds the gaps in the ranges before s.Searched. If it stops early, it lowers that position.
 func (s *SearchStep) read(
-	ctx context.Context, log logscan.Log, part *CutPartition, ranges []route.Range, withinLimit func(batch.Batch) bool,
+	ctx context.Context, log logscan.Log, part *CutPartition, scope searchScope, withinLimit func(batch.Batch) bool,
 ) error {
 	var others route.Ranges
-	for _, r := range ranges {
+	for _, r := range scope.ranges {
 		err := log.Each(ctx, r.From, min(r.To, s.Searched.To), func(b batch.Batch) (bool, error) {
 			end := min(r.To, b.NextOffset())
-			if !part.Checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()) {
+			if !scope.isCopy(b.ProducerID(), b.ProducerEpoch()) {
 				others = others.With(route.Range{From: max(r.From, b.BaseOffset()), To: end})
 			}
 			more := withinLimit(b) && len(others) < maxForeignRanges
