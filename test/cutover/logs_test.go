@@ -232,6 +232,25 @@ func TestSharedTargetPartitionsHaveNoForeignRecords(t *testing.T) {
 	})
 }
 
+func TestNoRecordOfAHealthySharedTargetIsRead(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics += ", mapping: {east: sales, west: sales}"
+		w.a.create("east", 1)
+		w.a.create("west", 1)
+		m := w.run()
+		m.caughtUp()
+
+		fetches := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "sales", Err: kerr.KafkaStorageError, Count: -1})
+		for range 4 { // several periodic searches
+			m.stayReady(func() {
+				w.a.produce("east", 1)
+				w.a.produce("west", 2)
+			})
+		}
+		require.Zero(t, fetches.Hits())
+	})
+}
+
 func TestOtherProducerInASharedTargetIsAGap(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.topics += ", mapping: {east: sales, west: sales}"

@@ -887,6 +887,10 @@ func (w *world) checkCorrectSetup() {
 	if w.verdictsCompared == 0 {
 		w.compareVerdicts()
 	}
+	if w.endsWithOtherProducer() {
+		w.checkOtherProducer()
+		return
+	}
 	for _, t := range w.topics {
 		if t.replicated() {
 			w.checkLastCutover(t)

@@ -4,6 +4,7 @@ package lifecycle
 
 import (
 	"slices"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -122,6 +123,28 @@ func (w *world) checkSecondSource() {
 	// The promotion of a topic is no concern of another deployment, and neither is a rebuild.
 	if !slices.Equal(stored, w.secondRecords) && !t.had("purged-standby") {
 		w.violate(11, "second-source-differs", t, "the second source has %v, and the shared topic has %v", w.secondRecords, stored)
+	}
+}
+
+// endsWithOtherProducer selects half of the runs in which only this route should write to a shared topic.
+func (w *world) endsWithOtherProducer() bool {
+	mirrored := w.topics[0].replicated() && w.topics[1].replicated()
+	return w.hasAny("fan-in", "modulo") && mirrored && len(w.steps)%2 == 0
+}
+
+// checkOtherProducer checks that a foreign record in the shared topic limits the readiness. It must be the last check of a
+// run, because the model does not have that record.
+func (w *world) checkOtherProducer() {
+	t := w.topics[0]
+	standby := t.active.other
+	foreign := &kgo.Record{Topic: w.nameOn(standby, t), Value: []byte("foreign")}
+	require.NoError(w.t, standby.client.ProduceSync(w.t.Context(), foreign).FirstErr())
+	w.logf("another producer writes offset %d of the shared topic", foreign.Offset)
+	time.Sleep(2 * settleTime)
+
+	status := w.status()
+	if route := status.routes[t.route]; route == nil || !slices.Contains(route.limits, "known_gaps") {
+		w.violate(11, "hides-foreign-record/shared", t, "%s", status)
 	}
 }
 
