@@ -144,6 +144,19 @@ func (w *world) recordedBefore(c *cutover, limit time.Time) bool {
 	return len(line) > 1 && w.logTime(line[1]).Before(limit)
 }
 
+// moveIsFinal reports whether the pending command is a switch, and has finished the last step that can be canceled. Its
+// destination is then no longer a standby.
+func (w *world) moveIsFinal() bool {
+	name, moves := map[string]string{promote: "drain", reverse: "drain", failover: "groups", undo: "offsets"}[w.pending.requested]
+	if !moves {
+		return false
+	}
+	finished := regexp.MustCompile(`(\S+) \[INFO\] +\S+ cutover step finished.* step=` + name + ` state=running`)
+	return slices.ContainsFunc(finished.FindAllStringSubmatch(w.logs.String(), -1), func(line []string) bool {
+		return len(line) > 1 && !w.logTime(line[1]).Before(w.pending.started)
+	})
+}
+
 func (w *world) logTime(text string) time.Time {
 	parsed, err := time.Parse("2006-01-02T15:04:05.000Z0700", text)
 	require.NoError(w.t, err)

@@ -208,6 +208,9 @@ func (w *world) replace(s *site) {
 	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving || t.active == s && t.on[s].exists() }) {
 		return
 	}
+	if w.racing && w.clients != nil && w.moveIsFinal() { // the running clients move before the model reads the report
+		return
+	}
 	hidesMessages := func(t *topic) bool {
 		return w.usedByClients(t) && slices.ContainsFunc(t.on[s].partitions, func(p *partition) bool { return p.stable < p.end })
 	}
