@@ -105,6 +105,9 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 		case !p.stale || !p.keepReversed(source, c):
 			row := p.addRow(source, route.NoOffset, s.obstacle, unknownEffect())
 			row.routine = p.awaitsResume(row)
+			// As in a partition that exists, no repair could sync the offset while the group has members on the target.
+			_, mirrored := p.topics[source.Topic]
+			row.byClient = mirrored && p.obstacle.Problem == ActiveOnTarget
 		}
 	}
 	for _, sources := range out {
