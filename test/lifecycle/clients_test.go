@@ -73,7 +73,8 @@ type runningClients struct {
 	byValue   map[string]*message
 	idle      bool
 	burstEnd  time.Time
-	wake      chan struct{} // closed and replaced at the start of a burst
+	wake      chan struct{}        // closed and replaced at the start of a burst
+	instances []context.CancelFunc // each ends one kgo.Client
 	lastError map[string]error
 	failures  map[string]string // the details of the violations that a client has seen, by class
 }
@@ -117,13 +118,15 @@ func (w *world) startClients() {
 		c.cancel[name] = cancel
 		all := append(w.clientOptions(name), more...)
 		c.running.Go(func() {
-			for ctx.Err() == nil { // only the transactional producer returns early, to initialize again
+			for ctx.Err() == nil { // run returns early after a restart, and if the transactional producer initializes again
 				client, err := kgo.NewClient(all...)
 				if err != nil {
 					c.fail("client-config", "%s: %v", name, err)
 					return
 				}
-				run(ctx, name, client)
+				instance, end := context.WithCancel(ctx)
+				c.locked(func() { c.instances = append(c.instances, end) })
+				run(instance, name, client)
 				client.CloseAllowingRebalance()
 			}
 		})
@@ -173,6 +176,16 @@ func (w *world) memberOptions() []kgo.Opt {
 		all = append(all, kgo.Balancers(kgo.RangeBalancer()))
 	}
 	return all
+}
+
+// restart replaces each client with a new instance.
+func (c *runningClients) restart() {
+	c.locked(func() {
+		for _, end := range c.instances {
+			end()
+		}
+		c.instances = nil
+	})
 }
 
 func (c *runningClients) stop() {

@@ -60,7 +60,8 @@
 //
 // Every third seed has the option `gateway`. Idempotent and transactional producers, a group member and a manually assigned
 // consumer then run through up to three processes of `causeway gateway`, with a load balancer in front. These running clients
-// are never restarted, except that the transactional producer initializes again after a fatal error. The step `at all 3ms` is
+// are restarted only if the state and all gateways have lost the directive.
+// The transactional producer initializes again after a fatal error. The step `at all 3ms` is
 // like `during`, but counts from the first directive with that phase. The other applications bypass the gateways.
 //
 //	gateway second-gateway same-offsets transactions; at all 3ms; kill-leader restart; reverse all careful

@@ -237,6 +237,7 @@ func (w *world) replace(s *site) {
 		t.awaitsNewCopy = true
 		delete(t.unsynced, s)
 	}
+	w.loseGatewayState()
 }
 
 // followNewCopy excuses the records that are deleted before the copy to a replaced standby starts. The checkpoints and

@@ -32,6 +32,8 @@ type gateway struct {
 	links    map[string]simulation.LinkState // to "api" and to the clusters; they outlast a restart
 	// abandoned is true if the operator has accepted that the gateway does not respond. It ends when the mirror has settled.
 	abandoned bool
+	// canRestore is true if the gateway still has the directive that was lost with the standby.
+	canRestore bool
 }
 
 // gatewayAddress has a port for each gateway, because all have the same host name, and the port is the rest of the ID.
@@ -228,11 +230,39 @@ func (w *world) endGateway(g *gateway, stop func(), restart bool) {
 	}
 	g.stop = nil
 	w.applyLinks(g)
+	g.canRestore = g.canRestore && g.stateful
+	w.restartClientsIfGenerationLost()
 	if restart {
 		w.launchGateway(g)
 	} else {
 		w.addFault("gateway-down", func() { w.launchGateway(g) })
 	}
+}
+
+// loseGatewayState notes that the stored directive may have been lost with the standby.
+func (w *world) loseGatewayState() {
+	if w.clients == nil || w.stateLost {
+		return
+	}
+	w.stateLost = true
+	for _, g := range w.gateways {
+		g.canRestore = g.stateful || g.stop != nil
+	}
+	w.restartClientsIfGenerationLost()
+}
+
+// restartClientsIfGenerationLost follows "Replace a cluster" in operations.md. If neither the state on b nor a gateway has
+// the directive, the gateways start again in generation 0, and the leader epochs of the clients are invalid.
+func (w *world) restartClientsIfGenerationLost() {
+	restorable := slices.ContainsFunc(w.gateways, func(g *gateway) bool { return g.canRestore })
+	if w.clients == nil || !w.switched || !w.stateLost || restorable || w.topics[0].active != w.sites[0] {
+		return
+	}
+	w.logf("the running clients are restarted")
+	w.switched = false
+	w.disturbClients()
+	w.mayRepeat[assignedClient] = unsettled // it starts at the log start offset
+	w.clients.restart()
 }
 
 func (w *world) freezeGateway(g *gateway) {

@@ -23,6 +23,10 @@ type switchModel struct {
 	memberSeen bool      // the running instances of the gateways have forwarded heartbeats since the latest switch
 	// mayWait is true if a gateway may need the API to continue, because it has started or has taken part in a cutover.
 	mayWait bool
+	// switched is true if the running clients know leader epochs and producer IDs that a switch has changed.
+	switched bool
+	// stateLost is true from the replacement of the standby until the API serves the gateways again.
+	stateLost bool
 	// steadySince is the time since which only faults have happened that clients must not notice. Otherwise it is zero.
 	steadySince time.Time
 	// A consumer may skip or repeat the messages that were sent before these times. unsettled stands for the next time at
@@ -142,6 +146,8 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 		w.violate(4, "member-reported-as-unaffected/"+c.kind, t, "the report does not say that the member rejoins its group")
 	}
 	w.memberSeen = false
+	w.switched = true
+	w.stateLost = false
 	planned := c.kind != failover && !w.hasAbandonedGateway()
 	if !planned {
 		w.mayRepeat[memberClient] = unsettled
@@ -315,6 +321,14 @@ func (w *world) checkProgress() {
 	if c == nil || w.moving() || w.transaction != nil || !w.clientPathWorks() || w.mayWait && len(w.faults) > 0 {
 		return
 	}
+	if w.stateLost && len(w.faults) == 0 {
+		listed, _ := w.listGateways()
+		w.stateLost = len(listed) == 0
+	}
+	if w.stateLost && w.mayWait {
+		return
+	}
+
 	defer c.setIdle(c.setIdle(false))
 	for stalled := c.stalled(since); len(stalled) > 0; stalled = c.stalled(since) {
 		time.Sleep(stepPause)
