@@ -55,6 +55,10 @@ func (d *Direction) owns() bool {
 }
 
 func (d *Direction) register(ctx context.Context, report *clientswitch.Report) error {
+	if report.Applied == nil && !report.Leaving {
+		d.Registry.awaitRunningGateways(ctx)
+	}
+
 	// A plan that starts without gateways has no steps for them.
 	if len(d.Registry.View().Instances) == 0 && !report.Leaving {
 		if err := d.Starting.Lock(ctx); err != nil {

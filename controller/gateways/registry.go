@@ -156,6 +156,12 @@ func (r *Registry) AwaitSurvey(ctx context.Context) *View {
 	return r.Await(ctx, surveyTimeout, func(v *View) bool { return len(v.Unsurveyed()) == 0 })
 }
 
+// awaitRunningGateways gives running gateways the first moments of a term to restore a lost state (see recoverFrom). They
+// retry several times in that period. A new gateway would otherwise serve generation 0 to the clients of a later generation.
+func (r *Registry) awaitRunningGateways(ctx context.Context) {
+	r.Await(ctx, clientswitch.PollTimeout-time.Since(r.View().since), (*View).Used)
+}
+
 var errUnchanged = errors.New("the record needs no change")
 
 // Load reads the stored record.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -226,4 +227,39 @@ func TestHandOverChangesNoPublishedView(t *testing.T) {
 	require.NoError(t, forward.HandOver(t.Context(), reverse.Registry, (*View).Moved))
 	require.False(t, reverse.View().Instances["g1"].Held)
 	require.True(t, forward.View().Instances["g1"].Held, "other goroutines read this view without a lock")
+}
+
+type noCutovers struct{ Cutovers }
+
+func (noCutovers) WithoutGateways() string { return "" }
+
+func (noCutovers) LostPromotions(context.Context, bool) ([]string, error) { return nil, nil }
+
+type emptyRoute struct{ offsets.RouteStore }
+
+func (emptyRoute) Route(context.Context) (offsets.Route, error) { return offsets.Route{}, nil }
+
+func TestNewGatewayDoesNotServeGenerationZeroAfterStateLoss(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, &store{}, route.Forward)
+		direction := &Direction{Registry: l.Registry, Store: emptyRoute{}, Cutovers: noCutovers{}, Starting: &backoff.Mutex{}}
+		first := make(chan *clientswitch.Directive, 1)
+		go func() {
+			defer close(first)
+			report := &clientswitch.Report{ID: "new", Instance: "new1"}
+			if direction.register(t.Context(), report) == nil {
+				first <- l.Poll(t.Context(), report)
+			}
+		}()
+		synctest.Wait()
+
+		running := &clientswitch.Report{
+			ID: "old", Instance: "old1", Applied: &clientswitch.Version{Generation: 2}, Switch: &clientswitch.Switch{},
+		}
+		require.NoError(t, direction.register(t.Context(), running))
+		directive := <-first
+		require.NotNil(t, directive)
+		require.EqualValues(t, 2, directive.Generation)
+	})
 }
