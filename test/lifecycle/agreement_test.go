@@ -16,7 +16,12 @@ type forecast struct {
 	accept []string
 	route  *routeStatus // nil unless the command moves exactly the topics that the status of a direction covers
 	dryRun plan
+	start  time.Time
+	end    time.Time
 }
+
+// reassignmentTime is how long a reassigned partition may take to start and to appear in its new worker's report.
+const reassignmentTime = 2 * time.Second
 
 // readForecast returns nil if the clusters or the mirror may be changing. A dry run also refreshes what the mirror knows,
 // so a command that directly follows a change must run without one.
@@ -26,7 +31,7 @@ func (w *world) readForecast(kind string, s selection, accept []string) *forecas
 		return nil
 	}
 
-	read := &forecast{selection: s, kind: kind, accept: accept}
+	read := &forecast{selection: s, kind: kind, accept: accept, start: time.Now()}
 	mirrored := !slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.phase != mirroring || t.stopped })
 	if promotes(kind) && s.whole && mirrored && len(accept) == 0 {
 		read.route = w.status().routes[s.route]
@@ -38,6 +43,7 @@ func (w *world) readForecast(kind string, s selection, accept []string) *forecas
 	if read.route != nil && (len(w.faults) > 0 || slices.ContainsFunc(read.route.conditions, mayHaveEnded)) {
 		read.route.conditions = withoutEnded(read.route.conditions, w.status().routes[s.route])
 	}
+	read.end = time.Now()
 	return read
 }
 
@@ -83,6 +89,11 @@ func disagreement(first, second []string) string {
 // checkAgreement compares a forecast, which may be nil, with the result of its command.
 func (w *world) checkAgreement(read *forecast, result cutoverResult) {
 	if read == nil || read.dryRun.State != "planned" || result.hung {
+		return
+	}
+	// The leader can balance the load at any time. A command runs its checks within its first second.
+	if w.balancedBetween(read.start.Add(-reassignmentTime), read.end.Add(time.Second)) {
+		w.logf("the verdicts are not compared, because the leader has reassigned a partition")
 		return
 	}
 	w.checkDryRun(read, result)
@@ -167,9 +178,19 @@ func (s scenario) mayEndWithoutStandby() bool {
 	return s.sharesTarget() || slices.ContainsFunc(s.steps, func(st step) bool { return st[0] == "retire" || st[0] == "delete" })
 }
 
-// compareVerdicts tries a failover of each direction that mirrors all its topics. No fault is left, so the command is
-// refused, and changes nothing.
+// compareVerdicts compares the verdicts of each direction. It repeats that once if a partition was being reassigned.
 func (w *world) compareVerdicts() {
+	start := time.Now()
+	w.tryFailovers()
+	if !w.over() && w.balancedBetween(start.Add(-reassignmentTime), time.Now()) {
+		time.Sleep(reassignmentTime)
+		w.tryFailovers()
+	}
+}
+
+// tryFailovers tries a failover of each direction that mirrors all its topics. No fault is left, so the command is
+// refused, and changes nothing.
+func (w *world) tryFailovers() {
 	for _, direction := range []string{forward, backward} {
 		i := slices.IndexFunc(w.topics, func(t *topic) bool { return t.route == direction && t.replicated() })
 		if i < 0 || !w.steady {

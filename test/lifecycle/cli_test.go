@@ -137,6 +137,22 @@ func (w *world) lastElection() time.Time {
 	return w.logTime(lines[len(lines)-1][1])
 }
 
+var balanceLine = regexp.MustCompile(`(\S+) \[INFO\] +\S+ partition reassigned: .* reason=balance`)
+
+// balancedBetween reports whether a leader has reassigned a partition in an interval, to balance the load.
+func (w *world) balancedBetween(start, end time.Time) bool {
+	for line := range strings.Lines(w.logs.String()) {
+		if !strings.Contains(line, "reason=balance") { // much faster than the regular expression
+			continue
+		}
+		match := balanceLine.FindStringSubmatch(line)
+		if match != nil && w.logTime(match[1]).After(start) && !w.logTime(match[1]).After(end) {
+			return true
+		}
+	}
+	return false
+}
+
 // recordedBefore reports whether a promotion had compared the logs and stored its cutover offsets before a time.
 func (w *world) recordedBefore(c *cutover, limit time.Time) bool {
 	finished := regexp.MustCompile(`(\S+) \[INFO\] +\S+ cutover step finished.* plan=` + c.id + ` step=record `)
