@@ -134,7 +134,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	switch {
 	case result.hung && mirrored && free && !mayWait:
 		w.violate(5, "hangs/"+kind+"/"+strings.Join(slices.Compact(slices.Sorted(slices.Values(w.faults))), "+"), s.topic, "%s", result.output)
-	case expected && !result.done && len(result.acceptable) == 0 && !result.disturbed:
+	case expected && !result.done && len(result.acceptable) == 0 && !result.disturbed && !w.cannotAlignPartitions(result):
 		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 	}
 	return result
@@ -227,6 +227,28 @@ func (w *world) alignPartitions() (grown bool) {
 		w.settle()
 	}
 	return grown
+}
+
+// cannotAlignPartitions reports whether the operator gives up only because alignPartitions needs the active cluster.
+func (w *world) cannotAlignPartitions(result cutoverResult) bool {
+	unexplained := func(name string) bool {
+		return !slices.ContainsFunc(w.topics, func(t *topic) bool {
+			moreOnStandby := len(t.on[t.active].partitions) < len(t.on[t.active.other].partitions)
+			return t.name == name && w.usedByClients(t) && moreOnStandby && !usable(t, t.active)
+		})
+	}
+	found := false
+	for _, b := range result.blockers {
+		switch {
+		case !b.Acceptable:
+			return false
+		case b.Code == "topic_not_moved" && !slices.ContainsFunc(b.Subjects, unexplained):
+			found = true
+		case topicBlockers.MatchString(b.Code):
+			return false
+		}
+	}
+	return found
 }
 
 func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
