@@ -31,6 +31,7 @@ type comparison struct {
 	source, target reader
 	readCommitted  bool
 	shared         bool // the target partition also has the copies of other partitions
+	deletedEarly   bool // the source has deleted records that had not expired
 	awaitMirror    func(ctx context.Context, sourceOffset route.Offset) error
 	throttle       func(ctx context.Context, records, bytes int64)
 
@@ -146,6 +147,10 @@ func (c *comparison) openLogs(ctx context.Context) (err error) {
 	reversed := forward.Reversed()
 	if c.target.unshared, err = c.source.lacks(ctx, &forward, forward.Continuity.Start.Target); err != nil {
 		return err
+	}
+	if c.deletedEarly {
+		since, _ := retainedSince(c.source.configs, time.Now())
+		c.target.unshared = c.target.unshared.onlyExpired(forward.Continuity.Start.Target, since)
 	}
 	c.source.unshared, err = c.target.lacks(ctx, &reversed, forward.Continuity.Start.Source)
 	return err

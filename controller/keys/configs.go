@@ -15,8 +15,9 @@ import (
 
 // policy describes how a source topic removes records. The zero value means that it has not been read.
 type policy struct {
-	readAt  time.Time
-	configs map[string]string // nil if neither cluster shows them
+	readAt   time.Time
+	configs  map[string]string // nil if neither cluster shows them
+	ofSource bool
 	// tombstoneRetention is delete.retention.ms. It is 0 if the configs are those of the target topic.
 	tombstoneRetention time.Duration
 }
@@ -67,7 +68,7 @@ func (c *policies) read(ctx context.Context, targets map[string]string) {
 	hidden := map[string]string{}
 	for topic, target := range targets {
 		if own := configs[topic]; own != nil {
-			c.set(topic, policy{readAt: now, configs: own, tombstoneRetention: topicconfig.TombstoneRetention(own)})
+			c.set(topic, policy{readAt: now, configs: own, ofSource: true, tombstoneRetention: topicconfig.TombstoneRetention(own)})
 		} else if permanent(failed[topic]) {
 			hidden[topic] = target
 		}
@@ -111,6 +112,6 @@ func (c Cluster) describe(ctx context.Context, topics ...string) (map[string]map
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	names := []string{topicconfig.CleanupPolicy, topicconfig.DeleteRetentionMs, topicconfig.RetentionMs}
+	names := []string{topicconfig.CleanupPolicy, topicconfig.DeleteRetentionMs, topicconfig.RetentionMs, topicconfig.RetentionBytes}
 	return c.Configs.DescribeTopicConfigs(ctx, names, topics...)
 }

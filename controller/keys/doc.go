@@ -9,6 +9,9 @@
 // risk, or a stored result covers its risk (verdict.go). Nothing has to be written to make a partition suspect,
 // so no crash can lose a suspicion.
 //
+// DeleteRecords on the source adds to the risk too. Each leader finds it from the log start offsets (deletions.go), and
+// stores it for a failover.
+//
 // A compacted range is harmless if the mirror lags by less than delete.retention.ms. The leader measures that, and then
 // extends the stored result without reading a record (tracker.go).
 //
@@ -19,7 +22,7 @@
 //
 // # Guarantees
 //
-//   - No record is read for a partition that is not suspect and has no differing key.
+//   - No partition is scanned unless it is suspect or has a differing key.
 //   - Job.Assess never waits for a comparison, and works without the source.
 //   - No key or value is stored, logged or reported.
 package keys

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -81,9 +82,10 @@ func (j *Job) Start(ctx context.Context, _ func(error)) func() {
 
 // Facts is the part of an observation on which the verdicts depend.
 type Facts struct {
-	Targets     map[string]string // the target topics, by source topic
-	Checkpoints map[route.Partition]offsets.Checkpoint
-	Gaps        map[string][]offsets.Gap
+	Targets        map[string]string // the target topics, by source topic
+	Checkpoints    map[route.Partition]offsets.Checkpoint
+	Gaps           map[string][]offsets.Gap
+	Source, Target *logscan.Snapshot
 }
 
 // SetReports passes the workers' reports, whose continuities can be newer than the stored checkpoints. Call it before each
@@ -107,7 +109,7 @@ func (j *Job) SetReports(reports map[string]*status.Report, at time.Time) {
 }
 
 // risks returns the partitions that have a risk.
-func (j *Job) risks(facts *Facts) map[route.Partition]keyRisk {
+func (j *Job) risks(facts *Facts, states *partitionStates) map[route.Partition]keyRisk {
 	j.mu.Lock()
 	reported := j.reported
 	j.mu.Unlock()
@@ -124,7 +126,7 @@ func (j *Job) risks(facts *Facts) map[route.Partition]keyRisk {
 		}
 		delete(all, p)
 		checkpoint.Continuity = checkpoint.Continuity.Merge(reported[p])
-		if risk := riskOf(&checkpoint, facts.Gaps[p.Topic]); !risk.none() {
+		if risk := states.withDeletions(p, riskOf(&checkpoint, facts.Gaps[p.Topic])); !risk.none() {
 			all[p] = risk
 		}
 	}
@@ -138,8 +140,8 @@ const (
 	failoverTimeout = time.Second
 )
 
-// Refresh reads the stored results and the topic configs that Assess needs. After a failure, Assess reports the
-// partitions with a risk as suspect.
+// Refresh reads the stored results, the topic configs and the deletions that Assess needs. After a failure, Assess
+// reports the partitions with a risk as suspect.
 func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
 	current := j.current.Load()
 	if current == nil {
@@ -154,12 +156,10 @@ func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
+	_ = current.partitions.load(ctx) // the next call tries again
 	atRisk := map[string]bool{}
-	for p := range j.risks(facts) {
+	for p := range j.risks(facts, current.partitions) {
 		atRisk[p.Topic] = true
-	}
-	if len(atRisk) > 0 {
-		_ = current.partitions.load(ctx) // the next call tries again
 	}
 
 	needed := map[string]string{}
@@ -172,6 +172,9 @@ func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
 		}
 	}
 	read(ctx, needed)
+	if withSource {
+		current.deletions.examine(ctx, facts)
+	}
 }
 
 // Assess returns the verdicts on the compacted partitions whose keys are not known to be equal. unproven also has the
@@ -182,9 +185,12 @@ func (j *Job) Assess(facts *Facts) (verdicts map[route.Partition]Verdict, unprov
 		current = newTerm(&j.deps, j.records)
 	}
 
-	verdicts = map[route.Partition]Verdict{}
+	verdicts = current.deletions.failures(facts)
 	unproven = map[route.Partition]bool{}
-	for p, risk := range j.risks(facts) {
+	for p := range verdicts {
+		unproven[p] = true
+	}
+	for p, risk := range j.risks(facts, current.partitions) {
 		verdict, tracked := current.partitions.verdictOf(p, risk)
 		if verdict == (Verdict{}) {
 			continue

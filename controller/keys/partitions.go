@@ -67,10 +67,47 @@ func (s *partitionStates) save(ctx context.Context) error {
 }
 
 func (s *partitionStates) putLocked(p route.Partition, next result) {
+	next.Evidence = s.results[p.String()].Evidence
 	if old, found := s.results[p.String()]; !found || old != next {
 		s.results[p.String()] = next
 		s.unsaved[p.String()] = next
 	}
+}
+
+func (s *partitionStates) evidenceLocked(p route.Partition, beganMs int64) evidence {
+	if stored := s.results[p.String()].Evidence; stored.BeganMs == beganMs {
+		return stored
+	}
+	return evidence{BeganMs: beganMs}
+}
+
+func (s *partitionStates) putEvidenceLocked(p route.Partition, next evidence) {
+	if row := s.results[p.String()]; row.Evidence != next {
+		row.Evidence = next
+		s.results[p.String()] = row
+		s.unsaved[p.String()] = row
+	}
+}
+
+// noteDeletion adds a deletion of unexpired records to the risk of a partition.
+func (s *partitionStates) noteDeletion(ctx context.Context, early deletion) error {
+	if err := s.load(ctx); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen := s.evidenceLocked(early.source, early.beganMs)
+	seen.DeletedTo = max(seen.DeletedTo, early.sourceStart)
+	s.putEvidenceLocked(early.source, seen)
+	return nil
+}
+
+// withDeletions completes a risk with the deletions that noteDeletion has added.
+func (s *partitionStates) withDeletions(p route.Partition, risk keyRisk) keyRisk {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	risk.deletedTo = s.evidenceLocked(p, risk.BeganMs).DeletedTo
+	return risk
 }
 
 // knownLocked returns what is known about the keys at a risk. If known is false, the partition needs a comparison,
@@ -81,9 +118,7 @@ func (s *partitionStates) knownLocked(p route.Partition, risk keyRisk) (found di
 	if t != nil && t.explains(risk, time.Now(), retention) {
 		risk = t.risk
 	}
-	if t != nil && t.risk.BeganMs == risk.BeganMs {
-		retention = min(retention, t.lowestRetention)
-	}
+	retention = s.evidenceLocked(p, risk.BeganMs).lowestRetention(retention)
 	stored, exists := s.results[p.String()]
 	if exists && stored.BeganMs == risk.BeganMs {
 		found = stored.difference
@@ -143,13 +178,12 @@ func (s *partitionStates) trackLocked(p route.Partition, read *reading) (known b
 
 	t := s.trackers[p]
 	if t == nil || !t.explains(read.risk, time.Now(), read.source.retention) {
-		next := &tracker{compareFrom: read.source.end, lowestRetention: read.source.retention}
+		next := &tracker{compareFrom: read.source.end}
 		if t != nil {
 			t.stop()
 		}
 		if t != nil && t.risk.BeganMs == read.risk.BeganMs {
 			next.lag = t.lag
-			next.lowestRetention = t.lowestRetention
 		}
 		t = next
 		s.trackers[p] = t
@@ -159,8 +193,14 @@ func (s *partitionStates) trackLocked(p route.Partition, read *reading) (known b
 	t.target = read.target
 	t.sourceEnd = read.source.end
 	t.size = read.source.end - read.logStart
-	t.lowestRetention = min(t.lowestRetention, read.source.retention)
 	t.lag.add(read.source, read.checkpoint.SourceOffset)
+
+	// Only the compacted ranges of a first copy depend on the lowest value.
+	if read.risk.Equal && (read.risk.CaughtUpMs == 0 || read.risk.CompactedMs > 0) {
+		seen := s.evidenceLocked(p, read.risk.BeganMs)
+		seen.LowestRetentionMs = max(1, seen.lowestRetention(read.source.retention).Milliseconds())
+		s.putEvidenceLocked(p, seen)
+	}
 	return known
 }
 
@@ -204,7 +244,7 @@ func (s *partitionStates) begin(class sizeClass, cancel context.CancelFunc) *com
 		return nil
 	}
 
-	next.running = &comparison{checkpoint: next.checkpoint}
+	next.running = &comparison{checkpoint: next.checkpoint, deletedEarly: next.risk.deletedTo > 0}
 	next.running.source.partition = next.checkpoint.Partition
 	next.running.target.partition = route.Partition{Topic: next.target, Partition: next.checkpoint.TargetPartition()}
 	next.cancel = cancel

@@ -37,6 +37,9 @@ func TestFirstCopyMustBeFasterThanTheLowestTombstoneRetention(t *testing.T) {
 
 		require.True(t, round(time.Hour))
 		require.True(t, round(lowest))
+		stored := states.unsaved
+		states = newTerm(&Deps{}, nil).partitions // the next leader has not read the lowest value
+		states.results = stored
 		risk.CompactedMs = time.Minute.Milliseconds()
 		require.Equal(t, want, round(time.Hour))
 		require.Equal(t, want, round(time.Hour))

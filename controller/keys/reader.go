@@ -107,6 +107,14 @@ func (p prefix) has(record *batch.Record) bool {
 	return record.Offset < p.certain || record.Offset < p.possible && record.Timestamp <= p.maxTimestamp
 }
 
+// onlyExpired narrows the prefix to the records before the offset start, and those that are older than the timestamp since.
+func (p prefix) onlyExpired(start route.Offset, since int64) prefix {
+	if since == 0 {
+		return prefix{certain: start}
+	}
+	return prefix{certain: start, possible: max(p.certain, p.possible), maxTimestamp: since - 1}
+}
+
 // lacks returns the prefix of the other log that this log need not have: the records before the configured start, and
 // those that retention has deleted here. Two clusters delete their segments at different times. toOther translates the
 // offsets of this log.

@@ -35,6 +35,7 @@ type term struct {
 
 	policies   *policies
 	partitions *partitionStates
+	deletions  *deletions
 	records    prometheus.Counter
 
 	wakeRound    chan struct{}
@@ -44,14 +45,22 @@ type term struct {
 
 func newTerm(deps *Deps, records prometheus.Counter) *term {
 	cache := &policies{source: deps.Source, target: deps.Target, byTopic: map[string]policy{}}
-	return &term{
-		Deps:     deps,
+	states := &partitionStates{
+		table:    resultTable(deps.Store),
 		policies: cache,
-		partitions: &partitionStates{
-			table:    resultTable(deps.Store),
-			policies: cache,
-			unsaved:  map[string]result{},
-			trackers: map[route.Partition]*tracker{},
+		unsaved:  map[string]result{},
+		trackers: map[route.Partition]*tracker{},
+	}
+	return &term{
+		Deps:       deps,
+		policies:   cache,
+		partitions: states,
+		deletions: &deletions{
+			target:     deps.Target,
+			policies:   cache,
+			partitions: states,
+			examined:   map[route.Partition]deletion{},
+			failed:     map[route.Partition]error{},
 		},
 		records:      records,
 		wakeRound:    make(chan struct{}, 1),
@@ -156,7 +165,7 @@ func (t *term) readState(ctx context.Context, topics map[string]Topic) (map[rout
 
 	readings := map[route.Partition]*reading{}
 	for p, checkpoint := range checkpoints {
-		risk := riskOf(&checkpoint, gaps[p.Topic])
+		risk := t.partitions.withDeletions(p, riskOf(&checkpoint, gaps[p.Topic]))
 		mirrored := checkpoint.SourceOffset >= 0 && !checkpoint.Sealed
 		if mirrored && t.policies.of(p.Topic).compacts(risk) {
 			readings[p] = &reading{checkpoint: checkpoint, risk: risk, target: topics[p.Topic].Target}

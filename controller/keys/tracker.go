@@ -19,8 +19,6 @@ type tracker struct {
 	sourceEnd  route.Offset // the latest that was listed
 	size       route.Offset // the number of source offsets
 	lag        lagWindow
-	// lowestRetention is the lowest delete.retention.ms that this leader has read since the copy began.
-	lowestRetention time.Duration
 
 	// compareFrom is the end of the source when the risk last grew in a harmful way. Until the checkpoint has reached
 	// it, a worker may still hold a value whose tombstone it has missed.

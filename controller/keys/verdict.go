@@ -20,8 +20,9 @@ type Verdict struct {
 type keyRisk struct {
 	route.Continuity
 
-	gapOffsets int64 // the total length of the known gaps since the copy began
-	replacedMs int64 // the latest offsets.Gap.ReplacedMs of those gaps
+	gapOffsets int64        // the total length of the known gaps since the copy began
+	replacedMs int64        // the latest offsets.Gap.ReplacedMs of those gaps
+	deletedTo  route.Offset // see evidence.DeletedTo
 }
 
 func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
@@ -42,7 +43,9 @@ func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
 }
 
 // none reports whether the keys are equal whatever the configs of the topic are.
-func (risk keyRisk) none() bool { return risk.Complete() && risk.gapOffsets == 0 }
+func (risk keyRisk) none() bool {
+	return risk.Complete() && risk.gapOffsets == 0 && risk.deletedTo == 0
+}
 
 // harmless is like none, but also accepts the compacted ranges of a first copy that was fast enough. A tombstone stays
 // for delete.retention.ms after the log cleaner has removed the key's values (KIP-534). A reader that has seen such a
@@ -50,16 +53,36 @@ func (risk keyRisk) none() bool { return risk.Complete() && risk.gapOffsets == 0
 func (risk keyRisk) harmless(tombstoneRetention time.Duration) bool {
 	inFirstCopy := risk.CaughtUpMs == 0 || risk.CompactedMs <= risk.CaughtUpMs
 	inTime := risk.CompactedMs-risk.BeganMs < tombstoneRetention.Milliseconds()
-	return risk.none() || risk.Equal && risk.gapOffsets == 0 && inFirstCopy && inTime
+	return risk.none() || risk.Equal && risk.gapOffsets == 0 && risk.deletedTo == 0 && inFirstCopy && inTime
 }
 
-// result is the stored knowledge about the keys of a partition. Its first four fields are the risk that it covers.
+// result is the stored knowledge about the keys of a partition. Its first five fields are the risk that it covers.
 type result struct {
-	BeganMs     int64 `json:"began_ms"`
-	CompactedMs int64 `json:"compacted_ms,omitzero"`
-	GapOffsets  int64 `json:"gap_offsets,omitzero"`
-	ReplacedMs  int64 `json:"replaced_ms,omitzero"`
+	BeganMs     int64        `json:"began_ms"`
+	CompactedMs int64        `json:"compacted_ms,omitzero"`
+	GapOffsets  int64        `json:"gap_offsets,omitzero"`
+	ReplacedMs  int64        `json:"replaced_ms,omitzero"`
+	DeletedTo   route.Offset `json:"deleted_to,omitzero"`
 	difference
+
+	Evidence evidence `json:"evidence,omitzero"`
+}
+
+// evidence is what leaders have seen on the source during one copy. The next leader may be unable to read it there.
+type evidence struct {
+	BeganMs int64 `json:"began_ms"`
+	// LowestRetentionMs is the lowest delete.retention.ms, but at least 1. It is 0 if none was stored.
+	LowestRetentionMs int64 `json:"lowest_retention_ms,omitzero"`
+	// DeletedTo is the latest log start offset that retention does not explain.
+	DeletedTo route.Offset `json:"deleted_to,omitzero"`
+}
+
+// lowestRetention returns the lower of the stored delete.retention.ms and the current one.
+func (e evidence) lowestRetention(current time.Duration) time.Duration {
+	if e.LowestRetentionMs == 0 {
+		return current
+	}
+	return min(current, time.Duration(e.LowestRetentionMs)*time.Millisecond)
 }
 
 // difference is the outcome of a comparison. The zero value means that the keys are equal.
@@ -86,12 +109,13 @@ func resultFor(risk keyRisk, found difference) result {
 		CompactedMs: risk.CompactedMs,
 		GapOffsets:  risk.gapOffsets,
 		ReplacedMs:  risk.replacedMs,
+		DeletedTo:   risk.deletedTo,
 		difference:  found,
 	}
 }
 
 func (r result) covers(risk keyRisk) bool {
-	return r.BeganMs == risk.BeganMs && risk.CompactedMs <= r.CompactedMs && r.coversGaps(risk)
+	return r.BeganMs == risk.BeganMs && risk.CompactedMs <= r.CompactedMs && risk.deletedTo <= r.DeletedTo && r.coversGaps(risk)
 }
 
 func (r result) coversGaps(risk keyRisk) bool {
@@ -106,6 +130,8 @@ func (r result) cause(risk keyRisk) string {
 	switch {
 	case !r.coversGaps(risk):
 		return "it has a known gap"
+	case risk.deletedTo > r.DeletedTo:
+		return "the source has deleted records that had not expired"
 	case !risk.Equal && r.BeganMs == 0:
 		return "mirroring began or resumed on a target that already had records"
 	}

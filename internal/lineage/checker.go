@@ -62,6 +62,8 @@ type progress struct {
 //   - A partition with a checkpoint starts at once. If its topic's check then finds a loop, the partition is stopped.
 //   - A new partition waits for the check, for at most CheckerConfig.Wait. So does every partition of a topic that an earlier
 //     check has rejected, because it would otherwise copy records in a loop for a moment after each restart.
+//   - A new partition that skips source records, or whose target is not empty, also waits until the route's lineage record
+//     has been read, without a time limit. Package recovery needs that record to detect a lost checkpoint.
 //   - With CheckerConfig.Drop every topic waits without a time limit, because the lineage records decide which records are
 //     copied.
 type Checker struct {

@@ -436,3 +436,36 @@ func TestReportSaysThatAKeyCanVanishInALeaderElection(t *testing.T) {
 		require.Contains(t, fmt.Sprint(m.do(cutover.Promote).Totals.NotCounted), "compaction")
 	})
 }
+
+func TestKeyThatDeleteRecordsRemovedFromTheSourceIsReported(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith(users, "cleanup.policy=compact,delete")
+		w.a.setUsers("a=1 b=1 a=2")
+		m := w.run()
+		m.checkpointed()
+		require.NoError(t, w.a.fake.DeleteRecords(users, 0, 1)) // a superseded value
+		testkit.Sleep(t.Context(), time.Minute)
+		m.awaitProblems()
+
+		require.NoError(t, w.a.fake.DeleteRecords(users, 0, 2))
+		m.refused(status.KeysDiffer, cutover.Promote)
+		testkit.Sleep(t.Context(), time.Second)
+		m.Kill()
+		w.a.lose()
+		require.Contains(t, codes(w.run().do(cutover.Failover).Warnings), status.KeysDiffer)
+	})
+}
+
+func TestRetentionOfACompactedSourceRaisesNoAlarm(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith(users, "cleanup.policy=compact,delete retention.ms=3600000")
+		w.a.Send(&kgo.Record{Topic: users, Key: []byte("old"), Value: []byte("1"), Timestamp: time.Now().Add(-59 * time.Minute)})
+		w.a.setUsers("a=1")
+		m := w.run()
+		m.checkpointed()
+		m.awaitProblems()
+		require.NoError(t, w.a.fake.DeleteRecords(users, 0, 1))
+		require.Empty(t, m.previewPromote().Blockers)
+		m.stayReady(func() {})
+	})
+}

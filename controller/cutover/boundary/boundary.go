@@ -290,6 +290,10 @@ func (s *comparison) beforeLostCommits(ctx context.Context, b Boundary, intact r
 	if found.SourceOffset < s.Checkpoint.SourceOffset { // a restored disk starts no leader epoch
 		intact = min(intact, found.SourceOffset)
 	}
+	intact, err := s.limitToAbortedOriginal(ctx, intact)
+	if err != nil {
+		return b, err
+	}
 	first, err := s.source.StartOfAborted(ctx, intact)
 	if err != nil {
 		return b, err
@@ -302,6 +306,54 @@ func (s *comparison) beforeLostCommits(ctx context.Context, b Boundary, intact r
 		return b, nil
 	}
 	return s.at(first, target, found.MapBuilder(), reasonLost, b.Inexact || copied.Precision != offsets.Exact), nil
+}
+
+// limitToAbortedOriginal lowers intact if one of the last mirrored transactions is aborted now. A restored disk that has
+// lost only the commit marker has the same leader epoch, and the abort marker restores the log end offset.
+func (s *comparison) limitToAbortedOriginal(ctx context.Context, intact route.Offset) (route.Offset, error) {
+	checkpoint := &s.Checkpoint
+	if s.Ending.Last.Digest == 0 {
+		return intact, nil
+	}
+	end := min(s.originalOf(s.Ending.Last.Offset)+1, checkpoint.SourceOffset) // after the last mirrored record
+	reported := slices.ContainsFunc(s.Gaps, func(g offsets.Gap) bool { return g.Kind == offsets.GapTruncated && g.To >= end })
+	if end >= intact || reported {
+		return intact, nil
+	}
+	first, err := s.source.StartOfAborted(ctx, end)
+	if err != nil {
+		return intact, err
+	}
+
+	copies := map[int64]route.Offset{} // one for each producer ID
+	source := s.source.Log
+	source.Skipped = func(aborted batch.Batch) {
+		from := checkpoint.Translate(aborted.BaseOffset())
+		to := checkpoint.Translate(aborted.NextOffset())
+		exact := from.Precision == offsets.Exact && to.Precision == offsets.Exact
+		if !aborted.Control() && exact && from.Offset < to.Offset {
+			copies[aborted.ProducerID()] = from.Offset
+		}
+	}
+	if err = source.Each(ctx, first, end, func(batch.Batch) (bool, error) { return true, nil }); err != nil {
+		return intact, err
+	}
+
+	// With preserved offsets, the offset map also counts the markers in place of records that were never committed.
+	for _, offset := range copies {
+		err = s.target.Each(ctx, offset, offset+1, func(b batch.Batch) (bool, error) {
+			return false, batch.Each(b, func(r *batch.Record) error {
+				if r.Offset == offset && checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()) {
+					intact = end
+				}
+				return nil
+			})
+		})
+		if err != nil {
+			return intact, err
+		}
+	}
+	return intact, nil
 }
 
 // findWithoutOffsets is find for a checkpoint that has no offsets. Nothing was mirrored, unless a padding has copied

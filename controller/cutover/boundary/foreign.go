@@ -131,6 +131,7 @@ func narrowUnproven(
 }
 
 // maxCopiesRead limits the copies that kindOf reads in one range. The rest may then have records of other producers.
+// With at-least-once delivery, ContinueSearch reads it in the background.
 const maxCopiesRead = 1 << 17
 
 // kindOf returns the kind of gap that a range is, or "".

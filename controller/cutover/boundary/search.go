@@ -38,11 +38,13 @@ func (s Searched) ValidIn(leaderEpoch int32) Searched {
 // Unsearched returns the offsets after a position in the ranges that are too long for ForeignGaps. start is the log
 // start offset of the target.
 func (p *CutPartition) Unsearched(start route.Offset, searched Searched) (rest []route.Range) {
-	if !p.Exclusive() || p.Checkpoint.TargetOffset-start <= maxUnprovenOffsets {
+	if !p.OnlyWriter() || p.Checkpoint.TargetOffset-start <= maxUnprovenOffsets {
 		return nil
 	}
 	for _, r := range p.ForeignRanges(start) {
-		if r.Unproven && r.To-r.From > maxUnprovenOffsets && searched.To < r.To {
+		size := r.To - r.From
+		long := r.Unproven && size > maxUnprovenOffsets || atLeastOnce(&p.Checkpoint) && size > maxCopiesRead
+		if long && searched.To < r.To {
 			rest = append(rest, route.Range{From: max(r.From, searched.To), To: r.To})
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/keys"
 )
 
-// readKeys sets the verdicts on the keys in a new observation. It reads no record.
+// readKeys sets the verdicts on the keys in a new observation. It compares no key.
 func (o *Observer) readKeys(ctx context.Context, observed *Observation) {
 	if o.deps.Keys == nil {
 		return
@@ -31,6 +31,8 @@ func keyFacts(observed *Observation) *keys.Facts {
 		Targets:     make(map[string]string, len(observed.Topics)),
 		Checkpoints: observed.Checkpoints,
 		Gaps:        observed.Gaps,
+		Source:      observed.Source,
+		Target:      observed.Target,
 	}
 	for name, topic := range observed.Topics {
 		facts.Targets[name] = topic.Target
