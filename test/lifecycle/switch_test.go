@@ -422,8 +422,15 @@ func (w *world) checkLastSwitch() {
 	time.Sleep(time.Until(w.failedOver.Add(memberExpiry)))
 	w.checkGatewayList()
 	if t.replicated() {
+		// alignPartitions repairs only the topics of the running clients.
+		grownStandby := slices.ContainsFunc(w.selected(t.selection(true)), func(t *topic) bool {
+			return t.replicated() && !w.usedByClients(t) && t.on[t.active].partitionCount < t.on[t.active.other].partitionCount
+		})
 		result := w.cutOver(reverse, t.selection(true), true)
 		blockers := slices.DeleteFunc(slices.Concat(w.accepted, result.codes), func(code string) bool {
+			if code == partitionCountsDiffer {
+				return grownStandby
+			}
 			return offsetBlockers.MatchString(code) && (!w.has("same-offsets") || slices.ContainsFunc(w.topics, w.offsetsMayDiffer))
 		})
 		if !result.done || len(blockers) > 0 {
