@@ -55,6 +55,55 @@ func (l *lookup) refine(ctx context.Context, at route.Offset) (route.Offset, err
 	if at >= l.from.SourceOffset || !l.from.Idempotent() {
 		return route.NoOffset, nil
 	}
+	found, err := l.findNextCopy(ctx, at)
+	if err != nil || found < 0 {
+		return route.NoOffset, err
+	}
+	if skips, err := l.maySkipFiltered(ctx, at, found); err != nil || skips {
+		return route.NoOffset, err
+	}
+	return found, nil
+}
+
+// maySkipFiltered reports whether the filter drops the consumer's next source record, although the target may have that
+// record before the offset found. The target has such records if they were copied with another filter, or if the opposite
+// direction has copied them to the source.
+func (l *lookup) maySkipFiltered(ctx context.Context, at, found route.Offset) (bool, error) {
+	if l.source.Records == nil {
+		return false, nil
+	}
+	dropped := false
+	drops := func(r *batch.Record) bool {
+		verdict, err := l.source.Records(r)
+		return err != nil || verdict == batch.Drop
+	}
+
+	source := logscan.Source{Log: l.source.Log}
+	_, err := source.EachRecord(ctx, at, l.from.SourceOffset, func(r *batch.Record) bool {
+		dropped = drops(r)
+		return false
+	})
+	if err != nil {
+		return false, fmt.Errorf("source: %w", err)
+	}
+	if !dropped {
+		return false, nil
+	}
+
+	onTarget := false
+	target := logscan.Source{Log: l.target}
+	_, err = target.EachRecord(ctx, l.from.Translate(at).Offset, found, func(r *batch.Record) bool {
+		onTarget = drops(r)
+		return !onTarget
+	})
+	if err != nil {
+		return false, fmt.Errorf("target: %w", err)
+	}
+	return onTarget, nil
+}
+
+// findNextCopy returns the target offset of the first source record from an offset on that passes the filter.
+func (l *lookup) findNextCopy(ctx context.Context, at route.Offset) (route.Offset, error) {
 	first, digest, err := l.source.First(ctx, at, l.from.SourceOffset)
 	switch {
 	case err != nil:

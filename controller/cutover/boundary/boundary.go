@@ -584,7 +584,11 @@ func (s *comparison) confirmedEarlier(newest *pairing, limit route.Offset) bool 
 	// written, so added headers or LogAppendTime can make it differ from its original.
 	start := s.Returned.Start(checkpoint.TargetTopicID, checkpoint.Partition.Partition)
 	original := checkpoint.Translate(last.Offset)
-	return start > 0 && original.Precision == offsets.Exact && original.Offset < start && precedes(s.Returned.At)
+	if start <= 0 || original.Offset >= start || !precedes(s.Returned.At) {
+		return false
+	}
+	// The filter can hide the newest copies, so the last record can be in an older, inexact range of the offset map.
+	return original.Precision == offsets.Exact || last.Offset < s.originalOf(start)
 }
 
 // cleanerEvidence shows whether compaction explains the source records before the checkpoint that have no copy.
