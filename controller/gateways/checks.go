@@ -120,6 +120,8 @@ func bypassingProducers(clients *Clients, writes Writes) (found finding.Set) {
 		}
 		switch latest := writes[by]; {
 		case latest.at.Before(clients.view.SwitchedAt): // the cluster was active in an earlier generation
+		case !listed && latest.ended:
+			found.AddPartition(unknown, latest.partition, "a transaction of "+producer+" has recently ended")
 		case !listed && latest.at.After(since):
 			found.AddPartition(finding.Refuses.On(status.GatewayBypassed).UnlessAccepted(), latest.partition,
 				producer+" at "+latest.at.UTC().Format(time.RFC3339))

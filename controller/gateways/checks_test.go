@@ -3,6 +3,7 @@ package gateways
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -51,4 +53,22 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 			require.Equal(t, slices.Concat(risks[:i], risks[i+1:]), blockers(move, accepted), accepted)
 		}
 	}
+}
+
+func TestTransactionalProducerWithoutGatewayIsReportedInABusyPartition(t *testing.T) {
+	t.Parallel()
+	const direct, throughGateway, mirror, stopped = 1, 2, 3, 4
+	now := time.Now()
+	writes := Writes{} // the end of the log has none of their records
+	writes.addEndedTransactions(map[route.Partition][]wire.ActiveProducer{{Topic: "orders"}: {
+		{ID: direct, LastTimestamp: now.UnixMilli()},
+		{ID: throughGateway, LastTimestamp: now.UnixMilli()},
+		{ID: mirror, LastTimestamp: now.UnixMilli()},
+		{ID: stopped, LastTimestamp: now.Add(-time.Hour).UnixMilli()},
+	}}, now.Add(-bypassWindow), []int64{mirror})
+
+	found := CheckBypass(&Clients{view: &View{}, list: []clientswitch.Client{{ProducerIDs: []int64{throughGateway}}}}, writes)
+	require.Len(t, found, 1)
+	require.Equal(t, finding.Warns.On(status.GatewayBypassed), found[0].Rule)
+	require.Contains(t, found[0].Detail, "producer ID 1 ")
 }

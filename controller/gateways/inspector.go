@@ -102,6 +102,7 @@ type writer struct {
 type write struct {
 	partition route.Partition
 	at        time.Time
+	ended     bool // no record was found, and the time is that of a transaction marker
 }
 
 // Writes holds the latest write of each producer to each topic.
@@ -125,7 +126,7 @@ func (in *Inspector) RecentWrites(ctx context.Context, observed *observe.Observa
 		at := time.UnixMilli(timestamp)
 		latest := at.After(cmp.Or(writes[writer{partition.Topic, id}].at, since))
 		if latest && !at.After(time.Now()) && !slices.Contains(last.MirrorIDs, id) {
-			writes[writer{partition.Topic, id}] = write{partition, at}
+			writes[writer{partition.Topic, id}] = write{partition: partition, at: at}
 		}
 	}
 
@@ -138,7 +139,7 @@ func (in *Inspector) RecentWrites(ctx context.Context, observed *observe.Observa
 	defer logs.Close()
 	boundary.Concurrently(observed.Partitions, func(partition route.Partition) {
 		for _, one := range producers[partition] {
-			if one.LastSequence >= 0 && one.CoordinatorEpoch < 0 {
+			if one.LastSequence >= 0 && (one.CoordinatorEpoch < 0 || one.InTransaction) {
 				add(partition, one.ID, one.LastTimestamp)
 			}
 		}
@@ -157,7 +158,27 @@ func (in *Inspector) RecentWrites(ctx context.Context, observed *observe.Observa
 		defer mu.Unlock()
 		err = cmp.Or(err, failed, recent[partition].Err) // the other partitions are read despite an error
 	})
+	writes.addEndedTransactions(producers, since, last.MirrorIDs)
 	return writes, err
+}
+
+// addEndedTransactions adds the producers of which only a recent transaction marker is known. In a busy partition, their
+// records precede the offsets that RecentWrites reads. The marker can also be the coordinator's abort of a transaction
+// whose producer has stopped long ago.
+func (w Writes) addEndedTransactions(producers map[route.Partition][]wire.ActiveProducer, since time.Time, mirrorIDs []int64) {
+	for partition, all := range producers {
+		for _, one := range all {
+			if one.CoordinatorEpoch < 0 || one.InTransaction || slices.Contains(mirrorIDs, one.ID) {
+				continue
+			}
+			by := writer{partition.Topic, one.ID}
+			at := time.UnixMilli(one.LastTimestamp)
+			known, found := w[by]
+			if (!found || known.ended) && at.After(cmp.Or(known.at, since)) {
+				w[by] = write{partition: partition, at: at, ended: true}
+			}
+		}
+	}
 }
 
 // CheckFailover runs CheckSwitch for a failover, with the latest surveys. It does no I/O. The facts that Clients would

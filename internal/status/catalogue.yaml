@@ -1555,7 +1555,7 @@
   severity: warning
   summary: producers may write to {source} without a gateway, and would then not move
   remedy: >-
-    Make sure that all producers use a gateway, or stop them. A write counts for one minute.
+    Make sure that all producers use a gateway, or stop them. A write counts for up to one minute.
   details: >-
     The check uses record timestamps, and cannot distinguish two producers without idempotence.
 - code: topic_not_moved

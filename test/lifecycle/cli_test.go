@@ -710,6 +710,16 @@ func refusalCodes(out output) (codes []string) {
 	return codes
 }
 
+// expiredBlockers returns the blockers with a time limit that a command has printed, and that its later dry run lacks.
+func expiredBlockers(out output, remaining []condition) (expired []condition) {
+	for _, code := range without(refusalCodes(out), codesOf(remaining)...) {
+		if code == "gateway_bypassed" || code == "gateway_clients_unknown" {
+			expired = append(expired, condition{Code: code, Acceptable: strings.Contains(out.text, "--accept "+code)})
+		}
+	}
+	return expired
+}
+
 var (
 	printedLoss  = regexp.MustCompile(`(?m)^warning: (.*) \((stranded_records|only_copy)\)$`)
 	printedRange = regexp.MustCompile(`(\S+)-(\d+) \(\S+ records? at offsets (\d+) to (\d+)\)`)
@@ -751,6 +761,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		result.previewed = !result.done && !out.hung && len(p.Blockers) == 0
 		if result.previewed {
 			_ = json.Unmarshal(preview().stdout, &p)
+			p.Blockers = append(p.Blockers, expiredBlockers(out, p.Blockers)...)
 		}
 		result.decisions = p.Decisions
 		result.blockers = p.Blockers
