@@ -138,6 +138,19 @@ func TestTypoThatDeselectsEverythingIsReportedAndKeepsPauses(t *testing.T) {
 	})
 }
 
+func TestAddedTopicDoesNotStayExcluded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := discoveryRig(t, selecting([]string{"orders"}), "orders", "clicks")
+		term := r.lead(t)
+		pass(time.Second)
+		require.Contains(t, term.Selection.Excluded(), "clicks")
+
+		require.NoError(t, term.Topics.Add(t.Context(), "clicks", 2))
+		synctest.Wait()
+		require.Empty(t, term.Selection.Excluded())
+	})
+}
+
 func TestDiscoverSoonFindsAddedPartitionsBeforeTheInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := discoveryRig(t, selecting([]string{"orders"}), "orders")

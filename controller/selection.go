@@ -54,8 +54,15 @@ func (s *Selection) Discovered() bool {
 	return !awaitsDiscovery || s.validUntil.Load() != nil
 }
 
-// Excluded returns the topics that are not mirrored, each with the reason, as of the last discovery.
-func (s *Selection) Excluded() map[string]string { return s.report.Load().excluded }
+// Excluded returns the topics that are not mirrored, each with the reason, as of the last discovery. It omits the
+// topics that an operator or a cutover has added since, because config sync, ACL sync and the inventory must cover them.
+func (s *Selection) Excluded() map[string]string {
+	excluded := maps.Clone(s.report.Load().excluded)
+	for name := range s.cluster.State().Topics {
+		delete(excluded, name)
+	}
+	return excluded
+}
 
 // Unmirrored returns the topics that the latest discovery would have added without a cutover of the whole route.
 func (s *Selection) Unmirrored() []string { return s.report.Load().unmirrored }

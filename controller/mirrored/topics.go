@@ -130,10 +130,11 @@ func (t *Topics) Selected(names []string) map[string]string {
 		return selected
 	}
 
+	excluded := term.Selection.Excluded()
 	state := term.State()
 	for _, name := range names {
 		_, assigned := state.Topics[name]
-		if assigned || term.Selection.WouldMirror(name) && term.Selection.Excluded()[name] == "" {
+		if assigned || term.Selection.WouldMirror(name) && excluded[name] == "" {
 			selected[name] = t.TargetName(name)
 		}
 	}
