@@ -146,7 +146,7 @@ func (w *world) balancedBetween(start, end time.Time) bool {
 			continue
 		}
 		match := balanceLine.FindStringSubmatch(line)
-		if match != nil && w.logTime(match[1]).After(start) && !w.logTime(match[1]).After(end) {
+		if len(match) > 1 && w.logTime(match[1]).After(start) && !w.logTime(match[1]).After(end) {
 			return true
 		}
 	}
