@@ -3,9 +3,12 @@ package kafkad
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -83,5 +86,26 @@ func TestFreePortsDiffer(t *testing.T) {
 	for _, p := range ports {
 		require.False(t, seen[p])
 		seen[p] = true
+	}
+}
+
+func TestFreePortIsUsableWhileProcessesStart(t *testing.T) {
+	t.Parallel()
+	var starters sync.WaitGroup
+	t.Cleanup(starters.Wait)
+	for range 4 {
+		starters.Go(func() {
+			for t.Context().Err() == nil {
+				_ = exec.Command("true").Run() // only the fork matters
+			}
+		})
+	}
+
+	for range 200 {
+		ports, err := FreePorts(1)
+		require.NoError(t, err)
+		listener, err := net.Listen("tcp", Loopback(ports[0]))
+		require.NoError(t, err)
+		require.NoError(t, listener.Close())
 	}
 }

@@ -9,81 +9,76 @@ import (
 	"syscall"
 )
 
-// ListenFree listens on a free loopback port below the kernel's ephemeral port range. A killed server can therefore
-// restart on the same port, because no outgoing connection takes the port in the meantime.
+// ListenFree listens on a port from FreePorts.
 func ListenFree() (net.Listener, error) {
-	const low, high = 15000, 32000
-	var errs error
-	for range 50 {
-		l, err := listenReserved(low + rand.IntN(high-low))
-		if err == nil {
-			return l, nil
-		}
-		errs = errors.Join(errs, err)
-	}
-	return nil, fmt.Errorf("find free port: %w", errs)
-}
-
-func listenReserved(port int) (net.Listener, error) {
-	if err := reserve(port); err != nil {
+	port, err := FreeRange(1)
+	if err != nil {
 		return nil, err
 	}
 	return net.Listen("tcp", Loopback(port))
 }
 
-// reserve keeps ListenFree, in this and every other process, from choosing a port again until this process exits. A
-// broker needs seconds to bind its ports. If another test took one of them in the meantime, the broker's clients would
-// talk to the wrong server. The reservation is a UDP socket with the same port number, which does not conflict with TCP.
-func reserve(port int) error {
-	syscall.ForkLock.RLock() // child processes must not inherit the socket
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_DGRAM, 0)
-	if err == nil {
-		syscall.CloseOnExec(fd)
-	}
-	syscall.ForkLock.RUnlock()
-	if err != nil {
-		return fmt.Errorf("reserve port %d: %w", port, err)
-	}
-	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		return errors.Join(fmt.Errorf("reserve port %d: %w", port, err), syscall.Close(fd))
-	}
-	return nil
-}
-
-// FreePorts returns n different free ports. No other call of FreePorts or ListenFree returns them while this process
-// runs.
+// FreePorts returns n different free loopback ports. No other call returns them while this process runs.
+//
+// The ports are below the kernel's ephemeral port range. A killed server can therefore restart on the same port, because no
+// outgoing connection takes the port in the meantime.
 func FreePorts(n int) ([]int, error) {
 	ports := make([]int, 0, n)
 	for range n {
-		l, err := ListenFree()
+		port, err := FreeRange(1)
 		if err != nil {
 			return nil, err
 		}
-		ports = append(ports, PortOf(l.Addr()))
-		if err := l.Close(); err != nil {
-			return nil, fmt.Errorf("release port: %w", err)
-		}
+		ports = append(ports, port)
 	}
 	return ports, nil
 }
 
 // FreeRange is like FreePorts for n consecutive ports. It returns the first port.
 func FreeRange(n int) (int, error) {
-	for {
-		first, err := FreePorts(1)
-		if err != nil {
-			return 0, err
-		}
+	const low, high = 15000, 32000
+	var err error
+	for range 1000 {
+		first := low + rand.IntN(high-low-n)
+		err = reserve(first)
 		for i := 1; i < n && err == nil; i++ {
-			var l net.Listener
-			if l, err = listenReserved(first[0] + i); err == nil {
-				err = l.Close()
-			}
+			err = reserve(first + i)
 		}
 		if err == nil {
-			return first[0], nil
+			return first, nil
 		}
 	}
+	return 0, fmt.Errorf("find %d consecutive free ports: %w", n, err)
+}
+
+// reserve keeps FreeRange, in this and every other process, from choosing a port again until this process exits. A
+// broker needs seconds to bind its ports. If another test took one of them in the meantime, the broker's clients would
+// talk to the wrong server. The reservation is a UDP socket with the same port number, which does not conflict with TCP.
+func reserve(port int) error {
+	// A child process has a copy of every socket between fork and exec, which would keep the closed probe's port in use.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	if _, err := bind(syscall.SOCK_DGRAM, port); err != nil {
+		return err
+	}
+	probe, err := bind(syscall.SOCK_STREAM, port)
+	if err != nil {
+		return err
+	}
+	return syscall.Close(probe)
+}
+
+// bind returns a socket on a loopback port. The caller holds syscall.ForkLock.
+func bind(socketType, port int) (fd int, err error) {
+	fd, err = syscall.Socket(syscall.AF_INET, socketType, 0)
+	if err != nil {
+		return 0, fmt.Errorf("reserve port %d: %w", port, err)
+	}
+	syscall.CloseOnExec(fd)
+	if err = syscall.Bind(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		return 0, errors.Join(fmt.Errorf("reserve port %d: %w", port, err), syscall.Close(fd))
+	}
+	return fd, nil
 }
 
 // PortOf returns the port of a TCP address, or 0 for any other address.
