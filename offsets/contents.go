@@ -17,7 +17,7 @@ type Contents struct {
 }
 
 // Documents holds documents by name. It is a DocumentStore in memory, so that a Table can read and change a copy. It is
-// not safe for concurrent changes.
+// not safe for concurrent changes, so each Table.Update must have only one key.
 type Documents map[string][]byte
 
 // LoadDocuments implements DocumentStore.

@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // managerOf returns a Manager for one cluster, which has the topic "source" with default configs and the topic "target".
@@ -30,7 +30,7 @@ func managerOf(t *testing.T, targetConfigs map[string]string) *Manager {
 	t.Cleanup(client.Close)
 	adminClient := admin.New(cfg, log)
 	t.Cleanup(func() { require.NoError(t, adminClient.Close()) })
-	deps := Deps{Log: log, Store: offsets.Documents{}, Source: client, Target: client, SourceAdmin: adminClient, TargetAdmin: adminClient}
+	deps := Deps{Log: log, Store: &storetest.Documents{}, Source: client, Target: client, SourceAdmin: adminClient, TargetAdmin: adminClient}
 	return NewManager(Config{RequestTimeout: time.Minute}, deps)
 }
 

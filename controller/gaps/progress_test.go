@@ -9,11 +9,12 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 func TestProgressOfARemovedTopicIsDeleted(t *testing.T) {
 	t.Parallel()
-	searches := newProgressTable(offsets.Documents{})
+	searches := newProgressTable(&storetest.Documents{})
 	keep := func(string, progress, bool) (progress, bool) { return progress{}, true }
 	require.NoError(t, searches.table.Update(t.Context(), []string{"orders-1", "orders-1-0"}, keep))
 	require.NoError(t, searches.load(t.Context()))
@@ -32,7 +33,7 @@ func TestNewLeaderRepeatsOnlyTheSearchOfAnotherCopy(t *testing.T) {
 	p := route.Partition{Topic: "orders"}
 	copied := offsets.Checkpoint{Partition: p, SourceOffset: 2 * end, TargetOffset: end}.WithMap(&built)
 
-	store := offsets.Documents{}
+	store := &storetest.Documents{}
 	first := newProgressTable(store)
 	first.change(&copied, func(row *progress) {
 		row.Searched = boundary.Searched{To: end, LeaderEpoch: epoch}

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // release has the steps of one version of the program. The name of a step that commits ends with an exclamation mark.
@@ -81,7 +82,7 @@ func lead[R release](t *testing.T, documents offsets.DocumentStore, script scrip
 func TestStoredPlanContinuesAtItsStepAfterStepsWereInserted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		documents := offsets.Documents{}
+		documents := &storetest.Documents{}
 		lead(t, documents, scripted[original]{"b": ofOrders(finding.Waits)}, time.Second)
 		_, result := lead(t, documents, scripted[extended]{}, time.Second)
 		require.Equal(t, planstate.Done, result.State)
@@ -94,7 +95,7 @@ func TestPlanWithAnUnknownStepIsNotRunAndCanBeCanceled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for _, at := range []string{"b", "inserted"} {
-			documents := offsets.Documents{}
+			documents := &storetest.Documents{}
 			_, before := lead(t, documents, scripted[extended]{at: ofOrders(finding.Waits)}, time.Second)
 			engine, result := lead(t, documents, scripted[original]{}, time.Hour)
 			require.Equal(t, planstate.Running, result.State)
@@ -123,7 +124,7 @@ func TestEffectsOfFindings(t *testing.T) {
 			{"b", finding.Fails, planstate.Failed, []string{"bills", "orders"}},
 			{"c!", finding.Fails, planstate.Running, []string{"bills", "orders"}},
 		} {
-			engine, result := lead(t, offsets.Documents{}, scripted[original]{row.step: ofOrders(row.effect)}, 2*time.Minute)
+			engine, result := lead(t, &storetest.Documents{}, scripted[original]{row.step: ofOrders(row.effect)}, 2*time.Minute)
 			require.Equal(t, row.state, result.State, row)
 			require.Equal(t, row.remaining, result.Remaining, row)
 			endedEarly := row.state == planstate.TimedOut || row.state == planstate.Failed
