@@ -285,7 +285,10 @@ func (w *ForeignWatcher) ExamineElections(ctx context.Context, observed *observe
 
 // findReplaced stores the gaps of replaced copies, and returns the errors by source partition.
 func (w *ForeignWatcher) findReplaced(ctx context.Context, observed *observe.Observation) map[route.Partition]error {
-	store := func(found map[string][]offsets.Gap) error { return w.store(ctx, observed, found) }
+	store := func(found map[string][]offsets.Gap) error {
+		_, err := w.store(ctx, observed, found) // a cutover examines the elections itself
+		return err
+	}
 	failed := w.regrowth.check(ctx, w.deps.Finder.Target, observed, store)
 	for range maxPastElections {
 		w.regrowth.checkSkipped(ctx, w.deps.Finder.Target, observed, store, failed)
@@ -329,25 +332,30 @@ func (w *ForeignWatcher) searchLongRanges(
 		if failed[p] != nil {
 			continue
 		}
-		if err := w.storeStep(ctx, observed, &due[i].Checkpoint, steps[p]); err != nil {
+		stored, err := w.storeStep(ctx, observed, steps[p], due[i])
+		if err != nil {
 			failed[p] = err
+		} else if stored {
+			w.progress.change(&due[i].Checkpoint, func(row *progress) { row.Searched = steps[p].Searched })
 		}
 	}
 	return failed
 }
 
-// storeStep stores the gaps of a step, and then advances the progress.
+// storeStep stores the gaps of a step for the topic of each partition. stored is false if store has omitted a topic. The
+// progress must then not advance, or no search would find those gaps again.
 func (w *ForeignWatcher) storeStep(
-	ctx context.Context, observed *observe.Observation, checkpoint *offsets.Checkpoint, step boundary.SearchStep,
-) error {
-	if len(step.Gaps) > 0 {
-		found := map[string][]offsets.Gap{checkpoint.Partition.Topic: step.Gaps}
-		if err := w.store(ctx, observed, found); err != nil || len(found) == 0 { // store removes the topics of a cutover
-			return err
-		}
+	ctx context.Context, observed *observe.Observation, step boundary.SearchStep, parts ...boundary.CutPartition,
+) (stored bool, err error) {
+	if len(step.Gaps) == 0 {
+		return true, nil
 	}
-	w.progress.change(checkpoint, func(row *progress) { row.Searched = step.Searched })
-	return nil
+	found := map[string][]offsets.Gap{}
+	for i := range parts {
+		found[parts[i].Checkpoint.Partition.Topic] = slices.Clone(step.Gaps)
+	}
+	omitted, err := w.store(ctx, observed, found)
+	return err == nil && len(omitted) == 0, err
 }
 
 // remaining describes the work that later checks must do for a partition, or returns "".
@@ -426,17 +434,25 @@ func (w *ForeignWatcher) Search(observed *observe.Observation) observe.Search {
 	return search
 }
 
-// store adds gaps, by source topic. The observation is from before their records were read.
-func (w *ForeignWatcher) store(ctx context.Context, observed *observe.Observation, found map[string][]offsets.Gap) error {
+// store adds gaps, by source topic. The observation is from before their records were read. It omits the topics whose
+// applications a cutover may have moved since then.
+func (w *ForeignWatcher) store(
+	ctx context.Context, observed *observe.Observation, found map[string][]offsets.Gap,
+) (omitted map[string]bool, err error) {
 	SetLeaderEpochs(observed, found)
 	before := observed.Promotions
 	finder := w.deps.Finder
-	return finder.Promotions.Update(ctx, func(now *history.State) (history.Change, error) {
-		maps.DeleteFunc(found, func(name string, _ []offsets.Gap) bool { // a cutover may have moved the applications
-			return cmp.Or(before.Promoted[name], now.Promoted[name]) != nil || now.Returned[name] != before.Returned[name]
-		})
+	omitted = map[string]bool{}
+	err = finder.Promotions.Update(ctx, func(now *history.State) (history.Change, error) {
+		for name := range found {
+			if cmp.Or(before.Promoted[name], now.Promoted[name]) != nil || now.Returned[name] != before.Returned[name] {
+				omitted[name] = true
+				delete(found, name)
+			}
+		}
 		return history.Change{}, finder.Table.Add(ctx, found)
 	})
+	return omitted, err
 }
 
 // findForeign stores the gaps of the candidates, and returns the errors of single partitions.
@@ -453,7 +469,8 @@ func (w *ForeignWatcher) findForeign(
 		return nil, err
 	}
 
-	if err = w.store(ctx, observed, found); err != nil {
+	omitted, err := w.store(ctx, observed, found)
+	if err != nil {
 		return nil, err
 	}
 
@@ -461,7 +478,7 @@ func (w *ForeignWatcher) findForeign(
 	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { // a later check must read these
 		target := observed.TargetOf(p)
 		log := observed.Target.Of(target)
-		return failed[p] != nil || log.LastStable < log.End || shared[target.Topic]
+		return failed[p] != nil || omitted[p.Topic] || log.LastStable < log.End || shared[target.Topic]
 	})
 	w.mu.Lock()
 	defer w.mu.Unlock()

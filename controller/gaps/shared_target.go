@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
 var errSearchIncomplete = errors.New("the search for records of other producers is incomplete")
@@ -245,14 +244,12 @@ func (w *ForeignWatcher) readShared(
 func (w *ForeignWatcher) storeShared(
 	ctx context.Context, observed *observe.Observation, search *sharedSearch, step boundary.SearchStep,
 ) error {
-	if len(step.Gaps) > 0 {
-		found := map[string][]offsets.Gap{}
-		for i := range search.siblings {
-			found[search.siblings[i].Checkpoint.Partition.Topic] = slices.Clone(step.Gaps)
-		}
-		if err := w.store(ctx, observed, found); err != nil {
-			return err
-		}
+	stored, err := w.storeStep(ctx, observed, step, search.siblings...)
+	if err != nil {
+		return err
+	}
+	if !stored {
+		return errSearchIncomplete
 	}
 	if step.Searched.To < search.to.Searched.To {
 		w.advanceShared(search, sharedProgress{Searched: step.Searched, Uncounted: -1})

@@ -1,0 +1,44 @@
+package gaps
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/storetest"
+)
+
+func TestSearchIsRepeatedIfACutoverHasDroppedItsGaps(t *testing.T) {
+	t.Parallel()
+	documents := &storetest.Documents{}
+	promotions := history.NewStore(documents, route.Route{}, func() bool { return true })
+	watcher := NewWatcher(time.Second, Deps{Finder: &Finder{Promotions: promotions, Table: NewTable(documents)}}).Foreign
+	require.NoError(t, watcher.LoadProgress(t.Context()))
+
+	step := boundary.SearchStep{
+		Searched: boundary.Searched{To: 10},
+		Gaps:     []offsets.Gap{{Kind: offsets.GapForeign, OnTarget: true, From: 3, To: 4, NextLeaderEpoch: 1}},
+	}
+	search := &sharedSearch{to: sharedProgress{Searched: step.Searched, Uncounted: 1}}
+	for _, topic := range []string{"orders", "refunds"} {
+		search.siblings = append(search.siblings, boundary.CutPartition{Checkpoint: offsets.NotStarted(route.Partition{Topic: topic})})
+	}
+
+	outdated := &observe.Observation{Promotions: promotions.State()}
+	require.NoError(t, promotions.Put(t.Context(), history.Change{Returned: map[string]*boundary.Returned{"orders": {}}}))
+	require.ErrorIs(t, watcher.storeShared(t.Context(), outdated, search, step), errSearchIncomplete)
+	for _, sibling := range search.siblings {
+		require.Zero(t, watcher.progress.of(&sibling.Checkpoint).Shared)
+	}
+
+	current := &observe.Observation{Promotions: promotions.State()}
+	require.NoError(t, watcher.storeShared(t.Context(), current, search, step))
+	require.Equal(t, search.to, watcher.progress.of(&search.siblings[0].Checkpoint).Shared)
+	require.Len(t, watcher.deps.Finder.Table.Known()["orders"], 1)
+}
