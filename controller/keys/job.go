@@ -156,7 +156,7 @@ func (j *Job) Refresh(ctx context.Context, facts *Facts, withSource bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	_ = current.partitions.load(ctx) // the next call tries again
+	_ = current.partitions.load(ctx) // a failure is a risk of every partition, until a later call succeeds
 	atRisk := map[string]bool{}
 	for p := range j.risks(facts, current.partitions) {
 		atRisk[p.Topic] = true

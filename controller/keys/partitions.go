@@ -22,6 +22,7 @@ type partitionStates struct {
 
 	mu       sync.Mutex
 	results  map[string]result // nil until load has succeeded
+	loadErr  error             // the latest error of load, while results is nil
 	unsaved  map[string]result
 	trackers map[route.Partition]*tracker
 }
@@ -36,15 +37,17 @@ func (s *partitionStates) load(ctx context.Context) error {
 	}
 
 	stored, err := s.table.Load(ctx)
-	if err != nil && !errors.Is(err, offsets.ErrCorrupt) {
-		return fmt.Errorf("read the results of key comparisons: %w", err)
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.results == nil {
+	switch {
+	case s.results != nil: // a concurrent call has succeeded
+	case err != nil && !errors.Is(err, offsets.ErrCorrupt):
+		s.loadErr = fmt.Errorf("failed to read the results of key comparisons: %w", err)
+	default:
 		s.results = maps.Collect(maps.All(stored))
+		s.loadErr = nil
 	}
-	return nil
+	return s.loadErr
 }
 
 // save stores the results that have changed. Only one goroutine may call it.
@@ -107,6 +110,7 @@ func (s *partitionStates) withDeletions(p route.Partition, risk keyRisk) keyRisk
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	risk.deletedTo = s.evidenceLocked(p, risk.BeganMs).DeletedTo
+	risk.unreadable = s.loadErr != nil
 	return risk
 }
 
@@ -133,6 +137,8 @@ func (s *partitionStates) verdictOf(p route.Partition, risk keyRisk) (verdict Ve
 	defer s.mu.Unlock()
 	t := s.trackers[p]
 	switch found, known := s.knownLocked(p, risk); {
+	case s.loadErr != nil && !known:
+		verdict.Detail = s.loadErr.Error()
 	case found.Differing > 0:
 		verdict = Verdict{Differing: found.Differing, Detail: found.String()}
 	case !known:

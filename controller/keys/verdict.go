@@ -23,6 +23,7 @@ type keyRisk struct {
 	gapOffsets int64        // the total length of the known gaps since the copy began
 	replacedMs int64        // the latest offsets.Gap.ReplacedMs of those gaps
 	deletedTo  route.Offset // see evidence.DeletedTo
+	unreadable bool         // the stored evidence could not be read, so deletedTo is unknown
 }
 
 func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
@@ -44,7 +45,12 @@ func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
 
 // none reports whether the keys are equal whatever the configs of the topic are.
 func (risk keyRisk) none() bool {
-	return risk.Complete() && risk.gapOffsets == 0 && risk.deletedTo == 0
+	return risk.Complete() && !risk.mayLackRecords()
+}
+
+// mayLackRecords reports whether one cluster may lack records for another reason than compaction.
+func (risk keyRisk) mayLackRecords() bool {
+	return risk.gapOffsets != 0 || risk.deletedTo != 0 || risk.unreadable
 }
 
 // harmless is like none, but also accepts the compacted ranges of a first copy that was fast enough. A tombstone stays
@@ -53,7 +59,7 @@ func (risk keyRisk) none() bool {
 func (risk keyRisk) harmless(tombstoneRetention time.Duration) bool {
 	inFirstCopy := risk.CaughtUpMs == 0 || risk.CompactedMs <= risk.CaughtUpMs
 	inTime := risk.CompactedMs-risk.BeganMs < tombstoneRetention.Milliseconds()
-	return risk.none() || risk.Equal && risk.gapOffsets == 0 && risk.deletedTo == 0 && inFirstCopy && inTime
+	return risk.none() || risk.Equal && !risk.mayLackRecords() && inFirstCopy && inTime
 }
 
 // result is the stored knowledge about the keys of a partition. Its first five fields are the risk that it covers.
