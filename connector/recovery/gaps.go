@@ -168,9 +168,14 @@ func (d *decision) addRepeatedAfterDeletion(ctx context.Context) error {
 	if from >= d.next.TargetOffset {
 		return nil
 	}
-	first, found, err := d.nextSourceDigest(ctx)
-	if err != nil || !found {
+	source, err := d.openSource(ctx, d.source)
+	if err != nil {
 		return err
+	}
+	unfiltered := &logscan.Source{Log: source.Log}
+	firstOffset, first, err := unfiltered.First(ctx, d.next.SourceOffset, source.End)
+	if err != nil || firstOffset == route.NoOffset {
+		return wrap("source", err)
 	}
 	target, err := d.openTarget(ctx)
 	if err != nil {
@@ -193,25 +198,6 @@ func (d *decision) addRepeatedAfterDeletion(ctx context.Context) error {
 	})
 	d.deps.Events.AddGap(route.Partition{Topic: d.source.Topic, Partition: d.target.Partition}, repeated)
 	return wrap("target", err)
-}
-
-// nextSourceDigest returns the digest of the first source record at or after d.next.
-func (d *decision) nextSourceDigest(ctx context.Context) (digest uint64, found bool, err error) {
-	source, err := d.openSource(ctx, d.source)
-	if err != nil {
-		return 0, false, err
-	}
-	err = source.Each(ctx, d.next.SourceOffset, source.End, func(b batch.Batch) (bool, error) {
-		err := batch.Each(b, func(r *batch.Record) error {
-			if !found && r.Offset >= d.next.SourceOffset {
-				digest = r.Digest()
-				found = true
-			}
-			return nil
-		})
-		return !found, err
-	})
-	return digest, found, wrap("source", err)
 }
 
 // copiesAfterCheckpoint returns the target offsets that hold the partition's records with later sequence numbers than the
