@@ -173,6 +173,9 @@ func (w *world) readAfterLoss(t *topic, s *site) {
 		}
 		if s != t.active && p.end > 0 && t.on[s].partition(i).end == 0 {
 			t.note("cleared", s)
+			for _, e := range t.on[t.active].partition(i).entries { // the log cleaner may have removed their copies earlier
+				e.needsReset = e.needsReset || e.copied && t.isStandby(s)
+			}
 		}
 	}
 }

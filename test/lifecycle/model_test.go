@@ -58,7 +58,7 @@ type record struct {
 	saved      bool // the operator has accepted its gap, and has exported it or does not need it
 	copied     bool // both clusters have had it
 	copyLost   bool // the standby has lost a copy of it
-	needsReset bool // no reset or rebuild has followed that loss
+	needsReset bool // the standby has not stored it again since a loss, and no reset or rebuild has followed
 
 	topicID     [16]byte      // of the topic to which it was produced
 	firstOffset int64         // on its origin

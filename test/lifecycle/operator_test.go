@@ -897,7 +897,7 @@ func (w *world) resetPartition(t *topic, r remedy) {
 // repeats the later copies, even if the lost records are compactable, or if the source has removed them.
 func (w *world) copiedPastLoss(t *topic) bool {
 	for _, lost := range w.records {
-		if lost.topic != t.name || !lost.needsReset || lost.copied {
+		if lost.topic != t.name || !lost.needsReset {
 			continue
 		}
 		isLaterCopy := func(e entry) bool {

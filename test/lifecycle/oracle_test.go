@@ -120,6 +120,7 @@ func (w *world) checkLog(t *topic, s *site) {
 	for i, p := range t.on[s].partitions {
 		for _, e := range p.entries {
 			e.copied = e.copied || e.origin != s
+			e.needsReset = e.needsReset && !t.isStandby(s)
 			first, _ := p.find(e.record)
 			// A takeover repeats only copies. A rebuilt topic has copies of its own former records, and gets the
 			// duplicates of its source too.
