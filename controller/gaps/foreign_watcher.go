@@ -286,7 +286,7 @@ func (w *ForeignWatcher) ExamineElections(ctx context.Context, observed *observe
 // findReplaced stores the gaps of replaced copies, and returns the errors by source partition.
 func (w *ForeignWatcher) findReplaced(ctx context.Context, observed *observe.Observation) map[route.Partition]error {
 	store := func(found map[string][]offsets.Gap) error {
-		_, err := w.store(ctx, observed, found) // a cutover examines the elections itself
+		_, err := w.store(ctx, observed, found) // a cutover compares the logs of an omitted topic itself
 		return err
 	}
 	failed := w.regrowth.check(ctx, w.deps.Finder.Target, observed, store)

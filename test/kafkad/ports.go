@@ -55,8 +55,7 @@ func FreeRange(n int) (int, error) {
 // broker needs seconds to bind its ports. If another test took one of them in the meantime, the broker's clients would
 // talk to the wrong server. The reservation is a UDP socket with the same port number, which does not conflict with TCP.
 func reserve(port int) error {
-	// A child process has a copy of every socket between fork and exec, which would keep the closed probe's port in use.
-	syscall.ForkLock.RLock()
+	syscall.ForkLock.RLock() // child processes must not keep the sockets
 	defer syscall.ForkLock.RUnlock()
 	if _, err := bind(syscall.SOCK_DGRAM, port); err != nil {
 		return err
@@ -75,7 +74,15 @@ func bind(socketType, port int) (fd int, err error) {
 		return 0, fmt.Errorf("reserve port %d: %w", port, err)
 	}
 	syscall.CloseOnExec(fd)
-	if err = syscall.Bind(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+	if socketType == syscall.SOCK_STREAM {
+		// A child process has a copy of every socket between fork and exec. With this option, and without a call of listen,
+		// that copy does not keep the port in use. ForkLock is not enough, because the os package forks once without it.
+		err = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1)
+	}
+	if err == nil {
+		err = syscall.Bind(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}})
+	}
+	if err != nil {
 		return 0, errors.Join(fmt.Errorf("reserve port %d: %w", port, err), syscall.Close(fd))
 	}
 	return fd, nil
