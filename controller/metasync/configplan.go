@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -43,7 +44,7 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 	remaining := cfg.Configs.Remaining(topic.sourceConfigs, topic.target)
 	if topic.promoted() && synced { // the mirror no longer needs its own values
 		maps.DeleteFunc(desired, func(key, _ string) bool {
-			return remaining[key] != "" && cfg.Configs.Overrides[key] == ""
+			return cmp.Or(remaining[key], topic.record.Lifted[key]) != "" && cfg.Configs.Overrides[key] == ""
 		})
 	}
 	risky := topicconfig.Risky(topic.target.Configs, desired)
@@ -124,6 +125,9 @@ func (t *topicConfigs) planRemaining(
 	policy topicconfig.Policy, synced bool, remaining, current map[string]string,
 ) (changes []Change) {
 	lifted := t.lifted()
+	if synced { // a limit that is set on the source topic replaces the topic's earlier limit
+		maps.DeleteFunc(lifted, func(key, _ string) bool { return key != topicconfig.TimestampType && remaining[key] != "" })
+	}
 	remaining = topicconfig.With(remaining, lifted)
 	for _, key := range slices.Sorted(maps.Keys(remaining)) {
 		change := t.change(key, Pending, "")
@@ -165,8 +169,8 @@ func (t *topicConfigs) lifted() map[string]string {
 }
 
 // planStandby returns the changes without which a topic that applications have used would reject mirrored records or
-// replace their timestamps, and the topic's next record. A topic that is not synced gets its limits back when it is
-// promoted.
+// replace their timestamps, and the topic's next record. A topic that the mirror has not created gets its limits back when
+// it is promoted.
 func planStandby(cfg Config, topic *topicConfigs) (changes []Change, next topicconfig.Record) {
 	created := topic.record.Owns(topic.targetID, topic.overrides)
 	lifted := topic.lifted()
@@ -181,8 +185,10 @@ func planStandby(cfg Config, topic *topicConfigs) (changes []Change, next topicc
 			continue
 		case key == topicconfig.TimestampType && rebuilt && !created && topicconfig.KeepsTimestamps(key, value):
 			lifted[key] = c.Current
-		case created || cfg.Configs.ExistingTopics:
-		case value != topicconfig.Unlimited, key == topicconfig.TimestampAfterMaxMs && topic.overrides[key] == "":
+		case created, cfg.Configs.ExistingTopics && value != topicconfig.Unlimited:
+		case value != topicconfig.Unlimited:
+			continue
+		case key == topicconfig.TimestampAfterMaxMs && topic.overrides[key] == "" && !cfg.Configs.ExistingTopics:
 			continue // a broker's default for future timestamps matters only if a producer's clock is wrong
 		default:
 			lifted[key] = c.Current

@@ -159,3 +159,33 @@ func TestSyncFollowsARecreatedSourceAfterTheOperatorHasAgreed(t *testing.T) {
 	changes, _ := planConfigs(Config{}, later)
 	require.Equal(t, []string{"pending:retention.ms=3"}, statuses(changes))
 }
+
+func TestExistingTopicGetsItsTimestampLimitsBackAlsoIfItIsSynced(t *testing.T) {
+	t.Parallel()
+	const before, after = topicconfig.TimestampBeforeMaxMs, topicconfig.TimestampAfterMaxMs
+	cfg := Config{Configs: topicconfig.Policy{ExistingTopics: true}}
+	for sourceLimit, want := range map[string]string{topicconfig.Unlimited: "3600000", "5": "5"} {
+		topic := createdTopic(after+"="+sourceLimit, before+"=7000 "+after+"=3600000")
+		topic.record = topicconfig.Record{}
+		topic.overrides = map[string]string{}
+		apply := func(changes []Change, next topicconfig.Record) {
+			topic.record = next
+			for i := range changes {
+				if change := &changes[i]; change.Status == Pending {
+					topic.target.Configs[change.Name] = change.Desired
+					topic.overrides[change.Name] = change.Desired
+				}
+			}
+		}
+
+		apply(planStandby(cfg, topic))
+		apply(planConfigs(cfg, topic))
+		require.Equal(t, map[string]string{before: topicconfig.Unlimited, after: topicconfig.Unlimited}, topic.overrides)
+
+		topic.sources[0].Promoted = true
+		for range 2 { // a repeated step must not lift the limits again
+			apply(planConfigs(cfg, topic))
+			require.Equal(t, map[string]string{before: "7000", after: want}, topic.overrides)
+		}
+	}
+}
