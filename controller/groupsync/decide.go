@@ -22,6 +22,8 @@ type situation struct {
 	// lastWritten is the latest sync record that this leader has seen on the partition, even if it has been replaced
 	// since.
 	lastWritten *syncRecord
+	// unsynced is true if an earlier leader has read the source offsets, so a client's commit may be newer than they are.
+	unsynced bool
 
 	// ownRecords is true if the group has moved, and the target may have records of producers between current and want.
 	ownRecords bool
@@ -82,7 +84,7 @@ func (s *situation) passedCopies() bool {
 func decideAfterConsumer(s *situation) decision {
 	// If the group has not moved on the source since the last sync, the target's commit is the newer one. An operator
 	// who resets the group on the target after a failover must not have that reset undone.
-	newer := s.lastWritten != nil && slices.Equal(s.lastWritten.sources, s.want.sources)
+	newer := s.unsynced || s.lastWritten != nil && slices.Equal(s.lastWritten.sources, s.want.sources)
 	// If the source returns after the applications have moved, its last records are copied after theirs. The group may have
 	// read those on the source, but must not skip the records in between.
 	if s.current > s.want.offset || s.current < s.want.offset && (newer || s.ownRecords) {

@@ -13,6 +13,7 @@
 //   - An offset that a consumer or an operator committed on the target is never moved backwards, unless it is forced.
 //   - A group that is ahead of the mirror is corrected when the mirror catches up. That needs neither the source nor
 //     this process's memory, because the sync record of each commit has the source offsets (sync_record.go).
+//     An offset that cannot be synced yet has a sync record too (unsynced.go).
 //   - The metadata string of an offset is the application's own, or is empty.
 //   - The offset of a group with outputs is never ahead of the mirrored results (applications.go, results.go).
 //   - An offset in a copy of a target topic is translated back to the original (copies.go).

@@ -142,7 +142,7 @@ func (s *sourcePartition) translate(committed commit) (offsets.Translation, Resu
 	switch {
 	case s.obstacle.State != "":
 		return offsets.Translation{}, s.obstacle
-	case committed.synced && committed.origin == s.targetOrigin && !s.failedBack:
+	case s.cameFromTarget(committed):
 		return offsets.Translation{}, resultOf(CameFromTarget,
 			"another route synced this offset from the target to the source")
 	case committed.topicID != s.topicID && committed.topicID != "" && s.topicID != "":
@@ -157,6 +157,11 @@ func (s *sourcePartition) translate(committed commit) (offsets.Translation, Resu
 		return t, resultOf(NotMirroring, t.Reason)
 	}
 	return t, Result{}
+}
+
+// cameFromTarget reports whether another route syncs the offset from the target to the source.
+func (s *sourcePartition) cameFromTarget(committed commit) bool {
+	return committed.synced && committed.origin == s.targetOrigin && !s.failedBack
 }
 
 // lookUp translates a source offset with the offset map.

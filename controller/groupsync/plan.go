@@ -42,6 +42,7 @@ type plan struct {
 	rows        []Partition
 	commits     groups.Offsets
 	syncRecords syncRecords // the sync records of the commits
+	unsynced    map[route.Partition]unsyncedRecord
 }
 
 func (p *plan) routeName() string { return p.deps.Route.ID().Name }
@@ -49,6 +50,7 @@ func (p *plan) routeName() string { return p.deps.Route.ID().Name }
 // plan decides about all offsets of a group.
 func (r *round) plan(name string) *plan {
 	p := &plan{round: r, name: name, memory: r.term.groups[name], commits: groups.Offsets{}, syncRecords: syncRecords{}}
+	p.unsynced = map[route.Partition]unsyncedRecord{}
 	var err error
 	if p.onTarget, err = r.target.group(name); err != nil {
 		p.obstacle = failure(TargetUnavailable, err)
@@ -60,6 +62,7 @@ func (r *round) plan(name string) *plan {
 	p.rows = make([]Partition, 0, len(p.memory.commits))
 	for target, sources := range p.byTarget() {
 		p.planTarget(target, sources)
+		p.addUnsynced(target, sources)
 	}
 	p.markPending()
 	return p
@@ -129,6 +132,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	facts.lastWritten = p.memory.written[target]
 	for _, source := range sources {
 		facts.copiesEnd = max(facts.copiesEnd, p.partition(source).checkpoint.TargetOffset)
+		facts.unsynced = facts.unsynced || p.memory.commits[source].unsynced
 	}
 
 	all, problem := p.translate(sources, &facts)

@@ -27,6 +27,7 @@ type memory struct {
 	commits  map[route.Partition]commit // the last known source offsets; nil if they have never been read
 	ignored  groups.Offsets             // the last known source offsets that were left out, because their topics are promoted
 	written  syncRecords                // the latest sync records that were seen, even if they no longer apply
+	unsynced map[route.Partition]unsyncedRecord
 	results  results
 	current  time.Time   // when the group was last handled without a failure, or first seen
 	assigned []string    // the topics of its members, when the group last had members on the source
@@ -43,6 +44,7 @@ type commit struct {
 	origin   string // see originOf
 	synced   bool   // another route's group sync committed the offset
 	beyond   bool   // the offset was beyond the log end offset when that was last known
+	unsynced bool   // restoreUnsynced has recovered the offset
 }
 
 // side is what one round has read from one cluster.
@@ -52,6 +54,7 @@ type side struct {
 	assigned    map[string][]string // by group: the topics of its members
 	offsets     map[string]groups.Fetched
 	syncRecords map[string]syncRecords // by group: the sync records of the offsets that group sync has committed
+	unsynced    map[string]syncRecords // by group: the other sync records that were read
 	topics      map[string]groups.Topic
 	topicsErr   error
 
@@ -201,6 +204,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 		r.metrics.commits.Add(float64(len(p.commits) - len(failures[name])))
 		p.finish(failures[name])
 	}
+	r.commitUnsynced(ctx, plans)
 	r.publishMaps(ctx)
 	r.purgeCopies(ctx, plans)
 	r.term.refiner.request(r.inexact, r.source.err == nil)
@@ -252,12 +256,20 @@ func both(a, b func()) {
 }
 
 // candidates returns the groups whose offsets are read. A group that the source does not list may only have lost its
-// coordinator, so the groups of earlier rounds and those on the target are included.
+// coordinator, so the groups of earlier rounds and those on the target are included. The target may have only the sync
+// records of a group.
 func (r *round) candidates() []string {
 	names := slices.AppendSeq(r.cfg.Groups.Names(), maps.Keys(r.term.groups))
 	for _, listing := range []groups.Listing{r.source.listing, r.target.listing} {
 		for name, listed := range listing.Groups {
 			if r.term.groups[name] == nil && listed.Consumes() && r.cfg.Groups.Selects(name) {
+				names = append(names, name)
+			}
+		}
+	}
+	if r.source.err != nil || r.source.listing.Err != nil {
+		for listed := range r.target.listing.Groups {
+			if name, found := syncedGroup(listed); found && r.cfg.Groups.Selects(name) {
 				names = append(names, name)
 			}
 		}
@@ -272,6 +284,7 @@ func (r *round) track(name string) bool {
 	if group == nil {
 		group = &memory{current: r.start, written: syncRecords{}, results: results{advanced: r.start}, reported: reported{}}
 		group.moveEvidence = newMoveEvidence()
+		group.unsynced = map[route.Partition]unsyncedRecord{}
 		group.named = r.cfg.Groups.Outputs(name)
 		group.unknown = "its topics have not been read from the source"
 	}
@@ -326,37 +339,43 @@ func (r *round) restore(name string, remembered *memory, all bool) {
 		return
 	}
 	onTarget, _ := r.target.group(name)
+	wanted := func(topic string) bool { return all || r.cutovers.Promoted[topic] }
 	for target, written := range r.target.syncRecords[name] {
-		if r.source.err == nil && written.cluster != digest(r.source.listing.ClusterID) {
-			continue
-		}
-		remembered.streams = remembered.streams || written.streams
-		metadata := onTarget[target].Metadata
-		if written.dropped {
-			metadata = "unknown" // it is never copied, because it has no format that is known
-		}
-		for _, source := range written.sources {
-			if _, known := remembered.commits[source.partition]; known || !all && !r.cutovers.Promoted[source.partition.Topic] {
-				continue
-			}
-			if remembered.commits == nil {
-				remembered.commits = map[route.Partition]commit{}
-			}
-			remembered.commits[source.partition] = commit{
-				offset:   source.offset,
-				metadata: metadata,
-				cluster:  written.cluster,
-				topicID:  source.topicID,
-				origin:   written.origin,
-			}
-			remembered.rows = append(remembered.rows, Partition{
-				Topic:     source.partition.Topic,
-				Partition: source.partition.Partition,
-				LastSync:  written.at,
-			})
-		}
+		r.restoreRecord(remembered, written, commit{metadata: onTarget[target].Metadata}, wanted)
+	}
+	if all {
+		r.restoreUnsynced(name, remembered)
 	}
 	slices.SortFunc(remembered.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
+}
+
+// restoreRecord recovers the source offsets of one sync record. restored has the fields that a sync record lacks.
+func (r *round) restoreRecord(remembered *memory, written *syncRecord, restored commit, wanted func(topic string) bool) {
+	if r.source.err == nil && written.cluster != digest(r.source.listing.ClusterID) {
+		return
+	}
+	remembered.streams = remembered.streams || written.streams
+	restored.cluster = written.cluster
+	restored.origin = written.origin
+	if written.dropped {
+		restored.metadata = "unknown" // it is never copied, because it has no format that is known
+	}
+
+	for _, source := range written.sources {
+		if _, known := remembered.commits[source.partition]; known || !wanted(source.partition.Topic) {
+			continue
+		}
+		if remembered.commits == nil {
+			remembered.commits = map[route.Partition]commit{}
+		}
+		restored.offset = source.offset
+		restored.topicID = source.topicID
+		remembered.commits[source.partition] = restored
+		if written.id != "" {
+			row := Partition{Topic: source.partition.Topic, Partition: source.partition.Partition, LastSync: written.at}
+			remembered.rows = append(remembered.rows, row)
+		}
+	}
 }
 
 // readTopics sets r.topics and r.checkpoints.

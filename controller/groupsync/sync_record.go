@@ -21,12 +21,18 @@ import (
 // on the route, so that other routes, also of other deployments, recognize a synced offset.
 func SyncRecordGroup(group string) string { return lineage.SyncPrefix + group }
 
+// syncedGroup is the inverse of SyncRecordGroup. The mirror's other groups with that prefix continue with "@".
+func syncedGroup(syncRecordGroup string) (name string, found bool) {
+	name, found = strings.CutPrefix(syncRecordGroup, lineage.SyncPrefix)
+	return name, found && !strings.HasPrefix(name, "@")
+}
+
 // syncRecord is the state that group sync stores for each offset that it commits. It is the metadata string of an
 // offset in the SyncRecordGroup, because applications parse the metadata of their own offsets.
 // docs/development/formats.md describes the encoding.
 type syncRecord struct {
 	offset route.Offset // the committed target offset
-	id     string       // the identity of that commit
+	id     string       // the identity of that commit; empty if there is none (unsynced.go)
 	// previous is the identity of the commit that this one replaces, if group sync wrote that too. The sync record is
 	// committed first, so the group still has the previous commit if the round fails in between.
 	previous string
@@ -147,10 +153,14 @@ func (m *syncRecord) of(c groups.Committed, seen *syncRecord) *syncRecord {
 // seen returns.
 func (s *side) fetchSyncRecords(ctx context.Context, client Cluster, seen func(group string) syncRecords) {
 	s.syncRecords = make(map[string]syncRecords, len(s.offsets))
+	s.unsynced = map[string]syncRecords{}
 	var names []string
 	for name, fetched := range s.offsets {
 		known := seen(name)
 		s.syncRecords[name] = make(syncRecords, len(fetched.Offsets))
+		if _, listed := s.listing.Groups[SyncRecordGroup(name)]; listed && len(fetched.Offsets) == 0 {
+			names = append(names, SyncRecordGroup(name))
+		}
 		for p, committed := range fetched.Offsets {
 			if known[p] == nil || known[p].id != identity(committed) {
 				names = append(names, SyncRecordGroup(name))
@@ -166,11 +176,8 @@ func (s *side) fetchSyncRecords(ctx context.Context, client Cluster, seen func(g
 	for syncRecordGroup, stored := range client.Fetch(ctx, names) {
 		name := strings.TrimPrefix(syncRecordGroup, lineage.SyncPrefix)
 		own := s.offsets[name]
-		for p, committed := range own.Offsets {
-			s.syncRecords[name][p] = parseSyncRecord(stored.Offsets[p]).of(committed, seen(name)[p])
-			if s.syncRecords[name][p] == nil {
-				delete(s.syncRecords[name], p)
-			}
+		if own.Err == nil {
+			s.syncRecords[name], s.unsynced[name] = matchSyncRecords(stored.Offsets, own.Offsets, seen(name))
 		}
 		// The workers report that they cannot read the mirror's groups on the source, and tolerateDenial reports the
 		// target.
@@ -181,6 +188,22 @@ func (s *side) fetchSyncRecords(ctx context.Context, client Cluster, seen func(g
 			s.offsets[name] = own
 		}
 	}
+}
+
+// matchSyncRecords divides the stored sync records of a group into those that name its commits, and the others.
+func matchSyncRecords(stored, own groups.Offsets, seen syncRecords) (synced, unsynced syncRecords) {
+	synced = syncRecords{}
+	unsynced = syncRecords{}
+	for p, encoded := range stored {
+		record := parseSyncRecord(encoded)
+		committed, exists := own[p]
+		if applied := record.of(committed, seen[p]); exists && applied != nil {
+			synced[p] = applied
+		} else if record != nil {
+			unsynced[p] = record
+		}
+	}
+	return synced, unsynced
 }
 
 // commit commits the sync records and then the offsets of all plans, and returns the failures by group. An offset whose

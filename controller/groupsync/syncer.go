@@ -318,7 +318,7 @@ func (s *Syncer) inTurn(ctx context.Context, do func(context.Context)) error {
 }
 
 // LastKnown returns the last known source offsets of a group, also in promoted topics. It reads only the target. The
-// result is empty if this leader has never read the group, and consumers have replaced its synced offsets.
+// result is empty if this leader has never read the group, and the group has no sync records.
 func (s *Syncer) LastKnown(ctx context.Context, group string) (groups.Offsets, error) {
 	known := groups.Offsets{}
 	return known, s.inTurn(ctx, func(ctx context.Context) {

@@ -1,0 +1,89 @@
+package groupsync
+
+import (
+	"context"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// A leader that is elected while the source is down knows the groups only from their sync records. A partition therefore
+// also gets a sync record while its offset cannot be synced, for example because the group has members on the target.
+// Such a sync record names no commit. Without it, a failover would neither sync the group nor report it.
+
+// unsyncedRecord is a sync record without a commit that this leader has stored.
+type unsyncedRecord struct {
+	*syncRecord
+
+	targetOrigin string // see originOf; Kafka deletes the sync record with the target topic
+}
+
+// addUnsynced adds a sync record without a commit, unless the target partition has or gets a synced offset.
+func (p *plan) addUnsynced(target route.Partition, sources []route.Partition) {
+	if p.syncRecords[target] != nil || p.target.syncRecords[p.name][target] != nil {
+		delete(p.memory.unsynced, target)
+		return
+	}
+	if _, err := p.target.group(p.name); err != nil || p.stale || p.target.syncRecordsHidden {
+		return
+	}
+
+	record := &syncRecord{at: p.start, streams: p.memory.streams, reversed: p.topics[sources[0].Topic].reversed}
+	for _, source := range sources {
+		c := p.memory.commits[source]
+		if p.partition(source).cameFromTarget(c) {
+			continue // the group has moved, so the source offset of an earlier sync record is obsolete
+		}
+		if c.beyond {
+			c.offset = route.NoOffset // the next leader could not recognize that the offset is invalid
+		}
+		record.cluster = c.cluster
+		record.origin = c.origin
+		record.dropped = record.dropped || c.metadata != ""
+		record.sources = append(record.sources, sourceOffset{partition: source, offset: c.offset, topicID: c.topicID})
+	}
+
+	targetOrigin := p.partition(sources[0]).targetOrigin
+	stored, found := p.memory.unsynced[target]
+	unchanged := found && stored.targetOrigin == targetOrigin && stored.streams == record.streams &&
+		slices.Equal(stored.sources, record.sources)
+	if !unchanged || p.start.Sub(stored.at) >= p.term.refresh {
+		p.unsynced[target] = unsyncedRecord{syncRecord: record, targetOrigin: targetOrigin}
+	}
+}
+
+// commitUnsynced commits the sync records of addUnsynced. The next round retries those that fail.
+func (r *round) commitUnsynced(ctx context.Context, plans map[string]*plan) {
+	commits := map[string]groups.Offsets{}
+	for name, p := range plans {
+		stored := make(groups.Offsets, len(p.unsynced))
+		for target, record := range p.unsynced {
+			stored[target] = groups.Committed{Metadata: record.String()}
+		}
+		if len(stored) > 0 {
+			commits[SyncRecordGroup(name)] = stored
+		}
+	}
+
+	failures := r.deps.Target.Commit(ctx, commits)
+	for name, p := range plans {
+		for target, record := range p.unsynced {
+			if err := failures[SyncRecordGroup(name)][target]; err != nil {
+				r.deps.Log.Debug("failed to commit a sync record; retrying", "group", name, "partition", target, "error", err)
+				continue
+			}
+			p.memory.unsynced[target] = record
+		}
+	}
+}
+
+// restoreUnsynced recovers the source offsets from the sync records that do not name the group's commit on the target.
+func (r *round) restoreUnsynced(name string, remembered *memory) {
+	mirrored := func(topic string) bool { return !r.cutovers.Promoted[topic] }
+	for _, record := range r.target.unsynced[name] {
+		if !record.reversed { // an offset in a copy cannot be translated without the source
+			r.restoreRecord(remembered, record, commit{unsynced: true}, mirrored)
+		}
+	}
+}
