@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"iter"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,7 @@ import (
 // the checkpoint is exempt, because the mirror copies that record.
 type comparison struct {
 	checkpoint     offsets.Checkpoint
+	gaps           []offsets.Gap // of the topic
 	source, target reader
 	readCommitted  bool
 	shared         bool // the target partition also has the copies of other partitions
@@ -184,8 +186,7 @@ func (c *comparison) add(ctx context.Context, candidates *table, in side, curren
 		if record.Offset >= own.exemptFrom {
 			latest |= exempt
 		}
-		// If the filter drops tombstones, a deleted key is meant to stay in the copy.
-		if candidates.closed && (own.unshared.has(record) || other.filter.drops(&batch.Record{Key: record.Key})) {
+		if candidates.closed && (own.unshared.has(record) || c.outlivesDeletion(in, record, other.filter)) {
 			latest |= optional
 		}
 		candidates.set(key, in, latest)
@@ -196,6 +197,16 @@ func (c *comparison) add(ctx context.Context, candidates *table, in side, curren
 	}
 	c.throttle(ctx, records, max(bytes, int64(len(current))))
 	return ctx.Err()
+}
+
+// outlivesDeletion reports whether a record is meant to stay after its key was deleted in the other log, because the
+// filter of that log drops the tombstone. A record in a known gap is missing there for another reason.
+func (c *comparison) outlivesDeletion(in side, record *batch.Record, filter Filter) bool {
+	hasRecord := func(gap offsets.Gap) bool {
+		inRange := gap.From <= record.Offset && (record.Offset < gap.To || gap.To == route.NoOffset)
+		return inRange && gap.OnTarget == (in == onTarget) && inLogsOf(&c.checkpoint, gap)
+	}
+	return filter.drops(&batch.Record{Key: record.Key}) && !slices.ContainsFunc(c.gaps, hasRecord)
 }
 
 // stateOf ignores the headers and the timestamp, which a transform or the target broker may change.

@@ -119,6 +119,14 @@ func TestComparisonCountsOnlyWhatApplicationsWouldNotice(t *testing.T) {
 		"start, mirrored back":  {"c=1", "a=1 c=1", 0, func(f *fixture) { f.checkpoint.Continuity.Start.Target = 1 }},
 		"retention on source":   {"a=1 b=1 d=1", "a=1 b=1 c=1 d=1", 1, func(f *fixture) { f.a.deleteBefore(1, &f.source) }},
 		"retention on target":   {"a=1 b=1 c=1 d=1", "a=1 b=1 d=1", 1, func(f *fixture) { f.b.deleteBefore(1, &f.target) }},
+		"foreign key despite filtered tombstones": {"c=1", "a=1 b=1 c=1", 1, func(f *fixture) {
+			f.source.filter = dropping("")
+			f.gaps = []offsets.Gap{{Kind: offsets.GapForeign, OnTarget: true, From: 1, To: 2}}
+		}},
+		"foreign key, mirrored back": {"a=1 b=1 c=1", "c=1", 1, func(f *fixture) {
+			f.target.filter = dropping("")
+			f.gaps = []offsets.Gap{{Kind: offsets.GapForeign, From: 1, To: 2}}
+		}},
 		"shared target": {"a=1", "a=1 deleted=1", 1, func(f *fixture) {
 			f.shared = true
 			f.checkpoint.ProducerID, _, _ = f.b.producer.ProducerID(f.b.t.Context())

@@ -151,6 +151,7 @@ func (s *partitionStates) verdictOf(p route.Partition, risk keyRisk) (verdict Ve
 type reading struct {
 	checkpoint offsets.Checkpoint
 	risk       keyRisk
+	gaps       []offsets.Gap // of the topic
 	target     string
 	logStart   route.Offset
 	source     sample // zero if the offsets or the configs of the source could not be read
@@ -196,6 +197,7 @@ func (s *partitionStates) trackLocked(p route.Partition, read *reading) (known b
 	}
 	t.checkpoint = read.checkpoint
 	t.risk = read.risk
+	t.gaps = read.gaps
 	t.target = read.target
 	t.sourceEnd = read.source.end
 	t.size = read.source.end - read.logStart
@@ -250,7 +252,7 @@ func (s *partitionStates) begin(class sizeClass, cancel context.CancelFunc) *com
 		return nil
 	}
 
-	next.running = &comparison{checkpoint: next.checkpoint, deletedEarly: next.risk.deletedTo > 0}
+	next.running = &comparison{checkpoint: next.checkpoint, gaps: next.gaps, deletedEarly: next.risk.deletedTo > 0}
 	next.running.source.partition = next.checkpoint.Partition
 	next.running.target.partition = route.Partition{Topic: next.target, Partition: next.checkpoint.TargetPartition()}
 	next.cancel = cancel

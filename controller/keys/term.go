@@ -168,7 +168,7 @@ func (t *term) readState(ctx context.Context, topics map[string]Topic) (map[rout
 		risk := t.partitions.withDeletions(p, riskOf(&checkpoint, gaps[p.Topic]))
 		mirrored := checkpoint.SourceOffset >= 0 && !checkpoint.Sealed
 		if mirrored && t.policies.of(p.Topic).compacts(risk) {
-			readings[p] = &reading{checkpoint: checkpoint, risk: risk, target: topics[p.Topic].Target}
+			readings[p] = &reading{checkpoint: checkpoint, risk: risk, gaps: gaps[p.Topic], target: topics[p.Topic].Target}
 		}
 	}
 	return readings, nil

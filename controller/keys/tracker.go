@@ -15,9 +15,10 @@ import (
 type tracker struct {
 	checkpoint offsets.Checkpoint
 	risk       keyRisk
-	target     string       // the name of the target topic
-	sourceEnd  route.Offset // the latest that was listed
-	size       route.Offset // the number of source offsets
+	gaps       []offsets.Gap // of the topic
+	target     string        // the name of the target topic
+	sourceEnd  route.Offset  // the latest that was listed
+	size       route.Offset  // the number of source offsets
 	lag        lagWindow
 
 	// compareFrom is the end of the source when the risk last grew in a harmful way. Until the checkpoint has reached

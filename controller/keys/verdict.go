@@ -29,18 +29,25 @@ type keyRisk struct {
 func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
 	risk := keyRisk{Continuity: checkpoint.Continuity}
 	for _, gap := range gaps {
-		sameLog := gap.Partition == checkpoint.Partition.Partition && !gap.TopicID.Differs(checkpoint.SourceTopicID)
 		began := risk.From.Source
 		if gap.OnTarget {
-			sameLog = gap.Partition == checkpoint.TargetPartition() && !gap.TopicID.Differs(checkpoint.TargetTopicID)
 			began = risk.From.Target
 		}
-		if end := max(gap.To, gap.From+1); sameLog && end > began { // the end of a stranded tail can be unknown
+		end := max(gap.To, gap.From+1) // the end of a stranded tail can be unknown
+		if inLogsOf(checkpoint, gap) && end > began {
 			risk.gapOffsets += int64(end - gap.From)
 			risk.replacedMs = max(risk.replacedMs, gap.ReplacedMs)
 		}
 	}
 	return risk
+}
+
+// inLogsOf reports whether a gap is in the source partition or in the target partition of a checkpoint.
+func inLogsOf(checkpoint *offsets.Checkpoint, gap offsets.Gap) bool {
+	if gap.OnTarget {
+		return gap.Partition == checkpoint.TargetPartition() && !gap.TopicID.Differs(checkpoint.TargetTopicID)
+	}
+	return gap.Partition == checkpoint.Partition.Partition && !gap.TopicID.Differs(checkpoint.SourceTopicID)
 }
 
 // none reports whether the keys are equal whatever the configs of the topic are.
