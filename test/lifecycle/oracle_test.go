@@ -185,12 +185,18 @@ func (w *world) accesses() (all []string) {
 func (w *world) lacking(t *topic, s *site, i int) (missing []entry) {
 	entries, copied := t.on[s].partition(i).entries, t.on[s.other].partition(i)
 	for at, e := range entries {
-		cleaned := w.compactable(t, entries[at:]) || e.copied && w.compactable(t, append([]entry{e}, copied.entries...))
+		cleaned := w.copyCompactable(t, entries[at:], copied.entries)
 		if !copied.has(e.record) && !cleaned && !t.isErased(e.record, s.other) && !e.purged && !w.omits(s, e.record) {
 			missing = append(missing, e)
 		}
 	}
 	return missing
+}
+
+// copyCompactable reports whether compaction can explain that the copies lack the first of some entries.
+func (w *world) copyCompactable(t *topic, entries, copies []entry) bool {
+	first := entries[0]
+	return w.compactable(t, entries) || first.copied && w.compactable(t, append([]entry{first}, copies...))
 }
 
 // compactable reports whether the log cleaner may remove the first of some entries.
@@ -437,13 +443,15 @@ func (w *world) checkUndo(t *topic, c *cutover) {
 // unreadAndDeleted returns the records that a group could still read on the active cluster, and that the standby has purged.
 func (w *world) unreadAndDeleted(t *topic, name string, i int) []entry {
 	from := t.on[t.active].partition(i)
+	to := t.on[t.active.other].partition(i)
 	position, committed := from.commits[name]
 	return slices.DeleteFunc(slices.Clone(from.entries), func(e entry) bool {
 		unread := committed && e.offset >= position && t.groups[name].unread[e.record]
-		deleted := e.copied && e.purged && !t.on[t.active.other].partition(i).has(e.record)
-		// A rebuild applies the filter also to the records that an earlier topic of the standby has had and purged.
+		deleted := e.copied && e.purged && !to.has(e.record)
+		// The filter and compaction also apply to the records that an earlier topic of the standby has had and purged.
 		_, wasInPresentTopic := t.deletions[copyID{e.record, t.on[t.active.other].id}]
-		omitted := !wasInPresentTopic && w.omits(t.active, e.record)
+		cleaned := w.copyCompactable(t, from.entries[slices.Index(from.entries, e):], to.entries)
+		omitted := !wasInPresentTopic && (cleaned || w.omits(t.active, e.record))
 		return !unread || !deleted || omitted
 	})
 }
