@@ -382,6 +382,9 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 	if len(own.plans.Running())+len(back.plans.Running()) > 0 {
 		return nil
 	}
+	if env.directions().retiredByOpposite() {
+		return followRetirement(ctx, env)
+	}
 	failedBack := own.Select(func(name string) bool { return own.Promoted[name].Failback != "" })
 	// Only the reverse direction can report and finish its interrupted rebuild, and it has the settings of the deleted topic.
 	fromReverse := directions{own: back, opposite: own, oppositeExists: true}
@@ -418,6 +421,19 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 		return updateShare(ctx, env, reverse)
 	}
 	return env.Topology.RemoveReverse(ctx)
+}
+
+// followRetirement makes a forward direction that has lost its state idle and unlisted again. It would otherwise copy new
+// topics to the cluster that was given up. The reverse direction must stay, because only its state has the retirement.
+func followRetirement(ctx context.Context, env *environment) error {
+	stillDue := func() bool {
+		both := env.directions()
+		return both.retiredByOpposite() && !both.hasRunningPlan()
+	}
+	if err := env.own.setPatterns(ctx, history.PatternsOpposite, stillDue); err != nil || !stillDue() {
+		return err
+	}
+	return env.Topology.SetShare(ctx, route.ShareAll)
 }
 
 // takeGateways makes this direction the owner of the gateways. Even a failover must wait for that. Neither direction owns

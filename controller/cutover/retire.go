@@ -144,6 +144,9 @@ func retireTopics(ctx context.Context, env *environment, try *attempt) error {
 		}
 	}
 
+	if err := stopRediscovered(ctx, env, retired); err != nil {
+		return err
+	}
 	if err := env.gaps.Add(ctx, tails); err != nil {
 		return err
 	}
@@ -177,4 +180,25 @@ func retireTopics(ctx context.Context, env *environment, try *attempt) error {
 		})
 	}
 	return nil
+}
+
+// stopRediscovered stops the topics that the opposite direction mirrors without a failback. The forward direction
+// discovers all topics again if it has lost its state with a replaced cluster.
+func stopRediscovered(ctx context.Context, env *environment, retired map[string]*history.Promotion) error {
+	both := env.directions()
+	var targets []string
+	for _, record := range retired {
+		if record.Failback == "" && both.mirrorsBack(record.Target) {
+			targets = append(targets, record.Target)
+		}
+	}
+	opposite, _ := env.opposite()
+	if opposite == nil || len(targets) == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
+	defer cancel()
+	slices.Sort(targets)
+	return opposite.retire(ctx, targets, false)
 }

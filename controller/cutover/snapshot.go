@@ -230,6 +230,16 @@ func (d directions) retiredWith(retiring func(name string) bool) bool {
 	return d.own.mirrorsNothing() && (d.opposite == nil || len(d.opposite.Unsettled()) == 0)
 }
 
+// retiredByOpposite reports whether the opposite direction has retired the whole route, and this direction has no topic
+// and no promotion. That is the case if this direction has lost its state with a replaced cluster.
+func (d directions) retiredByOpposite() bool {
+	empty := d.own.mirrorsNothing() && len(d.own.Promoted)+len(d.own.Rebuilds) == 0
+	if !empty || d.opposite == nil {
+		return false
+	}
+	return d.opposite.ended() && d.opposite.hasRetired() && d.swapped().retiredWith(func(string) bool { return false })
+}
+
 // holdsPatterns reports whether neither direction discovers topics, and this direction's next failback must change that.
 func (d directions) holdsPatterns() bool {
 	switch {
