@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -53,6 +55,25 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 			require.Equal(t, slices.Concat(risks[:i], risks[i+1:]), blockers(move, accepted), accepted)
 		}
 	}
+}
+
+func TestFailoverDoesNotPromiseThatAClientContinuesWithoutItsTopic(t *testing.T) {
+	t.Parallel()
+	observed := &observe.Observation{
+		Topics:     map[string]observe.Topic{"orders": {Target: "orders", Partitions: 1}},
+		Partitions: []route.Partition{{Topic: "orders"}},
+		Promotions: &history.State{},
+		Source:     &logscan.Snapshot{},
+		Target:     &logscan.Snapshot{Topics: map[string]wire.TopicMetadata{"orders": {Err: kerr.UnknownTopicOrPartition}}},
+	}
+	clients := surveyedClients(&View{}, observed, Cutover{Move: Move{Forced: true}, Moves: observed.Selects})
+	clients.list = []clientswitch.Client{{ClientID: "producer", Produces: []string{"orders"}}}
+
+	found, moves := outcomes(clients)
+	require.Equal(t, needsRestart, moves[0].Outcome)
+	require.True(t, slices.ContainsFunc(found, func(item finding.Item) bool {
+		return item.Code == status.TopicNotMoved && item.Effect == finding.Warns
+	}))
 }
 
 func TestTransactionalProducerWithoutGatewayIsReportedInABusyPartition(t *testing.T) {

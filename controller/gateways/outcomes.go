@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -133,6 +134,9 @@ func (o *outcome) checkTopics(changed map[string]string) {
 		switch {
 		case changed[name] != "":
 			o.block(rule, status.ScopeTopic, name, needsRestart, "Topic "+name+" "+changed[name]+".")
+		case o.all.cutover.Forced && absentOnTarget(o.all.observed, name): // a promote waits until the topic is copied
+			sentence := "Topic " + name + " does not exist on " + o.all.cutover.Target + "."
+			o.block(finding.Warns.On(rule.Code), status.ScopeTopic, name, needsRestart, sentence)
 		case o.all.cutover.Moves(name) || o.all.deleted[name]:
 		case o.all.cutover.Forced && !o.all.cutover.mayHaveOldCopy(name):
 			o.block(finding.Warns.On(rule.Code), status.ScopeTopic, name, needsRestart, "Topic "+name+" has no copy.")
@@ -140,6 +144,16 @@ func (o *outcome) checkTopics(changed map[string]string) {
 			o.block(rule, status.ScopeTopic, name, needsRestart, "Topic "+name+" is not mirrored.")
 		}
 	}
+}
+
+// absentOnTarget reports whether the target of a mirrored topic was deleted, or has not been created yet. A failover
+// creates only the topics that a rebuild has deleted, because it cannot read the settings of the others.
+func absentOnTarget(observed *observe.Observation, name string) bool {
+	if !observed.Selects(name) || !logscan.IsMissing(observed.Target.Topics[name].Err) {
+		return false
+	}
+	rebuild := observed.Promotions.Rebuilds[name]
+	return rebuild == nil || rebuild.Definition == nil || rebuild.Definition.Partitions == 0
 }
 
 // checkPositions checks a consumer. A group member reads its committed offsets when it rejoins, but any other consumer

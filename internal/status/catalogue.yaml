@@ -1564,6 +1564,7 @@
   remedy: >-
     Add the topics to `route.topics.include`, or connect these clients to their cluster directly.
     If the standby has more partitions, add them on the active cluster too.
+    After a failover, create missing topics, and restart their clients.
   details: >-
     A failover only warns of a topic that is not mirrored. A mirrored topic with another name or other partitions blocks
     it, which the status shows as `failover_blocked`.

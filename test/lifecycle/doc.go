@@ -60,7 +60,7 @@
 //
 // Every third seed has the option `gateway`. Idempotent and transactional producers, a group member and a manually assigned
 // consumer then run through up to three processes of `causeway gateway`, with a load balancer in front. These running clients
-// are restarted only if the state and all gateways have lost the directive.
+// are restarted only if the state and all gateways have lost the directive, or if a failover reports that their topic is missing.
 // The transactional producer initializes again after a fatal error. The step `at all 3ms` is
 // like `during`, but counts from the first directive with that phase. The other applications bypass the gateways.
 //

@@ -258,8 +258,27 @@ func (w *world) restartClientsIfGenerationLost() {
 	if w.clients == nil || !w.switched || !w.stateLost || restorable || w.topics[0].active != w.sites[0] {
 		return
 	}
-	w.logf("the running clients are restarted")
 	w.switched = false
+	w.restartClients()
+}
+
+// createMissingTopics follows the remedy of topic_not_moved after a failover. Until then, the producers get errors.
+func (w *world) createMissingTopics() {
+	if len(w.uncreated) == 0 {
+		return
+	}
+	for _, t := range w.uncreated {
+		w.create(t, t.active)
+	}
+	w.uncreated = slices.DeleteFunc(w.uncreated, func(t *topic) bool { return t.on[t.active].exists() })
+	if len(w.uncreated) == 0 {
+		w.restartClients()
+	}
+	w.clients.locked(func() { delete(w.clients.failures, "producer-error") })
+}
+
+func (w *world) restartClients() {
+	w.logf("the running clients are restarted")
 	w.disturbClients()
 	w.mayRepeat[assignedClient] = unsettled // it starts at the log start offset
 	w.clients.restart()

@@ -39,6 +39,7 @@ func (w *world) observe() {
 	}
 	w.followDiscovery()
 	w.learnLosses()
+	w.createMissingTopics()
 	w.checkGateways()
 }
 

@@ -25,6 +25,8 @@ type switchModel struct {
 	mayWait bool
 	// switched is true if the running clients know leader epochs and producer IDs that a switch has changed.
 	switched bool
+	// uncreated holds the topics of the running clients that a failover has reported as missing on the new active cluster.
+	uncreated []*topic
 	// stateLost is true from the replacement of the standby until the API serves the gateways again.
 	stateLost bool
 	// steadySince is the time since which only faults have happened that clients must not notice. Otherwise it is zero.
@@ -144,6 +146,9 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 	}
 	if c.memberOutcome == "continues" && w.memberSeen && !w.mayWait {
 		w.violate(4, "member-reported-as-unaffected/"+c.kind, t, "the report does not say that the member rejoins its group")
+	}
+	if c.kind == failover && !t.on[t.active.other].exists() && c.warnsOf("topic_not_moved", t) {
+		w.uncreated = append(w.uncreated, t)
 	}
 	w.memberSeen = false
 	w.switched = true
