@@ -53,7 +53,7 @@ type direction interface {
 	refreshVerdict(ctx context.Context, resumed map[string]int32)
 	importPlans(ctx context.Context, plans []*storedPlan) error
 
-	// retire stops topics, accepts their gaps, and optionally ends discovery.
+	// retire stops topics, ends their rebuilds, accepts their gaps, and optionally ends discovery.
 	retire(ctx context.Context, topics []string, endsDiscovery bool) error
 
 	// Only a rebuild calls these.
@@ -290,10 +290,27 @@ func (d *localDirection) retire(ctx context.Context, topics []string, endsDiscov
 	if err := d.stop(ctx, topics); err != nil {
 		return err
 	}
+	if err := d.endRebuilds(ctx, topics); err != nil {
+		return err
+	}
 	if err := d.env.gaps.Accept(ctx, topics, func(*offsets.Gap) bool { return true }); err != nil {
 		return err
 	}
 	return d.listTopics(ctx)
+}
+
+// endRebuilds removes the stored rebuilds of some topics. A topic with an interrupted rebuild counts as mirrored, and the
+// leader revokes the retirement of a mirrored topic.
+func (d *localDirection) endRebuilds(ctx context.Context, topics []string) error {
+	return d.env.promotions.Update(ctx, func(now *history.State) (history.Change, error) {
+		ended := map[string]*history.Rebuild{}
+		for _, name := range topics {
+			if now.RebuildOf(name) != nil {
+				ended[name] = nil
+			}
+		}
+		return history.Change{Rebuilds: ended}, nil
+	})
 }
 
 // refreshVerdict repeats the checks whose latest results lack the topics that have just been resumed. The verdict

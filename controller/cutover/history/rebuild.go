@@ -5,7 +5,7 @@ import (
 )
 
 // Rebuild is the stored state of a mirrored topic whose copy is being replaced. It exists until the new copy has caught
-// up, or until the topic is promoted or removed.
+// up, or until the topic is promoted, retired or removed.
 type Rebuild struct {
 	Target string `json:"target"`
 	// Stopped is true while the rebuild keeps the topic out of the assignment. The topic still counts as mirrored, so a
