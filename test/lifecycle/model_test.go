@@ -230,6 +230,7 @@ type partition struct {
 	entries            []entry             // the committed records
 	hidden             []entry             // the entries after the last stable offset; see readHiddenCopies
 	messages           []storedMessage     // the committed records of the running clients
+	hiddenMessages     []storedMessage     // their records after the last stable offset, committed or not
 	secondRecords      []string            // the IDs of the records of the second deployment
 	timestamps         map[int64]time.Time // of the entries, by offset
 	producerIDs        map[int64]int64     // of the entries, by offset
@@ -453,7 +454,7 @@ func (w *world) readPartition(ctx context.Context, log logAddress) (*partition, 
 }
 
 // readHiddenCopies adds the mirrored records after the last stable offset. The cluster has stored them, so they are
-// neither lag nor lost. Property 11 requires a finding for them.
+// neither lag nor lost. Property 11 requires a finding for them. It also sets hiddenMessages.
 func (w *world) readHiddenCopies(ctx context.Context, t *topic, log logAddress, p *partition) error {
 	for next := max(p.start, p.stable); next < p.end; {
 		response, err := log.fetch(ctx, next, readUncommitted)
@@ -462,6 +463,9 @@ func (w *world) readHiddenCopies(ctx context.Context, t *topic, log logAddress, 
 		}
 		fetched, after := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: next}, response, decompressor{}, nil)
 		for _, r := range fetched.Records {
+			if m := w.clients.find(r.Value); m != nil {
+				p.hiddenMessages = append(p.hiddenMessages, storedMessage{m, r.Offset})
+			}
 			known := w.records[recordID(r.Value, r.Headers)]
 			if known == nil || r.Attrs.IsTransactional() || r.Offset >= p.end {
 				continue

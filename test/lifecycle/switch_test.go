@@ -257,12 +257,24 @@ func (w *world) checkForwarding() {
 	w.tap.writes, w.forwarding = nil, active
 }
 
+// committedMessages includes the acknowledged messages that an open transaction hides. A rebuild can delete them before
+// the oracle reads the partition again. The caller must hold the lock of the running clients.
+func (p *partition) committedMessages() []storedMessage {
+	all := slices.Clone(p.messages)
+	for _, m := range p.hiddenMessages {
+		if m.acknowledged {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
 // excuseMessages marks the messages that are in the gap of a failover, or that an abandoned gateway may have forwarded.
 func (w *world) excuseMessages() {
 	for _, t := range w.clients.topics {
 		active := storedOn(t.active, t)
 		for _, gap := range w.gaps {
-			for _, m := range t.on[gap.site].partition(gap.partition).messages {
+			for _, m := range t.on[gap.site].partition(gap.partition).committedMessages() {
 				if gap.topic == t.name && gap.site != t.active && m.offset >= gap.from && m.offset < gap.to && m.sent.Before(gap.at) && !active[m.message] {
 					m.stranded = true
 				}
