@@ -615,8 +615,9 @@ func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, healthy bool) {
 
 // checkDeletedRecords checks that the gaps include the records that the active cluster has deleted before they were copied.
 func (w *world) checkDeletedRecords(t *topic, gaps []knownGap) {
-	startedAgain := t.had("lost", "deleted", "rebuilt", "reset", "grown", "created") // at the log start offset
-	if !t.replicated() || t.paused || startedAgain {
+	startedAgain := t.had("lost", "deleted", "emptied", "rebuilt", "reset", "grown", "created") // at the log start offset
+	// Only a fetch finds such a gap. The status reports a pause and an interrupted rebuild instead.
+	if !t.replicated() || t.paused || t.stopped || startedAgain {
 		return
 	}
 	for _, r := range w.records {
