@@ -1,7 +1,6 @@
 package cutover
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -100,11 +99,11 @@ func restoreDeleted(ctx context.Context, env *environment, try *attempt) {
 	ctx, cancel := context.WithTimeout(ctx, env.cfg.ReadTimeout)
 	defer cancel()
 	for _, name := range try.Names() {
-		rebuild := cmp.Or(env.promotions.State().Rebuilds[name], &history.Rebuild{})
-		saved := rebuild.Definition
-		if saved == nil || saved.Partitions == 0 || env.Selection.Permit(name, rebuild.Target) != nil {
+		rebuild := env.promotions.State().Rebuilds[name]
+		if !rebuild.CanCreateTarget() || env.Selection.Permit(name, rebuild.Target) != nil {
 			continue
 		}
+		saved := rebuild.Definition
 		_, err := env.TargetAdmin.CreateTopicWithID(ctx, saved.Spec(rebuild.Target)) // an existing topic is no error
 		if err != nil {
 			try.found.AddTopic(finding.Warns.On(status.TopicSettingsLost), name, fmt.Sprintf("%s: %v", saved, err))

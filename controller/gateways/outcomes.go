@@ -152,8 +152,7 @@ func absentOnTarget(observed *observe.Observation, name string) bool {
 	if !observed.Selects(name) || !logscan.IsMissing(observed.Target.Topics[name].Err) {
 		return false
 	}
-	rebuild := observed.Promotions.Rebuilds[name]
-	return rebuild == nil || rebuild.Definition == nil || rebuild.Definition.Partitions == 0
+	return !observed.Promotions.Rebuilds[name].CanCreateTarget()
 }
 
 // checkPositions checks a consumer. A group member reads its committed offsets when it rejoins, but any other consumer
