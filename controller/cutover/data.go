@@ -37,6 +37,8 @@ type planData struct {
 	WithSource bool `json:"with_source"`
 	// AcceptedGaps is true if a gap was accepted since the previous plan. An early end of the plan does not revert that.
 	AcceptedGaps bool `json:"accepted_gaps,omitempty"`
+	// RemovedGateways lists the unresponsive gateways that the request has removed. An early end does not revert that either.
+	RemovedGateways []string `json:"removed_gateways,omitempty"`
 	// Generation is that of the gateways before the plan moves their clients.
 	Generation int32 `json:"generation,omitempty"`
 	// Topics has an entry for each topic of the plan, by its name on the source.
@@ -80,10 +82,17 @@ func (d planData) Steps() (steps []plan.Step) {
 
 // ifStopped adds the changes at the start of the plan to the text of a step.
 func (d planData) ifStopped(text string) string {
-	if !d.AcceptedGaps {
+	var changes []string
+	if d.AcceptedGaps {
+		changes = append(changes, "the accepted gaps stay accepted")
+	}
+	for _, id := range d.RemovedGateways {
+		changes = append(changes, "gateway "+id+" stays removed, so the next cutover does not wait for it")
+	}
+	if len(changes) == 0 {
 		return text
 	}
-	return "the accepted gaps stay accepted; " + strings.Replace(text, NothingChanged, "nothing else was changed", 1)
+	return strings.Join(changes, "; ") + "; " + strings.Replace(text, NothingChanged, "nothing else was changed", 1)
 }
 
 // Context implements plan.Data.

@@ -248,7 +248,7 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 		return Plan{}, err
 	}
 	planned.Data.AcceptedGaps = d.leader.env.own.snapshot().acceptedGapsSinceLastPlan(planned.Topics)
-	if err := d.removeUnresponsive(ctx); err != nil {
+	if err := d.removeUnresponsive(ctx, &planned.Data); err != nil {
 		return Plan{}, err
 	}
 
@@ -291,8 +291,9 @@ func (d *draft) acceptGaps(ctx context.Context, topics []string) error {
 }
 
 // removeUnresponsive removes the gateways that the operator has declared as stopped. The switch still needs a gateway
-// that becomes unresponsive later.
-func (d *draft) removeUnresponsive(ctx context.Context) error {
+// that becomes unresponsive later. The removal outlasts the plan: a failover that replaces the plan has been checked
+// without these gateways, and must not wait for them.
+func (d *draft) removeUnresponsive(ctx context.Context, data *planData) error {
 	if !d.data.movesClients() || !slices.Contains(d.req.Accept, status.GatewayUnresponsive) {
 		return nil
 	}
@@ -303,6 +304,7 @@ func (d *draft) removeUnresponsive(ctx context.Context) error {
 			return err
 		}
 	}
+	data.RemovedGateways = ids
 	removed := finding.Rule{Code: status.GatewayUnresponsive, Effect: finding.Warns, Resolved: true}
 	d.notes.AddResources(removed, ids, "it was removed, and must not start again with its old `--state`")
 	return nil

@@ -910,6 +910,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 		for _, warning := range p.Warnings {
 			c.warnings[warning.Code] = append(c.warnings[warning.Code], warning.Message)
 		}
+		w.noteRemovedGateways(p.Reason)
 		w.logf("report: %+v", p)
 		finished = append(finished, c)
 	}

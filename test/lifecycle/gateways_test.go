@@ -32,6 +32,8 @@ type gateway struct {
 	links    map[string]simulation.LinkState // to "api" and to the clusters; they outlast a restart
 	// abandoned is true if the operator has accepted that the gateway does not respond. It ends when the mirror has settled.
 	abandoned bool
+	// removed is true if a cutover that ended early has said that the gateway stays removed. It ends with the faults.
+	removed bool
 	// canRestore is true if the gateway still has the directive that was lost with the standby.
 	canRestore bool
 }

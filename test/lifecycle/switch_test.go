@@ -99,6 +99,15 @@ func (w *world) moving() bool {
 	return slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving })
 }
 
+// noteRemovedGateways reads the reason of a cutover that has ended early.
+func (w *world) noteRemovedGateways(reason string) {
+	for _, g := range w.gateways {
+		if strings.Contains(reason, ":"+g.port()+" stays removed") {
+			g.removed = true
+		}
+	}
+}
+
 func (w *world) hasAbandonedGateway() bool {
 	return slices.ContainsFunc(w.gateways, func(g *gateway) bool { return g.abandoned })
 }
@@ -142,7 +151,7 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 		return
 	}
 	for _, g := range w.gateways {
-		g.abandoned = g.abandoned || w.hasAccepted(unresponsiveBlocker) && c.leavesBehind(g)
+		g.abandoned = g.abandoned || g.removed || w.hasAccepted(unresponsiveBlocker) && c.leavesBehind(g)
 	}
 	if c.memberOutcome == "continues" && w.memberSeen && !w.mayWait {
 		w.violate(4, "member-reported-as-unaffected/"+c.kind, t, "the report does not say that the member rejoins its group")
@@ -364,6 +373,7 @@ func (w *world) checkProgress() {
 	w.memberSeen = true
 	for _, g := range w.gateways {
 		g.abandoned = false
+		g.removed = g.removed && len(w.faults) > 0
 	}
 	for _, excuses := range []map[string]time.Time{w.maySkip, w.mayRepeat} {
 		for name := range maps.Keys(excuses) {
