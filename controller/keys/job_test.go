@@ -51,3 +51,24 @@ func TestFailoverDoesNotTrustKeysWhoseResultsAreUnreadable(t *testing.T) {
 	require.Empty(t, verdicts)
 	require.Empty(t, unproven)
 }
+
+// Without the source, only the stored results show that DeleteRecords has removed keys.
+func TestCorruptResultsLeaveAPartitionSuspectUntilItIsCompared(t *testing.T) {
+	t.Parallel()
+	states := newTerm(&Deps{Store: &failingStore{err: offsets.ErrCorrupt}}, nil).partitions
+	require.NoError(t, states.load(t.Context()))
+	p := route.Partition{Topic: "users"}
+	states.policies.set(p.Topic, policy{readAt: time.Now(), tombstoneRetention: time.Hour})
+	checkpoint := offsets.Checkpoint{Partition: p, SourceOffset: 9, Continuity: route.Continuity{BeganMs: 1, Equal: true}}
+	risk := states.withDeletions(p, riskOf(&checkpoint, nil))
+	verdict, _ := states.verdictOf(p, risk)
+	require.NotZero(t, verdict)
+
+	source := sample{end: 9, at: time.Now(), retention: time.Hour}
+	states.update(map[route.Partition]*reading{p: {checkpoint: checkpoint, risk: risk, source: source}})
+	running := states.begin(classOf(9), func() {})
+	require.NotNil(t, running)
+	states.finish(running, difference{}, nil)
+	verdict, _ = states.verdictOf(p, risk)
+	require.Zero(t, verdict)
+}

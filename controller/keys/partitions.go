@@ -23,11 +23,13 @@ type partitionStates struct {
 	mu       sync.Mutex
 	results  map[string]result // nil until load has succeeded
 	loadErr  error             // the latest error of load, while results is nil
+	corrupt  bool              // load has found a corrupt document, so the evidence of earlier leaders is lost
 	unsaved  map[string]result
 	trackers map[route.Partition]*tracker
 }
 
-// load reads the stored results, unless it has done so before. Corrupt results count as absent.
+// load reads the stored results, unless it has done so before. If they are corrupt, each compacted partition is
+// suspect until this leader has compared it, because the lost evidence may have been its only risk.
 func (s *partitionStates) load(ctx context.Context) error {
 	s.mu.Lock()
 	loaded := s.results != nil
@@ -46,6 +48,7 @@ func (s *partitionStates) load(ctx context.Context) error {
 	default:
 		s.results = maps.Collect(maps.All(stored))
 		s.loadErr = nil
+		s.corrupt = err != nil
 	}
 	return s.loadErr
 }
@@ -110,7 +113,7 @@ func (s *partitionStates) withDeletions(p route.Partition, risk keyRisk) keyRisk
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	risk.deletedTo = s.evidenceLocked(p, risk.BeganMs).DeletedTo
-	risk.unreadable = s.loadErr != nil
+	risk.unreadable = s.loadErr != nil || s.corrupt
 	return risk
 }
 

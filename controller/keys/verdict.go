@@ -145,6 +145,8 @@ func (r result) cause(risk keyRisk) string {
 		return "it has a known gap"
 	case risk.deletedTo > r.DeletedTo:
 		return "the source has deleted records that had not expired"
+	case risk.unreadable && r.BeganMs == 0:
+		return "the stored results of key comparisons cannot be read"
 	case !risk.Equal && r.BeganMs == 0:
 		return "mirroring began or resumed on a target that already had records"
 	}
