@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -71,6 +72,9 @@ func (r *round) commitUnsynced(ctx context.Context, plans map[string]*plan) {
 		for target, record := range p.unsynced {
 			if err := failures[SyncRecordGroup(name)][target]; err != nil {
 				r.deps.Log.Debug("failed to commit a sync record; retrying", "group", name, "partition", target, "error", err)
+				if errclass.Of(err) == errclass.Authorization { // a retry does not fix a missing ACL
+					r.syncRecordsDenied = err
+				}
 				continue
 			}
 			p.memory.unsynced[target] = record

@@ -4,8 +4,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func TestGroupThatHadMembersOnTargetIsSyncedAfterRestartWithoutSource(t *testing.T) {
@@ -36,4 +38,20 @@ func TestCommitOnTargetIsKeptAndReportedAfterRestartWithoutSource(t *testing.T) 
 		r.expect(offset, SourceUnavailable)
 		require.Equal(t, offset > 50, r.billing(Request{}).Skips != 0)
 	}
+}
+
+func TestMissingACLForTheSyncRecordOfAnUnsyncedGroupIsReported(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.target.offsets["billing"] = nil
+	r.target.join("orders")
+	r.target.syncRecordErr = kerr.GroupAuthorizationFailed
+	for range 2 {
+		r.expect(route.NoOffset, ActiveOnTarget)
+		require.Contains(t, r.codes(), status.GroupSyncFailed)
+	}
+
+	r.target.syncRecordErr = nil
+	r.expect(route.NoOffset, ActiveOnTarget)
+	require.NotContains(t, r.codes(), status.GroupSyncFailed)
 }
