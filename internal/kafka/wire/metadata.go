@@ -1,9 +1,11 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -208,5 +210,7 @@ func (c *Client) topicMetadata(t *kmsg.MetadataResponseTopic) TopicMetadata {
 			Err:         kerr.ErrorForCode(p.ErrorCode),
 		})
 	}
+	// Brokers list the partitions in the order of a hash map.
+	slices.SortFunc(out.Partitions, func(a, b PartitionMetadata) int { return cmp.Compare(a.Partition, b.Partition) })
 	return out
 }

@@ -98,8 +98,8 @@ type TopicMetadata struct {
 	ID         route.TopicID
 	Internal   bool
 	Err        error
-	Partitions []PartitionMetadata
-	Operations Operations // see Client.MetadataWithOperations
+	Partitions []PartitionMetadata // sorted by partition number
+	Operations Operations          // see Client.MetadataWithOperations
 }
 
 // PartitionMetadata describes a partition. Leader is -1 if there is no leader. LeaderEpoch is -1 if the broker does not
