@@ -239,6 +239,9 @@ func (w *world) replace(s *site) {
 		t.note("replaced", s)
 		t.awaitsNewCopy = true
 		delete(t.unsynced, s)
+		if s == w.sites[1] && w.has("start-time") {
+			w.reapplyStartTime(t)
+		}
 	}
 	w.loseGatewayState()
 }

@@ -150,6 +150,19 @@ func (w *world) omits(s *site, r *record) bool {
 	return s == w.sites[0] && (r.beforeStart || r.large || w.filters(r))
 }
 
+// reapplyStartTime marks the records that precede route.start. A route that has lost its state starts there again, even if
+// a rebuild has copied the earlier records to the previous standby.
+func (w *world) reapplyStartTime(t *topic) {
+	for _, p := range t.on[w.sites[0]].partitions {
+		for _, e := range p.entries {
+			if time.Since(p.timestamps[e.offset]) < historyAge {
+				break
+			}
+			e.beforeStart = true
+		}
+	}
+}
+
 // startedLate reports whether the cluster a has records that precede the start position.
 func (w *world) startedLate(t *topic) bool {
 	return slices.ContainsFunc(t.on[w.sites[0]].partitions, func(p *partition) bool {
