@@ -202,26 +202,34 @@ func (o *Observation) TargetLost(p route.Partition) bool {
 }
 
 // DeletedOnTarget returns the offsets that the source still has, and whose copies lie before the log start offset of the
-// target. The range is empty if there are none. known is false unless both logs were read and fit the checkpoint.
+// target. The range is empty if there are none. known is false if a log was not read, or was replaced.
+//
+// A truncation leaves the earlier entries of the offset map valid, and the partition can stay halted until a failover. A
+// truncated log can therefore show a deletion. It cannot show that there is none, because it may have lost all records.
 func (o *Observation) DeletedOnTarget(p route.Partition) (deleted offsets.Gap, known bool) {
 	checkpoint, started := o.Started(p)
 	to := o.TargetOf(p)
 	source := o.Source.Of(p)
 	target := o.Target.Of(to)
-	fits := checkpoint.Fit(o.Source.StateOf(p), o.Target.StateOf(to)) == offsets.Fit{}
-	known = started && source.Err == nil && target.Err == nil && fits
-	if !known || target.Start <= 0 {
-		return deleted, known
+	fit := checkpoint.Fit(o.Source.StateOf(p), o.Target.StateOf(to))
+	replaced := fit.Source == offsets.LogReplaced || fit.Target == offsets.LogReplaced
+	if !started || source.Err != nil || target.Err != nil || replaced {
+		return deleted, false
+	}
+	intact := fit == offsets.Fit{}
+	if target.Start <= 0 {
+		return deleted, intact
 	}
 
 	copied := checkpoint.CopiedBefore(target.Start)
-	return offsets.Gap{
+	deleted = offsets.Gap{
 		Kind:      offsets.GapDeleted,
 		TopicID:   checkpoint.SourceTopicID,
 		Partition: p.Partition,
 		From:      max(copied.From, source.Start),
-		To:        copied.To,
-	}, true
+		To:        min(copied.To, source.End),
+	}
+	return deleted, intact || deleted.From < deleted.To
 }
 
 // sharesTarget reports whether other source partitions are copied to the same target partition.
