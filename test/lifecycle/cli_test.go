@@ -661,6 +661,7 @@ type cutoverResult struct {
 	disturbed   bool
 	output      string
 	topics      []string // by their names in the model
+	planned     []string // like topics, but from the later dry run if previewed is set
 	blockers    []condition
 	decisions   decisions
 	codes       []string // of the blockers
@@ -763,6 +764,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 			_ = json.Unmarshal(preview().stdout, &p)
 			p.Blockers = append(p.Blockers, expiredBlockers(out, p.Blockers)...)
 		}
+		result.planned = modelNames(p.Topics)
 		result.decisions = p.Decisions
 		result.blockers = p.Blockers
 		result.announced = announcedRanges(out)

@@ -120,7 +120,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	}
 	purged := func(t *topic) bool { return t.had("purged", "deleted", "replaced", "lost") }
 	if result.purged {
-		if !slices.ContainsFunc(w.selected(s), purged) { // compaction removes only what a later record replaces
+		if !slices.ContainsFunc(w.exportedTopics(s, result), purged) { // compaction removes only what a later record replaces
 			w.violate(5, "export-fails-without-deletion/"+kind, s.topic, "%s", result.output)
 		}
 		w.withoutExport, w.accepted = true, append(w.accepted, strandedRecords, onlyCopy, knownGaps)
@@ -138,6 +138,20 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 	}
 	return result
+}
+
+// exportedTopics returns the topics that a failed export may have read. A failback of the whole route can repeat an
+// earlier failback, whose topics now belong to the other direction.
+func (w *world) exportedTopics(s selection, result cutoverResult) []*topic {
+	topics := w.selected(s)
+	for _, t := range w.topics {
+		failedBack := t.route != s.topic.route && t.phase == mirroring && t.generation > 0
+		planUnknown := result.disturbed && len(result.planned) == 0 // a fault has prevented the dry run
+		if s.whole && failedBack && (planUnknown || slices.Contains(result.planned, t.name)) {
+			topics = append(topics, t)
+		}
+	}
+	return topics
 }
 
 // waitsForLostState reports whether a command waits for the opposite direction, whose state is on the unreachable source.
