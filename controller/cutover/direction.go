@@ -46,6 +46,7 @@ type direction interface {
 	// A failback and an undo call these methods, in this order.
 	stop(ctx context.Context, topics []string) error
 	seed(ctx context.Context, seeds []offsets.Checkpoint, inherited map[string][]offsets.Gap, replaced replacedTargets) error
+	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets) error
 	reclaim(ctx context.Context, topics []string, rebuilt map[string]*history.Rebuild) ([]metasync.Change, error)
 	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild) error
 	excludeUnmoved(ctx context.Context, opposite direction) error
@@ -62,7 +63,6 @@ type direction interface {
 		ctx context.Context, target *boundary.Cluster, listed *logscan.Snapshot, parts map[route.Partition]route.Partition,
 	) (map[route.Partition]error, error)
 	topicRecords() offsets.Table[topicconfig.Record]
-	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets) error
 	recordHandler(topic string) (handle func(*batch.Record) (batch.Verdict, error), fingerprint string)
 	findCopies(
 		ctx context.Context, target *boundary.Cluster, rebuild *check.Rebuild,

@@ -260,7 +260,7 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 	for name, topic := range reversal.Topics {
 		inherited[topic.Target] = gaps.Flipped(offsets.WithGaps(both.gapsOf(name, topic.Target), try.deleted[name]...))
 		for _, p := range reversal.Target.Partitions(topic.Target) {
-			if int(p.Partition) >= len(reversal.Promoted[name].Partitions) { // it has no seed, and is copied in full
+			if int(p.Partition) >= len(reversal.Promoted[name].Partitions) { // it is copied in full
 				start := offsets.Checkpoint{Partition: p, SourceOffset: reversal.Target.Of(p).Start}
 				inherited[topic.Target] = gaps.WithoutCopied(inherited[topic.Target], &start)
 			}
@@ -285,7 +285,29 @@ func seedOpposite(ctx context.Context, env *environment, try *attempt) error {
 	if err := try.opposite.stop(ctx, slices.Sorted(maps.Keys(inherited))); err != nil {
 		return err
 	}
-	return try.opposite.seed(ctx, seeds, inherited, replacedTargetsOf(inFull))
+	if err := try.opposite.seed(ctx, seeds, inherited, replacedTargetsOf(inFull)); err != nil {
+		return err
+	}
+	if extra := extraPartitionSeeds(reversal, both.opposite.State); len(extra) > 0 {
+		return try.opposite.storeCheckpoints(ctx, extra, nil)
+	}
+	return nil
+}
+
+// extraPartitionSeeds returns the checkpoints for those partitions of the continuing topics that only one cluster has.
+// They start like new partitions. An interrupted rebuild or a promotion in the opposite direction may have sealed their
+// checkpoints, and only a seed removes a seal.
+func extraPartitionSeeds(reversal *check.Reversal, opposite *history.State) (seeds []offsets.Checkpoint) {
+	continuing := map[route.Partition]bool{}
+	for _, p := range reversal.Partitions {
+		to := reversal.TargetOf(p)
+		continuing[to] = !reversal.Target.Missing(to)
+	}
+	for _, topic := range reversal.Topics {
+		sealed := cmp.Or(opposite.Promoted[topic.Target], &history.Promotion{}).Partitions
+		seeds = append(seeds, fullCopySeeds(reversal.Target, topic.Target, len(sealed))...)
+	}
+	return slices.DeleteFunc(seeds, func(seed offsets.Checkpoint) bool { return continuing[seed.Partition] })
 }
 
 // neitherDirection is step.IfStopped for a step that starts mirroring. An operator can cancel such a step when it is

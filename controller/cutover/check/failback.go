@@ -49,8 +49,9 @@ func (r *Reversal) SeedOf(p route.Partition) (seed offsets.Checkpoint, exists bo
 	return seed, r.Target.Of(to).Err == nil
 }
 
-// firstCompletePartition returns the number from which all partitions on the target have no seed and still start at
-// offset 0. The opposite direction treats them as added partitions, so a deletion before their start becomes a known gap.
+// firstCompletePartition returns the number from which all partitions on the target have no cutover offsets and still
+// start at offset 0. The opposite direction treats them as added partitions, so a deletion before their start becomes a
+// known gap.
 func (r *Reversal) firstCompletePartition(name string) int32 {
 	record := r.Promoted[name]
 	last := route.Partition{Topic: record.Target, Partition: int32(len(r.Target.Topics[record.Target].Partitions)) - 1}
