@@ -164,6 +164,9 @@ func (w *world) checkFailoverVerdict(read *forecast, result cutoverResult) {
 	waiting := slices.DeleteFunc(slices.Clone(read.dryRun.Warnings), func(c condition) bool { return c.Effect == "warns" })
 	obstacles := without(codesOf(slices.Concat(read.dryRun.Blockers, waiting)), sourceReachable)
 	differing := disagreement(read.route.blockers, obstacles)
+	if !slices.ContainsFunc(w.selected(read.selection), (*topic).replicated) && bothFindNoTopic(read.route.blockers, obstacles) {
+		differing = ""
+	}
 	switch {
 	case differing != "" || read.route.possible != (len(obstacles) == 0):
 		w.violate(12, "status-differs/"+differing, read.topic, "the status has the blockers %v, and the dry run has %v: %s",
@@ -171,6 +174,16 @@ func (w *world) checkFailoverVerdict(read *forecast, result cutoverResult) {
 	case !read.route.possible && result.done:
 		w.violate(12, "impossible-but-done", read.topic, "the status had %v: %s", read.route.limits, result.output)
 	}
+}
+
+// bothFindNoTopic reports whether the status and the dry run both say only that a direction has no topic to fail over. The
+// status names the outcome of that direction. The command also reads the opposite direction, and says where the topics are.
+func bothFindNoTopic(ofStatus, ofDryRun []string) bool {
+	only := func(codes []string, allowed ...string) bool {
+		return len(codes) > 0 && len(without(codes, allowed...)) == 0
+	}
+	return only(ofStatus, "nothing_mirrored", "failed_back", "failed_over", "retired") &&
+		only(ofDryRun, "nothing_mirrored", "active_cluster_unknown", "not_mirrored_back")
 }
 
 // mayEndWithoutStandby reports whether nothing may be left to fail over when the faults end.
