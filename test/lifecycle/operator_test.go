@@ -576,6 +576,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
 		t.stopped = false
+		t.noteFirstCopy(c)
 	}
 	t.onlyByPattern = t.onlyByPattern && t.phase != mirroring && !slices.Contains(c.topics, t.name)
 	w.noteLateWrite(t, c)
@@ -585,6 +586,19 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	explained := c.kind == undo || t.had("stranded") || t.undrained && t.transactional
 	t.shifted = t.shifted || explained && c.warnsOf("offsets_differ", t)
 	t.removed = t.removed || c.warnsOf("topic_on_both_clusters", t) // the route leaves it out
+}
+
+// noteFirstCopy handles a failback that copies a topic in full, because only the active cluster has it. The mirror must then
+// also copy the records that an earlier cutover has stranded there.
+func (t *topic) noteFirstCopy(c *cutover) {
+	if !c.warnsOf("topic_created_on_target", t) {
+		return
+	}
+	for _, p := range t.on[t.active].partitions {
+		for _, e := range p.entries {
+			e.inGap = false
+		}
+	}
 }
 
 // noteLateWrite handles a cutover that turns the active cluster directly into a standby. A write after the last read of

@@ -580,8 +580,8 @@ func (w *world) checkGaps(status status) {
 		for _, t := range w.topics {
 			if known && t.route == route && t.phase != retired && !t.moving && !t.removed && !t.had("replaced") {
 				t.inexact = t.inexact || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Inexact && modelName(g.Topic) == t.name })
-				w.checkGapsOn(t, t.active, gaps, status.healthy)
-				w.checkGapsOn(t, t.active.other, gaps, status.healthy)
+				w.checkGapsOn(t, t.active, gaps, status)
+				w.checkGapsOn(t, t.active.other, gaps, status)
 				w.checkDeletedRecords(t, gaps)
 				w.checkForeignGaps(t, gaps)
 			}
@@ -589,17 +589,20 @@ func (w *world) checkGaps(status status) {
 	}
 }
 
-func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, healthy bool) {
+func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, status status) {
+	route := status.routes[t.route]
+	awaitsCopy := t.phase == promoted || route.lag != 0 && slices.Contains(codesOf(route.conditions), "route_paused")
 	for i, p := range t.on[s].partitions {
 		for _, e := range w.lacking(t, s, i) {
 			// A route watches only the topics of its target that a cutover has given back to it.
-			returned := t.generation > 0 && healthy && t.on[t.active].exists() && !t.had("created-standby", "created-old")
+			returned := t.generation > 0 && status.healthy && t.on[t.active].exists() && !t.had("created-standby", "created-old")
 			// Only the next checkpoint shows the foreign records that a mirrored record follows.
 			followed := slices.ContainsFunc(p.entries, func(later entry) bool { return later.copied && later.offset > e.offset })
 			returned = returned && (!followed || !w.has("slow-commits"))
 			missedCutover := s != t.active && e.generation == t.generation && (t.phase == promoted || returned)
-			// A failback copies the records that follow the last mirrored record of the promoted cluster.
-			pending := s == t.active && t.phase == promoted && !followed
+			// A failback copies the records that follow the last mirrored record of the promoted cluster. While the route
+			// is paused, they are part of the lag.
+			pending := s == t.active && awaitsCopy && !followed
 			if leftBehind := e.inGap && e.generation < t.generation && !pending || missedCutover; leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
 				w.violate(1, "gap-not-listed", t, "only %s has %v of partition %d, and the gaps are %+v", s.name, e, i, gaps)
 			}
