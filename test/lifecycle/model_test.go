@@ -55,6 +55,7 @@ type record struct {
 	stray      bool // it was produced to the standby
 	purged     bool // an application or retention has deleted it on a cluster
 	inGap      bool // the mirror has reported that it does not copy the record, or the operator has skipped it
+	beforeTail bool // it was in a gap before the latest promotion, and precedes the cutover offset
 	saved      bool // the operator has accepted its gap, and has exported it or does not need it
 	copied     bool // both clusters have had it
 	copyLost   bool // the standby has lost a copy of it

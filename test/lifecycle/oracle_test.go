@@ -282,6 +282,9 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 	}
 	for i := range from.partitions {
 		gap, listed := c.gaps[partitionID{t.name, i}]
+		for _, e := range from.partition(i).entries {
+			e.beforeTail = e.inGap && e.offset < gap.from
+		}
 		for _, e := range w.lacking(t, t.active, i) {
 			// The report cannot include a write or a loss that happens during the command.
 			late := !e.at.Before(c.started) || c.changed && t.had("lost", "deleted", "replaced")
@@ -515,7 +518,7 @@ func (w *world) checkExport(t *topic, exported exportedRecords, rebuilds bool) {
 			recent := e.generation == t.generation || e.generation == t.generation-1 && !e.stray
 			// Of the gaps that the operator has exported and accepted, only the stranded tail is exported again.
 			passedByReset := e.skipped || e.copyLost && t.had("reset")
-			saved := e.saved && (t.phase != promoted || passedByReset)
+			saved := e.saved && (t.phase != promoted || e.beforeTail || passedByReset)
 			optional := onlyOpenGaps && (t.acceptedGaps || e.generation == t.generation)
 			if !exported.has(e.id) && !e.copied && recent && !saved && !optional {
 				w.violate(4, "export-incomplete", t, "the export lacks %v of partition %d, which only %s has", e, i, old.name)
