@@ -33,6 +33,13 @@ func (c *Comparison) differences(reported []Condition, sourceReadAt, now time.Ti
 // unreported returns a condition for the blockers whose codes no other condition has. It does not use their codes,
 // because a blocker of a failover alone does not make a route unhealthy.
 func (c *Comparison) unreported(reported []Condition) []Condition {
+	// The status omits the consequences of a cause. A cause that allows a failover, such as an outage of the source,
+	// must not hide a blocker.
+	limits := slices.DeleteFunc(ofWholeRoute(reported), func(cause Condition) bool {
+		return cause.Code.Entry().Failover != ReadyWithLimits
+	})
+	reported = withoutConsequences(reported, limits)
+
 	var reasons []string
 	for _, blocker := range c.Blockers.Conditions {
 		if !Has(reported, blocker.Code) {

@@ -293,6 +293,20 @@ func TestAFailoverIsPossibleDuringALongSourceOutage(t *testing.T) {
 	}
 }
 
+func TestASourceOutageDoesNotMakeARouteWithoutTopicsReady(t *testing.T) {
+	t.Parallel()
+	f := goodFacts()
+	f.Expected = nil
+	f.Comparison.Blockers.Conditions = []Condition{NothingMirrored.OfRoute("")}
+	if r := Evaluate(f, now).Route; r.Failover != NotReady || Has(r.Conditions, FailoverBlocked) {
+		t.Errorf("before the outage: %+v", r)
+	}
+	f.Source.Conditions = []Condition{SourceUnreachable.OfRoute("").From(now)}
+	if r := Evaluate(f, now).Route; r.Failover != NotReady || r.FailoverPossible || !Has(r.Conditions, FailoverBlocked) {
+		t.Errorf("during the outage: %+v", r)
+	}
+}
+
 func TestAHaltedPartitionBlocksOnlyItsTopic(t *testing.T) {
 	t.Parallel()
 	f := goodFacts()
