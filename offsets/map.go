@@ -125,11 +125,13 @@ type Translation struct {
 // ReasonApproximate is the Reason of a result that can be improved by reading the two logs.
 const ReasonApproximate = "the offset map has no exact entry for this offset"
 
+// ReasonRecopy is the Reason of a result that stays at a first copy until the worker has finished the second copy.
+const ReasonRecopy = "records are being copied again after a reset or a producer epoch bump"
+
 const (
 	reasonNotStarted = "no records of the partition have been mirrored yet"
 	reasonNegative   = "the offset is negative"
 	reasonAhead      = "the offset is ahead of the mirrored position"
-	reasonRecopy     = "records are being copied again after a reset or a producer epoch bump"
 )
 
 // Translate returns the target offset for a consumer whose committed source offset is given. The offset may be in a
@@ -139,7 +141,7 @@ func (c Checkpoint) Translate(source route.Offset) Translation {
 	again, encoded := c.CurrentMap().split()
 	t := c.lookup(encoded, source)
 	if int64(source) < again.until && int64(t.Offset) > again.floor {
-		return Translation{route.Offset(again.floor), Earlier, reasonRecopy}
+		return Translation{route.Offset(again.floor), Earlier, ReasonRecopy}
 	}
 	if t.Precision == Clamped && source <= c.SourceOffset { // the checkpoint has no target offset
 		return Translation{t.Offset, Earlier, ReasonApproximate}

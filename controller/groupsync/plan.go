@@ -268,7 +268,11 @@ func (p *plan) explain(end *outcome, effect Effect, inexact string) (Result, Cau
 func (p *plan) causeOf(sources []route.Partition, stopsAtGap, improves bool) Cause {
 	lags := slices.ContainsFunc(sources, func(source route.Partition) bool {
 		log, _ := p.source.log(source)
-		return p.partition(source).checkpoint.SourceOffset < max(log.End, p.memory.commits[source].offset)
+		partition := p.partition(source)
+		committed := p.memory.commits[source].offset
+		// A second copy that has reached the log end offset ends only when the worker has confirmed that offset.
+		recopying := partition.lookUp(max(0, committed)).Reason == offsets.ReasonRecopy
+		return recopying || partition.checkpoint.SourceOffset < max(log.End, committed)
 	})
 	switch {
 	case stopsAtGap:

@@ -72,6 +72,19 @@ func TestCoarseTranslationIsTemporaryUntilTheLogsWereRead(t *testing.T) {
 	})
 }
 
+// A promote failed instead of waiting if its drain had copied the first batch after a producer epoch bump.
+func TestRepeatsAreTemporaryUntilTheWorkerHasFinishedASecondCopy(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.mirrored(0, 900, 0, 100)
+	r.source.commit("billing", orders(0), 1000)
+	r.extend(func(b *offsets.MapBuilder) { b.ExpectCopies(90, 5) })
+	r.expectRisk(status.GroupRepeatsRecords, CauseLag)
+
+	r.extend(func(b *offsets.MapBuilder) { b.LimitCopies(1000) })
+	r.expect(100, Exact)
+}
+
 func TestGroupThatCannotRepeatAnythingIsExact(t *testing.T) {
 	t.Parallel()
 	abandoned := newRig(t)
