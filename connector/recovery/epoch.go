@@ -4,7 +4,11 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
+	"time"
 
+	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -63,6 +67,50 @@ func (d *decision) overrideEpoch(ctx context.Context) error {
 		return err
 	}
 	return d.storeEpoch(ctx)
+}
+
+// storeResetEpoch is overrideEpoch for a reset. If markers will fill the skipped offsets, the first one fences the
+// earlier epochs. The lane's markers have another producer ID, so the broker would append a late batch after them.
+//
+// The fence has an unused epoch between the old and the new one. It therefore has no effect on the new epoch's sequence
+// numbers, and the lane counts it like any other marker.
+func (d *decision) storeResetEpoch(ctx context.Context) error {
+	if err := d.chooseEpoch(ctx); err != nil {
+		return err
+	}
+	fills := d.cfg.PreserveOffsets && d.pair.CanKeepOffsets(d.source) && d.next.TargetOffset < d.next.SourceOffset
+	mayWrite := slices.ContainsFunc(d.at.Owners.List(), func(o offsets.Owner) bool { return o.ProducerID == d.next.ProducerID })
+	hasSpareEpoch := d.next.Idempotent() && d.next.ProducerEpoch < math.MaxInt16-1
+	if !fills || !mayWrite || !hasSpareEpoch {
+		return d.storeEpoch(ctx)
+	}
+
+	fence := wire.Marker{Partition: d.target, ProducerID: d.next.ProducerID, ProducerEpoch: d.next.ProducerEpoch}
+	d.next.ProducerEpoch++
+	if err := d.storeEpoch(ctx); err != nil {
+		return err
+	}
+	if d.next.Padding.Active() { // the padding needs all offsets for its fillers
+		return nil
+	}
+	if err := d.writeFence(ctx, fence); err != nil { // a marker is never repeated, and never halts a partition (ADR 40)
+		d.deps.Log.Warn("failed to fence the producer epoch from before a reset; the target may still append its batches",
+			"topic", d.source.Topic, "partition", d.source.Partition, "error", err)
+	}
+	return nil
+}
+
+// fenceTimeout limits how long the fence of a reset delays the start of a partition.
+const fenceTimeout = 5 * time.Second
+
+func (d *decision) writeFence(ctx context.Context, fence wire.Marker) error {
+	leader, err := topics.Leader(d.pair.Target, d.target)
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
+	defer cancel()
+	return wrap("target", d.deps.Target.WriteMarkers(ctx, leader, []wire.Marker{fence})[d.target])
 }
 
 // chooseEpoch sets a producer ID and epoch in d.next that the target partition has not seen.

@@ -300,5 +300,5 @@ func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
 	if err := d.discardSourceWithoutID(discardReason); err != nil {
 		return err
 	}
-	return d.overrideEpoch(ctx)
+	return d.storeResetEpoch(ctx)
 }
