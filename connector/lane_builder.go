@@ -38,6 +38,7 @@ func (b *laneBuilder) plan(pair *topics.Pair, target topics.Snapshot, part *part
 		Shared:         pair.SharesTarget(part.source),
 		Records:        pair.Mapping.Records,
 		IDExpiration:   pair.IDExpiration,
+		FetchResumed:   b.fetchers.Resumed,
 		Codecs:         b.cfg.TargetCodecs,
 		On:             b.cfg.On,
 		KeepAppendTime: target.KeepsTimestamps(),

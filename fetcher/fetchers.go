@@ -37,6 +37,8 @@ type Fetchers struct {
 	wg      sync.WaitGroup // all goroutines that Run starts
 	running atomic.Int64   // number of fetchers, over all brokers
 
+	responses responseTimes
+
 	mu      sync.RWMutex
 	members map[route.Partition]*member
 }
@@ -122,6 +124,15 @@ func (f *Fetchers) wake(m *member) {
 		return
 	}
 	f.router.post(routerMessage{kind: routeWoken, m: m})
+}
+
+// Resumed returns the end of the latest period of several seconds without any Fetch response, or the zero time. The result
+// changes before a lane gets the first batches after that period. Resumed never blocks.
+func (f *Fetchers) Resumed() time.Time {
+	if at := f.responses.resumed.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
 }
 
 // RetryStatus returns the retriable error that currently prevents a partition from being fetched, or nil. Such errors

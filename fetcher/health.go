@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,28 @@ func (e *UnreachableError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the cause.
 func (e *UnreachableError) Unwrap() error { return e.Err }
+
+// interruptionAfter is how long all Fetch responses must be overdue before fetching counts as interrupted.
+const interruptionAfter = 3 * time.Second
+
+// responseTimes detects the periods in which no broker has responded to a Fetch request.
+type responseTimes struct {
+	mu      sync.Mutex
+	last    time.Time
+	resumed atomic.Pointer[time.Time]
+}
+
+// add records a response. interval is the longest normal time between two responses.
+func (r *responseTimes) add(now time.Time, interval time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// The monotonic clock stops while the host is suspended, so the wall clock counts too.
+	silence := max(now.Sub(r.last), now.Round(0).Sub(r.last.Round(0)))
+	if !r.last.IsZero() && silence > interval+interruptionAfter {
+		r.resumed.Store(new(now))
+	}
+	r.last = now
+}
 
 // health tracks the connection failures of each fetch loop. The nil key holds the failure of Metadata requests, which
 // can go to any broker.

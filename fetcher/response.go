@@ -21,6 +21,7 @@ func (l *loop) handleResponse(ctx context.Context, resp *kmsg.FetchResponse, buf
 	l.succeeded()
 	l.session.advance(resp.SessionID)
 	now := time.Now()
+	l.f.responses.add(now, l.f.coldWait()+l.f.cfg.Linger)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		name := t.Topic

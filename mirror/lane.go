@@ -29,6 +29,9 @@ type Plan struct {
 	// RecheckAfter is the idle time after which the lane checks that the target has not lost records, before it sends
 	// the next batch. 0 = never.
 	RecheckAfter time.Duration
+	// FetchResumed returns the end of the latest interruption of all fetches. A lane that was idle then checks the target
+	// before it sends the next batch. The function must not block, and may be nil.
+	FetchResumed func() time.Time
 	// SourceMarks returns the data that is stored in the checkpoint to detect later that the source topic was
 	// recreated. It must not block. If it is nil, the checkpoint keeps its current SourceMarks.
 	SourceMarks func() route.LogMarks

@@ -117,6 +117,33 @@ func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {
 	r.ok(3)
 }
 
+func TestWorkerThatWasFrozenDoesNotWriteToARebuiltTopic(t *testing.T) {
+	t.Parallel()
+	var resumed time.Time
+	at := firstAt(0)
+	at.TargetTopicID = route.TopicID{1}
+	r := newRig(t, at, Plan{FetchResumed: func() time.Time { return resumed }})
+	r.confirmFirst()
+
+	r.after(20 * time.Second) // an idle period alone needs no query
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
+	r.take(2, 2)
+	r.ok(2)
+
+	r.after(20 * time.Second)
+	resumed = r.clock
+	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
+	r.respond(lastSequence(2))
+	r.take(3, 3)
+	r.ok(3)
+
+	r.after(20 * time.Second)
+	resumed = r.clock
+	r.feed(5, batchSpec{base: 4, numbers: []int{4}})
+	r.respond(offsets.QueryResult{TopicID: route.TopicID{2}, First: -1, Timestamp: -1, End: 5})
+	require.Nil(t, r.lane.Take())
+}
+
 func TestOneOutOfOrderSequenceBeforeALongPauseStartsNoEpoch(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, afterTwoRecords(), Plan{})

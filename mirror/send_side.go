@@ -67,6 +67,7 @@ func newSendSide(mem *laneMemory, stream *Stream, plan *Plan, at *offsets.Checkp
 		CreateTime:          plan.KeepAppendTime,
 		IDExpiration:        plan.IDExpiration,
 		RecheckAfter:        plan.RecheckAfter,
+		FetchResumed:        plan.FetchResumed,
 		HoldFor:             stream.cfg.HoldFor,
 		RetryInterval:       stream.cfg.RetryInterval,
 		DataLossGracePeriod: stream.cfg.DataLossGracePeriod,

@@ -45,6 +45,8 @@ type Config struct {
 	IDExpiration time.Duration
 	// RecheckAfter is the idle time after which the target is queried before the next batch; 0 = never.
 	RecheckAfter time.Duration
+	// FetchResumed is described in mirror.Plan. It may be nil.
+	FetchResumed func() time.Time
 	// HoldFor, RetryInterval, DataLossGracePeriod and LateWriteWindow are described in mirror.Config.
 	HoldFor, RetryInterval, DataLossGracePeriod, LateWriteWindow time.Duration
 	// Jitter returns a random duration below its argument. It is the only source of randomness.

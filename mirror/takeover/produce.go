@@ -111,10 +111,27 @@ func (m *Machine) CheckBeforeSend(now time.Time, timestamp int64, fetched time.T
 		// Measure the idle time only until the batch was fetched, and ignore the batch's time in the queue. A batch
 		// therefore causes at most one check of the target, however long it waits in the queue.
 		m.Restart(now)
+	case !incomplete && fetched.After(m.contact) && m.wasCutOff():
+		// A cutover may have fenced this worker in the meantime, and a rebuild may have deleted the fence with the topic.
+		// The query compares the topic ID.
+		m.Restart(now)
 	default:
 		return true
 	}
 	return false
+}
+
+// cutOffAfter is shorter than the time that a cutover needs to fence a worker and to rebuild a topic.
+const cutOffAfter = 3 * time.Second
+
+// wasCutOff reports whether there was a period without responses from either cluster since the last response from the
+// target. The worker may have been frozen or disconnected then.
+func (m *Machine) wasCutOff() bool {
+	if m.cfg.FetchResumed == nil {
+		return false
+	}
+	resumed := m.cfg.FetchResumed()
+	return resumed.After(m.contact) && elapsed(resumed, m.contact) > cutOffAfter
 }
 
 // MayExpire reports whether the target may expire the producer ID at any moment. The argument is the timestamp of the
