@@ -19,13 +19,14 @@ import (
 type model struct {
 	topics         []*topic
 	records        map[string]*record
-	secondRecords  []string        // the IDs of the records in the secondSource
-	cutovers       map[string]bool // the IDs of the finished cutovers that the model includes
-	accepted       []string        // the blockers of the latest cutover that the operator has accepted
-	givenUp        []uniqueRange   // the records that a dry run has listed under the codes that the latest command accepts
-	abandoned      []uniqueRange   // the exact stranded gaps that the operator has seen listed, and has accepted for good
-	settled        bool            // nothing has changed and nothing has failed for settleTime
-	aclsSynced     bool            // the mirror has settled since the last change of an ACL or a topic, and since the last cutover
+	secondRecords  []string         // the IDs of the records in the secondSource
+	cutovers       map[string]bool  // the IDs of the finished cutovers that the model includes
+	accepted       []string         // the blockers of the latest cutover that the operator has accepted
+	givenUp        []uniqueRange    // the records that a dry run has listed under the codes that the latest command accepts
+	abandoned      []uniqueRange    // the exact stranded gaps that the operator has seen listed, and has accepted for good
+	unlistedGaps   []func(knownGap) // see eachGapToAccept
+	settled        bool             // nothing has changed and nothing has failed for settleTime
+	aclsSynced     bool             // the mirror has settled since the last change of an ACL or a topic, and since the last cutover
 	pending        pendingCutover
 	repeatable     *repeatable // nil unless the latest cutover command would now be a repetition
 	lastRefusal    string      // the output of the latest command that has failed

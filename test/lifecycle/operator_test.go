@@ -303,6 +303,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	if mayRebuild(kind) && len(accept) > 0 && (kind != failback || slices.Contains(accept, topicRebuilt)) {
 		w.review(kind, s, accept)
 	}
+	w.unlistedGaps = nil
 	if promotes(kind) && slices.Contains(accept, knownGaps) { // like `gaps accept` without an export
 		for _, t := range w.selected(s) {
 			w.skipExport(t)
@@ -352,6 +353,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	<-finished
 	w.logf("%s", result.output)
+	w.learnAcceptedGaps()
 	if len(result.refusedWith) > 0 {
 		w.abandoned = w.abandoned[:abandonedBefore]
 	}
@@ -652,11 +654,36 @@ func (w *world) acceptGaps(s selection) {
 
 // skipExport counts the records of the accepted gaps as saved, so a later failback need not export them.
 func (w *world) skipExport(t *topic) {
-	gaps, _ := w.listGaps(t.route)
-	for s, r := range t.on {
-		for _, p := range r.partitions {
-			for _, e := range p.entries {
-				e.saved = e.saved || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) })
+	w.eachGapToAccept(t.route, func(g knownGap) {
+		for s, r := range t.on {
+			for _, e := range r.partition(g.Partition).entries {
+				e.saved = e.saved || g.has(t, s, e)
+			}
+		}
+	})
+}
+
+// eachGapToAccept calls note for each gap of a direction. Without a leader, the gaps cannot be listed, but a cutover
+// command retries and accepts them. learnAcceptedGaps then calls note.
+func (w *world) eachGapToAccept(route string, note func(knownGap)) {
+	gaps, known := w.listGaps(route)
+	if !known {
+		w.unlistedGaps = append(w.unlistedGaps, note)
+	}
+	for _, g := range gaps {
+		note(g)
+	}
+}
+
+// learnAcceptedGaps notes the gaps that the latest cutover command has accepted, if they could not be listed before it.
+func (w *world) learnAcceptedGaps() {
+	for _, note := range w.unlistedGaps {
+		for _, route := range []string{forward, backward} { // the other direction may have inherited the gaps
+			gaps, _ := w.listGaps(route)
+			for _, g := range gaps {
+				if !g.Accepted.Before(w.pending.started.Truncate(time.Second)) {
+					note(g)
+				}
 			}
 		}
 	}
@@ -689,13 +716,12 @@ func (w *world) abandonStranded(s selection, codes ...string) {
 	if !slices.Contains(codes, strandedRecords) && !slices.Contains(codes, knownGaps) {
 		return
 	}
-	gaps, _ := w.listGaps(s.route)
-	for _, g := range gaps {
+	w.eachGapToAccept(s.route, func(g knownGap) {
 		selected := slices.Contains(w.selected(s), w.topicNamed(modelName(g.Topic)))
 		if selected && slices.Contains(codes, g.Code) && (g.Kind == "stranded" || g.Kind == "foreign") && !g.Inexact {
 			w.abandoned = append(w.abandoned, uniqueRange{g.Topic, strandedRecords, g.TopicID, g.Partition, g.From, g.To})
 		}
-	}
+	})
 }
 
 // shortenAbandoned removes the offsets that a cluster has lost. The operator has not accepted their next records.
