@@ -123,7 +123,7 @@ func (d *regrowthDetector) checkSkipped(
 		for i, p := range chunk {
 			err := unread[p]
 			if replaced := elections[p].Replaced; replaced.From < replaced.To {
-				err = store(map[string][]offsets.Gap{p.Topic: parts[i].ReplacedGaps(replaced)})
+				err = store(map[string][]offsets.Gap{p.Topic: parts[i].ReplacedGaps(elections[p])})
 			}
 			if err != nil {
 				failed[p] = err
@@ -257,7 +257,7 @@ func (r *electionRound) examine(ctx context.Context, target *boundary.Cluster, o
 			continue
 		}
 		if lost {
-			r.found[p.Topic] = append(r.found[p.Topic], parts[i].ReplacedGaps(replaced)...)
+			r.found[p.Topic] = append(r.found[p.Topic], parts[i].ReplacedGaps(elections[p])...)
 		}
 		state.add(epochs[state.target], elections[p])
 	}

@@ -264,10 +264,10 @@ func (w *world) checkCompared(status status) {
 
 // learnLosses notes the records that the standby has lost, and that the mirror lists as skipped. A worker halts after such
 // a loss. If it is killed before it has stored that, the next worker continues after the loss, and reports a gap. If
-// another producer has filled the lost offsets, the worker continues too, and the leader reports the gap.
+// another producer or a marker has filled the lost offsets, the worker continues too, and the leader reports the gap.
 func (w *world) learnLosses() {
 	for _, t := range w.topics {
-		mayContinue := w.crashed || t.had("written-standby")
+		mayContinue := w.crashed || t.had("written-standby", "marker-standby")
 		if !mayContinue || !t.had("lost-newest-standby") || len(w.unmirrored(t)) == 0 {
 			continue
 		}

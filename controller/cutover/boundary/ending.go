@@ -305,7 +305,7 @@ func withLastRecord(
 		}
 	}
 
-	log.Skipped = func(marker batch.Batch) { ending.replacedIn = replacedBeforeStart(c, marker) }
+	log.Skipped = func(marker batch.Batch) { ending.replacedIn = markerReplacedIn(c, marker, filled) }
 	err = log.Each(ctx, ending.End-1, ending.End, func(b batch.Batch) (bool, error) {
 		// If the target has lost only markers, it has accepted the next batches at offsets before the checkpoint.
 		after := recordsAfter(c, b)

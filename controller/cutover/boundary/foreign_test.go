@@ -81,7 +81,7 @@ func TestReplacedCopyIsFoundWithoutItsProducerID(t *testing.T) {
 		c.TargetOffset = 2
 		part := CutPartition{Checkpoint: c.WithMap(&built), Target: p}
 		for epochStart, want := range map[route.Offset]route.Range{0: {To: 1}, 1: {}} {
-			replaced, err := part.replacedFrom(t.Context(), source.Cluster, logs, epochStart)
+			replaced, _, err := part.replacedFrom(t.Context(), source.Cluster, logs, epochStart)
 			require.NoError(t, err)
 			require.Equal(t, want, replaced, name)
 		}

@@ -40,6 +40,21 @@ func replacedBeforeStart(c *offsets.Checkpoint, b batch.Batch) int32 {
 	return 0
 }
 
+// markerReplacedIn is like replacedIn, for a transaction marker. If holes are filled, the offset map counts markers as
+// records, so a marker at the offset of a copy proves nothing.
+func markerReplacedIn(c *offsets.Checkpoint, marker batch.Batch, filled bool) int32 {
+	if filled || isOwnMarker(c, marker) {
+		return replacedBeforeStart(c, marker)
+	}
+	return replacedIn(c, marker)
+}
+
+// isOwnMarker reports whether a marker fills a hole for the checkpoint's producer ID, or fences that ID.
+func isOwnMarker(c *offsets.Checkpoint, marker batch.Batch) bool {
+	id := marker.ProducerID()
+	return c.Idempotent() && (id == c.ProducerID || id == offsets.MarkerID(c.ProducerID))
+}
+
 // SetProducerStarts completes seeds. The leader epochs in listed may be stale, so an epoch counts as unknown unless the
 // partition leader confirms that it reaches the seed.
 func (c *Cluster) SetProducerStarts(
@@ -108,6 +123,8 @@ type Election struct {
 	Start route.Offset
 	// Replaced holds the target offsets that were lost and filled again. It is empty after a clean election.
 	Replaced route.Range
+	// Foreign is the part of Replaced that has records of other producers. The rest has transaction markers.
+	Foreign route.Range
 	// Pending is true if the checkpoint has not passed the start of the epoch. A later checkpoint can still show a loss.
 	Pending bool
 }
@@ -137,7 +154,7 @@ func (c *Cluster) ExamineElections(
 			election.Start = previous.End
 			election.Pending = previous.End >= part.Checkpoint.TargetOffset
 			if read, found := earlier[part.Checkpoint.Partition]; !found || read.Start != election.Start {
-				election.Replaced, err = part.replacedFrom(ctx, source, logs, election.Start)
+				election.Replaced, election.Foreign, err = part.replacedFrom(ctx, source, logs, election.Start)
 			}
 		}
 		if err != nil && !expectedDenial(err, part.Checkpoint.Idempotent()) {
@@ -147,24 +164,46 @@ func (c *Cluster) ExamineElections(
 	})
 }
 
-// replacedFrom returns the replaced offsets at the start of a leader epoch. It finds nothing if the worker has written to
-// the lost offsets first, because the worker then notices the loss.
+// replacedFrom returns Election.Replaced and Election.Foreign for the start of a leader epoch. It finds nothing if the
+// worker has written to the lost offsets first, because the worker then notices the loss.
 func (p *CutPartition) replacedFrom(
 	ctx context.Context, source *Cluster, logs *logscan.Set, epochStart route.Offset,
-) (replaced route.Range, err error) {
+) (replaced, foreign route.Range, err error) {
 	checkpoint := &p.Checkpoint
 	log, err := logs.Log(p.Target, false)
 	if err != nil || checkpoint.TargetTopicID.Differs(log.TopicID) {
-		return replaced, err
+		return replaced, foreign, err
 	}
-	if replaced, err = p.replacedByHeaders(ctx, log, epochStart); err != nil {
-		return replaced, err
+
+	// A transaction coordinator can write a marker long after the producers have left the cluster.
+	var markers route.Range
+	log.Skipped = func(marker batch.Batch) {
+		pair, found := checkpoint.NextCopy(marker.BaseOffset())
+		if found && pair.Target == marker.BaseOffset() && !isOwnMarker(checkpoint, marker) {
+			markers = spanning(markers, route.Range{From: pair.Target, To: pair.Target + 1})
+		}
+	}
+	if foreign, err = p.replacedByHeaders(ctx, log, epochStart); err != nil {
+		return foreign, foreign, err
 	}
 	earlier, err := p.replacedByContent(ctx, source, log, epochStart)
-	if earlier.To > 0 {
-		replaced = route.Range{From: earlier.From, To: max(earlier.To, replaced.To)}
+	foreign = spanning(foreign, earlier)
+	if err != nil || spanning(foreign, markers) == foreign {
+		return foreign, foreign, err
 	}
-	return replaced, err
+	replaced, err = p.replacedByMarkers(ctx, source, log, markers)
+	return spanning(foreign, replaced), foreign, err
+}
+
+// spanning returns the shortest range that includes two ranges. It ignores an empty range.
+func spanning(a, b route.Range) route.Range {
+	switch {
+	case b.From >= b.To:
+		return a
+	case a.From >= a.To:
+		return b
+	}
+	return route.Range{From: min(a.From, b.From), To: max(a.To, b.To)}
 }
 
 // replacedByHeaders finds the batches that contradict the checkpoint. After a clean election, it reads at most one batch.
@@ -192,9 +231,9 @@ func (p *CutPartition) replacedByHeaders(
 }
 
 // ReplacedGaps returns the gaps on both clusters for Election.Replaced.
-func (p *CutPartition) ReplacedGaps(replaced route.Range) []offsets.Gap {
+func (p *CutPartition) ReplacedGaps(election Election) []offsets.Gap {
 	checkpoint := &p.Checkpoint
-	originals := checkpoint.OriginalsOf(replaced)
+	originals := checkpoint.OriginalsOf(election.Replaced)
 	gaps := []offsets.Gap{{
 		Kind:      offsets.GapSkipped,
 		TopicID:   checkpoint.SourceTopicID,
@@ -203,7 +242,7 @@ func (p *CutPartition) ReplacedGaps(replaced route.Range) []offsets.Gap {
 		To:        originals.To,
 		Inexact:   true,
 	}}
-	if !p.Exclusive() {
+	if !p.Exclusive() || election.Foreign.To == 0 {
 		return gaps
 	}
 	return append(gaps, offsets.Gap{
@@ -211,8 +250,8 @@ func (p *CutPartition) ReplacedGaps(replaced route.Range) []offsets.Gap {
 		OnTarget:  true,
 		TopicID:   checkpoint.TargetTopicID,
 		Partition: p.Target.Partition,
-		From:      replaced.From,
-		To:        replaced.To,
+		From:      election.Foreign.From,
+		To:        election.Foreign.To,
 		Inexact:   true,
 	})
 }

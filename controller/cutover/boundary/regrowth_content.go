@@ -75,6 +75,45 @@ func (p *CutPartition) compareCopies(
 		return 0, err
 	}
 
+	err = p.eachOriginal(ctx, source, originals, func(r *batch.Record) {
+		if copied, found := copies[r.Offset]; found && copied.Digest != keyAndValue(r) {
+			differsUntil = copied.Offset + 1
+		}
+	})
+	return differsUntil, err
+}
+
+// replacedByMarkers returns the part of a target range in which transaction markers have the offsets of copies. Only the
+// source shows that, because the offset map also counts the markers that fill a hole as records.
+func (p *CutPartition) replacedByMarkers(
+	ctx context.Context, source *Cluster, log logscan.Log, within route.Range,
+) (replaced route.Range, err error) {
+	for from := within.From; from < within.To && err == nil; from += comparedOffsets {
+		markers := map[route.Offset]route.Offset{} // target offsets by source offset
+		var originals route.Range
+		log.Skipped = func(marker batch.Batch) {
+			if pair, found := p.Checkpoint.NextCopy(marker.BaseOffset()); found && pair.Target == marker.BaseOffset() {
+				markers[pair.Source] = pair.Target
+				originals = spanning(originals, route.Range{From: pair.Source, To: pair.Source + 1})
+			}
+		}
+		err = log.Each(ctx, from, min(within.To, from+comparedOffsets), func(batch.Batch) (bool, error) { return true, nil })
+		if err != nil || len(markers) == 0 {
+			continue
+		}
+		err = p.eachOriginal(ctx, source, originals, func(r *batch.Record) {
+			if offset, found := markers[r.Offset]; found {
+				replaced = spanning(replaced, route.Range{From: offset, To: offset + 1})
+			}
+		})
+	}
+	return replaced, err
+}
+
+// eachOriginal visits the mirrored records in a range of the source, unless the source topic was recreated.
+func (p *CutPartition) eachOriginal(
+	ctx context.Context, source *Cluster, originals route.Range, visit func(*batch.Record),
+) error {
 	opened, err := logscan.Open(ctx, source.Client, p.Checkpoint.Partition, source.ReadCommitted)
 	if err == nil && !p.Checkpoint.SourceTopicID.Differs(opened.TopicID) {
 		mirrored := &logscan.Source{Log: opened}
@@ -82,16 +121,14 @@ func (p *CutPartition) compareCopies(
 			mirrored.Records = source.Records(p.Checkpoint.Partition.Topic)
 		}
 		_, err = mirrored.EachRecord(ctx, originals.From, originals.To, func(r *batch.Record) bool {
-			if copied, found := copies[r.Offset]; found && copied.Digest != keyAndValue(r) {
-				differsUntil = copied.Offset + 1
-			}
+			visit(r)
 			return true
 		})
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read the originals on %s: %w", source.Name, err)
+		return fmt.Errorf("read the originals on %s: %w", source.Name, err)
 	}
-	return differsUntil, nil
+	return nil
 }
 
 // keyAndValue returns a digest without the headers, because the route may have added other headers to an old copy.
