@@ -39,7 +39,13 @@ func (w *world) readForecast(kind string, s selection, accept []string) *forecas
 	read.dryRun = w.dryRun(kind, s, accept)
 	w.logf("the dry run has the blockers %v and the warnings %v", codesOf(read.dryRun.Blockers), codesOf(read.dryRun.Warnings))
 	// The dry run syncs the groups and reads the inventory, which can end a limit.
-	mayHaveEnded := func(c condition) bool { return c.Failover == readyWithLimits && read.omits(c) }
+	// It can also end the risk of a group. If a topic has a foreign gap, only a listing of the gaps or a promote finds
+	// further foreign records, and group sync counts them as copies until its next round.
+	written := slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.had("written") })
+	mayHaveEnded := func(c condition) bool {
+		countsCopies := c.Code == "group_skips_records" || c.Code == "group_repeats_records"
+		return (c.Failover == readyWithLimits || written && countsCopies) && read.omits(c)
+	}
 	if read.route != nil && (len(w.faults) > 0 || slices.ContainsFunc(read.route.conditions, mayHaveEnded)) {
 		read.route.conditions = withoutEnded(read.route.conditions, w.status().routes[s.route])
 	}
