@@ -91,6 +91,9 @@ func (l *Lineage) record(ctx context.Context, inherited []cutover.Promotion) err
 			others := slices.DeleteFunc(lineage.Promoted(stored[target]), func(p lineage.Promotion) bool {
 				return p.Topic == own.Topic && p.From(source)
 			})
+			if all[i].FailedBack { // a worker's delayed commit can have undone DeleteHops
+				stored[target] = ""
+			}
 			stored[target] = lineage.WithPromoted(stored[target], append(others, own))
 			changed[target] = stored[target]
 		}
@@ -119,6 +122,11 @@ func (l *Lineage) End(ctx context.Context, topics map[string]int32) error {
 
 // DeleteHops deletes everything but the promotions from the lineage records of the target topics.
 func (l *Lineage) DeleteHops(ctx context.Context, targets []string) error {
+	// Only a recorded promotion keeps a worker from adding its entry again, and a cutover continues if Record fails.
+	if err := ignoreDenial(l.Record(ctx)); err != nil {
+		return fmt.Errorf("add the promotions to the route's lineage records on the target: %w", err)
+	}
+
 	err := ignoreDenial(l.change(ctx, func(stored map[string]string) map[string]string {
 		changed := map[string]string{}
 		for _, target := range targets {

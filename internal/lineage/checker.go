@@ -209,7 +209,8 @@ func (c *Checker) runStep(ctx context.Context, step Step) {
 	c.deps.Wake()
 }
 
-// due returns the topics whose loop check is waiting for the given phase to run.
+// due returns the topics whose loop check is waiting for the given phase to run. It omits the topics that have left
+// this worker during the first phase, because a failback may have deleted their lineage records since.
 func (c *Checker) due(step Step) (Identity, map[string]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -218,6 +219,10 @@ func (c *Checker) due(step Step) (Identity, map[string]string) {
 		if check.requested >= step && check.done == step-1 {
 			topics[topic] = check.target
 		}
+	}
+	if step == StepDeclare && len(topics) > 0 {
+		assigned := c.deps.Assigned()
+		maps.DeleteFunc(topics, func(topic, _ string) bool { return !assigned[topic] })
 	}
 	return c.ends, topics
 }

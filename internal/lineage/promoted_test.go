@@ -22,6 +22,20 @@ func TestWorkerKeepsThePromotionsOfARecord(t *testing.T) {
 	require.Empty(t, WithPromoted(w.record("all", nil), nil))
 }
 
+func TestDelayedLoopCheckDoesNotHaltTheOppositeDirection(t *testing.T) {
+	all := clusters{}
+	forward := all.mirror("a", "b", "orders", "clicks")
+	checker := NewChecker(CheckerConfig{}, CheckerDeps{Assigned: func() map[string]bool { return map[string]bool{"clicks": true} }})
+	checker.Request(StepDeclare, forward.ends, forward.topics)
+	checker.finish(StepAdmit, forward.topics, forward.Admit(t.Context(), forward.ends, forward.topics))
+
+	_, topics := checker.due(StepDeclare)
+	require.Empty(t, forward.Declare(t.Context(), topics))
+
+	require.Contains(t, all["b"].records[Group(forward.cfg.Route)], "clicks")
+	require.Empty(t, all.mirror("b", "a", "orders").start(t.Context()))
+}
+
 func TestPromotionFitsIntoAFullRecord(t *testing.T) {
 	hop := Hop{Route: "r", Cluster: "a", Topic: "orders", Selection: &Selection{Include: []string{strings.Repeat("x", MaxBytes-150)}}}
 	full, _ := Format([]Hop{hop}, MaxBytes)
