@@ -20,7 +20,7 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 		conditions = append(conditions, status.CutoverInProgress.OfRoute(running.ID).From(running.Started))
 	}
 	conditions = slices.Concat(conditions, gapConditions(current, own, assigned), env.inspector.Conditions())
-	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.State), rebuildConditions(both))
+	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.State), rebuildConditions(both, assigned))
 	conditions = append(conditions, env.consumers.conditions(own)...)
 
 	onSource, onTarget := unmirroredConditions(env)

@@ -194,7 +194,7 @@ func measureTails(ctx context.Context, env *environment, try *attempt) (err erro
 // report. The report keeps the stranded tails that a rebuild has deleted.
 func checkReversal(ctx context.Context, env *environment, try *attempt) error {
 	measured := try.measured
-	inFull := topicsForRebuilder(try)
+	inFull := topicsForRebuilder(try.data)
 	reversal, found := check.Reversible(measured, env.own.snapshot().mirrored, inFull)
 	for _, name := range try.undelayed().Names() {
 		switch {
@@ -353,7 +353,7 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 	both := env.directions()
 	maps.DeleteFunc(counts, func(target string, _ int32) bool { return both.promotedBack(target, try.Plan.Started) })
 	rebuilt := map[string]*history.Rebuild{}
-	for name := range topicsForRebuilder(try) {
+	for name := range topicsForRebuilder(try.data) {
 		if target := try.data.Topics[name].Target; counts[target] > 0 {
 			rebuilt[target] = progressOf(listed, target, name)
 		}

@@ -93,10 +93,10 @@ func decideFromClusters(ctx context.Context, env *environment, try *attempt) (de
 // topicsForRebuilder returns the topics that a failback passes to the rebuilder. With --rebuild, they include the topics
 // that the source keeps, because the opposite direction may mirror them already, and must stop before it gets new checkpoints.
 // The rebuilder cannot delete those (check.RebuiltTopic.MayDelete).
-func topicsForRebuilder(try *attempt) map[string]bool {
-	topics := try.data.RebuiltTopics()
-	if try.data.Rebuild {
-		for _, decision := range try.data.Decisions {
+func topicsForRebuilder(data *planData) map[string]bool {
+	topics := data.RebuiltTopics()
+	if data.Rebuild {
+		for _, decision := range data.Decisions {
 			topics[decision.Topic] = true
 		}
 	}
@@ -105,7 +105,7 @@ func topicsForRebuilder(try *attempt) map[string]bool {
 
 // rebuilderOfPromoted returns the rebuilder for the topics that a failback rebuilds, and that are not delayed.
 func rebuilderOfPromoted(env *environment, try *attempt) *rebuilder {
-	included := topicsForRebuilder(try)
+	included := topicsForRebuilder(try.data)
 	topics := try.undelayed().Topics
 	maps.DeleteFunc(topics, func(name string, _ observe.Topic) bool { return !included[name] })
 	described := copiedToSource(env.directions(), try.observed, topics)
@@ -221,7 +221,7 @@ func recordForeignOnSource(
 }
 
 func previewDeletion(ctx context.Context, env *environment, try *attempt) error {
-	if len(topicsForRebuilder(try)) > 0 {
+	if len(topicsForRebuilder(try.data)) > 0 {
 		rebuilderOfPromoted(env, try).preview(ctx)
 	}
 	return nil
@@ -230,7 +230,7 @@ func previewDeletion(ctx context.Context, env *environment, try *attempt) error 
 // replacePromoted deletes the topics to rebuild on the source, and creates them again. The other topics advance first, so
 // that a long comparison does not leave them without a second copy.
 func replacePromoted(ctx context.Context, env *environment, try *attempt) (err error) {
-	decided := topicsForRebuilder(try)
+	decided := topicsForRebuilder(try.data)
 	names := slices.DeleteFunc(try.Names(), func(name string) bool { return !decided[name] })
 	if len(names) < len(try.Names()) {
 		postpone(try, names)

@@ -75,12 +75,18 @@ func (w rebuildWatcher) abandon(ctx context.Context, name string) (bool, error) 
 	return true, nil
 }
 
-// rebuildConditions returns a condition for each topic that is being rebuilt.
-func rebuildConditions(both directions) (all []status.Condition) {
+// rebuildConditions returns a condition for each topic that is being rebuilt. assigned must be sorted.
+func rebuildConditions(both directions, assigned []string) (all []status.Condition) {
 	own := both.own
 	for _, record := range both.failingBack() {
 		if record.Rebuilding() && own.excluded(record.Target) { // a repeated failback has stopped the topic here
 			all = append(all, status.RebuildIncomplete.Of(status.ScopeTopic, record.Target, ""))
+		}
+	}
+	for _, name := range handedOverAfterRebuild(both) {
+		_, started := slices.BinarySearch(assigned, name)
+		if !started && own.Rebuilds[name] == nil && own.Promoted[name] == nil {
+			all = append(all, status.RebuildIncomplete.Of(status.ScopeTopic, name, ""))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(own.Rebuilds)) {
@@ -91,6 +97,24 @@ func rebuildConditions(both directions) (all []status.Condition) {
 		}
 	}
 	return all
+}
+
+// handedOverAfterRebuild returns the rebuilt topics that a running failback has given to this direction. Until this
+// direction has resumed them, only the plan shows the rebuild.
+func handedOverAfterRebuild(both directions) (topics []string) {
+	if both.opposite == nil {
+		return nil
+	}
+	for _, running := range both.opposite.plans.Running() {
+		for name := range topicsForRebuilder(&running.Data) {
+			record := both.opposite.Promoted[name]
+			if record != nil && record.Failback == running.ID && running.Active(name) {
+				topics = append(topics, record.Target)
+			}
+		}
+	}
+	slices.Sort(topics)
+	return topics
 }
 
 // restoreDeleted creates the target topics that a rebuild had deleted when a failover canceled it. The applications would
