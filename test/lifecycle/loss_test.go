@@ -24,6 +24,8 @@ type possessions struct {
 	compactedIDs map[[16]byte]bool // the topics that were compacted when they were last read
 	// removedOn is the cluster from which the scenario itself has removed records since the last read, or nil.
 	removedOn *site
+	// storedDefinitions has the definitions that an unfinished rebuild may have stored, oldest first.
+	storedDefinitions map[*site][]storedDefinition
 }
 
 func newPossessions() possessions {
@@ -34,6 +36,8 @@ func newPossessions() possessions {
 		deletions:    map[copyID]deletion{},
 		erased:       map[copyID]bool{},
 		compactedIDs: map[[16]byte]bool{},
+
+		storedDefinitions: map[*site][]storedDefinition{},
 	}
 }
 
@@ -65,6 +69,7 @@ type storedCopy struct {
 type definition struct {
 	partitions, replicas int
 	configs              map[string]string // the topic-level configs; nil if the mirror has created the topic
+	id                   [16]byte          // the topic ID at the last read
 
 	// beforeRace is the definition of the topic racedID before a step within a rebuild. It is kept beyond the raceWindow
 	// only if that topic was deleted by then.
@@ -104,7 +109,61 @@ func (d *definition) dropLateChanges(now *replica) {
 			d.configs[key] = earlier
 		}
 	}
+	maps.DeleteFunc(d.configs, func(_, value string) bool { return value == "" })
 	d.beforeRace = nil
+}
+
+// storedDefinition is a copy of a definition at the time of a rebuild.
+type storedDefinition struct {
+	definition
+
+	origin *definition
+}
+
+// replaces reports whether the next rebuild uses d instead of the present definition. A topic that the scenario has
+// recreated without configs cannot be distinguished from one that a broker has created automatically (ADR 43).
+func (d storedDefinition) replaces(present *definition) bool {
+	return d.origin != present && present.configs != nil && len(present.configs) == 0
+}
+
+func (d storedDefinition) matches(now *replica) bool {
+	for key, value := range d.configs {
+		if now.topicConfigs[key] != value {
+			return false
+		}
+	}
+	return now.replicas == d.replicas && now.partitionCount >= d.partitions
+}
+
+// noteStoredDefinition notes that a rebuild may have stored the present definition.
+func (t *topic) noteStoredDefinition(s *site) {
+	own := t.definitions[s]
+	if own == nil || slices.ContainsFunc(t.storedDefinitions[s], func(d storedDefinition) bool { return d.replaces(own) }) {
+		return
+	}
+	copied := definition{partitions: own.partitions, replicas: own.replicas, configs: maps.Clone(own.configs)}
+	t.storedDefinitions[s] = append(t.storedDefinitions[s], storedDefinition{definition: copied, origin: own})
+}
+
+// followRebuiltDefinition updates the definition of a topic that Causeway has deleted since the last read.
+func (t *topic) followRebuiltDefinition(s *site) {
+	own := t.definitions[s]
+	now := t.on[s]
+	if own == nil || own.id == [16]byte{} || own.id == now.id {
+		return
+	}
+
+	if now.exists() {
+		own.dropLateChanges(now)
+		for _, stored := range slices.Backward(t.storedDefinitions[s]) {
+			if stored.replaces(own) && stored.matches(now) {
+				*own = stored.definition
+				break
+			}
+		}
+		delete(t.storedDefinitions, s)
+	}
+	t.noteStoredDefinition(s)
 }
 
 type setting struct{ key, value string }
@@ -306,6 +365,7 @@ func (h holding) isUniqueIn(t *topic, listed uniqueRange) bool {
 
 // checkDefinition checks that a topic has kept its settings on a cluster, also if Causeway has deleted it in between.
 func (w *world) checkDefinition(t *topic, s *site) {
+	t.followRebuiltDefinition(s)
 	now := t.on[s]
 	if !now.exists() {
 		return
@@ -317,7 +377,7 @@ func (w *world) checkDefinition(t *topic, s *site) {
 	t.compactedIDs[now.id] = now.hasPolicy("compact")
 
 	own := t.definitions[s]
-	own.dropLateChanges(now)
+	own.id = now.id
 	inUse := s == t.active && !t.moving && !w.racing
 	if now.partitionCount < own.partitions || now.partitionCount > own.partitions && (inUse || w.has("modulo")) {
 		w.violate(10, "partitions-changed", t, "%s had %d partitions, and has %d", s.name, own.partitions, now.partitionCount)

@@ -504,6 +504,9 @@ func (w *world) learnCutovers() {
 				if before := t.beforeMove; before != nil && before[t.active.other].id != t.on[t.active.other].id {
 					t.note("emptied", t.active.other)
 				}
+				if mayRebuild(c.kind) {
+					t.noteStoredDefinition(t.active.other)
+				}
 				// The command has not printed the notice if it was interrupted, or has lost its server.
 				announced := c.stopped && t.phase == mirroring && c.kind != failback
 				if announced || c.afterDelete { // the topic may not be mirrored until the rebuild is repeated
@@ -578,6 +581,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
 		t.stopped = false
+		clear(t.storedDefinitions)
 		t.noteFirstCopy(c)
 	}
 	t.onlyByPattern = t.onlyByPattern && t.phase != mirroring && !slices.Contains(c.topics, t.name)
