@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { launch } from "./launch.mjs";
+import { extendRequestTimeouts, launch } from "./launch.mjs";
 import { problem, routeList, topologies } from "./routes.mjs";
 
 const { DEMO, ROUTES, CLUSTER, HEALTHY, UNHEALTHY, STANDBY, LEADERLESS, WORKER, MANY, PRIVATE, PROXY, CAUSEWAY_PICTURES } = process.env;
@@ -28,6 +28,7 @@ function check(name, site, ...rest) {
 async function runCheck(name, site, hash, run, { viewport = desktop, colorScheme = "light" } = {}) {
   if (!only.test(name)) return;
   const context = await browser.newContext({ viewport, colorScheme, reducedMotion: "reduce" });
+  await extendRequestTimeouts(context);
   const page = await context.newPage();
   page.setDefaultTimeout(timeoutMs);
   const errors = [];
@@ -131,6 +132,15 @@ check("protected reads prompt for the token", PRIVATE, "topics", async (page) =>
   await press(page, "Sign in");
   await see(page, "topic-0001");
   assert.ok(!(await page.content()).includes("s3cret"));
+});
+
+check("the token prompt keeps its input while the server is unreachable", PRIVATE, "topics", async (page) => {
+  await page.getByLabel("Token").fill("s3cret");
+  await page.route("**/api/v1/**", (r) => r.abort());
+  await see(page, "cannot reach the server");
+  await page.unroute("**/api/v1/**");
+  await see(page, "Enter an API token");
+  assert.equal(await page.getByLabel("Token").inputValue(), "s3cret");
 });
 
 // Enters the token and submits the dialog. Later writes from the same page reuse the token.

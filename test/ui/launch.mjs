@@ -10,3 +10,11 @@ export const launch = () =>
     executablePath: process.env.CHROMIUM,
     args: [...(process.getuid() === 0 ? ["--no-sandbox"] : []), "--disable-gpu"], // the sandbox does not work as root
   });
+
+// Lets the requests of a page or context take as long as a test waits. The UI hides its views when a request times out,
+// which would happen between two steps of a check on an overloaded machine.
+export const extendRequestTimeouts = (target) =>
+  target.addInitScript(() => {
+    const timeout = AbortSignal.timeout.bind(AbortSignal);
+    AbortSignal.timeout = () => timeout(120_000);
+  });

@@ -56,6 +56,10 @@ function Page(): JSX.Element {
   const info = view === "" && all.length !== 1 ? undefined : all.find((r) => r.key === route);
   const status = (info ?? all[0])?.status;
   const denied = routes.error?.status === 401 ? routes.error : undefined;
+  // The prompt stays until a request succeeds. Otherwise one failed request would discard a token that is being typed.
+  const needsToken = useRef(false);
+  if (denied) needsToken.current = true;
+  if (routes.data) needsToken.current = false;
   const title = loc.path[1] ?? views.find(([path]) => path === view)?.[1] ?? "Not found";
   const heading = useRef<HTMLHeadingElement>(null);
   const first = useRef(true);
@@ -105,8 +109,8 @@ function Page(): JSX.Element {
         </h1>
         {view === "runbook" ? (
           <Runbook entry={loc.query.get("entry") ?? ""} />
-        ) : denied ? (
-          <Login rejected={denied.sentToken} />
+        ) : needsToken.current ? (
+          <Login rejected={denied?.sentToken ?? false} />
         ) : (
           // Without a verdict, the views are out of date. They are hidden and not removed, so that a form keeps its input.
           <div hidden={!routes.data}>
