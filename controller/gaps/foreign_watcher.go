@@ -127,6 +127,9 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 
 	// The progress has only completed searches, so it is stored even if another search has failed.
 	saveErr := w.saveProgress(ctx, observed)
+	if w.sharedSearchNeedsCommit(observed) {
+		w.deps.Observer.CommitCheckpoints(ctx)
+	}
 	return errors.Join(err, saveErr)
 }
 

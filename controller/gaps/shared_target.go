@@ -65,6 +65,27 @@ func (w *ForeignWatcher) searchShared(
 	return failed
 }
 
+// sharedSearchNeedsCommit reports whether a sibling has copies that its stored checkpoint does not count. The search ends
+// before those copies, so a later foreign record would otherwise stay unknown for a whole worker.commit_interval.
+func (w *ForeignWatcher) sharedSearchNeedsCommit(observed *observe.Observation) bool {
+	observed = w.deps.Observer.WithLastStatus(observed)
+	targets := map[string]bool{}
+	for _, p := range observed.Partitions {
+		part := observed.Cut(p)
+		uncounted := observed.Reported(p).TargetEnd > part.Checkpoint.TargetOffset
+		if part.Shared && !part.Checkpoint.TwoWay() && uncounted {
+			targets[part.Target.Topic] = true
+		}
+	}
+
+	for target := range targets {
+		if !w.expectsOthers(target, w.sourcesOf(target)) {
+			return true
+		}
+	}
+	return false
+}
+
 // sourcesOf returns the topics that the route is copying to a target topic.
 func (w *ForeignWatcher) sourcesOf(target string) map[string]observe.Topic {
 	mirrored, _ := w.deps.Observer.LastTopics()

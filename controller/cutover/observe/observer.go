@@ -172,9 +172,7 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 	clusters := Clusters(verdict.Route.Unreachable != "source")
 	observed, err := o.Logs(ctx, topics, clusters)
 	if err == nil && differsPastCheckpoint(observed, verdict) {
-		limited, cancel := context.WithTimeout(ctx, o.timeout)
-		defer cancel()
-		o.deps.Mirror.CommitCheckpoints(limited)
+		o.CommitCheckpoints(ctx)
 		observed, err = o.Logs(ctx, topics, clusters)
 	}
 	if err != nil {
@@ -184,6 +182,13 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 		observed.Fillers = previous.Fillers
 	}
 	return observed.WithStatus(verdict, start), nil
+}
+
+// CommitCheckpoints makes the workers store their checkpoints now. It ignores the workers that do not respond in time.
+func (o *Observer) CommitCheckpoints(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	o.deps.Mirror.CommitCheckpoints(ctx)
 }
 
 // differsPastCheckpoint reports whether the target has deleted copies that no stored offset map has yet, or has other
