@@ -80,7 +80,7 @@ gateway:
     log_format: json
     # A client certificate in upstream_config requires tls.clientCertificates, or allow_anonymous_clients: true here.
     # With target_upstream, the gateway follows a route and moves its clients at each cutover (docs/guides/client-switch.md).
-    # Unless you set api, it gets the URL, the token and the CA of this release's API.
+    # Unless you set api, it gets the URL and the CA of this release's API, and the first gateway token in auth.tokens.
     # target_upstream: ["kafka-b:9092"]
   storage: {size: 1Gi, className: ""} # only with target_upstream: the volume on which each pod stores the active cluster
   port: 9092
@@ -125,7 +125,7 @@ auth:
   secret: ""
   key: token
   protectReads: false # true also requires a token for reads and metrics
-  # Named tokens for people and tools (docs/guides/api-access.md). The role is viewer or operator.
+  # Named tokens for people, tools and gateways (docs/guides/api-access.md). The role is viewer, operator or gateway.
   tokens: []
   #  - {name: on-call, role: operator, secret: causeway-on-call, key: token}
 

@@ -53,7 +53,7 @@ func (s *Service) withOwner(ctx context.Context, do func(*Direction) error) erro
 }
 
 // ReportGateway registers a gateway if necessary, and returns its directive. It is a long poll.
-func (s *Service) ReportGateway(ctx context.Context, report *clientswitch.Report) (*clientswitch.Directive, error) {
+func (s *Service) ReportGateway(ctx context.Context, _ string, report *clientswitch.Report) (*clientswitch.Directive, error) {
 	var directive *clientswitch.Directive
 	err := s.withOwner(ctx, func(owner *Direction) error {
 		if err := owner.register(ctx, report); err != nil {

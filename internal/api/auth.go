@@ -20,8 +20,12 @@ type Role string
 const (
 	Viewer   Role = "viewer"
 	Operator Role = "operator"
+	Gateway  Role = "gateway" // can send reports, and is otherwise like a caller without a token
 	noRole   Role = "none"
 )
+
+// includes reports whether a role allows everything that another role allows.
+func (r Role) includes(other Role) bool { return r == other || r == Operator || other == noRole }
 
 // Token is a named bearer token.
 type Token struct {
@@ -47,14 +51,16 @@ const (
 type access int
 
 const (
-	// accessOperator needs the operator role. Every write has it. It is the zero value, so an omission opens nothing.
+	// accessOperator needs the operator role. Every command has it. It is the zero value, so an omission opens nothing.
 	accessOperator access = iota
 	// accessProfile is accessOperator with server.pprof, because a profile costs CPU time. Otherwise it is accessRead,
 	// and the response says that profiling is disabled.
 	accessProfile
-	// accessViewer needs any token.
+	// accessGateway needs the gateway role or the operator role.
+	accessGateway
+	// accessViewer needs the viewer role or the operator role.
 	accessViewer
-	// accessRead needs a token only with server.auth.protect_reads.
+	// accessRead is accessViewer with server.auth.protect_reads. Otherwise it needs no token.
 	accessRead
 	// accessPublic needs no token.
 	accessPublic
@@ -126,6 +132,8 @@ func (g *guard) lowestRole(needed access) Role {
 		return noRole
 	case needed == accessOperator, needed == accessProfile && g.cfg.Pprof:
 		return Operator
+	case needed == accessGateway:
+		return Gateway
 	case needed == accessViewer, g.cfg.ProtectReads:
 		return Viewer
 	}
@@ -141,7 +149,7 @@ func (g *guard) allows(ex *exchange) bool {
 
 	required := g.lowestRole(ex.op.access)
 	write := isWrite(r.Method)
-	if caller.Role != noRole && isDryRun(r, ex.op) { // the body of an unauthenticated request is never read
+	if caller.Role.includes(Viewer) && isDryRun(r, ex.op) { // the body is never read for other callers
 		required = Viewer
 		write = false
 	}
@@ -151,7 +159,7 @@ func (g *guard) allows(ex *exchange) bool {
 		writeError(ex.response, http.StatusForbidden, "cross_origin", "cross-origin write requests are not allowed")
 	case write && g.cfg.ReadOnly && !ex.op.ignoresReadOnly:
 		writeError(ex.response, http.StatusForbidden, "read_only", "the API is read-only because server.read_only is set")
-	case required == noRole, caller.Role == required, caller.Role == Operator:
+	case caller.Role.includes(required):
 		if caller.Role == noRole || len(g.tokens) == 0 { // other credentials must not be forwarded to the leader
 			r.Header.Del("Authorization")
 		}
@@ -180,7 +188,7 @@ func isDryRun(r *http.Request, op *operation) bool {
 
 // mayRead reports whether the response to a health probe may include details, such as topic names and broker addresses.
 func (g *guard) mayRead(ex *exchange) bool {
-	return !ex.foreignHost && (ex.caller.Role != noRole || !g.cfg.ProtectReads)
+	return !ex.foreignHost && ex.caller.Role.includes(g.lowestRole(accessRead))
 }
 
 func rejectUnauthenticated(w http.ResponseWriter, r *http.Request) {

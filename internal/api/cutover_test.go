@@ -49,7 +49,7 @@ func (f fakeCutovers) Start(context.Context, cutover.Request) (cutover.Plan, err
 
 func (fakeCutovers) OwnsGateways() bool { return true }
 
-func (f fakeCutovers) ReportGateway(context.Context, *clientswitch.Report) (*clientswitch.Directive, error) {
+func (f fakeCutovers) ReportGateway(context.Context, string, *clientswitch.Report) (*clientswitch.Directive, error) {
 	return &clientswitch.Directive{}, f.err
 }
 

@@ -30,7 +30,7 @@ func gatewayOperations() []operation {
 		{
 			pattern:   "POST /api/v1/gateway-reports",
 			scope:     scopeAdmin,
-			access:    accessOperator,
+			access:    accessGateway,
 			selection: selectGatewayOwner,
 			audit:     auditPeriodic,
 			pool:      poolWaits,
@@ -45,7 +45,8 @@ func gatewayOperations() []operation {
 // Gateways keeps the registrations of the gateways that follow a route.
 type Gateways interface {
 	OwnsGateways() bool
-	ReportGateway(ctx context.Context, report *clientswitch.Report) (*clientswitch.Directive, error)
+	// ReportGateway is a long poll. actor is the name of the sender's token.
+	ReportGateway(ctx context.Context, actor string, report *clientswitch.Report) (*clientswitch.Directive, error)
 	Gateways(ctx context.Context) ([]clientswitch.Gateway, error)
 	RemoveGateway(ctx context.Context, id string) error
 }
@@ -56,10 +57,13 @@ type GatewayList struct {
 }
 
 // gatewayRegistry serves the gateways of a route.
-type gatewayRegistry struct{ gateways Gateways }
+type gatewayRegistry struct {
+	gateways Gateways
+	actor    string
+}
 
 func newGatewayRegistry(ex *exchange) gatewayRegistry {
-	return gatewayRegistry{gateways: ex.route.deps.Gateways}
+	return gatewayRegistry{gateways: ex.route.deps.Gateways, actor: ex.caller.Name}
 }
 
 func (h gatewayRegistry) list(ctx context.Context, _ none) (GatewayList, error) {
@@ -72,5 +76,5 @@ func (h gatewayRegistry) remove(ctx context.Context, id string) error {
 }
 
 func (h gatewayRegistry) report(ctx context.Context, report clientswitch.Report) (*clientswitch.Directive, error) {
-	return h.gateways.ReportGateway(ctx, &report)
+	return h.gateways.ReportGateway(ctx, h.actor, &report)
 }

@@ -33,8 +33,8 @@ info:
     A request from one process to another names its recipient in the header `Causeway-Session`. Any other process returns 421 `misdirected`, and
     changes nothing. Clients omit that header.
 
-    If the server has tokens, `x-access` says what an operation needs. `public` needs no token. `read` needs a token only with
-    `server.auth.protect_reads`. `viewer` needs any token, and `operator` needs a token with that role. A request without the necessary token returns 401,
+    If the server has tokens, `x-access` says what an operation needs. `public` needs no token. `read` needs the viewer role only with
+    `server.auth.protect_reads`. `viewer`, `gateway` and `operator` need that role or the operator role. A request without the necessary token returns 401,
     and one whose token lacks the role returns 403 `forbidden`. A dry run needs only the viewer role.
 
     A request whose `Host` header is not allowed (`server.allowed_hosts`) returns 403 `host_not_allowed`. A controller that cannot verify
@@ -1038,7 +1038,7 @@ paths:
       summary: Register a gateway, and wait up to one second for a new directive. Only causeway gateway sends this request.
       tags: [write]
       x-roles: [controller]
-      x-access: operator
+      x-access: gateway
       security: [{token: []}]
       requestBody:
         required: true
@@ -1253,7 +1253,7 @@ components:
         name: {type: string, description: 'The name of the token: deployment for server.auth.token_file, and anonymous without a valid token.'}
         role:
           type: string
-          enum: [none, viewer, operator]
+          enum: [none, viewer, operator, gateway]
           description: Without a valid token, the role is none. If the server has no tokens, every caller is an operator.
     LogLevel:
       type: object

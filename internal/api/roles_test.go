@@ -19,11 +19,12 @@ import (
 
 const cutoversPath = "/api/v1/cutovers"
 
-// withNamedTokens configures the tokens that sendAs calls own, viewer and operator.
+// withNamedTokens configures the tokens that sendAs calls own, viewer, operator and gateway.
 func withNamedTokens(t *testing.T) func(*Config, *fakeMirror) {
 	t.Helper()
 	own := tokenFile(t, "own-s3cret")
 	named := []Token{{"dashboard", Viewer, tokenFile(t, "viewer-s3cret")}, {"on-call", Operator, tokenFile(t, "operator-s3cret")}}
+	named = append(named, Token{"edge", Gateway, tokenFile(t, "gateway-s3cret")})
 	return func(c *Config, _ *fakeMirror) {
 		c.TokenFile = own
 		c.Tokens = named
@@ -60,7 +61,11 @@ func TestEveryOperationNeedsItsDocumentedRoleAndNamesItsActor(t *testing.T) {
 	tokens := withNamedTokens(t)
 	for _, protected := range []bool{false, true} {
 		rejections := map[any]map[string]int{
-			"public": {}, "read": {}, "viewer": {"": 401, "wrong": 401}, "operator": {"": 401, "wrong": 401, "viewer": 403},
+			"public":   {},
+			"read":     {},
+			"viewer":   {"": 401, "wrong": 401, "gateway": 403},
+			"gateway":  {"": 401, "wrong": 401, "viewer": 403},
+			"operator": {"": 401, "wrong": 401, "viewer": 403, "gateway": 403},
 		}
 		if protected {
 			rejections["read"] = rejections["viewer"]
@@ -84,7 +89,7 @@ func TestEveryOperationNeedsItsDocumentedRoleAndNamesItsActor(t *testing.T) {
 func checkAccess(t *testing.T, s *Server, o documentedOperation, in request, rejections map[string]int) {
 	t.Helper()
 	at := fmt.Sprintf("%s %s on a %s, protect_reads %t", o.method, o.path, s.deps.Identity.Role, s.cfg.ProtectReads)
-	for _, caller := range []string{"", "wrong", "viewer", "operator", "own"} {
+	for _, caller := range []string{"", "wrong", "viewer", "gateway", "operator", "own"} {
 		w := sendAs(t, s, caller, o.method, strings.Replace(in.path, "{profile}", "heap", 1), in.body)
 		if want, rejected := rejections[caller]; rejected {
 			require.Equal(t, want, w.Code, "%s, caller %q", at, caller)
@@ -147,6 +152,19 @@ func TestAViewerCanStartOnlyDryRuns(t *testing.T) {
 	s.guard.cfg.ReadOnly = true
 	require.Equal(t, http.StatusOK, sendAs(t, s, "viewer", "POST", cutoversPath, dry).Code)
 	require.Empty(t, actors(s))
+}
+
+func TestAGatewayTokenOpensNoDryRunNoFallbackAndNoProbeDetails(t *testing.T) {
+	t.Parallel()
+	s := serverOf(t, "controller", nil, withNamedTokens(t))
+	s.guard.cfg.ProtectReads = true
+	s.deps.Startup = func() string { return "kafka-a:9092" }
+	routeOf(s).deps.Fallback = http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	require.Equal(t, http.StatusForbidden, sendAs(t, s, "gateway", "POST", cutoversPath, `{"dry_run":true}`).Code)
+	require.Equal(t, http.StatusForbidden, sendAs(t, s, "gateway", "GET", "/topics", "").Code)
+	require.Equal(t, http.StatusForbidden, sendAs(t, s, "gateway", "DELETE", "/topics/a", "").Code)
+	require.NotContains(t, sendAs(t, s, "gateway", "GET", "/startupz", "").Body.String(), "kafka-a")
+	require.Contains(t, sendAs(t, s, "viewer", "GET", "/startupz", "").Body.String(), "kafka-a")
 }
 
 func TestTheLeaderAuthenticatesAForwardedRequestItself(t *testing.T) {

@@ -60,7 +60,7 @@ type ServerAuth struct {
 	// A file with the token that the processes of the deployment send to each other. It has the operator role. The
 	// default is the first operator token in tokens.
 	TokenFile string `yaml:"token_file"`
-	// [Named tokens](../guides/api-access.md), each with a name, a role (viewer or operator) and a token_file.
+	// [Named tokens](../guides/api-access.md), each with a name, a role and a token_file.
 	Tokens []NamedToken `yaml:"tokens"`
 	// Also require a token for reads and /metrics, but not for health probes.
 	ProtectReads bool `yaml:"protect_reads"`
@@ -68,9 +68,10 @@ type ServerAuth struct {
 
 // NamedToken is a bearer token of the API.
 type NamedToken struct {
-	Name      string `yaml:"name"`                         // the name that events and the audit log show
-	Role      string `yaml:"role" oneof:"viewer operator"` // a viewer can read and do dry runs; an operator can also make changes
-	TokenFile string `yaml:"token_file"`                   // a file with the token
+	Name string `yaml:"name"` // the name that events and the audit log show
+	// A viewer can read and do dry runs; an operator can also make changes; a gateway can only send its reports.
+	Role      string `yaml:"role" oneof:"viewer operator gateway"`
+	TokenFile string `yaml:"token_file"` // a file with the token
 }
 
 // OwnTokenFile returns the file with the token that the processes send to each other. In a valid configuration, it is

@@ -92,8 +92,14 @@ func TestFollowingGatewayKeepsItsStateAndReachesTheAPI(t *testing.T) {
 	require.Len(t, other.template.Spec.Volumes, 1)
 }
 
-func TestGatewayWithItsOwnTokenDoesNotGetTheTokenOfTheDeployment(t *testing.T) {
+func TestGatewayGetsOnlyItsOwnToken(t *testing.T) {
 	t.Parallel()
+	const named = "auth: {tokens: [{name: ci, role: operator, secret: ci}, {name: edge, role: gateway, secret: edge, key: k}]}"
+	mounted := workloads(renderedWith(t, "switch", named))[0].template.Spec.Volumes[1].Projected.Sources
+	require.Len(t, mounted, 1)
+	require.Equal(t, "edge", mounted[0].Secret.Name)
+	require.Equal(t, []core.KeyToPath{{Key: "k", Path: "token"}}, mounted[0].Secret.Items)
+
 	const own = "gateway: {config: {token_file: /etc/causeway/own/token}}"
 	require.Len(t, workloads(renderedWith(t, "switch", own))[0].template.Spec.Volumes, 1)
 	sources := workloads(renderedWith(t, "switch", own+"\ntls: {secret: api-tls}"))[0].template.Spec.Volumes[1].Projected.Sources

@@ -190,12 +190,14 @@ func TestChartGatewayRestartsWithoutTheMirror(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	c, l := newRenderedChart(t, "switch"), newLab(t, "switch")
-	mirror, volume := c.localHost(t, l, "run-0"), t.TempDir()
+	token := write(t, t.TempDir(), "token", "gateway-token")
+	mirror := c.localHost(t, l, "run-0", "/etc/causeway/auth/named/gateway", token)
+	volume := t.TempDir()
 	front, gateway := harness.FreeAddress(t), newHost(t)
 	startGateway := func(api string) *harness.Process {
 		return c.startGateway(t, gateway, "kafka-a:9092", l.source.Bootstrap()[0], "kafka-b:9092", l.target.Bootstrap()[0],
 			"http://mirror-causeway-api.mirrors.svc:8080", api, ":9092", front, "/var/lib/causeway", volume,
-			"/etc/causeway/auth/token", write(t, t.TempDir(), "token", "s3cret"))
+			"/etc/causeway/auth/token", token)
 	}
 
 	first := startGateway(mirror.api.URL)

@@ -1,5 +1,7 @@
 # A mirror, and two gateways that move their clients at each cutover (docs/guides/client-switch.md).
-auth: {secret: causeway-token}
+auth:
+  secret: causeway-token
+  tokens: [{name: gateway, role: gateway, secret: causeway-gateway-token}]
 config:
   route:
     source: {name: sjc1, bootstrap: ["kafka-a:9092"]}

@@ -5,6 +5,15 @@
 {{- if and .Values.gateway.config.target_upstream (not .Values.gateway.config.api) }}true{{ end -}}
 {{- end -}}
 
+{{- /* The first entry of auth.tokens that has the role gateway, as JSON. It is an empty object if there is none. */ -}}
+{{- define "causeway.gateway.token" -}}
+{{- $found := dict -}}
+{{- range .Values.auth.tokens -}}
+{{- if and (not $found) (eq .role "gateway") }}{{ $found = . }}{{ end -}}
+{{- end -}}
+{{- toJson $found -}}
+{{- end -}}
+
 {{- define "causeway.gateway.selector" -}}
 {{ include "causeway.selector" . }}
 app.kubernetes.io/component: gateway
@@ -29,16 +38,17 @@ volumes:
     mountPath: /etc/causeway/tls
     secret: {secretName: {{ quote . }}, defaultMode: 0440}
   {{- end }}
-  {{- /* A gateway with its own token must not also hold the token of the deployment. */}}
-  {{- $sharesToken := not .Values.gateway.config.token_file }}
-  {{- if and (include "causeway.gateway.ownAPI" .) (or $sharesToken .Values.tls.secret) }}
+  {{- /* Clients can reach a gateway, so it must never hold a token that can start a cutover. */}}
+  {{- $needsToken := not .Values.gateway.config.token_file }}
+  {{- if and (include "causeway.gateway.ownAPI" .) (or $needsToken .Values.tls.secret) }}
   - name: api
     mountPath: /etc/causeway/auth
     projected:
       defaultMode: 0440
       sources:
-        {{- if $sharesToken }}
-        - secret: {name: {{ quote .Values.auth.secret }}, items: [{key: {{ quote .Values.auth.key }}, path: token}]}
+        {{- if $needsToken }}
+        {{- $token := include "causeway.gateway.token" . | fromJson }}
+        - secret: {name: {{ quote $token.secret }}, items: [{key: {{ $token.key | default "token" | quote }}, path: token}]}
         {{- end }}
         {{- with .Values.tls.secret }}
         - secret: {name: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
@@ -60,6 +70,8 @@ volumes:
 {{- fail "gateway.config.api: must be the URL of the mirror's API, because this release has no mirror" -}}
 {{- else if and (or .Values.config.routes (not .Values.config.route)) (not $g.config.route) -}}
 {{- fail "gateway.config.route: must name the route that the gateway follows" -}}
+{{- else if not (include "causeway.gateway.token" . | fromJson) -}}
+{{- fail (printf "auth.tokens: must have a token with the role gateway. Add {name: gateway, role: gateway, secret: causeway-gateway-token}, and run: kubectl --namespace %s create secret generic causeway-gateway-token --from-literal=token=$(openssl rand -hex 32)" .Release.Namespace) -}}
 {{- end -}}
 {{- end -}}
 {{- if and (eq $g.service.type "LoadBalancer") (not $g.config.advertise) -}}

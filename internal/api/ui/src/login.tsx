@@ -9,7 +9,8 @@ export const CallerContext = createContext<Caller | undefined>(undefined);
 /** Returns why the caller cannot make changes, if that is so. A caller without a token is prompted for one instead. */
 export function useDenial(): string | undefined {
   const caller = useContext(CallerContext);
-  return caller?.role === "viewer" ? `The token “${caller.name}” has the viewer role. Changes and exports need the operator role.` : undefined;
+  if (!caller || caller.role === "operator" || caller.role === "none") return undefined;
+  return `The token “${caller.name}” has the ${caller.role} role. Changes and exports need the operator role.`;
 }
 
 /** Explains the disabled buttons. A tooltip alone would be invisible on a phone. */

@@ -43,6 +43,10 @@ metadata:
         auth:
           protect_reads: false
           token_file: /etc/causeway/auth/token
+          tokens:
+          - name: gateway
+            role: gateway
+            token_file: /etc/causeway/auth/named/gateway
         listen: :8080
       worker:
         memory: 256MiB
@@ -65,7 +69,7 @@ spec:
   volumes:
     - name: config
       downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
-    - {"name":"auth","projected":{"defaultMode":288,"sources":[{"secret":{"items":[{"key":"token","path":"token"}],"name":"causeway-token"}}]}}
+    - {"name":"auth","projected":{"defaultMode":288,"sources":[{"secret":{"items":[{"key":"token","path":"token"}],"name":"causeway-token"}},{"secret":{"items":[{"key":"token","path":"named/gateway"}],"name":"causeway-gateway-token"}}]}}
   containers:
     - name: check
       image: "causeway:0.1.0"
@@ -257,7 +261,7 @@ spec:
       volumes:
         - name: config
           downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
-        - {"name":"api","projected":{"defaultMode":288,"sources":[{"secret":{"items":[{"key":"token","path":"token"}],"name":"causeway-token"}}]}}
+        - {"name":"api","projected":{"defaultMode":288,"sources":[{"secret":{"items":[{"key":"token","path":"token"}],"name":"causeway-gateway-token"}}]}}
       containers:
         - name: gateway
           image: "causeway:0.1.0"
@@ -356,6 +360,10 @@ spec:
             auth:
               protect_reads: false
               token_file: /etc/causeway/auth/token
+              tokens:
+              - name: gateway
+                role: gateway
+                token_file: /etc/causeway/auth/named/gateway
             listen: :8080
           worker:
             memory: 256MiB
@@ -377,7 +385,7 @@ spec:
       volumes:
         - name: config
           downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
-        - {"name":"auth","projected":{"defaultMode":288,"sources":[{"secret":{"items":[{"key":"token","path":"token"}],"name":"causeway-token"}}]}}
+        - {"name":"auth","projected":{"defaultMode":288,"sources":[{"secret":{"items":[{"key":"token","path":"token"}],"name":"causeway-token"}},{"secret":{"items":[{"key":"token","path":"named/gateway"}],"name":"causeway-gateway-token"}}]}}
       containers:
         - name: run
           image: "causeway:0.1.0"
@@ -568,6 +576,10 @@ metadata:
         auth:
           protect_reads: false
           token_file: /etc/causeway/auth/token
+          tokens:
+          - name: gateway
+            role: gateway
+            token_file: /etc/causeway/auth/named/gateway
         listen: :8080
       worker:
         memory: 256MiB
@@ -589,7 +601,7 @@ spec:
   volumes:
     - name: config
       downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
-    - {"name":"auth","projected":{"defaultMode":288,"sources":[{"secret":{"items":[{"key":"token","path":"token"}],"name":"causeway-token"}}]}}
+    - {"name":"auth","projected":{"defaultMode":288,"sources":[{"secret":{"items":[{"key":"token","path":"token"}],"name":"causeway-token"}},{"secret":{"items":[{"key":"token","path":"named/gateway"}],"name":"causeway-gateway-token"}}]}}
   containers:
     - name: check
       image: "causeway:0.1.0"
