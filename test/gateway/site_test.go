@@ -41,15 +41,15 @@ type cluster struct {
 	admin  *kadm.Client
 }
 
-// site has two clusters, a mirror, three gateways and the applications. Two gateways are behind the balancer, and the third
-// has TLS on both sides.
+// site has two clusters, a mirror, gateways and the applications.
 type site struct {
 	st.Deployment
 
 	t               *testing.T
 	active, standby *cluster
 	generation      int
-	bootstrap       string // of the balancer
+	bootstrap       string   // of the balancer
+	apiFlags        []string // of every command
 	apps            st.Applications
 	running         []*st.Client
 	acts            []act
@@ -57,12 +57,13 @@ type site struct {
 	failedAt, recoveredAt time.Time
 }
 
-func newSite(t *testing.T) *site {
+// openSite starts only the clusters.
+func openSite(t *testing.T, source, target kafkatest.Options) *site {
 	t.Helper()
 	kafkatest.Require(t)
 	dir := t.ArtifactDir()
 	s := &site{t: t, Deployment: st.Deployment{Program: testkit.Program(t, "causeway"), Dir: dir}, apps: st.Applications{Dir: dir}}
-	s.startClusters()
+	s.startClusters(source, target)
 	t.Cleanup(func() {
 		s.apps.Close()
 		processes, _ := os.ReadDir(dir) // the mirror, each gateway and each client library have a directory
@@ -72,14 +73,21 @@ func newSite(t *testing.T) *site {
 		require.NoError(t, s.Close())
 		t.Log(s.summary())
 	})
-	for _, topic := range []string{eventsTopic, paymentsTopic} {
-		s.active.CreateTopic(t, topic, partitions, nil)
-		s.raiseLeaderEpochs(topic)
-	}
 	for _, find := range []func(context.Context, ...string) kadm.FindCoordinatorResponses{
 		s.active.admin.FindGroupCoordinators, s.active.admin.FindTxnCoordinators,
 	} {
 		testkit.Await(s.t, func() error { return find(s.t.Context(), "any").Error() })
+	}
+	return s
+}
+
+// newSite starts a source with three brokers, a target with one, the mirror, and two gateways behind the balancer.
+func newSite(t *testing.T) *site {
+	t.Helper()
+	s := openSite(t, clusterOptions(3), clusterOptions(1))
+	for _, topic := range []string{eventsTopic, paymentsTopic} {
+		s.active.CreateTopic(t, topic, partitions, nil)
+		s.raiseLeaderEpochs(topic)
 	}
 	// The applications get higher producer IDs than the standby will have issued after the first switch.
 	for _, b := range s.active.Brokers() {
@@ -96,20 +104,23 @@ func newSite(t *testing.T) *site {
 	return s
 }
 
-func (s *site) startClusters() {
+func clusterOptions(brokers int) kafkatest.Options {
+	return kafkatest.Options{Brokers: brokers, Proxy: true, Secure: true, LongSessions: true, Config: map[string]string{
+		"group.initial.rebalance.delay.ms": "3000",                                          // Kafka's default
+		"log.cleaner.backoff.ms":           "15000", "broker.heartbeat.interval.ms": "2000", // also the defaults, which need less CPU time
+		// A busy machine must not cause an election.
+		"replica.lag.time.max.ms": "60000", "controller.quorum.fetch.timeout.ms": "30000",
+	}}
+}
+
+func (s *site) startClusters(source, target kafkatest.Options) {
 	var (
 		wg       sync.WaitGroup
 		clusters [2]cluster
 		errs     [2]error
 	)
-	for i, brokers := range []int{3, 1} {
+	for i, options := range []kafkatest.Options{source, target} {
 		wg.Go(func() {
-			options := kafkatest.Options{Brokers: brokers, Proxy: true, Secure: true, LongSessions: true, Config: map[string]string{
-				"group.initial.rebalance.delay.ms": "3000",                                          // Kafka's default
-				"log.cleaner.backoff.ms":           "15000", "broker.heartbeat.interval.ms": "2000", // also the defaults, which need less CPU time
-				// A busy machine must not cause an election.
-				"replica.lag.time.max.ms": "60000", "controller.quorum.fetch.timeout.ms": "30000",
-			}}
 			clusters[i].Cluster, errs[i] = kafkatest.Open(s.t.Context(), options)
 		})
 	}
@@ -248,7 +259,7 @@ func (s *site) awaitStableGroups() {
 
 // cli runs a command against the mirror's API. Its limit is above the timeout of a cutover.
 func (s *site) cli(args ...string) harness.Result {
-	line := append([]string{"causeway"}, args...)
+	line := slices.Concat([]string{"causeway"}, args, s.apiFlags)
 	return harness.Command{Line: line, Env: []string{"CAUSEWAY_API=" + s.API}, Timeout: 2 * testkit.Timeout}.Run(s.t)
 }
 

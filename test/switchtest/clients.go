@@ -47,7 +47,8 @@ type Client struct {
 	Rate          int           // records per second
 	Linger        time.Duration // of a Java or franz-go producer; 0 means the default
 	FetchWait     time.Duration // sarama keeps its default, because its group requests wait for its Fetch requests
-	// CAFile turns on TLS and SASL.
+	// User turns on SASL, with SCRAM-SHA-256. CAFile adds TLS, and varies the mechanism. Only Java, librdkafka, franz-go
+	// and sarama use CAFile.
 	CAFile, User, Password string
 
 	// The fields below are guarded by Applications.mu.
@@ -61,6 +62,9 @@ func (c *Client) Produces() bool { return c.Kind == Idempotent || c.Kind == Tran
 
 func (c *Client) settings() []string {
 	mechanism := ""
+	if c.User != "" {
+		mechanism = "SCRAM-SHA-256"
+	}
 	if c.CAFile != "" {
 		mechanism = map[string]string{
 			Java3: "PLAIN", Java4: "SCRAM-SHA-512", Librdkafka: "SCRAM-SHA-256", Franz: "SCRAM-SHA-512", Sarama: "PLAIN",

@@ -2,6 +2,7 @@ package switchtest
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -16,11 +17,13 @@ import (
 // brokerPorts is the size of a gateway's port range: the maximum number of brokers in a test cluster.
 const brokerPorts = 3
 
-// Deployment is one `causeway run` process with its gateways. The caller sets the first two fields, and must call Close.
+// Deployment is one `causeway run` process with its gateways. The caller sets the first group of fields, and must call Close.
 // It uses kafkad.Process instead of package harness, because test/bench is not a test.
 type Deployment struct {
 	Program string // the path of causeway
 	Dir     string // gets a directory for each process
+	// APITLS is set if the mirror's configuration turns on TLS.
+	APITLS *tls.Config
 
 	Mirror   *kafkad.Process
 	API      string // the URL of the mirror
@@ -45,6 +48,9 @@ func (d *Deployment) StartMirror(ctx context.Context, flags ...string) error {
 		return err
 	}
 	d.API = "http://" + kafkad.Loopback(ports[0])
+	if d.APITLS != nil {
+		d.API = "https://" + kafkad.Loopback(ports[0])
+	}
 	d.Mirror, err = d.start(ctx, "mirror", d.API+"/readyz", append([]string{"run", "--preserve-offsets", "--listen", kafkad.Loopback(ports[0])}, flags...))
 	return err
 }
@@ -57,7 +63,7 @@ func (d *Deployment) start(ctx context.Context, name, readyURL string, args []st
 	if err := p.Launch(); err != nil {
 		return p, err
 	}
-	err := p.Until(ctx, func(ctx context.Context) error { return probe(ctx, readyURL) })
+	err := p.Until(ctx, func(ctx context.Context) error { return d.probe(ctx, readyURL) })
 	return p, err
 }
 
@@ -132,13 +138,14 @@ func (d *Deployment) Close() (err error) {
 }
 
 // probe returns an error unless a GET request has the status 200.
-func probe(ctx context.Context, url string) error {
+func (d *Deployment) probe(ctx context.Context, url string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return err
 	}
 	req.Close = true
-	resp, err := http.DefaultClient.Do(req)
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: d.APITLS}}
+	resp, err := client.Do(req)
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,15 @@ import (
 
 func newFranz(c client, opts ...kgo.Opt) (*kgo.Client, error) {
 	prefix := func() string { return time.Now().Format("15:04:05.000 ") + c["name"] + " " }
-	if c["mechanism"] != "" {
-		opts = append(opts, kgo.DialTLSConfig(c.tls()), kgo.SASL(scram.Auth{User: c["user"], Pass: c["password"]}.AsSha512Mechanism()))
+	if c["ca"] != "" {
+		opts = append(opts, kgo.DialTLSConfig(c.tls()))
+	}
+	login := scram.Auth{User: c["user"], Pass: c["password"]}
+	switch c["mechanism"] {
+	case "SCRAM-SHA-256":
+		opts = append(opts, kgo.SASL(login.AsSha256Mechanism()))
+	case "SCRAM-SHA-512":
+		opts = append(opts, kgo.SASL(login.AsSha512Mechanism()))
 	}
 	if linger := c.number("linger_ms"); linger > 0 {
 		opts = append(opts, kgo.ProducerLinger(time.Duration(linger)*time.Millisecond))
