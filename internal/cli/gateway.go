@@ -231,7 +231,7 @@ func serveGateway(
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	host, _ := os.Hostname()
 	_, port, _ := net.SplitHostPort(listeners.bootstrap.Addr().String()) // a TCP listener always has a port
-	cfg.Follow.ID = cmp.Or(host, cfg.Advertise) + ":" + port
+	cfg.Follow.ID = net.JoinHostPort(cmp.Or(host, cfg.AdvertisedHost()), port)
 	deps.Reg = reg
 	g := gateway.New(cfg, deps)
 

@@ -112,6 +112,6 @@ func (g gatewayListeners) advertised(cfg *gateway.Config) string {
 		_, port, _ := net.SplitHostPort(l.Addr().String()) // a TCP listener always has a port
 		return port
 	}
-	return fmt.Sprintf("%s:%s, brokers at %s to %s", cfg.Advertise, at(g.bootstrap), at(g.brokers[0]),
+	return fmt.Sprintf("%s, brokers at %s to %s", net.JoinHostPort(cfg.AdvertisedHost(), at(g.bootstrap)), at(g.brokers[0]),
 		at(g.brokers[len(g.brokers)-1]))
 }

@@ -24,7 +24,7 @@ type Gateway struct {
 	State                string    `yaml:"state" flag:"state DIR" help:"DIR in which the gateway stores the active cluster, so that it can start while the mirror is down"`
 
 	Listen      string `yaml:"listen" default:":9092" flag:"listen HOST:PORT" help:"HOST:PORT of the bootstrap listener for clients"`
-	Advertise   string `yaml:"advertise" flag:"advertise HOST" help:"HOST name that is advertised to clients"`
+	Advertise   string `yaml:"advertise" flag:"advertise HOST" help:"HOST name, IPv4 address or IPv6 address that is advertised to clients"`
 	PortRange   string `yaml:"port_range" flag:"port-range FIRST-LAST" help:"ports for the brokers, as FIRST-LAST (default: the 100 ports after the --listen port)"`
 	BrokerNames string `yaml:"broker_names" flag:"broker-names HOST" help:"HOST name template with {id} for the broker ID; all brokers share the --listen port and are selected by TLS SNI"`
 
@@ -116,7 +116,7 @@ func (l AddressLimits) Canonical() (map[string]int, error) {
 			errs = append(errs, invalidAddressLimit(text+"="+strconv.Itoa(l[text])))
 			continue
 		}
-		limits[address.String()] = l[text]
+		limits[address.Unmap().String()] = l[text]
 	}
 	return limits, errors.Join(errs...)
 }

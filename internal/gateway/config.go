@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +20,7 @@ type Config struct {
 	// Upstream is the proxied cluster: its bootstrap brokers and TLS settings. It must not set SASL, because clients
 	// authenticate with their own credentials.
 	Upstream cluster.Config
-	// Advertise is the host name that the gateway advertises to clients.
+	// Advertise is the host name or IP address that the gateway advertises to clients. See AdvertisedHost.
 	Advertise string
 	// Names is a host name pattern that contains {id}. If it is set, all brokers share one port, and the TLS server
 	// name (SNI) selects the broker. If it is empty, each broker has its own port.
@@ -95,6 +96,14 @@ func DefaultConfig() Config {
 	}
 }
 
+// AdvertisedHost returns Advertise as Kafka's responses have it. An IPv6 address has no brackets there.
+func (c Config) AdvertisedHost() string {
+	if address, err := netip.ParseAddrPort(c.Advertise + ":0"); err == nil {
+		return address.Addr().String()
+	}
+	return c.Advertise
+}
+
 // ConfigError describes an invalid setting.
 type ConfigError struct{ Key, Value, Reason string }
 
@@ -132,7 +141,10 @@ func (c Config) Validate() error {
 	reject(route.CheckReservedName(c.Follow.Route) != nil, "route", c.Follow.Route,
 		"must be a name without a direction, because a gateway follows both directions")
 	reject(c.Advertise == "", "advertise", "", "must be a host name that clients can reach")
-	reject(strings.ContainsAny(c.Advertise, ":/ "), "advertise", c.Advertise, "must be a host without a port")
+	ip, errIP := netip.ParseAddr(c.AdvertisedHost())
+	reject(errIP != nil && strings.ContainsAny(c.Advertise, ":/ []"), "advertise", c.Advertise, "must be a host without a port")
+	reject(ip.IsUnspecified() || ip.Zone() != "", "advertise", c.Advertise,
+		"must be an address that clients can reach, without a zone")
 	reject(c.Names != "" && strings.Count(c.Names, "{id}") != 1, "broker-names", c.Names, "must contain {id} exactly once")
 	reject(c.Names != "" && c.TLS.CertFile == "", "broker-names", c.Names,
 		"requires --tls-cert, because the TLS server name (SNI) selects the broker")

@@ -40,7 +40,7 @@ type directory struct {
 
 func newDirectory(cfg Config, front int32, ports []int32, log hclog.Logger, m *metrics) *directory {
 	return &directory{
-		host:          cfg.Advertise,
+		host:          cfg.AdvertisedHost(),
 		names:         cfg.Names,
 		front:         front,
 		ports:         ports,

@@ -94,7 +94,7 @@ func (g *Gateway) Run(ctx context.Context, front net.Listener, brokers []net.Lis
 		err = errors.Join(err, errPort)
 	}
 	if err == nil && g.follower != nil {
-		err = g.follower.load(ctx, net.JoinHostPort(g.cfg.Advertise, strconv.Itoa(int(frontPort))))
+		err = g.follower.load(ctx, net.JoinHostPort(g.cfg.AdvertisedHost(), strconv.Itoa(int(frontPort))))
 	}
 	if err != nil {
 		for _, l := range append([]net.Listener{front}, brokers...) {

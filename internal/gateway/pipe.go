@@ -95,6 +95,7 @@ type forwarder func(ctx context.Context, a pendingRequest, head []byte, left int
 func (p *pipe) run(ctx context.Context, to upstream, forward forwarder) error {
 	defer p.abort()
 	p.upstream = to
+	forward = withRawLogins(p, forward)
 	head := make([]byte, requestHead)
 	left, pending, err := p.nextRequest(head)
 	if err != nil {
@@ -341,6 +342,11 @@ func (p *pipe) forwardRewritten(
 	}
 	if frame, err = pending.rewrite(frame, p.upstream.dir.translate, proxy.allowed); err != nil {
 		return err
+	}
+	if pending.reframe != nil {
+		if frame, err = pending.reframe(frame); err != nil {
+			return err
+		}
 	}
 	proxy.metrics.out.Add(float64(len(frame)))
 	return p.client.Send(frame, proxy.cfg.FrameTimeout)

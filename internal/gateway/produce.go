@@ -203,6 +203,22 @@ func (s *session) convertBatch(req *produceRequest, topic topicRef, partition []
 	return id
 }
 
+// divertedMessage explains an error that comes from the gateway. Produce responses have a message from version 8 on.
+// Without it, a client prints the standard text of the code, which describes a problem that the brokers do not have.
+func divertedMessage(code int16) *string {
+	const prefix = "The Causeway gateway has moved this producer to another cluster. "
+	switch code {
+	case 0:
+		return nil
+	case kerr.InvalidProducerIDMapping.Code:
+		return new(prefix + "The producer must initialize its transactions again.")
+	case kerr.OutOfOrderSequenceNumber.Code:
+		return new(prefix + "That cluster already has a part of this batch.")
+	default:
+		return new(prefix + "The producer must retry its unacknowledged batches in order.")
+	}
+}
+
 // convertProduced converts the response to a Produce request.
 func (s *session) convertProduced(req *produceRequest, resp *kmsg.ProduceResponse) {
 	for i := range resp.Topics {
@@ -216,7 +232,7 @@ func (s *session) convertProduced(req *produceRequest, resp *kmsg.ProduceRespons
 				partition.Partition &^= diverted
 				if partition.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 					partition.ErrorCode = b.code
-					partition.ErrorMessage = nil
+					partition.ErrorMessage = divertedMessage(b.code)
 					partition.BaseOffset = -1 // the offset of a duplicate is not known
 				}
 				if partition.ErrorCode == 0 {

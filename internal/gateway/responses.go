@@ -15,6 +15,8 @@ type pendingRequest struct {
 	tooNew       bool // an ApiVersions request with an unknown version, which was forwarded as version 0
 	noResponse   bool // a Produce request with acks=0
 
+	reframe func(frame []byte) ([]byte, error) // replaces the response frame; only rawLogin sets it
+
 	// The remaining fields are optional. Only a gateway that follows a route sets them.
 	convert func(kmsg.Response)            // changes the decoded response
 	patch   func(f *fields, version int16) // changes the streamed response
@@ -24,7 +26,7 @@ type pendingRequest struct {
 
 // needsRewrite reports whether the response must be buffered and decoded.
 func (a pendingRequest) needsRewrite() bool {
-	if a.convert != nil || a.own != nil {
+	if a.convert != nil || a.own != nil || a.reframe != nil {
 		return true
 	}
 	switch a.key {

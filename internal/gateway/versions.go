@@ -36,7 +36,6 @@ func allowedVersions() map[int16]versionRange {
 	// affected, because version 15 also reports the new leader's ID.
 	limit(all, keyFetch, 0, 15)
 	limit(all, keyDescribeQuorum, 0, 1) // version 2 lists the controllers' addresses
-	limit(all, keySASLHandshake, 1, 1)  // with SaslHandshake v0, SASL tokens are sent without Kafka request headers
 	return all
 }
 

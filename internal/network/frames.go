@@ -42,6 +42,7 @@ type Limits struct {
 type Frames struct {
 	conn   net.Conn
 	limits Limits
+	unread []byte // see Unread
 
 	mu      sync.Mutex // guards the stopped field; also held to change the read deadline between frames
 	stopped bool
@@ -108,8 +109,16 @@ func (f *Frames) isStopped() bool {
 	return f.stopped
 }
 
+// Unread makes Read return some bytes before the rest of the current frame.
+func (f *Frames) Unread(b []byte) { f.unread = b }
+
 // Read reads from a partly received frame. It waits at most ReadTimeout, and Stop does not interrupt it.
 func (f *Frames) Read(b []byte) (int, error) {
+	if len(f.unread) > 0 {
+		n := copy(b, f.unread)
+		f.unread = f.unread[n:]
+		return n, nil
+	}
 	for {
 		deadline := time.Now().Add(f.limits.ReadTimeout)
 		if err := f.conn.SetReadDeadline(deadline); err != nil {
