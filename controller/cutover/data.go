@@ -103,6 +103,7 @@ func (d planData) Context() finding.Context {
 		Target:     d.Target,
 		Reverses:   d.procedure().Reverses,
 		Patterns:   d.Patterns,
+		Gateways:   d.Gateways,
 		Accepted:   d.Accept,
 		Procedures: d.procedure().Texts,
 	}

@@ -220,6 +220,10 @@ func checkReversal(ctx context.Context, env *environment, try *attempt) error {
 		return fmt.Errorf("read the committed offsets on %s: %w", try.data.Target, err)
 	}
 	try.deleted, found = check.Seeds(try.reversal, purged, time.Now().UTC())
+	if len(env.registry.View().Instances) > 0 {
+		later := check.SwitchBack(try.reversal)
+		found = append(found.Except(later), later...)
+	}
 	try.add(found)
 	return nil
 }

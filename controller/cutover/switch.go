@@ -248,14 +248,22 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 	for _, group := range try.data.Groups {
 		effects[group.Group] = group.Effect
 	}
+	var boundaries map[route.Partition]boundary.Boundary
+	if try.measured != nil {
+		boundaries = try.measured.Boundaries
+	}
 	try.clients = env.inspector.Clients(ctx, try.undelayed(), gateways.Cutover{
-		Move:     try.procedure.Move,
-		Target:   try.data.Target,
-		Accepted: try.data.Accept,
-		Moves:    try.Plan.Active,
-		Effects:  effects,
+		Move:       try.procedure.Move,
+		Target:     try.data.Target,
+		Accepted:   try.data.Accept,
+		Moves:      try.Plan.Active,
+		Effects:    effects,
+		Boundaries: boundaries,
 	})
 	found, moves := gateways.CheckSwitch(try.clients)
+	if found.Has(status.OffsetsDiffer) { // the remedy for a cutover without gateways does not apply
+		try.found = try.found.Without(status.OffsetsDiffer)
+	}
 	try.add(found)
 	try.data.Clients = moves
 }

@@ -35,7 +35,9 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 		clients.list = []clientswitch.Client{{ClientID: "member", Connections: 1, Members: []clientswitch.Member{
 			{Group: "queue", Protocol: clientswitch.ProtocolShare}, {Group: "new", Protocol: clientswitch.ProtocolConsumer},
 		}}}
-		if move.Forced {
+		if move.Drained {
+			observed.Checkpoints = nil // different offsets cannot be accepted
+		} else {
 			clients.list = append(clients.list, clientswitch.Client{ClientID: "assigned", Consumes: []string{"orders"}})
 		}
 		found, _ := CheckSwitch(clients)
@@ -47,8 +49,8 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 	}
 
 	for move, risks := range map[Move][]status.Code{
-		{Drained: true}: {status.OffsetsDiffer, status.GroupNotHandedOff, status.GroupProtocolUnsupported, status.GroupBypassesGateway},
-		{Forced: true}:  {status.OffsetsDiffer, status.ConsumerOutsideGroup, status.GroupBypassesGateway},
+		{Drained: true}: {status.GroupNotHandedOff, status.GroupProtocolUnsupported, status.GroupBypassesGateway},
+		{Forced: true}:  {status.OffsetsDiffer, status.GroupBypassesGateway},
 	} {
 		require.Equal(t, risks, blockers(move, status.GroupActive, status.GroupKeepsPartitions))
 		for i, accepted := range risks {

@@ -42,6 +42,8 @@ type Cutover struct {
 	Moves func(topic string) bool
 	// mayHaveOldCopy is Inspector.MayHaveOldCopy.
 	mayHaveOldCopy func(topic string) bool
+	// Boundaries holds where the copies end. Only an undo sets it.
+	Boundaries map[route.Partition]boundary.Boundary
 	// Effects holds the result of the last round of group sync, by group.
 	Effects map[string]groupsync.Effect
 }

@@ -5,14 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -41,7 +39,6 @@ func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 	}
 
 	changed := map[string]string{} // why a topic is not the same on both clusters
-	shifted := map[string]bool{}
 	for _, p := range observed.Partitions {
 		count := max(int(observed.Topics[p.Topic].Partitions), len(observed.Source.Topics[p.Topic].Partitions))
 		switch to := observed.TargetOf(p); {
@@ -49,18 +46,16 @@ func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 			changed[p.Topic] = "is mirrored as " + to.Topic
 		case to != p || len(observed.Target.Topics[p.Topic].Partitions) > count:
 			changed[p.Topic] = "has other partitions on " + clients.cutover.Target
-		default:
-			if shifts := shiftsOf(observed, p); shifts != "" {
-				shifted[p.Topic] = true
-				found.AddPartition(finding.Fails.On(status.OffsetsDiffer).UnlessAccepted(), p, shifts)
-			}
 		}
 	}
+	differing, shifted := checkOffsets(clients)
+	found = append(found, differing...)
 
 	for _, client := range clients.list {
 		one := &outcome{all: clients, Move: clientswitch.Move{Client: client, Outcome: continues}}
 		one.checkTopics(changed)
-		one.checkPositions(shifted)
+		one.checkShifted(shifted)
+		one.checkPositions()
 		one.checkMembers()
 		one.checkCommits()
 		one.checkProducer()
@@ -68,17 +63,6 @@ func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 		moves = append(moves, one.Move)
 	}
 	return found, moves
-}
-
-// shiftsOf describes how the offsets of a partition differ, or returns "".
-func shiftsOf(observed *observe.Observation, p route.Partition) string {
-	checkpoint, started := observed.Started(p)
-	if !started {
-		return ""
-	}
-	longer := checkpoint.TargetOffset > checkpoint.SourceOffset
-	shorter := 0 <= checkpoint.TargetOffset && checkpoint.TargetOffset < checkpoint.SourceOffset
-	return check.Shifts(&checkpoint, observed.Source.Of(p).Start, longer || shorter && !observed.Filled)
 }
 
 // outcome collects what a switch means for one client.
@@ -157,7 +141,7 @@ func absentOnTarget(observed *observe.Observation, name string) bool {
 
 // checkPositions checks a consumer. A group member reads its committed offsets when it rejoins, but any other consumer
 // continues at the offset that it has in memory.
-func (o *outcome) checkPositions(shifted map[string]bool) {
+func (o *outcome) checkPositions() {
 	member := len(o.Members) > 0
 	for _, members := range o.all.members { // a gateway that has just started has seen no heartbeat yet
 		member = member || slices.ContainsFunc(members, func(m groups.Member) bool {
@@ -165,20 +149,9 @@ func (o *outcome) checkPositions(shifted map[string]bool) {
 		})
 	}
 
-	for _, name := range o.Consumes {
-		switch {
-		case member && shifted[name]:
-			o.note(rejoins, "The offsets differ, so no consumer outside a group may have the same client ID.")
-		case member:
-		case shifted[name]:
-			rule := finding.Fails.On(status.ConsumerOutsideGroup)
-			rule.Acceptable = o.all.cutover.Forced
-			o.block(rule, status.ScopeTopic, name, needsRestart,
-				"It reads topic "+name+" outside a group, and the offsets differ.")
-		case o.all.cutover.Forced && !validatesPosition.MatchString(o.Software):
-			o.note(needsRestart,
-				"It reads outside a group and is not known to validate its position (KIP-320), so it can skip records.")
-		}
+	if len(o.Consumes) > 0 && !member && o.all.cutover.Forced && !validatesPosition.MatchString(o.Software) {
+		o.note(needsRestart,
+			"It reads outside a group and is not known to validate its position (KIP-320), so it can skip records.")
 	}
 }
 

@@ -94,11 +94,18 @@ func (s Scope) fill(line string) string {
 		"--to TARGET", "--to "+cmp.Or(s.Target, "TARGET"),
 	).Replace(line)
 
-	if len(s.Topics) == 0 {
+	names := s.firstNames()
+	if len(names) == 0 {
 		return line
 	}
-	line = oneTopicPlaceholder.ReplaceAllString(line, "$1 "+slices.Min(s.Topics))
-	line = strings.Replace(line, rebuildPlaceholder, "topics rebuild "+strings.Join(s.firstNames(), " "), 1)
+	switch {
+	case strings.Contains(line, "--topic TOPIC"):
+		line = strings.ReplaceAll(line, "--topic TOPIC", "--topic "+names[0])
+	case oneTopicPlaceholder.MatchString(line):
+		line = withArguments(line, "TOPIC", names[0])
+	case strings.Contains(line, rebuildPlaceholder):
+		line = withArguments(line, "TOPIC", names...)
+	}
 	return strings.Replace(line, topicsPlaceholder, s.topicsFlag(), 1)
 }
 
@@ -111,7 +118,11 @@ func (s Scope) topicsFlag() string {
 	return " --topics " + list
 }
 
-func (s Scope) names() []string { return slices.Compact(slices.Sorted(slices.Values(s.Topics))) }
+// names omits the names that Kafka does not allow. A client of a gateway can request a topic with any name.
+func (s Scope) names() []string {
+	sorted := slices.Compact(slices.Sorted(slices.Values(s.Topics)))
+	return slices.DeleteFunc(sorted, func(name string) bool { return !topicName.MatchString(name) })
+}
 
 func (s Scope) firstNames() []string {
 	names := s.names()
@@ -126,17 +137,4 @@ func Commands(text string) (lines []string) {
 		}
 	}
 	return lines
-}
-
-var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
-
-// IsPlain reports whether a name is safe in a command line. A client can choose any group ID.
-func IsPlain(name string) bool { return plainName.MatchString(name) }
-
-// WithGroup replaces the placeholder GROUP in a text, if the group ID is safe in a command line.
-func WithGroup(text, group string) string {
-	if !IsPlain(group) {
-		return text
-	}
-	return strings.NewReplacer(" GROUP ", " "+group+" ", " GROUP`", " "+group+"`").Replace(text)
 }

@@ -102,6 +102,10 @@ const (
 	CaseUsedOnTarget       Case = "used_on_target"       // clients of the group have used the target before a failover
 	CaseStillMirrored      Case = "still_mirrored"       // the route still mirrors topics from a replaced source
 	CaseDeleted            Case = "deleted"              // a failback would delete the records
+	CaseSwitch             Case = "switch"               // a promote moves the clients of gateways
+	CaseForcedSwitch       Case = "forced_switch"        // a failover moves them
+	CaseUndoneSwitch       Case = "undone_switch"        // an undo moves them
+	CaseLaterSwitch        Case = "later_switch"         // a failback prepares the cluster to which they would move back
 	CaseExported           Case = "exported"             // the command exports the records before it starts
 )
 

@@ -1218,8 +1218,7 @@
       summary: the offsets of records differ between {source} and {target}
       remedy: >-
         Applications that store offsets outside Kafka must translate them with `causeway offsets translate --topic TOPIC
-        --partition N --offset OFFSET`. Of the clients of gateways, only group members can move safely.
-        `route.preserve_offsets` keeps the offsets identical.
+        --partition N --offset OFFSET`. `route.preserve_offsets` keeps the offsets identical.
     failback:
       # A plan replaces a warning with a later one that has the same summary. `promote --reverse` must keep both.
       summary: records get different offsets on {source} and {target}
@@ -1227,9 +1226,27 @@
         Group sync translates the offsets. Afterwards, `causeway topics rebuild TOPIC --route ROUTE` makes them identical.
     undo:
       remedy: >-
-        Group sync translates the offsets. Of the clients of gateways, only group members can move safely. To keep
-        identical offsets, run `causeway failback --route ROUTE` and `causeway promote --reverse --to SOURCE --route
-        ROUTE` instead.
+        Group sync translates the offsets. To keep identical offsets, run `causeway failback --route ROUTE` and
+        `causeway promote --reverse --to SOURCE --route ROUTE` instead.
+  cases:
+    switch: >-
+      Running consumers could skip records, so they cannot move. Make sure that the mirror runs with
+      `route.preserve_offsets: true` (`--preserve-offsets`), and run `causeway topics rebuild TOPIC --route ROUTE` and
+      `causeway wait --route ROUTE`. Or stop the clients and the gateways, and run
+      `causeway gateways remove ID --route ROUTE` if a gateway stays listed. Then repeat this command.
+    forced_switch: >-
+      Running consumers can skip records, even group members. Stop them before the failover, and start them afterwards.
+      Translate an offset that is stored outside Kafka with `causeway offsets translate --topic TOPIC --partition N
+      --offset OFFSET`.
+    undone_switch: >-
+      Running consumers could skip records, so they cannot move. Stop the clients and the gateways, run
+      `causeway gateways remove ID --route ROUTE` if a gateway stays listed, and repeat this command. Or make sure that the
+      mirror runs with `route.preserve_offsets: true` (`--preserve-offsets`), and run `causeway failback --route ROUTE`
+      and `causeway promote --reverse --to SOURCE --route ROUTE` instead.
+    later_switch: >-
+      The running clients of gateways cannot move back to {source} while the offsets differ. After the failback, make sure
+      that the mirror runs with `route.preserve_offsets: true` (`--preserve-offsets`), and run
+      `causeway topics rebuild TOPIC --route ROUTE`.
 - code: outputs_unknown
   severity: info
   summary: the output topics of applications are not known, so a failover may lose their results
@@ -1849,12 +1866,6 @@
   summary: consumer groups have members on {target}
   remedy: >-
     Stop those members. The members from before the previous switch expire after their session timeout.
-- code: consumer_outside_group
-  severity: warning
-  summary: consumers outside a group read topics with different offsets, so they would skip or repeat records
-  remedy: >-
-    Stop them, and start them after the cutover at the offsets from `causeway offsets translate --topic TOPIC
-    --partition N --offset OFFSET`.
 - code: producer_without_acks
   severity: warning
   summary: producers with acks=0 lose the records that they send while the gateways pause their clients

@@ -121,7 +121,6 @@ const (
 	GroupNotHandedOff        Code = "group_not_handed_off"
 	GroupProtocolUnsupported Code = "group_protocol_unsupported"
 	GroupActiveOnTarget      Code = "group_active_on_target"
-	ConsumerOutsideGroup     Code = "consumer_outside_group"
 	ProducerWithoutAcks      Code = "producer_without_acks"
 	TopicUsedByGateway       Code = "topic_used_by_gateway"
 	TopicUsedByOtherGateway  Code = "topic_used_by_other_gateway"

@@ -158,7 +158,11 @@ func Group(conditions []Condition, commands cmdline.Scope, now time.Time) []Cond
 }
 
 // FillSubject replaces the placeholder for a group or a partition in a remedy, if the condition has only one subject.
+// It also completes the commands for gateways.
 func (c *Condition) FillSubject(remedy string) string {
+	if c.Scope == ScopeResource {
+		return cmdline.WithGateways(remedy, c.Subjects...)
+	}
 	if len(c.Subjects) != 1 {
 		return remedy
 	}

@@ -243,7 +243,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 			require.Equal(t, blockers, codes(plan.Blockers))
 			require.Equal(t, outcome, plan.Clients[0].Outcome)
 		}
-		orders, forced := []string{"orders"}, accepting(cutover.Failover, status.SourceReachable, status.OffsetsDiffer, status.ConsumerOutsideGroup)
+		orders, forced := []string{"orders"}, accepting(cutover.Failover, status.SourceReachable, status.OffsetsDiffer)
 		check(clientswitch.Client{Produces: []string{"deleted", route.TopicID(w.a.fake.TopicInfo("orders").TopicID).String()}}, request{}, "continues")
 		check(clientswitch.Client{Produces: orders}, forced, "may_repeat")
 		for software, outcome := range map[string]string{
@@ -301,10 +301,10 @@ func TestBlockersOfASwitch(t *testing.T) {
 		w.a.transact("orders")
 		m.caughtUp()
 		accepted := accepting(cutover.Promote, status.OffsetsDiffer)
-		check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, request{}, "rejoins", status.OffsetsDiffer)
-		check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, accepted, "rejoins")
-		check(clientswitch.Client{Consumes: orders}, accepted, "blocks", status.ConsumerOutsideGroup)
-		check(clientswitch.Client{Consumes: orders}, forced, "needs_restart")
+		for _, members := range [][]clientswitch.Member{nil, member(group, "classic")} {
+			check(clientswitch.Client{Consumes: orders, Members: members}, accepted, "blocks", status.OffsetsDiffer)
+			check(clientswitch.Client{Consumes: orders, Members: members}, forced, "needs_restart")
+		}
 	})
 }
 
@@ -356,11 +356,12 @@ func TestHoldEndsWithItsPlan(t *testing.T) {
 
 func TestSwitchWaitsForMembersTransactionsAndTheNextLeader(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
+		w.route = "preserve_offsets: true"
 		m, g := w.withGateway()
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
 			r.Members = []clientswitch.Member{{Group: "workers", ID: "m"}}
 		})
-		plan := m.begin(accepting(cutover.Promote, status.OffsetsDiffer))
+		plan := m.begin(request{Kind: cutover.Promote})
 		m.awaitBlocker(plan, status.GroupKeepsPartitions)
 		_, end := w.a.begin("orders", 2)
 		twin := m.gateway("one")
@@ -377,7 +378,7 @@ func TestSwitchWaitsForMembersTransactionsAndTheNextLeader(t *testing.T) {
 		g.change(func() { g.api = m })
 		twin.change(func() { twin.api, twin.script = m, nil })
 		m.requireDone(plan)
-		require.Equal(t, []route.Offset{5}, twin.forwardsTo("b", 1).Topics["orders"].Offsets)
+		require.Equal(t, []route.Offset{6}, twin.forwardsTo("b", 1).Topics["orders"].Offsets)
 	})
 }
 
@@ -504,12 +505,13 @@ func TestGatewayThatMissesTheEndOfAHoldIsReported(t *testing.T) {
 
 func TestLongTransactionEndsBeforeTheHold(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
+		w.route = "preserve_offsets: true"
 		m, g := w.withGateway()
 		_, end := w.a.begin("orders", 2)
 		plan, err := m.request(request{Kind: cutover.Promote, DryRun: true})
 		require.NoError(t, err)
 		require.Contains(t, codes(plan.Warnings), status.OpenTransaction)
-		plan = m.begin(accepting(cutover.Promote, status.OffsetsDiffer))
+		plan = m.begin(request{Kind: cutover.Promote})
 		m.awaitBlocker(plan, status.OpenTransaction)
 		require.Zero(t, g.awaits(func(*clientswitch.Directive) bool { return true }).Revision)
 		end(kgo.TryCommit)

@@ -539,7 +539,6 @@ var (
 	gapBlockers    = regexp.MustCompile(`stranded_records|known_gaps|log_truncated|target_deleted_records`)
 	groupBlockers  = regexp.MustCompile(`^group_`)
 	accessBlockers = regexp.MustCompile(`^acl_|^access_`)
-	offsetBlockers = regexp.MustCompile(`^(offsets_differ|consumer_outside_group)$`)
 	// The operator never accepts these, because the clients of the gateways would lose a topic.
 	topicBlockers = regexp.MustCompile(`^(topic_not_moved|topic_used_by_\w+|gateway_clients_unknown)$`)
 

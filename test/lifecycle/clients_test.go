@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -138,10 +137,8 @@ func (w *world) startClients() {
 		c.producers = append(c.producers, transactionalClient)
 		start(transactionalClient, c.transact, kgo.TransactionalID(transactionalClient), kgo.TransactionTimeout(15*time.Second))
 	}
-	if w.has("same-offsets") {
-		c.consumers = append(c.consumers, assignedClient)
-		start(assignedClient, c.consume, kgo.ConsumeTopics(names...))
-	}
+	c.consumers = append(c.consumers, assignedClient) // it keeps its position, so it notices different offsets
+	start(assignedClient, c.consume, kgo.ConsumeTopics(names...))
 }
 
 func (w *world) clientOptions(name string) []kgo.Opt {
@@ -193,19 +190,6 @@ func (c *runningClients) stop() {
 		cancel()
 	}
 	c.running.Wait()
-}
-
-// stopAssignedConsumer follows the remedy for a consumer outside a group, if a fault or a mistake has shifted the offsets.
-func (w *world) stopAssignedConsumer() bool {
-	c := w.clients
-	if c == nil || !slices.Contains(c.consumers, assignedClient) || !slices.ContainsFunc(c.topics, w.offsetsMayDiffer) {
-		return false
-	}
-	w.logf("%s is stopped", assignedClient)
-	c.cancel[assignedClient]()
-	c.consumers = []string{memberClient}
-	time.Sleep(6 * time.Second) // its last Fetch request ends
-	return true
 }
 
 func (c *runningClients) burst() {

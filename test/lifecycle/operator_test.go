@@ -96,7 +96,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
 	}
-	if len(result.acceptable) == 0 && slices.ContainsFunc(result.codes, offsetBlockers.MatchString) && w.stopAssignedConsumer() {
+	if kind != undo && w.alignOffsets(result) {
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
 	}
@@ -134,6 +134,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	switch {
 	case result.hung && mirrored && free && !mayWait:
 		w.violate(5, "hangs/"+kind+"/"+strings.Join(slices.Compact(slices.Sorted(slices.Values(w.faults))), "+"), s.topic, "%s", result.output)
+	case len(w.shiftedTopics(result)) > 0: // the clients stay on their cluster
 	case expected && !result.done && len(result.acceptable) == 0 && !result.disturbed && !w.cannotAlignPartitions(result):
 		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 	}

@@ -49,7 +49,7 @@ var gatewayOptions = []option{
 	{"round-robin", 50},  // the connections of one client use different gateways
 	{"both-topics", 40},  // the clients also use t2
 	{"transactions", 70}, // a transactional producer runs too
-	{"same-offsets", 85}, // a manually assigned consumer runs too
+	{"same-offsets", 85}, // otherwise a planned switch can be refused
 	{"old-clients", 25},  // the API versions of Kafka 3.7
 	{"kip-848", 40},      // the group protocol; the default is the classic protocol with a cooperative assignor
 	{"eager", 40},

@@ -145,6 +145,41 @@ func (w *world) beforeCutover(kind string) {
 	}
 }
 
+// shiftedTopics returns the topics whose offsets have prevented a switch, if each of them has a cause for that.
+func (w *world) shiftedTopics(result cutoverResult) (topics []*topic) {
+	for _, b := range result.blockers {
+		if w.clients == nil || b.Code != offsetsDiffer || b.Acceptable {
+			continue
+		}
+		for _, name := range slices.Compact(topicName.FindAllString(strings.Join(b.Subjects, " "), -1)) {
+			t := w.topicNamed(name)
+			mayHaveFence := t.phase == promoted && t.undrained
+			if w.has("same-offsets") && !w.offsetsMayDiffer(t) && !mayHaveFence {
+				return nil
+			}
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+// alignOffsets follows the remedy for a switch that is refused because a fault or a mistake has shifted the offsets.
+func (w *world) alignOffsets(refused cutoverResult) (rebuilt bool) {
+	topics := w.shiftedTopics(refused)
+	if len(topics) == 0 || !w.has("same-offsets") || len(w.faults) > 0 {
+		return false
+	}
+	for _, t := range topics {
+		rebuilt = w.cutOver(rebuildCopy, t.selection(false), true).done || rebuilt
+	}
+	w.accepted = nil
+	w.withoutExport = false
+	if rebuilt {
+		w.settle()
+	}
+	return rebuilt
+}
+
 // checkSwitch checks that a cutover leaves only those messages behind that its report lists. The topic has not moved yet.
 func (w *world) checkSwitch(t *topic, c *cutover) {
 	if !w.usedByClients(t) {
@@ -167,7 +202,7 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 		w.mayRepeat[memberClient] = unsettled
 		w.failedOver = time.Now()
 	}
-	if w.hasAccepted(offsetBlockers) {
+	if c.kind == failover && slices.Contains(w.accepted, offsetsDiffer) {
 		w.maySkip[assignedClient], w.mayRepeat[assignedClient] = unsettled, unsettled
 	}
 	if w.hasAccepted(groupBlockers) {
@@ -429,9 +464,7 @@ func (w *world) checkGatewayList() {
 			return
 		}
 		for _, client := range listed[i].Clients {
-			if client.Connections > 0 || client.ID != assignedClient { // it may have been stopped
-				clients = append(clients, client.ID)
-			}
+			clients = append(clients, client.ID)
 		}
 	}
 	running := slices.Sorted(slices.Values(slices.Concat(w.clients.producers, w.clients.consumers)))
@@ -454,13 +487,11 @@ func (w *world) checkLastSwitch() {
 			return t.replicated() && !w.usedByClients(t) && t.on[t.active].partitionCount < t.on[t.active.other].partitionCount
 		})
 		result := w.cutOver(reverse, t.selection(true), true)
+		mustStay := !w.has("same-offsets") && len(w.shiftedTopics(result)) > 0
 		blockers := slices.DeleteFunc(slices.Concat(w.accepted, result.codes), func(code string) bool {
-			if code == partitionCountsDiffer {
-				return grownStandby
-			}
-			return offsetBlockers.MatchString(code) && (!w.has("same-offsets") || slices.ContainsFunc(w.topics, w.offsetsMayDiffer))
+			return code == partitionCountsDiffer && grownStandby || code == offsetsDiffer && mustStay
 		})
-		if !result.done || len(blockers) > 0 {
+		if !result.done && !mustStay || len(blockers) > 0 {
 			w.violate(9, "correct-but-no-switch/"+strings.Join(slices.Compact(blockers), "+"), t, "%s", w.lastRefusal)
 		}
 		w.settle()

@@ -3,6 +3,8 @@ package check
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
@@ -99,4 +101,31 @@ func Shifts(checkpoint *offsets.Checkpoint, start route.Offset, atEnd bool) stri
 		details = append(details, fmt.Sprintf("offset %d becomes %d", checkpoint.SourceOffset, checkpoint.TargetOffset))
 	}
 	return strings.Join(details, "; ")
+}
+
+// SwitchBack warns of the partitions whose offsets would prevent a switch back to the source after a failback.
+func SwitchBack(reversal *Reversal) (found finding.Set) {
+	rule := finding.Warns.On(status.OffsetsDiffer)
+	rule.Case = status.CaseLaterSwitch
+	for _, p := range reversal.Partitions {
+		seed, exists := reversal.SeedOf(p)
+		if !exists || seed.Partition.Topic != p.Topic {
+			continue
+		}
+		start := reversal.Target.Of(seed.Partition).Start
+		shifts := Shifts(&seed, start, seed.SourceOffset != seed.TargetOffset)
+		if reversal.Filled {
+			shifts = seedShifts(&seed, start)
+		}
+		if shifts != "" {
+			found.AddPartition(rule, p, shifts)
+		}
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(reversal.InFull)) {
+		if !reversal.Filled && reversal.InFull[name].Target == name {
+			found.AddTopic(rule, name, "if its log has holes or expired records, because it is copied in full")
+		}
+	}
+	return found
 }

@@ -49,6 +49,7 @@ type Context struct {
 	Source, Target string   // the names of the clusters
 	Reverses       bool     // the source becomes the standby
 	Patterns       []string // of the request; they limit the commands that name no topics
+	Gateways       []string // the IDs of the gateways that the plan moves
 	Accepted       []status.Code
 	// Procedures selects the texts of the catalogue; see status.Entry.TextIn.
 	Procedures []status.Procedure
@@ -114,6 +115,9 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 
 	remedy := cmp.Or(rule.Code.Entry().Cases[rule.Case], text.Remedy)
 	remedy = found.FillSubject(c.fillRemedy(remedy, scope, items))
+	if found.Scope != status.ScopeResource {
+		remedy = cmdline.WithGateways(remedy, c.Gateways...)
+	}
 	found.Remedy = strings.NewReplacer("{to_source}", rule.ToSource, "{to_target}", rule.ToTarget).Replace(remedy)
 	found.Commands = cmdline.Commands(found.Remedy)
 	if rule.Acceptable {
@@ -124,7 +128,7 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 
 // topicsForCommands returns Topics, or else the subject if that is a topic.
 func (i *Item) topicsForCommands() []string {
-	if len(i.Topics) == 0 && i.Scope == status.ScopeTopic && cmdline.IsPlain(i.Subject) {
+	if len(i.Topics) == 0 && i.Scope == status.ScopeTopic {
 		return []string{i.Subject}
 	}
 	return i.Topics
@@ -133,7 +137,7 @@ func (i *Item) topicsForCommands() []string {
 // fillRemedy is like Fill. A command takes only one group, so it gets the first group with that group's topics.
 func (c Context) fillRemedy(remedy string, scope cmdline.Scope, items []Item) string {
 	first := slices.IndexFunc(items, func(item Item) bool {
-		return item.Scope == status.ScopeGroup && cmdline.IsPlain(item.Subject)
+		return item.Scope == status.ScopeGroup && item.Subject != ""
 	})
 	if first < 0 || !strings.Contains(remedy, " GROUP") {
 		return c.Fill(remedy, scope)

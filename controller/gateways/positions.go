@@ -1,0 +1,124 @@
+package gateways
+
+import (
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// checkOffsets checks that every position of a running consumer refers to the same record on both clusters. It also
+// returns the topics for which that is not proven.
+//
+// A gateway does not translate offsets, and cannot make a consumer drop its position. Even a group member may keep it:
+// kafka-python 3 does not read the committed offset of a partition that it gets again after a rebalance. An operator can
+// therefore accept different offsets only in a failover, when the old cluster is not available for a rebuild.
+func checkOffsets(clients *Clients) (found finding.Set, shifted map[string]bool) {
+	rule := finding.Fails.On(status.OffsetsDiffer)
+	var shiftsOf func(*Clients, route.Partition) string
+	switch {
+	case clients.cutover.Forced:
+		rule.Acceptable = true
+		rule.Case = status.CaseForcedSwitch
+		shiftsOf = shiftsInFailover
+	case clients.cutover.Back:
+		rule.Case = status.CaseUndoneSwitch
+		shiftsOf = shiftsInUndo
+	default:
+		rule.Case = status.CaseSwitch
+		shiftsOf = shiftsAfterDrain
+	}
+
+	shifted = map[string]bool{}
+	for _, p := range clients.observed.Partitions {
+		if clients.observed.TargetOf(p).Topic != p.Topic { // no client moves to a renamed copy
+			continue
+		}
+		if shifts := shiftsOf(clients, p); shifts != "" {
+			shifted[p.Topic] = true
+			found.AddPartition(rule, p, shifts)
+		}
+	}
+	return found, shifted
+}
+
+// shiftsAfterDrain describes how the offsets of a partition differ, or returns "". Before the hold, it omits the differences
+// that the worker can still remove. In the hold, it runs after the drain, so the checkpoint is at the source's log end.
+func shiftsAfterDrain(clients *Clients, p route.Partition) string {
+	observed := clients.observed
+	source := observed.Source.Of(p)
+	target := observed.Target.Of(observed.TargetOf(p))
+	checkpoint, started := observed.Started(p)
+	if !started || observed.Source.Err != nil || observed.Target.Err != nil { // check.Drained blocks the plan
+		return ""
+	}
+
+	held := clients.view.Hold != nil
+	if checkpoint.TargetOffset < 0 { // the target has not acknowledged a record
+		if !held && (observed.Filled || checkpoint.SourceOffset < source.End) {
+			return ""
+		}
+		checkpoint.TargetOffset = target.End
+	}
+	// A consumer's position is after the last record if the log ends with transaction markers or filtered records, or if
+	// all records have expired. On a shorter log, that consumer would skip the next records.
+	filling := observed.Filled && !held && observed.Reported(p).Offsets != status.AlignmentDifferent
+	longer := checkpoint.TargetOffset > checkpoint.SourceOffset
+	shorter := checkpoint.TargetOffset < checkpoint.SourceOffset
+	if shifts := check.Shifts(&checkpoint, source.Start, longer || shorter && !filling); shifts != "" {
+		return shifts
+	}
+
+	if start := checkpoint.StartPosition().Source; start > source.Start {
+		return fmt.Sprintf("the route has not copied the offsets %d to %d", source.Start, start-1)
+	}
+	return ""
+}
+
+// shiftsInFailover is like shiftsAfterDrain. A hole that the worker has not filled yet counts as lag.
+func shiftsInFailover(clients *Clients, p route.Partition) string {
+	observed := clients.observed
+	checkpoint, started := observed.Started(p)
+	if !started {
+		return ""
+	}
+	if checkpoint.TargetOffset < 0 { // the target may have records that the checkpoint lacks
+		checkpoint.TargetOffset = min(max(0, observed.Target.Of(observed.TargetOf(p)).End), checkpoint.SourceOffset)
+	}
+	longer := checkpoint.TargetOffset > checkpoint.SourceOffset
+	shorter := checkpoint.TargetOffset < checkpoint.SourceOffset
+	return check.Shifts(&checkpoint, observed.Source.Of(p).Start, longer || shorter && !observed.Filled)
+}
+
+// shiftsInUndo is like shiftsAfterDrain, for consumers that have their positions from the target. They can have passed
+// the markers of a fence, whose offsets hold other records on the source.
+func shiftsInUndo(clients *Clients, p route.Partition) string {
+	observed := clients.observed
+	at, compared := clients.cutover.Boundaries[p]
+	target := observed.Target.Of(observed.TargetOf(p))
+	if !compared || target.Err != nil { // the topic is missing, or check.Boundaries blocks the plan
+		return ""
+	}
+
+	at.Checkpoint.SourceOffset = max(0, at.Checkpoint.SourceOffset)
+	seed := at.UndoSeed(target.End)
+	start := observed.Source.Of(p).Start
+	longer := seed.TargetOffset > seed.SourceOffset
+	outOfRange := seed.TargetOffset < min(start, seed.SourceOffset)
+	return check.Shifts(&seed, start, longer || outOfRange)
+}
+
+// checkShifted notes what different offsets mean for a consumer, whether it is a group member or not.
+func (o *outcome) checkShifted(shifted map[string]bool) {
+	for _, name := range o.Consumes {
+		switch {
+		case !shifted[name]:
+		case o.all.cutover.Forced:
+			o.note(needsRestart, "The offsets of topic "+name+" differ, so it can skip records. Stop it before the failover.")
+		default:
+			o.note(blocks, "The offsets of topic "+name+" differ, so it could skip records.")
+		}
+	}
+}
