@@ -214,6 +214,8 @@ type Deps struct {
 	Inventory      Inventory
 	Keys           *keys.Job
 	Opposite       Opposite
+	// Secret is gateways.Deps.Secret.
+	Secret func() (string, error)
 	// TargetName returns the name of a source topic on the target.
 	TargetName func(topic string) string
 	// PurgedOnTarget is groups.Client.Purged for the target.

@@ -117,7 +117,7 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 	created.dropped = &droppedTopics{env: env, opposite: deps.Opposite}
 	env.consumers = newConsumerWatcher(env, deps.SyncsGroup)
 
-	env.registry = gateways.New(deps.Store, deps.Route)
+	env.registry = gateways.New(deps.Store, deps.Route, gateways.Deps{Log: deps.Log, Events: deps.Events, Secret: deps.Secret})
 	env.inspector = &gateways.Inspector{
 		Registry:    env.registry,
 		Source:      deps.Source,

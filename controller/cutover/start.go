@@ -180,6 +180,9 @@ func (d *draft) selectGateways(ctx context.Context) error {
 	}
 	view := owner.View()
 	onTarget := view.Moved() == (owner == env.registry)
+	if view.Owned() {
+		d.notes = append(d.notes, gateways.CheckMissing(view, view.Generation)...)
+	}
 	if len(view.IDs()) == 0 || !view.Owned() || onTarget != plain.Move.Back {
 		return nil
 	}
@@ -191,7 +194,7 @@ func (d *draft) selectGateways(ctx context.Context) error {
 	}
 	switch {
 	case owner == env.registry && len(staying) == 0:
-		d.data.Gateways = view.IDs()
+		d.data.Gateways = gateways.Named(view.IDs())
 		d.data.Generation = view.Generation
 		if plain.Select.Mirrored { // the topics that the clients create in the meantime must move too
 			d.data.WholeRoute = true
@@ -297,14 +300,11 @@ func (d *draft) removeUnresponsive(ctx context.Context, data *planData) error {
 	if !d.data.movesClients() || !slices.Contains(d.req.Accept, status.GatewayUnresponsive) {
 		return nil
 	}
-	registry := d.leader.env.registry
-	ids := registry.View().Unresponsive()
-	for _, id := range ids {
-		if err := registry.Remove(ctx, id); err != nil {
-			return err
-		}
+	ids, err := d.leader.env.registry.RemoveUnresponsive(ctx)
+	if err != nil {
+		return err
 	}
-	data.RemovedGateways = ids
+	data.RemovedGateways = gateways.Named(ids)
 	removed := finding.Rule{Code: status.GatewayUnresponsive, Effect: finding.Warns, Resolved: true}
 	d.notes.AddResources(removed, ids, "it was removed, and must not start again with its old `--state`")
 	return nil

@@ -16,32 +16,62 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// problemConditions returns a condition for each gateway that cannot take part in a switch.
-func problemConditions(view *View) (all []status.Condition) {
-	for _, gateway := range view.List("") {
+// problemConditions returns a condition for each of some instances that cannot take part in a switch.
+func problemConditions(view *View, instances []*contact) (all []status.Condition) {
+	for _, c := range view.oldestFirst(instances) {
 		code := status.GatewayMisconfigured
-		if gateway.State == Unresponsive {
+		if view.silent(c.Instance) {
 			code = status.GatewayUnresponsive
 		}
-		if len(gateway.Problems) > 0 {
-			all = append(all, code.Of(status.ScopeResource, gateway.ID, strings.Join(slices.Compact(gateway.Problems), "; ")))
+		if problems := view.problems(c); len(problems) > 0 {
+			all = append(all, code.Of(status.ScopeResource, c.ID, strings.Join(problems, "; ")))
 		}
 	}
 	return all
 }
 
-// checkUsable lists the gateways that are unresponsive or misconfigured.
+// checkUsable lists the gateways that are unresponsive or misconfigured. Any holder of the token can cause that, so the
+// blockers are acceptable.
 func checkUsable(view *View) (found finding.Set) {
-	for _, problem := range problemConditions(view) {
-		rule := finding.Refuses.On(problem.Code)
-		rule.Acceptable = problem.Code == status.GatewayUnresponsive
-		found.AddCondition(rule, &problem)
+	usable := slices.DeleteFunc(view.instances(), view.claimsLoss)
+	for _, problem := range problemConditions(view, usable) {
+		found.AddCondition(finding.Refuses.On(problem.Code).UnlessAccepted(), &problem)
 	}
+	ahead := union(view.aheadOfState(true), view.where(view.claimsLoss))
+	found.AddResources(finding.Refuses.On(status.GatewayMisconfigured).UnlessAccepted(), ahead, lostState)
 	return found
 }
 
 func checkSurveyed(view *View) (found finding.Set) {
-	found.AddResources(finding.Refuses.On(status.GatewayUnresponsive), view.Unsurveyed(), "it has not listed its clients")
+	rule := finding.Refuses.On(status.GatewayUnresponsive).UnlessAccepted()
+	found.AddResources(rule, view.Unsurveyed(), "it has not listed its clients")
+	return found
+}
+
+// CheckMissing warns of the gateways that may forward to the old cluster, although the switch that ends a generation does
+// not wait for them.
+func CheckMissing(view *View, generation int32) (found finding.Set) {
+	var removed, replaced []string
+	for _, absent := range view.Missing {
+		if absent.ReplacedIn == nil {
+			removed = append(removed, absent.ID)
+		} else if *absent.ReplacedIn >= generation {
+			replaced = append(replaced, absent.ID)
+		}
+	}
+	for instance := range view.superseded() { // the next write stores them
+		if r := view.Instances[instance]; r.State == "" {
+			replaced = append(replaced, r.ID)
+		}
+	}
+
+	rule := finding.Warns.On(status.GatewayMissing)
+	found.AddResources(rule, union(replaced, nil), "another process has taken its ID, and only its `--state` could prove a restart")
+	found.AddResources(rule, union(removed, nil), "it was removed while it was unresponsive, and has not returned")
+	found.AddResources(rule, view.aheadOfState(false), "it claims a directive that the route's state lacks, and cannot prove that")
+	if len(view.Instances) >= maxInstances {
+		found.Add(rule, fmt.Sprintf("the route has %d gateways, so no further gateway can register", maxInstances))
+	}
 	return found
 }
 

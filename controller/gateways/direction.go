@@ -2,9 +2,11 @@ package gateways
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
@@ -38,6 +40,10 @@ type Direction struct {
 	Starting *backoff.Mutex
 
 	activeKnown atomic.Bool // checkActiveKnown has succeeded
+	// first lets only one report wait for Starting, so that a cutover does not wait for a queue of reports.
+	first   backoff.Mutex
+	reading backoff.Mutex
+	readAt  time.Time // when a report last caused ReadClusterIDs; guarded by reading
 }
 
 // owns reports whether this direction has the current directive. A forward direction has it by default, which is wrong
@@ -54,35 +60,68 @@ func (d *Direction) owns() bool {
 	return view.Revision > 0 || len(view.Instances) > 0 || d.Cutovers.HasPlans()
 }
 
-func (d *Direction) register(ctx context.Context, report *clientswitch.Report) error {
+func (d *Direction) register(ctx context.Context, actor string, report *clientswitch.Report) error {
 	if report.Applied == nil && !report.Leaving {
 		d.Registry.awaitRunningGateways(ctx)
-	}
-
-	// A plan that starts without gateways has no steps for them.
-	if len(d.Registry.View().Instances) == 0 && !report.Leaving {
-		if err := d.Starting.Lock(ctx); err != nil {
-			return err
-		}
-		defer d.Starting.Unlock()
-		if id := d.Cutovers.WithoutGateways(); id != "" {
-			cancel := cmdline.Scope{Route: d.Route.ID().Name}.Line("cutovers cancel " + id)
-			return fmt.Errorf("cutover %s has started without gateways; wait for it, or run `%s`", id, cancel)
-		}
 	}
 
 	before := d.Registry.View()
 	needsDirective := report.Applied == nil || !before.Used() && !report.OnTarget
 	if needsDirective && !report.Leaving {
-		if err := d.checkActiveKnown(ctx); err != nil {
-			return err
-		}
-		if err := d.ReadClusterIDs(ctx); err != nil {
+		if err := d.prepareDirective(ctx); err != nil {
 			return err
 		}
 	}
 
-	return d.Registry.Register(ctx, report)
+	if err := d.Registry.registrar.register(ctx, actor, report, false); !errors.Is(err, errFirst) {
+		return err
+	}
+	if err := d.registerFirst(ctx, actor, report); !errors.Is(err, errNotFirst) {
+		return err
+	}
+	return d.Registry.registrar.register(ctx, actor, report, false)
+}
+
+var errNotFirst = errors.New("another gateway has registered")
+
+// registerFirst registers a gateway while no cutover starts. A plan that starts without gateways has no steps for them.
+func (d *Direction) registerFirst(ctx context.Context, actor string, report *clientswitch.Report) error {
+	if err := d.first.Lock(ctx); err != nil {
+		return err
+	}
+	defer d.first.Unlock()
+	if len(d.Registry.View().Instances) > 0 {
+		return errNotFirst
+	}
+
+	if err := d.Starting.Lock(ctx); err != nil {
+		return err
+	}
+	defer d.Starting.Unlock()
+	if id := d.Cutovers.WithoutGateways(); id != "" {
+		cancel := cmdline.Scope{Route: d.Route.ID().Name}.Line("cutovers cancel " + id)
+		return fmt.Errorf("cutover %s has started without gateways; wait for it, or run `%s`", id, cancel)
+	}
+	return d.Registry.registrar.register(ctx, actor, report, true)
+}
+
+// prepareDirective reads what a first directive needs. Reports that arrive together share one read.
+func (d *Direction) prepareDirective(ctx context.Context) error {
+	if err := d.reading.Lock(ctx); err != nil {
+		return err
+	}
+	defer d.reading.Unlock()
+	if time.Since(d.readAt) < batchInterval {
+		return nil
+	}
+	if err := d.checkActiveKnown(ctx); err != nil {
+		return err
+	}
+	if err := d.ReadClusterIDs(ctx); err != nil {
+		return err
+	}
+	d.readAt = time.Now()
+	return nil
 }
 
 // checkActiveKnown fails if the lineage records show a promotion that the state lacks. A gateway would then forward to
@@ -106,8 +145,10 @@ func (d *Direction) checkActiveKnown(ctx context.Context) error {
 	return nil
 }
 
-// ReadClusterIDs gives the Registry the stored IDs of the direction's clusters.
+// ReadClusterIDs gives the Registry the stored IDs of the direction's clusters. It also reads Deps.Secret again, so that
+// the gateways get new seals after a rotation.
 func (d *Direction) ReadClusterIDs(ctx context.Context) error {
+	d.Registry.readSecret()
 	stored, err := d.Store.Route(ctx)
 	if err != nil {
 		return err

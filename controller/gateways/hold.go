@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -166,6 +167,7 @@ func (r *Registry) Move(ctx context.Context, from *View, build func() (*Switch, 
 		v.Current = blob
 		v.Next = offsets.Blob{}
 		if used {
+			maps.DeleteFunc(v.Missing, func(_ string, a Absence) bool { return a.ReplacedIn != nil && *a.ReplacedIn < v.Generation })
 			v.Generation++
 			v.SwitchedAt = v.now.UTC()
 			v.EpochShift = clientswitch.NextEpochShift(v.EpochShift, v.HighestEpoch)

@@ -198,7 +198,7 @@ func (in *Inspector) CheckFailover(observed *observe.Observation, moves func(top
 func (in *Inspector) Conditions() (all []status.Condition) {
 	view := in.Registry.View()
 	if view.Owned() {
-		all = problemConditions(view)
+		all = problemConditions(view, view.listed())
 	}
 	if view.Hold != nil {
 		all = append(all, status.ClientsHeld.OfRoute(fmt.Sprintf("cutover %s, phase %s", view.Hold.Plan, view.Hold.Phase)))

@@ -11,8 +11,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -21,8 +24,10 @@ import (
 type Record struct {
 	clientswitch.Version
 
-	OnTarget  bool                    `json:"on_target"` // as in clientswitch.Directive
-	Instances map[string]Registration `json:"instances,omitempty"`
+	OnTarget  bool                    `json:"on_target"`           // as in clientswitch.Directive
+	Instances map[string]Registration `json:"instances,omitempty"` // by the fingerprint of Report.Instance
+	Missing   map[string]Absence      `json:"missing,omitempty"`   // with the same keys
+	UsedSince time.Time               `json:"used_since,omitzero"` // the time of the first registration
 	RemovedAt time.Time               `json:"removed_at,omitzero"` // when a registration last ended
 
 	// Current is the Switch of this generation, and Next is that of a committed hold.
@@ -36,21 +41,15 @@ type Record struct {
 	Deadline  time.Time          `json:"deadline,omitzero"` // of a hold that is not committed
 	Committed bool               `json:"committed,omitempty"`
 	Aborted   Abort              `json:"aborted,omitzero"` // the latest plan that may no longer hold
+	// MayLeaveOut is true if the operator has accepted that the latest hold continues without the gateways that are late.
+	// LeftOut has their IDs.
+	MayLeaveOut bool     `json:"may_leave_out,omitempty"`
+	LeftOut     []string `json:"left_out,omitempty"`
 
 	// Released is a random ID that is set while the opposite direction owns the gateways. That direction stores it as
 	// Adopted.
 	Released string `json:"released,omitempty"`
 	Adopted  string `json:"adopted,omitempty"`
-}
-
-// Registration is a registered instance of a gateway.
-type Registration struct {
-	ID      string `json:"id"`
-	Address string `json:"address"`
-	// SharedID is true if the instance has run beside another instance with its ID.
-	SharedID bool `json:"shared_id,omitempty"`
-	// Held is true from HoldAll until the instance has applied a later directive without that phase.
-	Held bool `json:"held,omitempty"`
 }
 
 // Abort states why a hold has ended without a switch.
@@ -67,11 +66,9 @@ type Switch struct {
 	MirrorIDs []int64 `json:"mirror_ids,omitempty"`
 }
 
-// The limits keep a Record within one row.
-const (
-	maxInstances = 500
-	maxNameBytes = 300
-)
+// maxLeaderEpoch limits the leader epoch of a cluster that a report can claim. That epoch becomes part of the EpochShift
+// of all gateways. Even with forged reports, the shift overflows only after more than 1,900 switches.
+const maxLeaderEpoch = 1 << 20
 
 const recordKey = "route"
 
@@ -79,30 +76,57 @@ const recordKey = "route"
 var ErrNotOwned = errors.New("the gateways belong to the other direction of the route, which has no leader or has not received " +
 	"them yet; if this lasts, `causeway status` shows the cause")
 
+// Deps are needed by a Registry that receives reports. One that only reads the record needs none.
+type Deps struct {
+	Log    hclog.Logger
+	Events *events.Log
+	// Secret returns a secret that all leaders have, that no gateway has, and that outlasts the state. It may be nil.
+	Secret func() (string, error)
+}
+
 // Registry holds the gateways of one direction during one term of leadership. It is safe for concurrent use.
 type Registry struct {
-	name     string
-	records  offsets.Table[Record]
-	switches offsets.Blobs
+	name      string
+	records   offsets.Table[Record]
+	switches  offsets.Blobs
+	deps      Deps
+	registrar registrar
 
 	writing backoff.Mutex // serializes the access to the store
+	audit   audit
 	mu      sync.Mutex
 	view    View // guarded by mu
 }
 
 // New returns a Registry. Call Load before the other methods.
-func New(store offsets.DocumentStore, direction route.Route) *Registry {
-	return &Registry{
+func New(store offsets.DocumentStore, direction route.Route, deps Deps) *Registry {
+	r := &Registry{
+		deps:     deps,
 		name:     direction.ID().Name,
 		records:  offsets.Table[Record]{Store: store, Name: "gateways"},
 		switches: offsets.Blobs{Store: store, Name: "gateway-switches"},
 		view: View{
-			reverse:  direction.Direction == route.Reverse,
-			clusters: [2]clientswitch.Cluster{{Name: direction.Source}, {Name: direction.Target}},
-			contacts: map[string]*contact{},
-			surveyID: rand.Text(),
-			replaced: make(chan struct{}),
+			reverse:    direction.Direction == route.Reverse,
+			clusters:   [2]clientswitch.Cluster{{Name: direction.Source}, {Name: direction.Target}},
+			contacts:   contacts{},
+			surveyID:   rand.Text(),
+			replaced:   make(chan struct{}),
+			redirected: make(chan struct{}),
+			key:        newSealKey(rand.Text()), // nothing can be restored until the secret has been read
 		},
+	}
+	r.registrar.registry = r
+	r.readSecret()
+	return r
+}
+
+// readSecret keeps the previous key after an error. The API reports a token file that it cannot read.
+func (r *Registry) readSecret() {
+	if r.deps.Secret == nil {
+		return
+	}
+	if secret, err := r.deps.Secret(); err == nil {
+		r.publish(func(v *View) { v.key = newSealKey(secret) })
 	}
 }
 
@@ -121,7 +145,12 @@ func (r *Registry) publish(change func(*View)) {
 	close(r.view.replaced)
 	r.view.contacts = maps.Clone(r.view.contacts)
 	r.view.replaced = make(chan struct{})
+	before := r.view
 	change(&r.view)
+	if r.view.Version != before.Version || r.view.surveyID != before.surveyID || r.view.Owned() != before.Owned() {
+		close(r.view.redirected)
+		r.view.redirected = make(chan struct{})
+	}
 }
 
 // Await returns the first view for which done is true, or the view at the timeout or at the end of ctx.
@@ -156,10 +185,13 @@ func (r *Registry) AwaitSurvey(ctx context.Context) *View {
 	return r.Await(ctx, surveyTimeout, func(v *View) bool { return len(v.Unsurveyed()) == 0 })
 }
 
-// awaitRunningGateways gives running gateways the first moments of a term to restore a lost state (see recoverFrom). They
+// awaitRunningGateways gives running gateways the first moments of a term to restore a lost state (see restore.go). They
 // retry several times in that period. A new gateway would otherwise serve generation 0 to the clients of a later generation.
+// The wait is longer if a gateway has claimed a later directive, and has not restored it yet.
 func (r *Registry) awaitRunningGateways(ctx context.Context) {
-	r.Await(ctx, clientswitch.PollTimeout-time.Since(r.View().since), (*View).Used)
+	since := r.View().since
+	r.Await(ctx, clientswitch.PollTimeout-time.Since(since), (*View).Used)
+	r.Await(ctx, ResponseTimeout-time.Since(since), func(v *View) bool { return v.Used() || len(v.aheadOfState(false)) == 0 })
 }
 
 var errUnchanged = errors.New("the record needs no change")
@@ -175,16 +207,19 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 		return err
 	}
 	defer r.writing.Unlock()
-	var stored Record
+	var previous, stored Record
 	var rejected error
 	err := r.records.Update(ctx, []string{recordKey}, func(_ string, old Record, found bool) (Record, bool) {
 		v := r.View()
 		v.Record = old
 		v.Instances = maps.Collect(maps.All(old.Instances))
+		v.Missing = maps.Collect(maps.All(old.Missing))
 		for instance := range old.Instances {
-			v.HighestEpoch = max(v.HighestEpoch, cmp.Or(v.contacts[instance], &contact{}).HighestEpoch)
+			reported := cmp.Or(v.contacts[instance], &contact{}).HighestEpoch
+			v.HighestEpoch = max(v.HighestEpoch, min(reported, v.EpochShift+maxLeaderEpoch))
 		}
-		v.remove(func(instance string, _ Registration) bool { return v.superseded(instance) })
+		v.removeSuperseded()
+		previous = old
 		stored = old
 		rejected = change(v)
 		if rejected == nil {
@@ -209,9 +244,15 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 			v.directedAt = time.Now()
 		}
 		v.Record = stored
-		v.Switch = current
+		if v.Switch != current {
+			v.Switch = current
+			v.digest = switchDigest(v.lastSwitch())
+		}
 		v.since = cmp.Or(v.since, time.Now())
 	})
+	if previous.Adopted == stored.Adopted { // a hand-over only moves the registrations
+		r.audit.record(&r.deps, &previous, &stored)
+	}
 	if errors.Is(rejected, errUnchanged) {
 		return nil
 	}
@@ -224,120 +265,78 @@ func (v *View) updateRegistrations() {
 	}
 }
 
-func (v *View) remove(matches func(instance string, r Registration) bool) {
-	n := len(v.Instances)
-	maps.DeleteFunc(v.Instances, matches)
-	if len(v.Instances) < n {
-		v.RemovedAt = v.now.UTC()
-	}
-}
-
-// Register processes a report. A new instance is stored, and an instance that is leaving is removed.
-func (r *Registry) Register(ctx context.Context, report *clientswitch.Report) error {
-	if report.ID == "" || report.Instance == "" || max(len(report.ID), len(report.Instance), len(report.Address)) > maxNameBytes {
-		return fmt.Errorf("%w: id and instance must not be empty, and they and address must have at most %d bytes", route.ErrInvalid, maxNameBytes)
-	}
-	if r.View().ahead(report) {
-		if err := r.recoverFrom(ctx, report); err != nil {
-			return err
-		}
-	}
-	r.publish(func(v *View) {
-		now := time.Now()
-		last := cmp.Or(v.contacts[report.Instance], &contact{first: now})
-		next := &contact{*report, now, now, last.first}
-		if report.Survey == nil {
-			next.Survey = last.Survey
-			next.surveyedAt = last.surveyedAt
-		}
-		if report.Number >= last.Number {
-			v.contacts[report.Instance] = next
-		}
-		maps.DeleteFunc(v.contacts, func(instance string, c *contact) bool {
-			return v.Instances[instance].ID == "" && time.Since(c.at) > clientswitch.ClientMemory
-		})
-	})
-	v := r.View()
-	if stored := v.Instances[report.Instance]; stored.ID != "" && stored == v.registration(report.Instance) &&
-		report.Applied != nil && !report.Leaving && !v.ahead(report) {
-		return nil
-	}
-	return r.update(ctx, func(v *View) error {
-		return v.register(r.name, &cmp.Or(v.contacts[report.Instance], &contact{Report: *report}).Report)
-	})
-}
-
-// recoverFrom reads the record, which another leader may have changed. If the record is older than the report, the
-// state was lost, for example with a standby that was replaced. The gateway then restores it, provided that both name
-// the same active cluster. A gateway that has confirmed a hold cannot do that, because it may have missed a switch.
-func (r *Registry) recoverFrom(ctx context.Context, report *clientswitch.Report) error {
-	return r.update(ctx, func(v *View) (err error) {
-		switch s := report.Switch; {
-		case !v.ahead(report) || !v.Owned() || v.Hold != nil || report.OnTarget != v.OnTarget || report.Confirmed:
-			return errUnchanged
-		case report.Applied.Generation == v.Generation:
-		case s == nil:
-			return errUnchanged
-		default:
-			v.SwitchedAt = s.At
-			v.EpochShift = s.EpochShift
-			v.Current, err = r.save(ctx, report.Applied.Generation, &Switch{Topics: s.Topics})
-		}
-		v.Generation = report.Applied.Generation
-		v.Revision = report.Applied.Revision + 1
-		return err
-	})
-}
-
-func (v *View) register(routeName string, report *clientswitch.Report) error {
-	switch ahead := v.where(func(c *contact) bool { return v.ahead(&c.Report) && !v.silent(c.Instance) }); {
-	case !v.Owned():
-		return ErrNotOwned
-	case report.Leaving:
-		v.remove(func(instance string, _ Registration) bool { return instance == report.Instance })
-		return nil
-	case v.ahead(report): // the gateway ignores the directive, and adds its Switch to the next report
-		return errUnchanged
-	case len(ahead) > 0:
-		return fmt.Errorf("gateway %s: %s", ahead[0], lostState)
-	case len(v.Instances) >= maxInstances && v.Instances[report.Instance].ID == "":
-		return fmt.Errorf("the route has %d gateways; run %s for those that are stopped",
-			maxInstances, route.CommandLine(routeName, "gateways remove ID"))
-	}
-	if v.Instances[report.Instance].ID == "" {
-		v.Instances[report.Instance] = Registration{ID: report.ID, Address: report.Address}
-	}
-	return nil
-}
-
-// Poll returns the directive for a registered report. It waits up to clientswitch.PollTimeout for a new directive.
+// Poll returns the directive for a registered report. It waits up to clientswitch.PollTimeout for a new directive. The
+// reports of other gateways do not wake it.
 func (r *Registry) Poll(ctx context.Context, report *clientswitch.Report) *clientswitch.Directive {
-	return r.Await(ctx, clientswitch.PollTimeout, func(v *View) bool {
-		if report.Switch != nil && v.ahead(report) { // the gateway has nothing more to send
-			return false
-		}
-		return report.Leaving || report.Applied == nil || *report.Applied != v.Version || report.SurveyID != v.surveyID || !v.Owned()
-	}).directive(r.name, report.Applied)
+	v := r.View()
+	current := report.Applied != nil && *report.Applied == v.Version && report.SurveyID == v.surveyID && v.Owned()
+	rejected := report.Restore != nil && v.ahead(report) // the gateway has nothing more to send
+	if rejected || current && !report.Leaving {
+		backoff.SleepOrWake(ctx, clientswitch.PollTimeout, v.redirected)
+	}
+	return r.View().directive(r.name, report.Applied)
 }
 
-// Remove ends the registration of a gateway that is unresponsive, or becomes unresponsive without a further report.
-func (r *Registry) Remove(ctx context.Context, id string) error {
+// Remove ends the registration of a gateway that is unresponsive, or becomes unresponsive without a further report. name
+// is an ID, the fingerprint of an instance, or All. If no such gateway is unresponsive, Remove forgets a missing one.
+func (r *Registry) Remove(ctx context.Context, name string) error {
+	named := func(instance, id string) bool { return name == All || name == id || name == instance }
 	began := time.Now()
 	r.Await(ctx, ResponseTimeout, func(v *View) bool {
-		return !slices.Contains(v.where(func(c *contact) bool { return !v.silent(c.Instance) && !c.at.After(began) }), id)
+		return !slices.ContainsFunc(v.instances(), func(c *contact) bool {
+			return named(c.Instance, c.ID) && !v.silent(c.Instance) && !c.at.After(began)
+		})
 	})
+
 	return r.update(ctx, func(v *View) error {
-		switch {
-		case !v.Owned():
+		if !v.Owned() {
 			return ErrNotOwned
-		case !slices.Contains(v.IDs(), id):
-			return &route.NotFoundError{What: "gateway", Name: id}
-		case !slices.Contains(v.Unresponsive(), id):
-			return fmt.Errorf("%w: gateway %s is running; stop it and delete its --state first", route.ErrExists, id)
 		}
-		v.remove(func(instance string, r Registration) bool { return r.ID == id && v.silent(instance) })
+		matching := slices.DeleteFunc(v.listed(), func(c *contact) bool { return !named(c.Instance, c.ID) })
+		stopped := slices.DeleteFunc(slices.Clone(matching), func(c *contact) bool { return !v.silent(c.Instance) })
+		missing := len(v.Missing)
+		if name == All || len(stopped) == 0 {
+			maps.DeleteFunc(v.Missing, func(instance string, a Absence) bool { return named(instance, a.ID) })
+		}
+
+		switch {
+		case !v.Used() && name == All:
+			return errUnchanged
+		case name == All || len(v.Missing) < missing:
+		case len(matching) == 0:
+			return &route.NotFoundError{What: "gateway", Name: name}
+		case len(stopped) == 0:
+			return fmt.Errorf("%w: gateway %s is running; stop it and delete its --state first, or replace the gateways' token",
+				route.ErrExists, name)
+		case len(stopped) > 1: // one of them may be an impostor, and the other one only cut off
+			return fmt.Errorf("%w: %d unresponsive instances have the ID %s; find the stopped ones in `causeway gateways list`, "+
+				"and run a command such as %s for each", route.ErrExists, len(stopped), name,
+				route.CommandLine(r.name, "gateways remove "+stopped[0].Instance))
+		}
+		for _, c := range stopped {
+			v.remove(c.Instance)
+		}
 		return nil
 	})
+}
+
+// RemoveUnresponsive ends the registrations of all unresponsive gateways with one write, and returns their IDs, oldest
+// first. Later cutovers warn of them until they return.
+func (r *Registry) RemoveUnresponsive(ctx context.Context) (ids []string, err error) {
+	err = r.update(ctx, func(v *View) error {
+		ids = nil
+		for _, c := range v.oldestFirst(v.instances()) {
+			if v.silent(c.Instance) {
+				ids = append(ids, c.ID)
+				v.removeAsMissing(c.Instance, nil)
+			}
+		}
+		if len(ids) == 0 {
+			return errUnchanged
+		}
+		return nil
+	})
+	return ids, err
 }
 
 // HandOver makes the opposite direction the owner of the gateways. It is idempotent. Neither direction registers a
@@ -387,7 +386,9 @@ func (r *Registry) Reclaim(ctx context.Context) error {
 		}
 		v.Adopted = v.Released
 		v.Released = ""
-		v.remove(func(string, Registration) bool { return true })
+		for instance := range v.Instances {
+			v.remove(instance)
+		}
 		return nil
 	})
 }

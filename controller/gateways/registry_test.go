@@ -2,14 +2,18 @@ package gateways
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -21,13 +25,16 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 type store struct {
 	storetest.Documents
 
-	err error // of every write
+	err    error // of every write
+	secret string
+	writes atomic.Int32
 }
 
 func (s *store) SwapDocument(ctx context.Context, name string, old, next []byte) error {
 	if s.err != nil {
 		return s.err
 	}
+	s.writes.Add(1)
 	return s.Documents.SwapDocument(ctx, name, old, next)
 }
 
@@ -40,9 +47,37 @@ type leader struct {
 
 func lead(t *testing.T, s *store, direction route.Direction) leader {
 	t.Helper()
-	r := New(s, route.Route{Name: "r", Direction: direction})
+	name := route.Route{Name: "r", Direction: direction}
+	log := hclog.NewNullLogger()
+	r := New(s, name, Deps{
+		Log: log, Events: events.NewLog(name, "", 1000, log, prometheus.NewRegistry()),
+		Secret: func() (string, error) { return s.secret, nil },
+	})
 	require.NoError(t, r.Load(t.Context()))
 	return leader{r, t}
+}
+
+func (l leader) Register(ctx context.Context, report *clientswitch.Report) error {
+	return l.registrar.register(ctx, "gateways", report, true)
+}
+
+func (l leader) unresponsive() []string {
+	v := l.View()
+	return v.where(func(c *contact) bool { return v.silent(c.Instance) })
+}
+
+// afterTwoSwitches returns the report with which a gateway restores generation 2.
+func afterTwoSwitches(t *testing.T, s *store) *clientswitch.Report {
+	t.Helper()
+	l := lead(t, s, route.Forward)
+	l.switchClients("1")
+	l.switchClients("2")
+	return l.restoring()
+}
+
+func (l leader) restoring() *clientswitch.Report {
+	d := l.Poll(l.t.Context(), &clientswitch.Report{})
+	return &clientswitch.Report{ID: "g", Instance: "g1", Applied: &d.Version, OnTarget: d.OnTarget, Restore: d}
 }
 
 func (l leader) start(id, instance string) error {
@@ -60,7 +95,9 @@ func (l leader) hold(plan string) error {
 }
 
 func (l leader) commit() error {
-	return l.Commit(l.t.Context(), l.View(), &Switch{MirrorIDs: []int64{1}})
+	return l.Commit(l.t.Context(), l.View(), &Switch{MirrorIDs: []int64{1}, Topics: map[string]clientswitch.MovedTopic{
+		"orders": {Offsets: []route.Offset{5}, Sequences: []clientswitch.Sequence{{Last: 3}}},
+	}})
 }
 
 func TestTwoLeadersAgreeOnTheResultOfAHold(t *testing.T) {
@@ -188,27 +225,13 @@ func TestOnlyARestartReplacesASilentInstance(t *testing.T) {
 		<-time.After(ResponseTimeout)
 		l.confirm("restarted", "r2")
 		l.confirm("twin", "t2")
-		require.Equal(t, []string{"twin"}, l.View().Unresponsive())
+		require.Equal(t, []string{"twin"}, l.unresponsive())
 		require.NoError(t, l.Remove(t.Context(), "twin"))
 
 		require.NoError(t, l.Register(t.Context(), &clientswitch.Report{ID: "restarted", Instance: "r2", Number: 2, Leaving: true}))
 		l.confirm("restarted", "r2") // a late report
 		require.Empty(t, l.View().IDs())
 	})
-}
-
-func TestGatewayRestoresLostStateOfTheSameCluster(t *testing.T) {
-	t.Parallel()
-	l := lead(t, &store{}, route.Forward)
-	moved := &clientswitch.Switch{EpochShift: 9, Topics: map[string]clientswitch.MovedTopic{"orders": {}}}
-	for i, r := range []clientswitch.Report{{}, {Switch: moved, OnTarget: true}, {Switch: moved, Confirmed: true}, {Switch: moved}} {
-		r.ID = "g"
-		r.Instance = "g1"
-		r.Applied = &clientswitch.Version{Generation: 2}
-		require.NoError(t, l.Register(t.Context(), &r))
-		require.Equal(t, i == 3, l.start("h", "h1") == nil, i)
-	}
-	require.Equal(t, moved, l.Poll(t.Context(), &clientswitch.Report{}).Switch)
 }
 
 func TestHandOverChangesNoPublishedView(t *testing.T) {
@@ -225,8 +248,8 @@ func TestHandOverChangesNoPublishedView(t *testing.T) {
 
 	a.err = nil
 	require.NoError(t, forward.HandOver(t.Context(), reverse.Registry, (*View).Moved))
-	require.False(t, reverse.View().Instances["g1"].Held)
-	require.True(t, forward.View().Instances["g1"].Held, "other goroutines read this view without a lock")
+	require.False(t, reverse.View().Instances[clientswitch.Fingerprint("g1")].Held)
+	require.True(t, forward.View().Instances[clientswitch.Fingerprint("g1")].Held, "other goroutines read this view without a lock")
 }
 
 type noCutovers struct{ Cutovers }
@@ -248,16 +271,14 @@ func TestNewGatewayDoesNotServeGenerationZeroAfterStateLoss(t *testing.T) {
 		go func() {
 			defer close(first)
 			report := &clientswitch.Report{ID: "new", Instance: "new1"}
-			if direction.register(t.Context(), report) == nil {
+			if direction.register(t.Context(), "", report) == nil {
 				first <- l.Poll(t.Context(), report)
 			}
 		}()
 		synctest.Wait()
 
-		running := &clientswitch.Report{
-			ID: "old", Instance: "old1", Applied: &clientswitch.Version{Generation: 2}, Switch: &clientswitch.Switch{},
-		}
-		require.NoError(t, direction.register(t.Context(), running))
+		running := afterTwoSwitches(t, &store{})
+		require.NoError(t, direction.register(t.Context(), "", running))
 		directive := <-first
 		require.NotNil(t, directive)
 		require.EqualValues(t, 2, directive.Generation)

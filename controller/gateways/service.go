@@ -53,10 +53,10 @@ func (s *Service) withOwner(ctx context.Context, do func(*Direction) error) erro
 }
 
 // ReportGateway registers a gateway if necessary, and returns its directive. It is a long poll.
-func (s *Service) ReportGateway(ctx context.Context, _ string, report *clientswitch.Report) (*clientswitch.Directive, error) {
+func (s *Service) ReportGateway(ctx context.Context, actor string, report *clientswitch.Report) (*clientswitch.Directive, error) {
 	var directive *clientswitch.Directive
 	err := s.withOwner(ctx, func(owner *Direction) error {
-		if err := owner.register(ctx, report); err != nil {
+		if err := owner.register(ctx, actor, report); err != nil {
 			return err
 		}
 		directive = owner.Registry.Poll(ctx, report)
@@ -81,7 +81,7 @@ func (s *Service) RemoveGateway(ctx context.Context, id string) error {
 
 // StoredIDs returns the IDs of the gateways that the direction owns. It reads the store, so it works in any process.
 func (s *Service) StoredIDs(ctx context.Context) ([]string, error) {
-	registry := New(s.Store, s.Route)
+	registry := New(s.Store, s.Route, Deps{})
 	if err := registry.Load(ctx); err != nil || !registry.View().Owned() {
 		return nil, err
 	}

@@ -26,14 +26,6 @@ const (
 // States returns all states of a gateway.
 func States() []string { return []string{Forwarding, Holding, Starting, Unresponsive, Misconfigured} }
 
-// contact is the latest report of an instance, with its latest survey.
-type contact struct {
-	clientswitch.Report
-
-	at, surveyedAt time.Time
-	first          time.Time // of the first report to this leader
-}
-
 // View is an immutable snapshot of a Registry.
 type View struct {
 	Record
@@ -45,11 +37,14 @@ type View struct {
 	directedAt time.Time // when this leader first had the current version
 	reverse    bool
 	clusters   [2]clientswitch.Cluster // the source and the target of the direction
-	contacts   map[string]*contact     // by instance
+	contacts   contacts
+	key        sealKey
+	digest     string // of Switch
 	surveyID   string
-	surveyedAt time.Time // when surveyID was requested
-	anySurvey  bool      // an earlier survey counts as the requested one
-	replaced   chan struct{}
+	surveyedAt time.Time     // when surveyID was requested
+	anySurvey  bool          // an earlier survey counts as the requested one
+	replaced   chan struct{} // closed at any change
+	redirected chan struct{} // closed when the gateways need a new directive
 }
 
 // Owned reports whether the record of this direction is the current one.
@@ -69,7 +64,9 @@ func (v *View) Moved() bool { return v.OnTarget != v.reverse }
 func (v *View) DirectiveAge() time.Duration { return v.now.Sub(v.directedAt) }
 
 // Used reports whether a gateway has ever registered.
-func (v *View) Used() bool { return len(v.Instances) > 0 || !v.RemovedAt.IsZero() }
+func (v *View) Used() bool {
+	return len(v.Instances) > 0 || !v.RemovedAt.IsZero() || v.Generation > 0 || v.Hold != nil
+}
 
 // OnSource reports whether the direction has gateways that a promotion would move.
 func (v *View) OnSource() bool { return v.Owned() && !v.Moved() && len(v.Instances) > 0 }
@@ -88,7 +85,10 @@ func (v *View) cluster(target bool) clientswitch.Cluster {
 }
 
 func (v *View) silent(instance string) bool {
-	return v.now.Sub(cmp.Or(v.contacts[instance], &contact{at: v.since}).at) >= ResponseTimeout
+	if c := v.contacts[instance]; c != nil {
+		return v.now.Sub(c.at) >= ResponseTimeout
+	}
+	return min(v.now.Sub(v.since), v.now.Sub(v.Instances[instance].Since)) >= ResponseTimeout
 }
 
 // registration returns the stored registration of an instance, with the changes that follow from the hold and the
@@ -96,28 +96,33 @@ func (v *View) silent(instance string) bool {
 func (v *View) registration(instance string) Registration {
 	r := v.Instances[instance]
 	c := cmp.Or(v.contacts[instance], &contact{})
-	r.Held = v.Hold != nil && v.Hold.Phase == clientswitch.HoldAll || r.Held && !v.applied(c)
-	for _, other := range v.contacts { // the margin allows for a late report of an instance that has ended
-		if other != c && other.ID == r.ID && min(c.at.Sub(other.first), other.at.Sub(c.first)) >= clientswitch.PollTimeout {
-			r.SharedID = true
-		}
-	}
+	r.Held = holdsAll(v.Hold) || r.Held && !v.applied(c)
+	r.SharedID = r.SharedID || c.sharedID
 	return r
 }
 
-// superseded reports whether an instance has ended with a restart of its gateway. An instance with a shared ID may only
-// have lost its connection.
-func (v *View) superseded(instance string) bool {
-	if !v.silent(instance) || v.registration(instance).SharedID {
-		return false
-	}
-	last := cmp.Or(v.contacts[instance], &contact{}).at
+// superseded returns the instances that have ended with a restart of their gateway. The successor of an instance with a
+// state directory must have the secret of that directory. For other instances, the ID is the only evidence, so they
+// count as missing. An instance with a shared ID may only have lost its connection.
+func (v *View) superseded() map[string]bool {
+	latest := map[identity]time.Time{}
 	for _, c := range v.contacts {
-		if c.ID == v.Instances[instance].ID && c.at.After(last) {
-			return true
+		for _, succeeds := range []identity{c.identity(), {id: c.ID}} {
+			if c.at.After(latest[succeeds]) {
+				latest[succeeds] = c.at
+			}
 		}
 	}
-	return false
+	ended := map[string]bool{}
+	for instance, r := range v.Instances {
+		if !v.silent(instance) || v.registration(instance).SharedID {
+			continue
+		}
+		if latest[r.identity()].After(cmp.Or(v.contacts[instance], &contact{}).at) {
+			ended[instance] = true
+		}
+	}
+	return ended
 }
 
 // ahead reports whether a gateway follows a directive that the stored state lacks.
@@ -125,21 +130,58 @@ func (v *View) ahead(r *clientswitch.Report) bool {
 	return r.Applied != nil && (r.Applied.Compare(v.Version) > 0 || r.Applied.Generation == v.Generation && r.OnTarget != v.OnTarget)
 }
 
-// instances returns the instances that a switch needs, sorted by ID. The contact of an instance without a report has no
-// time.
-func (v *View) instances() (all []*contact) {
+// claimsLoss reports whether a running instance is ahead.
+func (v *View) claimsLoss(c *contact) bool {
+	return v.ahead(&c.Report) && !c.Leaving && !v.silent(c.Instance)
+}
+
+// aheadOfState lists the running gateways that are ahead, and either have or have not proven that.
+func (v *View) aheadOfState(proven bool) (ids []string) {
+	for _, c := range v.contacts {
+		if c.proven == proven && v.claimsLoss(c) {
+			ids = append(ids, c.ID)
+		}
+	}
+	return union(ids, nil)
+}
+
+// listed returns the registered instances and those that are ahead, sorted by ID. The contact of an instance without a
+// report has no time.
+func (v *View) listed() (all []*contact) {
+	superseded := v.superseded()
 	for instance, r := range v.Instances {
-		if !v.superseded(instance) {
-			all = append(all, cmp.Or(v.contacts[instance], &contact{Report: clientswitch.Report{ID: r.ID, Instance: instance, Address: r.Address}}))
+		switch c := v.contacts[instance]; {
+		case superseded[instance]:
+		case c != nil:
+			all = append(all, c)
+		default:
+			all = append(all, &contact{Report: clientswitch.Report{ID: r.ID, Instance: instance, Address: r.Address}})
 		}
 	}
 	for instance, c := range v.contacts { // they are not stored, so that a backup can still be restored
-		if v.Instances[instance].ID == "" && v.ahead(&c.Report) && !c.Leaving && !v.silent(instance) {
+		if v.Instances[instance].ID == "" && v.claimsLoss(c) {
 			all = append(all, c)
 		}
 	}
 	slices.SortFunc(all, func(a, b *contact) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Instance, b.Instance))
+	})
+	return all
+}
+
+// instances returns the instances that a switch needs, sorted by ID.
+func (v *View) instances() []*contact {
+	return slices.DeleteFunc(v.listed(), func(c *contact) bool {
+		r, registered := v.Instances[c.Instance]
+		return !registered || r.LeftOut && v.Hold != nil
+	})
+}
+
+// oldestFirst sorts instances by the time of their registration. A message names only the first ones, and a flood of new
+// instances must not hide a real gateway.
+func (v *View) oldestFirst(all []*contact) []*contact {
+	slices.SortStableFunc(all, func(a, b *contact) int {
+		return cmp.Or(v.Instances[a.Instance].Since, v.now).Compare(cmp.Or(v.Instances[b.Instance].Since, v.now))
 	})
 	return all
 }
@@ -156,16 +198,15 @@ func (v *View) where(matches func(*contact) bool) (ids []string) {
 func (v *View) applied(c *contact) bool { return c.Applied != nil && *c.Applied == v.Version }
 
 // IDs lists all gateways. This list and the following lists are sorted.
-func (v *View) IDs() []string { return v.where(func(*contact) bool { return true }) }
-
-// Unresponsive lists the gateways that have not reported for ResponseTimeout.
-func (v *View) Unresponsive() []string {
-	return v.where(func(c *contact) bool { return v.silent(c.Instance) })
+func (v *View) IDs() []string {
+	return union(v.where(func(*contact) bool { return true }), v.aheadOfState(true))
 }
 
 // Unconfirmed lists the gateways that have not applied the directive, or have not confirmed its hold.
-func (v *View) Unconfirmed() []string {
-	return v.where(func(c *contact) bool { return !v.applied(c) || v.Hold != nil && (!c.Confirmed || c.Abandoned) })
+func (v *View) Unconfirmed() []string { return v.where(v.unconfirmed) }
+
+func (v *View) unconfirmed(c *contact) bool {
+	return !v.applied(c) || v.Hold != nil && (!c.Confirmed || c.Abandoned)
 }
 
 // MayStillHold lists the gateways that have not confirmed the end of HoldAll.
@@ -175,10 +216,12 @@ func (v *View) MayStillHold() []string {
 
 // SharedIDs lists the IDs that several registered gateways have.
 func (v *View) SharedIDs() []string {
-	count := map[string]int{}
+	seen := map[string]Registration{}
 	return v.where(func(c *contact) bool {
-		count[c.ID]++
-		return count[c.ID] > 1 && v.Instances[c.Instance].SharedID
+		own := v.Instances[c.Instance]
+		other, found := seen[c.ID]
+		seen[c.ID] = own
+		return found && (own.SharedID || own.State != other.State)
 	})
 }
 
@@ -221,6 +264,9 @@ func (v *View) MayLackClients() []string {
 
 // ObservedSince returns the time from which the surveys cover all requests that have passed through a gateway.
 func (v *View) ObservedSince() time.Time {
+	if v.Hold != nil && len(v.LeftOut) > 0 {
+		return v.now
+	}
 	times := []time.Time{v.RemovedAt}
 	for _, c := range v.instances() {
 		if v.survey(c) == nil || v.silent(c.Instance) {
@@ -309,28 +355,26 @@ func (v *View) problems(c *contact) (all []string) {
 	return all
 }
 
-// List describes the gateways, sorted by ID. It combines the instances with one ID.
+// List describes each instance, sorted by ID. Any instance can claim the ID of another one, so they are not combined.
 func (v *View) List(route string) []clientswitch.Gateway {
 	all := []clientswitch.Gateway{}
-	unresponsive := v.Unresponsive()
-	for _, instance := range v.instances() {
-		if len(all) == 0 || all[len(all)-1].ID != instance.ID {
-			all = append(all, clientswitch.Gateway{ID: instance.ID, Route: route, Problems: []string{}})
-		}
+	for _, instance := range v.listed() {
+		all = append(all, clientswitch.Gateway{
+			ID:       instance.ID,
+			Instance: instance.Instance,
+			Route:    route,
+			Address:  instance.Address,
+			State:    Starting,
+			LastSeen: instance.at.UTC(),
+			Problems: append([]string{}, v.problems(instance)...),
+		})
 		gateway := &all[len(all)-1]
-		gateway.Problems = append(gateway.Problems, v.problems(instance)...)
-		if instance.at.Before(gateway.LastSeen) {
-			continue
-		}
-		gateway.Address = instance.Address
-		gateway.LastSeen = instance.at.UTC()
-		gateway.State = Starting
 		if instance.Applied != nil {
 			gateway.State = Forwarding
 			gateway.Cluster = v.cluster(instance.OnTarget).Name
 			gateway.Generation = instance.Applied.Generation
 		}
-		if slices.Contains(unresponsive, instance.ID) {
+		if v.silent(instance.Instance) {
 			gateway.State = Unresponsive
 			continue
 		} else if instance.Confirmed || v.Hold != nil && instance.Applied != nil && !instance.Abandoned {
@@ -357,8 +401,18 @@ func (v *View) directive(route string, applied *clientswitch.Version) *clientswi
 		Hold:     v.Hold,
 		SurveyID: v.surveyID,
 	}
-	if v.Switch != nil && (applied == nil || applied.Generation != v.Generation) {
-		d.Switch = &clientswitch.Switch{At: v.SwitchedAt, EpochShift: v.EpochShift, Topics: v.Switch.Topics}
+	if applied == nil || applied.Generation != v.Generation {
+		d.Switch = v.lastSwitch()
+	}
+	if v.Used() { // until then, the active cluster can change within generation 0, and an old seal would prove a loss
+		d.Seal = v.key.seal(d, v.digest)
 	}
 	return d
+}
+
+func (v *View) lastSwitch() *clientswitch.Switch {
+	if v.Switch == nil {
+		return nil
+	}
+	return &clientswitch.Switch{At: v.SwitchedAt, EpochShift: v.EpochShift, Topics: v.Switch.Topics}
 }

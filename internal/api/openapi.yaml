@@ -1016,7 +1016,7 @@ paths:
         '409': {$ref: '#/components/responses/Conflict'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/gateways/{id}:
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    parameters: [{name: id, in: path, required: true, description: 'An ID, an instance, or * for all unresponsive gateways.', schema: {type: string}}]
     delete:
       operationId: removeGateway
       summary: End the registration of a gateway. Stop it and delete its state directory first. A gateway that still reports is not removed.
@@ -1615,7 +1615,7 @@ components:
         topic: {type: string}
         partition: {type: integer, format: int32}
         worker: {type: string}
-        actor: {type: string, description: The name of the token that ran the command. Only command_accepted has it.}
+        actor: {type: string, description: The name of the token that ran the command. Only command_accepted and gateway_state_restored have it.}
         message: {type: string}
         first_offset: {$ref: '#/components/schemas/Offset'}
         last_offset: {$ref: '#/components/schemas/Offset'}
@@ -1636,7 +1636,7 @@ components:
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
          pattern_matches_nothing, transaction_stalled, progress_group_failed, topic_deselected, config_reloaded, config_reload_failed,
-         config_changed, command_accepted]
+         config_changed, command_accepted, gateways_changed, gateway_state_restored]
     History:
       type: object
       required: [metric, topic, interval_seconds, items]
@@ -1862,9 +1862,10 @@ components:
         gateways: {type: array, items: {$ref: '#/components/schemas/Gateway'}}
     Gateway:
       type: object
-      required: [id, route, address, state, cluster, generation, problems, clients]
+      required: [id, instance, route, address, state, cluster, generation, problems, clients]
       properties:
         id: {type: string}
+        instance: {type: string, description: Identifies one process. Several processes can claim the same ID.}
         route: {type: string}
         address: {type: string}
         state: {type: string, enum: [forwarding, holding, starting, unresponsive, misconfigured]}
@@ -1919,7 +1920,8 @@ components:
         members: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
         transactions: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
         highest_epoch: {type: integer, nullable: true}
-        switch: {type: object, nullable: true, additionalProperties: true}
+        state_secret: {type: string, nullable: true}
+        restore: {type: object, nullable: true, additionalProperties: true}
         survey: {type: object, nullable: true, additionalProperties: true}
     GatewayDirective:
       type: object
@@ -1935,6 +1937,7 @@ components:
         switch: {type: object, additionalProperties: true}
         hold: {type: object, additionalProperties: true}
         survey_id: {type: string}
+        seal: {type: string}
     GatewayCluster:
       type: object
       required: [name, id]

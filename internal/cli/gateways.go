@@ -17,7 +17,8 @@ import (
 )
 
 const removeGatewayWarning = `Cutovers no longer wait for a removed gateway. Make sure that its process has stopped, and that it cannot start again
-from its --state directory. Otherwise its clients may write to the old cluster after a cutover.`
+from its --state directory. Otherwise its clients may write to the old cluster after a cutover.
+The argument is an ID, an instance, or '*' for all unresponsive gateways.`
 
 func newGateways() *cobra.Command {
 	list := routeQuery[clientswitch.Gateway]{
@@ -28,7 +29,8 @@ func newGateways() *cobra.Command {
 		},
 		merge: func(all []routed[clientswitch.Gateway]) []routed[clientswitch.Gateway] { // both directions list a gateway
 			order := func(a, b routed[clientswitch.Gateway]) int {
-				return cmp.Or(cmp.Compare(a.item.Route, b.item.Route), cmp.Compare(a.item.ID, b.item.ID))
+				return cmp.Or(cmp.Compare(a.item.Route, b.item.Route), cmp.Compare(a.item.ID, b.item.ID),
+					cmp.Compare(a.item.Instance, b.item.Instance))
 			}
 			slices.SortStableFunc(all, order)
 			return slices.CompactFunc(all, func(a, b routed[clientswitch.Gateway]) bool { return order(a, b) == 0 })
@@ -51,7 +53,7 @@ func newGateways() *cobra.Command {
 
 func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 	var clients [][]string
-	out.row("ROUTE", "GATEWAY", "ADDRESS", out.colorize("STATE"), "CLUSTER", "CLIENTS", "LAST-SEEN")
+	out.row("ROUTE", "GATEWAY", "ADDRESS", out.colorize("STATE"), "CLUSTER", "CLIENTS", "LAST-SEEN", "INSTANCE")
 	for i := range gateways {
 		gateway := &gateways[i].item
 		count := "unknown"
@@ -64,7 +66,7 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 		}
 
 		out.row(gateway.Route, gateway.ID, gateway.Address, out.colorize(gateway.State),
-			cmp.Or(gateway.Cluster, "unknown"), count, seen)
+			cmp.Or(gateway.Cluster, "unknown"), count, seen, gateway.Instance)
 		for j := range gateway.Clients {
 			c := &gateway.Clients[j]
 			groups := slices.Clone(c.Commits)

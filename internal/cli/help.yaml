@@ -212,7 +212,9 @@ causeway gateway:
 causeway gateways list:
   examples: causeway gateways list
 causeway gateways remove:
-  examples: causeway gateways remove gate-1:9092
+  examples: |
+    causeway gateways remove gate-1:9092
+    causeway gateways remove '*'
 causeway promote:
   text: |
     The clients of gateways move while they run. Stop all other clients first, and start them on the target afterwards.

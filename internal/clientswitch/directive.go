@@ -39,6 +39,8 @@ type Directive struct {
 	Hold *Hold `json:"hold,omitempty"`
 	// SurveyID asks for a new Survey whenever it changes. It is not part of the version.
 	SurveyID string `json:"survey_id,omitempty"`
+	// Seal proves to a later leader that a leader has sent this directive. A gateway only stores it; see Report.Restore.
+	Seal string `json:"seal,omitempty"`
 }
 
 // Cluster identifies a cluster of the route.

@@ -5,11 +5,14 @@ import "time"
 // Report is a gateway's request to the leader. The first report registers the gateway. A gateway cancels a delayed request
 // as soon as it has something new to report, so reports can arrive out of order.
 type Report struct {
-	// ID stays the same after a restart. Instance is new at each start, and Number rises with each report of an instance.
+	// ID stays the same after a restart. Instance is a secret that is new at each start (see Fingerprint), and Number rises
+	// with each report of an instance.
 	ID       string `json:"id"`
 	Instance string `json:"instance"`
 	Number   int64  `json:"number"`
 	Address  string `json:"address"` // the advertised bootstrap address, for display
+	// StateSecret is stored in the state directory, if the gateway has one. It proves that the instance is a restart.
+	StateSecret string `json:"state_secret,omitempty"`
 	// Leaving ends the registration. The gateway has closed all connections, and cannot start again without the API.
 	Leaving bool `json:"leaving,omitempty"`
 
@@ -32,8 +35,9 @@ type Report struct {
 	// HighestEpoch is the highest leader epoch that the gateway has sent to a client.
 	HighestEpoch int32 `json:"highest_epoch"`
 
-	// Switch is set after a directive of an earlier generation, so that a leader that has lost its state can restore it.
-	Switch *Switch `json:"switch,omitempty"`
+	// Restore is the gateway's directive with its Switch. It is set after the leader has sent an earlier directive, so that
+	// a leader that has lost its state can restore it.
+	Restore *Directive `json:"restore,omitempty"`
 
 	// Survey is set every SurveyInterval, and after a new Directive.SurveyID.
 	Survey *Survey `json:"survey,omitempty"`

@@ -4,9 +4,11 @@ import "time"
 
 // Gateway is a registered gateway, as the API lists it.
 type Gateway struct {
-	ID      string `json:"id"`
-	Route   string `json:"route"`
-	Address string `json:"address"`
+	ID string `json:"id"`
+	// Instance is the Fingerprint of the process. Several processes can have one ID.
+	Instance string `json:"instance"`
+	Route    string `json:"route"`
+	Address  string `json:"address"`
 	// State is forwarding, holding, starting, unresponsive, or misconfigured if its address of the active cluster is wrong.
 	State string `json:"state"`
 	// Cluster is the name of the cluster to which the gateway last reported that it forwards. It is empty if that is unknown.

@@ -107,8 +107,12 @@ const (
 const (
 	// A promote or a failover has stopped mirroring a topic. Move its clients. A new leader can repeat the event.
 	TopicPromoted Type = "topic_promoted"
-	// A cutover has moved the clients of the gateways to the other cluster.
+	// A cutover has moved the clients of the gateways to the other cluster. A new leader can repeat the event.
 	ClientsSwitched Type = "clients_switched"
+	// Gateways have registered, or their registrations have ended. If you do not know them, replace the gateways' token.
+	GatewaysChanged Type = "gateways_changed"
+	// The stored directive was lost, and a gateway has restored it. Restart the clients of gateways that have started since.
+	GatewayStateRestored Type = "gateway_state_restored"
 	// An operator has declared the move of a promoted topic final.
 	TopicRetired Type = "topic_retired"
 	// The old source has records that the cutover did not report. Save them with `causeway gaps export FILE`.
@@ -177,7 +181,7 @@ func Types() []Type {
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
 		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded,
 		ConfigReloadFailed,
-		ConfigChanged, CommandAccepted,
+		ConfigChanged, CommandAccepted, GatewaysChanged, GatewayStateRestored,
 	}
 }
 

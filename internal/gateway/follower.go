@@ -37,6 +37,7 @@ const (
 // storedState lets a gateway start without the API.
 type storedState struct {
 	ID        string                  `json:"id"`
+	Secret    string                  `json:"secret"`    // Report.StateSecret
 	Directive *clientswitch.Directive `json:"directive"` // with its Switch; nil before the first directive
 }
 
@@ -118,11 +119,18 @@ func (f *follower) load(ctx context.Context, address string) error {
 			"id", f.cfg.ID)
 		f.state.Directive = nil
 	}
+	needsSecret := f.deps.State != nil && (f.state.Secret == "" || f.state.ID != f.cfg.ID)
 	f.state.ID = f.cfg.ID
 	if d := f.state.Directive; d != nil && f.cfg.Route != "" && d.Route != f.cfg.Route {
 		return &ConfigError{"route", f.cfg.Route, fmt.Sprintf("%s belongs to a gateway of route %s; use another --state", f.deps.State, d.Route)}
 	}
-	f.identity = clientswitch.Report{ID: f.state.ID, Instance: rand.Text(), Address: address}
+	if needsSecret { // it is stored before the first report, or the next start could not end this registration
+		f.state.Secret = rand.Text()
+		if err := f.save(ctx); err != nil {
+			return fmt.Errorf("write the gateway's state in %s: %w", f.deps.State, err)
+		}
+	}
+	f.identity = clientswitch.Report{ID: f.state.ID, Instance: rand.Text(), StateSecret: f.state.Secret, Address: address}
 	return nil
 }
 
@@ -260,22 +268,21 @@ func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error
 // because the leader may switch on the basis of its earlier confirmation.
 func (f *follower) accept(ctx context.Context, directive *clientswitch.Directive) error {
 	old := f.state.Directive
-	f.identity.Switch = nil
-	if old != nil && directive.Generation < old.Generation {
-		f.identity.Switch = old.Switch
-	}
+	f.identity.Restore = nil
 	if old != nil && directive.Generation == old.Generation {
 		directive.Switch = old.Switch
 	}
 	switch {
 	case old != nil && (directive.Compare(old.Version) < 0 || directive.Generation == old.Generation && directive.OnTarget != old.OnTarget):
+		f.identity.Restore = old
 		return fmt.Errorf("the leader's state %+v does not follow the gateway's state %+v; see `causeway gateways list`",
 			directive.Version, old.Version)
 	case directive.Generation > 0 && directive.Switch == nil:
 		return fmt.Errorf("the leader has not described switch %d", directive.Generation)
 	case !reflect.DeepEqual(directive, old): // a new survey ID is not stored, because the write would delay held clients
 		f.state.Directive = directive
-		f.unsaved = f.unsaved || old == nil || directive.Version != old.Version || directive.Active != old.Active || directive.Standby != old.Standby
+		f.unsaved = f.unsaved || old == nil || directive.Version != old.Version || directive.Seal != old.Seal ||
+			directive.Active != old.Active || directive.Standby != old.Standby
 	}
 	if f.unsaved {
 		if err := f.save(ctx); err != nil {

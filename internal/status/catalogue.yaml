@@ -1044,8 +1044,9 @@
     `--state`, and run `causeway gateways remove ID --route ROUTE`. If you continue without a gateway that still runs,
     the new cluster lacks the records that the gateway forwards.
   details: >-
-    A cutover that accepts this blocker removes the gateway. A removed gateway that still runs, or that starts from its old
-    state without the API, forwards writes to the old cluster.
+    A cutover that accepts this blocker removes the gateways that do not report. It also leaves out each gateway that
+    does not pause its clients within about a second, and names it. Such a gateway forwards writes to the old cluster
+    until it reaches the API. If you do not know the gateways, replace their token, and run `causeway gateways remove '*'`.
   failover: not ready
   promote_warns: true
   in:
@@ -1056,7 +1057,8 @@
   summary: gateways cannot move their clients to the standby
   remedy: >-
     Follow the message. `--upstream` must lead to the route's configured source, and `--target-upstream` to its target.
-    To continue without a gateway, stop it and run `causeway gateways remove ID --route ROUTE`.
+    Otherwise the clients of these gateways fail or stay on the old cluster. To remove a gateway, stop it and run
+    `causeway gateways remove ID --route ROUTE`.
   failover: not ready
   promote_warns: true
 - code: clients_held
@@ -1896,7 +1898,14 @@
   severity: warning
   summary: several gateways have the same ID, so their restarts cannot be recognized
   remedy: >-
-    Give each gateway its own host name or `--listen` port.
+    Give each gateway its own host name or `--listen` port. If you do not know an instance in `causeway gateways list`,
+    replace the gateways' token.
+- code: gateway_missing
+  severity: warning
+  summary: the cutover does not wait for gateways that may still forward to the old cluster
+  remedy: >-
+    Make sure that these processes have stopped, and then run `causeway gateways remove ID --route ROUTE`. A gateway
+    with `--state` does not cause this warning when it restarts.
 
 # Facts that need no action.
 - code: promoted

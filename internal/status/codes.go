@@ -127,6 +127,7 @@ const (
 	GatewayClientsUnknown    Code = "gateway_clients_unknown"
 	GatewayUnverified        Code = "gateway_unverified"
 	GatewayIDShared          Code = "gateway_id_shared"
+	GatewayMissing           Code = "gateway_missing"
 )
 
 // Halted partitions.

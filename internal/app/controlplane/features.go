@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/controller/topology"
 	"github.com/causeway-mirror/causeway/controller/translate"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -248,6 +249,9 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		UnboundTarget:  c.deps.Target.Unbound,
 		TargetAdmin:    c.deps.Target.Admin,
 		AddedHeaders:   func(topic string) []batch.Header { return mappingOf(c.deps.Handler, topic).AddedHeaders },
+	}
+	deps.Secret = func() (string, error) { // without tokens, every caller is an operator anyway
+		return config.ReadToken("server.auth.token_file", c.file.Server.Auth.OwnTokenFile())
 	}
 	deps.Source.Groups = c.deps.Source.UnboundGroups
 	deps.Target.Groups = c.deps.Target.GroupSync

@@ -12,12 +12,13 @@ export function Gateways({ info }: { info: RouteInfo }): JSX.Element {
   const gateways = data?.gateways ?? [];
   const rows = gateways.map((g) => [
     g.id,
+    g.instance,
     g.address,
     <Explained state={g.state} reason={g.problems?.join("; ")} />,
     g.cluster || "unknown",
     exact(g.clients?.length ?? -1),
     g.last_seen ? clock(g.last_seen, new Date(now())) : "unknown",
-    g.state === "unresponsive" ? <Remove id={g.id} /> : "–",
+    g.state === "unresponsive" ? <Remove id={g.id} instance={g.instance} /> : "–",
   ]);
   const clients = gateways.flatMap((g) => (g.clients ?? []).map((c) => [...clientCells(c), g.id, exact(c.connections)]));
   const move = info.status.route.promoted ? (
@@ -28,13 +29,13 @@ export function Gateways({ info }: { info: RouteInfo }): JSX.Element {
   return (
     <Panel title="Gateways" id="gateways" aside={rows.length > 0 && move}>
       {rows.length === 0 && <Placeholder error={error} empty={data && "No gateway follows this route, so a cutover moves no running clients."} />}
-      <Table head={["Gateway", "Address", "State", "Active cluster", "Clients", "Last seen", "Action"]} rows={rows} />
+      <Table head={["Gateway", "Instance", "Address", "State", "Active cluster", "Clients", "Last seen", "Action"]} rows={rows} />
       <Table title="Clients" head={[...clientHead, "Gateway", "Connections"]} rows={clients} />
     </Panel>
   );
 }
 
-function Remove({ id }: { id: string }): JSX.Element {
+function Remove({ id, instance }: { id: string; instance: string }): JSX.Element {
   return (
     <ActionButton
       label="Remove"
@@ -47,7 +48,7 @@ function Remove({ id }: { id: string }): JSX.Element {
         verb: "Remove",
         destructive: true,
         method: "DELETE",
-        path: "gateways/" + encodeURIComponent(id),
+        path: "gateways/" + encodeURIComponent(instance),
         done: `Gateway ${id} is removed.`,
       })}
     />

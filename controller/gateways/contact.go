@@ -1,0 +1,177 @@
+package gateways
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// The limits of what the leader keeps in memory.
+const (
+	maxUnregistered = 100      // contacts of instances that have left, were rejected, or wait for their registration
+	maxListBytes    = 16 << 20 // the surveys, members and transactions of all instances, as JSON
+	maxTextBytes    = 300      // an error or a cluster ID
+	maxObserved     = 10 * 365 * 24 * time.Hour
+)
+
+// contact is the latest report of an instance, with its latest survey. It has fingerprints in place of the secrets, and
+// is not changed after it was published.
+type contact struct {
+	clientswitch.Report
+
+	actor          string // the name of the token
+	at, surveyedAt time.Time
+	first          time.Time // of the first report to this leader
+	sharedID       bool      // see Registration.SharedID
+	proven         bool      // a seal shows that a leader has sent the version Applied
+
+	surveyBytes, holdBytes int
+}
+
+// newContact is the only way in which a report enters the registry.
+func newContact(actor string, report *clientswitch.Report) (*contact, error) {
+	if err := report.Validate(); err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	c := &contact{Report: *report, actor: actor, at: now, surveyedAt: now, first: now}
+	c.Instance = clientswitch.Fingerprint(report.Instance)
+	c.StateSecret = clientswitch.Fingerprint(report.StateSecret)
+	c.Restore = nil
+	if len(c.Members)+len(c.Transactions) > 0 {
+		c.holdBytes = encodedSize(c.Members) + encodedSize(c.Transactions)
+	}
+
+	if report.Survey != nil {
+		survey := *report.Survey
+		survey.ObservedSeconds = min(max(survey.ObservedSeconds, 0), maxObserved.Seconds())
+		for _, text := range []*string{&survey.Active.Error, &survey.Active.ClusterID, &survey.Standby.Error, &survey.Standby.ClusterID} {
+			*text = strings.Clone((*text)[:min(len(*text), maxTextBytes)])
+		}
+		c.Survey = &survey
+		c.surveyBytes = encodedSize(&survey)
+	}
+	return c, nil
+}
+
+func encodedSize(value any) int {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return maxListBytes
+	}
+	return len(text)
+}
+
+// identity is what stays the same when a gateway restarts. Only the state is hard to forge.
+type identity struct{ id, state string }
+
+func (c *contact) identity() identity { return identity{c.ID, c.StateSecret} }
+
+// maySucceed reports whether an instance could be the next start of another one.
+func (c *contact) maySucceed(other *contact) bool {
+	return c.ID == other.ID && (other.StateSecret == "" || other.StateSecret == c.StateSecret)
+}
+
+// contacts holds the contact of each instance, by fingerprint.
+type contacts map[string]*contact
+
+// add stores a contact unless a later report has arrived first, and then applies the limits.
+func (all contacts) add(next contact, registered map[string]Registration) error {
+	last := cmp.Or(all[next.Instance], &next)
+	stored, found := registered[next.Instance]
+	if last.identity() != next.identity() || found && stored.identity() != next.identity() {
+		return fmt.Errorf("%w: the id and the state_secret of an instance must not change", route.ErrInvalid)
+	}
+	if next.Number < last.Number {
+		return nil
+	}
+
+	next.first = last.first
+	next.sharedID = last.sharedID
+	if next.Survey == nil {
+		next.Survey = last.Survey
+		next.surveyBytes = last.surveyBytes
+		next.surveyedAt = last.surveyedAt
+	}
+	all[next.Instance] = &next
+	all.markSharedID(&next)
+	all.limitUnregistered(registered)
+	all.limitLists(registered)
+	return nil
+}
+
+// markSharedID marks the instances that have run beside a possible successor.
+func (all contacts) markSharedID(next *contact) {
+	for instance, other := range all {
+		// The margin allows for a late report of an instance that has ended.
+		if other == next || other.ID != next.ID || min(next.at.Sub(other.first), other.at.Sub(next.first)) < clientswitch.PollTimeout {
+			continue
+		}
+		next.sharedID = next.sharedID || other.maySucceed(next)
+		if !other.sharedID && next.maySucceed(other) {
+			marked := *other
+			marked.sharedID = true
+			all[instance] = &marked
+		}
+	}
+}
+
+// limitUnregistered drops the oldest contacts without a registration. Those that prove a lost state are dropped last.
+func (all contacts) limitUnregistered(registered map[string]Registration) {
+	var unproven, proven []*contact
+	for instance, c := range all {
+		switch {
+		case registered[instance].ID != "":
+		case time.Since(c.at) > clientswitch.ClientMemory:
+			delete(all, instance)
+		case c.proven:
+			proven = append(proven, c)
+		default:
+			unproven = append(unproven, c)
+		}
+	}
+	if excess := len(unproven) + len(proven) - maxUnregistered; excess > 0 {
+		slices.SortFunc(unproven, func(a, b *contact) int { return a.at.Compare(b.at) })
+		for _, c := range slices.Concat(unproven, proven)[:excess] {
+			delete(all, c.Instance)
+		}
+	}
+}
+
+// limitLists drops the lists that exceed maxListBytes. The oldest registrations keep theirs, so that new instances cannot
+// displace the clients of running gateways. An instance without its lists blocks a switch, as if it had not responded.
+func (all contacts) limitLists(registered map[string]Registration) {
+	total := 0
+	for _, c := range all {
+		total += c.surveyBytes + c.holdBytes
+	}
+	if total <= maxListBytes {
+		return
+	}
+
+	now := time.Now()
+	left := maxListBytes
+	for _, c := range slices.SortedFunc(maps.Values(all), func(a, b *contact) int {
+		return cmp.Or(registered[a.Instance].Since, now).Compare(cmp.Or(registered[b.Instance].Since, now))
+	}) {
+		if size := c.surveyBytes + c.holdBytes; size <= left {
+			left -= size
+			continue
+		}
+		reduced := *c
+		reduced.Confirmed = c.Confirmed && c.holdBytes == 0
+		reduced.Survey = nil
+		reduced.Members = nil
+		reduced.Transactions = nil
+		reduced.surveyBytes = 0
+		reduced.holdBytes = 0
+		all[c.Instance] = &reduced
+	}
+}

@@ -1,0 +1,137 @@
+package gateways
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// batchInterval is the minimum pause between two accesses to the store on behalf of reports.
+const batchInterval = 50 * time.Millisecond
+
+// errFirst means that no gateway is registered, so that the report needs Direction.registerFirst.
+var errFirst = errors.New("the gateways have changed during the registration; retry")
+
+// registrar processes reports. It stores the registrations of all waiting reports with one write. However many reports
+// arrive, a cutover therefore waits for at most one of these writes, and a new gateway for two.
+type registrar struct {
+	registry *Registry
+
+	turn    backoff.Mutex
+	written time.Time // guarded by turn
+
+	mu      sync.Mutex
+	waiting []*application // guarded by mu
+}
+
+// application is a report that needs the stored record.
+type application struct {
+	*contact
+
+	mayBeFirst bool
+	done       bool  // guarded by registrar.turn
+	err        error // guarded by registrar.turn
+}
+
+// register stores a new instance, and removes an instance that is leaving. actor is the name of the report's token.
+func (g *registrar) register(ctx context.Context, actor string, report *clientswitch.Report, mayBeFirst bool) error {
+	r := g.registry
+	c, err := newContact(actor, report)
+	if err != nil {
+		return err
+	}
+	c.proven = provesLoss(r.View(), r.name, report)
+	if c.proven {
+		if err = restore(ctx, r, c, report.Restore); err != nil {
+			return err
+		}
+	}
+	r.publish(func(v *View) { err = v.contacts.add(*c, v.Instances) })
+	if err != nil {
+		return err
+	}
+
+	// A report that is ahead needs the record too, because another leader may have changed it.
+	v := r.View()
+	stored, found := v.Instances[c.Instance]
+	if found && stored == v.registration(c.Instance) && c.Applied != nil && !c.Leaving && !v.ahead(report) {
+		return nil
+	}
+	return g.store(ctx, &application{contact: c, mayBeFirst: mayBeFirst})
+}
+
+func (g *registrar) store(ctx context.Context, own *application) error {
+	g.mu.Lock()
+	g.waiting = append(g.waiting, own)
+	g.mu.Unlock()
+	defer func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.waiting = slices.DeleteFunc(g.waiting, func(other *application) bool { return other == own })
+	}()
+
+	if err := g.turn.Lock(ctx); err != nil {
+		return err
+	}
+	defer g.turn.Unlock()
+	if own.done {
+		return own.err
+	}
+	if pause := batchInterval - time.Since(g.written); pause > 0 && !backoff.Sleep(ctx, pause) {
+		return ctx.Err()
+	}
+
+	g.mu.Lock()
+	batch := slices.DeleteFunc(slices.Clone(g.waiting), func(a *application) bool { return a.done })
+	g.mu.Unlock()
+	err := g.registry.update(ctx, func(v *View) error { return g.apply(v, batch) })
+	g.written = time.Now()
+	if err != nil {
+		return err
+	}
+	for _, a := range batch {
+		a.done = true
+	}
+	return own.err
+}
+
+// apply changes the registrations, and sets the result of each application.
+func (g *registrar) apply(v *View, batch []*application) error {
+	if !v.Owned() {
+		return ErrNotOwned
+	}
+	ahead := v.aheadOfState(true)
+	for _, a := range batch {
+		c := cmp.Or(v.contacts[a.Instance], a.contact) // a later report may have arrived first
+		_, registered := v.Instances[c.Instance]
+		a.err = nil
+		switch {
+		case c.Leaving:
+			v.remove(c.Instance)
+			delete(v.Missing, c.Instance)
+		case v.ahead(&c.Report): // the gateway ignores the directive, and returns its own with the next report
+		case len(ahead) > 0:
+			a.err = fmt.Errorf("gateway %s: %s", ahead[0], lostState)
+		case registered:
+		case len(v.Instances) == 0 && !a.mayBeFirst:
+			a.err = errFirst
+		case len(v.Instances) < maxInstances || v.makeRoom():
+			v.add(c)
+		case c.Applied == nil: // a gateway that forwards anyway must still learn of a switch; CheckMissing warns of it
+			a.err = fmt.Errorf("the route has %d gateways; replace the gateways' token if it was stolen, and run %s",
+				maxInstances, route.CommandLine(g.registry.name, "gateways remove '*'"))
+		}
+	}
+	if !v.Used() { // an empty store must stay empty, so that a backup can still be restored
+		return errUnchanged
+	}
+	return nil
+}
