@@ -74,6 +74,7 @@ gateway:
   replicas: 2
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 512Mi}}
   # The gateway's configuration file. The chart sets listen, port_range, metrics, drain_timeout, state and the tls_* keys.
+  # memory is two thirds of resources.limits.memory, and limits the number of connections. More than three quarters is rejected.
   config:
     upstream: [] # the bootstrap brokers; required
     advertise: "" # the host name that clients use; defaults to the Service's DNS name inside Kubernetes

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -25,8 +26,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/gateway"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
+	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/program"
 )
 
@@ -58,11 +61,15 @@ func newGateway(stdout, stderr io.Writer) *cobra.Command {
 	return cmd
 }
 
+// limitGatewayMemory is replaced by tests, like limitMemory.
+var limitGatewayMemory = debug.SetMemoryLimit
+
 func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
 	proxy, ports, err := c.load()
 	if err != nil {
 		return err
 	}
+	limitGatewayMemory(proxy.Memory)
 	settings := &c.settings
 	screen, logs, finish := openConsole(settings.LogFormat, stdout, stderr)
 	defer finish()
@@ -103,6 +110,10 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 	if hasCertificate && settings.TLSClientCA == "" {
 		deps.Log.Warn("anonymous clients are authenticated to the brokers with the gateway's client certificate",
 			"listen", settings.Listen)
+	}
+	if proxy.MaxConnections() < proxy.Connections.Total {
+		deps.Log.Info("the memory limit allows fewer connections than --max-connections; raise --memory for more",
+			"connections", proxy.MaxConnections(), "memory", human.Bytes(proxy.Memory))
 	}
 	return serveGateway(ctx, proxy, listeners, deps, screen.printf)
 }
@@ -162,6 +173,7 @@ func (c *gatewayCommand) proxyConfig() (gateway.Config, error) {
 	proxy.Connections.Total = settings.MaxConnections
 	proxy.Connections.PerAddress = settings.MaxConnectionsPerAddress
 	proxy.Connections.Overrides = overrides
+	proxy.Memory = int64(settings.Memory)
 	proxy.MaxInFlight = settings.MaxInFlight
 	proxy.IdleTimeout = settings.IdleTimeout.Duration()
 	proxy.DrainTimeout = settings.DrainTimeout.Duration()
@@ -251,10 +263,18 @@ func serveGateway(
 
 // serveGatewayMetrics serves /metrics, /healthz and /readyz until ctx is canceled.
 func serveGatewayMetrics(ctx context.Context, listener net.Listener, reg *prometheus.Registry, ready func() bool, log hclog.Logger) error {
-	const timeout = 10 * time.Second
+	const (
+		timeout        = 10 * time.Second
+		maxConnections = 64
+		maxScrapes     = 4
+		maxHeaderBytes = 4 << 10
+	)
+	// No connection is marked as busy, so a new one always replaces the oldest, and no caller can lock out the probes.
+	quotas := network.Quotas{PerAddress: maxConnections + 1, Total: maxConnections}
+	listener = network.NewListener(listener, quotas, network.NewMetrics("metrics", "", nil))
 	mux := http.NewServeMux()
 	hosts := api.NewHostFilter(listener.Addr(), nil)
-	metrics := promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
+	metrics := promhttp.HandlerFor(reg, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes})
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		if !hosts.AllowsScrape(r) {
 			http.Error(w, "host not allowed; use localhost or an IP address", http.StatusForbidden)
@@ -272,10 +292,11 @@ func serveGatewayMetrics(ctx context.Context, listener net.Listener, reg *promet
 		_, _ = io.WriteString(w, "ok\n")
 	})
 	server := &http.Server{
-		Handler:           mux,
-		ReadHeaderTimeout: timeout,
-		WriteTimeout:      timeout,
-		ErrorLog:          log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		Handler:        mux,
+		MaxHeaderBytes: maxHeaderBytes,
+		ReadTimeout:    timeout,
+		WriteTimeout:   timeout,
+		ErrorLog:       log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	closing := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer closing()

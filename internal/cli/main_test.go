@@ -27,6 +27,7 @@ func TestMain(m *testing.M) {
 	watchInterval = 10 * time.Millisecond
 	completionTimeout = testkit.Timeout
 	queryTimeout = testkit.Timeout
+	limitGatewayMemory = func(int64) int64 { return 0 }
 	limitMemory = func(*config.File) {} // near the limit, garbage collection would stall all tests
 	time.Local = time.UTC               // the golden files must not depend on the time zone
 	// No command may reach a mirror that runs on this machine.

@@ -31,21 +31,20 @@ type Config struct {
 	// from its own clients (TLS.ClientCAFile). The brokers then treat every client as the principal of the gateway's
 	// certificate.
 	AllowAnonymousClients bool
-	// Connections limits the number of client connections.
+	// Connections limits the number of client connections. Memory can lower the total (see MaxConnections).
 	Connections network.Quotas
 	// MaxInFlight limits the in-flight requests per connection. At the limit, the gateway stops reading from the
 	// connection.
 	MaxInFlight int
 	// MaxRequest is the maximum request size in bytes.
 	MaxRequest int
-	// MaxResponseBytes limits the total size of the responses that are buffered for address rewriting. A single
-	// response above this limit closes its connection.
-	MaxResponseBytes int64
+	// Memory is the memory limit of the process in bytes. All budgets are derived from it (memory.go).
+	Memory int64
 	// IdleTimeout is how long a connection may be idle before the gateway closes it. A connection is idle if it has no
 	// request in flight, or if its transfer has stalled.
 	IdleTimeout time.Duration
 	// FrameTimeout limits the wait for the next bytes of a partly received request. It also limits a client's TLS
-	// handshake, and the delivery of a buffered response.
+	// handshake, a wait for memory, and the delivery of a buffered response.
 	FrameTimeout time.Duration
 	// DrainTimeout is how long in-flight requests may take to complete during shutdown.
 	DrainTimeout time.Duration
@@ -61,8 +60,6 @@ type Follow struct {
 	Route string
 	// ID identifies the gateway. It must be the same after a restart.
 	ID string
-	// MaxHeldBytes limits the total size of the requests that are decoded or held.
-	MaxHeldBytes int64
 	// HoldTimeout is how long a request is held before its connection is closed.
 	HoldTimeout time.Duration
 	// AbandonTimeout is how long the early phases of a hold last without a response of the leader.
@@ -80,15 +77,14 @@ type TLS struct {
 // DefaultConfig returns the defaults. They match Kafka's broker defaults where an equivalent setting exists.
 func DefaultConfig() Config {
 	return Config{
-		Connections:      network.Quotas{PerAddress: 1000, Total: 10000},
-		MaxInFlight:      1000,
-		MaxRequest:       100 << 20, // socket.request.max.bytes
-		MaxResponseBytes: 256 << 20,
-		IdleTimeout:      10 * time.Minute, // connections.max.idle.ms
-		FrameTimeout:     30 * time.Second,
-		DrainTimeout:     30 * time.Second,
+		Connections:  network.Quotas{PerAddress: 1000, Total: 10000},
+		MaxInFlight:  1000,
+		MaxRequest:   100 << 20, // socket.request.max.bytes
+		Memory:       256 << 20,
+		IdleTimeout:  10 * time.Minute, // connections.max.idle.ms
+		FrameTimeout: 30 * time.Second,
+		DrainTimeout: 30 * time.Second,
 		Follow: Follow{
-			MaxHeldBytes:    64 << 20,
 			HoldTimeout:     30 * time.Second,
 			AbandonTimeout:  20 * time.Second,
 			LateWriteWindow: time.Second,
@@ -151,7 +147,6 @@ func (c Config) Validate() error {
 	reject((c.TLS.CertFile == "") != (c.TLS.KeyFile == ""), "tls-cert", c.TLS.CertFile, "must be set together with --tls-key")
 	reject(c.TLS.ClientCAFile != "" && c.TLS.CertFile == "", "tls-client-ca", c.TLS.ClientCAFile, "requires --tls-cert")
 	reject(c.MaxRequest <= 0, "max-request", strconv.Itoa(c.MaxRequest), "must be greater than 0")
-	reject(c.MaxResponseBytes <= 0, "max-response-bytes", strconv.FormatInt(c.MaxResponseBytes, 10), "must be greater than 0")
 	reject(c.FrameTimeout <= 0, "frame-timeout", c.FrameTimeout.String(), "must be greater than 0s")
 	return errors.Join(errs...)
 }

@@ -14,11 +14,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
-	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -52,7 +50,6 @@ type follower struct {
 	source, target side
 	current        atomic.Pointer[generation] // nil until the active cluster is known
 	held           *purgatory.Purgatory[struct{}]
-	small, large   *semaphore.Weighted // see budget
 
 	survey                 atomic.Pointer[clientswitch.Survey] // nil once the leader has received it
 	surveyWanted, surveyed chan struct{}
@@ -77,22 +74,10 @@ func newFollower(g *Gateway, deps Deps) *follower {
 		source:       side{Config: g.cfg.Upstream},
 		target:       side{Config: g.cfg.Follow.Target},
 		held:         purgatory.New[struct{}]("gateway", deps.Route, deps.Reg),
-		small:        semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes / 2),
-		large:        semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes / 2),
 		surveyWanted: make(chan struct{}, 1),
 		surveyed:     make(chan struct{}, 1),
 	}
 }
-
-// budget returns the limit, in bytes, for the buffered and the held requests of a size.
-func (f *follower) budget(size int64) *semaphore.Weighted {
-	if size > network.StreamBuffer {
-		return f.large
-	}
-	return f.small
-}
-
-func (f *follower) release(t *ticket) { f.budget(t.reserved).Release(t.reserved) }
 
 func (f *follower) side(target bool) *side {
 	if target {
@@ -350,6 +335,8 @@ func (f *follower) begin(p *policy) {
 		topicNames: map[route.TopicID]string{},
 		clusterID:  p.directive.Active.ID,
 	}
+	gen.mapping.continued.maxBytes = f.gateway.cfg.shares(continuedShares)
+	gen.topicNameBytes = f.gateway.cfg.shares(topicNameShares)
 	gen.policy.Store(p)
 	for name, t := range gen.mapping.Topics {
 		gen.topicNames[t.ID] = name

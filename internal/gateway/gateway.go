@@ -11,7 +11,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -39,8 +38,10 @@ type Gateway struct {
 	metrics      *metrics
 	connections  *network.Metrics
 	allowed      map[int16]versionRange
-	bufferBudget *semaphore.Weighted // limits the total size of buffered responses, in bytes
-	follower     *follower           // nil if the gateway follows no route
+	memory       *memory
+	certificates certificateCache
+	clientLog    hclog.Logger // for the messages that clients can cause
+	follower     *follower    // nil if the gateway follows no route
 
 	// Run sets the fields below.
 	frontPort int32
@@ -55,18 +56,19 @@ type upstream struct {
 }
 
 func (g *Gateway) newUpstream(c cluster.Config) upstream {
-	return upstream{c, newDirectory(g.cfg, g.frontPort, g.ports, g.log, g.metrics)}
+	return upstream{c, newDirectory(g.cfg, g.frontPort, g.ports, g.clientLog, g.metrics)}
 }
 
 // New returns a gateway for a valid configuration. Call Run to start it.
 func New(cfg Config, deps Deps) *Gateway {
 	g := &Gateway{
-		cfg:          cfg,
-		log:          deps.Log,
-		metrics:      newMetrics(deps.Route, deps.Reg),
-		connections:  network.NewMetrics("gateway", deps.Route, deps.Reg),
-		allowed:      allowedVersions(),
-		bufferBudget: semaphore.NewWeighted(cfg.MaxResponseBytes),
+		cfg:         cfg,
+		log:         deps.Log,
+		metrics:     newMetrics(deps.Route, deps.Reg),
+		connections: network.NewMetrics("gateway", deps.Route, deps.Reg),
+		allowed:     allowedVersions(),
+		memory:      newMemory(cfg, deps),
+		clientLog:   limitRate(deps.Log),
 	}
 	if deps.Report != nil {
 		g.follower = newFollower(g, deps)
@@ -119,20 +121,22 @@ func (g *Gateway) Run(ctx context.Context, front net.Listener, brokers []net.Lis
 			g.follower.held.Close()
 		})
 	}
-	first := network.NewListener(front, g.cfg.Connections, g.connections)
+	quotas := g.cfg.Connections
+	quotas.Total = g.cfg.MaxConnections()
+	limiter := network.NewLimiter(quotas, g.connections)
 	errs := make([]error, 1+len(brokers))
 	var wg sync.WaitGroup
-	serve := func(i int, l *network.Listener) {
+	serve := func(i int, l net.Listener) {
 		wg.Go(func() {
-			errs[i] = network.Serve(ctx, l, g.cfg.DrainTimeout, func(ctx, stop context.Context, conn net.Conn) {
-				g.serve(ctx, stop, origin{l, int32(i - 1), conn})
+			errs[i] = network.Serve(ctx, limiter.Limit(l), g.cfg.DrainTimeout, func(ctx, stop context.Context, conn net.Conn) {
+				g.serve(ctx, stop, origin{int32(i - 1), conn.(*network.LimitedConn)}) //nolint:errcheck,forcetypeassert // see Limit
 			})
 			cancel()
 		})
 	}
-	serve(0, first)
+	serve(0, front)
 	for i, l := range brokers {
-		serve(i+1, first.ShareQuotas(l))
+		serve(i+1, l)
 	}
 	wg.Wait()
 	return errors.Join(errs...)
@@ -146,38 +150,44 @@ func portOf(l net.Listener) (int32, error) {
 	return int32(at.Port), nil
 }
 
-// origin is a client connection and the listener that accepted it.
+// origin is a client connection and the broker that it is for.
 type origin struct {
-	listener *network.Listener
-	index    int32 // the broker's endpoint index, or bootstrapIndex
-	raw      net.Conn
+	index int32 // the broker's endpoint index, or bootstrapIndex
+	raw   *network.LimitedConn
 }
 
 // serve proxies one client connection until it closes.
 func (g *Gateway) serve(ctx, stop context.Context, from origin) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	log := g.log.With("client", from.raw.RemoteAddr().String())
-	conn, name, err := g.handshake(ctx, from.raw)
-	if err != nil {
-		log.Debug("TLS handshake with client failed", "error", err)
-		return
-	}
-	if id, ok := g.fixed.dir.brokerForName(name); ok {
-		from.index = id
-	}
 	connection := &pipe{
 		gateway: g,
 		origin:  from,
-		log:     log,
+		log:     g.clientLog.With("client", from.raw.RemoteAddr().String()),
 		cancel:  cancel,
-		client: network.NewFrames(conn, network.Limits{
-			Frame:        g.cfg.MaxRequest,
-			ReadTimeout:  g.cfg.FrameTimeout,
-			WriteTimeout: g.cfg.IdleTimeout,
-		}),
-		window: network.NewWindow[pendingRequest](g.cfg.MaxInFlight, func(idle bool) { from.listener.SetIdle(from.raw, idle) }),
+		window:  network.NewWindow[pendingRequest](g.cfg.MaxInFlight),
 	}
+	connection.memory = g.memory.open(connection.window, connection.fail)
+	from.raw.OnEvict(func() {
+		network.ResetOnClose(from.raw, true) // see pipe.run
+		cancel()
+	})
+	defer connection.release()
+
+	conn, name, err := g.handshake(ctx, from.raw, connection.memory)
+	if err != nil {
+		connection.logClose(connection.firstError(err))
+		return
+	}
+	if id, ok := g.fixed.dir.brokerForName(name); ok {
+		connection.origin.index = id
+	}
+	connection.client = network.NewFrames(conn, network.Limits{
+		Frame:        g.cfg.MaxRequest,
+		ReadTimeout:  g.cfg.FrameTimeout,
+		WriteTimeout: g.cfg.IdleTimeout,
+		Buffers:      g.memory.streams,
+	})
 	defer context.AfterFunc(stop, connection.client.Stop)()
 	defer context.AfterFunc(ctx, connection.abort)()
 	if g.follower != nil {
@@ -190,5 +200,10 @@ func (g *Gateway) serve(ctx, stop context.Context, from origin) {
 // brokerLimits returns the limits for a broker connection. The response size is not limited, because the client's
 // request determines it.
 func (g *Gateway) brokerLimits() network.Limits {
-	return network.Limits{Frame: math.MaxInt32, ReadTimeout: g.cfg.IdleTimeout, WriteTimeout: g.cfg.IdleTimeout}
+	return network.Limits{
+		Frame:        math.MaxInt32,
+		ReadTimeout:  g.cfg.IdleTimeout,
+		WriteTimeout: g.cfg.IdleTimeout,
+		Buffers:      g.memory.streams,
+	}
 }

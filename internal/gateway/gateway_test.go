@@ -350,12 +350,14 @@ func TestAddressQuotaCoversAllPorts(t *testing.T) {
 	defer second.Close()
 	_, err = call(t, second, &kmsg.ApiVersionsRequest{}, 1)
 	require.NoError(t, err)
-	third := s.connect(t)
-	require.NoError(t, third.SetDeadline(time.Now().Add(testkit.Timeout)))
-	_, err = third.Read(make([]byte, 1))
-	require.Error(t, err)
-	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
-	_, err = call(t, first, &kmsg.ApiVersionsRequest{}, 2)
+	_, err = call(t, first, listBrokers(), 2)
+	require.NoError(t, err)
+
+	_, err = call(t, s.connect(t), &kmsg.ApiVersionsRequest{}, 1)
+	require.NoError(t, err)
+	_, err = second.Read(make([]byte, 1))
+	require.ErrorIs(t, err, syscall.ECONNRESET, "the connection that may lack a login is evicted")
+	_, err = call(t, first, &kmsg.ApiVersionsRequest{}, 3)
 	require.NoError(t, err)
 }
 

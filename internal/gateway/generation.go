@@ -24,11 +24,12 @@ type generation struct {
 	started   time.Time
 	policy    atomic.Pointer[policy]
 
-	mu           sync.Mutex // guards the fields below; acquired before session.mu
-	sessions     map[*session]bool
-	departed     []*usage // of the connections that have closed
-	topicNames   map[route.TopicID]string
-	highestEpoch int32
+	mu             sync.Mutex // guards the fields below; acquired before session.mu
+	sessions       map[*session]bool
+	departed       []*usage // of the connections that have closed
+	topicNames     map[route.TopicID]string
+	topicNameBytes int // the memory that is left for topicNames
+	highestEpoch   int32
 	// unknownWrite is when the gateway last forwarded a write whose response it will not see. The broker may not have stored
 	// that write yet.
 	unknownWrite time.Time
@@ -100,10 +101,12 @@ func mergeMembers(all []clientswitch.Member) (merged []clientswitch.Member) {
 
 // learn records the topic names and the leader epochs of a broker's Metadata response.
 func (g *generation) learn(resp *kmsg.MetadataResponse) {
+	const entryBytes = 80
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, t := range resp.Topics {
-		if t.Topic != nil && t.ErrorCode == 0 && len(g.topicNames) < maxTracked {
+		if t.Topic != nil && t.ErrorCode == 0 && g.topicNameBytes > 0 && g.topicNames[t.TopicID] == "" {
+			g.topicNameBytes -= entryBytes + len(*t.Topic)
 			g.topicNames[t.TopicID] = *t.Topic
 		}
 		for i := range t.Partitions {

@@ -47,9 +47,7 @@ type ticket struct {
 	key         kmsg.Key
 	transaction *clientswitch.Transaction // nil unless the request starts or continues a transaction
 	received    time.Time
-	admitted    bool
 	revision    int64 // of the policy that admitted the request
-	reserved    int64 // bytes of follower.budget
 }
 
 // handshake reports whether a broker accepts an API before the client has authenticated.

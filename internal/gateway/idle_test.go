@@ -17,7 +17,11 @@ func TestTenThousandIdleConnectionsCostLittle(t *testing.T) {
 	var files syscall.Rlimit
 	require.NoError(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files))
 	n := min(10000, (int(files.Cur)-1000)/2) // both ends of each connection are in this process
-	s := startGateway(t, fake(t).ListenAddrs(), 3, func(c *Config) { c.Connections.PerAddress, c.Connections.Total = n+100, n+100 })
+	s := startGateway(t, fake(t).ListenAddrs(), 3, func(c *Config) {
+		c.Connections.PerAddress = n + 100
+		c.Connections.Total = n + 100
+		c.Memory = 2 << 30
+	})
 	produce(t, s.client(t), 0, 10)
 	used := func() uint64 {
 		runtime.GC()

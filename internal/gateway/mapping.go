@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"math"
 	"reflect"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,7 +27,7 @@ type mapping struct {
 	producerMask       int64
 	earlierRanges      map[int64]bool // the high bits of the producer IDs that clients got in earlier generations
 	lastSequences      map[producerPartition]int32
-	continued          sync.Map // each moved producerPartition for which the active cluster is known to have stored a batch
+	continued          continuedProducers
 }
 
 type topicIDs map[route.TopicID]route.TopicID
@@ -94,6 +93,15 @@ func (m *mapping) clientEpoch(epoch int32) int32 {
 		return epoch
 	}
 	return epoch + m.EpochShift
+}
+
+// conversionBytes returns the memory that mapping.request allocates for a request with a frame of a size.
+func conversionBytes(req kmsg.Request, size int) int {
+	const minPartitionBytes = 8
+	if req.Key() == kmsg.OffsetForLeaderEpoch.Int16() { // see endOutdatedEpochs
+		return size / minPartitionBytes * mapEntryBytes
+	}
+	return 0
 }
 
 // request converts a decoded request for the broker. It returns the function that converts the decoded response.
@@ -169,8 +177,8 @@ func (m *mapping) convert(v reflect.Value, ids topicIDs, epoch func(int32) int32
 			m.convert(v.Index(i), ids, epoch)
 		}
 	case reflect.Struct:
-		for field, value := range v.Fields() {
-			switch field.Name {
+		for i := range v.NumField() { // Value.Fields would allocate for each structure
+			switch value := v.Field(i); v.Type().Field(i).Name {
 			case "TopicID":
 				ids.replace((*[16]byte)(value.Bytes()))
 			case "LeaderEpoch", "CurrentLeaderEpoch":

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -14,6 +15,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/gateway/budget"
+	"github.com/causeway-mirror/causeway/internal/gateway/decodedsize"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
@@ -33,6 +37,7 @@ type pipe struct {
 	cancel  context.CancelFunc
 	client  *network.Frames
 	window  *network.Window[pendingRequest]
+	memory  *reservations
 
 	upstream upstream        // set by run
 	frames   *network.Frames // the broker connection; set by run
@@ -67,11 +72,39 @@ func (p *pipe) fail(err error) {
 	p.abort()
 }
 
+// firstError returns the error that fail has recorded, or else err.
+func (p *pipe) firstError(err error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cmp.Or(p.err, err)
+}
+
+// release returns the memory and the quota of a connection whose goroutines have ended.
+func (p *pipe) release() {
+	p.memory.close()
+	cfg := &p.gateway.cfg
+	switch quota := p.origin.raw.Release(); {
+	case quota == network.AddressQuota:
+		p.log.Warn("too many connections from one address; evicted a connection; raise --max-connections-per-address")
+	case quota == network.TotalQuota && cfg.MaxConnections() == cfg.Connections.Total:
+		p.log.Warn("too many connections; evicted a connection; raise --max-connections", "limit", cfg.MaxConnections())
+	case quota == network.TotalQuota:
+		p.gateway.memory.rejected.WithLabelValues(connectionsLabel).Inc()
+		p.log.Warn("too many connections for the memory limit; evicted a connection; raise --memory",
+			"limit", cfg.MaxConnections(), "memory", human.Bytes(cfg.Memory))
+	}
+}
+
 // logClose logs why a connection closed, and counts rejected requests.
 func (p *pipe) logClose(err error) {
 	rejected, isRejected := errors.AsType[*RequestError](err)
 	_, isFrame := errors.AsType[*network.FrameError](err)
+	exhausted, isMemory := errors.AsType[*memoryError](err)
 	switch {
+	case isMemory:
+		p.gateway.memory.rejected.WithLabelValues(exhausted.purpose.String()).Inc()
+		p.log.Warn("memory limit reached; closing connection; raise --memory if the client is legitimate",
+			"memory", human.Bytes(p.gateway.cfg.Memory), "error", err)
 	case isRejected:
 		p.gateway.metrics.rejected.Inc()
 		p.log.Warn("rejected request; closing connection", "error", rejected)
@@ -95,7 +128,7 @@ type forwarder func(ctx context.Context, a pendingRequest, head []byte, left int
 func (p *pipe) run(ctx context.Context, to upstream, forward forwarder) error {
 	defer p.abort()
 	p.upstream = to
-	forward = withRawLogins(p, forward)
+	forward = withRawLogins(p, p.memory.around(forward))
 	head := make([]byte, requestHead)
 	left, pending, err := p.nextRequest(head)
 	if err != nil {
@@ -125,9 +158,7 @@ func (p *pipe) run(ctx context.Context, to upstream, forward forwarder) error {
 	}
 	p.fail(err)
 	responder.Wait()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.err
+	return p.firstError(nil)
 }
 
 // orderly reports whether the request stream ended between two requests.
@@ -209,7 +240,11 @@ func (p *pipe) forwardUnchanged(_ context.Context, pending pendingRequest, head 
 	}
 	f := fields{Stream: p.client.Stream(p.frames, head, left)}
 	defer f.Release()
-	if pending.key == keyProduce {
+	switch pending.key {
+	case keyShareFetch:
+		f.Skip(clientIDLength(head))
+		limitShareFetch(&f, p.gateway.memory.maxShareFetchBytes())
+	case keyProduce:
 		f.Skip(clientIDLength(head))
 		pending.noResponse = readProduce(&f, pending.version).acks == 0
 	}
@@ -224,6 +259,9 @@ func (p *pipe) forwardUnchanged(_ context.Context, pending pendingRequest, head 
 
 // expect adds a request to the in-flight list. It must be called before the last bytes of the request are sent.
 func (p *pipe) expect(a pendingRequest, size int) error {
+	if !a.noResponse && a.own == nil {
+		a.retained = p.memory.takeRetained()
+	}
 	if !a.noResponse && !p.window.Put(a) {
 		return net.ErrClosed
 	}
@@ -237,8 +275,7 @@ func (p *pipe) send(a pendingRequest, frame []byte) error {
 	if err := p.expect(a, len(frame)); err != nil {
 		return err
 	}
-	_, err := p.frames.Write(frame)
-	return err
+	return p.memory.writeRequest(p.frames, frame)
 }
 
 // ask sends a request of the gateway itself, with the client's credentials. Only a forwarder may call it.
@@ -293,7 +330,7 @@ func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) err
 		case !ok || pending.correlation != correlation:
 			return fmt.Errorf("%w: it has correlation ID %d, expected %d", errResponse, correlation, pending.correlation)
 		case pending.needsRewrite():
-			err = p.forwardRewritten(ctx, broker, pending, head[:], left)
+			err = pending.explain(p.forwardRewritten(ctx, broker, pending, head[:], left))
 		default:
 			p.gateway.metrics.out.Add(float64(len(head) + left))
 			f := &fields{Stream: broker.Stream(p.client, head[:], left)}
@@ -309,11 +346,28 @@ func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) err
 		if pending.own == nil && pending.key != keyAPIVersions {
 			closeNormally()
 		}
-		if pending.done != nil {
-			pending.done()
+		if err = p.finish(ctx, pending); err != nil {
+			return err
 		}
-		p.window.Pop()
 	}
+}
+
+// finish removes the oldest request from the window, after its response has been forwarded.
+func (p *pipe) finish(ctx context.Context, pending pendingRequest) error {
+	if pending.done != nil {
+		pending.done()
+	}
+	if !handshake(kmsg.Key(pending.key)) {
+		p.origin.raw.Served()
+	}
+	if pending.reserveState != nil {
+		if err := pending.reserveState(ctx); err != nil {
+			return err
+		}
+	}
+	p.memory.accounts[decodedRequests].Release(pending.retained)
+	p.window.Pop()
+	return nil
 }
 
 // forwardRewritten buffers a response, rewrites its broker addresses and sends it to the client. All connections share
@@ -322,25 +376,17 @@ func (p *pipe) forwardRewritten(
 	ctx context.Context, broker *network.Frames, pending pendingRequest, head []byte, left int,
 ) error {
 	proxy := p.gateway
-	size := int64(len(head) + left)
-	if size > proxy.cfg.MaxResponseBytes {
-		return fmt.Errorf("%w: %s response of %d bytes exceeds the limit of %d bytes",
-			errResponse, kmsg.NameForKey(pending.key), size, proxy.cfg.MaxResponseBytes)
-	}
-	if err := proxy.bufferBudget.Acquire(ctx, size); err != nil {
+	size := len(head) + left
+	pending.growth += addressGrowth(pending.key, size, max(len(proxy.cfg.Advertise), len(proxy.cfg.Names)))
+	defer p.memory.accounts[responseFrames].ReleaseAll()
+	if err := p.memory.reserve(ctx, responseFrames, decodedsize.Allocation(size+pending.growth)); err != nil {
 		return err
 	}
-	defer proxy.bufferBudget.Release(size)
-	frame, err := broker.ReadFrame(head, left)
+	frame, err := p.memory.readFrame(responseFrames, broker, head, left)
 	if err != nil {
 		return err
 	}
-	if pending.own != nil {
-		resp, _, err := pending.decode(frame)
-		pending.own <- resp
-		return err
-	}
-	if frame, err = pending.rewrite(frame, p.upstream.dir.translate, proxy.allowed); err != nil {
+	if frame, err = p.rewrite(ctx, pending, frame); err != nil || pending.own != nil {
 		return err
 	}
 	if pending.reframe != nil {
@@ -349,5 +395,33 @@ func (p *pipe) forwardRewritten(
 		}
 	}
 	proxy.metrics.out.Add(float64(len(frame)))
-	return p.client.Send(frame, proxy.cfg.FrameTimeout)
+	return p.memory.writeResponse(p.client, frame, proxy.cfg.FrameTimeout)
+}
+
+// rewrite decodes a response within the memory limit. The returned frame takes over the reservation of the argument.
+func (p *pipe) rewrite(ctx context.Context, pending pendingRequest, frame []byte) ([]byte, error) {
+	frames := p.memory.accounts[responseFrames]
+	decoding := p.memory.accounts[decodedResponses]
+	frames.Protect()
+	defer decoding.ReleaseAll()
+	resp, header, err := pending.decodeWithin(frame, func(bytes int) error {
+		defer decoding.Protect()
+		return p.memory.reserve(ctx, decodedResponses, bytes)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if pending.own != nil {
+		pending.own <- resp
+		return frame, nil
+	}
+
+	if pending.rewrite(resp, p.upstream.dir.translate, p.gateway.allowed) {
+		frame = encode(header, resp, len(frame)+pending.growth)
+	}
+	// A handoff can add an assignment. To wait for its memory here would violate the order of the budgets.
+	if excess := cap(frame) - frames.Used(); excess > 0 && !frames.TryReserve(excess) {
+		return nil, &memoryError{responseFrames, budget.ErrTimeout}
+	}
+	return frame, nil
 }

@@ -1,8 +1,12 @@
 package gateway
 
 import (
+	"context"
 	"encoding/binary"
+	"hash/maphash"
+	"maps"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,6 +55,57 @@ type firstBatch struct {
 	rejections int
 }
 
+// bytes returns an upper bound of the memory of the entries.
+func (all firstBatches) bytes() (total int) {
+	for key := range all {
+		total += mapEntryBytes + len(key.topic.name)
+	}
+	return total
+}
+
+// reserveFirstBatches reserves the memory for the entries that a Produce request has added. When memory is scarce, it
+// removes the entries of stored batches, so the next batches are checked again. The other entries preserve the order.
+func (s *session) reserveFirstBatches(ctx context.Context) error {
+	if s.memory.tryGrowState(sequenceState, s.firstBatches.bytes()) {
+		return nil
+	}
+	maps.DeleteFunc(s.firstBatches, func(_ producerPartition, b firstBatch) bool { return b.code == 0 })
+	s.firstBatches = maps.Collect(maps.All(s.firstBatches)) // a map does not shrink
+	return s.memory.growState(ctx, sequenceState, s.firstBatches.bytes())
+}
+
+// continuedProducers holds each moved producerPartition for which the active cluster is known to have stored a batch. If
+// an entry does not fit, the producer gets one unnecessary retriable error whenever its batch is checked.
+type continuedProducers struct {
+	maxBytes int
+
+	mu     sync.Mutex // guards the fields below
+	seed   maphash.Seed
+	hashes map[uint64]struct{}
+}
+
+func (c *continuedProducers) add(key producerPartition) {
+	const entryBytes = 40
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hashes == nil {
+		c.seed = maphash.MakeSeed()
+		c.hashes = map[uint64]struct{}{}
+	}
+	if len(c.hashes) < c.maxBytes/entryBytes {
+		c.hashes[maphash.Comparable(c.seed, key)] = struct{}{}
+	}
+}
+
+func (c *continuedProducers) contains(key producerPartition) (found bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hashes != nil {
+		_, found = c.hashes[maphash.Comparable(c.seed, key)]
+	}
+	return found
+}
+
 // checkedBatch is a batch whose result the gateway sets or needs to know.
 type checkedBatch struct {
 	producer clientswitch.Producer
@@ -86,7 +141,6 @@ func (all firstBatches) check(ids *mapping, at partitionRef, header batch.Batch)
 		return checked, false
 	}
 	last, known := ids.lastSequences[key]
-	_, continued := ids.continued.Load(key)
 	retried := state.code != 0 && precedes(checked.sequence, state.failed)
 	if !known {
 		last = -1
@@ -103,7 +157,7 @@ func (all firstBatches) check(ids *mapping, at partitionRef, header batch.Batch)
 		all[key] = state
 		checked.diverted = true
 		checked.code = state.code
-	case moved && !continued && checked.sequence != (last+1)&math.MaxInt32:
+	case moved && !ids.continued.contains(key) && checked.sequence != (last+1)&math.MaxInt32:
 		// The missing batches have either passed another gateway, or were lost with a connection: franz-go sends its queued
 		// requests over the next connection. After a retriable error, a producer starts with its oldest unacknowledged batch.
 		checked.diverted = true
@@ -118,15 +172,12 @@ func (all firstBatches) record(m *mapping, at partitionRef, b checkedBatch, code
 	key := producerPartition{b.producer, at}
 	state := firstBatch{stored: code == 0}
 	if m.moved(key) && state.stored {
-		m.continued.Store(key, true)
+		m.continued.add(key)
 	}
 	if kerr.IsRetriable(kerr.ErrorForCode(code)) {
 		state.failed = b.sequence
 		state.code = code
 		state.rejections = maxPipelined
-	}
-	if len(all) >= maxTracked { // the next batches are checked again
-		clear(all)
 	}
 	all[key] = state
 }
@@ -136,6 +187,7 @@ type produceRequest struct {
 	acks        int16
 	transaction clientswitch.Transaction // with the producer ID that the broker sees
 	checked     map[partitionRef]checkedBatch
+	checks      int // exceeds the length of checked if the request repeats a partition
 }
 
 // readProduce reads a Produce request from the end of its client ID to the start of its topics.
@@ -151,8 +203,8 @@ func readProduce(f *fields, version int16) *produceRequest {
 	return req
 }
 
-// convertProduce converts the topics of a Produce request.
-func (s *session) convertProduce(stream *fields, version int16, req *produceRequest) {
+// convertProduce converts the topics of a Produce request. It calls reserve for each batch that is checked.
+func (s *session) convertProduce(stream *fields, version int16, req *produceRequest, reserve func(int) error) {
 	for range stream.array {
 		topic := stream.topic(version, s.mapping.toBroker)
 		producerID := int64(-1)
@@ -160,6 +212,7 @@ func (s *session) convertProduce(stream *fields, version int16, req *produceRequ
 			// The partition and the header of its only batch are changed together. The size of the batch is between them.
 			start := stream.Peek(4 + binary.MaxVarintLen32 + batch.HeaderSize)
 			sizeBytes := 4
+			checks := req.checks
 			if len(start) >= 4+1+batch.HeaderSize {
 				size := uint64(binary.BigEndian.Uint32(start[4:]))
 				if stream.flexible {
@@ -168,6 +221,9 @@ func (s *session) convertProduce(stream *fields, version int16, req *produceRequ
 				if header := start[4+max(0, sizeBytes):]; int32(size) > batch.HeaderSize && len(header) >= batch.HeaderSize {
 					producerID = s.convertBatch(req, topic, start[:4], header)
 				}
+			}
+			if req.checks > checks { // one entry in req.checked, and one in firstBatches
+				stream.Fail(reserve(2*mapEntryBytes + len(topic.name)))
 			}
 			stream.Skip(4)
 			stream.Skip(stream.length())
@@ -189,7 +245,12 @@ func (s *session) convertBatch(req *produceRequest, topic topicRef, partition []
 		return id
 	}
 	at := partitionRef{topic, int32(binary.BigEndian.Uint32(partition))}
-	if b, checked := s.firstBatches.check(s.mapping, at, header); checked && req.acks != 0 && len(req.checked) < maxTracked {
+	defer header.SetProducerID(id) // the check needs the ID that the client knows
+	if req.acks == 0 {
+		return id
+	}
+	if b, checked := s.firstBatches.check(s.mapping, at, header); checked {
+		req.checks++
 		if b.diverted {
 			at.partition |= diverted
 			binary.BigEndian.PutUint32(partition, uint32(at.partition))
@@ -199,9 +260,11 @@ func (s *session) convertBatch(req *produceRequest, topic topicRef, partition []
 		}
 		req.checked[at] = b
 	}
-	header.SetProducerID(id)
 	return id
 }
+
+// divertedMessageBytes is more than the length of any divertedMessage.
+const divertedMessageBytes = 160
 
 // divertedMessage explains an error that comes from the gateway. Produce responses have a message from version 8 on.
 // Without it, a client prints the standard text of the code, which describes a problem that the brokers do not have.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/gateway/decodedsize"
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
@@ -59,8 +60,45 @@ func (a pendingRequest) malformed(err error) error {
 	return err
 }
 
-// decodeRequest decodes a request frame. header is the part of the frame before the body.
-func (a pendingRequest) decodeRequest(frame []byte) (req kmsg.Request, header []byte, err error) {
+// explain adds the API to a *memoryError.
+func (a pendingRequest) explain(err error) error {
+	if _, isMemory := errors.AsType[*memoryError](err); isMemory {
+		return fmt.Errorf("%s version %d: %w", kmsg.NameForKey(a.key), a.version, err)
+	}
+	return err
+}
+
+// limitShareFetch lowers MaxBytes in a streamed ShareFetch request. The position is after the client ID.
+func limitShareFetch(f *fields, maxBytes int32) {
+	f.flexible = true
+	f.tags(nil)
+	f.Skip(f.length()) // the group
+	f.Skip(f.length()) // the member ID
+	f.Skip(12)         // the session epoch, the maximum wait and the minimum bytes
+	field := f.fixed(4)
+	binary.BigEndian.PutUint32(field, uint32(min(maxBytes, int32(binary.BigEndian.Uint32(field)))))
+}
+
+// withoutPayload returns the part of a request that is needed to process the response, and its size. The size is -1 if the
+// whole request is needed. A coordinator can delay JoinGroup and SyncGroup for minutes, and their payloads can be large.
+func withoutPayload(req kmsg.Request) (kept kmsg.Request, size int) {
+	switch req := req.(type) {
+	case *kmsg.FetchRequest:
+		return nil, 0
+	case *kmsg.JoinGroupRequest:
+		kept = &kmsg.JoinGroupRequest{Version: req.Version, Group: req.Group, MemberID: req.MemberID}
+		return kept, messageBytes + 2*(len(req.Group)+len(req.MemberID))
+	case *kmsg.SyncGroupRequest:
+		kept = &kmsg.SyncGroupRequest{Version: req.Version, Group: req.Group, MemberID: req.MemberID, Generation: req.Generation}
+		return kept, messageBytes + 2*(len(req.Group)+len(req.MemberID))
+	}
+	return req, -1
+}
+
+// decodeRequest decodes a request frame. It first calls reserve with the memory that is needed to decode, convert and
+// encode the request. Once the request is sent, the memory for encoding covers the frame, to which the decoded request
+// refers. header is the part of the frame before the body.
+func (a pendingRequest) decodeRequest(frame []byte, reserve func(int) error) (req kmsg.Request, header []byte, err error) {
 	req = kmsg.RequestForKey(a.key)
 	req.SetVersion(a.version)
 	r := kbin.Reader{Src: frame}
@@ -68,18 +106,26 @@ func (a pendingRequest) decodeRequest(frame []byte) (req kmsg.Request, header []
 	if req.IsFlexible() {
 		kmsg.SkipTags(&r)
 	}
-	if err = decodeBody(&r, req); err != nil {
+	size, err := decodedSize(&r, req)
+	if err == nil {
+		if err = reserve(size + conversionBytes(req, len(frame)) + decodedsize.Allocation(len(frame))); err != nil {
+			return nil, nil, err
+		}
+		err = req.ReadFrom(r.Src)
+	}
+	if err != nil {
 		return nil, nil, &RequestError{a.key, a.version, err.Error()}
 	}
 	return req, frame[:len(frame)-len(r.Src)], nil
 }
 
-// decodeBody decodes the rest of a frame, after reader has read the header.
-func decodeBody(reader *kbin.Reader, body interface{ ReadFrom(src []byte) error }) error {
+// decodedSize returns the memory for the rest of a frame, after reader has read the header.
+func decodedSize(reader *kbin.Reader, body decodedsize.Message) (int, error) {
 	if err := reader.Complete(); err != nil {
-		return err
+		return 0, err
 	}
-	return body.ReadFrom(reader.Src)
+	size, err := decodedsize.Of(body, reader.Src)
+	return messageBytes + size, err
 }
 
 // encode returns a new frame with a header and a body. size is an estimate of its size.

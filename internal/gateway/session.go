@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -13,8 +12,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/gateway/decodedsize"
 	"github.com/causeway-mirror/causeway/internal/gateway/handoff"
-	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 )
 
@@ -86,7 +85,6 @@ func (f *follower) wait(ctx context.Context, ready func() bool) bool {
 func (s *session) close() {
 	g := s.generation
 	for _, t := range s.inFlight {
-		s.follower.release(t)
 		if mayWrite(t.key) {
 			g.noteUnknownWrite()
 		}
@@ -127,12 +125,6 @@ func (s *session) admit(ctx context.Context, t *ticket) error {
 		if admitted {
 			return nil
 		}
-		if t.reserved == 0 { // a streamed request keeps its buffer while it waits
-			if !s.follower.small.TryAcquire(network.StreamBuffer) {
-				return errHeld
-			}
-			t.reserved = network.StreamBuffer
-		}
 		if err := s.await(ctx, func(next *policy) bool { return next != p }); err != nil {
 			return err
 		}
@@ -149,7 +141,6 @@ func (s *session) admitLocked(t *ticket, p *policy) bool {
 	if p.ended || p.holds(t.key) {
 		return false
 	}
-	t.admitted = true
 	t.revision = p.directive.Revision
 	s.inFlight = append(s.inFlight, t)
 	return true
@@ -159,18 +150,15 @@ func (s *session) admitLocked(t *ticket, p *policy) bool {
 func (s *session) complete(t *ticket) {
 	s.mu.Lock()
 	s.inFlight = slices.DeleteFunc(s.inFlight, func(other *ticket) bool { return other == t })
+	if cap(s.inFlight) > 4*len(s.inFlight)+64 { // the array of a long queue is not reserved any more
+		s.inFlight = append([]*ticket(nil), s.inFlight...)
+	}
 	s.mu.Unlock()
-	s.follower.release(t)
 }
 
 // forward is the forwarder of the connection.
 func (s *session) forward(ctx context.Context, pending pendingRequest, head []byte, left int) error {
 	admission := &ticket{key: kmsg.Key(pending.key), received: time.Now()}
-	defer func() {
-		if !admission.admitted {
-			s.follower.release(admission)
-		}
-	}()
 	// Most held requests wait here, before their bodies are read, and need no memory.
 	if err := s.await(ctx, func(p *policy) bool { return !p.holds(admission.key) }); err != nil {
 		return err
@@ -232,13 +220,19 @@ func (s *session) forwardStreamed(
 	}
 	stream := &fields{Stream: s.client.Stream(s.frames, head, left)}
 	defer stream.Release()
-	clientID := string(stream.Take(clientIDLength(head)))
+	clientID := clip(string(stream.Take(clientIDLength(head))))
 	software := ""
 	switch {
 	case admission.key == kmsg.Produce:
 		req := readProduce(stream, pending.version)
-		s.convertProduce(stream, pending.version, req)
+		reserve := func(bytes int) error { return s.memory.retain(ctx, bytes) }
+		stream.Fail(reserve(decodedsize.Allocation(len(req.transaction.TransactionalID))))
+		s.convertProduce(stream, pending.version, req, reserve)
 		s.checking = req.checked != nil
+		if s.checking {
+			pending.growth = len(req.checked) * divertedMessageBytes
+			pending.reserveState = s.reserveFirstBatches
+		}
 		pending.noResponse = req.acks == 0
 		if req.transaction.TransactionalID != "" {
 			admission.transaction = &req.transaction
@@ -249,7 +243,7 @@ func (s *session) forwardStreamed(
 	case admission.key == kmsg.ApiVersions && pending.version >= 3:
 		stream.flexible = true
 		stream.tags(nil)
-		software = stream.string() + " " + stream.string()
+		software = clip(stream.string()) + " " + clip(stream.string())
 	}
 	s.mu.Lock()
 	s.usage.identify(clientID, software, admission.key)
@@ -273,45 +267,38 @@ func (s *session) forwardStreamed(
 	return err
 }
 
-// readRequest buffers a request within the memory limits. A client that sends slowly, or that pipelines many requests,
-// must not delay the small requests of other clients.
-func (s *session) readRequest(ctx context.Context, admission *ticket, head []byte, left int) (frame []byte, err error) {
-	size := int64(len(head) + left)
-	var pipelined int64
-	s.mu.Lock()
-	for _, earlier := range s.inFlight {
-		pipelined += earlier.reserved
+// readRequest buffers a request within the memory limit.
+func (s *session) readRequest(ctx context.Context, head []byte, left int) ([]byte, error) {
+	size := decodedsize.Allocation(len(head) + left)
+	if err := s.memory.reserve(ctx, requestFrames, size); err != nil {
+		return nil, err
 	}
-	s.mu.Unlock()
-	if pipelined+size > network.StreamBuffer && !s.window.AwaitEmpty() {
-		return nil, net.ErrClosed
-	}
-	if size > network.StreamBuffer {
+	if size > progressBytes { // a slow client could otherwise keep the memory for a long time without stalling
 		defer time.AfterFunc(s.gateway.cfg.FrameTimeout, s.abort).Stop()
-	} else if frame, err = s.client.ReadFrame(head, left); err != nil {
-		return nil, err
 	}
-	if err = s.follower.budget(size).Acquire(ctx, size); err != nil {
-		return nil, err
-	}
-	admission.reserved = size
-	if frame == nil {
-		return s.client.ReadFrame(head, left)
-	}
-	return frame, nil
+	return s.memory.readFrame(requestFrames, s.client, head, left)
+}
+
+// reserveHandoff reserves the memory for the members and the transactions that a request or a response has added.
+func (s *session) reserveHandoff(ctx context.Context) error {
+	s.mu.Lock()
+	size := s.groups.Bytes() + s.transactions.Bytes()
+	s.mu.Unlock()
+	return s.memory.growState(ctx, handoffState, size)
 }
 
 func (s *session) forwardDecoded(
 	ctx context.Context, pending pendingRequest, admission *ticket, head []byte, left int,
 ) error {
-	if limit := s.follower.cfg.MaxHeldBytes / 8; int64(left) > limit { // a decoded request is many times larger
-		return &RequestError{pending.key, pending.version, fmt.Sprintf("its %d bytes exceed the limit of %d bytes", left, limit)}
-	}
-	frame, err := s.readRequest(ctx, admission, head, left)
+	frame, err := s.readRequest(ctx, head, left)
 	if err != nil {
 		return err
 	}
-	req, header, err := pending.decodeRequest(frame)
+	var reserved int
+	req, header, err := pending.decodeRequest(frame, func(bytes int) error {
+		reserved = bytes
+		return s.memory.retain(ctx, bytes)
+	})
 	if err != nil {
 		return err
 	}
@@ -326,18 +313,31 @@ func (s *session) forwardDecoded(
 	if err != nil {
 		return err
 	}
+	if err = s.reserveHandoff(ctx); err != nil {
+		return err
+	}
 	if own != nil {
 		return s.respond(pending, own)
 	}
+
+	kept, keptBytes := withoutPayload(req)
+	if keptBytes >= 0 {
+		s.memory.releaseEarly(max(0, reserved-keptBytes))
+	}
 	if admission.key != kmsg.Fetch {
+		pending.reserveState = s.reserveHandoff
 		pending.convert = func(resp kmsg.Response) {
-			s.observe(req, resp)
+			s.observe(kept, resp)
 			convertResponse(resp)
 		}
 	} else if s.mapping.switched && pending.version >= 4 { // older versions have neither topic IDs nor leader epochs
 		pending.patch = s.mapping.fetchResponse
 	}
-	if s.mapping.switched {
+	shareFetch, isShareFetch := req.(*kmsg.ShareFetchRequest)
+	if isShareFetch {
+		shareFetch.MaxBytes = min(shareFetch.MaxBytes, s.gateway.memory.maxShareFetchBytes())
+	}
+	if s.mapping.switched || isShareFetch {
 		frame = encode(header, req, len(frame))
 	}
 	return s.send(pending, frame)
@@ -399,7 +399,4 @@ func (s *session) observe(req kmsg.Request, resp kmsg.Response) {
 	defer s.mu.Unlock()
 	s.groups.Observe(req, resp, s.generation.policy.Load().Plan, time.Now())
 	s.transactions.Observe(req, resp)
-	if len(s.groups)+len(s.transactions) > maxTracked {
-		_ = s.origin.raw.Close() // the client connects again, without this state
-	}
 }

@@ -34,7 +34,7 @@ func (*memoryConn) SetWriteDeadline(time.Time) error { return nil }
 // streamed passes a frame through convert, which starts at a position.
 func streamed(t require.TestingT, frame []byte, position, piece int, convert func(*fields)) ([]byte, error) {
 	conn := &memoryConn{in: bytes.NewReader(frame[position:]), piece: piece}
-	frames := network.NewFrames(conn, network.Limits{})
+	frames := network.NewFrames(conn, network.Limits{Buffers: network.NewStreamBuffers(len(frame) % 2 * network.StreamBuffer)}) // either size
 	f := &fields{Stream: frames.Stream(frames, frame[:position], len(frame)-position)}
 	defer f.Release()
 	convert(f)
@@ -53,6 +53,8 @@ func encodeBatch(b kmsg.RecordBatch, valueSize int) []byte {
 	b.CRC = int32(crc32.Checksum(b.AppendTo(nil)[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return b.AppendTo(nil)
 }
+
+func unlimited(int) error { return nil }
 
 func switchedSession() *session {
 	return &session{firstBatches: firstBatches{}, mapping: newMapping(&clientswitch.Directive{
@@ -123,7 +125,7 @@ func TestStreamedProduceRequestEqualsTheEncodedOne(t *testing.T) {
 		got, err := streamed(t, build(1, producer), requestHead, pieces.Draw(t, "piece"), func(f *fields) {
 			req := readProduce(f, version)
 			require.Equal(t, acks, req.acks)
-			switchedSession().convertProduce(f, version, req)
+			switchedSession().convertProduce(f, version, req, unlimited)
 		})
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(build(2, clientswitch.MapProducerID(producer, 3)), got))
@@ -136,7 +138,7 @@ func FuzzProduce(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, version int16, b []byte) { // neither conversion may panic or hang
 		frame := append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
-		_, _ = streamed(t, frame, 4, 50, func(f *fields) { switchedSession().convertProduce(f, version, readProduce(f, version)) })
+		_, _ = streamed(t, frame, 4, 50, func(f *fields) { switchedSession().convertProduce(f, version, readProduce(f, version), unlimited) })
 		_, _ = streamed(t, frame, 4, 50, func(f *fields) { switchedSession().mapping.fetchResponse(f, version) })
 	})
 }

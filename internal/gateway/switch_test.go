@@ -158,7 +158,7 @@ func begin[R kmsg.Response](t *testing.T, conn net.Conn, req kmsg.Request) func(
 		frame = make([]byte, 4+binary.BigEndian.Uint32(frame))
 		_, err := io.ReadFull(conn, frame[4:])
 		require.NoError(t, err)
-		decoded, _, err := a.decode(frame)
+		decoded, _, err := a.decodeWithin(frame, unlimited)
 		require.NoError(t, err)
 		return decoded.(R)
 	}
@@ -481,20 +481,6 @@ func TestSurveyListsOnlyAuthenticatedClients(t *testing.T) {
 	}
 }
 
-func TestHeldRequestsStayWithinTheBudget(t *testing.T) {
-	t.Parallel()
-	s := newSwitch(t).start(nil, func(f *Follow) { f.MaxHeldBytes = 200 << 10 })
-	s.hold(clientswitch.HoldTransactions)
-	req := produceOf(8, 1, 0)
-	req.TransactionID = new("tx")
-	held := begin[*kmsg.ProduceResponse](t, s.connect(t), req)
-	testkit.AwaitTrue(t, s.holdsRequest)
-	require.Nil(t, begin[*kmsg.ProduceResponse](t, s.connect(t), req)())
-	s.switchOver()
-	require.Nil(t, held())
-	testkit.AwaitTrue(t, func() bool { return s.follower.small.TryAcquire(100 << 10) })
-}
-
 func TestBatchDoesNotOvertakeALostBatchAfterAFailover(t *testing.T) {
 	t.Parallel()
 	s := newSwitch(t).start(nil, nil)
@@ -522,7 +508,7 @@ func TestIncompleteLargeRequestsDoNotDelayOtherClients(t *testing.T) {
 		_, err := s.connect(t).Write(frame)
 		require.NoError(t, err)
 	}
-	testkit.AwaitTrue(t, func() bool { return !s.follower.large.TryAcquire(0) }) // a request waits for the budget
+	testkit.AwaitTrue(t, func() bool { return s.memory.pools[requestFrames].Used() > 0 })
 	require.NotNil(t, begin[*kmsg.MetadataResponse](t, s.connect(t), listBrokers())())
 }
 

@@ -4,7 +4,8 @@
 //
 // Guarantees:
 //   - The number of connections stays within the per-address quota and the total quota.
-//   - When the total quota is reached, the connection that has been idle the longest is closed to admit a new one.
+//   - When the total quota is reached, a Listener closes the connection that has been idle the longest to admit a new
+//     one. A Limiter also evicts busy connections.
 //   - Each connection releases its quota exactly once.
 //   - The memory for a frame grows with the bytes received, not with the size that the peer declares.
 //   - After Frames.Stop, a partly received frame can still be read to its end.

@@ -32,9 +32,10 @@ func (e *FrameError) Error() string {
 
 // Limits protect against oversized frames and slow peers.
 type Limits struct {
-	Frame        int           // maximum size of a received frame in bytes, excluding the length prefix
-	ReadTimeout  time.Duration // maximum wait for the next bytes of a partly received frame
-	WriteTimeout time.Duration // maximum duration of one Write; a Stream writes at most 64 KiB at a time
+	Frame        int            // maximum size of a received frame in bytes, excluding the length prefix
+	ReadTimeout  time.Duration  // maximum wait for the next bytes of a partly received frame
+	WriteTimeout time.Duration  // maximum duration of one Write; a Stream writes at most 64 KiB at a time
+	Buffers      *StreamBuffers // limits the large buffers of streams; nil for no limit
 }
 
 // Frames reads and writes length-prefixed frames on a connection. One goroutine may read while another writes. Any

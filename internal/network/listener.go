@@ -36,7 +36,7 @@ type Listener struct {
 	*connTracker
 }
 
-// connTracker tracks the open connections of all listeners that share the same quotas.
+// connTracker tracks the open connections of a listener.
 type connTracker struct {
 	quotas  Quotas
 	metrics *Metrics
@@ -53,11 +53,6 @@ func NewListener(l net.Listener, quotas Quotas, metrics *Metrics) *Listener {
 		Listener:    l,
 		connTracker: &connTracker{quotas: quotas, metrics: metrics, byAddress: map[string]int{}},
 	}
-}
-
-// ShareQuotas wraps another listener. The connections of both listeners count toward the same quotas.
-func (l *Listener) ShareQuotas(other net.Listener) *Listener {
-	return &Listener{Listener: other, connTracker: l.connTracker}
 }
 
 // Accept returns the next connection that the quotas allow. The connection counts as idle until SetIdle marks it busy.
@@ -180,7 +175,7 @@ type Handle func(ctx, stop context.Context, conn net.Conn)
 // Serve accepts connections and handles each in its own goroutine, until ctx is canceled. It then closes the listener,
 // gives in-flight requests the drain time to complete, and returns when all connections are closed. It returns an error
 // if the listener is closed unexpectedly. Other accept errors, such as too many open files, are retried.
-func Serve(ctx context.Context, l *Listener, drain time.Duration, handle Handle) error {
+func Serve(ctx context.Context, l net.Listener, drain time.Duration, handle Handle) error {
 	work, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	stop, stopAll := context.WithCancel(ctx)
@@ -204,7 +199,7 @@ func Serve(ctx context.Context, l *Listener, drain time.Duration, handle Handle)
 }
 
 // accept passes new connections to handle until ctx is canceled or the listener is closed.
-func accept(ctx context.Context, l *Listener, handle func(net.Conn)) error {
+func accept(ctx context.Context, l net.Listener, handle func(net.Conn)) error {
 	const pause = 50 * time.Millisecond
 	for {
 		c, err := l.Accept()
@@ -244,7 +239,7 @@ func NewMetrics(name, route string, reg prometheus.Registerer) *Metrics {
 		}),
 		evicted: auto.NewCounter(prometheus.CounterOpts{
 			Name:        "causeway_network_connections_evicted_total",
-			Help:        "Idle connections closed to admit new connections.",
+			Help:        "Connections closed to admit new connections.",
 			ConstLabels: labels,
 		}),
 	}
@@ -253,7 +248,7 @@ func NewMetrics(name, route string, reg prometheus.Registerer) *Metrics {
 // ResetOnClose sets whether closing an accepted connection sends a TCP reset, which discards the bytes that are not
 // sent yet.
 func ResetOnClose(accepted net.Conn, reset bool) {
-	if c, ok := accepted.(*conn); ok {
+	if c, ok := accepted.(*LimitedConn); ok {
 		accepted = c.Conn
 	}
 	linger := -1

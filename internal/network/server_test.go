@@ -73,32 +73,6 @@ func TestHandlersAreCanceledAfterDrainTimeout(t *testing.T) {
 	requireClosed(t, c)
 }
 
-// Two listeners share their quotas, so connections on either listener count toward the same limit.
-func TestListenersShareQuotas(t *testing.T) {
-	t.Parallel()
-	l, end := serve(t, Quotas{PerAddress: 2, Total: 10}, time.Millisecond, func(ctx, _ context.Context, _ net.Conn) { <-ctx.Done() })
-	raw, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	shared := l.ShareQuotas(raw)
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	accepted := make(chan struct{}, 10)
-	go func() {
-		done <- Serve(ctx, shared, time.Millisecond, func(ctx, _ context.Context, _ net.Conn) {
-			accepted <- struct{}{}
-			<-ctx.Done()
-		})
-	}()
-	for range 2 {
-		dialed(t, shared)
-		<-accepted
-	}
-	requireClosed(t, dialed(t, l))
-	cancel()
-	require.NoError(t, <-done)
-	require.NoError(t, end())
-}
-
 // failingListener returns EMFILE three times, and then a permanent error.
 type failingListener struct {
 	net.Listener

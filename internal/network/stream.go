@@ -4,13 +4,53 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 )
 
-// StreamBuffer is the memory in bytes that a Stream needs, whatever the frame size.
-const StreamBuffer = 64 << 10
+// A Stream needs one buffer, whatever the frame size. It uses a small one if the frame fits, or if no large one is
+// available. Slow peers can therefore reduce the throughput of other streams, but cannot stop them.
+const (
+	StreamBuffer      = 64 << 10
+	SmallStreamBuffer = 4 << 10
+)
 
-// buffers holds the buffers of streams. All connections share it, because a buffer is borrowed for only one frame.
-var buffers = sync.Pool{New: func() any { return new([StreamBuffer]byte) }} //nolint:gochecknoglobals // see above
+//nolint:gochecknoglobals // all connections share the buffers, because a buffer is borrowed for only one frame
+var (
+	largeBuffers = sync.Pool{New: func() any { return new([StreamBuffer]byte) }}
+	smallBuffers = sync.Pool{New: func() any { return new([SmallStreamBuffer]byte) }}
+)
+
+// StreamBuffers limits the number of large buffers that are in use.
+type StreamBuffers struct{ available atomic.Int64 }
+
+// NewStreamBuffers returns a limit of a number of bytes.
+func NewStreamBuffers(bytes int) *StreamBuffers {
+	b := &StreamBuffers{}
+	b.available.Store(int64(bytes / StreamBuffer))
+	return b
+}
+
+//nolint:errcheck,forcetypeassert // nothing else is in the pools
+func (b *StreamBuffers) get(frameSize int) []byte {
+	if frameSize > SmallStreamBuffer {
+		if b == nil || b.available.Add(-1) >= 0 {
+			return largeBuffers.Get().(*[StreamBuffer]byte)[:]
+		}
+		b.available.Add(1)
+	}
+	return smallBuffers.Get().(*[SmallStreamBuffer]byte)[:]
+}
+
+func (b *StreamBuffers) put(buffer []byte) {
+	if len(buffer) == SmallStreamBuffer {
+		smallBuffers.Put((*[SmallStreamBuffer]byte)(buffer))
+		return
+	}
+	largeBuffers.Put((*[StreamBuffer]byte)(buffer))
+	if b != nil {
+		b.available.Add(1)
+	}
+}
 
 // ErrShortFrame means that a field does not fit into its frame, or into the buffer of a Stream.
 var ErrShortFrame = errors.New("a field exceeds the frame")
@@ -20,7 +60,7 @@ var ErrShortFrame = errors.New("a field exceeds the frame")
 // nothing.
 type Stream struct {
 	from, to *Frames
-	buffer   *[StreamBuffer]byte
+	buffer   []byte
 	at, end  int // buffer[:at] is ready to be written, and buffer[at:end] has only been read
 	left     int // the unread bytes of the frame
 	err      error
@@ -29,26 +69,33 @@ type Stream struct {
 // Stream starts to copy a frame. head holds the bytes that Await has read, and left is the result of Await. The
 // position of the stream is after head. The caller must call Release.
 func (f *Frames) Stream(to *Frames, head []byte, left int) Stream {
-	buffer := buffers.Get().(*[StreamBuffer]byte) //nolint:errcheck,forcetypeassert // nothing else is in the pool
-	n := copy(buffer[:], head)
+	buffer := f.limits.Buffers.get(len(head) + left)
+	n := copy(buffer, head)
 	return Stream{from: f, to: to, buffer: buffer, at: n, end: n, left: left}
 }
 
 // Release frees the buffer.
-func (s *Stream) Release() { buffers.Put(s.buffer) }
+func (s *Stream) Release() { s.from.limits.Buffers.put(s.buffer) }
 
 // Err returns the first error.
 func (s *Stream) Err() error { return s.err }
+
+// Fail sets the error, unless the stream has already failed. err may be nil.
+func (s *Stream) Fail(err error) {
+	if s.err == nil {
+		s.err = err
+	}
+}
 
 // Remaining returns the number of bytes after the position.
 func (s *Stream) Remaining() int { return s.end - s.at + s.left }
 
 // Peek returns the next n bytes, which the caller may change until its next call. It returns fewer bytes if the frame
-// ends earlier or n exceeds StreamBuffer, and none after an error.
+// ends earlier or n exceeds the buffer, and none after an error.
 func (s *Stream) Peek(n int) []byte {
-	n = min(n, s.Remaining(), StreamBuffer)
+	n = min(n, s.Remaining(), len(s.buffer))
 	for s.err == nil && s.end-s.at < n {
-		if s.at+n > StreamBuffer {
+		if s.at+n > len(s.buffer) {
 			s.flush()
 		}
 		s.fill()
@@ -77,7 +124,7 @@ func (s *Stream) Skip(n int) {
 	for s.err == nil && n > s.end-s.at {
 		n -= s.end - s.at
 		s.at = s.end
-		if s.end > StreamBuffer/2 { // smaller parts are collected, to save system calls
+		if s.end > len(s.buffer)/2 { // smaller parts are collected, to save system calls
 			s.flush()
 		}
 		s.fill()
@@ -98,7 +145,7 @@ func (s *Stream) fill() {
 	if s.err != nil {
 		return
 	}
-	n, err := s.from.Read(s.buffer[s.end:min(s.end+s.left, StreamBuffer)])
+	n, err := s.from.Read(s.buffer[s.end:min(s.end+s.left, len(s.buffer))])
 	s.end += n
 	s.left -= n
 	if err != nil {
@@ -113,6 +160,6 @@ func (s *Stream) flush() {
 	if _, err := s.to.Write(s.buffer[:s.at]); err != nil {
 		s.err = fmt.Errorf("write a frame: %w", err)
 	}
-	s.end = copy(s.buffer[:], s.buffer[s.at:s.end])
+	s.end = copy(s.buffer, s.buffer[s.at:s.end])
 	s.at = 0
 }

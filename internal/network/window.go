@@ -1,6 +1,7 @@
 package network
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -10,20 +11,18 @@ import (
 // broker.
 type Window[T any] struct {
 	capacity int
-	onIdle   func(idle bool)
 
 	mu         sync.Mutex // guards the fields below
 	changed    *sync.Cond
 	items      []T
+	longest    int       // the highest length of items since it was last copied
 	emptySince time.Time // when the last in-flight request was completed
 	closed     bool
 }
 
-// NewWindow returns a queue for up to capacity in-flight requests. onIdle is called with false when the queue becomes
-// non-empty, and with true when it becomes empty. onIdle is called with the queue's lock held, so the calls are
-// ordered.
-func NewWindow[T any](capacity int, onIdle func(idle bool)) *Window[T] {
-	w := &Window[T]{capacity: capacity, onIdle: onIdle, emptySince: time.Now()}
+// NewWindow returns a queue for up to capacity in-flight requests.
+func NewWindow[T any](capacity int) *Window[T] {
+	w := &Window[T]{capacity: capacity, emptySince: time.Now()}
 	w.changed = sync.NewCond(&w.mu)
 	return w
 }
@@ -39,9 +38,7 @@ func (w *Window[T]) Put(item T) bool {
 		return false
 	}
 	w.items = append(w.items, item)
-	if len(w.items) == 1 {
-		w.onIdle(false)
-	}
+	w.longest = max(w.longest, len(w.items))
 	return true
 }
 
@@ -59,11 +56,15 @@ func (w *Window[T]) First() (item T, ok bool) {
 func (w *Window[T]) Pop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	clear(w.items[:1]) // the array must not keep the memory of a completed request
 	w.items = w.items[1:]
 	if len(w.items) == 0 {
 		w.items = nil
 		w.emptySince = time.Now()
-		w.onIdle(true)
+		w.longest = 0
+	} else if w.longest > 2*len(w.items)+8 { // one slow request must not keep the array of a long queue
+		w.items = slices.Clone(w.items)
+		w.longest = len(w.items)
 	}
 	w.changed.Broadcast()
 }

@@ -11,8 +11,7 @@ import (
 func TestPutBlocksOnFullWindow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var idleCalls []bool
-		w := NewWindow[int](2, func(idle bool) { idleCalls = append(idleCalls, idle) })
+		w := NewWindow[int](2)
 		require.True(t, w.Put(1))
 		require.True(t, w.Put(2))
 		third := make(chan bool)
@@ -35,7 +34,6 @@ func TestPutBlocksOnFullWindow(t *testing.T) {
 		require.False(t, ok)
 		time.Sleep(time.Minute)
 		require.Equal(t, time.Minute, w.Idle())
-		require.Equal(t, []bool{false, true}, idleCalls)
 		w.AwaitEmpty()
 	})
 }
@@ -43,7 +41,7 @@ func TestPutBlocksOnFullWindow(t *testing.T) {
 func TestWindowCloseWakesAllWaiters(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := NewWindow[int](1, func(bool) {})
+		w := NewWindow[int](1)
 		require.True(t, w.Put(1))
 		put, empty := make(chan bool, 1), make(chan struct{})
 		go func() { put <- w.Put(2) }()

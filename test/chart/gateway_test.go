@@ -37,6 +37,17 @@ func TestGatewayExposesItsAdvertisedPorts(t *testing.T) {
 	}
 }
 
+func TestGatewayMemoryFollowsThePodLimit(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		`{}`: "memory: 341MiB\n",
+		`gateway: {resources: {limits: {memory: 1.5Gi}}}`: "memory: 1024MiB\n",
+		`gateway: {config: {memory: 384MiB}}`:             "memory: 384MiB\n",
+	} {
+		require.Contains(t, workloads(renderedWith(t, "switch", values))[0].config(), want)
+	}
+}
+
 func TestGatewayIsIsolatedFromTheMirror(t *testing.T) {
 	t.Parallel()
 	pod := of[apps.Deployment](rendered(t, "everything"))[0].Spec.Template.Spec

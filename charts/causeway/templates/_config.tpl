@@ -10,7 +10,7 @@
 {{- $worker := dict "shutdown_timeout" (printf "%ds" (int .Values.shutdownTimeoutSeconds)) -}}
 {{- $defaults := dict -}}
 {{- $own := dict "worker" $worker "server" (include "causeway.config.server" . | fromYaml) -}}
-{{- with include "causeway.config.memory" . -}}
+{{- with include "causeway.config.memory" (list "worker" .Values.worker.resources "config.worker.memory" (.Values.config.worker).memory) -}}
 {{- $_ := set $worker "memory" . -}}
 {{- end -}}
 {{- /* A pod of a Deployment uses a new ID after each restart, so it need not wait for its old session to expire. */ -}}
@@ -138,19 +138,23 @@ allowed_hosts: {{ concat $hosts $forGateways (list $name (printf "%s.%s" $name $
 {{- end -}}
 
 {{- /*
-The default of worker.memory, or nothing if the values set it or the container has no limit. A process uses up to
-1.25 times worker.memory plus about 35 MB (docs/concepts/guarantees.md), so a value above 3/4 of the limit is rejected.
+The default of a memory key, or nothing if the values set it or the container has no limit. A process uses up to
+1.25 times that value plus about 35 MB (docs/concepts/guarantees.md), so a value above 3/4 of the limit is rejected.
+The argument is [component, its resources, key, value of the key].
 */ -}}
 {{- define "causeway.config.memory" -}}
-{{- with ((.Values.worker.resources).limits).memory -}}
-{{- $limit := include "causeway.bytes" (list "worker.resources.limits.memory" .) | int64 -}}
-{{- $memory := ($.Values.config.worker).memory -}}
+{{- $limitKey := printf "%s.resources.limits.memory" (index . 0) -}}
+{{- $resources := index . 1 | default dict -}}
+{{- $key := index . 2 -}}
+{{- $memory := index . 3 -}}
+{{- with ($resources.limits).memory -}}
+{{- $limit := include "causeway.bytes" (list $limitKey .) | int64 -}}
 {{- if lt $limit 100663296 -}}
-{{- fail (printf "worker.resources.limits.memory: %v is too low; it must be at least 96Mi" .) -}}
+{{- fail (printf "%s: %v is too low; it must be at least 96Mi" $limitKey .) -}}
 {{- else if not $memory -}}
 {{- div (mul $limit 2) (mul 3 1048576) | printf "%dMiB" -}}
-{{- else if gt (include "causeway.bytes" (list "config.worker.memory" $memory) | mul 4) (mul $limit 3) -}}
-{{- fail (printf "config.worker.memory: %v is more than three quarters of worker.resources.limits.memory (%v), so the pods could be killed; raise the limit, or remove config.worker.memory" $memory .) -}}
+{{- else if gt (include "causeway.bytes" (list $key $memory) | mul 4) (mul $limit 3) -}}
+{{- fail (printf "%s: %v is more than three quarters of %s (%v), so the pods could be killed; raise the limit, or remove %s" $key $memory $limitKey . $key) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -96,6 +96,9 @@ volumes:
 {{- define "causeway.gateway.config" -}}
 {{- $g := .Values.gateway -}}
 {{- $own := dict "listen" (printf ":%d" (int $g.port)) "metrics" ":8080" "drain_timeout" (printf "%ds" (int .Values.shutdownTimeoutSeconds)) -}}
+{{- with include "causeway.config.memory" (list "gateway" $g.resources "gateway.config.memory" $g.config.memory) -}}
+{{- $_ := set $own "memory" . -}}
+{{- end -}}
 {{- if not $g.config.advertise -}}
 {{- $_ := set $own "advertise" (printf "%s-gateway.%s.svc.%s" (include "causeway.fullname" .) .Release.Namespace .Values.clusterDomain) -}}
 {{- end -}}

@@ -82,12 +82,12 @@ func (m *member) join(req *kmsg.JoinGroupRequest, plan string) Decision {
 	if plan == "" {
 		return Decision{}
 	}
-	subscription := kmsg.NewConsumerMemberMetadata()
+	var subscribed subscription
 	if req.ProtocolType == "consumer" && len(req.Protocols) > 0 {
-		_ = subscription.ReadFrom(req.Protocols[0].Metadata) // a member with another format is treated as eager
+		subscribed = readSubscription(req.Protocols[0].Metadata)
 	}
-	generation := max(m.generation, subscription.Generation)
-	if len(subscription.OwnedPartitions) == 0 || m.emptied == plan || m.id == "" || generation <= 0 {
+	generation := max(m.generation, subscribed.generation)
+	if !subscribed.ownsPartitions || m.emptied == plan || m.id == "" || generation <= 0 {
 		m.released = true
 		return Decision{Leave: &kmsg.LeaveGroupRequest{Version: 1, Group: req.Group, MemberID: m.id}}
 	}

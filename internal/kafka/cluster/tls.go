@@ -76,6 +76,10 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 		_ = conn.Close()
 		return nil, &DialError{Address: address, Err: c.ExplainDisconnect(StageTLSHandshake, err)}
 	}
+	// Each connection has its own copy of the CA certificates, which can have hundreds of KiB. Without renegotiation, it
+	// never uses them again.
+	secure.RootCAs = nil
+	secure.VerifyConnection = nil
 	return encrypted, nil
 }
 
