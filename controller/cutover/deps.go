@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -142,6 +143,7 @@ type TopicAdmin interface {
 type Inventory interface {
 	Refresh(ctx context.Context) error
 	ReadAt() time.Time
+	Access() *inventory.AccessReader
 	// ConnectorsAhead returns the source connectors that must be rewound after a failover. It reads only the target.
 	ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) []status.Condition
 }

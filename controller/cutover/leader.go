@@ -128,6 +128,9 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 
 		MayHaveOldCopy: func(topic string) bool { return env.directions().mayHaveOldCopy(topic) },
 	}
+	if deps.Inventory != nil {
+		env.inspector.Access = deps.Inventory.Access()
+	}
 	env.comparer = standby.NewComparer(standby.Deps{
 		Log:        deps.Log,
 		Route:      deps.Route,

@@ -244,6 +244,7 @@ func checkClients(ctx context.Context, env *environment, try *attempt) error {
 
 // inspectClients adds the blockers of a switch, and sets Report.Clients.
 func inspectClients(ctx context.Context, env *environment, try *attempt) {
+	try.background.Wait() // the refresh of the inventory finds the ACLs that the cutover will grant
 	effects := map[string]groupsync.Effect{}
 	for _, group := range try.data.Groups {
 		effects[group.Group] = group.Effect
@@ -258,6 +259,8 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 		Accepted:   try.data.Accept,
 		Moves:      try.Plan.Active,
 		Effects:    effects,
+		Started:    try.started(),
+		Predicted:  try.data.Clients,
 		Boundaries: boundaries,
 	})
 	found, moves := gateways.CheckSwitch(try.clients)

@@ -77,9 +77,16 @@ func CheckMissing(view *View, generation int32) (found finding.Set) {
 
 // CheckSwitch returns the blockers of a switch, and what the switch means for each client.
 func CheckSwitch(clients *Clients) (finding.Set, []clientswitch.Move) {
+	found, moves := checkSwitch(clients)
+	moves, omitted := limitMoves(moves)
+	return append(found, omitted...), moves
+}
+
+func checkSwitch(clients *Clients) (finding.Set, []clientswitch.Move) {
 	found := checkUsable(clients.view)
 	found.AddResources(finding.Warns.On(status.GatewayUnverified), clients.view.Unverified(), "")
 	found.AddResources(finding.Warns.On(status.GatewayIDShared), clients.view.SharedIDs(), "")
+	found = append(found, checkListComplete(clients.view)...)
 	ofClients, moves := outcomes(clients)
 	return append(found, ofClients...), moves
 }
@@ -95,12 +102,12 @@ func CheckUnused(view *View, observed *observe.Observation, move Move) finding.S
 // Users lists the clients that use the observed topics. The blocker of a client without a connection is acceptable.
 // Such a client may have stopped, but it may also be waiting for a cluster that is down.
 func Users(connected finding.Rule, view *View, observed *observe.Observation, move Move) (found finding.Set) {
-	for _, client := range withTopicNames(view.Clients(), observed, move) {
-		rule := connected
-		if client.Connections == 0 && rule.Effect != finding.Warns {
-			rule.Acceptable = true
-		}
+	for _, client := range topicNamer(observed, move)(view.Clients()) {
 		for _, name := range topicsInUse(&client) {
+			rule := connected
+			if !client.StillUses(name) && rule.Effect != finding.Warns {
+				rule.Acceptable = true
+			}
 			if observed.Selects(name) {
 				found.AddTopic(rule, name, clientName(&client))
 			}
@@ -116,7 +123,7 @@ func CheckBypass(clients *Clients, writes Writes) finding.Set {
 	var connected []clientswitch.Member
 	for _, client := range clients.list {
 		for _, member := range client.Members {
-			if client.Connections > 0 {
+			if client.StillUses(member.ID) {
 				member.Released = true // so that Unreleased returns only the other members
 				connected = append(connected, member)
 			}
@@ -135,7 +142,7 @@ func CheckBypass(clients *Clients, writes Writes) finding.Set {
 func bypassingProducers(clients *Clients, writes Writes) (found finding.Set) {
 	known := producerIDs(clients.list)
 	since := clients.view.ObservedSince()
-	unknown := finding.Warns.On(status.GatewayBypassed)
+	unproven := finding.Warns.On(status.GatewayBypassed)
 	writers := slices.SortedFunc(maps.Keys(writes), func(a, b writer) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id))
 	})
@@ -151,14 +158,14 @@ func bypassingProducers(clients *Clients, writes Writes) (found finding.Set) {
 		switch latest := writes[by]; {
 		case latest.at.Before(clients.view.SwitchedAt): // the cluster was active in an earlier generation
 		case !listed && latest.ended:
-			found.AddPartition(unknown, latest.partition, "a transaction of "+producer+" has recently ended")
+			found.AddPartition(unproven, latest.partition, "a transaction of "+producer+" has recently ended")
 		case !listed && latest.at.After(since):
 			found.AddPartition(finding.Refuses.On(status.GatewayBypassed).UnlessAccepted(), latest.partition,
 				producer+" at "+latest.at.UTC().Format(time.RFC3339))
 		case !listed:
-			found.AddPartition(unknown, latest.partition, producer+" wrote before a gateway started or stopped")
+			found.AddPartition(unproven, latest.partition, producer+" wrote before a gateway started or stopped")
 		case by.id < 0:
-			found.AddPartition(unknown, latest.partition, "producers without idempotence cannot be distinguished")
+			found.AddPartition(unproven, latest.partition, "producers without idempotence cannot be distinguished")
 		}
 	}
 	return found

@@ -30,7 +30,9 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 			Source:      &logscan.Snapshot{}, Target: &logscan.Snapshot{},
 		}
 		clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: accepted, Moves: observed.Selects})
-		clients.classicOnly = true
+		clients.sightings[clientswitch.Identity{ClientID: "member"}] = []sighting{
+			{standby: &clientswitch.Listener{}, client: clientswitch.Client{Requests: make([]clientswitch.Request, 1)}},
+		}
 		clients.members = map[string][]groups.Member{"direct": {{ID: "1"}}}
 		clients.list = []clientswitch.Client{{ClientID: "member", Connections: 1, Members: []clientswitch.Member{
 			{Group: "queue", Protocol: clientswitch.ProtocolShare}, {Group: "new", Protocol: clientswitch.ProtocolConsumer},
@@ -49,7 +51,7 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 	}
 
 	for move, risks := range map[Move][]status.Code{
-		{Drained: true}: {status.GroupNotHandedOff, status.GroupProtocolUnsupported, status.GroupBypassesGateway},
+		{Drained: true}: {status.ProtocolUnsupported, status.GroupNotHandedOff, status.GroupBypassesGateway},
 		{Forced: true}:  {status.OffsetsDiffer, status.GroupBypassesGateway},
 	} {
 		require.Equal(t, risks, blockers(move, status.GroupActive, status.GroupKeepsPartitions))

@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -46,6 +47,9 @@ type Cutover struct {
 	Boundaries map[route.Partition]boundary.Boundary
 	// Effects holds the result of the last round of group sync, by group.
 	Effects map[string]groupsync.Effect
+	// Started is true for a running plan. Predicted holds the outcomes of its previous check.
+	Started   bool
+	Predicted []clientswitch.Move
 }
 
 // Clients is everything that the outcomes for the clients of gateways depend on. It is never changed.
@@ -59,11 +63,12 @@ type Clients struct {
 	observed *observe.Observation
 	view     *View
 	list     []clientswitch.Client
-	unsynced []string // the groups that group sync does not select
+	unsynced []string // the groups that group sync does not select, sorted
 	ignored  []status.Ignore
 	deleted  map[string]bool // the topics in use that do not exist
-	// classicOnly is true if the new cluster lacks the APIs of KIP-848.
-	classicOnly bool
+
+	sightings                   map[clientswitch.Identity][]sighting
+	activeAccess, standbyAccess inventory.Access
 
 	// The members according to the group coordinators. They are not read for a forced move.
 	members    map[string][]groups.Member
@@ -75,34 +80,57 @@ func surveyedClients(view *View, observed *observe.Observation, cutover Cutover)
 	if cutover.Forced { // the steps do not read the source, so the dry run must not get a better result from it
 		observed = observed.WithoutSource()
 	}
-	list := withTopicNames(view.Clients(), observed, cutover.Move)
-	return &Clients{cutover: cutover, observed: observed, view: view, list: list}
+	named := topicNamer(observed, cutover.Move)
+	return &Clients{cutover: cutover, observed: observed, view: view, list: named(view.Clients()), sightings: sightings(view, named)}
 }
 
-// surveyed reports whether a member ID belongs to a known client.
-func (c *Clients) surveyed(id string) bool {
-	return slices.ContainsFunc(c.list, func(client clientswitch.Client) bool {
-		return slices.ContainsFunc(client.Members, func(m clientswitch.Member) bool { return m.ID == id })
-	})
+// groupFacts is what the outcomes need to know about the groups. It is computed once, because clients choose the number of
+// members.
+type groupFacts struct {
+	released map[[2]string]bool // by group and member ID
+	// lacksCommit has the groups to which group sync gives the log start offset of a partition with records, because it knows
+	// no position there.
+	lacksCommit map[string]bool
+	synced      map[string]bool // the groups that group sync has found
+	hasRecords  map[string]bool // by topic
 }
 
-// keepsPartitions reports whether the gateways hold the clients, and none of them has seen a member release its
-// partitions.
-func (c *Clients) keepsPartitions(member clientswitch.Member) bool {
+func (c *Clients) groupFacts() *groupFacts {
+	facts := &groupFacts{
+		released:    map[[2]string]bool{},
+		lacksCommit: map[string]bool{},
+		synced:      map[string]bool{},
+		hasRecords:  map[string]bool{},
+	}
 	reported, _ := c.view.InHold()
-	return c.view.Hold != nil && !slices.ContainsFunc(reported, func(m clientswitch.Member) bool {
-		return m.Released && m.Group == member.Group && m.ID == member.ID
-	})
-}
+	for _, member := range reported {
+		if member.Released {
+			facts.released[[2]string{member.Group, member.ID}] = true
+		}
+	}
 
-// lacksCommit reports whether group sync gives a group the log start offset of a partition, because it knows no
-// position there.
-func (c *Clients) lacksCommit(group string) bool {
-	g, _ := cmp.Or(c.observed.Groups, &groupsync.Status{}).Group(group)
-	return slices.ContainsFunc(g.Partitions, func(row groupsync.Partition) bool {
-		log := c.observed.Source.Of(route.Partition{Topic: row.Topic, Partition: row.Partition})
-		return row.SourceOffset < 0 && log.End > log.Start
-	})
+	hasRecords := func(p route.Partition) bool { return c.observed.Source.Of(p).End > c.observed.Source.Of(p).Start }
+	for _, p := range c.observed.Partitions {
+		facts.hasRecords[p.Topic] = facts.hasRecords[p.Topic] || hasRecords(p)
+	}
+	for _, group := range cmp.Or(c.observed.Groups, &groupsync.Status{}).Groups {
+		facts.synced[group.Group] = len(group.Partitions) > 0
+		facts.lacksCommit[group.Group] = slices.ContainsFunc(group.Partitions, func(row groupsync.Partition) bool {
+			return row.SourceOffset < 0 && hasRecords(route.Partition{Topic: row.Topic, Partition: row.Partition})
+		})
+	}
+
+	// If the group lacked no commit before the hold, the partition was empty then. Its log start offset is therefore the
+	// position of a member that has not committed since.
+	for i := range c.cutover.Predicted {
+		if move := &c.cutover.Predicted[i]; move.Outcome == rejoins && c.cutover.Started {
+			for _, member := range move.Members {
+				facts.synced[member.Group] = true
+				delete(facts.lacksCommit, member.Group)
+			}
+		}
+	}
+	return facts
 }
 
 // GroupsInUse returns the groups of some clients, and the synced groups that read the selected topics, sorted.
@@ -151,8 +179,8 @@ func Unreleased(reported []clientswitch.Member, described map[string][]groups.Me
 	return slices.DeleteFunc(all, func(m clientswitch.Member) bool { return released[[2]string{m.Group, m.ID}] })
 }
 
-// withTopicNames replaces the IDs of the observed topics in the lists of some clients.
-func withTopicNames(clients []clientswitch.Client, observed *observe.Observation, move Move) []clientswitch.Client {
+// topicNamer returns a function that replaces the IDs of the observed topics in the lists of some clients.
+func topicNamer(observed *observe.Observation, move Move) func([]clientswitch.Client) []clientswitch.Client {
 	names := map[string]string{}
 	for _, p := range observed.Partitions {
 		target := observed.Topics[p.Topic].Target
@@ -168,11 +196,13 @@ func withTopicNames(clients []clientswitch.Client, observed *observe.Observation
 		}
 		return slices.Compact(slices.Sorted(slices.Values(all)))
 	}
-	for i := range clients {
-		clients[i].Produces = named(clients[i].Produces)
-		clients[i].Consumes = named(clients[i].Consumes)
+	return func(clients []clientswitch.Client) []clientswitch.Client {
+		for i := range clients {
+			clients[i].Produces = named(clients[i].Produces)
+			clients[i].Consumes = named(clients[i].Consumes)
+		}
+		return clients
 	}
-	return clients
 }
 
 func topicsInUse(c *clientswitch.Client) []string {
@@ -182,7 +212,7 @@ func topicsInUse(c *clientswitch.Client) []string {
 func clientName(c *clientswitch.Client) string {
 	name := "client " + c.ClientID + " on " + c.Host
 	if c.Connections == 0 {
-		name += ", which was connected in the last 5 minutes"
+		name += ", which has disconnected"
 	}
 	return name
 }

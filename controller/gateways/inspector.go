@@ -9,11 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -33,6 +32,8 @@ type Inspector struct {
 	MayHaveOldCopy func(topic string) bool
 	// Ignored returns the entries of route.readiness.ignore.
 	Ignored func() []status.Ignore
+	// Access may be nil. The users and ACLs are then unknown.
+	Access *inventory.AccessReader
 }
 
 // Clients waits for the requested surveys, and reads what the clusters know about their clients.
@@ -45,9 +46,10 @@ func (in *Inspector) Clients(ctx context.Context, observed *observe.Observation,
 
 	ctx, cancel := context.WithTimeout(ctx, in.ReadTimeout)
 	defer cancel()
-	from, to := cutover.Sides(in.Source, in.Target)
-	_, err := to.Client.Request(ctx, -1, kmsg.NewPtrConsumerGroupDescribeRequest())
-	clients.classicOnly = errors.Is(err, wire.ErrUnsupported)
+	from, _ := cutover.Sides(in.Source, in.Target)
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	reading.Go(func() { in.readAccess(ctx, clients) })
 	if cutover.Forced {
 		return clients
 	}
@@ -59,6 +61,24 @@ func (in *Inspector) Clients(ctx context.Context, observed *observe.Observation,
 	}
 	clients.deleted = deletedTopics(ctx, from.Client, others)
 	return clients
+}
+
+// readAccess sets the users and ACLs of both clusters. A running plan uses those that it has read at its start, so that the
+// clients do not wait for them.
+func (in *Inspector) readAccess(ctx context.Context, clients *Clients) {
+	if in.Access == nil {
+		return
+	}
+	source, target := in.Access.Latest()
+	if !clients.cutover.Started || !target.Known() && !clients.cutover.Forced {
+		in.Access.Read(ctx, !clients.cutover.Forced)
+		source, target = in.Access.Latest()
+	}
+	if clients.cutover.Back {
+		source, target = target, source
+	}
+	clients.activeAccess = source
+	clients.standbyAccess = target
 }
 
 // deletedTopics returns those of some topic names or IDs that are known not to exist. A survey lists a deleted topic
@@ -190,7 +210,9 @@ func (in *Inspector) CheckFailover(observed *observe.Observation, moves func(top
 	}
 	view.anySurvey = view.now.Sub(view.surveyedAt) < surveyTimeout // a dry run would still wait for the new surveys
 	failover := Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: moves, mayHaveOldCopy: in.MayHaveOldCopy}
-	found, _ := CheckSwitch(surveyedClients(view, observed, failover))
+	clients := surveyedClients(view, observed, failover)
+	clients.ignored = in.Ignored()
+	found, _ := checkSwitch(clients)
 	return found
 }
 
@@ -199,6 +221,9 @@ func (in *Inspector) Conditions() (all []status.Condition) {
 	view := in.Registry.View()
 	if view.Owned() {
 		all = problemConditions(view, view.listed())
+	}
+	if view.Owned() && len(view.Instances) > 0 {
+		all = append(all, checkListComplete(view).Conditions(finding.Context{})...)
 	}
 	if view.Hold != nil {
 		all = append(all, status.ClientsHeld.OfRoute(fmt.Sprintf("cutover %s, phase %s", view.Hold.Plan, view.Hold.Phase)))

@@ -1,7 +1,7 @@
 package gateways
 
 import (
-	"regexp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,7 +9,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
-	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -20,13 +19,24 @@ const (
 	rejoins       = "rejoins"
 	mayRepeat     = "may_repeat"
 	reinitializes = "reinitializes"
+	unknown       = "unknown"
 	mayLose       = "may_lose"
 	needsRestart  = "needs_restart"
 	blocks        = "blocks"
 )
 
-// validatesPosition matches the software that is known to implement KIP-320: Java, franz-go, and librdkafka from 2.1.
-var validatesPosition = regexp.MustCompile(`^(apache-kafka-java|kgo) |(rdkafka[ -]|^confluent-kafka-(go|dotnet) )v?(2\.[1-9]|[3-9]\.)`)
+// severity orders the outcomes. A client of which something is unknown may not work at all, so it ranks above those that
+// continue.
+func severity(result string) int {
+	return slices.Index([]string{continues, rejoins, mayRepeat, reinitializes, unknown, mayLose, needsRestart, blocks}, result)
+}
+
+// Clients choose the number of their names, so everything that a plan stores about them has a limit.
+const (
+	maxReasons    = 6    // the sentences of an outcome
+	maxSubjects   = 1000 // the items of a finding
+	maxMovesBytes = 128 << 10
+)
 
 // outcomes is the part of CheckSwitch that concerns the clients, their groups and their topics.
 func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
@@ -51,8 +61,16 @@ func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 	differing, shifted := checkOffsets(clients)
 	found = append(found, differing...)
 
+	facts := clients.groupFacts()
+	counts := map[finding.Rule]int{}
 	for _, client := range clients.list {
-		one := &outcome{all: clients, Move: clientswitch.Move{Client: client, Outcome: continues}}
+		one := &outcome{all: clients, groups: facts, counts: counts, Move: clientswitch.Move{Client: client, Outcome: continues}}
+		for _, seen := range clients.sightings[client.Identity()] {
+			admission{one, seen}.check()
+		}
+		if client.Incomplete {
+			one.note(unknown, "Its gateway has not recorded everything that it uses, because of a size limit.")
+		}
 		one.checkTopics(changed)
 		one.checkShifted(shifted)
 		one.checkPositions()
@@ -60,42 +78,96 @@ func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 		one.checkCommits()
 		one.checkProducer()
 		found = append(found, one.found...)
-		moves = append(moves, one.Move)
+		moves = append(moves, one.result())
 	}
 	return found, moves
 }
 
-// outcome collects what a switch means for one client.
+// limitMoves keeps the worst outcomes, and warns of the omitted ones.
+func limitMoves(moves []clientswitch.Move) (kept []clientswitch.Move, found finding.Set) {
+	slices.SortStableFunc(moves, func(a, b clientswitch.Move) int { return severity(b.Outcome) - severity(a.Outcome) })
+	kept, omitted := clientswitch.Fit(moves, maxMovesBytes, func(m *clientswitch.Move) *clientswitch.Client { return &m.Client })
+	if len(omitted) > 0 {
+		found.Add(finding.Warns.On(status.ClientListIncomplete),
+			fmt.Sprintf("%d more clients were checked but are not listed; their worst outcome is %s", len(omitted), omitted[0].Outcome))
+	}
+	return kept, found
+}
+
+// outcome collects what a switch means for one client. The client can stand for several applications, so nothing in its lists
+// may make the outcome better.
 type outcome struct {
 	clientswitch.Move
 
-	all   *Clients
-	found finding.Set
+	all    *Clients
+	groups *groupFacts
+	counts map[finding.Rule]int // the items of all clients
+
+	found     finding.Set
+	reasons   []reason // the worst first
+	shortened bool
 }
+
+type reason struct{ result, sentence string }
 
 // note adds a sentence, and keeps the worse of two results.
 func (o *outcome) note(result, sentence string) {
-	order := []string{continues, rejoins, mayRepeat, reinitializes, mayLose, needsRestart, blocks}
-	o.Outcome = order[max(slices.Index(order, o.Outcome), slices.Index(order, result))]
-	if !strings.Contains(o.Detail, sentence) {
-		o.Detail = strings.TrimSpace(o.Detail + " " + sentence)
+	if slices.Contains(o.reasons, reason{result, sentence}) {
+		return
+	}
+	o.reasons = append(o.reasons, reason{result, sentence})
+	slices.SortStableFunc(o.reasons, func(a, b reason) int { return severity(b.result) - severity(a.result) })
+	o.Outcome = o.reasons[0].result
+	if len(o.reasons) > maxReasons {
+		o.reasons = o.reasons[:maxReasons]
+		o.shortened = true
 	}
 }
 
-// block adds a blocker. If it is accepted or ignored, or if the client has disconnected, the client gets the given
+// result returns the move without the lists that only the checks need.
+func (o *outcome) result() clientswitch.Move {
+	var sentences []string
+	for _, one := range o.reasons {
+		sentences = append(sentences, one.sentence)
+	}
+	if o.shortened {
+		sentences = append(sentences, "Further reasons are omitted.")
+	}
+	move := o.Move
+	move.Detail = strings.Join(sentences, " ")
+	move.Requests = nil
+	move.Closed = nil
+	return move
+}
+
+// block adds a blocker. If it is accepted or ignored, or if only closed connections have caused it, the client gets the given
 // result instead.
 func (o *outcome) block(rule finding.Rule, scope status.Scope, subject, result, sentence string) {
-	if o.Connections == 0 && !o.all.cutover.Forced { // no client has a connection while the source is down
-		rule = finding.Warns.On(rule.Code)
+	if scope != status.ScopeResource {
+		rule = o.unlessClosed(rule, subject)
 	}
 	if rule.Acceptable && status.Ignored(o.all.ignored, rule.Code.Of(scope, subject, "")) {
 		rule = finding.Warns.On(rule.Code)
 	}
-	o.found.AddSubject(rule, scope, subject, clientName(&o.Client))
+	listed := func(item finding.Item) bool {
+		return item.Code == rule.Code && item.Subject == subject && item.Rule == rule
+	}
+	if o.counts[rule] < maxSubjects && !slices.ContainsFunc(o.found, listed) {
+		o.counts[rule]++
+		o.found.AddSubject(rule, scope, subject, clientName(&o.Client))
+	}
 	if rule.EffectWith(o.all.cutover.Accepted) != finding.Warns {
 		result = blocks
 	}
 	o.note(result, sentence)
+}
+
+// unlessClosed returns a warning in place of a rule if no open connection uses a name.
+func (o *outcome) unlessClosed(rule finding.Rule, name string) finding.Rule {
+	if o.StillUses(name) || o.all.cutover.Forced { // no client has a connection while the source is down
+		return rule
+	}
+	return finding.Warns.On(rule.Code)
 }
 
 // needsOldCluster returns the rule for a problem that an operator cannot resolve without the old cluster.
@@ -139,39 +211,34 @@ func absentOnTarget(observed *observe.Observation, name string) bool {
 	return !observed.Promotions.Rebuilds[name].CanCreateTarget()
 }
 
-// checkPositions checks a consumer. A group member reads its committed offsets when it rejoins, but any other consumer
-// continues at the offset that it has in memory.
+// checkPositions checks a consumer in a failover, when its position can be beyond the end of the standby's log. A group
+// membership proves nothing: the Fetch requests may come from another application with the same identity, and the members of
+// several libraries fetch before they rejoin.
 func (o *outcome) checkPositions() {
-	member := len(o.Members) > 0
-	for _, members := range o.all.members { // a gateway that has just started has seen no heartbeat yet
-		member = member || slices.ContainsFunc(members, func(m groups.Member) bool {
-			return m.ClientID == o.ClientID && !o.all.surveyed(m.ID)
-		})
-	}
-
-	if len(o.Consumes) > 0 && !member && o.all.cutover.Forced && !validatesPosition.MatchString(o.Software) {
-		o.note(needsRestart,
-			"It reads outside a group and is not known to validate its position (KIP-320), so it can skip records.")
+	if len(o.Consumes) > 0 && o.all.cutover.Forced && !validatesPosition.MatchString(o.Software) {
+		o.note(needsRestart, "It is not known to validate its position (KIP-320), so it can skip records or start from the beginning.")
 	}
 }
 
 func (o *outcome) checkMembers() {
+	waitsForAssignment := adapts.MatchString(o.Software)
+	readsRecords := slices.ContainsFunc(o.Consumes, func(topic string) bool { return o.groups.hasRecords[topic] })
+	mayKeepPartitions := slices.Contains(o.all.cutover.Accepted, status.GroupKeepsPartitions)
 	for _, member := range o.Members {
 		switch group := member.Group; {
 		case member.Protocol == clientswitch.ProtocolShare || member.Protocol == clientswitch.ProtocolStreams:
 			o.block(o.needsOldCluster(status.GroupNotHandedOff), status.ScopeGroup, group, needsRestart,
 				"The "+member.Protocol+" group "+group+" is not handed off.")
-		case member.Protocol == clientswitch.ProtocolConsumer && o.all.classicOnly:
-			o.block(o.needsOldCluster(status.GroupProtocolUnsupported), status.ScopeGroup, group, needsRestart,
-				"The standby lacks the protocol of group "+group+".")
 		case !o.all.cutover.Drained:
 			o.note(mayRepeat, "It rejoins group "+group+" at the offsets that the other cluster has.")
-		case o.all.lacksCommit(group):
+		case o.groups.lacksCommit[group], readsRecords && !o.groups.synced[group]:
 			o.note(mayRepeat,
 				"Group "+group+" has no committed offset in a partition with records, and would read it from the start.")
-		case slices.Contains(o.all.cutover.Accepted, status.GroupKeepsPartitions) && o.all.keepsPartitions(member):
+		case mayKeepPartitions && !o.groups.released[[2]string{group, member.ID}]:
 			o.note(mayRepeat,
-				"It has not released its partitions in group "+group+", so it repeats the records after its last commit.")
+				"Unless it releases its partitions in group "+group+", it repeats the records after its last commit.")
+		case !waitsForAssignment:
+			o.note(mayRepeat, "Its library may fetch before it rejoins group "+group+", and then repeats some records.")
 		default:
 			o.note(rejoins, "It rejoins group "+group+".")
 		}
@@ -188,7 +255,8 @@ func (o *outcome) checkCommits() {
 			o.note(mayRepeat, "Group "+group+" can repeat records.")
 		}
 
-		if o.all.cutover.Back || len(o.Consumes)+len(o.Commits) == 0 || !slices.Contains(o.all.unsynced, group) {
+		_, unsynced := slices.BinarySearch(o.all.unsynced, group)
+		if o.all.cutover.Back || len(o.Consumes)+len(o.Commits) == 0 || !unsynced {
 			continue
 		}
 		o.block(o.needsOldCluster(status.GroupNotSelected), status.ScopeGroup, group, mayRepeat,
@@ -197,20 +265,21 @@ func (o *outcome) checkCommits() {
 }
 
 func (o *outcome) checkProducer() {
-	switch {
-	case len(o.TransactionalIDs) > 0:
+	if len(o.TransactionalIDs) > 0 {
 		o.note(reinitializes, "Its next transaction fails, and the application must create a new producer. "+
 			"With librdkafka, an abort is enough.")
+	}
+	switch {
+	case slices.Contains(o.ProducerIDs, -1):
+		o.note(mayRepeat, "It is not idempotent, so a batch that it retries can be stored twice. Without retries, its sends fail.")
 	case len(o.Produces) > 0 && o.all.cutover.Forced:
 		o.note(mayRepeat, "A batch that it retries can be stored twice.")
-	case slices.Contains(o.ProducerIDs, -1):
-		o.note(mayRepeat, "It is not idempotent, so a batch that it retries can be stored twice.")
+	}
+	if o.Software == "" && slices.ContainsFunc(o.ProducerIDs, func(id int64) bool { return id >= 0 }) {
+		o.note(continues, "If its library is KafkaJS, concurrent sends can lose records, as after any lost connection.")
 	}
 	if o.NoAcks {
 		o.block(finding.Warns.On(status.ProducerWithoutAcks), status.ScopeResource, o.Host, mayLose,
 			"It uses acks=0, so it loses the records that it sends during the hold.")
-	}
-	if o.SASL {
-		o.note(continues, "Its SASL credentials must be valid on both clusters, which was not checked.")
 	}
 }

@@ -3,7 +3,6 @@ package gateways
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -247,7 +246,9 @@ func (v *View) survey(c *contact) *clientswitch.Survey {
 
 // Unverified lists the gateways that do not know the cluster ID of the standby.
 func (v *View) Unverified() []string {
-	return v.where(func(c *contact) bool { return v.survey(c) != nil && c.Survey.Standby == clientswitch.Upstream{} })
+	return v.where(func(c *contact) bool {
+		return v.survey(c) != nil && c.Survey.Standby.Error == "" && c.Survey.Standby.ClusterID == ""
+	})
 }
 
 // reconnectTime exceeds the default reconnect.backoff.max.ms of librdkafka, which is 10 seconds.
@@ -258,7 +259,7 @@ const reconnectTime = 15 * time.Second
 func (v *View) MayLackClients() []string {
 	return v.where(func(c *contact) bool {
 		s := v.survey(c)
-		return s == nil || v.silent(c.Instance) || s.Active.Error != "" || s.ObservedSeconds < reconnectTime.Seconds()
+		return s == nil || v.silent(c.Instance) || s.Active.Error != "" || s.Dropped || s.ObservedSeconds < reconnectTime.Seconds()
 	})
 }
 
@@ -269,7 +270,7 @@ func (v *View) ObservedSince() time.Time {
 	}
 	times := []time.Time{v.RemovedAt}
 	for _, c := range v.instances() {
-		if v.survey(c) == nil || v.silent(c.Instance) {
+		if v.survey(c) == nil || v.silent(c.Instance) || c.Survey.Dropped {
 			return v.now
 		}
 		times = append(times, c.surveyedAt.Add(-time.Duration(c.Survey.ObservedSeconds*float64(time.Second))))
@@ -289,42 +290,7 @@ func (v *View) InHold() (members []clientswitch.Member, open []clientswitch.Tran
 }
 
 // Clients merges the surveys of all gateways, because the connections of one client can use several gateways.
-func (v *View) Clients() []clientswitch.Client {
-	merged := map[[2]string]clientswitch.Client{}
-	for _, c := range v.instances() {
-		for _, one := range cmp.Or(v.survey(c), &clientswitch.Survey{}).Clients {
-			key := [2]string{one.ClientID, one.Host}
-			merged[key] = merge(one, merged[key])
-		}
-	}
-	return slices.SortedFunc(maps.Values(merged), func(a, b clientswitch.Client) int {
-		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Host, b.Host))
-	})
-}
-
-func merge(merged, other clientswitch.Client) clientswitch.Client {
-	if merged.Connections < other.Connections {
-		merged, other = other, merged
-	}
-	merged.ProducerIDs = union(merged.ProducerIDs, other.ProducerIDs)
-	if merged.Connections > 0 && other.Connections == 0 {
-		return merged // as in a survey, closed connections count only if none is open
-	}
-	merged.Connections += other.Connections
-	merged.SASL = merged.SASL || other.SASL
-	merged.Software = cmp.Or(merged.Software, other.Software)
-	merged.NoAcks = merged.NoAcks || other.NoAcks
-	merged.Produces = union(merged.Produces, other.Produces)
-	merged.Consumes = union(merged.Consumes, other.Consumes)
-	merged.TransactionalIDs = union(merged.TransactionalIDs, other.TransactionalIDs)
-	merged.Commits = union(merged.Commits, other.Commits)
-	for _, m := range other.Members {
-		if !slices.Contains(merged.Members, m) {
-			merged.Members = append(slices.Clip(merged.Members), m)
-		}
-	}
-	return merged
-}
+func (v *View) Clients() []clientswitch.Client { return mergedClients(v) }
 
 func union[T cmp.Ordered](a, b []T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))

@@ -3,7 +3,7 @@
 //
 // A [Job] runs on the leading controller. Each run reads both clusters (read.go), and uncovered.go turns the result into
 // conditions without I/O. Package groupsync reports whether the selected groups resume exactly, and the workers report
-// offsets that are no longer identical.
+// offsets that are no longer identical. An [AccessReader] predicts whether a cluster would accept a client.
 //
 // The package guarantees the following:
 //   - It changes nothing on either cluster. A new ACL of the source only makes ACL sync run its next round at once.

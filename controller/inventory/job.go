@@ -56,6 +56,7 @@ type Deps struct {
 type Job struct {
 	cfg     Config
 	deps    Deps
+	access  AccessReader
 	tracker status.Tracker
 	runLock backoff.Mutex // allows one run at a time
 	newItem atomic.Bool   // a run has found a new kind of item, and Run has not reacted yet
@@ -69,8 +70,11 @@ type Job struct {
 
 // New returns a job. It does no I/O.
 func New(cfg Config, deps Deps) *Job {
-	return &Job{cfg: cfg, deps: deps}
+	return &Job{cfg: cfg, deps: deps, access: AccessReader{deps: deps}}
 }
+
+// Access returns the reader of the users and ACLs of both clusters.
+func (j *Job) Access() *AccessReader { return &j.access }
 
 // Preview returns the items of a route that may not have run yet, so a target topic need not exist. It uses only the
 // clusters of deps. The topics must be sorted.
@@ -134,6 +138,7 @@ func (j *Job) Run(ctx context.Context) {
 	j.sourceOffline = nil
 	j.targetOffline = nil
 	j.mu.Unlock()
+	j.access.forget()
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { backoff.Every(ctx, leaderInterval, func() { j.checkLeaders(ctx) }) })
@@ -213,6 +218,7 @@ func (j *Job) readItems(ctx context.Context, topics []metasync.Topic) ([]status.
 	if err != nil {
 		return nil, err
 	}
+	j.access.remember(f)
 	return uncoveredItems(j.cfg, f), ctx.Err()
 }
 

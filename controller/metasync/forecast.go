@@ -15,6 +15,8 @@ type Forecast struct {
 	// ACLs are those that the target need not have while the topics are mirrored: those that the failover would create,
 	// and those that are never copied back.
 	ACLs []admin.Binding
+	// Created and Deleted are the changes that the failover would make to the ACLs of the target.
+	Created, Deleted []admin.Binding
 	// Configs are the configs that the failover would set, by target topic.
 	Configs map[string]map[string]string
 	// Limits have the codes config_differs and prefix_not_released.
@@ -33,9 +35,13 @@ func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, e
 		return c.Code != status.PrefixNotReleased
 	})
 	for _, c := range pointers(result.Changes) {
-		if c.Action == Create {
+		switch {
+		case c.Action == Create:
 			forecast.ACLs = append(forecast.ACLs, c.binding)
-		} else if c.Action == Set && c.Status == Pending {
+			forecast.Created = append(forecast.Created, c.binding)
+		case c.Action == Delete && c.Kind == ACLs:
+			forecast.Deleted = append(forecast.Deleted, c.binding)
+		case c.Action == Set && c.Status == Pending:
 			forecast.Configs[c.Topic] = topicconfig.With(forecast.Configs[c.Topic], map[string]string{c.Name: c.Desired})
 		}
 	}

@@ -1876,14 +1876,18 @@ components:
         clients: {type: array, nullable: true, items: {$ref: '#/components/schemas/GatewayClient'}, description: Null if the clients are unknown.}
     GatewayClient:
       type: object
-      description: The connections with one client ID from one host. Only a cutover has outcome and detail.
+      description: The connections with the same client ID, host, software and login. Only a cutover has outcome and detail.
       required: [client_id, host, connections]
       properties:
         client_id: {type: string}
         host: {type: string}
         software: {type: string}
         connections: {type: integer}
-        sasl: {type: boolean}
+        mechanism: {type: string, description: The SASL mechanism.}
+        user: {type: string, description: 'Known only for PLAIN, and for SCRAM without a delegation token.'}
+        requests: {type: array, items: {type: string}, description: 'The request versions in use, such as Produce v9. A cutover omits them.'}
+        closed: {type: array, items: {type: string}, description: 'The names in the other lists that only closed connections have used. A cutover omits them.'}
+        incomplete: {type: boolean, description: True if the lists lack entries because of a size limit.}
         no_acks: {type: boolean}
         produces: {type: array, items: {type: string}}
         consumes: {type: array, items: {type: string}}
@@ -1891,7 +1895,7 @@ components:
         transactional_ids: {type: array, items: {type: string}}
         members: {type: array, items: {$ref: '#/components/schemas/GatewayMember'}}
         commits: {type: array, items: {type: string}}
-        outcome: {type: string, enum: [continues, rejoins, may_repeat, reinitializes, may_lose, needs_restart, blocks]}
+        outcome: {type: string, enum: [continues, rejoins, may_repeat, reinitializes, unknown, may_lose, needs_restart, blocks]}
         detail: {type: string}
     GatewayMember:
       type: object

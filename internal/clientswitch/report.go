@@ -73,8 +73,10 @@ type Transaction struct {
 const (
 	// SurveyInterval is the interval between the surveys that no directive has asked for.
 	SurveyInterval = 5 * time.Second
-	// ClientMemory is how long a survey lists a client after its last connection has closed.
+	// ClientMemory is how long a survey lists a closed connection. The time of an outage or a hold does not count.
 	ClientMemory = 5 * time.Minute
+	// MaxSurveyBytes limits Survey.Clients as JSON.
+	MaxSurveyBytes = 2 << 20
 )
 
 // Survey describes the clients of a gateway, and its connections to both clusters.
@@ -86,6 +88,11 @@ type Survey struct {
 	Active          Upstream `json:"active"`
 	Standby         Upstream `json:"standby"`
 	Clients         []Client `json:"clients"`
+	// Dropped is true if Clients lacks entries because of a size limit. DroppedIdle is the same for idle clients; see Client.Idle.
+	Dropped     bool `json:"dropped,omitempty"`
+	DroppedIdle bool `json:"dropped_idle,omitempty"`
+	// Outage is true if a broker or a partition of the active cluster is unavailable, so that its new clients are unknown.
+	Outage bool `json:"outage,omitempty"`
 }
 
 // Upstream is the result of a connection test. A test takes at most two seconds.
@@ -93,25 +100,19 @@ type Upstream struct {
 	Error string `json:"error,omitempty"` // empty if a broker has responded
 	// ClusterID is empty if the brokers require SASL, and no client has used the cluster through this instance.
 	ClusterID string `json:"cluster_id,omitempty"`
+	// Listener is the result of the latest complete test, or nil.
+	Listener *Listener `json:"listener,omitempty"`
 }
 
-// Client describes the connections with one client ID from one host. The lists are sorted, and cover the open connections. If
-// there is none, they cover the closed connections.
-type Client struct {
-	ClientID    string `json:"client_id"`
-	Host        string `json:"host"`
-	Software    string `json:"software,omitempty"` // the name and version from ApiVersions (KIP-511)
-	Connections int    `json:"connections"`
-	SASL        bool   `json:"sasl,omitempty"`
-	NoAcks      bool   `json:"no_acks,omitempty"` // it has produced with acks=0
-	// Produces and Consumes hold topic names. A topic whose name the gateway has not seen is listed by its topic ID on the
-	// active cluster.
-	Produces []string `json:"produces,omitempty"`
-	Consumes []string `json:"consumes,omitempty"`
-	// ProducerIDs holds the IDs that the brokers see, also those of closed connections. -1 means batches without idempotence.
-	ProducerIDs      []int64  `json:"producer_ids,omitempty"`
-	TransactionalIDs []string `json:"transactional_ids,omitempty"`
-	Members          []Member `json:"members,omitempty"`
-	// Commits lists the groups for which the client has committed offsets, with or without being a member.
-	Commits []string `json:"commits,omitempty"`
+// Listener describes the brokers' listener to which a gateway connects.
+type Listener struct {
+	// Versions holds the lowest and the highest version in the ApiVersions response of one broker, by API key.
+	Versions map[int16][2]int16 `json:"versions"`
+	// SASL is true if the listener requires a login. Mechanisms is then empty if the broker has not listed them.
+	SASL       bool     `json:"sasl,omitempty"`
+	Mechanisms []string `json:"mechanisms,omitempty"`
+	// GatewayHost is the gateway's own IP address. Unless it is translated, the brokers compare it with the hosts in ACLs.
+	GatewayHost string `json:"gateway_host,omitempty"`
+	// Certificate is true if the gateway has a client certificate, which can be the principal of the clients without SASL.
+	Certificate bool `json:"certificate,omitempty"`
 }

@@ -25,7 +25,7 @@ type Move struct {
 	Client
 
 	// Outcome is the worst of: continues, rejoins (its group), may_repeat (records), reinitializes (its transactional ID),
-	// may_lose (records), needs_restart and blocks (the cutover).
+	// unknown, may_lose (records), needs_restart and blocks (the cutover).
 	Outcome string `json:"outcome"`
 	Detail  string `json:"detail"` // the reasons, as sentences
 }

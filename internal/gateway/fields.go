@@ -3,6 +3,7 @@ package gateway
 import (
 	"encoding/binary"
 
+	"github.com/causeway-mirror/causeway/internal/gateway/usage"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -80,7 +81,7 @@ type topicRef struct {
 // topic reads a topic's name or, from version 13 of Produce and Fetch, its ID. It replaces an ID that is a key of ids.
 func (f *fields) topic(version int16, ids topicIDs) (t topicRef) {
 	if version < 13 {
-		return topicRef{name: clip(f.string())}
+		return topicRef{name: usage.Clip(f.string())}
 	}
 	id := (*[16]byte)(f.fixed(len(t.id)))
 	ids.replace(id)

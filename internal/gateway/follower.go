@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/gateway/usage"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -330,6 +331,7 @@ func (f *follower) begin(p *policy) {
 	gen := &generation{
 		upstream:   f.gateway.newUpstream(active.Config),
 		mapping:    newMapping(p.directive),
+		ledger:     usage.NewLedger(int64(f.gateway.cfg.shares(usageShares - 1))), // one share is for the surveys
 		started:    time.Now(),
 		sessions:   map[*session]bool{},
 		topicNames: map[route.TopicID]string{},

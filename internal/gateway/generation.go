@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/gateway/usage"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -24,9 +25,12 @@ type generation struct {
 	started   time.Time
 	policy    atomic.Pointer[policy]
 
+	ledger *usage.Ledger
+	// sawOffline is set by a Metadata response with a partition that has no leader. See expireClients for both fields.
+	sawOffline, outage atomic.Bool
+
 	mu             sync.Mutex // guards the fields below; acquired before session.mu
 	sessions       map[*session]bool
-	departed       []*usage // of the connections that have closed
 	topicNames     map[route.TopicID]string
 	topicNameBytes int // the memory that is left for topicNames
 	highestEpoch   int32
@@ -71,7 +75,7 @@ func (g *generation) describe(report *clientswitch.Report, lateWrite time.Durati
 	for s := range g.sessions {
 		s.mu.Lock()
 		report.Confirmed = report.Confirmed && !slices.ContainsFunc(s.inFlight, current.waitsFor)
-		report.Members = append(report.Members, s.groups.Members(s.usage.clientID, now)...)
+		report.Members = append(report.Members, s.groups.Members(s.usage.ClientID(), now)...)
 		report.Transactions = append(report.Transactions, s.transactions.Open()...)
 		s.mu.Unlock()
 	}
@@ -111,6 +115,9 @@ func (g *generation) learn(resp *kmsg.MetadataResponse) {
 		}
 		for i := range t.Partitions {
 			g.highestEpoch = max(g.highestEpoch, g.mapping.clientEpoch(t.Partitions[i].LeaderEpoch))
+			if t.Partitions[i].Leader < 0 {
+				g.sawOffline.Store(true)
+			}
 		}
 	}
 }

@@ -247,8 +247,13 @@ func (m *mapping) fetchRequest(req *kmsg.FetchRequest) {
 	}
 }
 
-// fetchResponse converts a streamed Fetch response of version 4 or later. Its position is after the correlation ID.
+// fetchResponse converts a streamed Fetch response. Its position is after the correlation ID.
 func (m *mapping) fetchResponse(stream *fields, version int16) {
+	m.visitFetchResponse(stream, version, nil)
+}
+
+// visitFetchResponse is like fetchResponse. Unless visit is nil, it calls visit for each partition, with the broker's topic ID.
+func (m *mapping) visitFetchResponse(stream *fields, version int16, visit func(topic topicRef, code int16)) {
 	skipFrom := func(firstVersion int16, n int) {
 		if version >= firstVersion {
 			stream.Skip(n)
@@ -256,17 +261,24 @@ func (m *mapping) fetchResponse(stream *fields, version int16) {
 	}
 	stream.flexible = version >= 12
 	stream.tags(nil)
-	stream.Skip(4) // the throttle time
+	skipFrom(1, 4) // the throttle time
 	skipFrom(7, 6) // the error code and the session ID
 	for range stream.array {
-		stream.topic(version, m.toClient)
+		topic := stream.topic(version, m.toClient)
+		m.toBroker.replace((*[16]byte)(&topic.id))
 		for range stream.array {
 			stream.Skip(4) // the partition
-			if code := stream.fixed(2); int16(binary.BigEndian.Uint16(code)) == kerr.UnknownLeaderEpoch.Code {
-				binary.BigEndian.PutUint16(code, uint16(kerr.FencedLeaderEpoch.Code))
+			code := m.fetchError(stream.fixed(2))
+			if visit != nil && stream.Err() == nil {
+				visit(topic, code)
 			}
-			stream.Skip(16) // the high watermark and the last stable offset
-			skipFrom(5, 8)  // the log start offset
+			stream.Skip(8)   // the high watermark
+			if version < 4 { // the records have no leader epochs
+				stream.Skip(stream.length())
+				continue
+			}
+			stream.Skip(8) // the last stable offset
+			skipFrom(5, 8) // the log start offset
 			for range stream.array {
 				stream.Skip(16) // an aborted transaction
 				stream.tags(nil)
@@ -283,6 +295,15 @@ func (m *mapping) fetchResponse(stream *fields, version int16) {
 		}
 		stream.tags(nil)
 	}
+}
+
+// fetchError converts the error code of a partition in place (see fetchRequest), and returns the broker's code.
+func (m *mapping) fetchError(field []byte) int16 {
+	code := int16(binary.BigEndian.Uint16(field))
+	if m.switched && code == kerr.UnknownLeaderEpoch.Code {
+		binary.BigEndian.PutUint16(field, uint16(kerr.FencedLeaderEpoch.Code))
+	}
+	return code
 }
 
 // fetchedBatches converts the leader epochs in size bytes of record batches. The last batch may be incomplete.

@@ -188,6 +188,11 @@ type produceRequest struct {
 	transaction clientswitch.Transaction // with the producer ID that the broker sees
 	checked     map[partitionRef]checkedBatch
 	checks      int // exceeds the length of checked if the request repeats a partition
+
+	// unrecorded is true if the request has a topic or a producer ID that is new to the observer, which sets these fields.
+	unrecorded     bool
+	producerID     int64
+	unacknowledged []topicRef
 }
 
 // readProduce reads a Produce request from the end of its client ID to the start of its topics.
@@ -208,7 +213,9 @@ func (s *session) convertProduce(stream *fields, version int16, req *produceRequ
 	for range stream.array {
 		topic := stream.topic(version, s.mapping.toBroker)
 		producerID := int64(-1)
+		hasPartition := false
 		for range stream.array {
+			hasPartition = true
 			// The partition and the header of its only batch are changed together. The size of the batch is between them.
 			start := stream.Peek(4 + binary.MaxVarintLen32 + batch.HeaderSize)
 			sizeBytes := 4
@@ -230,10 +237,9 @@ func (s *session) convertProduce(stream *fields, version int16, req *produceRequ
 			stream.tags(nil)
 		}
 		stream.tags(nil)
-		s.mu.Lock()
-		s.usage.produces.add(topic)
-		s.usage.producerIDs.add(producerID)
-		s.mu.Unlock()
+		if hasPartition {
+			s.usage.producing(req, topic, producerID)
+		}
 	}
 }
 
@@ -284,6 +290,7 @@ func divertedMessage(code int16) *string {
 
 // convertProduced converts the response to a Produce request.
 func (s *session) convertProduced(req *produceRequest, resp *kmsg.ProduceResponse) {
+	s.usage.produced(req, resp)
 	for i := range resp.Topics {
 		topic := &resp.Topics[i]
 		for j := range topic.Partitions {

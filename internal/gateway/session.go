@@ -38,6 +38,7 @@ type session struct {
 	follower   *follower
 	generation *generation
 	mapping    *mapping
+	usage      observer
 
 	firstBatches firstBatches
 	checking     bool // the latest Produce request has batches that firstBatches checks
@@ -48,7 +49,6 @@ type session struct {
 	inFlight     []*ticket
 	groups       handoff.Groups
 	transactions handoff.Transactions
-	usage        usage
 }
 
 // serve proxies a client connection to the active cluster.
@@ -66,7 +66,8 @@ func (f *follower) serve(ctx context.Context, connection *pipe) error {
 		groups:       handoff.Groups{},
 		transactions: handoff.Transactions{},
 	}
-	s.usage.host, _, _ = net.SplitHostPort(connection.origin.raw.RemoteAddr().String())
+	host, _, _ := net.SplitHostPort(connection.origin.raw.RemoteAddr().String())
+	s.usage.Connection = gen.ledger.Open(host)
 	gen.mu.Lock()
 	gen.sessions[s] = true
 	gen.mu.Unlock()
@@ -92,11 +93,7 @@ func (s *session) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.sessions, s)
-	if s.verified {
-		s.usage.closed = time.Now()
-		s.usage.members = s.membersLocked(time.Now())
-		g.departed = append(g.departed[max(0, len(g.departed)-s.gateway.cfg.Connections.Total):], new(s.usage))
-	}
+	s.usage.Close(s.membersLocked(time.Now()))
 }
 
 // await waits for a policy that satisfies a condition. It returns errSwitched if the generation has ended.
@@ -132,11 +129,8 @@ func (s *session) admit(ctx context.Context, t *ticket) error {
 }
 
 func (s *session) admitLocked(t *ticket, p *policy) bool {
-	if t.transaction != nil {
-		s.usage.transactionalIDs.add(clip(t.transaction.TransactionalID))
-		if p.Phase == clientswitch.HoldTransactions && !s.transactions.MayContinue(t.transaction, p.Finishing) {
-			return false
-		}
+	if t.transaction != nil && p.Phase == clientswitch.HoldTransactions && !s.transactions.MayContinue(t.transaction, p.Finishing) {
+		return false
 	}
 	if p.ended || p.holds(t.key) {
 		return false
@@ -220,14 +214,15 @@ func (s *session) forwardStreamed(
 	}
 	stream := &fields{Stream: s.client.Stream(s.frames, head, left)}
 	defer stream.Release()
-	clientID := clip(string(stream.Take(clientIDLength(head))))
-	software := ""
+	s.usage.Request(clientswitch.Request{Key: pending.key, Version: pending.version}, stream.Take(clientIDLength(head)), s.verified)
+	var produce *produceRequest
 	switch {
 	case admission.key == kmsg.Produce:
 		req := readProduce(stream, pending.version)
 		reserve := func(bytes int) error { return s.memory.retain(ctx, bytes) }
 		stream.Fail(reserve(decodedsize.Allocation(len(req.transaction.TransactionalID))))
 		s.convertProduce(stream, pending.version, req, reserve)
+		produce = req
 		s.checking = req.checked != nil
 		if s.checking {
 			pending.growth = len(req.checked) * divertedMessageBytes
@@ -237,18 +232,12 @@ func (s *session) forwardStreamed(
 		if req.transaction.TransactionalID != "" {
 			admission.transaction = &req.transaction
 		}
-		if s.mapping.switched {
+		if s.mapping.switched || req.unrecorded {
 			pending.convert = func(resp kmsg.Response) { s.convertProduced(req, resp.(*kmsg.ProduceResponse)) } //nolint:errcheck,forcetypeassert // see t.key
 		}
-	case admission.key == kmsg.ApiVersions && pending.version >= 3:
-		stream.flexible = true
-		stream.tags(nil)
-		software = clip(stream.string()) + " " + clip(stream.string())
+	case handshake(admission.key):
+		s.usage.handshake(stream, &pending)
 	}
-	s.mu.Lock()
-	s.usage.identify(clientID, software, admission.key)
-	s.usage.noAcks = s.usage.noAcks || pending.noResponse
-	s.mu.Unlock()
 	stream.Skip(stream.Remaining())
 	if stream.Err() != nil {
 		return pending.malformed(stream.Err())
@@ -263,6 +252,9 @@ func (s *session) forwardStreamed(
 	if pending.noResponse {
 		s.generation.noteUnknownWrite()
 		s.complete(admission)
+	}
+	if pending.noResponse && err == nil {
+		return s.usage.producedWithoutAcks(ctx, s.pipe, produce)
 	}
 	return err
 }
@@ -304,10 +296,7 @@ func (s *session) forwardDecoded(
 	}
 	convertResponse := s.mapping.request(req)
 	admission.transaction = handoff.TransactionOf(req)
-	s.mu.Lock()
-	s.usage.identify(string(header[requestHead:][:clientIDLength(head)]), "", admission.key)
-	s.usage.observe(req)
-	s.mu.Unlock()
+	s.usage.Request(clientswitch.Request{Key: pending.key, Version: pending.version}, header[requestHead:][:clientIDLength(head)], true)
 
 	own, err := s.admitDecoded(ctx, req, admission)
 	if err != nil {
@@ -324,14 +313,14 @@ func (s *session) forwardDecoded(
 	if keptBytes >= 0 {
 		s.memory.releaseEarly(max(0, reserved-keptBytes))
 	}
-	if admission.key != kmsg.Fetch {
+	if fetch, ok := req.(*kmsg.FetchRequest); ok {
+		pending.patch = s.usage.fetch(fetch, s.mapping)
+	} else {
 		pending.reserveState = s.reserveHandoff
 		pending.convert = func(resp kmsg.Response) {
 			s.observe(kept, resp)
 			convertResponse(resp)
 		}
-	} else if s.mapping.switched && pending.version >= 4 { // older versions have neither topic IDs nor leader epochs
-		pending.patch = s.mapping.fetchResponse
 	}
 	shareFetch, isShareFetch := req.(*kmsg.ShareFetchRequest)
 	if isShareFetch {
@@ -395,6 +384,7 @@ func (s *session) observe(req kmsg.Request, resp kmsg.Response) {
 	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
 		s.generation.learn(metadata)
 	}
+	s.usage.Observe(req, resp)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.groups.Observe(req, resp, s.generation.policy.Load().Plan, time.Now())

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/gateway/usage"
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
@@ -57,7 +58,7 @@ func encodeBatch(b kmsg.RecordBatch, valueSize int) []byte {
 func unlimited(int) error { return nil }
 
 func switchedSession() *session {
-	return &session{firstBatches: firstBatches{}, mapping: newMapping(&clientswitch.Directive{
+	return &session{usage: observer{Connection: usage.NewLedger(0).Open("")}, firstBatches: firstBatches{}, mapping: newMapping(&clientswitch.Directive{
 		Version: clientswitch.Version{Generation: 3},
 		Switch:  &clientswitch.Switch{EpochShift: 1000, Topics: map[string]clientswitch.MovedTopic{"t": {PublicID: [16]byte{1}, ID: [16]byte{2}}}},
 	})}

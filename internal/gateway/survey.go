@@ -4,173 +4,75 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
+	"net"
 	"slices"
-	"strings"
+	"strconv"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/gateway/usage"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/network"
 )
-
-// maxTracked limits each map whose keys a client chooses. It is above the number of partitions of a broker.
-const maxTracked = 100_000
-
-// clip limits the length of a name that a client has chosen. A valid topic name is not changed.
-func clip(name string) string {
-	const limit = 255
-	if len(name) > limit {
-		return strings.Clone(name[:limit])
-	}
-	return name
-}
-
-type set[T comparable] map[T]struct{}
-
-func (s *set[T]) add(item T) {
-	if *s == nil {
-		*s = set[T]{}
-	}
-	if len(*s) < maxTracked {
-		(*s)[item] = struct{}{}
-	}
-}
-
-func (s *set[T]) addAll(other set[T]) {
-	for item := range other {
-		s.add(item)
-	}
-}
-
-type clientKey struct{ clientID, host string }
-
-// usage is what one connection has done, or all connections of a client.
-type usage struct {
-	clientKey
-
-	software                  string
-	sasl, noAcks              bool
-	produces, consumes        set[topicRef]
-	producerIDs               set[int64]
-	transactionalIDs, commits set[string]
-	closed                    time.Time
-
-	connections int                   // set only for a client
-	members     []clientswitch.Member // set only for a client and for a closed connection
-}
-
-func (u *usage) identify(clientID, software string, key kmsg.Key) {
-	u.clientID = clip(clientID)
-	u.software = cmp.Or(clip(software), u.software)
-	u.sasl = u.sasl || key == kmsg.SASLHandshake
-}
-
-// observe records a request that has been converted for the broker.
-func (u *usage) observe(req kmsg.Request) {
-	switch req := req.(type) {
-	case *kmsg.FetchRequest:
-		for _, t := range req.Topics {
-			u.consumes.add(topicRef{clip(t.Topic), t.TopicID})
-		}
-	case *kmsg.ShareFetchRequest:
-		for _, t := range req.Topics {
-			u.consumes.add(topicRef{id: t.TopicID})
-		}
-	case *kmsg.OffsetCommitRequest:
-		u.commits.add(clip(req.Group))
-	case *kmsg.TxnOffsetCommitRequest:
-		u.commits.add(clip(req.Group))
-	case *kmsg.InitProducerIDRequest:
-		if req.TransactionalID != nil {
-			u.transactionalIDs.add(clip(*req.TransactionalID))
-		}
-	}
-}
-
-// mergeInto adds the usage to that of its client, and returns the latter.
-func (u *usage) mergeInto(clients map[clientKey]*usage) *usage {
-	c := cmp.Or(clients[u.clientKey], &usage{clientKey: u.clientKey})
-	clients[u.clientKey] = c
-	c.software = cmp.Or(c.software, u.software)
-	c.sasl = c.sasl || u.sasl
-	c.noAcks = c.noAcks || u.noAcks
-	c.produces.addAll(u.produces)
-	c.consumes.addAll(u.consumes)
-	c.producerIDs.addAll(u.producerIDs)
-	c.transactionalIDs.addAll(u.transactionalIDs)
-	c.commits.addAll(u.commits)
-	c.members = append(c.members, u.members...)
-	return c
-}
 
 // membersLocked lists the group members for a survey. A member does not expire while its broker fails to respond.
 func (s *session) membersLocked(now time.Time) []clientswitch.Member {
 	if len(s.inFlight) > 0 {
 		now = s.inFlight[0].received
 	}
-	return s.groups.Members(s.usage.clientID, now)
+	return s.groups.Members(s.usage.ClientID(), now)
 }
 
-// clients lists the clients of the generation, sorted.
-func (g *generation) clients() []clientswitch.Client {
+// clients describes the open and the closed connections of the generation.
+func (g *generation) clients() []usage.Entry {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	merged := map[clientKey]*usage{}
+	entries := g.ledger.Closed(g.topicNames)
 	now := time.Now()
 	for s := range g.sessions {
 		s.mu.Lock()
-		if s.verified {
-			c := s.usage.mergeInto(merged)
-			c.connections++
-			c.members = append(c.members, s.membersLocked(now)...)
-		}
+		members := s.membersLocked(now)
 		s.mu.Unlock()
-	}
-	g.departed = slices.DeleteFunc(g.departed, func(u *usage) bool { return now.Sub(u.closed) > clientswitch.ClientMemory })
-	for _, u := range g.departed {
-		if c := merged[u.clientKey]; c != nil && c.connections > 0 {
-			c.producerIDs.addAll(u.producerIDs)
-		} else {
-			u.mergeInto(merged)
+		if entry, authenticated := s.usage.Describe(members, g.topicNames); authenticated {
+			entries = append(entries, entry)
 		}
 	}
-	names := func(topics set[topicRef]) (all []string) {
-		for t := range topics {
-			all = append(all, cmp.Or(t.name, g.topicNames[t.id], t.id.String()))
-		}
-		slices.Sort(all)
-		return slices.Compact(all)
+	return entries
+}
+
+// expiryInterval is the interval at which the gateway tests all brokers of the active cluster.
+const expiryInterval = 15 * time.Second
+
+// expireClients ages the closed connections, but only if their clients could have returned. A client of an unavailable broker
+// or partition has no connection although it is running, and the decision to fail over can take hours.
+func (f *follower) expireClients(ctx context.Context, elapsed time.Duration) {
+	g := f.current.Load()
+	if g == nil {
+		return
 	}
-	all := make([]clientswitch.Client, 0, len(merged))
-	for _, c := range merged {
-		all = append(all, clientswitch.Client{
-			ClientID:         c.clientID,
-			Host:             c.host,
-			Software:         c.software,
-			Connections:      c.connections,
-			SASL:             c.sasl,
-			NoAcks:           c.noAcks,
-			Produces:         names(c.produces),
-			Consumes:         names(c.consumes),
-			Members:          mergeMembers(c.members),
-			ProducerIDs:      slices.Sorted(maps.Keys(c.producerIDs)),
-			Commits:          slices.Sorted(maps.Keys(c.commits)),
-			TransactionalIDs: slices.Sorted(maps.Keys(c.transactionalIDs)),
-		})
+	current := g.policy.Load()
+	outage := g.sawOffline.Swap(false) || !f.side(current.directive.OnTarget).allBrokersRespond(ctx, f.gateway)
+	g.outage.Store(outage)
+	if !outage && current.Plan == "" {
+		g.ledger.Age(elapsed)
 	}
-	slices.SortFunc(all, func(a, b clientswitch.Client) int {
-		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Host, b.Host))
-	})
-	return all
 }
 
 // runSurveys makes a survey at each interval, and whenever the leader asks for one.
 func (f *follower) runSurveys(ctx context.Context) {
+	var expiry sync.WaitGroup
+	defer expiry.Wait()
+	expiry.Go(func() {
+		for backoff.Sleep(ctx, expiryInterval) {
+			f.expireClients(ctx, expiryInterval)
+		}
+	})
+
 	for previousID := ""; backoff.SleepOrWake(ctx, clientswitch.SurveyInterval, f.surveyWanted); {
 		g := f.current.Load()
 		if g == nil {
@@ -185,7 +87,8 @@ func (f *follower) runSurveys(ctx context.Context) {
 			rewriteAddresses(resp, g.dir.translate) // clients cannot refresh the addresses if all brokers have moved
 		}
 		tests.Wait()
-		survey.Clients = g.clients()
+		g.ledger.Fill(survey, g.clients())
+		survey.Outage = g.outage.Load()
 		survey.ObservedSeconds = time.Since(g.started).Seconds()
 		previousID = survey.ID
 		f.survey.Store(survey)
@@ -204,9 +107,7 @@ type side struct {
 	clusterID string
 	brokers   []kmsg.MetadataResponseBroker
 	listed    time.Time
-	// needsSASL is true if the brokers have rejected a Metadata request. They log each such request as a failed
-	// authentication.
-	needsSASL bool
+	listener  *clientswitch.Listener // nil until a test is complete; replaced, and never changed
 }
 
 // listBrokers returns a Metadata request without topics, in a version that all brokers since 0.11 support.
@@ -238,14 +139,11 @@ func (s *side) recentBrokers(maxAge time.Duration) *kmsg.MetadataResponse {
 func (s *side) test(ctx context.Context, g *Gateway, thorough bool) (result clientswitch.Upstream) {
 	ctx, cancel := context.WithTimeout(ctx, connectionTestTimeout)
 	defer cancel()
-	s.mu.Lock()
-	withMetadata := thorough || !s.needsSASL
-	s.mu.Unlock()
 	errs := make([]error, len(s.Bootstrap))
 	var tests sync.WaitGroup
 	for i, address := range s.Bootstrap {
 		tests.Go(func() {
-			if errs[i] = s.testBroker(ctx, g, address, withMetadata); errs[i] == nil {
+			if errs[i] = s.testBroker(ctx, g, address, thorough); errs[i] == nil {
 				cancel()
 			}
 		})
@@ -257,38 +155,105 @@ func (s *side) test(ctx context.Context, g *Gateway, thorough bool) (result clie
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	result.ClusterID = s.clusterID
+	result.Listener = s.listener
 	return result
 }
 
-func (s *side) testBroker(ctx context.Context, g *Gateway, address string, withMetadata bool) error {
+// allBrokersRespond tests the brokers of the latest Metadata response, one after the other.
+func (s *side) allBrokersRespond(ctx context.Context, g *Gateway) bool {
+	s.mu.Lock()
+	brokers := s.brokers
+	s.mu.Unlock()
+	return !slices.ContainsFunc(brokers, func(broker kmsg.MetadataResponseBroker) bool {
+		ctx, cancel := context.WithTimeout(ctx, connectionTestTimeout)
+		defer cancel()
+		address := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
+		return s.testBroker(ctx, g, address, false) != nil || ctx.Err() != nil
+	})
+}
+
+// connect returns a connection that is closed when ctx ends, and what its first response shows about the listener.
+func (s *side) connect(ctx context.Context, g *Gateway, address string) (*network.Frames, *clientswitch.Listener, error) {
 	conn, err := s.Dial(ctx, address)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	limits := g.brokerLimits()
 	limits.Frame = 1 << 20
 	broker := network.NewFrames(conn, limits)
-	if _, err = roundTrip(broker, &kmsg.ApiVersionsRequest{}); err != nil {
+	resp, err := roundTrip(broker, &kmsg.ApiVersionsRequest{})
+	versions, ok := resp.(*kmsg.ApiVersionsResponse)
+	if !ok {
 		if ctx.Err() != nil { // the timeout has closed the connection
 			err = ctx.Err()
 		}
-		return fmt.Errorf("broker %s did not respond to ApiVersions; check the address and the TLS settings: %w", address, err)
+		return nil, nil, fmt.Errorf("broker %s did not respond to ApiVersions; check the address and the TLS settings: %w", address, err)
 	}
-	if !withMetadata {
-		return nil
+
+	listener := &clientswitch.Listener{Versions: map[int16][2]int16{}, Certificate: s.TLS.HasClientCertificate()}
+	listener.GatewayHost, _, _ = net.SplitHostPort(conn.LocalAddr().String())
+	for _, api := range versions.ApiKeys {
+		if _, allowed := g.allowed[api.ApiKey]; allowed {
+			listener.Versions[api.ApiKey] = [2]int16{api.MinVersion, api.MaxVersion}
+		}
 	}
-	resp, err := roundTrip(broker, listBrokers())
-	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
-		s.record(metadata)
+	return broker, listener, nil
+}
+
+// testBroker returns nil if a broker responds to ApiVersions, and updates what is known about the listener.
+//
+// A listener with SASL logs a failed authentication for a Metadata request, and for a handshake with an unknown mechanism.
+// Both are therefore needed only once. After that, a thorough test sends a handshake with a known mechanism and disconnects.
+func (s *side) testBroker(ctx context.Context, g *Gateway, address string, thorough bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	broker, found, err := s.connect(ctx, g, address)
+	if err != nil {
+		return err
 	}
 	s.mu.Lock()
+	known := cmp.Or(s.listener, &clientswitch.Listener{})
+	s.mu.Unlock()
+
+	found.SASL = known.SASL
+	found.Mechanisms = known.Mechanisms
+	if found.SASL && thorough {
+		testSASL(broker, found)
+	}
+	if !found.SASL {
+		resp, _ := roundTrip(broker, listBrokers())
+		if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
+			s.record(metadata)
+		} else if broker, _, _ = s.connect(ctx, g, address); broker != nil {
+			testSASL(broker, found)
+		}
+	}
+
+	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ctx.Err() == nil {
-		s.needsSASL = err != nil
+	if ctx.Err() == nil && broker != nil {
+		s.listener = found
 	}
 	return nil
+}
+
+// testSASL sets the fields SASL and Mechanisms.
+func testSASL(broker *network.Frames, listener *clientswitch.Listener) {
+	const maxMechanisms = 16
+	req := &kmsg.SASLHandshakeRequest{
+		Version:   min(1, listener.Versions[int16(kmsg.SASLHandshake)][1]),
+		Mechanism: cmp.Or(cmp.Or(listener.Mechanisms...), "CAUSEWAY-TEST"),
+	}
+	decoded, _ := roundTrip(broker, req)
+	resp, ok := decoded.(*kmsg.SASLHandshakeResponse)
+	listener.SASL = !ok || resp.ErrorCode != kerr.IllegalSaslState.Code
+	if ok && (!listener.SASL || len(resp.SupportedMechanisms) > 0) {
+		listener.Mechanisms = nil
+		for _, name := range resp.SupportedMechanisms[:min(maxMechanisms, len(resp.SupportedMechanisms))] {
+			listener.Mechanisms = append(listener.Mechanisms, usage.Clip(name))
+		}
+	}
 }
 
 // roundTrip sends a request over a connection that has no client.

@@ -476,7 +476,10 @@ func TestSurveyListsOnlyAuthenticatedClients(t *testing.T) {
 			continue
 		}
 		require.Equal(t, []clientswitch.Client{
-			{ClientID: "causeway-gateway", Host: "127.0.0.1", Connections: 1, Produces: []string{"t"}, ProducerIDs: []int64{7}},
+			{
+				ClientID: "causeway-gateway", Host: "127.0.0.1", Connections: 1, Produces: []string{"t"}, ProducerIDs: []int64{7},
+				Requests: []clientswitch.Request{{Key: keyProduce, Version: 8}},
+			},
 		}, survey.Clients)
 	}
 }

@@ -1589,6 +1589,23 @@
     it, which the status shows as `failover_blocked`.
   failover: not ready
   ignorable: true
+- code: protocol_unsupported
+  severity: info
+  summary: the standby lacks request versions or SASL mechanisms that clients of gateways use
+  remedy: >-
+    For an old request version, upgrade the client, or remove its fixed broker version. For `ConsumerGroupHeartbeat`,
+    upgrade the standby to Kafka 4.0, or set `group.protocol=classic`. For SASL, give the gateways a listener of the standby
+    that has the same mechanisms.
+  failover: not ready
+  ignorable: true
+- code: client_list_incomplete
+  severity: info
+  summary: the list of the gateways' clients may be incomplete
+  remedy: >-
+    A client that is not listed moves too, but has no outcome. Compare `causeway gateways list` with your applications.
+  details: >-
+    A gateway learns of a client from the responses of the active cluster, and keeps its list only in memory. After a
+    start or a switch, the condition ends within 20 seconds.
 - code: application_split
   severity: warning
   summary: the cutover has only some of the topics of applications that read and write
@@ -1858,11 +1875,6 @@
   summary: share groups and streams groups (KIP-1071) are not handed off
   remedy: >-
     Stop their members during the cutover.
-- code: group_protocol_unsupported
-  severity: warning
-  summary: the standby lacks the group protocol of KIP-848
-  remedy: >-
-    Upgrade it to Kafka 4.0, or restart the members with `group.protocol=classic`.
 - code: group_active_on_target
   severity: warning
   summary: consumer groups have members on {target}

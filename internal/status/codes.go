@@ -116,18 +116,17 @@ const (
 
 // Findings about the clients of gateways.
 const (
-	GroupBypassesGateway     Code = "group_bypasses_gateway"
-	GroupKeepsPartitions     Code = "group_keeps_partitions"
-	GroupNotHandedOff        Code = "group_not_handed_off"
-	GroupProtocolUnsupported Code = "group_protocol_unsupported"
-	GroupActiveOnTarget      Code = "group_active_on_target"
-	ProducerWithoutAcks      Code = "producer_without_acks"
-	TopicUsedByGateway       Code = "topic_used_by_gateway"
-	TopicUsedByOtherGateway  Code = "topic_used_by_other_gateway"
-	GatewayClientsUnknown    Code = "gateway_clients_unknown"
-	GatewayUnverified        Code = "gateway_unverified"
-	GatewayIDShared          Code = "gateway_id_shared"
-	GatewayMissing           Code = "gateway_missing"
+	GroupBypassesGateway    Code = "group_bypasses_gateway"
+	GroupKeepsPartitions    Code = "group_keeps_partitions"
+	GroupNotHandedOff       Code = "group_not_handed_off"
+	GroupActiveOnTarget     Code = "group_active_on_target"
+	ProducerWithoutAcks     Code = "producer_without_acks"
+	TopicUsedByGateway      Code = "topic_used_by_gateway"
+	TopicUsedByOtherGateway Code = "topic_used_by_other_gateway"
+	GatewayClientsUnknown   Code = "gateway_clients_unknown"
+	GatewayUnverified       Code = "gateway_unverified"
+	GatewayIDShared         Code = "gateway_id_shared"
+	GatewayMissing          Code = "gateway_missing"
 )
 
 // Halted partitions.
@@ -217,6 +216,8 @@ const (
 	GatewayMisconfigured Code = "gateway_misconfigured"
 	GatewayBypassed      Code = "gateway_bypassed"
 	TopicNotMoved        Code = "topic_not_moved"
+	ProtocolUnsupported  Code = "protocol_unsupported"
+	ClientListIncomplete Code = "client_list_incomplete"
 )
 
 // Items of the inventory that a failover would not cover.

@@ -13,9 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
@@ -68,6 +67,7 @@ func (g *scripted) report(ctx context.Context, r *clientswitch.Report) {
 		r.SurveyID = d.SurveyID
 		r.Confirmed = d.Hold != nil
 		r.Survey = &clientswitch.Survey{ID: d.SurveyID, Generation: d.Generation, Standby: clientswitch.Upstream{ClusterID: d.Standby.Name}}
+		r.Survey.Standby.Listener = &clientswitch.Listener{}
 		if g.script != nil {
 			g.script(cmp.Or(d.Hold, &clientswitch.Hold{}).Phase, r)
 		}
@@ -101,6 +101,7 @@ func (g *scripted) follows(script func(clientswitch.Phase, *clientswitch.Report)
 func (g *scripted) serves(c clientswitch.Client) {
 	c.ClientID = "app"
 	c.Host = "host"
+	c.Software = cmp.Or(c.Software, "kgo 1")
 	c.Connections = 1
 	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Clients = []clientswitch.Client{c} })
 }
@@ -259,6 +260,8 @@ func TestBlockersOfASwitch(t *testing.T) {
 		check(clientswitch.Client{Consumes: orders, Members: member("other", "classic")}, request{}, "blocks", status.GroupNotSelected)
 		check(clientswitch.Client{Consumes: orders, Members: member("ignored", "classic")}, request{}, "may_repeat")
 		check(clientswitch.Client{Members: member(group, "share")}, request{}, "blocks", status.GroupNotHandedOff)
+		check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "may_repeat") // it has no commit
+		w.a.consume("orders", 3)
 		check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "rejoins")
 		m.refused(status.TopicUsedByGateway, cutover.Promote, "orders")
 
@@ -525,7 +528,7 @@ func TestMemberThatKeepsItsPartitionsMayRepeat(t *testing.T) {
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
 			r.Members = []clientswitch.Member{{Group: "workers", ID: "1", Released: true}, {Group: "workers", ID: "2"}}
 			for i, member := range r.Members {
-				r.Survey.Clients = append(r.Survey.Clients, clientswitch.Client{ClientID: member.ID, Connections: 1, Members: r.Members[i : i+1]})
+				r.Survey.Clients = append(r.Survey.Clients, clientswitch.Client{ClientID: member.ID, Software: "kgo 1", Connections: 1, Members: r.Members[i : i+1]})
 			}
 		})
 		clients := m.complete(accepting(cutover.Promote, status.GroupKeepsPartitions)).Clients
@@ -533,11 +536,55 @@ func TestMemberThatKeepsItsPartitionsMayRepeat(t *testing.T) {
 	})
 }
 
-func TestStandbyWithoutTheGroupProtocolBlocksASwitch(t *testing.T) {
-	simulate(t, func(_ *testing.T, w *world) {
-		w.b = w.newSite("b", kfake.MaxVersions(kversion.V3_4_0()))
+func TestClientThatTheStandbyWouldRejectBlocksASwitch(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
 		m, g := w.withGateway()
-		g.serves(clientswitch.Client{Members: []clientswitch.Member{{Group: group, ID: "m", Protocol: clientswitch.ProtocolConsumer}}})
-		m.refused(status.GroupProtocolUnsupported, cutover.Promote)
+		w.a.consume("orders", 3)
+		client := clientswitch.Client{Connections: 1, Produces: []string{"orders"}, Mechanism: "SCRAM-SHA-256", User: "shop"}
+		g.serves(client)
+		m.refused(status.ProtocolUnsupported, cutover.Promote)
+		m.awaitProblems(status.ProtocolUnsupported)
+
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+			r.Survey.Clients = []clientswitch.Client{client}
+			r.Survey.Standby.Listener = &clientswitch.Listener{SASL: true, Mechanisms: []string{client.Mechanism}}
+		})
+		m.refused(status.ScramUserMissing, cutover.Promote)
+		require.True(t, status.Has(m.awaitStatus(status.StateMirroring, 0).Conditions, status.ClientListIncomplete))
+
+		w.a.lose()
+		report := m.do(cutover.Failover)
+		require.Subset(t, codes(report.Warnings), []status.Code{status.ScramUserMissing, status.ClientListIncomplete})
+		require.Equal(t, "needs_restart", report.Clients[0].Outcome)
+	})
+}
+
+func TestFirstRecordOfAPartitionDoesNotChangeThePredictedOutcome(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 2)
+		write := func(partition int32) {
+			producer := w.a.Connect(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: partition}).FirstErr())
+		}
+		write(0)
+		require.NoError(t, w.a.Admin.CommitAllOffsets(t.Context(), group, kadm.Offsets{"orders": {0: {At: 1, LeaderEpoch: -1}}}))
+		m := w.run()
+		m.caughtUp()
+		g := m.gateway("one")
+		stalled := true
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+			r.Confirmed = r.Confirmed && !stalled
+			r.Survey.Clients = []clientswitch.Client{
+				{Connections: 1, Software: "kgo 1", Consumes: []string{"orders"}, Members: []clientswitch.Member{{Group: group, ID: "m"}}},
+			}
+		})
+
+		plan := m.begin(request{Kind: cutover.Promote})
+		require.Equal(t, "rejoins", plan.Clients[0].Outcome)
+		g.holds(clientswitch.HoldGroups)
+		write(1)
+		g.change(func() { stalled = false })
+		move := m.requireDone(plan).Clients[0]
+		require.Equal(t, "rejoins", move.Outcome, move.Detail)
 	})
 }

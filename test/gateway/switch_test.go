@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -299,7 +300,7 @@ func (s *site) failOver() {
 	_ = s.command(&dryRun, "failover", "--dry-run") // the exit code is that of the readiness
 	require.NotEmpty(s.t, dryRun.Clients)
 	for _, move := range dryRun.Clients { // sarama does not validate its position (KIP-320)
-		require.Equal(s.t, move.ClientID == "sarama-manual", move.Outcome == "needs_restart", "%+v", move)
+		require.Equal(s.t, strings.HasPrefix(move.ClientID, "sarama") && len(move.Consumes) > 0, move.Outcome == "needs_restart", "%+v", move)
 	}
 	s.stop(named(s.running, "sarama-manual")...)
 	for _, b := range s.active.Brokers() {

@@ -80,24 +80,29 @@ func (s Set) Except(other Set) Set {
 }
 
 // Beyond returns the items that add to another set: those with a new code, the blockers of which that set only warns, and
-// other groups. Topics are not compared, because one check may name a topic, and another its partitions.
+// other groups, users and ACLs. Topics are not compared, because one check may name a topic, and another its partitions.
 func (s Set) Beyond(other Set) Set {
 	blocks := map[status.Code]bool{}
-	groups := map[status.Code][]string{}
+	subjects := map[status.Code][]string{}
 	for i := range other {
 		item := &other[i]
 		blocks[item.Code] = blocks[item.Code] || item.Effect != Warns
-		if item.Scope == status.ScopeGroup {
-			groups[item.Code] = append(groups[item.Code], item.Subject)
+		if item.comparedBySubject() {
+			subjects[item.Code] = append(subjects[item.Code], item.Subject)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(s), func(item Item) bool {
-		if item.Scope == status.ScopeGroup && !slices.Contains(groups[item.Code], item.Subject) {
+		if item.comparedBySubject() && !slices.Contains(subjects[item.Code], item.Subject) {
 			return false
 		}
 		blocking, known := blocks[item.Code]
 		return blocking || known && item.Effect == Warns
 	})
+}
+
+func (i *Item) comparedBySubject() bool {
+	ofAccess := i.Code == status.ACLNotOnTarget || i.Code == status.AccessDeniedOnTarget || i.Code == status.ScramUserMissing
+	return ofAccess || i.Scope == status.ScopeGroup
 }
 
 // Ignoring returns the items with warnings in place of the acceptable blockers that route.readiness.ignore covers.

@@ -248,7 +248,8 @@ func (c *Comparer) Comparison(assigned []string, refusals finding.Set) (result s
 	differences = append(differences, known.earlier(observed).Except(differences)...)
 	ofFailover := c.blockers(observed)
 	for _, item := range ofFailover {
-		if item.Code == status.TopicNotMoved && item.Effect == finding.Warns { // the clients would not find the topic
+		stopsClients := item.Code == status.TopicNotMoved || item.Code == status.ProtocolUnsupported
+		if stopsClients && item.Effect == finding.Warns {
 			differences = append(differences, item)
 		}
 	}

@@ -83,12 +83,13 @@ export function Unchanged({ of: p }: { of: Plan }): JSX.Element {
   );
 }
 
-export const clientHead = ["Client", "Host", "Produces", "Consumes", "Groups"];
+export const clientHead = ["Client", "Host", "User", "Produces", "Consumes", "Groups"];
 
 export function clientCells(c: Client): ComponentChildren[] {
   const groups = new Set([...(c.members ?? []).map((m) => m.group), ...(c.commits ?? [])]);
   const name = [c.client_id || "–", <small class="reason">{c.software}</small>];
-  return [name, c.host, ...[c.produces, c.consumes, [...groups]].map((names) => firstNames(names ?? []) || "–")];
+  const lists = [c.produces, c.consumes, [...groups]].map((names) => firstNames(names ?? []) || "–");
+  return [name, c.host, c.user || c.mechanism || "–", ...lists];
 }
 
 function Findings({ of, state }: { of: Finding[] | null; state: string }): JSX.Element | null {

@@ -1,0 +1,14 @@
+package gateways
+
+import "regexp"
+
+// What is known about client libraries, by the software name and version in their ApiVersions requests (KIP-511). KafkaJS,
+// aiokafka, kafka-go and kafka-python 2.0 send none, so nothing is known about them.
+var (
+	// validatesPosition matches the libraries that implement KIP-320. librdkafka does so from version 2.1.
+	validatesPosition = regexp.MustCompile(
+		`^(apache-kafka-java|kgo) |^kafka-python [3-9]\.|(rdkafka[ -]|^confluent-kafka-(go|dotnet) )v?(2\.[1-9]|[3-9]\.)`)
+	// adapts matches the libraries that choose their request versions for each connection, and whose group members do not
+	// fetch between revoking their partitions and rejoining.
+	adapts = regexp.MustCompile(`^(apache-kafka-java|kgo|sarama) |^kafka-python [3-9]\.|rdkafka|^confluent-kafka-`)
+)

@@ -1,0 +1,74 @@
+package gateways
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// mergedClients implements View.Clients.
+func mergedClients(view *View) []clientswitch.Client {
+	var all []clientswitch.Client
+	for _, instance := range view.instances() {
+		all = append(all, cmp.Or(view.survey(instance), &clientswitch.Survey{}).Clients...)
+	}
+	all = clientswitch.MergeClients(all)
+	slices.SortFunc(all, func(a, b clientswitch.Client) int { return a.Identity().Compare(b.Identity()) })
+	return all
+}
+
+// sighting is a client as one gateway lists it. The gateways of a route can use different listeners.
+type sighting struct {
+	active, standby *clientswitch.Listener // nil if unknown
+	client          clientswitch.Client
+}
+
+func sightings(view *View, named func([]clientswitch.Client) []clientswitch.Client) map[clientswitch.Identity][]sighting {
+	all := map[clientswitch.Identity][]sighting{}
+	for _, instance := range view.instances() {
+		survey := cmp.Or(view.survey(instance), &clientswitch.Survey{})
+		for _, client := range named(slices.Clone(survey.Clients)) {
+			all[client.Identity()] = append(all[client.Identity()], sighting{survey.Active.Listener, survey.Standby.Listener, client})
+		}
+	}
+	return all
+}
+
+// removalTime is how long the clients of a removed gateway may need to time out, and to connect to another gateway.
+const removalTime = time.Minute
+
+// checkListComplete warns if the list of clients can be incomplete. It never blocks, because a client can cause that.
+func checkListComplete(view *View) (found finding.Set) {
+	rule := finding.Warns.On(status.ClientListIncomplete)
+	for _, instance := range view.instances() {
+		if reason := whyIncomplete(view, instance); reason != "" {
+			found.AddSubject(rule, status.ScopeResource, instance.ID, reason)
+		}
+	}
+	if !view.RemovedAt.IsZero() && view.now.Sub(view.RemovedAt) < removalTime {
+		found.Add(rule, "a gateway has just been stopped or removed")
+	}
+	return found
+}
+
+func whyIncomplete(view *View, instance *contact) string {
+	switch survey := view.survey(instance); {
+	case survey == nil:
+		return "it has not listed its clients"
+	case view.silent(instance.Instance):
+		return "it does not report, so its list is old"
+	case survey.Active.Error != "" || survey.Outage:
+		return "the active cluster or a part of it is unavailable, so it lists only the clients that it has served before"
+	case survey.Dropped:
+		return "its list has reached the size limit"
+	case survey.ObservedSeconds < reconnectTime.Seconds():
+		return "it has just started or switched"
+	case survey.DroppedIdle:
+		return "it has omitted clients that use no topic or group"
+	}
+	return ""
+}
