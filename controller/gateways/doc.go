@@ -10,4 +10,7 @@
 // Service serves the API, and Direction decides whether a gateway may register. Registry stores the record, and hold.go
 // has its two-phase commit. Inspector reads the clusters for the checks. The functions in view.go, clients.go,
 // checks.go, outcomes.go and switch.go do no I/O.
+//
+// OutageService is the exception to the first rule. It gives a provisional directive to a gateway that starts while the
+// record is unreachable (docs/adr/050-gateways-without-the-state.md).
 package gateways

@@ -62,7 +62,8 @@ func (g *registrar) register(ctx context.Context, actor string, report *clientsw
 	// A report that is ahead needs the record too, because another leader may have changed it.
 	v := r.View()
 	stored, found := v.Instances[c.Instance]
-	if found && stored == v.registration(c.Instance) && c.Applied != nil && !c.Leaving && !v.ahead(report) {
+	routine := c.Applied != nil && !c.Leaving && !c.Stopping && len(c.Sponsored) == 0
+	if found && routine && stored == v.registration(c.Instance) && !v.ahead(report) {
 		return nil
 	}
 	return g.store(ctx, &application{contact: c, mayBeFirst: mayBeFirst})
@@ -117,6 +118,7 @@ func (g *registrar) apply(v *View, batch []*application) error {
 		case c.Leaving:
 			v.remove(c.Instance)
 			delete(v.Missing, c.Instance)
+			removePlaceholder(v, c)
 		case v.ahead(&c.Report): // the gateway ignores the directive, and returns its own with the next report
 		case len(ahead) > 0:
 			a.err = fmt.Errorf("gateway %s: %s", ahead[0], lostState)
@@ -128,6 +130,11 @@ func (g *registrar) apply(v *View, batch []*application) error {
 		case c.Applied == nil: // a gateway that forwards anyway must still learn of a switch; CheckMissing warns of it
 			a.err = fmt.Errorf("the route has %d gateways; replace the gateways' token if it was stolen, and run %s",
 				maxInstances, route.CommandLine(g.registry.name, "gateways remove '*'"))
+		}
+		if a.err == nil && !c.Leaving && !v.ahead(&c.Report) {
+			for _, gateway := range a.Sponsored {
+				addPlaceholder(v, gateway, a.actor)
+			}
 		}
 	}
 	if !v.Used() { // an empty store must stay empty, so that a backup can still be restored

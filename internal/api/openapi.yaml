@@ -1053,6 +1053,27 @@ paths:
         '409': {$ref: '#/components/responses/Conflict'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/gateway-outage-reports:
+    post:
+      operationId: reportGatewayOutage
+      summary: Admit a new gateway while the route's state is unreachable. Only causeway gateway sends this request.
+      tags: [write]
+      x-roles: [controller]
+      x-access: gateway
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/GatewayOutageReport'}
+            example: {report: {id: gateway-1, instance: '1'}}
+      responses:
+        '200': {description: The response of this process., content: {application/json: {schema: {$ref: '#/components/schemas/GatewayOutageResponse'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/gaps/accept:
     post:
       operationId: acceptGaps
@@ -1916,6 +1937,8 @@ components:
         number: {type: integer, nullable: true, format: int64}
         address: {type: string, nullable: true}
         leaving: {type: boolean, nullable: true}
+        stopping: {type: boolean, nullable: true}
+        sponsored: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
         applied: {type: object, nullable: true, additionalProperties: true}
         on_target: {type: boolean, nullable: true}
         survey_id: {type: string, nullable: true}
@@ -1927,6 +1950,24 @@ components:
         state_secret: {type: string, nullable: true}
         restore: {type: object, nullable: true, additionalProperties: true}
         survey: {type: object, nullable: true, additionalProperties: true}
+    GatewayOutageReport:
+      type: object
+      description: An internal message, which package internal/clientswitch describes.
+      required: [report]
+      properties:
+        report: {$ref: '#/components/schemas/GatewayReport'}
+        reaches_source: {type: boolean, nullable: true}
+        reaches_target: {type: boolean, nullable: true}
+        leaving_at: {type: string, nullable: true}
+    GatewayOutageResponse:
+      type: object
+      description: An internal message, which package internal/clientswitch describes.
+      properties:
+        process: {type: string}
+        directive: {$ref: '#/components/schemas/GatewayDirective'}
+        refusal: {type: string}
+        newcomers: {type: array, items: {type: object, additionalProperties: true}}
+        left: {type: array, items: {type: object, additionalProperties: true}}
     GatewayDirective:
       type: object
       description: An internal message, which package internal/clientswitch describes.

@@ -187,6 +187,7 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		deps.Cutovers = fakeCutovers(admin)
 		deps.Gaps = fakeCutovers(admin)
 		deps.Gateways = fakeCutovers(admin)
+		deps.GatewayOutages = fakeOutages{err: admin.err}
 		if admin.err == nil {
 			deps.SyncPlanner = fakeSyncPlanner{}
 		}

@@ -12,6 +12,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -89,6 +90,7 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 			return err
 		}
 		deps.Report = mirror.report
+		deps.ReportOutage = mirror.reportOutage
 	}
 
 	if settings.State != "" {
@@ -99,7 +101,8 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 		defer store.Close()
 		deps.State = store
 	} else if deps.Report != nil {
-		deps.Log.Warn("without --state, the gateway cannot start while the mirror is down")
+		deps.Log.Warn("without --state, the gateway cannot start while the mirror is down; while the standby is down, " +
+			"a killed or new gateway needs another running gateway or `causeway gateways remove`")
 	}
 
 	listeners, err := openGatewayListeners(ctx, settings, ports)
@@ -192,7 +195,10 @@ func (c *gatewayCommand) upstream(name string, servers config.Addresses, propert
 }
 
 // apiPool has a client for each URL in --api. Any process of the mirror forwards a report to the leader.
-type apiPool []*client.Client
+type apiPool struct {
+	clients  []*client.Client
+	failures int // of consecutive requests
+}
 
 // poolDialTimeout allows for one retransmission of the TCP SYN.
 const poolDialTimeout = 1500 * time.Millisecond
@@ -207,31 +213,56 @@ func (p *apiPool) open(flags apiFlags) error {
 		if err != nil {
 			return err
 		}
-		*p = append(*p, one)
+		p.clients = append(p.clients, one)
 	}
 	return nil
 }
 
 func (p *apiPool) close() {
-	for _, one := range *p {
+	for _, one := range p.clients {
 		one.Close()
 	}
 }
 
 // report implements gateway.Deps.Report. It tries each URL once, starting with the one that has responded last.
 func (p *apiPool) report(ctx context.Context, name string, r *clientswitch.Report) (_ *clientswitch.Directive, errs error) {
-	for range *p {
-		d, err := (*p)[0].ForRoute(name).ReportGateway(ctx, r)
+	for range p.clients {
+		d, err := p.clients[0].ForRoute(name).ReportGateway(ctx, r)
+		if err == nil {
+			p.failures = 0
+		}
 		if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 			return d, err
 		}
-		*p = append((*p)[1:], (*p)[0])
+		p.clients = append(p.clients[1:], p.clients[0])
+		p.failures++
 		errs = errors.Join(errs, err)
 		if ctx.Err() != nil {
 			break
 		}
 	}
 	return nil, errs
+}
+
+// reportOutage implements gateway.Deps.ReportOutage.
+func (p *apiPool) reportOutage(ctx context.Context, name string, r *clientswitch.OutageReport) []*clientswitch.OutageResponse {
+	if p.failures < len(p.clients) && !r.Report.Stopping { // the next URL may have a leader
+		return nil
+	}
+	// A load balancer chooses the process for each connection. A new gateway and its sponsor must reach the same one.
+	if r.LeavingAt == "" {
+		p.close()
+	}
+
+	responses := make([]*clientswitch.OutageResponse, len(p.clients))
+	var requests sync.WaitGroup
+	for i, one := range p.clients {
+		requests.Go(func() {
+			responses[i], _ = one.ForRoute(name).ReportGatewayOutage(ctx, r) // the gateway has logged the error of its report
+		})
+	}
+	requests.Wait()
+	return slices.DeleteFunc(responses, func(response *clientswitch.OutageResponse) bool { return response == nil })
 }
 
 // serveGateway prints the addresses of the listeners with announce, and serves clients until ctx is canceled.
@@ -285,7 +316,7 @@ func serveGatewayMetrics(ctx context.Context, listener net.Listener, reg *promet
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if !ready() {
-			http.Error(w, "the active cluster is not known, because the mirror's API has not responded",
+			http.Error(w, "the active cluster is not known; the gateway's log has the reason",
 				http.StatusServiceUnavailable)
 			return
 		}

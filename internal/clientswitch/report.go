@@ -15,6 +15,10 @@ type Report struct {
 	StateSecret string `json:"state_secret,omitempty"`
 	// Leaving ends the registration. The gateway has closed all connections, and cannot start again without the API.
 	Leaving bool `json:"leaving,omitempty"`
+	// Stopping precedes Leaving. The leader responds as soon as it has reached the stored state.
+	Stopping bool `json:"stopping,omitempty"`
+	// Sponsored lists the gateways that rely on this registration. The leader registers them before it responds.
+	Sponsored []Newcomer `json:"sponsored,omitempty"`
 
 	// Applied is the version that the gateway follows. It is nil until the first directive, and nothing is forwarded until then.
 	Applied  *Version `json:"applied,omitempty"`

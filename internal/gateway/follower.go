@@ -38,6 +38,8 @@ type storedState struct {
 	ID        string                  `json:"id"`
 	Secret    string                  `json:"secret"`    // Report.StateSecret
 	Directive *clientswitch.Directive `json:"directive"` // with its Switch; nil before the first directive
+	// Sponsored is Report.Sponsored.
+	Sponsored []clientswitch.Newcomer `json:"sponsored,omitempty"`
 }
 
 // follower reports to the leader of the route, and applies its directives.
@@ -63,6 +65,8 @@ type follower struct {
 	reports    int64
 	surveySent *clientswitch.Survey
 	abandoned  string // a plan that the gateway no longer follows
+	// provisional is true if the directive is not from a leader. The gateway may then be unregistered.
+	provisional bool
 }
 
 func newFollower(g *Gateway, deps Deps) *follower {
@@ -124,7 +128,11 @@ func (f *follower) save(ctx context.Context) error {
 	if f.deps.State == nil {
 		return nil
 	}
-	value, err := json.Marshal(f.state)
+	state := f.state
+	if f.provisional { // a switch could miss the gateway while it is stopped
+		state.Directive = nil
+	}
+	value, err := json.Marshal(state)
 	if err != nil {
 		return err
 	}
@@ -136,6 +144,7 @@ func (f *follower) run(ctx context.Context) {
 	var surveys sync.WaitGroup
 	defer surveys.Wait()
 	surveys.Go(func() { f.runSurveys(ctx) })
+	outage := &outageReporter{follower: f}
 	for contact := time.Now(); ctx.Err() == nil; {
 		began := time.Now()
 		before := f.state.Directive
@@ -150,6 +159,7 @@ func (f *follower) run(ctx context.Context) {
 			}
 			contact = time.Now()
 			f.failing = false
+			outage.failures = 0
 			f.metrics.contact.SetToCurrentTime()
 		case errors.Is(err, errOutdatedReport) || ctx.Err() != nil:
 			continue
@@ -158,23 +168,43 @@ func (f *follower) run(ctx context.Context) {
 			f.logFailure(err)
 		}
 		f.apply(time.Since(contact))
+		if err != nil {
+			outage.reportFailed(ctx)
+			f.apply(time.Since(contact))
+		}
 		if f.state.Directive == before {
 			backoff.Sleep(ctx, reportBackoff-time.Since(began))
 		}
 	}
 	if f.deps.State == nil {
+		f.leave(context.WithoutCancel(ctx), outage)
+	}
+}
+
+// leave ends the registration. During an outage, the next instance relies on this registration. Report.Leaving can end
+// it even if the response is an error, so the gateway first checks that a leader reaches the state.
+func (f *follower) leave(ctx context.Context, outage *outageReporter) {
+	f.identity.Stopping = true
+	f.identity.Leaving = f.state.Directive == nil
+	_, err := f.send(ctx, f.report())
+	if err != nil && outage.leave(ctx) || f.identity.Leaving {
+		return
+	}
+	if err == nil {
 		f.identity.Leaving = true
-		if _, err := f.send(context.WithoutCancel(ctx), f.report()); err != nil && f.state.Directive != nil {
-			f.log.Warn("failed to end the registration; run `causeway gateways remove` unless this gateway starts again",
-				"id", f.state.ID, "error", err)
-		}
+		_, err = f.send(ctx, f.report())
+	}
+	if err != nil {
+		f.log.Warn("failed to end the registration; unless this gateway starts again, run "+
+			route.CommandLine(f.routeName(), "gateways remove "+f.state.ID), "error", err)
 	}
 }
 
 func (f *follower) logFailure(err error) {
 	switch d := f.state.Directive; {
 	case d == nil:
-		f.log.Error("failed to get the active cluster, so nothing is forwarded; check --api, --token-file and --route; retrying", "error", err)
+		f.log.Error("failed to get the active cluster, so nothing is forwarded; check --api, --token-file, --route "+
+			"and `causeway status`; retrying", "error", err)
 	case f.current.Load() == nil:
 		f.log.Warn("failed to get the active cluster, so the gateway uses the one in --state; stop the gateway if that directory "+
 			"was restored from a backup; retrying", "cluster", d.Active.Name, "error", err)
@@ -186,6 +216,7 @@ func (f *follower) logFailure(err error) {
 // report describes the gateway at this moment.
 func (f *follower) report() clientswitch.Report {
 	r := f.identity
+	r.Sponsored = f.state.Sponsored
 	if g := f.current.Load(); g != nil {
 		d := f.state.Directive
 		g.describe(&r, f.cfg.LateWriteWindow)
@@ -203,13 +234,16 @@ func (f *follower) report() clientswitch.Report {
 func (f *follower) send(ctx context.Context, r clientswitch.Report) (*clientswitch.Directive, error) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	name := f.cfg.Route
-	if d := f.state.Directive; d != nil { // the deployment may get a second route
-		name = d.Route
-	}
 	f.reports++
 	r.Number = f.reports
-	return f.deps.Report(ctx, name, &r)
+	return f.deps.Report(ctx, f.routeName(), &r)
+}
+
+func (f *follower) routeName() string {
+	if d := f.state.Directive; d != nil { // the deployment may get a second route
+		return d.Route
+	}
+	return f.cfg.Route
 }
 
 var errOutdatedReport = errors.New("the gateway has a newer report")
@@ -270,6 +304,11 @@ func (f *follower) accept(ctx context.Context, directive *clientswitch.Directive
 		f.unsaved = f.unsaved || old == nil || directive.Version != old.Version || directive.Seal != old.Seal ||
 			directive.Active != old.Active || directive.Standby != old.Standby
 	}
+
+	// The leader has registered this gateway, and the gateways that it has sponsored.
+	f.unsaved = f.unsaved || f.provisional || len(f.state.Sponsored) > 0
+	f.provisional = false
+	f.state.Sponsored = nil
 	if f.unsaved {
 		if err := f.save(ctx); err != nil {
 			return fmt.Errorf("write the gateway's state in %s: %w", f.deps.State, err)

@@ -27,6 +27,9 @@ type Deps struct {
 	// Report sends a report to the leader of a route. The name may be empty, and the calls are not concurrent. If Report is
 	// nil, the gateway follows no route.
 	Report func(ctx context.Context, route string, r *clientswitch.Report) (*clientswitch.Directive, error)
+	// ReportOutage sends an outage report to all processes of the mirror, and returns the responses that arrive. It may
+	// be nil.
+	ReportOutage func(ctx context.Context, route string, r *clientswitch.OutageReport) []*clientswitch.OutageResponse
 	// State lets a gateway that follows a route start without the API. It may be nil.
 	State kv.Store
 }

@@ -223,6 +223,10 @@ func (g *generator) generateWithGateways() scenario {
 			outage := strings.Fields(g.pick([]string{"kill-mirror", "freeze-leader", "outage t1 standby", "cut-gateway w0 api"}))
 			g.add(outage[0], outage[1:]...)
 			g.maybe(30, "kill-gateway", "w0", "restart")
+			if outage[0] == "outage" {
+				g.maybe(50, "stop-gateway", "w0", "restart")
+				g.maybe(50, "add-gateway")
+			}
 			g.add("settle")
 			g.add("heal")
 		}

@@ -284,6 +284,15 @@ func (c *Client) ReportGateway(ctx context.Context, report *clientswitch.Report)
 	return directive, nil
 }
 
+// ReportGatewayOutage sends the outage report of a gateway. The receiving process responds itself.
+func (c *Client) ReportGatewayOutage(ctx context.Context, report *clientswitch.OutageReport) (*clientswitch.OutageResponse, error) {
+	response := new(clientswitch.OutageResponse)
+	if err := c.Send(ctx, http.MethodPost, "/api/v1/gateway-outage-reports", report, response); err != nil {
+		return nil, err
+	}
+	return response, nil
+}
+
 // Gateways lists the registered gateways of the route, sorted by ID.
 func (c *Client) Gateways(ctx context.Context) ([]clientswitch.Gateway, error) {
 	var list api.GatewayList

@@ -1,0 +1,60 @@
+package gateways
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+)
+
+func TestProvisionalDirectiveNeedsEvidence(t *testing.T) {
+	t.Parallel()
+	type reports = []clientswitch.OutageReport
+	from := func(id, instance string, revision int64, leavingAt string, sponsored ...clientswitch.Newcomer) clientswitch.OutageReport {
+		applied := &clientswitch.Version{Revision: revision}
+		report := clientswitch.Report{ID: id, Instance: instance, Applied: applied, Sponsored: sponsored}
+		return clientswitch.OutageReport{Report: report, LeavingAt: leavingAt}
+	}
+	newcomer := clientswitch.Newcomer{ID: "new", Instance: clientswitch.Fingerprint("new1")}
+	sponsors := from("g", "g1", 0, "", newcomer)
+	leaves := from("g", "g1", 0, "here")
+	restarts := clientswitch.OutageReport{Report: clientswitch.Report{ID: "g", Instance: "g2"}}
+
+	for name, tc := range map[string]struct {
+		before                               reports
+		hold                                 *clientswitch.Hold
+		reachesStandby, reachesState, admits bool
+	}{
+		"silent gateway":               {},
+		"no acknowledgement":           {before: reports{from("g", "g1", 0, "")}},
+		"sponsor":                      {before: reports{sponsors}, reachesStandby: true, admits: true},
+		"sponsor with a later version": {before: reports{from("g", "g1", 1, "", newcomer)}},
+		"impostor sponsors":            {before: reports{restarts, from("g", "g2", 0, "", newcomer)}},
+		"impostor leaves":              {before: reports{restarts, from("g", "g2", 0, "here")}},
+		"hold":                         {before: reports{sponsors}, hold: &clientswitch.Hold{}},
+		"the leader decides":           {before: reports{sponsors}, reachesState: true},
+		"left":                         {before: reports{leaves}, admits: true},
+		"left, and the standby is up":  {before: reports{leaves}, reachesStandby: true},
+		"left at another process":      {before: reports{from("g", "g1", 0, "elsewhere")}},
+		"left with a later version":    {before: reports{from("g", "g1", 1, "here")}},
+		"silent successor":             {before: reports{leaves, restarts}},
+		"successor sponsors":           {before: reports{leaves, restarts, from("g", "g2", 0, "", newcomer)}, admits: true},
+		"successor has left":           {before: reports{leaves, restarts, from("g", "g2", 0, "here")}, admits: true},
+	} {
+		v := &View{now: time.Now(), since: time.Now()}
+		v.Instances = map[string]Registration{clientswitch.Fingerprint("g1"): {ID: "g"}}
+		v.Hold = tc.hold
+		o := newOutage("r", "here")
+		asks := clientswitch.OutageReport{Report: clientswitch.Report{ID: "new", Instance: "new1"}, ReachesTarget: tc.reachesStandby}
+
+		var response *clientswitch.OutageResponse
+		for _, report := range append(tc.before, asks) {
+			c, err := newContact("", &report.Report)
+			require.NoError(t, err)
+			response = o.respond(v, c, &report, !tc.reachesState)
+		}
+		require.Equal(t, tc.admits, response.Directive != nil, name)
+	}
+}
