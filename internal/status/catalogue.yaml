@@ -1042,7 +1042,8 @@
   remedy: >-
     Start the gateway, or repair its connection to the API. Otherwise make sure that it is stopped, delete its
     `--state`, and run `causeway gateways remove ID --route ROUTE`. If you continue without a gateway that still runs,
-    the new cluster lacks the records that the gateway forwards.
+    the new cluster lacks the records that the gateway forwards. If gateways have started while the standby was
+    unreachable, check that `causeway gateways list` has them.
   details: >-
     A cutover that accepts this blocker removes the gateways that do not report. It also leaves out each gateway that
     does not pause its clients within about a second, and names it. Such a gateway forwards writes to the old cluster
@@ -1917,7 +1918,8 @@
   summary: the cutover does not wait for gateways that may still forward to the old cluster
   remedy: >-
     Make sure that these processes have stopped, and then run `causeway gateways remove ID --route ROUTE`. A gateway
-    with `--state` does not cause this warning when it restarts.
+    with `--state` does not cause this warning when it restarts. If gateways have started while the standby was
+    unreachable, check that `causeway gateways list` has them.
 
 # Facts that need no action.
 - code: promoted
