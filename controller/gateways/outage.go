@@ -27,13 +27,13 @@ type outage struct {
 	route   string
 	process string // OutageResponse.Process
 
-	newcomers map[clientswitch.Newcomer]*admission
+	newcomers map[clientswitch.Newcomer]*newcomerState
 	heard     map[string]time.Time // the latest outage report of each registered instance
 	ended     map[string]ending    // by registered instance
 	outdated  bool                 // a gateway has a later directive than the view
 }
 
-type admission struct {
+type newcomerState struct {
 	heard          time.Time
 	admitted, left bool
 }
@@ -50,7 +50,7 @@ func newOutage(routeName, process string) *outage {
 	return &outage{
 		route:     routeName,
 		process:   process,
-		newcomers: map[clientswitch.Newcomer]*admission{},
+		newcomers: map[clientswitch.Newcomer]*newcomerState{},
 		heard:     map[string]time.Time{},
 		ended:     map[string]ending{},
 	}
@@ -131,13 +131,13 @@ func (o *outage) listNewcomers(now time.Time, sponsor clientswitch.Newcomer, res
 	}
 }
 
-// track returns the admission of a newcomer, or nil if there are too many.
-func (o *outage) track(gateway clientswitch.Newcomer) *admission {
+// track returns the state of a newcomer, or nil if there are too many.
+func (o *outage) track(gateway clientswitch.Newcomer) *newcomerState {
 	if o.newcomers[gateway] == nil && len(o.newcomers) >= clientswitch.MaxSponsored {
-		maps.DeleteFunc(o.newcomers, func(_ clientswitch.Newcomer, a *admission) bool { return a.left || !a.admitted })
+		maps.DeleteFunc(o.newcomers, func(_ clientswitch.Newcomer, a *newcomerState) bool { return a.left || !a.admitted })
 	}
 	if o.newcomers[gateway] == nil && len(o.newcomers) < clientswitch.MaxSponsored {
-		o.newcomers[gateway] = &admission{}
+		o.newcomers[gateway] = &newcomerState{}
 	}
 	return o.newcomers[gateway]
 }
