@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/printable"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -125,17 +124,7 @@ func (a *audit) emitCommand(ex *exchange, body string) {
 
 // loggable shortens a part of a request, and masks its secrets.
 func loggable(text string) string {
-	return redact.Text(printable(text[:min(len(text), maxLoggedPath)]))
-}
-
-// printable replaces non-printable characters with spaces, so that a client cannot inject log lines.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, text)
+	return redact.Text(printable.Text(text[:min(len(text), maxLoggedPath)]))
 }
 
 // shouldLog reports whether to log a write request. Log lines for rejected requests are rate-limited, so it also

@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/printable"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -205,22 +206,23 @@ func (q query[T]) command() *cobra.Command {
 func watch(ctx context.Context, stdout io.Writer, out output, show func() error) {
 	for again := true; again; again = backoff.Sleep(ctx, watchInterval) {
 		if isTerminal(stdout) {
-			fmt.Fprint(stdout, clearScreen)
+			fmt.Fprint(printable.Raw(stdout), clearScreen)
 		} else if out == "table" { // a separator would break JSON and YAML parsers
 			fmt.Fprintf(stdout, "--- %s\n", time.Now().Format(time.RFC3339))
 		}
 		if err := show(); err != nil && ctx.Err() == nil {
-			fmt.Fprintln(stdout, redact.Text(err.Error())) // the mirror may be restarting
+			fmt.Fprintln(stdout, redact.Text(printable.Sentence(err.Error()))) // the mirror may be restarting
 		}
 	}
 }
 
 // mutation is a command that changes something through the API, or writes a file, and prints the result as one line.
 type mutation struct {
-	use, short string
-	warning    string                   // what the command loses or ends; if it is set, the user must confirm the command
-	args       cobra.PositionalArgs     // if nil, argsFromUsage
-	flags      func(cmd *cobra.Command) // registers additional flags; may be nil
+	use, short   string
+	warning      string                   // what the command loses or ends; if it is set, the user must confirm the command
+	args         cobra.PositionalArgs     // if nil, argsFromUsage
+	flags        func(cmd *cobra.Command) // registers additional flags; may be nil
+	severalLines bool                     // the result has one line for each partition or warning
 	// do returns the result, or "" if it has printed the output itself.
 	do func(ctx context.Context, c *client.Client, args []string) (done string, err error)
 }
@@ -239,7 +241,7 @@ func (v mutation) command() *cobra.Command {
 
 	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		if v.warning != "" && !confirm.yes {
-			cmd.PrintErrln(v.warning)
+			fmt.Fprintln(printable.Raw(cmd.ErrOrStderr()), v.warning)
 			if err := confirm.ask(ctx, cmd.ErrOrStderr(), "Continue?"); err != nil {
 				return err
 			}
@@ -247,6 +249,9 @@ func (v mutation) command() *cobra.Command {
 		done, err := v.do(ctx, c, args)
 		if err != nil || done == "" {
 			return err
+		}
+		if v.severalLines {
+			return out.message(cmd.OutOrStdout(), strings.Split(done, "\n")...)
 		}
 		return out.message(cmd.OutOrStdout(), done)
 	})

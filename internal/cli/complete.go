@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -14,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -70,8 +70,8 @@ func complete(candidates func(args []string) []string) cobra.CompletionFunc {
 	return func(_ *cobra.Command, args []string, typed string) (words []string, _ cobra.ShellCompDirective) {
 		earlier := typed[:strings.LastIndex(typed, ",")+1]
 		for _, name := range candidates(args) {
-			// Any Kafka client can choose a group name, which must not send escape sequences to the terminal.
-			if strings.HasPrefix(earlier+name, typed) && !strings.ContainsFunc(name, unicode.IsControl) {
+			// Any Kafka client can choose a group name. A shell prints the candidates, and may expand them.
+			if strings.HasPrefix(earlier+name, typed) && cmdline.Quote(name) == name {
 				words = append(words, earlier+name)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/mirrormaker2"
+	"github.com/causeway-mirror/causeway/internal/printable"
 )
 
 func newConfig(stdout io.Writer) *cobra.Command {
@@ -71,7 +72,7 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 				}
 				return out.print(stdout, doc, nil)
 			}
-			_, err = stdout.Write(text) // a configuration has no table format, so "table" prints YAML
+			err = printable.WriteDocument(stdout, text) // a configuration has no table format, so "table" prints YAML
 			return err
 		}),
 	}
@@ -99,7 +100,7 @@ func importMirrorMaker(stdout io.Writer, path string) error {
 	if err != nil {
 		return config.InvalidValue("--mirrormaker2", path, err.Error())
 	}
-	_, err = stdout.Write(result.YAML)
+	err = printable.WriteDocument(stdout, result.YAML)
 	for _, note := range result.Notes {
 		if note.Kind == mirrormaker2.Unconverted {
 			err = errors.Join(err, fmt.Errorf("%s: not converted: %s", path, note))

@@ -23,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/printable"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -74,13 +75,13 @@ func (b *supportBundle) write(stdout io.Writer, path string, archive []byte) (do
 		path += partialSuffix
 	}
 	if path == standardOutput {
-		_, err = stdout.Write(archive)
+		_, err = printable.Raw(stdout).Write(archive)
 	} else {
 		done = path + ": support bundle written"
 		err = writeError("--file", path, program.ReplaceFile(path, archive))
 	}
 	if len(b.failures) > 0 {
-		return "", incompleteError("support bundle", errors.New(strings.Join(b.failures, "\n")), done, err)
+		return "", incompleteError("support bundle", errors.Join(b.failures...), done, err)
 	}
 	return done, err
 }
@@ -95,7 +96,7 @@ const wholeList = "?limit=100000"
 // credential.
 type supportBundle struct {
 	// failures describes each file that is missing or partial.
-	failures []string
+	failures []error
 
 	files []bundleFile
 }
@@ -124,7 +125,7 @@ func collectBundle(ctx context.Context, c *client.Client, cpuTime time.Duration)
 		b.addRoute(ctx, direction)
 	}
 	if len(b.failures) > 0 {
-		b.add("failures.txt", []byte(strings.Join(b.failures, "\n")+"\n"))
+		b.add("failures.txt", []byte(strings.Join(printable.ErrorLines(errors.Join(b.failures...)), "\n")+"\n"))
 	}
 	return b, ctx.Err()
 }
@@ -139,7 +140,7 @@ func (b *supportBundle) addRoutes(ctx context.Context, apiClient *client.Client)
 		if r := &list.Routes[i]; apiClient.Route == "" || apiClient.Route == r.Name {
 			directions = append(directions, apiClient.ForDirection(r.ID()))
 			if r.Status.Route.Partial {
-				b.failures = append(b.failures, "route "+list.Title(i)+": "+partialView)
+				b.failures = append(b.failures, errors.New("route "+list.Title(i)+": "+partialView))
 			}
 		}
 	}
@@ -198,7 +199,7 @@ func (b *supportBundle) get(ctx context.Context, c *client.Client, name, path st
 	err := c.Get(ctx, path, nil, into)
 	notServed := client.IsNotFound(err) && strings.HasSuffix(path, wholeList) || profilingDisabled(err)
 	if err != nil && !notServed {
-		b.failures = append(b.failures, "missing "+name+": "+redact.Text(err.Error()))
+		b.failures = append(b.failures, errors.New("missing "+name+": "+redact.Text(err.Error())))
 	}
 	return err
 }

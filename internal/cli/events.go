@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/printable"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -115,13 +116,13 @@ func (e *eventsCommand) tail(
 		}
 
 		var problems strings.Builder
-		routesErr := found.finish(&problems)
+		routesErr := found.finish(printable.Writer{To: &problems})
 		if failed := cmp.Or(err, routesErr); failed != nil {
-			fmt.Fprintln(&problems, "warning:", redact.Text(failed.Error()))
+			fmt.Fprintln(printable.Writer{To: &problems}, "warning:", redact.Text(failed.Error()))
 		}
 		if problems.String() != reported {
 			reported = problems.String()
-			fmt.Fprint(e.cmd.ErrOrStderr(), reported)
+			fmt.Fprint(printable.Raw(e.cmd.ErrOrStderr()), reported)
 		}
 		backoff.Sleep(ctx, watchInterval/2)
 		found, err = e.next(ctx, apiClient)
@@ -149,7 +150,7 @@ func (e *eventsCommand) line(r *routed[events.Counted], severalRoutes bool) erro
 		if err != nil {
 			return err
 		}
-		text = append([]byte("---\n"), text...)
+		return printable.WriteDocument(e.cmd.OutOrStdout(), fmt.Appendf(nil, "---\n%s\n", text))
 	}
 	_, err = fmt.Fprintf(e.cmd.OutOrStdout(), "%s\n", text)
 	return err

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -77,8 +76,8 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 			}
 			slices.Sort(groups)
 			clients = append(clients, []string{
-				gateway.ID, clientText(c.ClientID), c.Host, clientText(c.Software), human.Count(c.Connections),
-				clientText(c.Produces...), clientText(c.Consumes...), clientText(slices.Compact(groups)...),
+				gateway.ID, namesCell(c.ClientID), c.Host, namesCell(c.Software), human.Count(c.Connections),
+				namesCell(c.Produces...), namesCell(c.Consumes...), namesCell(slices.Compact(groups)...),
 			})
 		}
 	}
@@ -98,11 +97,8 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 	}
 }
 
-// clientText joins names that a client has chosen. It replaces control characters, because any host that reaches a
-// gateway could otherwise send escape sequences to the operator's terminal.
-func clientText(names ...string) string {
-	return cmp.Or(strings.Join(strings.FieldsFunc(human.FirstNames(names), unicode.IsControl), "?"), "-")
-}
+// namesCell returns the first names of a list, or a dash.
+func namesCell(names ...string) string { return cmp.Or(human.FirstNames(names), "-") }
 
 // moveRows prints what a cutover means for each client of the gateways.
 func moveRows(t *table, moves []clientswitch.Move) {
@@ -112,7 +108,7 @@ func moveRows(t *table, moves []clientswitch.Move) {
 	t.row("CLIENT", "HOST", "SOFTWARE", t.colorize("OUTCOME"), "DETAIL")
 	for i := range moves {
 		m := &moves[i]
-		t.row(clientText(m.ClientID), m.Host, clientText(m.Software), t.colorize(m.Outcome), clientText(m.Detail))
+		t.row(namesCell(m.ClientID), m.Host, namesCell(m.Software), t.colorize(m.Outcome), cmp.Or(m.Detail, "-"))
 	}
 	t.row("")
 }

@@ -172,9 +172,10 @@ func export(
 
 func newOffsetsImport() *cobra.Command {
 	return mutation{
-		use:     "import FILE",
-		short:   "Reset partitions to the offsets in an exported file",
-		warning: resetWarning,
+		use:          "import FILE",
+		severalLines: true,
+		short:        "Reset partitions to the offsets in an exported file",
+		warning:      resetWarning,
 		do: func(ctx context.Context, mirror *client.Client, args []string) (string, error) {
 			saved, err := readExportFile(args[0])
 			if err != nil {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/printable"
 	"github.com/causeway-mirror/causeway/internal/program"
 )
 
@@ -69,8 +70,7 @@ func (f *outputFile) write(content []byte, summary string) (string, error) {
 	if flagText(f.cmd, "output") == "yaml" {
 		return "", &exitError{exitUsage, config.InvalidValue("--output", "yaml", "this command always writes JSON")}
 	}
-	_, err := f.cmd.OutOrStdout().Write(content)
-	return "", err
+	return "", printable.WriteDocument(f.cmd.OutOrStdout(), content)
 }
 
 // partial returns the destination of an incomplete document, which must not replace the last complete one.
@@ -100,9 +100,9 @@ func (o *output) flag(cmd *cobra.Command) {
 }
 
 // message prints the result of a command that returns no data.
-func (o *output) message(w io.Writer, text string) error {
-	return o.print(w, map[string]string{"message": text}, func(t *table) {
-		for line := range strings.SplitSeq(text, "\n") {
+func (o *output) message(w io.Writer, lines ...string) error {
+	return o.print(w, map[string]string{"message": strings.Join(lines, "\n")}, func(t *table) {
+		for _, line := range lines {
 			t.row(line)
 		}
 	})
@@ -142,8 +142,7 @@ func (o *output) printDocument(w io.Writer, document any, first bool) error {
 			text = append([]byte("---\n"), text...)
 		}
 	}
-	_, err = fmt.Fprintf(w, "%s\n", bytes.TrimSpace(text))
-	return err
+	return printable.WriteDocument(w, append(bytes.TrimSpace(text), '\n'))
 }
 
 // encodeJSON is like json.MarshalIndent, but it keeps "->" readable.
@@ -156,21 +155,49 @@ func encodeJSON(v any, indent string) ([]byte, error) {
 	return bytes.TrimSpace(text.Bytes()), err
 }
 
-// jsonToYAML converts JSON to block-style YAML. It parses the JSON as YAML, which preserves key order and exact
-// numbers.
+// jsonToYAML converts JSON to block-style YAML, with the same key order and exact numbers.
 func jsonToYAML(text []byte) ([]byte, error) {
-	var doc yaml.Node
-	if err := yaml.Unmarshal(text, &doc); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	document, err := yamlNode(decoder)
+	if err != nil {
 		return nil, err
 	}
-	blockStyle(&doc)
-	return yaml.Marshal(&doc)
+	return yaml.Marshal(document)
 }
 
-func blockStyle(n *yaml.Node) {
-	n.Style = 0 // the encoder still quotes strings that would otherwise be ambiguous
-	for _, c := range n.Content {
-		blockStyle(c)
+// yamlNode reads the next JSON value. A YAML parser would reject some characters that JSON allows in a string, such as DEL.
+func yamlNode(decoder *json.Decoder) (*yaml.Node, error) {
+	token, err := decoder.Token()
+	if err != nil {
+		return nil, err
+	}
+
+	switch value := token.(type) {
+	case nil:
+		return &yaml.Node{Kind: yaml.ScalarNode, Value: "null"}, nil
+	case string:
+		node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
+		if printable.Text(value) != value { // only this style has escapes
+			node.Style = yaml.DoubleQuotedStyle
+		}
+		return node, nil
+	case json.Delim:
+		node := &yaml.Node{Kind: yaml.SequenceNode}
+		if value == '{' {
+			node.Kind = yaml.MappingNode
+		}
+		for decoder.More() {
+			child, err := yamlNode(decoder)
+			if err != nil {
+				return nil, err
+			}
+			node.Content = append(node.Content, child)
+		}
+		_, err = decoder.Token() // the closing delimiter
+		return node, err
+	default:
+		return &yaml.Node{Kind: yaml.ScalarNode, Value: fmt.Sprint(value)}, nil
 	}
 }
 
@@ -244,6 +271,7 @@ type table struct {
 	optional []string // headings of the columns that are dropped, in this order, if the terminal is too narrow
 	oneRoute bool     // the column ROUTE is dropped
 	blocks   []block
+	painted  string // the latest result of paint, which is the only text that row does not escape
 }
 
 // block is a sequence of consecutive table rows with the same number of columns.
@@ -256,11 +284,19 @@ func newTable(w io.Writer) *table {
 // drop removes a column from the rows that were added last.
 func (t *table) drop(heading string) { t.blocks[len(t.blocks)-1].drop(heading) }
 
-// row adds one line.
+// row adds one line. It escapes the cells, and keeps the color of one of them.
 func (t *table) row(cells ...string) {
 	shown := make([]string, len(cells))
 	for i, cell := range cells {
-		shown[i] = strings.ReplaceAll(cell, "\n", "; ") // keep a multi-line error in one row
+		escaped := printable.Text
+		if i == len(cells)-1 { // this column has the errors
+			escaped = printable.Sentence
+		}
+		if before, after, found := strings.Cut(cell, t.painted); found {
+			shown[i] = escaped(before) + t.painted + escaped(after)
+		} else {
+			shown[i] = escaped(cell)
+		}
 	}
 	if last := len(t.blocks) - 1; last >= 0 && len(t.blocks[last][0]) == len(shown) {
 		t.blocks[last] = append(t.blocks[last], shown)
@@ -272,7 +308,7 @@ func (t *table) row(cells ...string) {
 // flush writes all rows. The last column is never shortened, because it holds the error reasons and does not affect
 // alignment.
 func (t *table) flush() error {
-	aligned := tabwriter.NewWriter(t.w, 0, 4, columnGap, ' ', 0)
+	aligned := tabwriter.NewWriter(printable.Raw(t.w), 0, 4, columnGap, ' ', 0)
 	for _, b := range t.blocks {
 		if t.oneRoute {
 			b.drop("ROUTE")
@@ -384,7 +420,8 @@ func (t *table) paint(color, text string) string {
 	if !t.colors {
 		return text
 	}
-	return escape + color + "m" + text + escape + "0m"
+	t.painted = escape + color + "m" + printable.Sentence(text) + escape + "0m"
+	return t.painted
 }
 
 // colorOverhead is the number of invisible characters that colorize adds to a cell.

@@ -172,9 +172,10 @@ func newPartitionsReset() *cobra.Command {
 	var partition route.Partition
 	var wholeTopic bool
 	return mutation{
-		use:     "reset",
-		short:   "Reset a partition to a source offset",
-		warning: resetWarning,
+		use:          "reset",
+		severalLines: true,
+		short:        "Reset a partition to a source offset",
+		warning:      resetWarning,
 		args: func(cmd *cobra.Command, positional []string) error {
 			// Any other position could skip or repeat the records of a whole topic because of one forgotten flag.
 			if to == route.OffsetTarget {

@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/printable"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
@@ -48,10 +49,18 @@ func (e *exitError) Unwrap() error { return e.err }
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int) {
 	defer func() {
 		if p := recover(); p != nil {
-			fmt.Fprintf(stderr, "causeway: internal error: %v\n%s", p, debug.Stack())
+			fmt.Fprintln(stderr, "causeway: internal error:", p)
+			_, _ = printable.Raw(stderr).Write(debug.Stack())
 			code = exitInternal
 		}
 	}()
+	// Cobra's own commands write several lines at once. Of these, only a completion has names, and it omits unusual ones.
+	ofCobra := []string{"help", "completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd}
+	if len(args) == 0 || !slices.Contains(ofCobra, args[0]) {
+		stdout = printable.Writer{To: stdout}
+		stderr = printable.Writer{To: stderr}
+	}
+
 	root := newRoot(stdout, stderr)           //nolint:contextcheck // cobra carries ctx to the commands
 	root.SetArgs(append([]string{}, args...)) // with nil, cobra would read os.Args
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
@@ -132,6 +141,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	printHelp := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		addHelp(cmd)
+		cmd.SetOut(printable.Raw(cmd.OutOrStdout()))
 		printHelp(cmd, args)
 	})
 	return root

@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/printable"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -37,11 +38,15 @@ type screen struct {
 	line string
 }
 
-func newScreen(out io.Writer) *screen { return &screen{out: out, to: out, terminal: isTerminal(out)} }
+func newScreen(out io.Writer) *screen {
+	return &screen{out: out, to: printable.Raw(out), terminal: isTerminal(out)}
+}
 
 // openConsole returns the screen and the log writer of a long-running command. Both write through a queue, so a blocked
 // stdout or stderr cannot block the process. Call finish to flush the queues.
 func openConsole(logFormat string, stdout, stderr io.Writer) (console *screen, log io.Writer, finish func()) {
+	stdout = printable.Raw(stdout) // the screen and the logger escape their lines
+	stderr = printable.Raw(stderr)
 	shown := program.NewOutputQueue()
 	logged := program.NewOutputQueue()
 	finishShown := shown.Serve()
@@ -68,13 +73,13 @@ func openConsole(logFormat string, stdout, stderr io.Writer) (console *screen, l
 
 // isTerminal reports whether w is a terminal.
 func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+	f, ok := printable.Raw(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // terminalWidth returns the width of w in characters, or 0 if w is not a terminal or its size is unknown.
 func terminalWidth(w io.Writer) int {
-	if f, ok := w.(*os.File); ok {
+	if f, ok := printable.Raw(w).(*os.File); ok {
 		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
 			return width
 		}
@@ -90,6 +95,7 @@ func (s *screen) show(line string) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	line = printable.Text(line)
 	if !s.terminal {
 		fmt.Fprintln(s.to, line)
 		return
@@ -115,7 +121,7 @@ func (s *screen) printf(format string, args ...any) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.aboveLocked(s.to, fmt.Appendf(nil, format+"\n", args...))
+	s.aboveLocked(s.to, []byte(printable.Text(fmt.Sprintf(format, args...))+"\n"))
 }
 
 func (s *screen) aboveLocked(w io.Writer, text []byte) {

@@ -95,7 +95,7 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 	if client.Retriable(err) && ctx.Err() == nil {
 		// The last attempt can reach the deadline before it finds that a pattern matches nothing.
 		if client.IsNotFound(previous) && previous.Error() != err.Error() {
-			err = fmt.Errorf("%w\nthe previous attempt ended with: %w", err, previous)
+			err = errors.Join(err, fmt.Errorf("the previous attempt ended with: %w", previous))
 		}
 		return fmt.Errorf("timed out after %s: %w", w.timeout, err)
 	} else if err != nil {

@@ -1,12 +1,16 @@
 package program
 
 import (
+	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/printable"
 )
 
 // NewLogger returns the logger of a program. format is text or json. SetLevel changes the level of all subloggers too.
@@ -18,7 +22,7 @@ func NewLogger(name, level, format string, w io.Writer) hclog.Logger {
 		Name:       name,
 		Level:      hclog.LevelFromString(level),
 		JSONFormat: format == "json",
-		Output:     w,
+		Output:     printable.Writer{To: w}, // hclog writes each entry with one call
 		Mutex:      &sync.Mutex{},
 	}
 
@@ -53,8 +57,23 @@ func (l limited) Log(level hclog.Level, msg string, args ...any) {
 		return
 	}
 	if level < hclog.Warn || strings.HasPrefix(msg, eventPrefix) || l.seen.allow(kind{level, l.Name(), msg}) {
-		l.Logger.Log(level, msg, args...)
+		l.Logger.Log(level, msg, quoteJoinedErrors(args)...)
 	}
+}
+
+// quoteJoinedErrors keeps an error with several lines in the form key="value". hclog would format it as an indented
+// block, which is hard to read after its newlines have been escaped.
+func quoteJoinedErrors(args []any) []any {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if _, isError := arg.(error); !isError {
+			continue
+		}
+		if text := fmt.Sprint(arg); strings.Contains(text, "\n") {
+			args[i] = hclog.Quote(text)
+		}
+	}
+	return args
 }
 
 // Warn calls Log with the level Warn.

@@ -8,9 +8,9 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/printable"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -115,7 +115,9 @@ func PrintError(stderr io.Writer, name string, err error) {
 	queue := NewOutputQueue()
 	flush := queue.Serve()
 	defer flush(LogFlushTimeout)
-	for line := range strings.SplitSeq(redact.Text(err.Error()), "\n") {
+	stderr = printable.Raw(stderr)
+	for _, line := range printable.ErrorLines(err) {
+		line = redact.Text(line)
 		if LogFormat(err) == "json" { // a new logger for each line, so that no line is rate-limited
 			NewLogger(name, "error", "json", queue.To(stderr)).Error("exiting because of an error", "error", line)
 		} else {

@@ -1214,6 +1214,10 @@
   remedy: >-
     Applications that store offsets outside Kafka must translate them with `causeway offsets translate --topic TOPIC
     --partition N --offset OFFSET`.
+  details: >-
+    A promote or an undo that moves the clients of gateways cannot accept this code, because running consumers could skip
+    records. Set `route.preserve_offsets`, and run `causeway topics rebuild TOPIC --route ROUTE`. Or stop the clients and the
+    gateways. A failover can accept the code; stop the consumers first.
   failover: not ready
   ignorable: true
   in:

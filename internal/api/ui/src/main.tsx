@@ -13,6 +13,7 @@ import { Group, Groups } from "./groups";
 import { type PollResult, useCaller, useRoutes, useWorkers } from "./polling";
 import { Account, CallerContext, Denial, Login } from "./login";
 import { Overview } from "./overview";
+import { escapeRenderedText, printable } from "./printable";
 import { Panel } from "./components";
 import { type ViewLocation, selectRoute, useLocation } from "./router";
 import { RouteSelector, RouteTable, RouteToolbar, Routes } from "./routes";
@@ -65,7 +66,7 @@ function Page(): JSX.Element {
   const first = useRef(true);
   const subject = info ? `${info.source} → ${info.target} · ` : "";
   useEffect(() => {
-    document.title = `${title} · ${subject}Causeway`;
+    document.title = printable(`${title} · ${subject}Causeway`);
   }, [title, subject]);
   useEffect(() => {
     if (!first.current) heading.current?.focus(); // makes screen readers announce the new view
@@ -176,4 +177,5 @@ function useWorkersOf({ role, route, id, version }: Status): PollResult<Worker[]
   return { data: [{ id, version, reason: "", state: "active", partitions: partitionCount(route), records_per_second: route.records_per_second, bytes_per_second: route.bytes_per_second }] };
 }
 
+escapeRenderedText();
 render(<Page />, document.getElementById("app")!);
