@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // outageSilence is the time without an outage report after which a gateway counts as stopped. Two reports to a leader
@@ -214,7 +214,7 @@ func (o *outage) admit(v *View, gateway clientswitch.Newcomer, reachesStandby bo
 	ids := v.IDs()
 	return fmt.Errorf("waiting until a registered gateway (%s) confirms that %s is still the active cluster; if these gateways have "+
 		"stopped, and there was no failover during the outage, run %s; otherwise %s", human.FirstNames(ids),
-		v.cluster(v.OnTarget).Name, route.CommandLine(o.route, "gateways remove "+stoppedFirst(ids, gateway.ID)), restoreState)
+		v.cluster(v.OnTarget).Name, cmdline.RemoveGateway(o.route, stoppedFirst(ids, gateway.ID)), restoreState)
 }
 
 // stoppedFirst prefers the ID of the newcomer, because its earlier instance is the most likely to have stopped.

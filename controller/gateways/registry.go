@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -311,7 +312,7 @@ func (r *Registry) Remove(ctx context.Context, name string) error {
 		case len(stopped) > 1: // one of them may be an impostor, and the other one only cut off
 			return fmt.Errorf("%w: %d unresponsive instances have the ID %s; find the stopped ones in `causeway gateways list`, "+
 				"and run a command such as %s for each", route.ErrExists, len(stopped), name,
-				route.CommandLine(r.name, "gateways remove "+stopped[0].Instance))
+				cmdline.RemoveGateway(r.name, stopped[0].Instance))
 		}
 		for _, c := range stopped {
 			v.remove(c.Instance)

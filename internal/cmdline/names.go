@@ -81,3 +81,8 @@ func WithGateways(text string, ids ...string) string {
 		return strings.Join(commands, " and ")
 	})
 }
+
+// RemoveGateway returns the command that ends the registration of a gateway, in backquotes.
+func RemoveGateway(routeName, id string) string {
+	return WithGateways("`"+Scope{Route: routeName}.Line("gateways remove ID")+"`", id)
+}

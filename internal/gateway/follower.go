@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/gateway/usage"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -105,7 +106,7 @@ func (f *follower) load(ctx context.Context, address string) error {
 	}
 	if f.state.Directive != nil && f.state.ID != f.cfg.ID {
 		f.log.Warn("--state belongs to a gateway with another host name or port, so this gateway needs the API to start; "+
-			"if it replaces that gateway, run "+route.CommandLine(f.state.Directive.Route, "gateways remove "+f.state.ID),
+			"if it replaces that gateway, run "+cmdline.RemoveGateway(f.state.Directive.Route, f.state.ID),
 			"id", f.cfg.ID)
 		f.state.Directive = nil
 	}
@@ -196,7 +197,7 @@ func (f *follower) leave(ctx context.Context, outage *outageReporter) {
 	}
 	if err != nil {
 		f.log.Warn("failed to end the registration; unless this gateway starts again, run "+
-			route.CommandLine(f.routeName(), "gateways remove "+f.state.ID), "error", err)
+			cmdline.RemoveGateway(f.routeName(), f.state.ID), "error", err)
 	}
 }
 
