@@ -51,9 +51,11 @@ type memory struct {
 	fetched  map[route.Partition]route.Offset // the positions of the workers at the first attempt of flush
 	complete map[route.Partition]time.Time    // the recovery points of a failover, from before the workers were stopped
 
-	open     map[route.Partition]route.Offset // the open transactions when a switch was first ready otherwise
-	surveyed bool                             // the surveys were requested during HoldAll
-	heldEnds map[route.Partition]route.Offset // the first log end offsets of the source during HoldAll
+	firstSeen    map[string]time.Time // when the step "ready" first had each topic
+	unreleased   finding.Set          // the latest result of awaitMembers, for the report of a later attempt
+	transactions openTransactions
+	surveyed     bool // the surveys were requested during HoldAll
+	held         heldLogs
 
 	releaseErrors []error // of the attempts that count towards releaseAttempts
 
@@ -64,10 +66,12 @@ type memory struct {
 func newMemory(env *environment, data *planData) *memory {
 	standby, _ := rebuildClusters(env, !data.procedure().Reverses)
 	return &memory{
-		growth:    cmp.Or(data.growth, &observe.Growth{}),
-		heldEnds:  map[route.Partition]route.Offset{},
-		compacted: map[route.Partition]finding.Set{},
-		replacer:  newTopicReplacer(env.cfg, standby),
+		growth:       cmp.Or(data.growth, &observe.Growth{}),
+		firstSeen:    map[string]time.Time{},
+		transactions: openTransactions{aborted: map[string][]string{}},
+		held:         heldLogs{},
+		compacted:    map[route.Partition]finding.Set{},
+		replacer:     newTopicReplacer(env.cfg, standby),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // storedPlan is a plan as the engine keeps it.
@@ -85,6 +86,9 @@ func (d planData) ifStopped(text string) string {
 	var changes []string
 	if d.AcceptedGaps {
 		changes = append(changes, "the accepted gaps stay accepted")
+	}
+	if d.movesClients() && d.Kind != Failover && slices.Contains(d.Accept, status.OpenTransaction) {
+		changes = append(changes, "any transaction that it has aborted stays aborted")
 	}
 	for _, id := range d.RemovedGateways {
 		changes = append(changes, "gateway "+id+" stays removed, so the next cutover does not wait for it")

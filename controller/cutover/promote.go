@@ -164,7 +164,7 @@ const errWatching plan.ProgressError = "checking that the source topics have sto
 func checkQuiet(ctx context.Context, env *environment, try *attempt) error {
 	observed := try.undelayed()
 	if !try.started() {
-		try.add(check.OpenTransactions(stalledTransactions(ctx, env, observed), finding.Refuses))
+		try.add(check.OpenTransactions(stalledTransactions(ctx, env, observed, env.cfg.Quiet), finding.Refuses))
 		return nil
 	}
 
@@ -177,13 +177,13 @@ func checkQuiet(ctx context.Context, env *environment, try *attempt) error {
 	return nil
 }
 
-// stalledTransactions returns the transactions that stay open for the quiet period. A producer that commits regularly
+// stalledTransactions returns the transactions that stay open for a period. A producer that commits regularly
 // also has open transactions, but the last stable offset of its partitions advances.
 func stalledTransactions(
-	ctx context.Context, env *environment, observed *observe.Observation,
+	ctx context.Context, env *environment, observed *observe.Observation, period time.Duration,
 ) map[route.Partition]route.Offset {
 	open := observed.OpenTransactions()
-	deadline := time.Now().Add(env.cfg.Quiet)
+	deadline := time.Now().Add(period)
 	for len(open) > 0 && time.Now().Before(deadline) && backoff.Sleep(ctx, env.cfg.Poll) {
 		now := env.observer.Source(ctx, observed.Names()...)
 		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.Of(p).LastStable > stable })

@@ -20,7 +20,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -163,15 +162,22 @@ func undoWithSwitch() *procedure {
 // moves with all topics.
 func beforeSwitch(s step) step {
 	s.BeforeSwitch = true
-	s.IfStopped = NothingChanged + ", and the clients of the gateways stay on their cluster"
+	s.IfStopped = NothingChanged + ", and the clients of the gateways stay on their cluster" + s.IfStopped
 	return s
 }
+
+// withoutDrain ends the reason of a switch that could not drain. A client can cause lag for ever, with records or with new
+// topics, and no code accepts that.
+const withoutDrain = "; if the mirror cannot catch up, `causeway failover --to TARGET --accept source_reachable " +
+	"--route ROUTE` moves them without the records that are not mirrored"
 
 const (
 	confirmWait = 250 * time.Millisecond // how long an attempt waits for the gateways before it reports them
 	catchUpTime = time.Second            // the highest lag with which a hold begins
-	// settleTime limits the waits that are not essential. It exceeds the default heartbeat intervals of both group
-	// protocols.
+	// rebalanceTime is how long a switch waits for groups that rebalance. It exceeds the default heartbeat interval of the
+	// classic protocol.
+	rebalanceTime = 4 * time.Second
+	// settleTime limits the other waits that are not essential.
 	settleTime = 7 * time.Second
 )
 
@@ -179,6 +185,7 @@ func readyStep() step {
 	return step{
 		Name:        "ready",
 		Description: "Wait until the lag is low, and the gateways and the consumer groups are ready",
+		IfStopped:   withoutDrain,
 		Observe:     observeRunning,
 		Checks: []stepFunc{
 			pure(check.Drained), checkRunningGroups, checkDiscovered, checkUnmirrored,
@@ -189,11 +196,22 @@ func readyStep() step {
 	}
 }
 
+// observeRunning leaves the topics that were created in the last seconds to the step "drain". A client that creates
+// topics all the time would otherwise keep the switch waiting, and only the hold stops such a client.
 func observeRunning(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
+	awaited := try.topics()
 	if err := addNewTopics(ctx, env, try); err != nil {
 		return nil, err
 	}
-	observed, err := observeCommitted(ctx, env, try)
+	for name, topic := range try.topics() {
+		seen := cmp.Or(try.memory.firstSeen[name], time.Now())
+		try.memory.firstSeen[name] = seen
+		if time.Since(seen) >= settleTime {
+			awaited[name] = topic
+		}
+	}
+
+	observed, err := env.observer.Committed(ctx, awaited)
 	if err != nil || observed.Source.Err != nil || observed.Target.Err != nil {
 		return observed, err
 	}
@@ -274,9 +292,7 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 // awaitReady waits for everything that would make the hold longer. A broker creates its internal topics at the first
 // FindCoordinator request, which would otherwise come from a client that has just moved.
 func awaitReady(ctx context.Context, env *environment, try *attempt) error {
-	if try.memory.open == nil {
-		try.memory.open = try.observed.OpenTransactions()
-	}
+	try.memory.transactions.first = cmp.Or(try.memory.transactions.first, try.observed.Source)
 	transactional := ""
 	for _, client := range try.data.Clients {
 		transactional = cmp.Or(transactional, cmp.Or(client.TransactionalIDs...))
@@ -284,10 +300,23 @@ func awaitReady(ctx context.Context, env *environment, try *attempt) error {
 	if err := env.Target.Groups.CreateCoordinators(ctx, cmp.Or(try.clients.Groups...), transactional); err != nil {
 		return err
 	}
-	if group := try.clients.Rebalancing; group != "" && time.Since(try.Since) < settleTime {
+	if err := awaitLowLag(ctx, env, try); err != nil {
+		return err
+	}
+	if try.accepts(status.OpenTransaction) && try.found.Has(status.OpenTransaction) && try.blocked() {
+		return abortStalled(ctx, env, try)
+	}
+	reportAborted(try)
+
+	// A member cannot commit in every phase of a rebalance. An operator who accepts its repeated records waits less.
+	limit := rebalanceTime
+	if try.accepts(status.GroupKeepsPartitions) {
+		limit = catchUpTime
+	}
+	if group := try.clients.Rebalancing; group != "" && time.Since(try.Since) < limit {
 		return fmt.Errorf("group %s is rebalancing", group)
 	}
-	return awaitLowLag(ctx, env, try)
+	return nil
 }
 
 // awaitLowLag adds the partitions that do not reach the current end of the source within catchUpTime. It also waits for
@@ -297,15 +326,15 @@ func awaitLowLag(ctx context.Context, env *environment, try *attempt) error {
 	if source.Err != nil {
 		return source.Err
 	}
-	deadline := time.Now().Add(catchUpTime)
+	deadline := time.Now().Add(max(catchUpTime, transactionGrace))
 	for {
 		last := time.Now().After(deadline)
-		observed, err := observeCommitted(ctx, env, try)
+		observed, err := env.observer.Committed(ctx, try.observed.Topics)
 		if err != nil {
 			return err
 		}
-		if lagging := check.CaughtUp(observed, source, try.memory.open); len(lagging) == 0 || last {
-			try.add(lagging)
+		if lagging := check.CaughtUp(observed, source, try.memory.transactions.first); len(lagging) == 0 || last {
+			awaitTransactions(try, lagging)
 			return nil
 		}
 		backoff.Sleep(ctx, env.cfg.Poll)
@@ -314,7 +343,8 @@ func awaitLowLag(ctx context.Context, env *environment, try *attempt) error {
 
 func previewReady(ctx context.Context, env *environment, try *attempt) error {
 	if try.request.DryRun { // the result cannot block the start
-		try.add(check.OpenTransactions(stalledTransactions(ctx, env, try.undelayed()), finding.Waits))
+		stalled := stalledTransactions(ctx, env, try.undelayed(), transactionGrace)
+		awaitTransactions(try, check.OpenTransactions(stalled, finding.Waits))
 	}
 	return nil
 }
@@ -330,42 +360,23 @@ func handOffStep() step {
 
 // handOff runs the phases HoldGroups and HoldTransactions.
 func handOff(ctx context.Context, env *environment, try *attempt) error {
-	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
-	view, err := advanceHold(ctx, env.registry, try, clientswitch.HoldGroups, "")
-	if err != nil {
-		return err
-	}
-	if view.Hold.Phase == clientswitch.HoldGroups {
-		if err = awaitMembers(ctx, env, try, from); err != nil || try.blocked() {
+	if phase := env.registry.View().Phase(try.Plan.ID); phase == "" || phase == clientswitch.HoldGroups {
+		if _, err := advanceHold(ctx, env.registry, try, clientswitch.HoldGroups, ""); err != nil {
 			return err
 		}
-		view, err = advanceHold(ctx, env.registry, try, clientswitch.HoldTransactions, clientswitch.HoldGroups)
-		if err != nil {
-			return err
-		}
+		try.memory.unreleased = awaitMembers(ctx, env, try)
 	}
-
-	producers, err := from.Producers(ctx, try.Names())
-	if err != nil {
-		return err
-	}
-	found, finishing := gateways.CheckTransactions(view, producers)
-	try.add(found)
-	// A listed producer may begin another transaction, so only a confirmed empty list proves that none is open.
-	if len(finishing)+len(view.Hold.Finishing) == 0 {
+	try.found = append(try.found, try.memory.unreleased...)
+	if try.blocked() {
 		return nil
 	}
-	if !slices.Equal(finishing, view.Hold.Finishing) {
-		if err = hold(ctx, env.registry, try, clientswitch.HoldTransactions, finishing); err != nil {
-			return err
-		}
-	}
-	return errUnconfirmed
+	return finishTransactions(ctx, env, try)
 }
 
-// awaitMembers adds the group members that have not released their partitions. The coordinators know the members that
+// awaitMembers lists the group members that have not released their partitions. The coordinators know the members that
 // a restarted gateway has not seen yet, and they no longer list the members that have expired.
-func awaitMembers(ctx context.Context, env *environment, try *attempt, from *boundary.Cluster) error {
+func awaitMembers(ctx context.Context, env *environment, try *attempt) finding.Set {
+	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
 	view := env.registry.Await(ctx, env.cfg.Poll, func(v *gateways.View) bool {
 		reported, _ := v.InHold()
 		return len(gateways.Unreleased(reported, nil)) == 0
@@ -373,13 +384,7 @@ func awaitMembers(ctx context.Context, env *environment, try *attempt, from *bou
 	reported, _ := view.InHold()
 	clients := append(view.Clients(), clientswitch.Client{Members: reported})
 	described, _, err := from.Members(ctx, gateways.GroupsInUse(clients, env.lastSync(), try.Plan.Active))
-
-	rule := finding.Waits.On(status.GroupKeepsPartitions)
-	rule.Acceptable = time.Since(try.Since) > settleTime
-	for _, member := range gateways.Unreleased(reported, described) {
-		try.found.AddGroup(rule, member.Group, "member "+member.ID)
-	}
-	return err
+	return gateways.CheckReleased(view, described, err, time.Since(try.Since))
 }
 
 func hold(
@@ -433,8 +438,9 @@ func drainHeldStep() step {
 		Name:        "drain",
 		Description: "Hold all requests, wait until {target} has every record, and sync the consumer groups",
 		Texts:       []status.Procedure{status.InHold, status.InPromote},
+		IfStopped:   withoutDrain,
 		Observe:     holdAndObserve,
-		Rechecks:    []stepFunc{pure(check.Drained), checkLogEnds},
+		Rechecks:    []stepFunc{pure(check.Drained), abortHeld, checkLogEnds},
 		Do:          commitDrained,
 		Preview:     reportGroups,
 	}
@@ -447,34 +453,11 @@ func holdAndObserve(ctx context.Context, env *environment, try *attempt) (*obser
 	if err := addNewTopics(ctx, env, try); err != nil {
 		return nil, err
 	}
-	return observeCommitted(ctx, env, try)
-}
-
-// checkLogEnds checks that the source ends at the observed offsets, and has got no record during HoldAll. It reads the
-// log end offsets, because a batch with acks=1 is acknowledged before the high watermark passes it. The mirror cannot
-// fetch such a batch yet, so the source would look drained, and the switch would lose an acknowledged record.
-func checkLogEnds(ctx context.Context, env *environment, try *attempt) error {
-	observed := try.undelayed()
-	ends, err := env.Source.Client.ListOffsets(ctx, observed.Source.Leaders(), wire.AtLogEnd, false)
-	grown := map[route.Partition]logscan.Range{}
-	for _, partition := range observed.Partitions {
-		end := ends[partition]
-		log := observed.Source.Of(partition)
-		if cause := cmp.Or(err, log.Err, end.Err); cause != nil {
-			return fmt.Errorf("read the log end offset of %s on %s: %w", partition, try.data.Source, cause)
-		}
-		if first, known := try.memory.heldEnds[partition]; !known {
-			try.memory.heldEnds[partition] = end.Offset
-		} else if log.End > first {
-			grown[partition] = logscan.Range{From: first, To: log.End}
-		}
-		try.add(check.Replicated(observed, partition, end.Offset))
+	observed, err := observeCommitted(ctx, env, try)
+	if err != nil || !try.accepts(status.GatewayBypassed) {
+		return observed, err
 	}
-	try.add(check.OpenTransactions(observed.OpenTransactions(), finding.Waits))
-
-	first, err := logscan.FirstRecords(ctx, env.Source.Client, grown) // a late transaction marker is harmless
-	try.add(check.WrittenDuringHold(observed, first))
-	return err
+	return try.memory.held.withoutBypass(observed), nil
 }
 
 // commitDrained syncs the groups of a drained source, and commits the switch.
@@ -507,7 +490,10 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 		return err
 	}
 	input.Now = time.Now()
-	return env.registry.Commit(ctx, try.held, gateways.NextSwitch(env.registry.View(), try.observed, input))
+	try.memory.held.restoreProducers(input.Producers)
+	next := gateways.NextSwitch(env.registry.View(), try.observed, input)
+	try.add(gateways.LimitSequences(next))
+	return env.registry.Commit(ctx, try.held, next)
 }
 
 func reportCommittedDrain(ctx context.Context, env *environment, try *attempt) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -167,6 +168,38 @@ func bypassingProducers(clients *Clients, writes Writes) (found finding.Set) {
 		case by.id < 0:
 			found.AddPartition(unproven, latest.partition, "producers without idempotence cannot be distinguished")
 		}
+	}
+	return found
+}
+
+// How long a member gets to release its partitions if the operator has accepted that it keeps them. A member learns of
+// the hold with its next heartbeat. The default interval is 3 seconds in the classic protocol, and 5 seconds with KIP-848.
+const (
+	classicReleaseTime  = 4500 * time.Millisecond
+	consumerReleaseTime = 5750 * time.Millisecond
+)
+
+// CheckReleased waits for the members that have not released their partitions in a hold of the given age. described and
+// err are the result of Cluster.Members.
+func CheckReleased(view *View, described map[string][]groups.Member, err error, age time.Duration) (found finding.Set) {
+	reported, _ := view.InHold()
+	unreleased := Unreleased(reported, described)
+	slowGroups := map[string]bool{}
+	for _, member := range reported {
+		slowGroups[member.Group] = slowGroups[member.Group] || member.Protocol == clientswitch.ProtocolConsumer
+	}
+	slow := slices.ContainsFunc(unreleased, func(m clientswitch.Member) bool { return slowGroups[m.Group] })
+
+	rule := finding.Waits.On(status.GroupKeepsPartitions)
+	rule.Acceptable = age > consumerReleaseTime || age > classicReleaseTime && !slow
+	for _, member := range unreleased {
+		found.AddGroup(rule, member.Group, "member "+member.ID)
+	}
+	for _, id := range view.where(func(c *contact) bool { return c.MembersOmitted }) {
+		found.Add(rule, "gateway "+id+" has more members than it can report")
+	}
+	if err != nil {
+		found.Add(rule, err.Error())
 	}
 	return found
 }

@@ -97,3 +97,14 @@ func TestTransactionalProducerWithoutGatewayIsReportedInABusyPartition(t *testin
 	require.Equal(t, finding.Warns.On(status.GatewayBypassed), found[0].Rule)
 	require.Contains(t, found[0].Detail, "producer ID 1 ")
 }
+
+func TestManyProducerIDsDisplaceNoSequenceOfAnotherTopic(t *testing.T) {
+	t.Parallel()
+	next := &Switch{Topics: map[string]clientswitch.MovedTopic{
+		"flooded": {Sequences: make([]clientswitch.Sequence, maxSequences)},
+		"orders":  {Sequences: make([]clientswitch.Sequence, 10)},
+	}}
+	require.Len(t, LimitSequences(next), 1)
+	require.Len(t, next.Topics["orders"].Sequences, 10)
+	require.Len(t, next.Topics["flooded"].Sequences, maxSequences-10)
+}

@@ -2,13 +2,16 @@ package gateways
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // SwitchInput is what NextSwitch needs apart from the observation.
@@ -69,6 +72,28 @@ func NextSwitch(view *View, observed *observe.Observation, input SwitchInput) *S
 		}
 	}
 	return next
+}
+
+// maxSequences limits the size of a Switch, which is stored and sent to each gateway while the clients wait.
+const maxSequences = 50_000
+
+// LimitSequences removes sequence numbers from the topics that have the most, and warns of those topics. A client can
+// write with any number of producer IDs, but that must not affect the topics of other applications.
+func LimitSequences(next *Switch) (found finding.Set) {
+	names := slices.SortedFunc(maps.Keys(next.Topics), func(a, b string) int {
+		return cmp.Or(cmp.Compare(len(next.Topics[a].Sequences), len(next.Topics[b].Sequences)), cmp.Compare(a, b))
+	})
+	left := maxSequences
+	for i, name := range names {
+		topic := next.Topics[name]
+		if share := left / (len(names) - i); len(topic.Sequences) > share {
+			topic.Sequences = topic.Sequences[:share]
+			next.Topics[name] = topic
+			found.AddTopic(finding.Warns.On(status.TooManyProducers), name, "")
+		}
+		left -= len(topic.Sequences)
+	}
+	return found
 }
 
 // firstOffset returns the offset at which the next generation begins on the new cluster, or -1.

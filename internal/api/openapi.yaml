@@ -1653,7 +1653,7 @@ components:
          topic_recreated, source_diverged, checkpoint_missing, partition_halted, partition_recovered, target_changed, foreign_writer,
          duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, offsets_diverged, lease_lost, worker_joined, worker_lost,
          rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, acl_sync_failed, group_sync_failed,
-         topic_promoted, clients_switched, topic_retired, source_written_after_cutover,
+         topic_promoted, clients_switched, transactions_aborted, topic_retired, source_written_after_cutover,
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
          pattern_matches_nothing, transaction_stalled, progress_group_failed, topic_deselected, config_reloaded, config_reload_failed,
@@ -1945,6 +1945,7 @@ components:
         confirmed: {type: boolean, nullable: true}
         abandoned: {type: boolean, nullable: true}
         members: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
+        members_omitted: {type: boolean, nullable: true}
         transactions: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
         highest_epoch: {type: integer, nullable: true}
         state_secret: {type: string, nullable: true}

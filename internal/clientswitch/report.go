@@ -33,6 +33,8 @@ type Report struct {
 	// Members lists the group members during a hold. The connections of one member can use several gateways, so a member has
 	// released its partitions if any gateway says so.
 	Members []Member `json:"members,omitempty"`
+	// MembersOmitted is true if Members is incomplete because of its size.
+	MembersOmitted bool `json:"members_omitted,omitempty"`
 	// Transactions lists, during a hold, the open transactions that began with AddPartitionsToTxn or AddOffsetsToTxn. The
 	// partitions do not know such a transaction until its first batch.
 	Transactions []Transaction `json:"transactions,omitempty"`

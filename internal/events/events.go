@@ -113,6 +113,8 @@ const (
 	GatewaysChanged Type = "gateways_changed"
 	// The stored directive was lost, and a gateway has restored it. Restart the clients of gateways that have started since.
 	GatewayStateRestored Type = "gateway_state_restored"
+	// A client switch has aborted open transactions, as the operator has accepted.
+	TransactionsAborted Type = "transactions_aborted"
 	// An operator has declared the move of a promoted topic final.
 	TopicRetired Type = "topic_retired"
 	// The old source has records that the cutover did not report. Save them with `causeway gaps export FILE`.
@@ -177,7 +179,8 @@ func Types() []Type {
 		LoopRejected, LoopsUnseen, OffsetsDiverged,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced,
 		ConfigConflict, ACLSynced,
-		ACLSyncFailed, GroupSyncFailed, TopicPromoted, ClientsSwitched, TopicRetired, SourceWrittenAfterCutover,
+		ACLSyncFailed, GroupSyncFailed, TopicPromoted, ClientsSwitched, TransactionsAborted,
+		TopicRetired, SourceWrittenAfterCutover,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
 		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded,
 		ConfigReloadFailed,

@@ -66,6 +66,8 @@ type Follow struct {
 	AbandonTimeout time.Duration
 	// LateWriteWindow is the time that a broker gets to store a write whose response the gateway does not see.
 	LateWriteWindow time.Duration
+	// ConfirmTimeout limits how long a phase of a hold waits for the writes in flight and for LateWriteWindow.
+	ConfirmTimeout time.Duration
 }
 
 // TLS names the PEM files of the client-facing listeners. They are read again for each new connection.
@@ -88,6 +90,7 @@ func DefaultConfig() Config {
 			HoldTimeout:     30 * time.Second,
 			AbandonTimeout:  20 * time.Second,
 			LateWriteWindow: time.Second,
+			ConfirmTimeout:  750 * time.Millisecond,
 		},
 	}
 }

@@ -68,6 +68,8 @@ type follower struct {
 	abandoned  string // a plan that the gateway no longer follows
 	// provisional is true if the directive is not from a leader. The gateway may then be unregistered.
 	provisional bool
+
+	canceledFor time.Duration // how long all reports have been canceled; see supersedes
 }
 
 func newFollower(g *Gateway, deps Deps) *follower {
@@ -220,7 +222,7 @@ func (f *follower) report() clientswitch.Report {
 	r.Sponsored = f.state.Sponsored
 	if g := f.current.Load(); g != nil {
 		d := f.state.Directive
-		g.describe(&r, f.cfg.LateWriteWindow)
+		g.describe(&r, &f.cfg)
 		r.Confirmed = r.Confirmed && !f.unsaved // after a restart, the gateway would forward writes
 		r.Abandoned = d.Hold != nil && d.Hold.Plan == f.abandoned
 		r.SurveyID = d.SurveyID
@@ -257,6 +259,9 @@ func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	sent := f.report()
+	began := time.Now()
+	silence := f.canceledFor
+	f.canceledFor = 0
 	interval := reportTimeout
 	if d := f.state.Directive; d != nil && d.Hold != nil && (d.Hold.Phase != clientswitch.HoldAll || !sent.Confirmed) {
 		interval = progressInterval
@@ -269,7 +274,7 @@ func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error
 			if now.Survey == nil || now.Survey.ID == f.surveySent.ID && now.Survey.Generation == f.surveySent.Generation {
 				now.Survey = sent.Survey
 			}
-			if !reflect.DeepEqual(now, sent) {
+			if supersedes(&now, &sent, time.Since(began), silence) {
 				cancel(errOutdatedReport)
 			}
 		}
@@ -277,6 +282,7 @@ func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error
 	d, err := f.send(ctx, sent)
 	if err != nil {
 		if cause := context.Cause(ctx); cause != nil {
+			f.canceledFor = silence + time.Since(began)
 			return nil, cause
 		}
 		return nil, err
@@ -327,7 +333,7 @@ func (f *follower) apply(silence time.Duration) {
 		return
 	}
 	old := &policy{directive: &clientswitch.Directive{}}
-	next := &policy{directive: directive, since: time.Now()}
+	next := &policy{directive: directive, since: time.Now(), applied: time.Now()}
 	if gen != nil {
 		old = gen.policy.Load()
 	}
@@ -342,6 +348,9 @@ func (f *follower) apply(silence time.Duration) {
 	}
 	if next.Plan == old.Plan {
 		next.since = old.since
+	}
+	if gen != nil && directive.Version == old.directive.Version {
+		next.applied = old.applied
 	}
 	switch {
 	case gen == nil || directive.Generation != old.directive.Generation:
@@ -388,6 +397,7 @@ func (f *follower) begin(p *policy) {
 	}
 	if old == nil {
 		gen.unknownWrite = gen.started // the previous process may have been killed with writes in flight
+		gen.unknownTransaction = gen.started
 		f.current.Store(gen)
 		return
 	}

@@ -35,17 +35,14 @@ type generation struct {
 	topicNameBytes int // the memory that is left for topicNames
 	highestEpoch   int32
 	// unknownWrite is when the gateway last forwarded a write whose response it will not see. The broker may not have stored
-	// that write yet.
-	unknownWrite time.Time
+	// that write yet. unknownTransaction is the same for the requests that can open a transaction.
+	unknownWrite, unknownTransaction time.Time
 }
 
 // enforce sets the policy, and closes the connections that cannot follow it.
 func (g *generation) enforce(p *policy) {
 	g.policy.Store(p)
-	g.mu.Lock()
-	sessions := slices.Collect(maps.Keys(g.sessions))
-	g.mu.Unlock()
-	for _, s := range sessions {
+	for _, s := range g.openSessions() {
 		s.mu.Lock()
 		moved := p.ended && !s.leaves // a held member first leaves its group over this connection
 		blocked := p.Plan != "" && slices.ContainsFunc(s.inFlight, p.interrupts)
@@ -56,35 +53,62 @@ func (g *generation) enforce(p *policy) {
 	}
 }
 
-// describe sets the fields of a report that follow from the connections.
-func (g *generation) describe(report *clientswitch.Report, lateWrite time.Duration) {
-	current := g.policy.Load()
-	now := time.Now()
+func (g *generation) openSessions() []*session {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	return slices.Collect(maps.Keys(g.sessions))
+}
+
+// describe sets the fields of a report that follow from the connections.
+func (g *generation) describe(report *clientswitch.Report, cfg *Follow) {
+	current := g.policy.Load()
 	report.Applied = &current.directive.Version
 	report.OnTarget = current.directive.OnTarget
+	g.mu.Lock()
 	report.HighestEpoch = g.highestEpoch
-	if current.Plan == "" {
-		return
+	g.mu.Unlock()
+
+	switch {
+	case current.Forced: // enforce has closed every connection with a request in flight
+		report.Confirmed = true
+	case current.Plan != "":
+		report.Confirmed = g.confirm(current, cfg)
+		describeHandOff(report, g.openSessions(), time.Now())
+	}
+}
+
+// confirm reports whether no client can get an acknowledgment for a write that the policy would hold.
+//
+// A client can keep a write in flight for as long as it likes, for example by not reading its responses. After
+// ConfirmTimeout, confirm therefore closes such connections. That is also safe if only the broker is slow, because the
+// client has no acknowledgment and retries. If the broker stores the write before the drain, the gateway recognizes the
+// retry. If it does so during the drain, the leader sees the log grow. A still later write is a stranded record.
+func (g *generation) confirm(p *policy, cfg *Follow) bool {
+	overdue := time.Since(p.applied) >= cfg.ConfirmTimeout
+	for _, s := range g.openSessions() {
+		s.mu.Lock()
+		writing := slices.ContainsFunc(s.inFlight, p.waitsFor)
+		s.mu.Unlock()
+		if !writing {
+			continue
+		}
+		if !overdue {
+			return false
+		}
+		s.reset()
+	}
+	if overdue || p.Phase == clientswitch.HoldGroups {
+		return true
 	}
 
 	// A broker does not respond to a Produce request with acks=0, and it may still process a request whose connection has
 	// closed. No response shows when such a write is in the log, so the gateway waits for a fixed time.
-	report.Confirmed = current.Forced || current.Phase == clientswitch.HoldGroups || now.Sub(g.unknownWrite) >= lateWrite
-	for s := range g.sessions {
-		s.mu.Lock()
-		report.Confirmed = report.Confirmed && !slices.ContainsFunc(s.inFlight, current.waitsFor)
-		report.Members = append(report.Members, s.groups.Members(s.usage.ClientID(), now)...)
-		report.Transactions = append(report.Transactions, s.transactions.Open()...)
-		s.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p.Phase == clientswitch.HoldTransactions {
+		return time.Since(g.unknownTransaction) >= cfg.LateWriteWindow
 	}
-	report.Members = slices.DeleteFunc(mergeMembers(report.Members), func(m clientswitch.Member) bool {
-		return m.Protocol != clientswitch.ProtocolClassic && m.Protocol != clientswitch.ProtocolConsumer
-	})
-	slices.SortFunc(report.Transactions, func(a, b clientswitch.Transaction) int {
-		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Epoch, b.Epoch))
-	})
+	return time.Since(g.unknownWrite) >= cfg.LateWriteWindow
 }
 
 // mergeMembers sorts members, and merges the entries of a member that has several connections.
@@ -122,8 +146,15 @@ func (g *generation) learn(resp *kmsg.MetadataResponse) {
 	}
 }
 
-func (g *generation) noteUnknownWrite() {
+// noteUnknownWrite records that the gateway will see no response to a write.
+func (g *generation) noteUnknownWrite(t *ticket) {
+	if p := g.policy.Load(); p.Phase == clientswitch.HoldAll && !p.waitsFor(t) {
+		return // a client must not withdraw the confirmation with EndTxn, which still passes
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.unknownWrite = time.Now()
+	if t.transaction != nil {
+		g.unknownTransaction = g.unknownWrite
+	}
 }

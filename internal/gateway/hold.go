@@ -39,6 +39,7 @@ type policy struct {
 
 	directive *clientswitch.Directive
 	since     time.Time // when the hold began
+	applied   time.Time // when the gateway applied this version of the directive
 	ended     bool      // the next generation has begun
 }
 
@@ -65,6 +66,15 @@ func mayWrite(key kmsg.Key) bool {
 	default:
 		return !handshake(key)
 	}
+}
+
+// mayLinger reports whether a client may be able to choose how long the broker delays the response to a request, as with
+// the maximum wait of Fetch or the rebalance timeout of JoinGroup.
+//
+// A broker reads one request of a connection at a time. A write that follows such a request would stay in the broker's
+// socket, where no hold can stop it, and could be stored during the drain. The write therefore waits in the gateway.
+func (t *ticket) mayLinger() bool {
+	return t.key != kmsg.Produce && t.key != kmsg.Metadata && t.key != kmsg.OffsetCommit && t.key != kmsg.Heartbeat
 }
 
 // holds reports whether all requests of an API wait. That includes reads, because other gateways may already have

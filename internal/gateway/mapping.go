@@ -60,6 +60,11 @@ func newMapping(d *clientswitch.Directive) *mapping {
 			ids.toClient[t.ID] = t.PublicID
 		}
 		for _, s := range t.Sequences {
+			// A client can write with an ID that the new cluster will issue. The gateway would then discard the first batches
+			// of the producer that gets this ID.
+			if ids.producerID(s.ID)>>clientswitch.ProducerRangeBits == 0 {
+				continue
+			}
 			ids.lastSequences[producerPartition{s.Producer, partitionRef{topicRef{name: name}, s.Partition}}] = s.Last
 			ids.lastSequences[producerPartition{s.Producer, partitionRef{topicRef{id: t.ID}, s.Partition}}] = s.Last
 		}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -60,6 +61,15 @@ func (p *pipe) abort() {
 	if broker != nil {
 		_ = broker.Close()
 	}
+}
+
+// reset is like abort, but discards the requests that the broker has not received yet. The broker also fails to send its
+// next response, and then closes the connection without reading further requests.
+func (p *pipe) reset() {
+	p.mu.Lock()
+	network.ResetOnClose(p.broker, true)
+	p.mu.Unlock()
+	p.abort()
 }
 
 // fail records err if it is the first error, and closes both connections.
@@ -226,6 +236,9 @@ func (p *pipe) attach(conn net.Conn) error {
 		return net.ErrClosed
 	}
 	p.broker = conn
+	if secure, ok := conn.(*tls.Conn); ok { // its Close blocks for seconds if a client has filled the broker's socket
+		p.broker = secure.NetConn()
+	}
 	return nil
 }
 

@@ -53,6 +53,8 @@ type firstBatch struct {
 	failed     int32
 	code       int16
 	rejections int
+
+	duplicates int // the batches that the gateway has acknowledged without storing them
 }
 
 // bytes returns an upper bound of the memory of the entries.
@@ -148,7 +150,10 @@ func (all firstBatches) check(ids *mapping, at partitionRef, header batch.Batch)
 	switch moved := ids.moved(key); {
 	case moved && known && precedes(checked.sequence, last):
 		checked.diverted = true
-		if !precedes(checked.sequence+header.LastOffsetDelta(), last) { // the client has added records to the batch
+		// A broker also recognizes only the last five batches. More duplicates mean that another client has written a high
+		// sequence number with this producer ID.
+		extended := !precedes(checked.sequence+header.LastOffsetDelta(), last) // the client has added records to the batch
+		if extended || state.duplicates > maxPipelined {
 			checked.code = kerr.OutOfOrderSequenceNumber.Code
 		}
 	case retried:
@@ -179,6 +184,13 @@ func (all firstBatches) record(m *mapping, at partitionRef, b checkedBatch, code
 		state.code = code
 		state.rejections = maxPipelined
 	}
+	all[key] = state
+}
+
+// countDuplicate records that the gateway has acknowledged a batch without storing it.
+func (all firstBatches) countDuplicate(key producerPartition) {
+	state := all[key]
+	state.duplicates++
 	all[key] = state
 }
 
@@ -307,6 +319,7 @@ func (s *session) convertProduced(req *produceRequest, resp *kmsg.ProduceRespons
 				}
 				if partition.ErrorCode == 0 {
 					s.follower.metrics.duplicates.Inc()
+					s.firstBatches.countDuplicate(producerPartition{b.producer, partitionRef{at.topic, partition.Partition}})
 				}
 			case checked:
 				s.firstBatches.record(s.mapping, at, b, partition.ErrorCode)

@@ -87,7 +87,7 @@ func (s *session) close() {
 	g := s.generation
 	for _, t := range s.inFlight {
 		if mayWrite(t.key) {
-			g.noteUnknownWrite()
+			g.noteUnknownWrite(t)
 		}
 	}
 	g.mu.Lock()
@@ -153,6 +153,12 @@ func (s *session) complete(t *ticket) {
 // forward is the forwarder of the connection.
 func (s *session) forward(ctx context.Context, pending pendingRequest, head []byte, left int) error {
 	admission := &ticket{key: kmsg.Key(pending.key), received: time.Now()}
+	s.mu.Lock()
+	queued := mayWrite(admission.key) && slices.ContainsFunc(s.inFlight, (*ticket).mayLinger)
+	s.mu.Unlock()
+	if queued && !s.window.AwaitEmpty() {
+		return net.ErrClosed
+	}
 	// Most held requests wait here, before their bodies are read, and need no memory.
 	if err := s.await(ctx, func(p *policy) bool { return !p.holds(admission.key) }); err != nil {
 		return err
@@ -250,7 +256,7 @@ func (s *session) forwardStreamed(
 	}
 	err := stream.Finish()
 	if pending.noResponse {
-		s.generation.noteUnknownWrite()
+		s.generation.noteUnknownWrite(admission)
 		s.complete(admission)
 	}
 	if pending.noResponse && err == nil {
@@ -356,6 +362,18 @@ func (s *session) admitDecoded(ctx context.Context, req kmsg.Request, admission 
 		switch {
 		case admitted || decision.Response != nil:
 			return decision.Response, nil
+		case decision.Authorize != nil:
+			resp, err := ask[*kmsg.HeartbeatResponse](ctx, s.pipe, decision.Authorize)
+			if err != nil {
+				return nil, err
+			}
+			s.mu.Lock()
+			allowed := s.groups.Authorized(decision.Authorize, resp)
+			s.mu.Unlock()
+			if !allowed { // the broker rejects the request too
+				return nil, s.admit(ctx, admission)
+			}
+			continue
 		case decision.Describe != nil:
 			described, err := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, s.pipe, decision.Describe)
 			if err != nil {

@@ -61,6 +61,7 @@ func (s *switchFixture) start(state kv.Store, adapt func(*Follow)) *switchFixtur
 	s.latest.Store(&clientswitch.Report{})
 	s.fixture = startWith(s.t, s.clusters[0].ListenAddrs(), 1, func(c *Config) {
 		c.Follow.Target.Bootstrap, c.Follow.LateWriteWindow = s.clusters[1].ListenAddrs(), 0
+		c.Follow.ConfirmTimeout = time.Hour
 		if adapt != nil {
 			adapt(&c.Follow)
 		}

@@ -1414,10 +1414,11 @@
   remedy: >-
     Let its producer commit or abort it, or wait for `transaction.timeout.ms`. A transaction that stays open longer is
     hanging, which can happen after a broker failure. End it with `kafka-transactions.sh abort` (KIP-664).
-  in:
-    hold:
-      remedy: >-
-        Let its producer commit or abort it, or restart the producer.
+  cases:
+    abortable: >-
+      Let its producer commit or abort it. End a hanging transaction with `kafka-transactions.sh abort` (KIP-664). If you
+      accept this code, the switch aborts each transaction that does not end within a second, and fences its producer.
+      The mirror needs the ACL Write on the transactional ID for that.
 - code: source_reachable
   severity: warning
   summary: the source is reachable
@@ -1581,7 +1582,8 @@
   remedy: >-
     Make sure that all producers use a gateway, or stop them. A write counts for up to one minute.
   details: >-
-    The check uses record timestamps, and cannot distinguish two producers without idempotence.
+    The check uses record timestamps, and cannot distinguish two producers without idempotence. A broker that needs
+    seconds to store a write can also cause this finding while the clients are paused; retry the switch in that case.
 - code: topic_not_moved
   severity: info
   summary: clients of gateways use topics that are not mirrored with the same name and partitions
@@ -1885,6 +1887,11 @@
   summary: consumer groups have members on {target}
   remedy: >-
     Stop those members. The members from before the previous switch expire after their session timeout.
+- code: too_many_producers
+  severity: warning
+  summary: topics have too many producer IDs, so a batch that is retried after the switch can be stored twice
+  remedy: >-
+    Find the application that creates many producers with `kafka-transactions.sh describe-producers`.
 - code: producer_without_acks
   severity: warning
   summary: producers with acks=0 lose the records that they send while the gateways pause their clients

@@ -127,6 +127,7 @@ const (
 	GatewayUnverified       Code = "gateway_unverified"
 	GatewayIDShared         Code = "gateway_id_shared"
 	GatewayMissing          Code = "gateway_missing"
+	TooManyProducers        Code = "too_many_producers"
 )
 
 // Halted partitions.

@@ -130,6 +130,9 @@ func (w *world) startClients() {
 			}
 		})
 	}
+	if w.has("hostile-client") {
+		w.startHostileClient()
+	}
 	start(fastClient, c.produce)
 	start(slowClient, c.produce)
 	start(memberClient, c.consume, append(w.memberOptions(), kgo.ConsumeTopics(names...))...)

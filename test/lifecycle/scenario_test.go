@@ -93,7 +93,7 @@ func parseScenario(text string) (scenario, error) {
 
 func optionNames() []string {
 	names := []string{"processor", "second-deployment", "journey", "rebuilds-copy", "avoids-rebuilds"}
-	for _, o := range slices.Concat(options, gatewayOptions, applicationOptions, settingOptions,
+	for _, o := range slices.Concat(options, gatewayOptions, hostileClientOptions, applicationOptions, settingOptions,
 		wireOptions, namingOptions, compactionOptions) {
 		names = append(names, o.name)
 	}
@@ -233,6 +233,7 @@ func (g *generator) generateWithGateways() scenario {
 		g.maybe(60, "settle")
 		g.clientSwitch(faults)
 	}
+	g.choose(hostileClientOptions)
 	return g.scenario
 }
 

@@ -71,14 +71,12 @@ func obstacle(observed *observe.Observation, p route.Partition) (finding.Rule, s
 	return finding.Rule{}, ""
 }
 
-// CaughtUp waits until the checkpoints have reached an earlier state of the source, and the transactions with the last
-// stable offsets in open have ended.
-func CaughtUp(
-	observed *observe.Observation, earlier *logscan.Snapshot, open map[route.Partition]route.Offset,
-) (found finding.Set) {
+// CaughtUp waits until the checkpoints have reached an earlier state of the source, and the transactions that were open
+// in its first state have ended.
+func CaughtUp(observed *observe.Observation, earlier, first *logscan.Snapshot) (found finding.Set) {
 	for _, p := range observed.Partitions {
-		if first, listed := open[p]; listed && observed.Source.Of(p).LastStable == first {
-			found.AddPartition(finding.Waits.On(status.OpenTransaction), p, fmt.Sprintf("from offset %d", first))
+		if log := observed.Source.Of(p); log.LastStable < min(log.End, first.Of(p).End) {
+			found.AddPartition(finding.Waits.On(status.OpenTransaction), p, fmt.Sprintf("from offset %d", log.LastStable))
 		} else if observed.CheckpointOf(p).SourceOffset < earlier.Of(p).LastStable {
 			found.AddPartition(finding.Waits.On(status.Lagging), p, "")
 		}
@@ -101,7 +99,7 @@ func WrittenDuringHold(observed *observe.Observation, first map[route.Partition]
 	for _, p := range observed.Partitions {
 		if first[p].Found {
 			detail := fmt.Sprintf("offset %d was written while the gateways paused their clients", first[p].Offset)
-			found.AddPartition(finding.Fails.On(status.GatewayBypassed), p, detail)
+			found.AddPartition(finding.Fails.On(status.GatewayBypassed).UnlessAccepted(), p, detail)
 		}
 	}
 	return found

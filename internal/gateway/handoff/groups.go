@@ -27,6 +27,7 @@ type member struct {
 	synced       time.Time // classic protocol: when the coordinator last sent an assignment
 	emptied      string    // the plan in which the member got an empty assignment
 	released     bool
+	authorized   bool // the broker has shown that the client has the ACL Read on the group
 
 	// A KIP-848 member lists its partitions only when they change.
 	ownershipKnown, ownsPartitions bool
@@ -53,6 +54,8 @@ type Decision struct {
 	Leave kmsg.Request
 	// Describe is sent before the request is forwarded, and its response is passed to Described.
 	Describe *kmsg.ConsumerGroupDescribeRequest
+	// Authorize is sent first, and its response is passed to Authorized.
+	Authorize *kmsg.HeartbeatRequest
 }
 
 func (g Groups) member(group, id, protocol string) *member {
@@ -75,12 +78,34 @@ func (g Groups) Decide(req kmsg.Request, plan string) Decision {
 	return Decision{}
 }
 
+// authorize returns a heartbeat that only tests the ACL, because no group has its generation. The broker does not see the
+// requests that a hold handles. Without this test, any client could report the member of another application as released.
+func (m *member) authorize(group string) Decision {
+	return Decision{Authorize: &kmsg.HeartbeatRequest{Group: group, MemberID: m.id, Generation: -1}}
+}
+
+// Authorized processes the response to Decision.Authorize. If it returns true, Decide must be called again. Otherwise the
+// request is forwarded. A broker checks the ACL first, so every other error proves that the client has it.
+func (g Groups) Authorized(req *kmsg.HeartbeatRequest, resp *kmsg.HeartbeatResponse) bool {
+	if resp.ErrorCode == kerr.GroupAuthorizationFailed.Code {
+		delete(g, req.Group)
+		return false
+	}
+	if m := g[req.Group]; m != nil {
+		m.authorized = true
+	}
+	return true
+}
+
 // join handles JoinGroup. An eager member has already revoked its partitions. A cooperative member (KIP-429) still owns
 // them, and needs an empty assignment first. It keeps its generation, so that the coordinator accepts its commit.
 func (m *member) join(req *kmsg.JoinGroupRequest, plan string) Decision {
 	m.released = false
 	if plan == "" {
 		return Decision{}
+	}
+	if !m.authorized {
+		return m.authorize(req.Group)
 	}
 	var subscribed subscription
 	if req.ProtocolType == "consumer" && len(req.Protocols) > 0 {
@@ -123,6 +148,9 @@ func (m *member) sync(req *kmsg.SyncGroupRequest, plan string) Decision {
 }
 
 func (m *member) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, plan string) Decision {
+	if plan != "" && req.MemberEpoch == 0 && !m.authorized {
+		return m.authorize(req.Group)
+	}
 	if req.Topics != nil {
 		m.ownershipKnown = true
 		m.ownsPartitions = slices.ContainsFunc(req.Topics, func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool {
@@ -183,6 +211,7 @@ func (g Groups) Observe(req kmsg.Request, resp kmsg.Response, plan string, now t
 	alive := func(group, id, protocol string, accepted bool) *member {
 		m := g.member(group, id, protocol)
 		m.heartbeat = now
+		m.authorized = accepted
 		if !accepted {
 			delete(g, group)
 		}

@@ -24,6 +24,9 @@ func TopicACL(operation, topic string) ACL { return ACL{operation, "topic " + to
 // GroupACL is an operation on a consumer group.
 func GroupACL(operation, group string) ACL { return ACL{operation, "group " + group} }
 
+// TransactionACL is an operation on a transactional ID.
+func TransactionACL(operation, id string) ACL { return ACL{operation, "transactional ID " + id} }
+
 // ACLOnCluster is an operation on the cluster resource.
 func ACLOnCluster(operation string) ACL { return ACL{operation, "the cluster resource"} }
 

@@ -205,15 +205,15 @@ func (c *Client) coordinatorOf(ctx context.Context, operation, group string) (in
 }
 
 // CreateCoordinators makes the cluster create the topics of its group coordinators and its transaction coordinators,
-// and returns an error until they are available. It skips an empty name, and a name that the principal may not
-// describe.
+// and returns an error until they are available. It skips an empty name. It ignores other errors, because a client
+// chooses the names: a broker may reject one, or the principal may not describe it.
 func (c *Client) CreateCoordinators(ctx context.Context, group, transactionalID string) error {
 	for keyType, key := range []string{group, transactionalID} {
 		if key == "" {
 			continue
 		}
 		_, err := c.findCoordinator(ctx, int8(keyType), key)
-		if err != nil && errclass.Of(err) != errclass.Authorization {
+		if kerr.IsRetriable(err) {
 			return fmt.Errorf("%s: find the coordinator of %s: %w", c.wire.Label(), key, err)
 		}
 	}

@@ -195,6 +195,7 @@ func (c *Client) DescribeProducers(
 					LastTimestamp:    a.LastTimestamp,
 					CoordinatorEpoch: a.CoordinatorEpoch,
 					InTransaction:    a.CurrentTxnStartOffset >= 0,
+					TransactionStart: route.Offset(max(0, a.CurrentTxnStartOffset)),
 				})
 			}
 			out[route.Partition{Topic: described.Topic, Partition: p.Partition}] = Producers{

@@ -151,4 +151,6 @@ type ActiveProducer struct {
 	LastSequence     int32
 	LastTimestamp    int64 // Unix milliseconds
 	InTransaction    bool  // the producer has an open transaction in the partition
+
+	TransactionStart route.Offset // the first offset of that transaction
 }

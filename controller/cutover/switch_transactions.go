@@ -1,0 +1,167 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// A switch cannot skip an open transaction, because the acknowledged records of other producers follow the last stable
+// offset. If the operator accepts open_transaction, the switch therefore aborts the transactions that do not end in time.
+// No application has been told that their records are committed.
+
+const (
+	// transactionGrace is how long a transaction can continue before it is aborted.
+	transactionGrace = time.Second
+	// maxFinishing limits the size of the directive. Further transactions continue when the listed ones have ended.
+	maxFinishing = 2000
+)
+
+// openTransactions is what a leader remembers about the transactions of a switch.
+type openTransactions struct {
+	first      *logscan.Snapshot   // the source when the switch was first ready otherwise
+	listedAt   time.Time           // when the gateways were first told which transactions may finish
+	unfinished finding.Set         // the latest result of gateways.CheckTransactions
+	aborted    map[string][]string // the transactional IDs, by step
+}
+
+// awaitTransactions adds findings that may have open transactions. It offers to accept them, but they block the step
+// even then, until they have ended. For the same reason, route.readiness.ignore does not apply.
+func awaitTransactions(try *attempt, found finding.Set) {
+	for _, item := range found {
+		if item.Code == status.OpenTransaction {
+			item.Acceptable = !try.started() || !try.accepts(item.Code)
+			item.Case = status.CaseAbortable
+		}
+		try.found = append(try.found, item)
+	}
+}
+
+// finishTransactions runs the phase HoldTransactions.
+func finishTransactions(ctx context.Context, env *environment, try *attempt) error {
+	known := &try.memory.transactions
+	overdue := !known.listedAt.IsZero() && time.Since(known.listedAt) >= transactionGrace
+	if overdue && try.accepts(status.OpenTransaction) { // abortHeld aborts a transaction that begins after this
+		return abortOpen(ctx, env, try, env.registry.View())
+	}
+
+	view, err := advanceHold(ctx, env.registry, try, clientswitch.HoldTransactions, clientswitch.HoldGroups)
+	if err != nil {
+		awaitTransactions(try, known.unfinished) // a timeout must name them, even if each attempt changes the list
+		return err
+	}
+	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
+	producers, err := from.Producers(ctx, try.Names())
+	if err != nil {
+		return err
+	}
+	found, finishing := gateways.CheckTransactions(view, producers)
+	known.unfinished = found
+	awaitTransactions(try, found)
+
+	// A listed producer may begin another transaction, so only a confirmed empty list proves that none is open.
+	if len(finishing)+len(view.Hold.Finishing) == 0 {
+		return nil
+	}
+	finishing = finishing[:min(len(finishing), maxFinishing)]
+	if !slices.Equal(finishing, view.Hold.Finishing) {
+		if err = hold(ctx, env.registry, try, clientswitch.HoldTransactions, finishing); err != nil {
+			return err
+		}
+	}
+	if known.listedAt.IsZero() {
+		known.listedAt = time.Now()
+	}
+	return errUnconfirmed
+}
+
+// abortStalled aborts the transactions that were already open when the switch was first ready. The mirror can then copy
+// the records after them before any client is paused.
+func abortStalled(ctx context.Context, env *environment, try *attempt) error {
+	producers, err := env.Source.Producers(ctx, try.Names())
+	if err != nil {
+		return err
+	}
+	var ids []int64
+	for p, active := range producers {
+		for _, producer := range active {
+			if producer.InTransaction && producer.TransactionStart < try.memory.transactions.first.Of(p).End {
+				ids = append(ids, producer.ID)
+			}
+		}
+	}
+	abortTransactions(ctx, env, try, ids)
+	return nil
+}
+
+// abortHeld aborts the transactions that are open although the gateways hold all requests.
+func abortHeld(ctx context.Context, env *environment, try *attempt) error {
+	if !try.accepts(status.OpenTransaction) {
+		return nil
+	}
+	return abortOpen(ctx, env, try, try.held)
+}
+
+// abortOpen aborts the transactions that the gateways report, and those in the topics of the plan.
+func abortOpen(ctx context.Context, env *environment, try *attempt, view *gateways.View) error {
+	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
+	producers, err := from.Producers(ctx, try.Names())
+	if err != nil {
+		return err
+	}
+	inTopics, open := gateways.CheckTransactions(view, producers)
+	inTopics = slices.DeleteFunc(inTopics, func(item finding.Item) bool { return item.Scope != status.ScopePartition })
+	ids := make([]int64, len(open))
+	for i := range open {
+		ids[i] = open[i].ID
+	}
+
+	before := len(try.found)
+	abortTransactions(ctx, env, try, ids)
+	// A transaction without a mirrored record keeps no other producer's records back, and a report alone does not prove
+	// that it exists. If it cannot be aborted, it stays on the old cluster.
+	if len(inTopics) == 0 {
+		try.found = append(try.found[:before], try.found[before:].AsWarnings()...)
+	}
+	reportAborted(try)
+	return nil
+}
+
+// abortTransactions adds a blocker if it fails.
+func abortTransactions(ctx context.Context, env *environment, try *attempt, producerIDs []int64) {
+	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
+	aborted, err := from.Groups.AbortTransactions(ctx, producerIDs)
+	if err != nil {
+		try.found.Add(finding.Waits.On(status.OpenTransaction), "the abort has failed: "+err.Error())
+	}
+	if len(aborted) == 0 {
+		return
+	}
+
+	byStep := try.memory.transactions.aborted
+	byStep[try.Step.Name] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(byStep[try.Step.Name], aborted))))
+	env.Events.EmitStored(events.Event{ // the report lacks them if the step does not finish
+		Type:     events.TransactionsAborted,
+		Severity: events.Warning,
+		Reason:   "cutover " + try.Plan.ID,
+		Message: fmt.Sprintf("aborted open transactions on %s (%d in all); transactional IDs: %.1000s",
+			from.Name, len(aborted), strings.Join(aborted, ", ")),
+	})
+}
+
+// reportAborted warns of the transactions that the attempts of this step have aborted.
+func reportAborted(try *attempt) {
+	rule := finding.Waits.On(status.OpenTransaction).UnlessAccepted()
+	for _, id := range try.memory.transactions.aborted[try.Step.Name] {
+		try.found.AddSubject(rule, status.ScopeResource, fmt.Sprintf("%.255s", id), "its transaction was aborted")
+	}
+}
