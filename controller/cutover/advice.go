@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -15,7 +16,8 @@ type advice struct {
 	source, target string
 	id             route.ID // of the direction that has the topics after the plan
 	scope          cmdline.Scope
-	switched       bool // the plan has moved the clients of gateways
+	switched       bool     // the plan has moved the clients of gateways
+	omitted        []string // the gateways whose clients it may not have moved
 	hasGateways    bool
 	paused         bool // the direction that has the topics is paused
 	stranded       bool // the topics have stranded records that are not accepted
@@ -31,6 +33,7 @@ func adviceFor(env *environment, data *planData) string {
 		target:      data.Target,
 		id:          env.Route.ID(),
 		switched:    data.movesClients(),
+		omitted:     data.omittedGateways(),
 		hasGateways: len(env.registry.View().Instances) > 0,
 		paused:      both.own.paused(),
 		incomplete:  slices.ContainsFunc(data.Partitions, func(p Partition) bool { return p.Missing != p.InGaps }),
@@ -59,6 +62,10 @@ func adviceFor(env *environment, data *planData) string {
 
 // clients returns the sentence about the cluster that the clients use.
 func (a *advice) clients(verb, cluster string) string {
+	if len(a.omitted) > 0 {
+		return "The clients of these gateways may still use the old cluster: " + human.FirstNames(a.omitted) + ". Stop each one unless `" +
+			cmdline.Scope{Route: a.id.Name}.Line("gateways list") + "` shows that it forwards to " + cluster + "."
+	}
 	if a.switched {
 		return "The clients of the gateways now use " + cluster + "."
 	}

@@ -57,6 +57,8 @@ type memory struct {
 	surveyed     bool // the surveys were requested during HoldAll
 	held         heldLogs
 
+	announced bool // events.ClientsSwitched was emitted
+
 	releaseErrors []error // of the attempts that count towards releaseAttempts
 
 	replacer  *topicReplacer

@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -40,6 +41,8 @@ type planData struct {
 	AcceptedGaps bool `json:"accepted_gaps,omitempty"`
 	// RemovedGateways lists the unresponsive gateways that the request has removed. An early end does not revert that either.
 	RemovedGateways []string `json:"removed_gateways,omitempty"`
+	// LeftOutGateways lists the gateways that were too late for the hold.
+	LeftOutGateways []string `json:"left_out_gateways,omitempty"`
 	// Generation is that of the gateways before the plan moves their clients.
 	Generation int32 `json:"generation,omitempty"`
 	// Topics has an entry for each topic of the plan, by its name on the source.
@@ -52,6 +55,13 @@ type planData struct {
 }
 
 func (d planData) movesClients() bool { return len(d.Gateways) > 0 }
+
+func (d planData) patience() gateways.Patience { return d.procedure().Move.Patience(d.Accept) }
+
+// omittedGateways lists the gateways without which the clients were moved.
+func (d planData) omittedGateways() []string {
+	return slices.Concat(d.RemovedGateways, d.LeftOutGateways)
+}
 
 // procedure returns the procedure of the plan. It has no steps if this release does not know it.
 func (d planData) procedure() *procedure {
@@ -81,6 +91,8 @@ func (d planData) Steps() (steps []plan.Step) {
 	return steps
 }
 
+const maxRemovedInReason = 10
+
 // ifStopped adds the changes at the start of the plan to the text of a step.
 func (d planData) ifStopped(text string) string {
 	var changes []string
@@ -90,7 +102,11 @@ func (d planData) ifStopped(text string) string {
 	if d.movesClients() && d.Kind != Failover && slices.Contains(d.Accept, status.OpenTransaction) {
 		changes = append(changes, "any transaction that it has aborted stays aborted")
 	}
-	for _, id := range d.RemovedGateways {
+	for i, id := range d.RemovedGateways {
+		if i == maxRemovedInReason {
+			changes = append(changes, "more gateways stay removed")
+			break
+		}
 		changes = append(changes, "gateway "+id+" stays removed, so the next cutover does not wait for it")
 	}
 	if len(changes) == 0 {

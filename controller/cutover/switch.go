@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -60,7 +60,7 @@ func promoteWithSwitch() *procedure {
 			releaseStep(),
 
 			// Directs the gateways to the target. The next leader sees the new generation, and only completes the report.
-			// It does not emit the event of the switch, which can therefore be missing. The step waits at most settleTime
+			// It also emits the event of the switch, which can therefore be repeated. The step waits at most settleTime
 			// for a topic that is still at an earlier step. Such a topic gets its fence and its ACLs after the switch.
 			switchStep(),
 		},
@@ -285,6 +285,9 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 	if found.Has(status.OffsetsDiffer) { // the remedy for a cutover without gateways does not apply
 		try.found = try.found.Without(status.OffsetsDiffer)
 	}
+	if try.started() && try.procedure.Move.Forced {
+		found = gateways.InRunningFailover(found, moves)
+	}
 	try.add(found)
 	try.data.Clients = moves
 }
@@ -391,6 +394,7 @@ func hold(
 	ctx context.Context, registry *gateways.Registry, try *attempt, phase clientswitch.Phase, finishing []clientswitch.Producer,
 ) error {
 	next := clientswitch.Hold{Plan: try.Plan.ID, Phase: phase, Finishing: finishing, Forced: try.procedure.Move.Forced}
+	next.MayLeaveOut = try.data.patience().MayLeaveOut
 	deadline := try.Plan.Deadline
 	if next.Forced { // the first step of a failover may last until the plan's deadline
 		deadline = time.Now().Add(gateways.HoldTimeout)
@@ -410,9 +414,11 @@ func advanceHold(
 			return nil, err
 		}
 	}
-	view := registry.Await(ctx, confirmWait, func(v *gateways.View) bool { return len(v.Unconfirmed()) == 0 })
-	unconfirmed := view.Unconfirmed()
-	try.found.AddResources(finding.Waits.On(status.GatewayUnresponsive), unconfirmed, "it has not paused its clients")
+	view, unconfirmed, err := gateways.AwaitConfirmed(ctx, registry, confirmWait)
+	if err != nil {
+		return nil, err
+	}
+	try.found = append(try.found, unconfirmed...)
 	if len(unconfirmed) > 0 || view.Phase(try.Plan.ID) == "" {
 		return nil, errUnconfirmed
 	}
@@ -537,7 +543,8 @@ func holdAndObservePromoted(ctx context.Context, env *environment, try *attempt)
 	if err := holdAll(ctx, env.registry, try); err != nil {
 		return nil, err
 	}
-	env.registry.AwaitSurvey(ctx) // now, so that checkClients does not wait between the observation and the commit
+	// checkClients must not wait between the observation and the commit.
+	try.data.patience().AwaitSurvey(ctx, env.registry)
 	observed, err := observePromoted(ctx, env, try)
 	if err != nil {
 		return nil, err
@@ -597,24 +604,28 @@ func switchClients(ctx context.Context, env *environment, try *attempt) error {
 		if err := moveGateways(ctx, env, try); err != nil {
 			return err
 		}
-		from, to := try.procedure.Move.Sides(env.Source, env.Target)
-		env.Events.EmitStored(events.Event{
-			Type:     events.ClientsSwitched,
-			Severity: events.Info,
-			Reason:   "cutover " + try.Plan.ID,
-			Message: fmt.Sprintf("the gateways %s move their clients from %s to %s",
-				strings.Join(try.data.Gateways, ", "), from.Name, to.Name),
-		})
 	}
-	try.add(awaitResumed(ctx, env.registry, env.cfg.StopTimeout))
+
+	view := env.registry.View()
+	try.data.LeftOutGateways = view.LeftOut
+	try.add(gateways.CheckLeftOut(view))
+	try.add(gateways.CheckMissing(view, try.data.Generation))
+	if !try.memory.announced {
+		try.memory.announced = true
+		announceSwitch(env, try)
+	}
+	try.add(try.data.patience().AwaitResumed(ctx, env.registry, env.cfg.StopTimeout))
+	_ = env.Events.Flush(ctx) // before the step is stored; after an error, the next flush retries
 	return nil
 }
 
-// awaitResumed warns of the gateways that do not confirm the end of a hold in time.
-func awaitResumed(ctx context.Context, registry *gateways.Registry, timeout time.Duration) (found finding.Set) {
-	view := registry.Await(ctx, timeout, func(v *gateways.View) bool { return len(v.MayStillHold()) == 0 })
-	found.AddResources(finding.Warns.On(status.GatewayHolding), view.MayStillHold(), "")
-	return found
+func announceSwitch(env *environment, try *attempt) {
+	from, to := try.procedure.Move.Sides(env.Source, env.Target)
+	message := fmt.Sprintf("the gateways %s move their clients from %s to %s", human.FirstNames(try.data.Gateways), from.Name, to.Name)
+	if omitted := try.data.omittedGateways(); len(omitted) > 0 {
+		message += "; the cutover has not waited for " + human.FirstNames(omitted)
+	}
+	env.Events.EmitStored(events.Event{Type: events.ClientsSwitched, Severity: events.Info, Reason: "cutover " + try.Plan.ID, Message: message})
 }
 
 func moveGateways(ctx context.Context, env *environment, try *attempt) error {

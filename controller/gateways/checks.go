@@ -80,6 +80,9 @@ func CheckMissing(view *View, generation int32) (found finding.Set) {
 func CheckSwitch(clients *Clients) (finding.Set, []clientswitch.Move) {
 	found, moves := checkSwitch(clients)
 	moves, omitted := limitMoves(moves)
+	for i := range moves {
+		moves[i].Client = shownClient(moves[i].Client)
+	}
 	return append(found, omitted...), moves
 }
 
@@ -132,7 +135,7 @@ func CheckBypass(clients *Clients, writes Writes) finding.Set {
 	}
 	direct := finding.Waits.On(status.GroupBypassesGateway).UnlessAccepted()
 	for _, member := range Unreleased(connected, clients.members) {
-		found.AddGroup(direct, member.Group, "member "+member.ID)
+		found.AddGroup(direct, member.Group, "member "+shownMemberID(member.ID))
 	}
 	if clients.membersErr != nil {
 		found.Add(direct, clients.membersErr.Error())
@@ -193,7 +196,7 @@ func CheckReleased(view *View, described map[string][]groups.Member, err error, 
 	rule := finding.Waits.On(status.GroupKeepsPartitions)
 	rule.Acceptable = age > consumerReleaseTime || age > classicReleaseTime && !slow
 	for _, member := range unreleased {
-		found.AddGroup(rule, member.Group, "member "+member.ID)
+		found.AddGroup(rule, member.Group, "member "+shownMemberID(member.ID))
 	}
 	for _, id := range view.where(func(c *contact) bool { return c.MembersOmitted }) {
 		found.Add(rule, "gateway "+id+" has more members than it can report")

@@ -216,3 +216,28 @@ func clientName(c *clientswitch.Client) string {
 	}
 	return name
 }
+
+// shownMemberID omits the end of a member ID, which is random. With the whole ID, a viewer with a gateway's token could
+// report that the member has released its partitions, and the group would repeat records.
+func shownMemberID(id string) string {
+	const hidden, shortest = 12, 22 // the shortest ID is a UUID in Base64 (KIP-848)
+	if len(id) < shortest {
+		return id
+	}
+	return id[:len(id)-hidden] + "..."
+}
+
+// shownClient returns a client as the API may show it.
+func shownClient(client clientswitch.Client) clientswitch.Client {
+	shown := map[string]string{}
+	client.Members = slices.Clone(client.Members)
+	for i, member := range client.Members {
+		shown[member.ID] = shownMemberID(member.ID)
+		client.Members[i].ID = shown[member.ID]
+	}
+	client.Closed = slices.Clone(client.Closed)
+	for i, name := range client.Closed {
+		client.Closed[i] = cmp.Or(shown[name], name)
+	}
+	return client
+}

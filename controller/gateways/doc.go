@@ -5,7 +5,11 @@
 // compare-and-set of that record, so the following holds even while two controllers consider themselves the leader:
 //
 //   - A gateway gets its first directive from the write that registers it.
-//   - A hold is either committed or aborted. It is committed only if every registered instance has confirmed it.
+//   - A hold is either committed or aborted. It is committed only if every registered instance has confirmed it, or is
+//     left out with the consent of the operator (late.go).
+//
+// Reports are not trusted (docs/adr/049-gateways-are-not-trusted.md). contact.go limits them, registrar.go stores their
+// registrations, and restore.go has the only way in which one can change the directive.
 //
 // Service serves the API, and Direction decides whether a gateway may register. Registry stores the record, and hold.go
 // has its two-phase commit. Inspector reads the clusters for the checks. The functions in view.go, clients.go,

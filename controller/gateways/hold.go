@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -20,6 +20,8 @@ const (
 	HoldTimeout    = 20 * time.Second
 	HoldAllTimeout = 10 * time.Second
 )
+
+const leaveOutHint = "to continue without such gateways, add `--accept gateway_unresponsive`"
 
 // ErrCommitted means that a hold can only end with a switch.
 var ErrCommitted = errors.New("the switch of the clients is committed")
@@ -68,6 +70,13 @@ func (r *Registry) Hold(ctx context.Context, generation int32, hold clientswitch
 		if hold.Phase == clientswitch.HoldAll {
 			limits = append(limits, view.now.Add(HoldAllTimeout))
 		}
+		if view.Hold == nil {
+			view.LeftOut = nil
+			for instance, registration := range view.Instances {
+				registration.LeftOut = false
+				view.Instances[instance] = registration
+			}
+		}
 		view.Hold = &hold
 		view.Deadline = slices.MinFunc(limits, time.Time.Compare).UTC()
 		view.Revision++
@@ -94,14 +103,15 @@ func (r *Registry) Abort(ctx context.Context, generation int32, abort Abort) err
 	})
 }
 
-// Overdue returns why the hold must be aborted now, or nil.
+// Overdue returns why the hold must be aborted now, or nil. A hold that may leave gateways out is abandoned only after a
+// change of the leader, because all gateways may then have resumed.
 func (v *View) Overdue() *Abort {
 	switch {
 	case v.Hold == nil || v.Committed:
-	case len(v.Abandoned()) > 0:
+	case len(v.Abandoned()) > 0 && !v.Hold.Forced && (!v.Hold.MayLeaveOut || v.inherited == v.Hold.Plan):
 		return &Abort{
 			Plan:   v.Hold.Plan,
-			Reason: "gateway " + v.Abandoned()[0] + " has lost contact with the leader and has ended its hold",
+			Reason: "gateway " + v.Abandoned()[0] + " has lost contact with the leader and has ended its hold; " + leaveOutHint,
 		}
 	case !v.now.Before(v.Deadline):
 		return &Abort{Plan: v.Hold.Plan, Reason: "timed out while the gateways held the clients", TimedOut: true}
@@ -130,9 +140,11 @@ func (r *Registry) Commit(ctx context.Context, checked *View, next *Switch) erro
 		if v.Version != checked.Version || v.Hold == nil || v.Hold.Phase != clientswitch.HoldAll {
 			return errors.New("the hold has ended")
 		}
-		added := v.where(func(c *contact) bool { return checked.Instances[c.Instance].ID == "" })
-		if ids := union(added, v.Unconfirmed()); len(ids) > 0 {
-			return fmt.Errorf("waiting until these gateways hold all requests: %s", strings.Join(ids, ", "))
+		// An instance that has registered since may have forwarded a write after the caller read the logs.
+		late := func(c *contact) bool { return checked.Instances[c.Instance].ID == "" || v.unconfirmed(c) }
+		leaveOut(v, late)
+		if ids := v.where(late); len(ids) > 0 {
+			return fmt.Errorf("waiting until these gateways hold all requests: %s; %s", human.FirstNames(ids), leaveOutHint)
 		}
 		v.Committed = true
 		v.Next = blob

@@ -98,9 +98,15 @@ func (g *registrar) store(ctx context.Context, own *application) error {
 	if err != nil {
 		return err
 	}
-	for _, a := range batch {
-		a.done = true
-	}
+	g.registry.publish(func(v *View) {
+		for _, a := range batch {
+			a.done = true
+			if v.contacts[a.Instance] == nil && v.Instances[a.Instance].ID != "" { // a flood has displaced the contact
+				v.contacts[a.Instance] = a.contact
+			}
+		}
+		v.contacts.limitLists(v.Instances)
+	})
 	return own.err
 }
 

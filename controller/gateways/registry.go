@@ -42,10 +42,8 @@ type Record struct {
 	Deadline  time.Time          `json:"deadline,omitzero"` // of a hold that is not committed
 	Committed bool               `json:"committed,omitempty"`
 	Aborted   Abort              `json:"aborted,omitzero"` // the latest plan that may no longer hold
-	// MayLeaveOut is true if the operator has accepted that the latest hold continues without the gateways that are late.
-	// LeftOut has their IDs.
-	MayLeaveOut bool     `json:"may_leave_out,omitempty"`
-	LeftOut     []string `json:"left_out,omitempty"`
+	// LeftOut has the IDs of the gateways without which the latest hold has continued.
+	LeftOut []string `json:"left_out,omitempty"`
 
 	// Released is a random ID that is set while the opposite direction owns the gateways. That direction stores it as
 	// Adopted.
@@ -243,6 +241,9 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 	r.publish(func(v *View) {
 		if v.Version != stored.Version {
 			v.directedAt = time.Now()
+		}
+		if v.since.IsZero() && stored.Hold != nil {
+			v.inherited = stored.Hold.Plan
 		}
 		v.Record = stored
 		if v.Switch != current {

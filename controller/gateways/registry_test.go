@@ -226,6 +226,7 @@ func TestOnlyARestartReplacesASilentInstance(t *testing.T) {
 		l.confirm("restarted", "r2")
 		l.confirm("twin", "t2")
 		require.Equal(t, []string{"twin"}, l.unresponsive())
+		require.NoError(t, l.Remove(t.Context(), clientswitch.Fingerprint("t1")))
 		require.NoError(t, l.Remove(t.Context(), "twin"))
 
 		require.NoError(t, l.Register(t.Context(), &clientswitch.Report{ID: "restarted", Instance: "r2", Number: 2, Leaving: true}))

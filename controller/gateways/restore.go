@@ -93,7 +93,7 @@ func restore(ctx context.Context, r *Registry, from *contact, d *clientswitch.Di
 		if d.Generation > v.Generation && d.Switch != nil {
 			v.SwitchedAt = d.Switch.At
 			v.EpochShift = d.Switch.EpochShift
-			v.Current, err = r.save(ctx, d.Generation, withoutSequences(d.Switch))
+			v.Current, err = r.save(ctx, d.Generation, &Switch{Topics: d.WithoutSequences().Switch.Topics})
 		}
 		v.Version = d.Version
 		return err
@@ -108,14 +108,4 @@ func restore(ctx context.Context, r *Registry, from *contact, d *clientswitch.Di
 		})
 	}
 	return err
-}
-
-// withoutSequences omits the only part of a switch with which a gateway discards batches. A retry from before the switch
-// can then be stored twice.
-func withoutSequences(s *clientswitch.Switch) *Switch {
-	topics := map[string]clientswitch.MovedTopic{}
-	for name, topic := range s.Topics {
-		topics[name] = clientswitch.MovedTopic{PublicID: topic.PublicID, ID: topic.ID, Offsets: topic.Offsets}
-	}
-	return &Switch{Topics: topics}
 }

@@ -34,6 +34,7 @@ type View struct {
 
 	now, since time.Time // since is when this leader began to accept reports
 	directedAt time.Time // when this leader first had the current version
+	inherited  string    // the plan whose hold an earlier leader has begun
 	reverse    bool
 	clusters   [2]clientswitch.Cluster // the source and the target of the direction
 	contacts   contacts
@@ -209,8 +210,10 @@ func (v *View) unconfirmed(c *contact) bool {
 }
 
 // MayStillHold lists the gateways that have not confirmed the end of HoldAll.
-func (v *View) MayStillHold() []string {
-	return v.where(func(c *contact) bool { return v.Owned() && v.Hold == nil && v.registration(c.Instance).Held })
+func (v *View) MayStillHold() []string { return v.where(v.mayStillHold) }
+
+func (v *View) mayStillHold(c *contact) bool {
+	return v.Owned() && v.Hold == nil && v.registration(c.Instance).Held
 }
 
 // SharedIDs lists the IDs that several registered gateways have.
@@ -347,7 +350,10 @@ func (v *View) List(route string) []clientswitch.Gateway {
 			gateway.State = Holding
 		}
 		if s := v.survey(instance); s != nil {
-			gateway.Clients = append([]clientswitch.Client{}, s.Clients...)
+			gateway.Clients = make([]clientswitch.Client, len(s.Clients))
+			for i := range s.Clients {
+				gateway.Clients[i] = shownClient(s.Clients[i])
+			}
 			if coordination.IsReplaced(v.cluster(instance.OnTarget).ID, s.Active.ClusterID) {
 				gateway.State = Misconfigured
 				gateway.Cluster = ""

@@ -228,6 +228,9 @@ func (c *cutoverCommand) pinDestination(ctx context.Context, mirror *client.Clie
 // execute starts the cutover, follows it, and prints its report. shown is true if the plan has been printed.
 func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, shown bool) error {
 	plan, err := c.start(ctx, mirror, false)
+	if rejected, ok := errors.AsType[*client.Error](err); ok {
+		return c.withAcceptingCommand(showRefusal(c.stderr, err), mirror.Route, rejected.Blockers)
+	}
 	if err != nil {
 		return err
 	}
@@ -244,7 +247,31 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 	plan.Unchanged = plan.Unchanged && !c.acceptedGaps
 	report := cutoverReport{Plan: plan}
 	reportErr := c.report(&report) // also for a plan that has ended early
-	return errors.Join(c.outcome(&report.Plan), reportErr)
+	return errors.Join(c.withAcceptingCommand(c.outcome(&report.Plan), mirror.Route, plan.Blockers), reportErr)
+}
+
+// withAcceptingCommand adds the command that continues despite the gateways. If their token was stolen, the operator can
+// neither repair nor stop them, so the remedies of the blockers do not help.
+func (c *cutoverCommand) withAcceptingCommand(err error, routeName string, blockers []finding.Finding) error {
+	if err == nil || !c.request.Kind.HasDestination() || !hasFinding(blockers, status.GatewayUnresponsive, status.GatewayMisconfigured) {
+		return err
+	}
+	accepted := slices.Clone(c.accept)
+	for i := range blockers {
+		if !blockers[i].Acceptable {
+			return err
+		}
+		accepted = append(accepted, string(blockers[i].Code))
+	}
+	slices.Sort(accepted)
+
+	line := string(c.request.Kind)
+	if c.request.Reverse {
+		line += " --reverse"
+	}
+	line += " --to " + c.request.To + " --accept " + strings.Join(slices.Compact(accepted), ",")
+	scope := cmdline.Scope{Route: routeName, Patterns: c.request.Topics}
+	return fmt.Errorf("%w; to accept these risks, run `%s`", err, scope.Line(line))
 }
 
 // directionOf returns a client for the direction that the server has chosen for a plan. Its requests do not depend on
@@ -482,7 +509,7 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 			_, err = c.exportStranded(ctx, mirror, plan)
 		}
 		printFindings(c.stderr, "blocker", plan.Blockers)
-		return false, errors.Join(refusedBecause(plan.Blockers), err)
+		return false, errors.Join(c.withAcceptingCommand(refusedBecause(plan.Blockers), mirror.Route, plan.Blockers), err)
 	}
 
 	// The request for a plan that is running or done can still accept gaps, or end discovery.

@@ -19,8 +19,8 @@ func TestGatewaysAreListedOnceAndRemovedAfterAConfirmation(t *testing.T) {
 		case "GET /api/v1/routes":
 			_, _ = io.WriteString(w, `{"routes":[{"name":"r"},{"name":"r","direction":"reverse"}]}`)
 		case "GET /api/v1/gateways":
-			_, _ = io.WriteString(w, `{"gateways":[{"id":"lost:1","route":"r","state":"unresponsive"},
-				{"id":"up:1","route":"r","state":"forwarding","cluster":"b","problems":["a is unreachable"],
+			_, _ = io.WriteString(w, `{"gateways":[{"id":"lost:1","instance":"1a","route":"r","state":"unresponsive"},
+				{"id":"up:1","instance":"2b","route":"r","state":"forwarding","cluster":"b","problems":["a is unreachable"],
 				"clients":[{"client_id":"shop\u001b[2J","consumes":["orders"],"members":[{"group":"g"}],"commits":["g"]}]}]}`)
 		case "DELETE /api/v1/gateways/lost:1":
 			removed.Add(1)

@@ -43,6 +43,18 @@ type Directive struct {
 	Seal string `json:"seal,omitempty"`
 }
 
+// WithoutSequences returns the part of a directive that can be restored. Only the sequence numbers make a gateway discard
+// batches, so they never come from a report. Without them, a retry from before the switch can be stored twice.
+func (d Directive) WithoutSequences() *Directive {
+	if full := d.Switch; full != nil {
+		d.Switch = &Switch{At: full.At, EpochShift: full.EpochShift, Topics: map[string]MovedTopic{}}
+		for name, topic := range full.Topics {
+			d.Switch.Topics[name] = MovedTopic{PublicID: topic.PublicID, ID: topic.ID, Offsets: topic.Offsets}
+		}
+	}
+	return &d
+}
+
 // Cluster identifies a cluster of the route.
 type Cluster struct {
 	Name string `json:"name"`
@@ -70,6 +82,8 @@ type Hold struct {
 	Finishing []Producer `json:"finishing,omitempty"`
 	// Forced is set with HoldAll in a failover. The gateway closes its connections and does not wait for responses.
 	Forced bool `json:"forced,omitempty"`
+	// MayLeaveOut is true if the operator has accepted that the leader switches without a gateway that confirms too late.
+	MayLeaveOut bool `json:"may_leave_out,omitempty"`
 }
 
 // Producer is a producer ID with its producer epoch.

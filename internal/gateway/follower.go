@@ -301,7 +301,7 @@ func (f *follower) accept(ctx context.Context, directive *clientswitch.Directive
 	}
 	switch {
 	case old != nil && (directive.Compare(old.Version) < 0 || directive.Generation == old.Generation && directive.OnTarget != old.OnTarget):
-		f.identity.Restore = old
+		f.identity.Restore = old.WithoutSequences()
 		return fmt.Errorf("the leader's state %+v does not follow the gateway's state %+v; see `causeway gateways list`",
 			directive.Version, old.Version)
 	case directive.Generation > 0 && directive.Switch == nil:

@@ -283,8 +283,6 @@ func TestBlockersOfASwitch(t *testing.T) {
 		require.Equal(t, "misconfigured", listed[0].State)
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Applied.Generation = 5 })
 		m.refused(status.GatewayMisconfigured, cutover.Promote)
-		_, err = m.ReportGateway(m.ctx(), &clientswitch.Report{ID: "new", Instance: "new"})
-		require.Equal(t, "unavailable", codeOf(err), "the state is outdated")
 
 		id, _, err := w.a.Client.ProducerID(t.Context())
 		require.NoError(t, err)

@@ -233,6 +233,7 @@ func gatewayActions() []action {
 			w.cutGateway(g, a.values[1], a.link())
 		})},
 		{"lose-responses", fault, 0, [][]string{{"client", "client", "broker"}}, func(w *world, a arguments) { w.loseResponses(a.is("client")) }},
+		{"forge-reports", fault, 0, nil, func(w *world, _ arguments) { w.forgeReports() }},
 		{"kill-leader", fault, 0, [][]string{restarts}, func(w *world, a arguments) { w.kill(w.leader(), a.is("restart")) }},
 		{"freeze-leader", fault, 0, nil, func(w *world, _ arguments) { w.freeze(w.leader()) }},
 		{"kill-mirror", fault, 0, nil, func(w *world, _ arguments) {

@@ -214,7 +214,7 @@ func (g *generator) generateWithGateways() scenario {
 	g.focus = "t1"
 	faults := strings.Fields(`kill-gateway kill-gateway stop-gateway freeze-gateway add-gateway cut-gateway cut-gateway lose-responses
 		lose-responses kill-leader kill-leader freeze-leader cancel restart produce outage cut lag`)
-	others := strings.Fields("produce transact consume traffic kill offline replace grow create reload repair wait settle heal")
+	others := strings.Fields("forge-reports produce transact consume traffic kill offline replace grow create reload repair wait settle heal")
 	for _, names := range [][]string{faults, faults, others} {
 		g.enabled = append(g.enabled, actionNamed(g.pick(names)))
 	}
