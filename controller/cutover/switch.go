@@ -262,7 +262,9 @@ func checkClients(ctx context.Context, env *environment, try *attempt) error {
 
 // inspectClients adds the blockers of a switch, and sets Report.Clients.
 func inspectClients(ctx context.Context, env *environment, try *attempt) {
-	try.background.Wait() // the refresh of the inventory finds the ACLs that the cutover will grant
+	if !try.procedure.Move.Forced {
+		try.background.Wait() // the refresh of the inventory finds the ACLs that the cutover will grant
+	}
 	effects := map[string]groupsync.Effect{}
 	for _, group := range try.data.Groups {
 		effects[group.Group] = group.Effect

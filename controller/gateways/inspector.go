@@ -63,11 +63,19 @@ func (in *Inspector) Clients(ctx context.Context, observed *observe.Observation,
 	return clients
 }
 
+// forcedAccessTimeout limits how long a failover reads the users and ACLs of the target. They cause only warnings.
+const forcedAccessTimeout = 2 * time.Second
+
 // readAccess sets the users and ACLs of both clusters. A running plan uses those that it has read at its start, so that the
 // clients do not wait for them.
 func (in *Inspector) readAccess(ctx context.Context, clients *Clients) {
 	if in.Access == nil {
 		return
+	}
+	if clients.cutover.Forced {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, forcedAccessTimeout)
+		defer cancel()
 	}
 	source, target := in.Access.Latest()
 	if !clients.cutover.Started || !target.Known() && !clients.cutover.Forced {

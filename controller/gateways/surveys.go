@@ -10,17 +10,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// mergedClients implements View.Clients.
-func mergedClients(view *View) []clientswitch.Client {
-	var all []clientswitch.Client
-	for _, instance := range view.instances() {
-		all = append(all, cmp.Or(view.survey(instance), &clientswitch.Survey{}).Clients...)
-	}
-	all = clientswitch.MergeClients(all)
-	slices.SortFunc(all, func(a, b clientswitch.Client) int { return a.Identity().Compare(b.Identity()) })
-	return all
-}
-
 // sighting is a client as one gateway lists it. The gateways of a route can use different listeners.
 type sighting struct {
 	active, standby *clientswitch.Listener // nil if unknown

@@ -293,7 +293,15 @@ func (v *View) InHold() (members []clientswitch.Member, open []clientswitch.Tran
 }
 
 // Clients merges the surveys of all gateways, because the connections of one client can use several gateways.
-func (v *View) Clients() []clientswitch.Client { return mergedClients(v) }
+func (v *View) Clients() []clientswitch.Client {
+	var all []clientswitch.Client
+	for _, instance := range v.instances() {
+		all = append(all, cmp.Or(v.survey(instance), &clientswitch.Survey{}).Clients...)
+	}
+	all = clientswitch.MergeClients(all)
+	slices.SortFunc(all, func(a, b clientswitch.Client) int { return a.Identity().Compare(b.Identity()) })
+	return all
+}
 
 func union[T cmp.Ordered](a, b []T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))

@@ -76,7 +76,7 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 			}
 			slices.Sort(groups)
 			clients = append(clients, []string{
-				gateway.ID, namesCell(c.ClientID), c.Host, namesCell(c.Software), human.Count(c.Connections),
+				gateway.ID, namesCell(c.ClientID), c.Host, userCell(c), namesCell(c.Software), human.Count(c.Connections),
 				namesCell(c.Produces...), namesCell(c.Consumes...), namesCell(slices.Compact(groups)...),
 			})
 		}
@@ -84,7 +84,7 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 
 	if len(clients) > 0 {
 		out.row("")
-		out.row("GATEWAY", "CLIENT", "HOST", "SOFTWARE", "CONNECTIONS", "PRODUCES", "CONSUMES", "GROUPS")
+		out.row("GATEWAY", "CLIENT", "HOST", "USER", "SOFTWARE", "CONNECTIONS", "PRODUCES", "CONSUMES", "GROUPS")
 	}
 	for _, cells := range clients {
 		out.row(cells...)
@@ -100,15 +100,19 @@ func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 // namesCell returns the first names of a list, or a dash.
 func namesCell(names ...string) string { return cmp.Or(human.FirstNames(names), "-") }
 
+// userCell returns the SASL mechanism if the user is unknown.
+func userCell(c *clientswitch.Client) string { return cmp.Or(c.User, c.Mechanism, "-") }
+
 // moveRows prints what a cutover means for each client of the gateways.
 func moveRows(t *table, moves []clientswitch.Move) {
 	if len(moves) == 0 {
 		return
 	}
-	t.row("CLIENT", "HOST", "SOFTWARE", t.colorize("OUTCOME"), "DETAIL")
+	t.row("CLIENT", "HOST", "USER", "SOFTWARE", t.colorize("OUTCOME"), "DETAIL")
 	for i := range moves {
 		m := &moves[i]
-		t.row(namesCell(m.ClientID), m.Host, namesCell(m.Software), t.colorize(m.Outcome), cmp.Or(m.Detail, "-"))
+		t.row(namesCell(m.ClientID), m.Host, userCell(&m.Client), namesCell(m.Software), t.colorize(m.Outcome),
+			cmp.Or(m.Detail, "-"))
 	}
 	t.row("")
 }

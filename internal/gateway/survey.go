@@ -65,9 +65,9 @@ func (f *follower) expireClients(ctx context.Context, elapsed time.Duration) {
 
 // runSurveys makes a survey at each interval, and whenever the leader asks for one.
 func (f *follower) runSurveys(ctx context.Context) {
-	var expiry sync.WaitGroup
-	defer expiry.Wait()
-	expiry.Go(func() {
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() {
 		for backoff.Sleep(ctx, expiryInterval) {
 			f.expireClients(ctx, expiryInterval)
 		}
@@ -82,7 +82,7 @@ func (f *follower) runSurveys(ctx context.Context) {
 		survey := &clientswitch.Survey{ID: d.SurveyID, Generation: d.Generation}
 		var tests sync.WaitGroup
 		tests.Go(func() { survey.Standby = f.side(!d.OnTarget).test(ctx, f.gateway, survey.ID != previousID) })
-		survey.Active = f.side(d.OnTarget).test(ctx, f.gateway, survey.ID != previousID)
+		survey.Active = f.side(d.OnTarget).testBriefly(ctx, f.gateway, &background)
 		if resp := f.side(d.OnTarget).recentBrokers(connectionTestTimeout); resp != nil {
 			rewriteAddresses(resp, g.dir.translate) // clients cannot refresh the addresses if all brokers have moved
 		}
@@ -102,6 +102,10 @@ const connectionTestTimeout = 2 * time.Second
 // side is one of the two clusters of the route.
 type side struct {
 	cluster.Config
+
+	// Only testBriefly uses these fields. running is nil unless the result of a test is outstanding.
+	latest  clientswitch.Upstream
+	running chan clientswitch.Upstream
 
 	mu        sync.Mutex // guards the fields below
 	clusterID string
@@ -157,6 +161,32 @@ func (s *side) test(ctx context.Context, g *Gateway, thorough bool) (result clie
 	result.ClusterID = s.clusterID
 	result.Listener = s.listener
 	return result
+}
+
+// testBriefly is like test, but if the previous test has failed, it soon returns that result, and the new test continues in
+// the background. A failover would otherwise wait for the timeout of a source that is known to hang.
+func (s *side) testBriefly(ctx context.Context, g *Gateway, background *sync.WaitGroup) clientswitch.Upstream {
+	select {
+	case s.latest = <-s.running:
+		s.running = nil
+	default:
+	}
+	if s.running == nil {
+		result := make(chan clientswitch.Upstream, 1)
+		s.running = result
+		background.Go(func() { result <- s.test(ctx, g, false) })
+	}
+
+	var timeout <-chan time.Time
+	if s.latest.Error != "" {
+		timeout = time.After(connectionTestTimeout / 10)
+	}
+	select {
+	case s.latest = <-s.running:
+		s.running = nil
+	case <-timeout:
+	}
+	return s.latest
 }
 
 // allBrokersRespond tests the brokers of the latest Metadata response, one after the other.

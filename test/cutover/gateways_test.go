@@ -160,9 +160,9 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 			plan := m.promoteAndReverse()
 			require.Equal(t, []string{"one"}, plan.Gateways)
 			if i == 0 { // the records are older than the gateway
-				require.Equal(t, []status.Code{status.GatewayBypassed}, codes(plan.Warnings))
-			} else {
-				require.Empty(t, plan.Warnings)
+				require.Equal(t, []status.Code{status.ClientListIncomplete, status.GatewayBypassed}, codes(plan.Warnings))
+			} else { // the scripted gateway always reports that it has just started
+				require.Equal(t, []status.Code{status.ClientListIncomplete}, codes(plan.Warnings))
 			}
 			require.Equal(t, cutover.Totals{Topics: 1, Partitions: 1, Groups: 1, ExactGroups: 1}, plan.Totals)
 			s := g.forwardsTo(to.name, int32(i+1))
