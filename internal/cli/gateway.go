@@ -27,7 +27,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/gateway"
-	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/network"
@@ -116,7 +115,7 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 	}
 	if proxy.MaxConnections() < proxy.Connections.Total {
 		deps.Log.Info("the memory limit allows fewer connections than --max-connections; raise --memory for more",
-			"connections", proxy.MaxConnections(), "memory", human.Bytes(proxy.Memory))
+			"connections", proxy.MaxConnections(), "memory_mib", proxy.Memory>>20)
 	}
 	return serveGateway(ctx, proxy, listeners, deps, screen.printf)
 }

@@ -13,7 +13,7 @@
 // Guarantees:
 //   - Clients are never directed to a broker's real address.
 //   - Responses are delivered in request order.
-//   - Memory is bounded per connection, and in total for buffered responses and held requests.
+//   - No input of a client makes the gateway exceed Config.Memory (memory.go).
 //   - After it has confirmed clientswitch.HoldAll, a gateway forwards no write until the leader ends the hold.
 //   - During shutdown, in-flight requests get time to complete.
 //

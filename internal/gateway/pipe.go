@@ -18,7 +18,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/gateway/budget"
 	"github.com/causeway-mirror/causeway/internal/gateway/decodedsize"
-	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
@@ -101,7 +100,7 @@ func (p *pipe) release() {
 	case quota == network.TotalQuota:
 		p.gateway.memory.rejected.WithLabelValues(connectionsLabel).Inc()
 		p.log.Warn("too many connections for the memory limit; evicted a connection; raise --memory",
-			"limit", cfg.MaxConnections(), "memory", human.Bytes(cfg.Memory))
+			"limit", cfg.MaxConnections(), "memory_mib", cfg.Memory>>20)
 	}
 }
 
@@ -114,7 +113,7 @@ func (p *pipe) logClose(err error) {
 	case isMemory:
 		p.gateway.memory.rejected.WithLabelValues(exhausted.purpose.String()).Inc()
 		p.log.Warn("memory limit reached; closing connection; raise --memory if the client is legitimate",
-			"memory", human.Bytes(p.gateway.cfg.Memory), "error", err)
+			"memory_mib", p.gateway.cfg.Memory>>20, "error", err)
 	case isRejected:
 		p.gateway.metrics.rejected.Inc()
 		p.log.Warn("rejected request; closing connection", "error", rejected)

@@ -2,6 +2,7 @@ package budget
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -165,10 +166,30 @@ func (p *Pool) selectNextLocked() {
 			return cmp.Compare(a.account.number, b.account.number)
 		})
 	default:
-		p.next = p.waiting[len(p.waiting)-1]
+		p.next = newestOfRarestSize(p.waiting)
 	}
 	p.waiting = slices.DeleteFunc(p.waiting, func(r *reservation) bool { return r == p.next })
 	p.next.isNext <- struct{}{}
+}
+
+// newestOfRarestSize finds a client that has connected during a flood of similar requests. Sizes are similar if their
+// three highest bits are equal.
+func newestOfRarestSize(waiting []*reservation) *reservation {
+	class := func(r *reservation) int {
+		shift := max(0, bits.Len(uint(r.size))-3)
+		return r.size >> shift << shift
+	}
+	counts := map[int]int{}
+	for _, r := range waiting {
+		counts[class(r)]++
+	}
+	rarest := waiting[0]
+	for _, r := range waiting {
+		if counts[class(r)] <= counts[class(rarest)] {
+			rarest = r
+		}
+	}
+	return rarest
 }
 
 // selectStalled returns the accounts to evict for a reservation.

@@ -51,6 +51,27 @@ func TestStalledAccountsDelayOthersOnlyBriefly(t *testing.T) {
 	}
 }
 
+func TestReservationIsNotLostInAContinuingFlood(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		pool := newPool()
+		flood := func() {
+			for range 50 {
+				stall(t, pool, 3000)
+				stall(t, pool, 7000)
+			}
+		}
+		flood()
+		granted := make(chan error)
+		go func() { granted <- pool.Open(func() {}).Reserve(t.Context(), 5000) }()
+		synctest.Wait()
+		flood()
+		began := time.Now()
+		require.NoError(t, <-granted)
+		require.LessOrEqual(t, time.Since(began), 5*StallTimeout)
+	})
+}
+
 func TestOnlyLargeStalledAccountsAreEvicted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
