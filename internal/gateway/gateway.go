@@ -43,8 +43,7 @@ type Gateway struct {
 	allowed      map[int16]versionRange
 	memory       *memory
 	certificates certificateCache
-	clientLog    hclog.Logger // for the messages that clients can cause
-	follower     *follower    // nil if the gateway follows no route
+	follower     *follower // nil if the gateway follows no route
 
 	// Run sets the fields below.
 	frontPort int32
@@ -59,7 +58,7 @@ type upstream struct {
 }
 
 func (g *Gateway) newUpstream(c cluster.Config) upstream {
-	return upstream{c, newDirectory(g.cfg, g.frontPort, g.ports, g.clientLog, g.metrics)}
+	return upstream{c, newDirectory(g.cfg, g.frontPort, g.ports, g.log, g.metrics)}
 }
 
 // New returns a gateway for a valid configuration. Call Run to start it.
@@ -71,7 +70,6 @@ func New(cfg Config, deps Deps) *Gateway {
 		connections: network.NewMetrics("gateway", deps.Route, deps.Reg),
 		allowed:     allowedVersions(),
 		memory:      newMemory(cfg, deps),
-		clientLog:   limitRate(deps.Log),
 	}
 	if deps.Report != nil {
 		g.follower = newFollower(g, deps)
@@ -166,7 +164,7 @@ func (g *Gateway) serve(ctx, stop context.Context, from origin) {
 	connection := &pipe{
 		gateway: g,
 		origin:  from,
-		log:     g.clientLog.With("client", from.raw.RemoteAddr().String()),
+		log:     g.log.With("client", from.raw.RemoteAddr().String()),
 		cancel:  cancel,
 		window:  network.NewWindow[pendingRequest](g.cfg.MaxInFlight),
 	}

@@ -13,10 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -252,18 +249,4 @@ func TestShareFetchAsksForNoMoreThanCanBeBuffered(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, build(100), got)
 	}
-}
-
-func TestRepeatedWarningsAreSuppressed(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var out strings.Builder
-		log := limitRate(hclog.New(&hclog.LoggerOptions{Output: &out}))
-		for client := range 11 {
-			log.With("client", client).Warn("rejected")
-			time.Sleep(logInterval / 10)
-		}
-		require.Equal(t, 2, strings.Count(out.String(), "\n"))
-		require.Contains(t, out.String(), "suppressed=9")
-	})
 }

@@ -71,7 +71,7 @@ func (s *session) reserveFirstBatches(ctx context.Context) error {
 	if s.memory.tryGrowState(sequenceState, s.firstBatches.bytes()) {
 		return nil
 	}
-	maps.DeleteFunc(s.firstBatches, func(_ producerPartition, b firstBatch) bool { return b.code == 0 })
+	maps.DeleteFunc(s.firstBatches, func(_ producerPartition, b firstBatch) bool { return b.code == 0 && b.duplicates == 0 })
 	s.firstBatches = maps.Collect(maps.All(s.firstBatches)) // a map does not shrink
 	return s.memory.growState(ctx, sequenceState, s.firstBatches.bytes())
 }

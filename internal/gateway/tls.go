@@ -128,7 +128,7 @@ func (g *Gateway) handshake(ctx context.Context, raw net.Conn, reserved *reserva
 	}
 	cfg, err := g.certificates.load(g.cfg.TLS)
 	if err != nil {
-		g.clientLog.Error("failed to load TLS certificate files", "error", err)
+		g.log.Error("failed to load TLS certificate files", "error", err)
 		return nil, "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, g.cfg.FrameTimeout)
