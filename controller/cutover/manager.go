@@ -114,6 +114,18 @@ func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 	return start(ctx, current, &req)
 }
 
+// urgentTime is how long every plan is urgent. A plan that takes longer is waiting for records or for an operator.
+const urgentTime = time.Minute
+
+// Urgent reports whether a plan is running that the requests of viewers must not delay. A failover, and a plan that moves
+// clients, are urgent until they end. It does no I/O.
+func (m *Manager) Urgent() bool {
+	current := m.loaded()
+	return current != nil && slices.ContainsFunc(current.plans.List().Running(), func(running *storedPlan) bool {
+		return running.Data.Kind == Failover || running.Data.movesClients() || time.Since(running.Started) < urgentTime
+	})
+}
+
 // destinationRequired returns the refusal of a reverse direction, whose target is never the default destination.
 func (m *Manager) destinationRequired() error {
 	var found finding.Set

@@ -138,7 +138,9 @@ func (r *rebuilder) preview(ctx context.Context) {
 func (r *rebuilder) listUniqueRecords(ctx context.Context, expiredBefore map[string]int64) {
 	try := r.try
 	purpose := copyscan.ForDeletion
-	if try.request.DryRun {
+	if try.request.ByViewer {
+		purpose = copyscan.ForViewer
+	} else if try.request.DryRun {
 		purpose = copyscan.ForDryRun
 	}
 	discard := try.request.Discard

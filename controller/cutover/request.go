@@ -73,6 +73,8 @@ type Request struct {
 	TimeoutSeconds float64 `json:"timeout_seconds,omitempty"`
 	// DryRun returns the plan and changes no topic. It may find and store known gaps.
 	DryRun bool `json:"dry_run,omitempty"`
+	// ByViewer marks a dry run whose background work must not delay an operator. The API sets it.
+	ByViewer bool `json:"-"`
 	// ResolveOnly lets a dry run end when its destination is known, without reading the clusters. A client that has no
 	// destination can thereby get one that is safe to retry with.
 	ResolveOnly bool `json:"resolve_only,omitempty"`

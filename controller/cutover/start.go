@@ -33,6 +33,7 @@ func start(ctx context.Context, current *leader, req *Request) (Plan, error) {
 			return Plan{}, err
 		}
 		defer current.starting.Unlock()
+		current.env.scanner.StopViewerScan()
 	}
 
 	env := current.env

@@ -46,19 +46,19 @@ func TestFullPoolRejectsRequestsButNotProbes(t *testing.T) {
 		require.False(t, busy("/api/v1/status"))
 		require.False(t, busy("/api/v1/events"))
 	}
-	require.True(t, h.server.admission.waits.TryAcquire())
+	require.True(t, h.server.admission.anonymous.pools[poolWaits].slots.TryAcquire())
 	require.True(t, busy("/api/v1/wait?topic=orders"))
 	require.True(t, busy("/api/v1/events?wait=30s"))
 	require.False(t, busy("/api/v1/status"), "long polls must not block other requests")
-	require.True(t, h.server.admission.requests.TryAcquire())
+	require.True(t, h.server.admission.anonymous.pools[poolRequests].slots.TryAcquire())
 	require.True(t, busy("/api/v1/status"))
 	require.True(t, busy("/ui/"))
 	for _, path := range []string{"/healthz", "/readyz", "/startupz", "/metrics"} {
 		require.False(t, busy(path))
 	}
 	_, _, metrics := h.do(t, http.MethodGet, "/metrics")
-	require.Contains(t, metrics, `causeway_network_requests_refused_total{pool="requests",route="default"} 2`)
-	require.Contains(t, metrics, `causeway_network_idle_ratio{pool="waits",route="default"} 0`)
+	require.Contains(t, metrics, `causeway_network_requests_refused_total{pool="anonymous_requests",route="default"} 2`)
+	require.Contains(t, metrics, `causeway_network_idle_ratio{pool="anonymous_waits",route="default"} 0`)
 }
 
 // The clients connect and then send nothing, incomplete headers, or data that is not HTTP.

@@ -36,8 +36,9 @@ const (
 // audit logs the client, the request and the response status of each write request. Write requests that fail
 // authorization are logged at most once per second, so that an unauthenticated client cannot fill the disk.
 type audit struct {
-	log    hclog.Logger
-	routes Routes
+	log     hclog.Logger
+	routes  Routes
+	dryRuns pacer // the dry runs of viewers that exceed this rate are logged like rejections
 
 	mu         sync.Mutex
 	lastLogged time.Time // when a rejection was last logged; guarded by mu
@@ -63,7 +64,7 @@ func (a *audit) record(ex *exchange, body *prefixReader, admitted bool) {
 	if !isWrite(r.Method) || admitted && ex.op.audit == auditPeriodic {
 		return
 	}
-	suppressed, ok := a.shouldLog(admitted)
+	suppressed, ok := a.shouldLog(admitted && (ex.caller.Role == Operator || a.dryRuns.allows(rejectionLogInterval)))
 	if !ok {
 		return
 	}

@@ -72,6 +72,7 @@ type guard struct {
 	tokens  []Token // if empty, every caller is an operator
 	origins *http.CrossOriginProtection
 	log     hclog.Logger
+	logged  pacer
 }
 
 func newGuard(cfg Config, log hclog.Logger) *guard {
@@ -140,12 +141,11 @@ func (g *guard) lowestRole(needed access) Role {
 	return noRole
 }
 
-// allows reports whether the request may proceed, and records its caller. If it returns false, it has written the error
+// allows reports whether the identified caller may proceed. If it returns false, it has written the error
 // response.
 func (g *guard) allows(ex *exchange) bool {
 	r := ex.request
-	caller, err := g.identify(r)
-	ex.caller = caller
+	caller := ex.caller
 
 	required := g.lowestRole(ex.op.access)
 	write := isWrite(r.Method)
@@ -165,8 +165,10 @@ func (g *guard) allows(ex *exchange) bool {
 		}
 		ex.isCommand = write && ex.op.audit == auditCommand
 		return true
-	case err != nil:
-		g.log.Error("request rejected: a token file is invalid", "error", err)
+	case ex.tokenErr != nil:
+		if g.logged.allows(rejectionLogInterval) {
+			g.log.Error("request rejected: a token file is invalid", "error", ex.tokenErr)
+		}
 		writeError(ex.response, http.StatusServiceUnavailable, "unavailable",
 			"a token file of the server is invalid; see the server log for details")
 	case caller.Role == noRole:

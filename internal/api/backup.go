@@ -16,6 +16,7 @@ func backupOperations() []operation {
 			pattern: "GET /api/v1/backup",
 			scope:   scopeAdmin,
 			access:  accessRead,
+			pool:    poolInspections,
 			handler: respondsJSON(http.StatusOK, noInput, newBackups, backups.export),
 		},
 		{

@@ -17,8 +17,8 @@ type Config struct {
 	LeaderTimeout time.Duration // time allowed for the leader's response to a read; the process then serves its own view
 
 	Connections       network.Quotas
-	MaxRequests       int    // maximum concurrent requests, excluding long polls
-	MaxWaits          int    // maximum concurrent long polls and event streams
+	MaxRequests       int    // maximum concurrent requests of one pool and role, excluding long polls
+	MaxWaits          int    // maximum concurrent long polls and event streams of one role
 	CertFile, KeyFile string // PEM files, reloaded when they change; if empty, TLS is disabled
 	ReadOnly          bool   // reject all writes
 	Pprof             bool   // serve profiles to requests that have the operator role

@@ -17,13 +17,15 @@ func cutoverOperations() []operation {
 			pattern:          "POST /api/v1/cutovers",
 			scope:            scopeAdmin,
 			access:           accessOperator,
+			pool:             poolInspections,
 			directions:       toDirectionOfCutover,
 			includesUnlisted: true,
 			includesSingle:   true,
 			isDryRun:         isCutoverDryRun,
+			preemptsReaders:  true,
 			requires:         requireCutovers,
 			timeout:          cutoverTimeout,
-			handler:          respondsJSON(http.StatusOK, jsonBody[cutover.Request], cutoversOf, Cutovers.Start),
+			handler:          respondsJSON(http.StatusOK, jsonBody[cutover.Request], newCutoverPlanner, cutoverPlanner.start),
 		},
 		{
 			pattern:    "GET /api/v1/cutovers",
@@ -58,6 +60,7 @@ func cutoverOperations() []operation {
 			pattern:  "GET /api/v1/promotions",
 			scope:    scopeAdmin,
 			access:   accessRead,
+			pool:     poolInspections,
 			requires: requireCutovers,
 			timeout:  cutoverTimeout,
 			handler:  respondsJSON(http.StatusOK, promotionLister().parsePage, newCutoverLists, cutoverLists.promotions),
@@ -66,6 +69,7 @@ func cutoverOperations() []operation {
 			pattern:  "GET " + placementPath,
 			scope:    scopeAdmin,
 			access:   accessRead,
+			pool:     poolInspections,
 			requires: requireCutovers,
 			timeout:  cutoverTimeout,
 			handler:  respondsJSON(http.StatusOK, parseDiscover, cutoversOf, Cutovers.Placement),
@@ -74,6 +78,7 @@ func cutoverOperations() []operation {
 			pattern:  "GET " + placementPath + "/{topic}",
 			scope:    scopeAdmin,
 			access:   accessRead,
+			pool:     poolInspections,
 			requires: requireCutovers,
 			timeout:  cutoverTimeout,
 			handler:  respondsJSON(http.StatusOK, topicInPath, cutoversOf, Cutovers.TopicHistory),
@@ -82,9 +87,10 @@ func cutoverOperations() []operation {
 			pattern:  "GET /api/v1/readiness",
 			scope:    scopeAdmin,
 			access:   accessRead,
+			pool:     poolInspections,
 			requires: requireCutovers,
 			timeout:  cutoverTimeout,
-			handler:  respondsJSON(http.StatusOK, parseTopicPatterns, cutoversOf, Cutovers.Readiness),
+			handler:  respondsJSON(http.StatusOK, parseTopicPatterns, newCutoverPlanner, cutoverPlanner.readiness),
 		},
 	}
 }
@@ -100,6 +106,7 @@ type Cutovers interface {
 	TopicHistory(ctx context.Context, name string) (cutover.TopicHistory, error)
 	DescribePromotions(ctx context.Context) ([]cutover.Promotion, error)
 	Readiness(ctx context.Context, patterns []string) (cutover.Readiness, error)
+	Urgent() bool
 }
 
 // cutoverTimeout limits a request that reads the clusters. It is below the client's timeout.
@@ -126,6 +133,31 @@ func isCutoverDryRun(body io.Reader) bool {
 func parseTopicPatterns(p *parser) []string { return p.texts("topics") }
 
 func parseDiscover(p *parser) bool { return p.flag("discover") }
+
+// cutoverPlanner serves the requests that select topics with patterns.
+type cutoverPlanner struct {
+	cutovers Cutovers
+	reader   *readerCapacity // may be nil
+}
+
+func newCutoverPlanner(ex *exchange) cutoverPlanner {
+	return cutoverPlanner{cutovers: cutoversOf(ex), reader: ex.reader}
+}
+
+func (h cutoverPlanner) start(ctx context.Context, req cutover.Request) (cutover.Plan, error) {
+	if err := h.reader.checkPatterns(req.Topics); err != nil {
+		return cutover.Plan{}, err
+	}
+	req.ByViewer = h.reader.restricts()
+	return h.cutovers.Start(ctx, req)
+}
+
+func (h cutoverPlanner) readiness(ctx context.Context, patterns []string) (cutover.Readiness, error) {
+	if err := h.reader.checkPatterns(patterns); err != nil {
+		return cutover.Readiness{}, err
+	}
+	return h.cutovers.Readiness(ctx, patterns)
+}
 
 // cutoverLists serves the lists of plans and promotions.
 type cutoverLists struct{ cutovers Cutovers }

@@ -161,3 +161,5 @@ func TestOnlyTheFirstPageOfGapsMeasuresTheSource(t *testing.T) {
 		require.Equal(t, 1, counting.measured, query)
 	}
 }
+
+func (fakeCutovers) Urgent() bool { return false }

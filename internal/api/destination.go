@@ -30,7 +30,7 @@ func toDirectionOfCutover(pair directionPair) error {
 	var req cutover.Request
 	decodeErr := peekBody(ex.request, ex.op, func(body io.Reader) error { return decode(body, &req) })
 	unsupported := pair.first.Server != nil && pair.first.Server.deps.Cutovers == nil
-	valid := decodeErr == nil && req.Validate() == nil
+	valid := decodeErr == nil && req.Validate() == nil && ex.reader.checkPatterns(req.Topics) == nil
 	if !valid || unsupported {
 		pair.serve(pair.first) // the handler reports the error
 		return nil

@@ -129,6 +129,7 @@ func (p directionPair) subrequest(direction *HostedRoute, r *http.Request) *reco
 	response := &recordedResponse{headerRecorder: headerRecorder{header: http.Header{}}, direction: direction}
 	sub := server.newExchange(response, r)
 	sub.caller = p.ex.caller
+	sub.reader = p.ex.reader
 	sub.isCommand = isWrite(r.Method) && sub.op.audit == auditCommand
 
 	p.ex.extendDeadline(sub.blockingTime() + forwardTimeout)
@@ -322,6 +323,11 @@ func (r *recordedResponse) failure() error {
 
 func (r *recordedResponse) writeTo(w http.ResponseWriter) {
 	maps.Copy(w.Header(), r.header)
+	if r.header.Get("Content-Type") == "application/json" {
+		w.Header().Del("Content-Length") // writeJSON can replace the response
+		writeJSON(w, r.code, bytes.TrimSpace(r.body.Bytes()))
+		return
+	}
 	w.WriteHeader(r.code)
 	_, _ = r.body.WriteTo(w) // the client may have disconnected
 }

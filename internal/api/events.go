@@ -102,11 +102,12 @@ func (f eventFilter) matches(e *events.Event) bool {
 type eventReader struct {
 	events         Events
 	view           *routeView
+	reader         *readerCapacity // may be nil
 	extendDeadline func(wait time.Duration)
 }
 
 func newEventReader(ex *exchange) eventReader {
-	return eventReader{events: ex.route.deps.Events, view: ex.route.view, extendDeadline: ex.extendDeadline}
+	return eventReader{events: ex.route.deps.Events, view: ex.route.view, reader: ex.reader, extendDeadline: ex.extendDeadline}
 }
 
 // list responds with the events whose ID is greater than `since`, oldest first (newest first with sort=-id). Repeated
@@ -130,11 +131,19 @@ func (h eventReader) list(w http.ResponseWriter, r *http.Request, input eventsIn
 
 // await returns the matching events whose ID is greater than since. If there are none, it blocks for up to wait.
 func (h eventReader) await(ctx context.Context, since int64, wait time.Duration, query eventFilter) []events.Counted {
+	checked := since
 	ready := func() bool {
-		return slices.ContainsFunc(h.events.Since(since), func(e events.Event) bool { return query.matches(&e) })
+		return slices.ContainsFunc(h.events.Since(checked), func(e events.Event) bool {
+			if query.matches(&e) {
+				return true
+			}
+			checked = e.ID
+			return false
+		})
 	}
 	if wait > 0 {
 		h.events.Await(ctx, wait, query.kind, ready)
+		_ = h.reader.pace(ctx, poolWaits) // each event of a cutover wakes all streams; after an error, the wait is over too
 	}
 	// The earlier events are counted too, so that an entry is the same for every value of since.
 	return slices.DeleteFunc(events.Count(h.events.Since(0)), func(e events.Counted) bool {

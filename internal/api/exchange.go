@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -20,9 +21,42 @@ type exchange struct {
 	route       *RouteServer // nil for scopeProcess, and while no running route is selected
 	caller      Caller
 	admin       Admin // set for scopeAdmin, on the leader
+	tokenErr    error // why the caller could not be identified
+
+	admitted bool            // the request has a slot, or needs none
+	reader   *readerCapacity // nil unless the request uses the capacity of readers
+	gateway  *gatewayShare   // nil unless the request is a report
+	releases []func()
 
 	isCommand  bool     // the request makes a change in this process; forwarding resets the field
 	addedRoute route.ID // the route that the request has added
+}
+
+// atEnd makes admission.finish call release.
+func (ex *exchange) atEnd(release func()) { ex.releases = append(ex.releases, release) }
+
+// markAdmitted also protects the connection from eviction, unless reservation is nil.
+func (ex *exchange) markAdmitted(reservation *network.Reservation) {
+	ex.admitted = true
+	if conn := connectionOf(ex.request); conn != nil {
+		conn.Admit(reservation)
+	}
+}
+
+// makeCancelable returns a function that ends the context of the request.
+func (ex *exchange) makeCancelable() context.CancelCauseFunc {
+	ctx, cancel := context.WithCancelCause(ex.request.Context())
+	ex.request = ex.request.WithContext(ctx)
+	ex.atEnd(func() { cancel(nil) })
+	return cancel
+}
+
+// expensive returns the semaphores of the caller's role.
+func (ex *exchange) expensive() expensiveLimits {
+	if ex.reader != nil {
+		return ex.reader.expensive
+	}
+	return ex.server.admission.expensive
 }
 
 // runHandler runs the handler of the operation in this process, within the limits of the operation.
@@ -66,6 +100,8 @@ type countingWriter struct {
 	http.ResponseWriter
 
 	code int
+	// reserve, if set, is called with the size of a JSON response. Its error replaces that response.
+	reserve func(bytes int) error
 }
 
 // WriteHeader records the first status and writes it.

@@ -21,6 +21,10 @@ import (
 // controllers that each consider the other to be the leader.
 const forwardedHeader = "Causeway-Passed-On"
 
+// forReaderHeader marks a request that has the deployment's own token, but that a reader has caused. The leader does not
+// serve it with the capacity of operators.
+const forReaderHeader = "Causeway-For-Reader"
+
 const (
 	// forwardTimeout is the timeout for a forwarded request. For a long poll, the requested wait time is added.
 	forwardTimeout = 30 * time.Second
@@ -36,6 +40,7 @@ type forwarder struct {
 	leadership Leadership   // nil if the process has no controller
 	route      *route.Route // nil for the leader of the whole deployment
 	log        hclog.Logger
+	logged     pacer // any caller can cause the warnings
 }
 
 // admin returns false if requests are forwarded to the leader. The Admin is nil if the process has no controller.
@@ -81,7 +86,7 @@ func (f *forwarder) forwardOrReject(ex *exchange, rejectLeaderless func()) {
 }
 
 func (f *forwarder) rejectUnreachable(ex *exchange, err error) {
-	if !errors.Is(err, context.Canceled) {
+	if !errors.Is(err, context.Canceled) && !errors.Is(err, errCutoverFirst) && f.logged.allows(rejectionLogInterval) {
 		f.log.Warn("failed to forward a request to the leader", "error", err)
 	}
 	message := "failed to forward the request to the leading controller: " + err.Error()
@@ -147,7 +152,8 @@ func (f *forwarder) rewrite(proxied *httputil.ProxyRequest, leader *url.URL, op 
 	}
 
 	// Other headers can hold credentials, such as cookies or the headers of an authenticating proxy.
-	out.Header = selectHeaders(out.Header, "Accept", "Authorization", "Content-Type", "Last-Event-Id", "User-Agent")
+	out.Header = selectHeaders(out.Header, "Accept", "Authorization", "Content-Type", "Last-Event-Id", "User-Agent",
+		InstanceHeader)
 	out.Header.Set(forwardedHeader, f.peers.id)
 	proxied.SetXForwarded() // for the leader's audit log
 }
@@ -169,7 +175,9 @@ func (f *forwarder) protectToken(ctx context.Context, r *http.Request, leader *u
 		return err
 	}
 
-	f.log.Warn("token not forwarded to the leader", "error", err)
+	if f.logged.allows(rejectionLogInterval) {
+		f.log.Warn("token not forwarded to the leader", "error", err)
+	}
 	if isWrite(r.Method) {
 		return err
 	}
@@ -208,6 +216,8 @@ func (f *forwarder) statusOfLeader(ctx context.Context, forSample bool) (out Sta
 	r.Header.Set(forwardedHeader, f.peers.id)
 	if forSample {
 		r.Header.Set("Cache-Control", acceptsSample)
+	} else if ctx.Value(operatorKey{}) == nil {
+		r.Header.Set(forReaderHeader, "true")
 	}
 
 	resp, err := addressed{f.peers.withOwnToken, session}.RoundTrip(r)

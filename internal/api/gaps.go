@@ -16,6 +16,7 @@ func gapOperations() []operation {
 			pattern:  "GET /api/v1/gaps",
 			scope:    scopeAdmin,
 			access:   accessRead,
+			pool:     poolInspections,
 			requires: requireCutovers,
 			timeout:  cutoverTimeout,
 			handler:  respondsJSON(http.StatusOK, parseGapsInput, newKnownGaps, knownGaps.list),

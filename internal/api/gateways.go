@@ -34,11 +34,11 @@ func gatewayOperations() []operation {
 			access:    accessGateway,
 			selection: selectGatewayOwner,
 			audit:     auditPeriodic,
-			pool:      poolWaits,
-			maxBody:   maxLargeBodyBytes,
+			pool:      poolReports,
+			maxBody:   maxReportBytes,
 			requires:  requireCutovers,
 			timeout:   cutoverTimeout,
-			handler:   respondsJSON(http.StatusOK, jsonBody[clientswitch.Report], newGatewayRegistry, gatewayRegistry.report),
+			handler:   respondsJSON(http.StatusOK, parseReport, newGatewayRegistry, gatewayRegistry.report),
 		},
 		{
 			pattern:       "POST /api/v1/gateway-outage-reports",
@@ -61,6 +61,16 @@ type Gateways interface {
 	ReportGateway(ctx context.Context, actor string, report *clientswitch.Report) (*clientswitch.Directive, error)
 	Gateways(ctx context.Context) ([]clientswitch.Gateway, error)
 	RemoveGateway(ctx context.Context, id string) error
+}
+
+// parseReport rejects a header that names another instance. One registered instance could otherwise take all shares of
+// gatewayCapacity.
+func parseReport(p *parser) clientswitch.Report {
+	report := jsonBody[clientswitch.Report](p)
+	if named := p.request.Header.Get(InstanceHeader); !p.failed() && named != "" && named != report.Instance {
+		p.failf("the header %s differs from the instance of the report", InstanceHeader)
+	}
+	return report
 }
 
 // GatewayList is the response of GET /api/v1/gateways.

@@ -26,7 +26,7 @@ func respondsJSON[In, Receiver, Out any](
 ) handler {
 	return newHandler(parse, func(ex *exchange, r *http.Request, input In) error {
 		ctx := r.Context()
-		limit := ex.server.admission.scansOf(ex.op.pool)
+		limit := ex.expensive().scansOf(ex.op.pool)
 		out, err := scan(ctx, limit, func() (Out, error) { return method(bind(ex), ctx, input) })
 		if err != nil {
 			return err
@@ -77,7 +77,12 @@ func newHandler[In any](parse func(*parser) In, serve func(*exchange, *http.Requ
 		inputs: inputsOf(parse),
 		serve: func(ex *exchange, r *http.Request) error {
 			params := newParser(r, ex.server.cfg.MaxWait)
-			input := parse(params)
+			var input In
+			if ex.gateway == nil {
+				input = parse(params)
+			} else if err := ex.server.admission.gateways.decode(r, ex.gateway, func() { input = parse(params) }); err != nil {
+				return err
+			}
 			if err := params.err(); err != nil {
 				return err
 			}

@@ -30,10 +30,11 @@ type hostGuard struct {
 	filter HostFilter
 	cert   *certificate // nil if TLS is disabled
 	log    hclog.Logger
+	logged pacer
 }
 
 // allows reports whether the request may proceed. If it returns false, it has written the error response.
-func (g hostGuard) allows(ex *exchange) bool {
+func (g *hostGuard) allows(ex *exchange) bool {
 	host := hostOf(ex.request)
 	switch {
 	case g.filter.allows(host), ex.op.hosts == hostsOfScrape && g.filter.AllowsScrape(ex.request):
@@ -45,7 +46,10 @@ func (g hostGuard) allows(ex *exchange) bool {
 		return true
 	}
 
-	g.log.Warn("request rejected: the host is not in server.allowed_hosts", "host", host, "client", ex.request.RemoteAddr)
+	if g.logged.allows(rejectionLogInterval) {
+		g.log.Warn("request rejected: the host is not in server.allowed_hosts",
+			"host", loggable(host), "client", ex.request.RemoteAddr)
+	}
 	writeError(ex.response, http.StatusForbidden, "host_not_allowed",
 		fmt.Sprintf("host %q is not allowed; add it to server.allowed_hosts, or use an IP address", host))
 	return false

@@ -30,6 +30,7 @@ func localWorkerOperations() []operation {
 			pattern: "GET " + ConfirmTargetPath,
 			scope:   scopeWorker,
 			access:  accessRead,
+			pool:    poolInspections,
 			handler: respondsEmpty(http.StatusNoContent, topicInQuery, newWorkerEndpoint, workerEndpoint.confirmTarget),
 		},
 		{

@@ -22,7 +22,7 @@ func metricOperations() []operation {
 			scope:   scopeProcess,
 			access:  accessRead,
 			hosts:   hostsOfScrape,
-			pool:    poolUnlimited,
+			pool:    poolMonitoring,
 			handler: respondsItself(noInput, newExporter, exporter.scrape),
 		},
 	}

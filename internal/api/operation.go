@@ -43,6 +43,9 @@ type operation struct {
 	ignoresReadOnly bool
 	audit           auditRule
 
+	// preemptsReaders gives the request of an operator priority; see cutoverPriority.
+	preemptsReaders bool
+
 	pool    pool
 	maxBody int64 // in bytes; 0 means maxBodyBytes
 	// timeout ends the context of the handler. If it is 0, only Config.WriteTimeout applies. See also untilMaxWait.
@@ -88,6 +91,7 @@ func fallbackOperation(r *http.Request) *operation {
 	case r.URL.Path == "/health", r.URL.Path == "/health/":
 		op.access = accessPublic
 		op.hosts = hostsOfProbe
+		op.pool = poolProbes
 	default:
 		op.access = accessRead
 	}

@@ -49,16 +49,18 @@ func (p *peers) verify(ctx context.Context, peer *url.URL, requireTLS bool) erro
 	return p.verifier.Verify(ctx, p.transport, peer, token, requireTLS)
 }
 
-// addProof adds the response to a PeerVerifier's authentication challenge, if the request contains a challenge.
-func (p *peers) addProof(w http.ResponseWriter, r *http.Request) {
+// proofFor returns the response to a PeerVerifier's authentication challenge, or "" if the request has no valid challenge.
+func (p *peers) proofFor(r *http.Request) string {
 	challenge := r.Header.Get(challengeHeader)
 	own, advertised := parseOrigin(p.address)
 	if challenge == "" || !advertised {
-		return
+		return ""
 	}
-	if token, err := readToken(p.tokenFile); err == nil {
-		w.Header().Set(proofHeader, p.verifier.prove(challenge, token, originOf(own)))
+	token, err := readToken(p.tokenFile)
+	if err != nil {
+		return ""
 	}
+	return p.verifier.prove(challenge, token, originOf(own))
 }
 
 // ErrMisdirected means that a request has not reached the process that published the address. The usual causes are a

@@ -14,7 +14,7 @@ func probeOperations() []operation {
 			scope:   scopeProcess,
 			access:  accessPublic,
 			hosts:   hostsOfProbe,
-			pool:    poolUnlimited,
+			pool:    poolProbes,
 			handler: respondsItself(noInput, newProber, prober.healthz),
 		},
 		{
@@ -22,7 +22,7 @@ func probeOperations() []operation {
 			scope:   scopeProcess,
 			access:  accessPublic,
 			hosts:   hostsOfProbe,
-			pool:    poolUnlimited,
+			pool:    poolMonitoring,
 			handler: respondsItself(noInput, newProber, prober.readyz),
 		},
 		{
@@ -30,7 +30,7 @@ func probeOperations() []operation {
 			scope:   scopeProcess,
 			access:  accessPublic,
 			hosts:   hostsOfProbe,
-			pool:    poolUnlimited,
+			pool:    poolProbes,
 			handler: respondsItself(noInput, newProber, prober.startupz),
 		},
 	}
@@ -92,7 +92,9 @@ func newProber(ex *exchange) prober {
 }
 
 func (h prober) healthz(w http.ResponseWriter, r *http.Request, _ none) error {
-	h.peers.addProof(w, r)
+	if proof := h.peers.proofFor(r); proof != "" {
+		w.Header().Set(proofHeader, proof)
+	}
 	if h.deployment != "" {
 		w.Header().Set(DeploymentHeader, h.deployment)
 	}

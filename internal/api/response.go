@@ -107,6 +107,14 @@ func respond(w http.ResponseWriter, code int, body any) {
 }
 
 func writeJSON(w http.ResponseWriter, code int, text []byte) {
+	if counting, ok := w.(*countingWriter); ok && counting.reserve != nil {
+		reserve := counting.reserve
+		counting.reserve = nil
+		if err := reserve(len(text)); err != nil {
+			writeFailure(w, err)
+			return
+		}
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(code)

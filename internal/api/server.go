@@ -73,6 +73,7 @@ type Server struct {
 func New(cfg Config, deps Deps) (*Server, error) {
 	selector := routeSelector{routes: deps.Routes, process: deps.Identity.Worker}
 	others := newPeers(cfg, deps)
+	tokenGuard := newGuard(cfg, deps.Log)
 	server := &Server{
 		cfg:       cfg,
 		deps:      deps,
@@ -80,9 +81,9 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		peers:     others,
 		router:    newRouter(allOperations()),
 		selector:  selector,
-		guard:     newGuard(cfg, deps.Log),
-		audit:     &audit{log: deps.Log.Named("audit"), routes: deps.Routes},
-		admission: newAdmission(cfg, deps),
+		guard:     tokenGuard,
+		audit:     &audit{log: deps.Log.Named("audit"), routes: deps.Routes, dryRuns: pacer{burst: time.Minute}},
+		admission: newAdmission(cfg, deps, len(tokenGuard.tokens) > 0),
 		forwarder: &forwarder{peers: others, leadership: deps.Leadership, log: deps.Log},
 		routes: routeReader{
 			routes:        deps.Routes,
@@ -122,13 +123,18 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 		// Request contexts derive from ctx, so that long polls end when ctx is canceled. Shutdown alone would wait for
 		// them.
 		BaseContext: func(net.Listener) context.Context { return ctx },
+		ConnContext: withConnection,
+
+		MaxHeaderBytes:               maxHeaderBytes,
+		Protocols:                    new(http.Protocols),
+		DisableGeneralOptionsHandler: true, // it would bypass admission
 	}
+	// With HTTP/2, a caller without a token could make each connection hold hundreds of streams with their buffers, and
+	// could send frames that admission never sees.
+	srv.Protocols.SetHTTP1(true)
 
 	served := make(chan error, 1)
-	bounded := network.NewListener(listener, s.cfg.Connections, s.metrics.listener)
-	srv.ConnState = func(c net.Conn, state http.ConnState) {
-		bounded.SetIdle(c, state == http.StateNew || state == http.StateIdle)
-	}
+	bounded := network.NewReservingListener(listener, s.cfg.Connections, s.metrics.listener)
 	go func() { served <- s.accept(srv, bounded) }() // returns after Shutdown or Close
 	select {
 	case err := <-served:
@@ -145,6 +151,13 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	}
 	<-served
 	return err
+}
+
+func withConnection(ctx context.Context, conn net.Conn) context.Context {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	return context.WithValue(ctx, connectionKey{}, conn)
 }
 
 // accept accepts connections, with TLS if a certificate is configured.
@@ -173,10 +186,11 @@ func (s *Server) protect(addr net.Addr) http.Handler {
 	if own, ok := parseOrigin(s.peers.address); ok {
 		allowed = append(allowed, own.Hostname())
 	}
-	hosts := hostGuard{filter: NewHostFilter(addr, allowed), cert: s.cert, log: s.deps.Log}
+	hosts := &hostGuard{filter: NewHostFilter(addr, allowed), cert: s.cert, log: s.deps.Log}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ex := s.newExchange(w, r)
-		if !hosts.allows(ex) {
+		defer s.admission.finish(ex)
+		if !isPing(r) && !hosts.allows(ex) {
 			s.metrics.count(labelGuard, ex.response.status())
 			return
 		}
@@ -185,7 +199,14 @@ func (s *Server) protect(addr net.Addr) http.Handler {
 }
 
 // ServeHTTP implements http.Handler. It does not check the Host header; Run adds that check.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.handle(s.newExchange(w, r)) }
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ex := s.newExchange(w, r)
+	defer s.admission.finish(ex)
+	s.handle(ex)
+}
+
+// isPing reports whether a request is that of peerDialer.probe. Its response is empty.
+func isPing(r *http.Request) bool { return r.Method == http.MethodOptions && r.RequestURI == "*" }
 
 // newExchange finds the operation of a request.
 func (s *Server) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
@@ -201,10 +222,20 @@ func (s *Server) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 
 // handle runs the stages that decide whether a request is served.
 func (s *Server) handle(ex *exchange) {
+	ex.caller, ex.tokenErr = s.guard.identify(ex.request)
+	if isPing(ex.request) {
+		return
+	}
 	namesProcess := ex.op.scope != scopeWorker && ex.request.Header.Get(SessionHeader) != ""
 	if namesProcess && !isRecipient(ex.response, ex.request, s.peers.session) {
 		return
 	}
+	if err := s.admission.admit(ex); err != nil {
+		s.rejectBusy(ex, err)
+		s.audit.record(ex, &prefixReader{}, false)
+		return
+	}
+
 	s.selectRoute(ex)
 	if !s.reachesOperation(ex) { // 404 and 405 do not require authentication
 		s.metrics.count(labelUnrouted, ex.response.status())
@@ -219,13 +250,9 @@ func (s *Server) handle(ex *exchange) {
 		return
 	}
 
-	if slots := s.admission.slotsOf(ex.op.pool); slots != nil {
-		if !slots.TryAcquire() {
-			writeFailure(ex.response, retrySoon("busy", "too many concurrent requests; retry later"))
-			s.metrics.count(labelBusy, ex.response.status())
-			return
-		}
-		defer slots.Release()
+	if err := s.admission.schedule(ex); err != nil {
+		s.rejectBusy(ex, err)
+		return
 	}
 
 	if ex.route == nil && !s.isForProcess(ex.op) {
@@ -234,6 +261,11 @@ func (s *Server) handle(ex *exchange) {
 	}
 	s.dispatch(ex)
 	s.metrics.count(ex.op.pattern, ex.response.status())
+}
+
+func (s *Server) rejectBusy(ex *exchange, err error) {
+	writeFailure(ex.response, err)
+	s.metrics.count(labelBusy, ex.response.status())
 }
 
 func (s *Server) isForProcess(op *operation) bool {

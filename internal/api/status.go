@@ -79,11 +79,11 @@ func parseStatusInput(p *parser) statusInput {
 type statusReader struct {
 	view     *routeView
 	history  *history
-	verdicts scans
+	verdicts semaphore
 }
 
 func newStatusReader(ex *exchange) statusReader {
-	return statusReader{view: ex.route.view, history: ex.route.history, verdicts: ex.server.admission.verdicts}
+	return statusReader{view: ex.route.view, history: ex.route.history, verdicts: ex.expensive().verdicts}
 }
 
 func (h statusReader) get(ctx context.Context, input statusInput) (Status, error) {

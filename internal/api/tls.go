@@ -142,7 +142,7 @@ func (d peerDialer) dial(ctx context.Context, protocol, address string) (net.Con
 }
 
 // probe returns the function with which the monitor connects to a process. The ping is "OPTIONS *", which carries no token,
-// and to which package net/http responds without calling the handler.
+// and to which the server responds without running an operation.
 func (d peerDialer) probe(address string) network.Connect {
 	d.monitor = nil
 	return func(ctx context.Context) (network.Ping, error) {

@@ -23,7 +23,7 @@ func waitOperations() []operation {
 			access:     accessRead,
 			directions: waitInBothDirections,
 			selection:  selectIfAllRoutesKnown,
-			pool:       poolWaits,
+			pool:       poolCatchUps,
 			longPoll:   parseWaitTimeout,
 			handler:    respondsItself(parseWaitInput, newWaiter, waiter.wait),
 		},
@@ -59,7 +59,11 @@ type waitInput struct {
 
 func parseWaitInput(p *parser) waitInput {
 	// The topic is not validated. `causeway wait` also sends patterns, to make the leader look for new topics.
-	return waitInput{topic: p.text("topic"), maxLag: p.number("lag", 0), timeout: parseWaitTimeout(p)}
+	topic := p.text("topic")
+	if len(topic) > maxPatternSize { // the error for an unknown topic compares its name with all other names
+		p.failf("query parameter topic: must have at most %d bytes", maxPatternSize)
+	}
+	return waitInput{topic: topic, maxLag: p.number("lag", 0), timeout: parseWaitTimeout(p)}
 }
 
 func parseWaitTimeout(p *parser) time.Duration { return p.waitTime("timeout", defaultWaitTimeout) }

@@ -34,9 +34,10 @@ type Server struct {
 	Pprof bool `yaml:"pprof"`
 	// Additional values that are accepted in the Host header: NAME, *.DOMAIN or *.
 	AllowedHosts []string `yaml:"allowed_hosts"`
-	// Maximum number of open connections.
+	// Maximum number of open connections, apart from those that are reserved for callers with a token.
 	MaxConnections int `yaml:"max_connections" default:"1000" min:"1"`
-	// Maximum number of open connections per client IP address.
+	// Maximum number of connections on which one IP address can have reads of one kind in progress. It does not apply
+	// to operator tokens.
 	MaxConnectionsPerAddress int `yaml:"max_connections_per_address" default:"100" min:"1"`
 	// Overrides max_connections_per_address for individual IP addresses.
 	MaxConnectionsOf map[string]int `yaml:"max_connections_of"`

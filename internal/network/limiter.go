@@ -63,7 +63,7 @@ func (l limitedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if address := hostOf(raw.RemoteAddr()); l.limiter.quotas.forAddress(address) > 0 {
+		if address := hostOf(raw.RemoteAddr()); l.limiter.quotas.ForAddress(address) > 0 {
 			admitted := l.limiter.admit(raw, address)
 			l.limiter.slots <- struct{}{}
 			return admitted, nil
@@ -77,7 +77,7 @@ func (l *Limiter) admit(raw net.Conn, address string) *LimitedConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	from := cmp.Or(l.byAddress[address], &addressCount{address: address})
-	if from.open >= l.quotas.forAddress(address) {
+	if from.open >= l.quotas.ForAddress(address) {
 		l.evictLocked(selectVictim(connectionsFrom(l.open, from)), AddressQuota)
 	} else if len(l.open) >= l.quotas.Total {
 		l.evictLocked(selectVictim(l.open), TotalQuota)

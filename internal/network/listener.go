@@ -22,7 +22,8 @@ type Quotas struct {
 	Total      int            // across all addresses
 }
 
-func (q Quotas) forAddress(address string) int {
+// ForAddress returns the quota of an IP address.
+func (q Quotas) ForAddress(address string) int {
 	if n, ok := q.Overrides[address]; ok {
 		return n
 	}
@@ -103,7 +104,7 @@ func (p *connTracker) SetIdle(nc net.Conn, idle bool) {
 func (p *connTracker) admit(incoming *conn) (evicted *conn, admitted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.byAddress[incoming.address] >= p.quotas.forAddress(incoming.address) {
+	if p.byAddress[incoming.address] >= p.quotas.ForAddress(incoming.address) {
 		return nil, false
 	}
 	if p.open >= p.quotas.Total {

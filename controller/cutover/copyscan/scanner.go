@@ -36,6 +36,9 @@ const (
 const (
 	ForDryRun   = "dry run"
 	ForDeletion = "deletion"
+	// ForViewer is the dry run of a viewer. A scan outlasts its request, so viewers could otherwise queue any number of
+	// scans before that of an operator. They have one scan, which reads one partition at a time, and the newest request wins.
+	ForViewer = "viewer"
 )
 
 // Scanner compares the records of the standby with those of the active cluster. A scan reads both logs in full, which can
@@ -46,6 +49,7 @@ type Scanner struct {
 	start          func(scan func(context.Context)) context.CancelFunc // runs a scan until the end of the term at most
 	running        sync.WaitGroup
 	slots          chan struct{} // has an element for each partition that is being read
+	viewerSlot     chan struct{} // replaces slots for ForViewer
 
 	mu     sync.Mutex
 	scans  map[string]*scan         // those whose result no caller has received yet
@@ -91,6 +95,8 @@ type Result struct {
 }
 
 type scan struct {
+	slots   chan struct{}
+	stopped atomic.Bool // by StopViewerScan
 	done    chan struct{}
 	results []Result     // in the order of the inputs; complete when done is closed
 	read    atomic.Int64 // records
@@ -101,11 +107,12 @@ type scan struct {
 // NewScanner returns a Scanner whose scans end with ctx.
 func NewScanner(ctx context.Context, source, target *boundary.Cluster) *Scanner {
 	s := &Scanner{
-		source: source,
-		target: target,
-		slots:  make(chan struct{}, concurrentScans),
-		scans:  map[string]*scan{},
-		listed: map[string][]UniqueRange{},
+		source:     source,
+		target:     target,
+		slots:      make(chan struct{}, concurrentScans),
+		viewerSlot: make(chan struct{}, 1),
+		scans:      map[string]*scan{},
+		listed:     map[string][]UniqueRange{},
 	}
 	s.start = func(scan func(context.Context)) context.CancelFunc {
 		ctx, cancel := context.WithCancel(ctx)
@@ -141,10 +148,15 @@ func (s *Scanner) Poll(ctx context.Context, purpose string, inputs []Input) ([]R
 	select {
 	case <-one.done:
 	case <-ctx.Done():
-		return nil, plan.ProgressError("comparing the records of both clusters; " +
-			human.Plural(one.read.Load(), "record") + " read so far")
+		return nil, one.progress()
+	}
+	if one.stopped.Load() {
+		return nil, one.progress()
 	}
 	s.forget(key.String(), one)
+	if purpose == ForViewer { // an operator may be exporting the ranges of an earlier scan
+		return one.results, nil
+	}
 
 	byTopic := map[string][]UniqueRange{}
 	for i := range one.results {
@@ -157,6 +169,29 @@ func (s *Scanner) Poll(ctx context.Context, purpose string, inputs []Input) ([]R
 	return one.results, nil
 }
 
+func (s *scan) progress() error {
+	return plan.ProgressError("comparing the records of both clusters; " +
+		human.Plural(s.read.Load(), "record") + " read so far")
+}
+
+// StopViewerScan ends the scan of ForViewer. The next Poll starts it again.
+func (s *Scanner) StopViewerScan() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopViewerScanLocked()
+}
+
+func (s *Scanner) stopViewerScanLocked() {
+	for key, one := range s.scans {
+		if one.slots == s.viewerSlot {
+			one.stopped.Store(true)
+			one.expiry.Stop()
+			one.cancel()
+			delete(s.scans, key)
+		}
+	}
+}
+
 func (s *Scanner) join(key string, inputs []Input) *scan {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -165,7 +200,11 @@ func (s *Scanner) join(key string, inputs []Input) *scan {
 		return one
 	}
 
-	one := &scan{done: make(chan struct{}), results: make([]Result, len(inputs))}
+	one := &scan{slots: s.slots, done: make(chan struct{}), results: make([]Result, len(inputs))}
+	if strings.HasPrefix(key, ForViewer) {
+		s.stopViewerScanLocked()
+		one.slots = s.viewerSlot
+	}
 	one.expiry = time.AfterFunc(scanLifetime, func() { s.forget(key, one) })
 	one.cancel = s.start(func(ctx context.Context) {
 		defer close(one.done)
@@ -197,9 +236,9 @@ func (s *Scanner) scanAll(ctx context.Context, one *scan, inputs []Input) {
 	for i := range inputs {
 		result := &one.results[i]
 		result.Input = inputs[i]
-		s.slots <- struct{}{}
+		one.slots <- struct{}{}
 		partitions.Go(func() {
-			defer func() { <-s.slots }()
+			defer func() { <-one.slots }()
 			result.Err = s.scanPartition(ctx, result, func(records int64) { one.read.Add(records) })
 		})
 	}

@@ -188,3 +188,27 @@ func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
 	require.False(t, r.StillValid(logsOf(1, 0, 5), logsOf(3, 10, 99)), "the target topic was recreated")
 	require.False(t, r.StillValid(logsOf(1, 0, 5), &logscan.Snapshot{Err: kerr.RequestTimedOut}), "the target is unreachable")
 }
+
+func TestViewersHaveOneScanThatNoOperatorWaitsFor(t *testing.T) {
+	t.Parallel()
+	ctx, end := context.WithCancel(t.Context())
+	s := NewScanner(ctx, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	defer s.Wait()
+	defer end()
+	s.viewerSlot <- struct{}{} // the scans of viewers take long
+	defer func() { <-s.viewerSlot }()
+
+	impatient, cancel := context.WithCancel(ctx)
+	cancel()
+	var inputs []Input
+	for range 2 * concurrentScans {
+		inputs = append(inputs, Input{Standby: orders(), Active: orders()})
+		_, err := s.Poll(impatient, ForViewer, inputs)
+		require.True(t, plan.IsProgress(err))
+	}
+	require.Len(t, s.scans, 1)
+
+	results, err := s.Poll(ctx, ForDeletion, inputs[:1])
+	require.NoError(t, err)
+	require.Len(t, results[0].Unique, 1)
+}

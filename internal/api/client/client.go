@@ -61,15 +61,16 @@ type Client struct {
 	log  hclog.Logger
 	wait time.Duration // how long the server may work on a request, in addition to responseTimeout
 
-	partial *atomic.Bool
+	partial, warnedOfRole *atomic.Bool
 }
 
 // New returns a client. It does not connect.
 func New(cfg Config, log hclog.Logger) *Client {
 	return &Client{
-		cfg:     cfg,
-		log:     log,
-		partial: &atomic.Bool{},
+		cfg:          cfg,
+		log:          log,
+		partial:      &atomic.Bool{},
+		warnedOfRole: &atomic.Bool{},
 		http: &http.Client{
 			Transport: &http.Transport{
 				Proxy:               http.ProxyFromEnvironment,
@@ -136,6 +137,9 @@ func (c *Client) Get(ctx context.Context, path string, query url.Values, v any) 
 // Send sends body as JSON and decodes the response into v. Both may be nil. An error response wraps an *Error.
 func (c *Client) Send(ctx context.Context, method, path string, body, v any) (err error) {
 	req := request{method: method, path: path}
+	if report, ok := body.(*clientswitch.Report); ok {
+		req.instance = report.Instance
+	}
 	if body != nil {
 		if req.body, err = json.Marshal(body); err != nil {
 			return fmt.Errorf("failed to encode the request for %s: %w", path, err)

@@ -31,6 +31,7 @@ type request struct {
 	method, path string
 	query        url.Values
 	body         []byte // JSON; nil for none
+	instance     string // the value of api.InstanceHeader, if any
 }
 
 type response struct {
@@ -144,6 +145,9 @@ func (c *Client) exchange(ctx context.Context, req request, target *url.URL, tok
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
+	if req.instance != "" {
+		r.Header.Set(api.InstanceHeader, req.instance)
+	}
 	c.log.Debug("request", "method", req.method, "url", withoutUserinfo(target))
 	got, err := c.roundTrip(r)
 	switch {
@@ -164,6 +168,10 @@ func (c *Client) roundTrip(r *http.Request) (response, error) {
 	closeErr := resp.Body.Close() // also after a failed read
 	if err := errors.Join(readErr, closeErr); err != nil {
 		return response{}, err
+	}
+	if resp.Header.Get(api.ExcessRoleHeader) != "" && !c.warnedOfRole.Swap(true) {
+		c.log.Warn("the token in --token-file has the operator role, so it allows a failover; " +
+			"add a token with the role gateway to server.auth.tokens, and use that token")
 	}
 	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
 	return response{status: resp.StatusCode, mediaType: kind, body: body}, nil

@@ -1,0 +1,96 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/test/simulation"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// useTokens configures an operator token, which the API clients of the processes send, and the token "viewer".
+func (w *world) useTokens() {
+	w.t.Helper()
+	dir := w.t.TempDir()
+	for _, token := range []string{"operator", "viewer"} {
+		require.NoError(w.t, os.WriteFile(filepath.Join(dir, token), []byte(token), 0o600))
+	}
+	w.token = "operator"
+	w.server = fmt.Sprintf("auth: {token_file: %s/operator, tokens: [{name: ui, role: viewer, token_file: %[1]s/viewer}]}", dir)
+}
+
+// floodWithReads repeats every request that makes the leader do I/O for a reader, until the test ends.
+func (p *process) floodWithReads(token string) {
+	reader := client.New(client.Config{URL: p.base, Token: func() (string, error) { return token, nil }}, hclog.NewNullLogger())
+	ctx, cancel := context.WithCancel(p.ctx())
+	var running sync.WaitGroup
+	p.t.Cleanup(reader.Close)
+	p.t.Cleanup(running.Wait)
+	p.t.Cleanup(cancel)
+	repeat := func(send func()) {
+		for range 2 {
+			running.Go(func() {
+				for backoff.Sleep(ctx, 20*time.Millisecond) {
+					send()
+				}
+			})
+		}
+	}
+
+	for _, kind := range []cutover.Kind{cutover.Promote, cutover.Failover} {
+		repeat(func() { _, _ = reader.StartCutover(ctx, cutover.Request{Options: cutover.Options{Kind: kind}, DryRun: true}) })
+	}
+	for _, path := range []string{
+		"readiness", "gaps", "wait", "placement?discover=true", "sync/plan", "backup", "offsets/translate?group=" + group,
+	} {
+		repeat(func() { _ = reader.Get(ctx, "/api/v1/"+path, nil, nil) })
+	}
+}
+
+func TestReadersDoNotDelayACutover(t *testing.T) {
+	for _, kind := range []cutover.Kind{cutover.Promote, cutover.Failover} {
+		t.Run(string(kind), func(t *testing.T) {
+			simulation.Test(t, func(t *testing.T) {
+				usual := timeOfCutover(t, kind)
+				flooded := timeOfCutover(t, kind, os.Getenv("TOK"), "")
+				t.Log("TIMES", usual, flooded)
+				require.LessOrEqual(t, flooded, usual+usual/2)
+			})
+		})
+	}
+}
+
+// timeOfCutover moves the clients of a gateway while the holders of some tokens flood the API.
+func timeOfCutover(t *testing.T, kind cutover.Kind, tokens ...string) time.Duration {
+	on := newSimulated(t)
+	w := newWorld(t, on)
+	w.useTokens()
+	m, g := w.withGateway()
+	w.a.consume("orders", 2)
+	testkit.Sleep(t, time.Second)
+	if kind == cutover.Failover {
+		on.network.Set("a", "*", simulation.Hanging)
+	}
+	for _, token := range tokens {
+		m.floodWithReads(token)
+	}
+	testkit.Sleep(t, time.Second)
+
+	began := time.Now()
+	plan, err := m.StartCutover(m.ctx(), cutover.Request{Options: cutover.Options{Kind: kind}})
+	require.NoError(t, err)
+	m.requireDone(plan)
+	g.forwardsTo("b", 1)
+	return time.Since(began)
+}
