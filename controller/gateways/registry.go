@@ -108,7 +108,7 @@ func New(store offsets.DocumentStore, direction route.Route, deps Deps) *Registr
 			reverse:    direction.Direction == route.Reverse,
 			clusters:   [2]clientswitch.Cluster{{Name: direction.Source}, {Name: direction.Target}},
 			contacts:   contacts{},
-			surveyID:   rand.Text(),
+			surveyID:   surveyID{term: rand.Text()},
 			replaced:   make(chan struct{}),
 			redirected: make(chan struct{}),
 			key:        newSealKey(rand.Text()), // nothing can be restored until the secret has been read
@@ -171,7 +171,7 @@ func (r *Registry) SetClusterIDs(stored *offsets.Route) {
 // RequestSurvey asks every gateway for a new survey.
 func (r *Registry) RequestSurvey() {
 	r.publish(func(v *View) {
-		v.surveyID = rand.Text()
+		v.surveyID.number++
 		v.surveyedAt = time.Now()
 	})
 }
@@ -179,9 +179,14 @@ func (r *Registry) RequestSurvey() {
 // surveyTimeout is how long a gateway may take to send a requested survey.
 const surveyTimeout = ResponseTimeout + clientswitch.PollTimeout
 
-// AwaitSurvey waits until every gateway has sent the requested survey or is unresponsive.
+// AwaitSurvey waits until every gateway has sent the requested survey or is unresponsive. It ignores the requests after
+// its call, and so does the returned view. Otherwise repeated dry runs would make every survey outdated before it arrives.
 func (r *Registry) AwaitSurvey(ctx context.Context) *View {
-	return r.Await(ctx, surveyTimeout, func(v *View) bool { return len(v.Unsurveyed()) == 0 })
+	wanted := r.View().surveyID
+	return r.Await(ctx, surveyTimeout, func(v *View) bool {
+		v.surveyID = wanted // v is a copy
+		return len(v.Unsurveyed()) == 0
+	})
 }
 
 // awaitRunningGateways gives running gateways the first moments of a term to restore a lost state (see restore.go). They
@@ -271,7 +276,7 @@ func (v *View) updateRegistrations() {
 // reports of other gateways do not wake it.
 func (r *Registry) Poll(ctx context.Context, report *clientswitch.Report) *clientswitch.Directive {
 	v := r.View()
-	current := report.Applied != nil && *report.Applied == v.Version && report.SurveyID == v.surveyID && v.Owned()
+	current := report.Applied != nil && *report.Applied == v.Version && report.SurveyID == v.surveyID.String() && v.Owned()
 	rejected := report.Restore != nil && v.ahead(report) // the gateway has nothing more to send
 	if rejected || current && !report.Leaving && !report.Stopping {
 		backoff.SleepOrWake(ctx, clientswitch.PollTimeout, v.redirected)

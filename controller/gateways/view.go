@@ -40,7 +40,7 @@ type View struct {
 	contacts   contacts
 	key        sealKey
 	digest     string // of Switch
-	surveyID   string
+	surveyID   surveyID
 	surveyedAt time.Time     // when surveyID was requested
 	anySurvey  bool          // an earlier survey counts as the requested one
 	replaced   chan struct{} // closed at any change
@@ -236,7 +236,7 @@ func (v *View) Abandoned() []string {
 func (v *View) Unsurveyed() []string {
 	return v.where(func(c *contact) bool {
 		return !v.silent(c.Instance) && !v.ahead(&c.Report) &&
-			(v.survey(c) == nil || c.Survey.ID != v.surveyID && !v.anySurvey)
+			(v.survey(c) == nil || !v.surveyID.satisfiedBy(c.Survey.ID) && !v.anySurvey)
 	})
 }
 
@@ -379,7 +379,7 @@ func (v *View) directive(route string, applied *clientswitch.Version) *clientswi
 		Standby:  v.cluster(!v.OnTarget),
 		OnTarget: v.OnTarget,
 		Hold:     v.Hold,
-		SurveyID: v.surveyID,
+		SurveyID: v.surveyID.String(),
 	}
 	if applied == nil || applied.Generation != v.Generation {
 		d.Switch = v.lastSwitch()

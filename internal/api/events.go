@@ -172,7 +172,7 @@ func (h eventReader) stream(w http.ResponseWriter, r *http.Request, since int64,
 	// Only the leader receives all events. Any other controller ends the stream soon, so that the client finds the leader.
 	end := time.Now().Add(heartbeat)
 	for r.Context().Err() == nil && (h.view.forwarder.leads() || time.Now().Before(end)) {
-		h.extendDeadline(heartbeat) // with HTTP/2 the write deadline also closes an idle stream
+		h.extendDeadline(heartbeat)
 		if control.Flush() != nil {
 			return
 		}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -92,6 +93,9 @@ func fallbackOperation(r *http.Request) *operation {
 		op.access = accessPublic
 		op.hosts = hostsOfProbe
 		op.pool = poolProbes
+	case strings.HasPrefix(r.URL.Path, "/validation"): // can list the topics of the source
+		op.access = accessRead
+		op.pool = poolInspections
 	default:
 		op.access = accessRead
 	}

@@ -258,8 +258,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 	})
 }
 
-// With TLS, clients negotiate HTTP/2, where deadlines apply per stream.
-func TestLongPollsAndStreamsWorkOverHTTP2(t *testing.T) {
+func TestLongPollsAndStreamsOutlastTheTimeouts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ca := testkit.NewAuthority(t)
@@ -277,7 +276,7 @@ func TestLongPollsAndStreamsWorkOverHTTP2(t *testing.T) {
 			r.Header.Set("Accept", accept)
 			resp, err := transport.RoundTrip(r)
 			require.NoError(t, err)
-			require.Equal(t, 2, resp.ProtoMajor)
+			require.Equal(t, 1, resp.ProtoMajor, "admission relies on one request per connection")
 			require.Equal(t, http.StatusOK, resp.StatusCode)
 			return resp
 		}

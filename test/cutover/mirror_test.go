@@ -53,6 +53,8 @@ type world struct {
 	topics, extra string
 	route         string // one further line of the section route
 	worker        string // further keys of the section worker
+	server        string // further keys of the section server
+	token         string // the token of the API clients
 	file          string // if it is set, it replaces the whole configuration file
 
 	discoverInterval time.Duration // 0 means one second
@@ -95,6 +97,7 @@ type process struct {
 	platform platform
 	host     string
 	base     string // the URL of the API
+	token    string
 }
 
 // memory is worker.memory. In a simulation, that limit applies to the whole test process.
@@ -124,8 +127,8 @@ worker: {memory: %s, commit_interval: 10m, %s}
 func (w *world) start(line ...string) *process {
 	w.t.Helper()
 	address := w.freeAddress()
-	file := w.configFile(fmt.Sprintf("server: {listen: %q}", address))
-	p := &process{t: w.t, platform: w.platform, host: line[0] + "@" + address, base: "http://" + address}
+	file := w.configFile(fmt.Sprintf("server: {listen: %q, %s}", address, w.server))
+	p := &process{t: w.t, platform: w.platform, host: line[0] + "@" + address, base: "http://" + address, token: w.token}
 	p.stoppable = w.launch(p.host, append(line, "--config", file)...)
 
 	p = p.on(route.DefaultName)
@@ -152,7 +155,7 @@ func (p *process) in(direction route.Direction) *process {
 // on returns a client for another route of the process.
 func (p *process) on(name string) *process {
 	other := *p
-	other.Client = client.New(client.Config{URL: p.base, Token: func() (string, error) { return "", nil }}, hclog.NewNullLogger())
+	other.Client = client.New(client.Config{URL: p.base, Token: func() (string, error) { return p.token, nil }}, hclog.NewNullLogger())
 	other.Route = name
 	p.t.Cleanup(other.Close)
 	return &other

@@ -49,7 +49,9 @@ func (p *process) floodWithReads(token string) {
 	}
 
 	for _, kind := range []cutover.Kind{cutover.Promote, cutover.Failover} {
-		repeat(func() { _, _ = reader.StartCutover(ctx, cutover.Request{Options: cutover.Options{Kind: kind}, DryRun: true}) })
+		repeat(func() {
+			_, _ = reader.StartCutover(ctx, cutover.Request{Options: cutover.Options{Kind: kind}, DryRun: true})
+		})
 	}
 	for _, path := range []string{
 		"readiness", "gaps", "wait", "placement?discover=true", "sync/plan", "backup", "offsets/translate?group=" + group,
