@@ -9,9 +9,8 @@ import (
 
 func TestConfigNeedsTheTokenEvenIfOtherReadsDoNot(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t)
+	h := harnessWithConfig(t, func(c *Config) { c.Tokens = []Token{{"dashboard", Viewer, tokenFile(t, "s3cret")}} })
 	routeOf(h.server).deps.Config = func() any { return map[string]int{"streams": 4} }
-	h.server.guard.tokens = []Token{{"dashboard", Viewer, tokenFile(t, "s3cret")}}
 
 	code, _, _ := h.do(t, "GET", "/api/v1/status")
 	require.Equal(t, http.StatusOK, code)

@@ -5,9 +5,9 @@
 // controller forwards requests to the leader. If no leader responds, it serves the status, the partitions and the events
 // that it sees itself, and marks them as partial. The package has no health rule: it displays the verdict of package status.
 //
-// If there are tokens, every write needs the operator role, on every path. A token is never logged or served, and is sent
+// If there are tokens, every command needs the operator role, on every path. A token is never logged or served, and is sent
 // only to a peer that passes PeerVerifier. Without a token, the server checks the Host header to prevent DNS rebinding.
-// The numbers of connections, requests and long polls are limited. Health probes bypass the request limits.
+// Each role has its own limits on connections and requests, and a cutover has priority over readers.
 //
 // A process has one Server, and one RouteServer for each direction of a route. Each endpoint is declared once, as an
 // operation in the file of its resource. That file also has the interface through which the handlers access the rest

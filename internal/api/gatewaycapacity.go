@@ -107,7 +107,8 @@ func (c *gatewayCapacity) admit(ex *exchange) error {
 		share = c.unknown
 		ex.atEnd(func() {
 			c.unknownSlots.Release()
-			if secret != "" && ex.response.code == http.StatusOK {
+			acceptedByLeader := ex.response.code == http.StatusOK && ex.op.withoutLeader == nil
+			if secret != "" && acceptedByLeader {
 				c.remember(instance)
 			}
 		})
@@ -207,7 +208,7 @@ func (c *gatewayCapacity) decode(r *http.Request, share *gatewayShare, parse fun
 		return err
 	}
 	if readErr != nil {
-		return invalidf("invalid request body: %v; a report can have %d bytes", readErr, maxReportBytes)
+		return invalidf("invalid request body: %v", readErr)
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	parse()
@@ -218,7 +219,7 @@ func (c *gatewayCapacity) decode(r *http.Request, share *gatewayShare, parse fun
 // The limits of the arrays in a report. The elements of the outer arrays, such as the clients of a survey, are the
 // largest structs.
 const (
-	outerDepth         = 3 // the report, the survey and the array
+	outerDepth         = 4 // an outage report, its report, the survey and the array
 	maxOuterElements   = 50_000
 	minBytesPerOuter   = 8
 	maxInnerElements   = 800_000

@@ -46,7 +46,7 @@ func gatewayOperations() []operation {
 			access:        accessGateway,
 			selection:     selectGatewayOwner,
 			audit:         auditPeriodic,
-			pool:          poolWaits,
+			pool:          poolReports,
 			requires:      requireCutovers,
 			withoutLeader: func(*RouteServer) bool { return true },
 			handler:       respondsJSON(http.StatusOK, jsonBody[clientswitch.OutageReport], newGatewayRegistry, gatewayRegistry.reportOutage),

@@ -47,11 +47,15 @@ func TestDeclaredInputsMatchOpenAPI(t *testing.T) {
 	}
 }
 
-func TestEveryWriteNeedsTheOperatorRole(t *testing.T) {
+func TestEveryWriteExceptAReportNeedsTheOperatorRole(t *testing.T) {
 	t.Parallel()
 	for _, op := range allOperations() {
 		if method, _, _ := strings.Cut(op.pattern, " "); isWrite(method) {
-			require.Equal(t, accessOperator, op.access, op.pattern)
+			needed := accessOperator
+			if op.pool == poolReports {
+				needed = accessGateway
+			}
+			require.Equal(t, needed, op.access, op.pattern)
 			require.Equal(t, hostsAllowed, op.hosts, op.pattern)
 			require.NotEqual(t, scopeLeaderOrLocal, op.scope, "%s could run on the leader and again here", op.pattern)
 		}

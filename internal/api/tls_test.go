@@ -162,45 +162,33 @@ func TestNewFailsWithoutCertificateFile(t *testing.T) {
 	require.ErrorContains(t, err, "/nosuch")
 }
 
-func TestConnectionLimitIsPerAddress(t *testing.T) {
+func TestReadsAreLimitedPerAddress(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t)
-	cfg := DefaultConfig()
-	cfg.Connections.PerAddress = 2
-	reg := prometheus.NewRegistry()
-	h.server = newServer(t, cfg, RouteDeps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg, Identity: h.server.deps.Identity})
-	base, stop := startServer(t, h)
-	defer func() { require.NoError(t, stop()) }()
-	address := base[len("http://"):]
-	// healthy reports whether a new connection is served. It leaves the connection open.
-	healthy := func(from string) (net.Conn, bool) {
-		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
-		conn, err := dialer.DialContext(t.Context(), "tcp", address)
+	synctest.Test(t, func(t *testing.T) {
+		h := harnessWithConfig(t, func(c *Config) { c.Connections.PerAddress = 2 })
+		poll := func(from, wait string) int {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/events?wait="+wait, http.NoBody)
+			r.RemoteAddr = from + ":1234"
+			w := httptest.NewRecorder()
+			h.server.ServeHTTP(w, r)
+			return w.Code
+		}
+		inBackground(t, 2, func() { poll("10.0.0.1", "1m") })
+		require.Equal(t, http.StatusServiceUnavailable, poll("10.0.0.1", "1s"))
+		require.Equal(t, http.StatusOK, poll("10.0.0.2", "2m"))
+		require.Equal(t, http.StatusOK, poll("10.0.0.1", "1s"))
+	})
+}
+
+func TestALimitOfZeroBlocksAnAddress(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := harnessWithConfig(t, func(c *Config) { c.Connections.Overrides = map[string]int{"pipe": 0} })
+		conn, err := serveInMemory(t, h.server)(t.Context(), "tcp", "localhost:80")
 		require.NoError(t, err)
-		t.Cleanup(func() { _ = conn.Close() })
-		require.NoError(t, conn.SetDeadline(time.Now().Add(testkit.Timeout)))
-		_, _ = conn.Write([]byte("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")) // may fail if the server rejected the connection
-		response := make([]byte, 12)
-		_, err = conn.Read(response)
-		return conn, err == nil && string(response) == "HTTP/1.1 200"
-	}
-	first, ok := healthy("127.0.0.1")
-	require.True(t, ok)
-	_, ok = healthy("127.0.0.1")
-	require.True(t, ok)
-	_, ok = healthy("127.0.0.1")
-	require.False(t, ok, "the third connection exceeds the limit")
-	_, ok = healthy("127.0.0.2")
-	require.True(t, ok, "another address")
-	w := httptest.NewRecorder()
-	h.server.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", http.NoBody))
-	require.Contains(t, w.Body.String(), `causeway_network_connections{listener="api",route="default"} 3`)
-	require.Contains(t, w.Body.String(), `causeway_network_connections_refused_total{listener="api",route="default"} 1`)
-	require.NoError(t, first.Close())
-	testkit.AwaitTrue(t, func() bool {
-		_, ok = healthy("127.0.0.1")
-		return ok
-	}, "the closed connection still counts toward the limit")
+		_, err = io.WriteString(conn, "GET /healthz HTTP/1.1\r\n")
+		require.ErrorIs(t, err, io.ErrClosedPipe)
+	})
 }
 
 // pipeListener connects in memory, so that a server can run in a testing/synctest bubble.
@@ -291,8 +279,7 @@ func TestLongPollsAndStreamsOutlastTheTimeouts(t *testing.T) {
 
 		resp = get("text/event-stream")
 		defer resp.Body.Close()
-		time.Sleep(wait)
-		h.log.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "new"})
+		time.AfterFunc(wait, func() { h.log.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "new"}) })
 		lines := bufio.NewScanner(resp.Body)
 		for !strings.HasPrefix(lines.Text(), "id: ") { // heartbeats come first
 			require.True(t, lines.Scan(), "the stream has ended: %v", lines.Err())

@@ -299,9 +299,9 @@ func serveGatewayMetrics(ctx context.Context, listener net.Listener, reg *promet
 		maxScrapes     = 4
 		maxHeaderBytes = 4 << 10
 	)
-	// No connection is marked as busy, so a new one always replaces the oldest, and no caller can lock out the probes.
-	quotas := network.Quotas{PerAddress: maxConnections + 1, Total: maxConnections}
-	listener = network.NewListener(listener, quotas, network.NewMetrics("metrics", "", nil))
+	// No connection is reserved, so a new one always replaces the oldest, and no caller can lock out the probes.
+	quotas := network.Quotas{PerAddress: maxConnections, Total: maxConnections}
+	listener = network.NewReservingListener(listener, quotas, network.NewMetrics("metrics", "", nil))
 	mux := http.NewServeMux()
 	hosts := api.NewHostFilter(listener.Addr(), nil)
 	metrics := promhttp.HandlerFor(reg, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes})
@@ -324,9 +324,14 @@ func serveGatewayMetrics(ctx context.Context, listener net.Listener, reg *promet
 	server := &http.Server{
 		Handler:        mux,
 		MaxHeaderBytes: maxHeaderBytes,
-		ReadTimeout:    timeout,
-		WriteTimeout:   timeout,
-		ErrorLog:       log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		ConnState: func(conn net.Conn, state http.ConnState) {
+			if counted, ok := conn.(*network.ReservableConn); ok && state == http.StateIdle {
+				counted.EndRequest()
+			}
+		},
+		ReadTimeout:  timeout,
+		WriteTimeout: timeout,
+		ErrorLog:     log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	closing := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer closing()

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 )
 
-// Limiter enforces connection quotas for a server whose clients can keep a connection busy for as long as they like. A
-// Listener would let such a client lock out all others. A Limiter admits every new connection, and evicts another one.
+// Limiter enforces connection quotas for a server whose clients can keep a connection busy for as long as they like. Such
+// a client must not lock out all others, so a Limiter admits every new connection, and evicts another one.
 type Limiter struct {
 	quotas  Quotas
 	metrics *Metrics

@@ -1,7 +1,6 @@
 package network
 
 import (
-	"container/list"
 	"context"
 	"errors"
 	"fmt"
@@ -28,136 +27,6 @@ func (q Quotas) ForAddress(address string) int {
 		return n
 	}
 	return q.PerAddress
-}
-
-// Listener enforces connection quotas. It immediately closes a connection that exceeds them, so that one client cannot
-// lock out the others.
-type Listener struct {
-	net.Listener
-	*connTracker
-}
-
-// connTracker tracks the open connections of a listener.
-type connTracker struct {
-	quotas  Quotas
-	metrics *Metrics
-
-	mu        sync.Mutex // guards the fields below, and conn.idle and conn.released
-	open      int
-	byAddress map[string]int // open connections by address
-	idle      list.List      // of *conn; the longest idle connection is first
-}
-
-// NewListener wraps l and enforces the quotas.
-func NewListener(l net.Listener, quotas Quotas, metrics *Metrics) *Listener {
-	return &Listener{
-		Listener:    l,
-		connTracker: &connTracker{quotas: quotas, metrics: metrics, byAddress: map[string]int{}},
-	}
-}
-
-// Accept returns the next connection that the quotas allow. The connection counts as idle until SetIdle marks it busy.
-func (l *Listener) Accept() (net.Conn, error) {
-	for {
-		raw, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		c := &conn{Conn: raw, tracker: l.connTracker, address: hostOf(raw.RemoteAddr())}
-		evicted, admitted := l.admit(c)
-		if evicted != nil {
-			l.metrics.evicted.Inc()
-			_ = evicted.Conn.Close()
-		}
-		if admitted {
-			return c, nil
-		}
-		l.metrics.rejected.Inc()
-		_ = raw.Close()
-	}
-}
-
-// SetIdle marks a connection as idle or busy. nc must come from Accept, directly or wrapped in a *tls.Conn. When the
-// total quota is reached, the connection that has been idle the longest is closed.
-func (p *connTracker) SetIdle(nc net.Conn, idle bool) {
-	if wrapper, ok := nc.(interface{ NetConn() net.Conn }); ok { // a *tls.Conn
-		nc = wrapper.NetConn()
-	}
-	c, ok := nc.(*conn)
-	if !ok {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case c.released:
-	case idle && c.idle == nil:
-		c.idle = p.idle.PushBack(c)
-	case !idle && c.idle != nil:
-		p.idle.Remove(c.idle)
-		c.idle = nil
-	}
-}
-
-// admit counts a new connection if the quotas allow it. It may evict an idle connection to make room. The caller must
-// then close the evicted connection.
-func (p *connTracker) admit(incoming *conn) (evicted *conn, admitted bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.byAddress[incoming.address] >= p.quotas.ForAddress(incoming.address) {
-		return nil, false
-	}
-	if p.open >= p.quotas.Total {
-		if p.idle.Len() == 0 {
-			return nil, false
-		}
-		evicted = p.idle.Front().Value.(*conn) //nolint:errcheck,forcetypeassert // nothing else is in the list
-		p.releaseLocked(evicted)
-	}
-	p.open++
-	p.byAddress[incoming.address]++
-	incoming.idle = p.idle.PushBack(incoming)
-	p.metrics.connections.Set(float64(p.open))
-	return evicted, true
-}
-
-// release stops counting a connection toward the quotas, unless it was already released or evicted.
-func (p *connTracker) release(c *conn) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !c.released {
-		p.releaseLocked(c)
-		p.metrics.connections.Set(float64(p.open))
-	}
-}
-
-func (p *connTracker) releaseLocked(c *conn) {
-	c.released = true
-	if c.idle != nil {
-		p.idle.Remove(c.idle)
-		c.idle = nil
-	}
-	p.open--
-	p.byAddress[c.address]--
-	if p.byAddress[c.address] == 0 {
-		delete(p.byAddress, c.address)
-	}
-}
-
-// conn is an accepted connection. It counts toward the quotas until it is closed or evicted.
-type conn struct {
-	net.Conn
-
-	tracker  *connTracker
-	address  string
-	idle     *list.Element // the connection's element in the idle list; nil while the connection is busy
-	released bool          // the connection no longer counts toward the quotas
-}
-
-// Close closes the connection and releases its quota.
-func (c *conn) Close() error {
-	defer c.tracker.release(c)
-	return c.Conn.Close()
 }
 
 // hostOf returns an address without its port.
@@ -235,7 +104,7 @@ func NewMetrics(name, route string, reg prometheus.Registerer) *Metrics {
 		}),
 		rejected: auto.NewCounter(prometheus.CounterOpts{
 			Name:        "causeway_network_connections_refused_total",
-			Help:        "Connections rejected because the per-address or total quota was reached.",
+			Help:        "Connections rejected because the quota of their address is 0.",
 			ConstLabels: labels,
 		}),
 		evicted: auto.NewCounter(prometheus.CounterOpts{

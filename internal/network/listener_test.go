@@ -3,7 +3,6 @@ package network
 import (
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"testing"
@@ -18,7 +17,7 @@ import (
 
 // testListener listens on a free port and passes the accepted connections to the test.
 type testListener struct {
-	*Listener
+	*ReservingListener
 
 	t        *testing.T
 	accepted chan net.Conn
@@ -28,7 +27,7 @@ func open(t *testing.T, q Quotas) *testListener {
 	t.Helper()
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	d := &testListener{Listener: NewListener(l, q, NewMetrics("test", "@a@b@1", prometheus.NewRegistry())), t: t, accepted: make(chan net.Conn)}
+	d := &testListener{ReservingListener: NewReservingListener(l, q, NewMetrics("test", "@a@b@1", prometheus.NewRegistry())), t: t, accepted: make(chan net.Conn)}
 	var wg sync.WaitGroup
 	done := make(chan struct{})
 	wg.Go(func() {
@@ -92,106 +91,22 @@ func requireOpen(t *testing.T, client, server net.Conn) {
 	require.NoError(t, err)
 }
 
-func TestPerAddressQuota(t *testing.T) {
+func TestTheOldestUnreservedConnectionOfTheBusiestAddressIsEvicted(t *testing.T) {
 	t.Parallel()
-	d := open(t, Quotas{PerAddress: 2, Overrides: map[string]int{"127.0.0.3": 3, "127.0.0.4": 0}, Total: 100})
-	requireClosed(t, d.dial("127.0.0.4"))
-	for from, quota := range map[string]int{"127.0.0.2": 2, "127.0.0.3": 3} {
-		var first net.Conn
-		for range quota {
-			client, server := d.connect(from)
-			requireOpen(t, client, server)
-			first = server
-		}
-		requireClosed(t, d.dial(from))
-		require.NoError(t, first.Close())
-		_ = first.Close() // a second Close must not release the quota again
-		d.connect(from)
-		requireClosed(t, d.dial(from))
-	}
-	require.InDelta(t, 5, testutil.ToFloat64(d.metrics.rejected), 0)
-	require.InDelta(t, 5, testutil.ToFloat64(d.metrics.connections), 0)
-}
+	d := open(t, Quotas{PerAddress: 1, Total: 3})
+	reservation := &Reservation{Size: 1}
+	quiet, quietServer := d.connect("127.0.0.2")
+	reserved, reservedServer := d.connect("127.0.0.1")
+	displaced, displacedServer := d.connect("127.0.0.1")
+	displacedServer.(*ReservableConn).Admit(reservation)
+	reservedServer.(*ReservableConn).Admit(reservation)
+	newer, newerServer := d.connect("127.0.0.1")
 
-func TestLongestIdleConnectionIsEvicted(t *testing.T) {
-	t.Parallel()
-	d := open(t, Quotas{PerAddress: 100, Total: 3})
-	var clients, servers []net.Conn
-	enter := func() {
-		client, server := d.connect("127.0.0.1")
-		clients, servers = append(clients, client), append(servers, server)
-	}
-	for range 3 {
-		enter()
-	}
-	d.SetIdle(servers[0], false)
-	d.SetIdle(servers[1], false)
-	d.SetIdle(servers[1], true) // now idle for less time than servers[2]
-	enter()
-	requireClosed(t, clients[2])
-	enter()
-	requireClosed(t, clients[1])
-	d.SetIdle(servers[3], false)
-	d.SetIdle(servers[4], false)
-	d.SetIdle(servers[2], true) // no effect, because this connection was already evicted
-	requireClosed(t, d.dial("127.0.0.1"))
-	for _, i := range []int{0, 3, 4} {
-		requireOpen(t, clients[i], servers[i])
-	}
-	require.InDelta(t, 2, testutil.ToFloat64(d.metrics.evicted), 0)
-	require.InDelta(t, 1, testutil.ToFloat64(d.metrics.rejected), 0)
-	require.InDelta(t, 3, testutil.ToFloat64(d.metrics.connections), 0)
-	_ = servers[1].Close() // this connection was already evicted
-	require.InDelta(t, 3, testutil.ToFloat64(d.metrics.connections), 0)
-}
-
-// Several goroutines concurrently open and close in-memory connections and mark them as idle or busy. The connection
-// counts must stay consistent.
-func TestConnectionCountsStayConsistent(t *testing.T) {
-	t.Parallel()
-	const total = 20
-	l := NewListener(nil, Quotas{PerAddress: 7, Total: total}, NewMetrics("test", "@a@b@1", prometheus.NewRegistry()))
-	var wg sync.WaitGroup
-	for n := range 8 {
-		wg.Go(func() {
-			random := rand.New(rand.NewPCG(uint64(n), 0))
-			var mine []*conn
-			for range 3000 {
-				if i := random.IntN(len(mine) + 1); i == len(mine) {
-					ours, theirs := net.Pipe()
-					c := &conn{Conn: ours, tracker: l.connTracker, address: string(rune('a' + random.IntN(5)))}
-					_ = theirs.Close()
-					if _, admitted := l.admit(c); admitted {
-						mine = append(mine, c)
-					}
-				} else if c := mine[i]; random.IntN(3) == 0 {
-					_ = c.Close()
-					mine = append(mine[:i], mine[i+1:]...)
-				} else {
-					l.SetIdle(c, random.IntN(2) == 0)
-				}
-				l.mu.Lock()
-				open := l.open
-				idle := l.idle.Len()
-				of := 0
-				for _, k := range l.byAddress {
-					of += k
-				}
-				l.mu.Unlock()
-				if open > total || open < 0 || idle > open || of != open {
-					t.Errorf("%d open, %d of them idle, %d by address", open, idle, of)
-				}
-			}
-			for _, c := range mine {
-				_ = c.Close()
-			}
-		})
-	}
-	wg.Wait()
-	require.Zero(t, l.open)
-	require.Empty(t, l.byAddress)
-	require.Zero(t, l.idle.Len())
-	require.InDelta(t, 0, testutil.ToFloat64(l.metrics.connections), 0)
+	d.connect("127.0.0.1")
+	requireClosed(t, displaced)
+	requireOpen(t, quiet, quietServer)
+	requireOpen(t, reserved, reservedServer)
+	requireOpen(t, newer, newerServer)
 }
 
 func TestPool(t *testing.T) {

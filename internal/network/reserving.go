@@ -12,13 +12,15 @@ const (
 	// evictionGrace is the time that a new connection has at least for its TLS handshake and its first request. Without
 	// it, a client that reconnects in a loop would evict every other connection before that request arrives.
 	evictionGrace = 250 * time.Millisecond
+	// evictionInterval shortens that time for a small quota, with which the queue of new connections would hardly move.
+	evictionInterval = 250 * time.Microsecond
 	// maxUnadmittedBytes limits the bytes that all connections have read for requests that are not admitted yet. Parsed
 	// HTTP headers can need 15 times their size.
 	maxUnadmittedBytes = 4 << 20
 )
 
-// ReservingListener limits the connections of a server that learns only from a request who the client is. Unlike
-// Listener, it rejects no connection because of other connections, since an attacker can have the address of an operator.
+// ReservingListener limits the connections of a server that learns only from a request who the client is.
+// It rejects no connection because of other connections, since an attacker can have the address of an operator.
 // It instead closes the oldest connection that no Reservation protects.
 type ReservingListener struct {
 	net.Listener
@@ -53,8 +55,9 @@ func (l *ReservingListener) Accept() (net.Conn, error) {
 			continue
 		}
 
+		grace := min(evictionGrace, time.Duration(l.quotas.Total)*evictionInterval)
 		for surplus := l.surplus(); surplus != nil; surplus = l.surplus() {
-			if remaining := evictionGrace - time.Since(surplus.accepted); remaining > 0 {
+			if remaining := grace - time.Since(surplus.accepted); remaining > 0 {
 				<-time.After(remaining) // further connections wait in the kernel's queue, in order
 			} else {
 				surplus.evict()

@@ -15,11 +15,11 @@ import (
 )
 
 // serve runs Serve on a free port. The returned function stops Serve and returns its error.
-func serve(t *testing.T, q Quotas, drain time.Duration, handle Handle) (l *Listener, end func() error) {
+func serve(t *testing.T, q Quotas, drain time.Duration, handle Handle) (l *ReservingListener, end func() error) {
 	t.Helper()
 	raw, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	l = NewListener(raw, q, NewMetrics("test", "@a@b@1", prometheus.NewRegistry()))
+	l = NewReservingListener(raw, q, NewMetrics("test", "@a@b@1", prometheus.NewRegistry()))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- Serve(ctx, l, drain, handle) }()
@@ -93,7 +93,7 @@ func TestTemporaryAcceptErrorsAreRetried(t *testing.T) {
 	raw, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	s := &failingListener{Listener: raw, fails: net.ErrClosed}
-	l := NewListener(s, Quotas{PerAddress: 1, Total: 1}, NewMetrics("test", "@a@b@1", prometheus.NewRegistry()))
+	l := NewReservingListener(s, Quotas{PerAddress: 1, Total: 1}, NewMetrics("test", "@a@b@1", prometheus.NewRegistry()))
 	err = Serve(t.Context(), l, time.Millisecond, func(context.Context, context.Context, net.Conn) {})
 	require.ErrorIs(t, err, net.ErrClosed)
 	require.Equal(t, int32(4), s.calls.Load())

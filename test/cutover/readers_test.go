@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -65,7 +66,7 @@ func TestReadersDoNotDelayACutover(t *testing.T) {
 		t.Run(string(kind), func(t *testing.T) {
 			simulation.Test(t, func(t *testing.T) {
 				usual := timeOfCutover(t, kind)
-				flooded := timeOfCutover(t, kind, os.Getenv("TOK"), "")
+				flooded := timeOfCutover(t, kind, cmp.Or(os.Getenv("TOK"), "viewer"), "")
 				t.Log("TIMES", usual, flooded)
 				require.LessOrEqual(t, flooded, usual+usual/2)
 			})
@@ -80,14 +81,14 @@ func timeOfCutover(t *testing.T, kind cutover.Kind, tokens ...string) time.Durat
 	w.useTokens()
 	m, g := w.withGateway()
 	w.a.consume("orders", 2)
-	testkit.Sleep(t, time.Second)
+	testkit.Sleep(t.Context(), time.Second)
 	if kind == cutover.Failover {
 		on.network.Set("a", "*", simulation.Hanging)
 	}
 	for _, token := range tokens {
 		m.floodWithReads(token)
 	}
-	testkit.Sleep(t, time.Second)
+	testkit.Sleep(t.Context(), time.Second)
 
 	began := time.Now()
 	plan, err := m.StartCutover(m.ctx(), cutover.Request{Options: cutover.Options{Kind: kind}})

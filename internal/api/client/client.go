@@ -137,8 +137,11 @@ func (c *Client) Get(ctx context.Context, path string, query url.Values, v any) 
 // Send sends body as JSON and decodes the response into v. Both may be nil. An error response wraps an *Error.
 func (c *Client) Send(ctx context.Context, method, path string, body, v any) (err error) {
 	req := request{method: method, path: path}
-	if report, ok := body.(*clientswitch.Report); ok {
+	switch report := body.(type) {
+	case *clientswitch.Report:
 		req.instance = report.Instance
+	case *clientswitch.OutageReport:
+		req.instance = report.Report.Instance
 	}
 	if body != nil {
 		if req.body, err = json.Marshal(body); err != nil {
