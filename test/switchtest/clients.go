@@ -16,10 +16,14 @@ import (
 	"time"
 )
 
-// The kinds of client. Consumers use read_committed, and group members commit on revocation.
+// The kinds of client. Consumers use read_committed if their library has it, and group members commit on revocation.
 const (
 	// Idempotent writes record n to partition n modulo the number of partitions.
 	Idempotent = "idempotent"
+	// Default is like Idempotent, with the default settings of a library that is not idempotent by default.
+	Default = "default"
+	// Acknowledged is like Default, with acks=all. It is for kafka-go, whose default is acks=0.
+	Acknowledged = "acknowledged"
 	// Transactional writes record n to every partition in one transaction, which it aborts if n is a multiple of AbortEvery.
 	Transactional = "transactional"
 	Eager         = "eager"
@@ -50,6 +54,8 @@ type Client struct {
 	// User turns on SASL, with SCRAM-SHA-256. CAFile adds TLS, and varies the mechanism. Only Java, librdkafka, franz-go
 	// and sarama use CAFile.
 	CAFile, User, Password string
+// MayFail records the event "failed" in the history. Otherwise that event ends every wait with an error.
+MayFail bool
 
 	// The fields below are guarded by Applications.mu.
 	history History
@@ -58,7 +64,9 @@ type Client struct {
 }
 
 // Produces reports whether the client is a producer.
-func (c *Client) Produces() bool { return c.Kind == Idempotent || c.Kind == Transactional }
+func (c *Client) Produces() bool {
+return slices.Contains([]string{Default, Acknowledged, Idempotent, Transactional}, c.Kind)
+}
 
 func (c *Client) settings() []string {
 	mechanism := ""
@@ -206,7 +214,7 @@ func (a *Applications) handle(line string, at time.Time) {
 		c.history.Records = append(c.history.Records, Observation{record, at})
 	case event == "stopped":
 		c.running = slices.DeleteFunc(c.running, func(other string) bool { return other == id })
-	case event == "failed":
+	case event == "failed" && !c.MayFail:
 		a.failure = errors.Join(a.failure, errors.New(line))
 	default:
 		c.history.Messages = append(c.history.Messages, Message{rest, at})

@@ -1,9 +1,10 @@
 // Package switchtest runs the processes of a client switch for test/gateway and test/bench: a mirror, gateways behind a TCP
-// load balancer, and applications with unmodified Java, librdkafka, franz-go and sarama clients. It uses Causeway only
-// through the CLI. The gateways need the loopback addresses 127.0.0.2 and 127.0.0.3, which Linux has by default.
+// load balancer, and applications with unmodified clients of eight libraries. It uses Causeway only through the CLI. The
+// gateways need the loopback addresses 127.0.0.2 and 127.0.0.3, which Linux has by default.
 //
-// Each client library has one process (clients/Clients.java, clients/clients.py and goclients), which exits at the end of
-// its standard input. The process reads one command per line, with tabs between the fields:
+// Each client library is installed on first use, and has one process (see the directories clients, goclients and
+// kafkago). The process exits at the end of its standard input. It reads one command per line, with tabs between the
+// fields:
 //
 //	start NAME KEY=VALUE...   the keys are those of Client.settings
 //	stop NAME                 closes the client
@@ -18,6 +19,6 @@
 //	NAME failed TEXT                        the client cannot continue
 //	NAME stopped
 //
-// The clients keep their default timeouts and retries, except for sarama's session timeout and the transaction timeout of
-// Streams. Consumers set a minimum fetch size, so that dozens of them can share a small machine.
+// The clients keep their default timeouts and retries, except for a few timeouts that expire on a busy machine, such as
+// session timeouts of 10 s. Consumers set a minimum fetch size, so that dozens of them can share a small machine.
 package switchtest

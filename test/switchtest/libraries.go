@@ -2,7 +2,7 @@ package switchtest
 
 import (
 	"context"
-	_ "embed"
+	"embed"
 	"errors"
 	"fmt"
 	"os"
@@ -23,31 +23,81 @@ const (
 	Librdkafka = "librdkafka"
 	Franz      = "franz"
 	Sarama     = "sarama"
+	KafkaGo = "kafkago"
+	KafkaPython3 = "kafkapython3"
+	KafkaPython2 = "kafkapython2"
+	// PinnedKafkaPython is KafkaPython2 with the request versions of Kafka 0.10.1, which Kafka 4 has removed (KIP-896).
+	PinnedKafkaPython = "pinned"
+	Aiokafka = "aiokafka"
+	KafkaJS = "kafkajs"
 )
 
-// ConfluentKafka is the version of the Python package whose wheel contains librdkafka.
-const ConfluentKafka = "2.16.2"
+// The versions of the packages from PyPI and npm. The versions of the Go libraries are in go.mod and kafkago/go.mod.
+const (
+	confluentKafkaVersion = "2.16.2" // its wheel contains librdkafka
+	kafkaPython3Version = "3.0.13"
+	kafkaPython2Version = "2.0.2"
+	pinnedAPIVersion = "0.10.1"
+	aiokafkaVersion = "0.15.0"
+	kafkaJSVersion = "2.2.4"
+)
 
 var (
 	//go:embed clients/Clients.java
 	javaSource []byte
-	//go:embed clients/clients.py
-	pythonSource string
+	//go:embed clients/*.py clients/*.cjs
+	scripts embed.FS
 )
 
-// PythonLibs returns the directory with a version of confluent-kafka, installing it from PyPI if needed (see
-// kafkatest.Cached).
-func PythonLibs(version string) (string, error) {
-	tag, err := exec.Command("python3", "-c", "import sys; print(sys.implementation.cache_tag)").Output()
-	if err != nil {
-		return "", fmt.Errorf("the librdkafka clients need python3 with pip: %w", err)
+// Title returns the usual name of a library, with its version.
+func Title(ctx context.Context, library string) (string, error) {
+	module, isGo := map[string]string{
+		Franz: "github.com/twmb/franz-go", Sarama: "github.com/IBM/sarama", KafkaGo: "github.com/segmentio/kafka-go",
+	}[library]
+	if isGo {
+		version, err := runGo(ctx, library, "list", "-m", "-f", "{{.Version}}", module)
+		return filepath.Base(module) + " " + strings.TrimPrefix(version, "v"), err
 	}
-	return kafkatest.Cached("confluent-kafka-"+version+"-"+strings.TrimSpace(string(tag)), func(dir string) error {
-		pip := exec.Command("python3", "-m", "pip", "install", "-q", "--only-binary", ":all:", "--target", dir, "confluent-kafka=="+version)
-		if out, err := pip.CombinedOutput(); err != nil {
-			return fmt.Errorf("install confluent-kafka with pip: %w\n%s", err, out)
-		}
-		return nil
+	return map[string]string{
+		Java3: "Java " + kafkatest.Kafka3,
+		Java4: "Java " + kafkatest.Kafka4,
+		Librdkafka: "librdkafka " + confluentKafkaVersion,
+		KafkaPython3: "kafka-python " + kafkaPython3Version,
+		KafkaPython2: "kafka-python " + kafkaPython2Version,
+		PinnedKafkaPython: "kafka-python " + kafkaPython2Version + " with api_version " + pinnedAPIVersion,
+		Aiokafka: "aiokafka " + aiokafkaVersion,
+		KafkaJS: "KafkaJS " + kafkaJSVersion,
+	}[library], nil
+}
+
+// output runs a program, and returns its standard output.
+func output(cmd *exec.Cmd) (string, error) {
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("run %s: %w\n%s", cmd, err, stderr.String())
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// PythonLibs returns the directory with a Python library, installing it from PyPI if needed (see kafkatest.Cached).
+func PythonLibs(library string) (string, error) {
+	requirements := map[string][]string{
+		Librdkafka: {"confluent-kafka==" + confluentKafkaVersion},
+		KafkaPython3: {"kafka-python==" + kafkaPython3Version},
+		KafkaPython2: {"kafka-python==" + kafkaPython2Version},
+		Aiokafka: {"aiokafka==" + aiokafkaVersion, "typing-extensions==4.16.0"},
+	}[library]
+	tag, err := output(exec.Command("python3", "-c", "import sys; print(sys.implementation.cache_tag)"))
+	if err != nil {
+		return "", fmt.Errorf("the %s clients need python3 with pip: %w", library, err)
+	}
+	return kafkatest.Cached(strings.ReplaceAll(requirements[0], "==", "-")+"-"+tag, func(dir string) error {
+		pip := exec.Command("python3", "-m", "pip", "install", "-q", "--only-binary", ":all:", "--target", dir)
+		pip.Args = append(pip.Args, requirements...)
+		_, err := output(pip)
+		return err
 	})
 }
 
@@ -55,16 +105,77 @@ func PythonLibs(version string) (string, error) {
 func command(ctx context.Context, library, dir string) ([]string, error) {
 	switch library {
 	case Librdkafka:
-		libs, err := PythonLibs(ConfluentKafka)
-		return []string{"env", "PYTHONPATH=" + libs, "python3", "-c", pythonSource}, err
-	case Franz, Sarama:
-		program := filepath.Join(filepath.Dir(dir), "goclients") // the second build finds the program up to date
-		build := exec.CommandContext(ctx, "go", "build", "-o", program, "github.com/causeway-mirror/causeway/test/switchtest/goclients")
-		if out, err := build.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("build the Go clients: %w\n%s", err, out)
-		}
-		return []string{program, library}, nil
+		return pythonCommand(library, dir, "librdkafka_clients.py")
+	case KafkaPython3, KafkaPython2:
+		return pythonCommand(library, dir, "kafka_python_clients.py")
+	case PinnedKafkaPython:
+		args, err := pythonCommand(KafkaPython2, dir, "kafka_python_clients.py")
+		return append(args, pinnedAPIVersion), err
+	case Aiokafka:
+		return pythonCommand(library, dir, "aiokafka_clients.py")
+	case KafkaJS:
+		return nodeCommand(ctx, dir)
+	case Franz, Sarama, KafkaGo:
+		program, errPath := filepath.Abs(filepath.Join(dir, "..", "bin", goProgram(library)))
+		_, err := runGo(ctx, library, "build", "-o", program) // a second build finds the program up to date
+		return []string{program, library}, errors.Join(errPath, err)
+	default:
+		return javaCommand(library, dir)
 	}
+}
+
+// goProgram returns the directory of this package that has the clients of a Go library.
+func goProgram(library string) string {
+	if library == KafkaGo {
+		return "kafkago"
+	}
+	return "goclients"
+}
+
+// runGo runs the go command in the source directory of a library's clients.
+func runGo(ctx context.Context, library string, args ...string) (string, error) {
+	root, err := output(exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}"))
+	if err != nil {
+		return "", err
+	}
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Dir = filepath.Join(root, "test", "switchtest", goProgram(library))
+	return output(cmd)
+}
+
+// extractScript copies all scripts to a new directory in dir, and returns the path of one of them.
+func extractScript(dir, name string) (string, error) {
+	dir, err := os.MkdirTemp(dir, "scripts")
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(dir, "clients", name), os.CopyFS(dir, scripts)
+}
+
+func pythonCommand(library, dir, name string) ([]string, error) {
+	libs, err := PythonLibs(library)
+	if err != nil {
+		return nil, err
+	}
+	script, err := extractScript(dir, name)
+	return []string{"env", "PYTHONPATH=" + libs, "python3", script}, err
+}
+
+func nodeCommand(ctx context.Context, dir string) ([]string, error) {
+	libs, err := kafkatest.Cached("kafkajs-"+kafkaJSVersion, func(prefix string) error {
+		// KafkaJS has no dependencies, so it needs no lock file.
+		_, err := output(exec.CommandContext(ctx, "npm", "install", "--no-save", "--no-audit", "--ignore-scripts",
+			"--prefix", prefix, "kafkajs@"+kafkaJSVersion))
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	script, err := extractScript(dir, "kafkajs_clients.cjs")
+	return []string{"env", "NODE_PATH=" + filepath.Join(libs, "node_modules"), "node", script}, err
+}
+
+func javaCommand(library, dir string) ([]string, error) {
 	java, errJava := kafkatest.JDK("java")
 	jars, errJars := applications.Libs(map[string]string{Java3: kafkatest.Kafka3, Java4: kafkatest.Kafka4}[library])
 	if err := errors.Join(errJava, errJars); err != nil {

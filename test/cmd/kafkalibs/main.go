@@ -34,7 +34,7 @@ func run(out io.Writer) error {
 		{applications.Libs, kafkatest.Kafka4},
 		{peers.Libs, peers.Helix06},
 		{peers.Libs, peers.Helix14},
-		{switchtest.PythonLibs, switchtest.ConfluentKafka},
+		{switchtest.PythonLibs, switchtest.Librdkafka},
 	} {
 		dir, err := jars.libs(jars.version)
 		if err != nil {

@@ -55,10 +55,13 @@ public class Clients extends Thread {
     String mechanism = settings.get("mechanism");
     if (!mechanism.isEmpty()) {
       String module = mechanism.equals("PLAIN") ? "plain.PlainLoginModule" : "scram.ScramLoginModule";
-      config.putAll(Map.of("security.protocol", "SASL_SSL", "sasl.mechanism", mechanism,
-          "ssl.truststore.type", "PEM", "ssl.truststore.location", settings.get("ca"),
+      config.putAll(Map.of("security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", mechanism,
           "sasl.jaas.config", "org.apache.kafka.common.security.%s required username=\"%s\" password=\"%s\";"
               .formatted(module, settings.get("user"), settings.get("password"))));
+    }
+    if (!settings.get("ca").isEmpty()) {
+      config.putAll(Map.of("security.protocol", "SASL_SSL",
+          "ssl.truststore.type", "PEM", "ssl.truststore.location", settings.get("ca")));
     }
   }
 

@@ -15,18 +15,26 @@ func logSarama() { sarama.Logger = hclog.New(nil).StandardLogger(nil) }
 func runSarama(ctx context.Context, c client) error {
 	config, bootstrap := sarama.NewConfig(), []string{c["bootstrap"]}
 	config.ClientID = c["name"]
+	if c["ca"] != "" {
+		config.Net.TLS.Enable = true
+		config.Net.TLS.Config = c.tls()
+	}
 	if c["mechanism"] != "" {
-		config.Net.TLS.Enable, config.Net.TLS.Config = true, c.tls()
 		config.Net.SASL.Enable = true
+		config.Net.SASL.Mechanism = sarama.SASLMechanism(c["mechanism"])
+		config.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &scramClient{} }
 		config.Net.SASL.User = c["user"]
 		config.Net.SASL.Password = c["password"]
 	}
-	if c["kind"] != "idempotent" && c["kind"] != "transactional" {
+	switch c["kind"] {
+	case "default":
+	case "idempotent", "transactional":
+		config.Producer.Idempotent = true
+		config.Producer.RequiredAcks = sarama.WaitForAll
+		config.Net.MaxOpenRequests = 1
+	default:
 		return consumeSarama(ctx, c, config)
 	}
-	config.Producer.Idempotent = true
-	config.Producer.RequiredAcks = sarama.WaitForAll
-	config.Net.MaxOpenRequests = 1
 	config.Producer.Partitioner, config.Producer.Return.Successes = sarama.NewManualPartitioner, true
 	open := func() (*transactor, error) {
 		producer, err := sarama.NewSyncProducer(bootstrap, config)

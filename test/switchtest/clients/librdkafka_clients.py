@@ -1,35 +1,24 @@
-"""Runs librdkafka clients. ../doc.go describes the commands and the events."""
+"""Runs librdkafka clients."""
 
 import os
-import sys
-import threading
 import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
+import runner
 
-class Client(threading.Thread):
+
+class Client(runner.Client):
     def __init__(self, name, settings):
-        super().__init__(name=name)
-        self.settings, self.stopped = settings, False
-        self.topics, self.partitions = settings["topics"].split(","), int(settings["partitions"])
+        super().__init__(name, settings)
         self.config = {"bootstrap.servers": settings["bootstrap"], "client.id": name}
         if settings["mechanism"]:
-            self.config |= {"security.protocol": "SASL_SSL", "sasl.mechanism": settings["mechanism"],
-                            "ssl.ca.location": settings["ca"],
+            self.config |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": settings["mechanism"],
                             "sasl.username": settings["user"], "sasl.password": settings["password"]}
+        if settings["ca"]:
+            self.config |= {"security.protocol": "SASL_SSL", "ssl.ca.location": settings["ca"]}
         if debug := os.environ.get("LIBRDKAFKA_DEBUG"):
             self.config["debug"] = debug
-
-    def run(self):
-        try:
-            {"idempotent": self.produce, "transactional": self.transact}.get(self.settings["kind"], self.consume)()
-            self.emit("stopped")
-        except Exception as error:
-            self.emit("failed", error)
-
-    def emit(self, *words):
-        os.write(1, (" ".join(map(str, (self.name, *words))).replace("\n", " ") + "\n").encode())
 
     def report(self, error, message):
         if error:
@@ -38,12 +27,10 @@ class Client(threading.Thread):
             self.emit("record", message.partition(), message.value().decode())
 
     def produce(self):
-        producer = Producer(self.config | {"enable.idempotence": True})
-        start, n = time.monotonic(), 0
-        while not self.stopped:
-            producer.produce(self.topics[0], f"{self.name}:{n}", partition=n % self.partitions, on_delivery=self.report)
-            n += 1
-            time.sleep(max(0, start + n / int(self.settings["rate"]) - time.monotonic()))
+        producer = Producer(self.config | {"enable.idempotence": self.kind == "idempotent"})
+        for partition, value, delay in self.records():
+            producer.produce(self.topics[0], value, partition=partition, on_delivery=self.report)
+            time.sleep(delay)
             producer.poll(0)
         producer.flush()
 
@@ -53,11 +40,10 @@ class Client(threading.Thread):
         return producer
 
     def transact(self):
-        producer, n = self.initialize(), 0
-        while not self.stopped:
-            n += 1
+        producer = self.initialize()
+        for value, aborts in self.transactions():
             try:
-                self.transaction(producer, n)
+                self.transaction(producer, value, aborts)
             except KafkaException as error:
                 self.emit("error", error)
                 try:
@@ -67,22 +53,20 @@ class Client(threading.Thread):
                     producer = self.initialize()
                     self.emit("recovered init")
 
-    def transaction(self, producer, n):
+    def transaction(self, producer, value, aborts):
         producer.begin_transaction()
         for p in range(self.partitions):
-            producer.produce(self.topics[0], f"{self.name}:{n}", partition=p)
-            time.sleep(1 / int(self.settings["rate"]))
-        if n % int(self.settings["abort_every"]) == 0:
+            producer.produce(self.topics[0], value, partition=p)
+            time.sleep(self.interval)
+        if aborts:
             producer.flush()
             producer.abort_transaction()
             return
         producer.commit_transaction()
-        for p in range(self.partitions):
-            self.emit("record", p, f"{self.name}:{n}")
+        self.committed(value)
 
     def consume(self):
         """With automatic commits, librdkafka also commits on revocation."""
-        kind = self.settings["kind"]
         consumer = Consumer(self.config | {
             "group.id": self.settings["group"], "auto.offset.reset": "earliest",
             "fetch.min.bytes": self.settings["fetch_min_bytes"], "fetch.wait.max.ms": self.settings["fetch_wait_ms"],
@@ -92,8 +76,8 @@ class Client(threading.Thread):
             "cooperative": {"partition.assignment.strategy": "cooperative-sticky"},
             "static": {"group.instance.id": self.name},
             "kip848": {"group.protocol": "consumer"},
-        }.get(kind, {}))
-        if kind == "manual":
+        }.get(self.kind, {}))
+        if self.kind == "manual":
             consumer.assign([TopicPartition(t, p) for t in self.topics for p in range(self.partitions)])
         else:
             consumer.subscribe(self.topics, on_lost=lambda *_: self.emit("error partitions lost"))
@@ -105,12 +89,4 @@ class Client(threading.Thread):
         consumer.close()
 
 
-running = {}
-for line in sys.stdin:
-    command, name, *pairs = line.rstrip("\n").split("\t")
-    if command == "start":
-        running[name] = Client(name, dict(pair.split("=", 1) for pair in pairs))
-        running[name].start()
-    else:
-        running[name].stopped = True
-os._exit(0)
+runner.serve(Client)
