@@ -140,10 +140,14 @@ func (e *evidence) checkConsumer(c *st.Client, history st.History, found effects
 		}
 	}
 
-	latest := history.Latest(time.Time{})
-	for record := range stored {
-		if !seen[record] && record.Number < latest[record.Series] {
-			found[skipped]++
+	for _, topic := range c.Topics {
+		passed := map[int32]bool{} // the consumer has read a later record of the partition
+		for _, record := range slices.Backward(e.after[topic]) {
+			if seen[record] {
+				passed[record.Partition] = true
+			} else if passed[record.Partition] {
+				found[skipped]++
+			}
 		}
 	}
 }

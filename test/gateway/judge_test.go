@@ -25,23 +25,12 @@ type storedRecords map[st.Record]*kgo.Record
 // an aborted record fails the test.
 func (s *site) read(c *cluster) storedRecords {
 	s.t.Helper()
-	ends, err := c.admin.ListEndOffsets(s.t.Context(), paymentsTopic)
-	require.NoError(s.t, errors.Join(err, ends.Error()))
-	testkit.Await(s.t, func() error {
-		stable, err := c.admin.ListCommittedOffsets(s.t.Context(), paymentsTopic)
-		for p, end := range ends[paymentsTopic] {
-			if at := stable[paymentsTopic][p].Offset; at < end.Offset {
-				err = errors.Join(err, fmt.Errorf("partition %d has the last stable offset %d", p, at))
-			}
-		}
-		return err
-	})
+	s.awaitOpenTransactions(c)
 	stored, next := storedRecords{}, map[st.Series]int{}
 	var wrong []string
 	for _, topic := range []string{eventsTopic, paymentsTopic} {
 		for _, r := range slices.Concat(kafkatest.Records(s.t, c.Bootstrap(), topic)...) {
-			record, err := st.ParseRecord(r.Partition, string(r.Value))
-			require.NoError(s.t, err)
+			record := s.parse(r)
 			switch {
 			case stored[record] != nil:
 				wrong = append(wrong, fmt.Sprintf("%v is at the offsets %d and %d", record, stored[record].Offset, r.Offset))
@@ -55,6 +44,28 @@ func (s *site) read(c *cluster) storedRecords {
 	}
 	s.none(wrong, "wrong records in the log")
 	return stored
+}
+
+// awaitOpenTransactions waits for the end of the transactions that are open at the call.
+func (s *site) awaitOpenTransactions(c *cluster) {
+	s.t.Helper()
+	ends, err := c.admin.ListEndOffsets(s.t.Context(), paymentsTopic)
+	require.NoError(s.t, errors.Join(err, ends.Error()))
+	testkit.Await(s.t, func() error {
+		stable, err := c.admin.ListCommittedOffsets(s.t.Context(), paymentsTopic)
+		for p, end := range ends[paymentsTopic] {
+			if at := stable[paymentsTopic][p].Offset; at < end.Offset {
+				err = errors.Join(err, fmt.Errorf("partition %d has the last stable offset %d", p, at))
+			}
+		}
+		return err
+	})
+}
+
+func (s *site) parse(stored *kgo.Record) st.Record {
+	record, err := st.ParseRecord(stored.Partition, string(stored.Value))
+	require.NoError(s.t, err)
+	return record
 }
 
 // none fails the test if there is a finding. The test continues, so that one run shows the findings of all clients.

@@ -241,20 +241,23 @@ func (s *site) awaitProgress() {
 // awaitStableGroups waits until each group has exactly its running members on the active cluster.
 func (s *site) awaitStableGroups() {
 	s.t.Helper()
+	groups := named(s.running, "eager|cooperative|static|kip848|streams")
+	require.NoError(s.t, s.apps.Await(s.t.Context(), groups, s.checkStableGroup))
+}
+
+func (s *site) checkStableGroup(c *st.Client) error {
 	ctx := s.t.Context()
-	require.NoError(s.t, s.apps.Await(ctx, named(s.running, "eager|cooperative|static|kip848|streams"), func(c *st.Client) error {
-		classic, err := s.active.admin.DescribeGroups(ctx, c.Name)
-		state, members := classic[c.Name].State, len(classic[c.Name].Members)
-		if c.Kind == st.KIP848 {
-			var groups kadm.DescribedConsumerGroups
-			groups, err = s.active.admin.DescribeConsumerGroups(ctx, c.Name)
-			state, members = groups[c.Name].State, len(groups[c.Name].Members)
-		}
-		if err == nil && (state != "Stable" || members != max(1, c.Members)) {
-			err = fmt.Errorf("the group is in state %q with %d members", state, members)
-		}
-		return err
-	}))
+	classic, err := s.active.admin.DescribeGroups(ctx, c.Name)
+	state, members := classic[c.Name].State, len(classic[c.Name].Members)
+	if c.Kind == st.KIP848 {
+		var groups kadm.DescribedConsumerGroups
+		groups, err = s.active.admin.DescribeConsumerGroups(ctx, c.Name)
+		state, members = groups[c.Name].State, len(groups[c.Name].Members)
+	}
+	if err == nil && (state != "Stable" || members != max(1, c.Members)) {
+		err = fmt.Errorf("the group is in state %q with %d members", state, members)
+	}
+	return err
 }
 
 // cli runs a command against the mirror's API. Its limit is above the timeout of a cutover.

@@ -81,10 +81,22 @@ func (s *site) standbyName() string { return []string{"target", "source"}[s.gene
 // awaitReady waits until the dry run has no blocker, and requires that it lists every client.
 func (s *site) awaitReady() {
 	s.t.Helper()
+	report := s.awaitNoBlocker()
+	require.Len(s.t, report.Gateways, len(s.Gateways))
+	for _, c := range s.running {
+		listed := slices.ContainsFunc(report.Clients, func(m clientswitch.Move) bool { return m.ClientID == c.Name })
+		require.True(s.t, listed || c.Kind == st.Streams, "the dry run lacks %s", c.Name) // Streams extends its client IDs
+	}
+}
+
+// awaitNoBlocker returns the first dry run of the next switch that has no blocker.
+func (s *site) awaitNoBlocker(flags ...string) *cutover.Plan {
+	s.t.Helper()
+	command := append([]string{"promote", "--reverse", "--to", s.standbyName(), "--dry-run"}, flags...)
 	var report cutover.Plan
 	testkit.Await(s.t, func() error {
 		err := s.cli("wait", "--timeout", "30s").Err()
-		err = errors.Join(err, s.command(&report, "promote", "--reverse", "--to", s.standbyName(), "--dry-run"))
+		err = errors.Join(err, s.command(&report, command...))
 		if len(report.Blockers) > 0 {
 			err = fmt.Errorf("blockers: %+v", report.Blockers)
 			s.t.Logf("%.600v", err)
@@ -92,11 +104,7 @@ func (s *site) awaitReady() {
 		}
 		return err
 	})
-	require.Len(s.t, report.Gateways, len(s.Gateways))
-	for _, c := range s.running {
-		listed := slices.ContainsFunc(report.Clients, func(m clientswitch.Move) bool { return m.ClientID == c.Name })
-		require.True(s.t, listed || c.Kind == st.Streams, "the dry run lacks %s", c.Name) // Streams extends its client IDs
-	}
+	return &report
 }
 
 // requireUnusedStandby requires that the standby has lower leader epochs, and has had no transaction and no group member.
@@ -167,6 +175,15 @@ func (s *site) promote(name string) {
 // finish waits until all gateways and clients use the cluster that is active after a cutover.
 func (s *site) finish(plan *cutover.Plan) {
 	s.t.Helper()
+	s.follow(plan)
+	s.awaitProgress()
+	s.awaitStableGroups()
+	s.begin("steady")
+}
+
+// follow is like finish, but waits only for the gateways.
+func (s *site) follow(plan *cutover.Plan) {
+	s.t.Helper()
 	var steps []string
 	for _, step := range plan.Steps {
 		if !step.Finished.IsZero() {
@@ -178,9 +195,6 @@ func (s *site) finish(plan *cutover.Plan) {
 		s.active, s.standby, s.generation = s.standby, s.active, s.generation+1
 	}
 	s.awaitMetric("causeway_gateway_generation", s.generation, s.Gateways...)
-	s.awaitProgress()
-	s.awaitStableGroups()
-	s.begin("steady")
 }
 
 func (s *site) awaitMetric(name string, want int, gateways ...*st.Gateway) {
@@ -309,16 +323,7 @@ func (s *site) failOver() {
 	s.awaitProgress()
 	onSource := s.read(s.active)
 	s.begin(actFailover)
-	for _, b := range s.active.Brokers() {
-		require.NoError(s.t, b.Kill())
-	}
-	require.NoError(s.t, s.apps.Await(s.t.Context(), s.running, func(c *st.Client) error {
-		if len(s.apps.History(c).Since(time.Now().Add(-3*time.Second))) > 0 {
-			return errors.New("the client still reports records of the source")
-		}
-		return nil
-	}))
-	s.failedAt = time.Now()
+	s.killSource()
 	var report cutover.Plan
 	require.NoError(s.t, s.command(&report, "failover", "--yes"))
 	s.finish(&report)
@@ -339,6 +344,20 @@ func (s *site) failOver() {
 		}
 	}
 	require.Positive(s.t, lost, "the consumers must have been ahead of the mirror")
+}
+
+// killSource kills the active cluster, and waits until the clients have reported their last records.
+func (s *site) killSource() {
+	for _, b := range s.active.Brokers() {
+		require.NoError(s.t, b.Kill())
+	}
+	require.NoError(s.t, s.apps.Await(s.t.Context(), s.running, func(c *st.Client) error {
+		if len(s.apps.History(c).Since(time.Now().Add(-3*time.Second))) > 0 {
+			return errors.New("the client still reports records of the source")
+		}
+		return nil
+	}))
+	s.failedAt = time.Now()
 }
 
 // leaveGateway restarts consumers with the address of the active cluster, and adds a direct producer.

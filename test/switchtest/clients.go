@@ -54,8 +54,8 @@ type Client struct {
 	// User turns on SASL, with SCRAM-SHA-256. CAFile adds TLS, and varies the mechanism. Only Java, librdkafka, franz-go
 	// and sarama use CAFile.
 	CAFile, User, Password string
-// MayFail records the event "failed" in the history. Otherwise that event ends every wait with an error.
-MayFail bool
+	// MayFail records the event "failed" in the history. Otherwise that event ends every wait with an error.
+	MayFail bool
 
 	// The fields below are guarded by Applications.mu.
 	history History
@@ -65,7 +65,7 @@ MayFail bool
 
 // Produces reports whether the client is a producer.
 func (c *Client) Produces() bool {
-return slices.Contains([]string{Default, Acknowledged, Idempotent, Transactional}, c.Kind)
+	return slices.Contains([]string{Default, Acknowledged, Idempotent, Transactional}, c.Kind)
 }
 
 func (c *Client) settings() []string {

@@ -18,28 +18,28 @@ import (
 
 // The client libraries.
 const (
-	Java3      = "java3"
-	Java4      = "java4"
-	Librdkafka = "librdkafka"
-	Franz      = "franz"
-	Sarama     = "sarama"
-	KafkaGo = "kafkago"
+	Java3        = "java3"
+	Java4        = "java4"
+	Librdkafka   = "librdkafka"
+	Franz        = "franz"
+	Sarama       = "sarama"
+	KafkaGo      = "kafkago"
 	KafkaPython3 = "kafkapython3"
 	KafkaPython2 = "kafkapython2"
 	// PinnedKafkaPython is KafkaPython2 with the request versions of Kafka 0.10.1, which Kafka 4 has removed (KIP-896).
 	PinnedKafkaPython = "pinned"
-	Aiokafka = "aiokafka"
-	KafkaJS = "kafkajs"
+	Aiokafka          = "aiokafka"
+	KafkaJS           = "kafkajs"
 )
 
 // The versions of the packages from PyPI and npm. The versions of the Go libraries are in go.mod and kafkago/go.mod.
 const (
 	confluentKafkaVersion = "2.16.2" // its wheel contains librdkafka
-	kafkaPython3Version = "3.0.13"
-	kafkaPython2Version = "2.0.2"
-	pinnedAPIVersion = "0.10.1"
-	aiokafkaVersion = "0.15.0"
-	kafkaJSVersion = "2.2.4"
+	kafkaPython3Version   = "3.0.13"
+	kafkaPython2Version   = "2.0.2"
+	pinnedAPIVersion      = "0.10.1"
+	aiokafkaVersion       = "0.15.0"
+	kafkaJSVersion        = "2.2.4"
 )
 
 var (
@@ -59,14 +59,13 @@ func Title(ctx context.Context, library string) (string, error) {
 		return filepath.Base(module) + " " + strings.TrimPrefix(version, "v"), err
 	}
 	return map[string]string{
-		Java3: "Java " + kafkatest.Kafka3,
-		Java4: "Java " + kafkatest.Kafka4,
-		Librdkafka: "librdkafka " + confluentKafkaVersion,
+		Java3:        "Java " + kafkatest.Kafka3,
+		Java4:        "Java " + kafkatest.Kafka4,
+		Librdkafka:   "librdkafka " + confluentKafkaVersion,
 		KafkaPython3: "kafka-python " + kafkaPython3Version,
 		KafkaPython2: "kafka-python " + kafkaPython2Version,
-		PinnedKafkaPython: "kafka-python " + kafkaPython2Version + " with api_version " + pinnedAPIVersion,
-		Aiokafka: "aiokafka " + aiokafkaVersion,
-		KafkaJS: "KafkaJS " + kafkaJSVersion,
+		Aiokafka:     "aiokafka " + aiokafkaVersion,
+		KafkaJS:      "KafkaJS " + kafkaJSVersion,
 	}[library], nil
 }
 
@@ -84,10 +83,10 @@ func output(cmd *exec.Cmd) (string, error) {
 // PythonLibs returns the directory with a Python library, installing it from PyPI if needed (see kafkatest.Cached).
 func PythonLibs(library string) (string, error) {
 	requirements := map[string][]string{
-		Librdkafka: {"confluent-kafka==" + confluentKafkaVersion},
+		Librdkafka:   {"confluent-kafka==" + confluentKafkaVersion},
 		KafkaPython3: {"kafka-python==" + kafkaPython3Version},
 		KafkaPython2: {"kafka-python==" + kafkaPython2Version},
-		Aiokafka: {"aiokafka==" + aiokafkaVersion, "typing-extensions==4.16.0"},
+		Aiokafka:     {"aiokafka==" + aiokafkaVersion, "typing-extensions==4.16.0"},
 	}[library]
 	tag, err := output(exec.Command("python3", "-c", "import sys; print(sys.implementation.cache_tag)"))
 	if err != nil {
