@@ -51,7 +51,9 @@ func finishTransactions(ctx context.Context, env *environment, try *attempt) err
 	known := &try.memory.transactions
 	overdue := !known.listedAt.IsZero() && time.Since(known.listedAt) >= transactionGrace
 	if overdue && try.accepts(status.OpenTransaction) { // abortHeld aborts a transaction that begins after this
-		return abortOpen(ctx, env, try, env.registry.View())
+		err := abortOpen(ctx, env, try)
+		reportLeftOpen(try, env.registry.View())
+		return err
 	}
 
 	view, err := advanceHold(ctx, env.registry, try, clientswitch.HoldTransactions, clientswitch.HoldGroups)
@@ -108,32 +110,46 @@ func abortHeld(ctx context.Context, env *environment, try *attempt) error {
 	if !try.accepts(status.OpenTransaction) {
 		return nil
 	}
-	return abortOpen(ctx, env, try, try.held)
+	return abortOpen(ctx, env, try)
 }
 
-// abortOpen aborts the transactions that the gateways report, and those in the topics of the plan.
-func abortOpen(ctx context.Context, env *environment, try *attempt, view *gateways.View) error {
+// abortOpen aborts the transactions in the topics of the plan. It does not use the reports, with which a gateway could
+// fence any producer of the cluster.
+func abortOpen(ctx context.Context, env *environment, try *attempt) error {
 	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
 	producers, err := from.Producers(ctx, try.Names())
 	if err != nil {
 		return err
 	}
-	inTopics, open := gateways.CheckTransactions(view, producers)
-	inTopics = slices.DeleteFunc(inTopics, func(item finding.Item) bool { return item.Scope != status.ScopePartition })
-	ids := make([]int64, len(open))
-	for i := range open {
-		ids[i] = open[i].ID
+	var ids []int64
+	for _, active := range producers {
+		for _, producer := range active {
+			if producer.InTransaction {
+				ids = append(ids, producer.ID)
+			}
+		}
 	}
-
-	before := len(try.found)
 	abortTransactions(ctx, env, try, ids)
-	// A transaction without a mirrored record keeps no other producer's records back, and a report alone does not prove
-	// that it exists. If it cannot be aborted, it stays on the old cluster.
-	if len(inTopics) == 0 {
-		try.found = append(try.found[:before], try.found[before:].AsWarnings()...)
-	}
 	reportAborted(try)
 	return nil
+}
+
+// reportLeftOpen warns of the reported transactions that have no record in the topics of the plan. They keep no other
+// producer's records back, but the offsets that they still commit may not be synced.
+func reportLeftOpen(try *attempt, view *gateways.View) {
+	aborted := map[string]bool{}
+	for _, ids := range try.memory.transactions.aborted {
+		for _, id := range ids {
+			aborted[id] = true
+		}
+	}
+	_, reported := view.InHold()
+	for _, open := range reported {
+		if !aborted[open.TransactionalID] {
+			try.found.Add(finding.Waits.On(status.OpenTransaction).UnlessAccepted(),
+				fmt.Sprintf("the transaction of %.255s has no mirrored record, and was not aborted", open.TransactionalID))
+		}
+	}
 }
 
 // abortTransactions adds a blocker if it fails.

@@ -89,7 +89,7 @@ func DefaultConfig() Config {
 		Follow: Follow{
 			HoldTimeout:     30 * time.Second,
 			AbandonTimeout:  20 * time.Second,
-			LateWriteWindow: time.Second,
+			LateWriteWindow: 750 * time.Millisecond,
 			ConfirmTimeout:  750 * time.Millisecond,
 		},
 	}

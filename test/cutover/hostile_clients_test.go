@@ -34,10 +34,16 @@ func (s *site) leaveOpen(transactionalID string) *kgo.Client {
 func TestHostileClientLosesOnlyItsOwnTransactions(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.route = "preserve_offsets: true"
+		w.topics = "include: [orders]"
 		m, g := w.withGateway()
+		w.a.create("unrelated", 1)
+		unrelated := w.a.Connect(kgo.TransactionalID("unrelated"))
+		require.NoError(t, unrelated.BeginTransaction())
+		record := &kgo.Record{Topic: "unrelated"}
+		require.NoError(t, unrelated.ProduceSync(t.Context(), record).FirstErr())
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
 			r.Members = []clientswitch.Member{{Group: "stubborn", ID: "m"}}
-			r.Transactions = []clientswitch.Transaction{{Producer: clientswitch.Producer{ID: r.Number}}}
+			r.Transactions = []clientswitch.Transaction{{Producer: clientswitch.Producer{ID: record.ProducerID, Epoch: int16(r.Number)}}}
 		})
 		want := w.a.Values("orders")
 		early := w.a.leaveOpen("early")
@@ -64,6 +70,7 @@ func TestHostileClientLosesOnlyItsOwnTransactions(t *testing.T) {
 		}
 		require.Equal(t, []string{"early", "late"}, aborted)
 		require.Equal(t, slices.Concat(want, values), w.b.Values("orders"))
+		require.NoError(t, unrelated.EndTransaction(t.Context(), kgo.TryCommit))
 		require.Error(t, early.EndTransaction(t.Context(), kgo.TryCommit))
 	})
 }
