@@ -71,7 +71,7 @@ func TestNoCommandPrintsTheControlCharactersOfAClient(t *testing.T) {
 		arguments := map[string][]string{
 			"groups describe": names, "groups sync": names, "gateways remove": {hostileName, "--yes"},
 			"topics describe": {"orders"}, "routes describe": {"default"}, "gaps export": {file}, "support-bundle": {"--file", file},
-			"promote": {"--to", "b", "--dry-run"}, "failover": {"--to", "b", "--yes"}, "verify": {"--config", w.configFile()},
+			"promote": {"--to", "b", "--yes"}, "failover": {"--to", "b", "--dry-run"}, "verify": {"--config", w.configFile()},
 		}
 		var withName []string
 		for _, command := range w.subcommands() {
