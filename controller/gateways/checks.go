@@ -199,7 +199,9 @@ func CheckReleased(view *View, described map[string][]groups.Member, err error, 
 		found.AddGroup(rule, member.Group, "member "+shownMemberID(member.ID))
 	}
 	for _, id := range view.where(func(c *contact) bool { return c.MembersOmitted }) {
-		found.Add(rule, "gateway "+id+" has more members than it can report")
+		claimed := rule // no coordinator confirms this claim, so a plan that distrusts its gateways does not wait for it
+		claimed.Acceptable = rule.Acceptable || view.Hold != nil && view.Hold.MayLeaveOut
+		found.Add(claimed, "gateway "+id+" has more members than it can report")
 	}
 	if err != nil {
 		found.Add(rule, err.Error())
