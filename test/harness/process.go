@@ -148,13 +148,19 @@ func (p *Process) Pid() int { return p.child.Pid() }
 // (VmHWM and RssFile in proc(5)). The Go runtime does not count those pages, and the kernel can reclaim them.
 func (p *Process) PeakMemory() int {
 	p.t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
-	require.NoError(p.t, err)
+	return PeakMemoryOf(p.t, p.Pid())
+}
+
+// PeakMemoryOf is like Process.PeakMemory, for any running process.
+func PeakMemoryOf(t testing.TB, pid int) int {
+	t.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	require.NoError(t, err)
 	size := func(field string) int {
 		found := regexp.MustCompile(`(?m)^` + field + `:\s+(\d+) kB$`).FindSubmatch(status)
-		require.NotNil(p.t, found, string(status))
+		require.NotNil(t, found, string(status))
 		kilobytes, err := strconv.Atoi(string(found[1]))
-		require.NoError(p.t, err)
+		require.NoError(t, err)
 		return kilobytes << 10
 	}
 	return size("VmHWM") - size("RssFile")
