@@ -464,7 +464,9 @@ func (w *world) checkGatewayList() {
 			return
 		}
 		for _, client := range listed[i].Clients {
-			clients = append(clients, client.ID)
+			if client.ID != hostileClient { // it is listed only if a broker has responded before it disconnected
+				clients = append(clients, client.ID)
+			}
 		}
 	}
 	running := slices.Sorted(slices.Values(slices.Concat(w.clients.producers, w.clients.consumers)))
