@@ -2,9 +2,12 @@ package gateway
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"slices"
 	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/gateway/usage"
@@ -41,6 +44,23 @@ func (o *observer) handshake(stream *fields, pending *pendingRequest) {
 			o.Software(usage.Clip(stream.string()) + " " + usage.Clip(stream.string()))
 		}
 	}
+}
+
+// tooNewAPIVersions reads the software from the start of an ApiVersions request that is not forwarded, and returns the number
+// of bytes that it has read. franz-go does not repeat that request, so its connection would seem to be another client.
+func (o *observer) tooNewAPIVersions(client io.Reader, head []byte, left int) (int, error) {
+	start := make([]byte, min(left, 1<<10))
+	if _, err := io.ReadFull(client, start); err != nil {
+		return 0, fmt.Errorf("read a request: %w", err)
+	}
+	reader := kbin.Reader{Src: start}
+	reader.Span(clientIDLength(head))
+	headerTags := reader.Uvarint()
+	software := reader.CompactString() + " " + reader.CompactString()
+	if headerTags == 0 && reader.Ok() {
+		o.Software(software)
+	}
+	return len(start), nil
 }
 
 // fetch returns the function that converts and inspects the response, or nil if neither is needed.

@@ -169,7 +169,11 @@ func (s *session) forward(ctx context.Context, pending pendingRequest, head []by
 		}
 	}
 	if pending.tooNew {
-		return s.forwardUnchanged(ctx, pending, head, left)
+		read, err := s.usage.tooNewAPIVersions(s.client, head, left)
+		if err != nil {
+			return err
+		}
+		return s.forwardUnchanged(ctx, pending, head, left-read)
 	}
 	pending.done = func() { s.complete(admission) }
 	if decoded(admission.key) {

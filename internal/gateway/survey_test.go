@@ -98,3 +98,16 @@ func TestClientsDoNotExpireDuringAnOutage(t *testing.T) {
 		})
 	}
 }
+
+func TestSoftwareIsKnownFromARejectedAPIVersionsRequest(t *testing.T) {
+	t.Parallel()
+	s := newSwitch(t).start(nil, nil)
+	for _, version := range []int16{4, 5} {
+		conn := s.connect(t)
+		begin[kmsg.Response](t, conn, &kmsg.ApiVersionsRequest{Version: version, ClientSoftwareName: "kgo", ClientSoftwareVersion: "1"})()
+		s.send(conn, -1, 0)()
+	}
+	clients := s.newSurvey().Clients
+	require.Len(t, clients, 1)
+	require.Equal(t, "kgo 1", clients[0].Software)
+}
