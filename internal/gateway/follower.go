@@ -69,6 +69,7 @@ type follower struct {
 	// provisional is true if the directive is not from a leader. The gateway may then be unregistered.
 	provisional bool
 
+	brokers     liveness
 	canceledFor time.Duration // how long all reports have been canceled; see supersedes
 }
 
@@ -144,6 +145,7 @@ func (f *follower) save(ctx context.Context) error {
 
 // run follows the route until ctx is canceled. All client connections must be closed by then.
 func (f *follower) run(ctx context.Context) {
+	defer f.brokers.start(ctx)()
 	var surveys sync.WaitGroup
 	defer surveys.Wait()
 	surveys.Go(func() { f.runSurveys(ctx) })

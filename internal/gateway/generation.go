@@ -80,11 +80,15 @@ func (g *generation) describe(report *clientswitch.Report, cfg *Follow) {
 // confirm reports whether no client can get an acknowledgment for a write that the policy would hold.
 //
 // A client can keep a write in flight for as long as it likes, for example by not reading its responses. After
-// ConfirmTimeout, confirm therefore closes such connections. That is also safe if only the broker is slow, because the
-// client has no acknowledgment and retries. If the broker stores the write before the drain, the gateway recognizes the
-// retry. If it does so during the drain, the leader sees the log grow. A still later write is a stranded record.
+// ConfirmTimeout, confirm therefore closes such connections. The client has no acknowledgment, and retries. If the
+// broker stores the write before the drain, the gateway recognizes the retry. If it does so during the drain, the leader
+// sees the log grow.
+//
+// If the broker or the link to it hangs, the write could be stored after the switch, where it would shift the offsets of
+// the new standby. A connection is therefore closed only if its broker responds on another one.
 func (g *generation) confirm(p *policy, cfg *Follow) bool {
 	overdue := time.Since(p.applied) >= cfg.ConfirmTimeout
+	waiting := false
 	for _, s := range g.openSessions() {
 		s.mu.Lock()
 		writing := slices.ContainsFunc(s.inFlight, p.waitsFor)
@@ -92,10 +96,15 @@ func (g *generation) confirm(p *policy, cfg *Follow) bool {
 		if !writing {
 			continue
 		}
-		if !overdue {
-			return false
+		responds := s.follower.brokers.respondedSince(p.applied.Add(cfg.ConfirmTimeout/2), g.cluster, s.address)
+		if overdue && responds {
+			s.reset()
+		} else {
+			waiting = true
 		}
-		s.reset()
+	}
+	if waiting {
+		return false
 	}
 	if overdue || p.Phase == clientswitch.HoldGroups {
 		return true

@@ -60,6 +60,22 @@ func TestHoldClosesConnectionsThatDelayItsConfirmation(t *testing.T) {
 	}
 }
 
+func TestHoldIsNotConfirmedWhileTheBrokerOfAWriteHangs(t *testing.T) {
+	t.Parallel()
+	s := newSwitch(t).start(nil, func(f *Follow) { f.ConfirmTimeout = 0 })
+	finish := s.stall(s.connect(t), produceOf(8, 1, 0))
+	s.clusters[0].ControlKey(keyAPIVersions, func(kmsg.Request) (kmsg.Response, error, bool) {
+		s.clusters[0].KeepControl()
+		return nil, nil, true // no response
+	})
+
+	s.hold(clientswitch.HoldAll)
+	first := s.latest.Load().Number
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number > first })
+	require.False(t, s.confirmed())
+	require.NotNil(t, finish())
+}
+
 func TestHoldStopsAWriteThatFollowsALongPoll(t *testing.T) {
 	t.Parallel()
 	s := newSwitch(t).start(nil, nil)

@@ -41,6 +41,7 @@ type pipe struct {
 
 	upstream upstream        // set by run
 	frames   *network.Frames // the broker connection; set by run
+	address  string          // of that broker; set by run
 
 	mu     sync.Mutex // guards the fields below
 	broker net.Conn   // nil until the broker is connected
@@ -220,6 +221,7 @@ func (p *pipe) dial(ctx context.Context) (broker *network.Frames, leave func(), 
 		if err != nil {
 			break
 		}
+		p.address = at
 		return network.NewFrames(conn, proxy.brokerLimits()), leave, nil
 	}
 	leave()
