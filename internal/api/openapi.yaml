@@ -1059,6 +1059,7 @@ paths:
       summary: Admit a new gateway while the route's state is unreachable. Only causeway gateway sends this request.
       tags: [write]
       x-roles: [controller]
+      x-forwarded: false
       x-access: gateway
       security: [{token: []}]
       requestBody:

@@ -1,7 +1,6 @@
 package cutover
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -66,8 +65,7 @@ func TestReadersDoNotDelayACutover(t *testing.T) {
 		t.Run(string(kind), func(t *testing.T) {
 			simulation.Test(t, func(t *testing.T) {
 				usual := timeOfCutover(t, kind)
-				flooded := timeOfCutover(t, kind, cmp.Or(os.Getenv("TOK"), "viewer"), "")
-				t.Log("TIMES", usual, flooded)
+				flooded := timeOfCutover(t, kind, "viewer", "")
 				require.LessOrEqual(t, flooded, usual+usual/2)
 			})
 		})
