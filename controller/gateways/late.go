@@ -22,8 +22,8 @@ import (
 const (
 	shortWait   = 400 * time.Millisecond // for a survey, and for the end of a hold
 	confirmTime = 750 * time.Millisecond // for a phase
-	// drainConfirmTime is for a planned HoldAll, in which a gateway waits one second after a write without a response.
-	drainConfirmTime = 1250 * time.Millisecond
+	// drainConfirmTime is for the phases in which a client can make its gateway wait for a write.
+	drainConfirmTime = clientswitch.ConfirmTimeout + 500*time.Millisecond
 	// refusalTime is how long a gateway may report without doing what a failover needs. It exceeds a connection test.
 	refusalTime = 3 * time.Second
 )
@@ -79,7 +79,7 @@ func leavesOut(v *View) bool {
 	if v.Hold == nil || !v.Hold.MayLeaveOut || v.Overdue() != nil {
 		return false
 	}
-	if holdsAll(v.Hold) && !v.Hold.Forced {
+	if v.Hold.Phase != clientswitch.HoldGroups && !v.Hold.Forced {
 		return v.DirectiveAge() >= drainConfirmTime
 	}
 	return v.DirectiveAge() >= confirmTime

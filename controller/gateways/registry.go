@@ -272,14 +272,14 @@ func (v *View) updateRegistrations() {
 	}
 }
 
-// Poll returns the directive for a registered report. It waits up to clientswitch.PollTimeout for a new directive. The
+// Poll returns the directive for a registered report. It waits up to Report.Timeout for a new directive. The
 // reports of other gateways do not wake it.
 func (r *Registry) Poll(ctx context.Context, report *clientswitch.Report) *clientswitch.Directive {
 	v := r.View()
 	current := report.Applied != nil && *report.Applied == v.Version && report.SurveyID == v.surveyID.String() && v.Owned()
 	rejected := report.Restore != nil && v.ahead(report) // the gateway has nothing more to send
 	if rejected || current && !report.Leaving && !report.Stopping {
-		backoff.SleepOrWake(ctx, clientswitch.PollTimeout, v.redirected)
+		backoff.SleepOrWake(ctx, report.Timeout(), v.redirected)
 	}
 	return r.View().directive(r.name, report.Applied)
 }

@@ -25,7 +25,7 @@ const (
 	firstGateways    = 8
 	// gatewayMemory is how long an instance keeps its share without sending a report.
 	gatewayMemory = time.Minute
-	// requestsPerGateway allows for the reports that a gateway has canceled, and whose handlers have not returned yet.
+	// requestsPerGateway allows for the reports that have timed out, and whose handlers have not returned yet.
 	requestsPerGateway = 4
 
 	// These are the average intervals between the reports of a share.

@@ -1939,6 +1939,7 @@ components:
         address: {type: string, nullable: true}
         leaving: {type: boolean, nullable: true}
         stopping: {type: boolean, nullable: true}
+        in_progress: {type: boolean, nullable: true}
         sponsored: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
         applied: {type: object, nullable: true, additionalProperties: true}
         on_target: {type: boolean, nullable: true}

@@ -9,8 +9,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// PollTimeout is how long the leader delays its response to a report if it has no new directive.
-const PollTimeout = time.Second
+const (
+	// PollTimeout is the usual result of Report.Timeout.
+	PollTimeout      = time.Second
+	progressInterval = 30 * time.Millisecond
+	// ConfirmTimeout is how long a gateway waits for the writes in flight before it confirms a phase of a planned hold.
+	ConfirmTimeout = 750 * time.Millisecond
+)
 
 // Version orders the directives of a route, across leaders and directions. A gateway ignores a lower version than its own.
 type Version struct {

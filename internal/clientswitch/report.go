@@ -2,8 +2,8 @@ package clientswitch
 
 import "time"
 
-// Report is a gateway's request to the leader. The first report registers the gateway. A gateway cancels a delayed request
-// as soon as it has something new to report, so reports can arrive out of order.
+// Report is a gateway's request to the leader. The first report registers the gateway. Reports can arrive out of order,
+// because a gateway sends the next one after a timeout.
 type Report struct {
 	// ID stays the same after a restart. Instance is a secret that is new at each start (see Fingerprint), and Number rises
 	// with each report of an instance.
@@ -26,6 +26,9 @@ type Report struct {
 	// SurveyID is the latest Directive.SurveyID that the gateway has received. The survey itself follows in a later report.
 	SurveyID string `json:"survey_id,omitempty"`
 
+	// InProgress is true while the gateway works on a hold or on a requested survey. The leader then delays its response only
+	// briefly, so that the next report can use the same connection. During a flood, a new connection has to wait.
+	InProgress bool `json:"in_progress,omitempty"`
 	// Confirmed is true if the hold of the version Applied is in effect, and no request that it covers is in flight.
 	Confirmed bool `json:"confirmed"`
 	// Abandoned is true if the gateway lost contact before HoldAll and has resumed. It will never confirm this plan.
@@ -47,6 +50,14 @@ type Report struct {
 
 	// Survey is set every SurveyInterval, and after a new Directive.SurveyID.
 	Survey *Survey `json:"survey,omitempty"`
+}
+
+// Timeout returns how long the leader delays its response if it has no new directive.
+func (r *Report) Timeout() time.Duration {
+	if r.InProgress {
+		return progressInterval
+	}
+	return PollTimeout
 }
 
 // Member is a member of a group.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -89,8 +90,8 @@ func DefaultConfig() Config {
 		Follow: Follow{
 			HoldTimeout:     30 * time.Second,
 			AbandonTimeout:  20 * time.Second,
-			LateWriteWindow: 750 * time.Millisecond,
-			ConfirmTimeout:  750 * time.Millisecond,
+			LateWriteWindow: clientswitch.ConfirmTimeout,
+			ConfirmTimeout:  clientswitch.ConfirmTimeout,
 		},
 	}
 }

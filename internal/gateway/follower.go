@@ -28,8 +28,6 @@ const (
 	reportTimeout = clientswitch.PollTimeout + 4*time.Second
 	// reportBackoff is the minimum interval between two reports that have nothing new.
 	reportBackoff = 250 * time.Millisecond
-	// progressInterval is the interval at which the progress of a hold is checked.
-	progressInterval = 20 * time.Millisecond
 	// stateKey is the only key of the state directory. docs/development/formats.md describes its value.
 	stateKey = "gateway"
 )
@@ -55,8 +53,8 @@ type follower struct {
 	current        atomic.Pointer[generation] // nil until the active cluster is known
 	held           *purgatory.Purgatory[struct{}]
 
-	survey                 atomic.Pointer[clientswitch.Survey] // nil once the leader has received it
-	surveyWanted, surveyed chan struct{}
+	survey       atomic.Pointer[clientswitch.Survey] // nil once the leader has received it
+	surveyWanted chan struct{}
 
 	// Only run uses the fields below.
 	state      storedState
@@ -69,8 +67,7 @@ type follower struct {
 	// provisional is true if the directive is not from a leader. The gateway may then be unregistered.
 	provisional bool
 
-	brokers     liveness
-	canceledFor time.Duration // how long all reports have been canceled; see supersedes
+	brokers liveness
 }
 
 func newFollower(g *Gateway, deps Deps) *follower {
@@ -84,7 +81,6 @@ func newFollower(g *Gateway, deps Deps) *follower {
 		target:       side{Config: g.cfg.Follow.Target},
 		held:         purgatory.New[struct{}]("gateway", deps.Route, deps.Reg),
 		surveyWanted: make(chan struct{}, 1),
-		surveyed:     make(chan struct{}, 1),
 	}
 }
 
@@ -153,7 +149,8 @@ func (f *follower) run(ctx context.Context) {
 	for contact := time.Now(); ctx.Err() == nil; {
 		began := time.Now()
 		before := f.state.Directive
-		d, err := f.exchange(ctx)
+		report := f.report()
+		d, err := f.exchange(ctx, report)
 		if err == nil {
 			err = f.accept(ctx, d)
 		}
@@ -166,19 +163,21 @@ func (f *follower) run(ctx context.Context) {
 			f.failing = false
 			outage.failures = 0
 			f.metrics.contact.SetToCurrentTime()
-		case errors.Is(err, errOutdatedReport) || ctx.Err() != nil:
+		case ctx.Err() != nil:
 			continue
 		case !f.failing:
 			f.failing = true
 			f.logFailure(err)
 		}
 		f.apply(time.Since(contact))
+		interval := min(reportBackoff, report.Timeout())
 		if err != nil {
+			interval = reportBackoff
 			outage.reportFailed(ctx)
 			f.apply(time.Since(contact))
 		}
 		if f.state.Directive == before {
-			backoff.Sleep(ctx, reportBackoff-time.Since(began))
+			backoff.Sleep(ctx, interval-time.Since(began))
 		}
 	}
 	if f.deps.State == nil {
@@ -228,10 +227,10 @@ func (f *follower) report() clientswitch.Report {
 		r.Confirmed = r.Confirmed && !f.unsaved // after a restart, the gateway would forward writes
 		r.Abandoned = d.Hold != nil && d.Hold.Plan == f.abandoned
 		r.SurveyID = d.SurveyID
-		r.Survey = f.survey.Load()
-	}
-	if f.failing { // a survey that is too large must not keep the gateway from getting directives
-		r.Survey = nil
+		if !f.failing { // a survey that is too large must not keep the gateway from getting directives
+			r.Survey = f.survey.Load()
+		}
+		r.InProgress = f.inProgress(&r)
 	}
 	return r
 }
@@ -251,46 +250,25 @@ func (f *follower) routeName() string {
 	return f.cfg.Route
 }
 
-var errOutdatedReport = errors.New("the gateway has a newer report")
-
-// exchange sends a report, and waits for the response. It returns errOutdatedReport as soon as the leader needs a new
-// report.
-func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error) {
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	sent := f.report()
-	began := time.Now()
-	silence := f.canceledFor
-	f.canceledFor = 0
-	interval := reportTimeout
-	if d := f.state.Directive; d != nil && d.Hold != nil && (d.Hold.Phase != clientswitch.HoldAll || !sent.Confirmed) {
-		interval = progressInterval
-	}
-	f.surveySent = cmp.Or(sent.Survey, f.surveySent, &clientswitch.Survey{Generation: -1})
-	watching.Go(func() {
-		for backoff.SleepOrWake(ctx, interval, f.surveyed) {
-			now := f.report()
-			// Periodic surveys do not cancel the request. Otherwise a report to a leader that hangs would never time out.
-			if now.Survey == nil || now.Survey.ID == f.surveySent.ID && now.Survey.Generation == f.surveySent.Generation {
-				now.Survey = sent.Survey
-			}
-			if supersedes(&now, &sent, time.Since(began), silence) {
-				cancel(errOutdatedReport)
-			}
-		}
-	})
-	d, err := f.send(ctx, sent)
+// exchange sends a report, and waits for the response.
+func (f *follower) exchange(ctx context.Context, report clientswitch.Report) (*clientswitch.Directive, error) {
+	directive, err := f.send(ctx, report)
 	if err != nil {
-		if cause := context.Cause(ctx); cause != nil {
-			f.canceledFor = silence + time.Since(began)
-			return nil, cause
-		}
 		return nil, err
 	}
-	f.survey.CompareAndSwap(sent.Survey, nil)
-	return d, nil
+	f.surveySent = cmp.Or(report.Survey, f.surveySent)
+	f.survey.CompareAndSwap(report.Survey, nil)
+	return directive, nil
+}
+
+// inProgress returns Report.InProgress for a report about the current directive.
+func (f *follower) inProgress(report *clientswitch.Report) bool {
+	directive := f.state.Directive
+	survey := cmp.Or(report.Survey, f.surveySent)
+	if survey == nil || survey.ID != directive.SurveyID || survey.Generation != directive.Generation {
+		return true
+	}
+	return directive.Hold != nil && (directive.Hold.Phase != clientswitch.HoldAll || !report.Confirmed)
 }
 
 // accept makes a directive the current one, and stores it. A gateway that restarts during a hold must continue to hold,

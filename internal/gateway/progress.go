@@ -3,7 +3,6 @@ package gateway
 import (
 	"cmp"
 	"encoding/json"
-	"reflect"
 	"slices"
 	"time"
 
@@ -65,16 +64,4 @@ func smallestFirst[T any](lists [][]T, limit int, textBytes func(T) int) (all []
 		}
 	}
 	return all, false
-}
-
-// supersedes reports whether the report in flight must be canceled in favor of the next one. age is how long it has
-// been in flight, and silence is how long the previous reports have been canceled without a response.
-//
-// A client can change the members and the transactions all the time. If each change canceled the report, none would
-// reach a distant leader. Each canceled report therefore gives the next one more time.
-func supersedes(next, sent *clientswitch.Report, age, silence time.Duration) bool {
-	if next.Confirmed != sent.Confirmed || next.Survey != sent.Survey {
-		return true
-	}
-	return age >= silence/4 && !reflect.DeepEqual(next, sent)
 }

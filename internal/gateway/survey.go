@@ -92,7 +92,6 @@ func (f *follower) runSurveys(ctx context.Context) {
 		survey.ObservedSeconds = time.Since(g.started).Seconds()
 		previousID = survey.ID
 		f.survey.Store(survey)
-		backoff.Wake(f.surveyed)
 	}
 }
 

@@ -76,7 +76,7 @@ func (s *switchFixture) report(ctx context.Context, _ string, r *clientswitch.Re
 	}
 	for began := time.Now(); !s.down.Load() && backoff.Sleep(ctx, time.Millisecond); {
 		d := *s.directive.Load()
-		if r.Leaving || r.Applied == nil || *r.Applied != d.Version || r.SurveyID != d.SurveyID || time.Since(began) > clientswitch.PollTimeout {
+		if r.Leaving || r.Applied == nil || *r.Applied != d.Version || r.SurveyID != d.SurveyID || time.Since(began) > r.Timeout() {
 			return &d, nil
 		}
 	}
