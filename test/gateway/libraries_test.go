@@ -91,7 +91,7 @@ type clientResult struct {
 
 func (r *libraryRun) newClient(library, kind, suffix string) *st.Client {
 	c := r.site.newClient(library, kind, suffix)
-	c.FetchWait = 500 * time.Millisecond
+	c.Uncompressed = true
 	readsAborted := library == st.KafkaGo || library == st.KafkaPython2 || library == st.PinnedKafkaPython
 	if readsAborted || kind == st.Default {
 		c.Topics = []string{eventsTopic}

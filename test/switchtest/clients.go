@@ -54,6 +54,9 @@ type Client struct {
 	// User turns on SASL, with SCRAM-SHA-256. CAFile adds TLS, and varies the mechanism. Only Java, librdkafka, franz-go
 	// and sarama use CAFile.
 	CAFile, User, Password string
+	// Uncompressed turns off the default compression of franz-go. KafkaJS and the pure Python libraries need a plugin to
+	// read Snappy.
+	Uncompressed bool
 	// MayFail records the event "failed" in the history. Otherwise that event ends every wait with an error.
 	MayFail bool
 
@@ -81,7 +84,7 @@ func (c *Client) settings() []string {
 	return []string{
 		"kind=" + c.Kind, "group=" + c.Name, "bootstrap=" + c.Bootstrap, "topics=" + strings.Join(c.Topics, ","),
 		"partitions=" + strconv.Itoa(c.Partitions), "rate=" + strconv.Itoa(c.Rate), "abort_every=" + strconv.Itoa(AbortEvery),
-		"linger_ms=" + strconv.FormatInt(c.Linger.Milliseconds(), 10),
+		"linger_ms=" + strconv.FormatInt(c.Linger.Milliseconds(), 10), "uncompressed=" + strconv.FormatBool(c.Uncompressed),
 		"fetch_min_bytes=65536", "fetch_wait_ms=" + strconv.FormatInt(c.FetchWait.Milliseconds(), 10),
 		"mechanism=" + mechanism, "ca=" + c.CAFile, "user=" + c.User, "password=" + c.Password,
 	}

@@ -21,6 +21,9 @@ func newFranz(c client, opts ...kgo.Opt) (*kgo.Client, error) {
 	case "SCRAM-SHA-512":
 		opts = append(opts, kgo.SASL(login.AsSha512Mechanism()))
 	}
+	if c["uncompressed"] == "true" {
+		opts = append(opts, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	}
 	if linger := c.number("linger_ms"); linger > 0 {
 		opts = append(opts, kgo.ProducerLinger(time.Duration(linger)*time.Millisecond))
 	}
