@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -166,4 +167,23 @@ func TestPlanStaysSmallWhateverClientsUse(t *testing.T) {
 	require.Less(t, len(stored), maxMovesBytes+10_000)
 	require.True(t, found.Has(status.ClientListIncomplete))
 	require.True(t, slices.ContainsFunc(moves, func(m clientswitch.Move) bool { return m.User == "other" }))
+}
+
+func TestFindingsStaySmallWhateverTheLengthOfNames(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{strings.Repeat("x", 30_000), strings.Repeat("\x01", 250)} {
+		given := newEvidence()
+		given.to = inventory.NoAuthorizer()
+		given.client.ClientID = name
+		for i := range status.MaxSubjects {
+			member := clientswitch.Member{Group: name + strconv.Itoa(i), Protocol: clientswitch.ProtocolShare}
+			given.client.Members = append(given.client.Members, member)
+		}
+
+		found, _ := CheckSwitch(given.clients(Move{Forced: true}))
+		require.True(t, found.Has(status.GroupNotHandedOff))
+		stored, err := json.Marshal(found.List(finding.Context{}, finding.Warns, finding.Fails))
+		require.NoError(t, err)
+		require.Less(t, len(stored), 64<<10)
+	}
 }

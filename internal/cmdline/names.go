@@ -11,7 +11,7 @@ var (
 	plainWord = regexp.MustCompile(`^[\w.:@/+-]+$`)
 	// plainWords has no capital letter after a space, because such a word could be replaced as a placeholder.
 	plainWords = regexp.MustCompile(`^[\w.-]*( [a-z0-9][\w.-]*)*$`)
-	topicName  = regexp.MustCompile(`^[\w.-]+$`)
+	topicName  = regexp.MustCompile(`^[\w.-]{1,249}$`)
 )
 
 // Quote returns a name as one word of a POSIX shell. Kafka clients and gateways can choose any bytes for their names.
@@ -55,8 +55,13 @@ func withArguments(line, placeholder string, names ...string) string {
 	return strings.TrimSpace(before + " " + strings.Join(words, " ") + " " + after)
 }
 
-// WithGroup replaces the placeholder GROUP in the commands that a text has in backquotes.
+// WithGroup replaces the placeholder GROUP in the commands that a text has in backquotes. It keeps the placeholder for a
+// very long name, because plans store their commands.
 func WithGroup(text, group string) string {
+	const maxGroupBytes = 1000
+	if len(group) > maxGroupBytes {
+		return text
+	}
 	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
 		return "`" + withArguments(strings.Trim(quoted, "`"), "GROUP", group) + "`"
 	})

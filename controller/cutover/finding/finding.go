@@ -82,17 +82,21 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 	found := Finding{Condition: rule.Code.OfRoute(""), Effect: rule.EffectWith(c.Accepted), Acceptable: rule.Acceptable}
 	scope := cmdline.Scope{Route: rule.Route, Target: rule.To}
 	var examples []string
+	subjectBytes := 0
 	for _, item := range items {
 		scope.Topics = append(scope.Topics, item.topicsForCommands()...)
-		example := cmp.Or(item.Subject, item.Detail)
+		detail := shorten(item.Detail, maxDetailBytes)
+		example := cmp.Or(shorten(item.Subject, maxNameBytes), detail)
 		if item.Subject != "" {
 			found.Scope = item.Scope
 			found.Count++
-			if found.Count <= status.MaxSubjects {
+			size := storedSize(item.Subject)
+			if len(found.Subjects) < status.MaxSubjects && subjectBytes+size <= maxSubjectBytes {
+				subjectBytes += size
 				found.Subjects = append(found.Subjects, item.Subject)
 			}
-			if item.Detail != "" {
-				example += " (" + item.Detail + ")"
+			if detail != "" {
+				example += " (" + detail + ")"
 			}
 		}
 		if example != "" && len(examples) < maxExamples {
