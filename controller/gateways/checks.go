@@ -98,7 +98,9 @@ func checkSwitch(clients *Clients) (finding.Set, []clientswitch.Move) {
 // CheckUnused checks that no client of a gateway uses the topics of a plan that does not move the clients.
 func CheckUnused(view *View, observed *observe.Observation, move Move) finding.Set {
 	found := slices.Concat(checkUsable(view).Without(status.GatewayMisconfigured), checkSurveyed(view))
-	found = append(found, Users(finding.Refuses.On(status.TopicUsedByGateway), view, observed, move)...)
+	used := finding.Refuses.On(status.TopicUsedByGateway)
+	used.Acceptable = move.Forced // a client or a forged report must not prevent a failover
+	found = append(found, Users(used, view, observed, move)...)
 	found.AddResources(finding.Refuses.On(status.GatewayClientsUnknown).UnlessAccepted(), view.MayLackClients(), "")
 	return found
 }

@@ -108,3 +108,22 @@ func TestManyProducerIDsDisplaceNoSequenceOfAnotherTopic(t *testing.T) {
 	require.Len(t, next.Topics["orders"].Sequences, 10)
 	require.Len(t, next.Topics["flooded"].Sequences, maxSequences-10)
 }
+
+// viewWith returns a view of one running gateway with some clients.
+func viewWith(clients ...clientswitch.Client) *View {
+	survey := &clientswitch.Survey{ObservedSeconds: time.Hour.Seconds(), Clients: clients}
+	return &View{
+		Record:    Record{Instances: map[string]Registration{"1": {ID: "one"}}},
+		contacts:  contacts{"1": {Report: clientswitch.Report{ID: "one", Instance: "1", Survey: survey}}},
+		anySurvey: true,
+	}
+}
+
+func TestConnectedClientCannotPreventTheFailoverOfSomeTopics(t *testing.T) {
+	t.Parallel()
+	view := viewWith(clientswitch.Client{Connections: 1, Consumes: []string{"orders"}})
+	observed := &observe.Observation{Topics: map[string]observe.Topic{"orders": {}}}
+	found := CheckUnused(view, observed, Move{Forced: true})
+	require.True(t, found.Blocks(nil))
+	require.False(t, found.Blocks([]status.Code{status.TopicUsedByGateway}))
+}
