@@ -127,3 +127,15 @@ func TestConnectedClientCannotPreventTheFailoverOfSomeTopics(t *testing.T) {
 	require.True(t, found.Blocks(nil))
 	require.False(t, found.Blocks([]status.Code{status.TopicUsedByGateway}))
 }
+
+func TestListIsIncompleteWithoutTheGatewaysThatAreLeftOut(t *testing.T) {
+	t.Parallel()
+	view := viewWith(clientswitch.Client{Connections: 1})
+	view.Hold = &clientswitch.Hold{}
+	require.Empty(t, checkListComplete(view))
+
+	view.Instances["1"] = Registration{ID: "one", LeftOut: true}
+	view.LeftOut = []string{"one"}
+	require.Empty(t, view.Clients())
+	require.True(t, checkListComplete(view).Has(status.ClientListIncomplete))
+}

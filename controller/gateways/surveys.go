@@ -38,6 +38,9 @@ func checkListComplete(view *View) (found finding.Set) {
 			found.AddSubject(rule, status.ScopeResource, instance.ID, reason)
 		}
 	}
+	if view.Hold != nil {
+		found.AddResources(rule, view.LeftOut, "it was left out, so its clients are not listed")
+	}
 	if !view.RemovedAt.IsZero() && view.now.Sub(view.RemovedAt) < removalTime {
 		found.Add(rule, "a gateway has just been stopped or removed")
 	}
