@@ -109,6 +109,30 @@ func TestTheOldestUnreservedConnectionOfTheBusiestAddressIsEvicted(t *testing.T)
 	requireOpen(t, newer, newerServer)
 }
 
+// endlessConn fills the buffer of each read.
+type endlessConn struct{ net.Conn }
+
+func (endlessConn) Read(p []byte) (int, error) { return len(p), nil }
+func (endlessConn) Close() error               { return nil }
+
+func TestIncompleteHeadersDoNotEvictAReservedConnection(t *testing.T) {
+	t.Parallel()
+	const flood = 1000
+	l := NewReservingListener(nil, Quotas{}, NewMetrics("test", "@a@b@1", prometheus.NewRegistry()))
+	reserved := l.add(endlessConn{}, "gateway")
+	reserved.Admit(&Reservation{Size: 1})
+	reserved.EndRequest()
+	for range flood {
+		_, err := l.add(endlessConn{}, "attacker").Read(make([]byte, maxUnadmittedBytes/flood))
+		require.NoError(t, err)
+	}
+
+	_, err := reserved.Read(make([]byte, 16<<10))
+	require.NoError(t, err)
+	require.False(t, reserved.closed)
+	require.LessOrEqual(t, l.unadmitted, maxUnadmittedBytes)
+}
+
 func TestPool(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewPedanticRegistry()

@@ -181,13 +181,16 @@ func (c *ReservableConn) removeFrom(conns []*ReservableConn) []*ReservableConn {
 // Read implements net.Conn.
 func (c *ReservableConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if largest := c.count(n); largest != nil {
-		largest.evict()
+	for victim := c.count(n); victim != nil; victim = c.count(0) {
+		victim.evict()
 	}
 	return n, err
 }
 
-// count records a read. If that exceeds maxUnadmittedBytes, it returns the connection that has the most of those bytes.
+// count records a read. If that exceeds maxUnadmittedBytes, it returns the connection to evict.
+//
+// That is the largest connection of the reservation that has the most of those bytes. The unreserved connections count as
+// one reservation. A thousand of them can fill the limit with 4 KiB each, which is less than one read of a large request.
 func (c *ReservableConn) count(bytes int) *ReservableConn {
 	l := c.listener
 	l.mu.Lock()
@@ -200,7 +203,14 @@ func (c *ReservableConn) count(bytes int) *ReservableConn {
 	if l.unadmitted <= maxUnadmittedBytes {
 		return nil
 	}
-	return slices.MaxFunc(l.open, func(a, b *ReservableConn) int { return cmp.Compare(a.unadmitted, b.unadmitted) })
+
+	totals := map[*Reservation]int{}
+	for _, conn := range l.open {
+		totals[conn.reservation] += conn.unadmitted
+	}
+	return slices.MaxFunc(l.open, func(a, b *ReservableConn) int {
+		return cmp.Or(cmp.Compare(totals[a.reservation], totals[b.reservation]), cmp.Compare(a.unadmitted, b.unadmitted))
+	})
 }
 
 func (c *ReservableConn) evict() {
