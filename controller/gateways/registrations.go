@@ -83,7 +83,8 @@ func (v *View) remove(instance string) {
 
 // removeAsMissing ends the registration of an instance that may still run.
 func (v *View) removeAsMissing(instance string, replacedIn *int32) {
-	if r := v.Instances[instance]; len(v.Missing) < MaxNamed {
+	if len(v.Missing) < MaxNamed {
+		r := v.Instances[instance]
 		v.Missing[instance] = Absence{ID: r.ID, State: r.State, ReplacedIn: replacedIn}
 	} else {
 		v.Missing[others] = Absence{ID: others}
@@ -153,7 +154,8 @@ func (a *audit) record(deps *Deps, before, after *Record) {
 func onlyIn(these, other map[string]Registration) string {
 	var names []string
 	for _, instance := range slices.Sorted(maps.Keys(these)) {
-		if r := these[instance]; other[instance].ID == "" {
+		if other[instance].ID == "" {
+			r := these[instance]
 			names = append(names, fmt.Sprintf("%s (instance %s, token %s)", r.ID, instance, r.Actor))
 		}
 	}

@@ -191,7 +191,10 @@ func (f *follower) leave(ctx context.Context, outage *outageReporter) {
 	f.identity.Stopping = true
 	f.identity.Leaving = f.state.Directive == nil
 	_, err := f.send(ctx, f.report())
-	if err != nil && outage.leave(ctx) || f.identity.Leaving {
+	if err != nil && outage.leave(ctx) {
+		return
+	}
+	if f.identity.Leaving {
 		return
 	}
 	if err == nil {
