@@ -268,6 +268,9 @@ func (o *outcome) checkProducer() {
 	if len(o.TransactionalIDs) > 0 {
 		o.note(reinitializes, "Its next transaction fails, and the application must create a new producer. "+
 			"With librdkafka, an abort is enough.")
+		if o.all.cutover.Forced && dropsTransactionRequests.MatchString(o.Software) {
+			o.note(needsRestart, "Its library can hang in a transaction after it has failed to connect to the coordinator.")
+		}
 	}
 	switch {
 	case slices.Contains(o.ProducerIDs, -1):

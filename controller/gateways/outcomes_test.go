@@ -148,6 +148,18 @@ func TestMembershipDoesNotImproveAnOutcome(t *testing.T) {
 	}
 }
 
+func TestTransactionalKafkaPythonNeedsARestartAfterAFailover(t *testing.T) {
+	t.Parallel()
+	given := newEvidence()
+	given.to = inventory.NoAuthorizer()
+	given.client.Software = "kafka-python 3.0.13"
+	given.client.TransactionalIDs = []string{"checkout"}
+	for move, want := range map[Move]string{{Forced: true}: needsRestart, {Drained: true}: reinitializes} {
+		_, moves := CheckSwitch(given.clients(move))
+		require.Equal(t, want, moves[0].Outcome)
+	}
+}
+
 func TestPlanStaysSmallWhateverClientsUse(t *testing.T) {
 	t.Parallel()
 	given := newEvidence()

@@ -8,6 +8,9 @@ var (
 	// validatesPosition matches the libraries that implement KIP-320. librdkafka does so from version 2.1.
 	validatesPosition = regexp.MustCompile(
 		`^(apache-kafka-java|kgo) |^kafka-python [3-9]\.|(rdkafka[ -]|^confluent-kafka-(go|dotnet) )v?(2\.[1-9]|[3-9]\.)`)
+	// dropsTransactionRequests matches kafka-python. If version 3.0.13 cannot connect to its transaction coordinator, it
+	// discards the request that it was about to send, and the application waits forever for the result.
+	dropsTransactionRequests = regexp.MustCompile(`^kafka-python `)
 	// adapts matches the libraries that choose their request versions for each connection, and whose group members do not
 	// fetch between revoking their partitions and rejoining.
 	adapts = regexp.MustCompile(`^(apache-kafka-java|kgo|sarama) |^kafka-python [3-9]\.|rdkafka|^confluent-kafka-`)

@@ -271,6 +271,8 @@ func (r *libraryRun) usefulOutcomes(c *st.Client, name string) []string {
 	switch {
 	case slices.Contains(r.controls, c):
 		return []string{"blocks"}
+	case c.Kind == st.Transactional && c.Library == st.KafkaPython3 && failover: // it can hang after a failed connection
+		return []string{"needs_restart"}
 	case c.Kind == st.Transactional:
 		return []string{"reinitializes"}
 	case c.Kind == st.Default && c.Library == st.KafkaGo: // acks=0
@@ -309,13 +311,13 @@ func (r *libraryRun) readLogs() topicLogs {
 // compare waits until the clients have recovered from a cutover, and compares its effects with the outcomes.
 func (r *libraryRun) compare(name string, outcomes map[*st.Client]string, read *evidence) {
 	clients := slices.Clone(r.running)
-	r.dropStuck(r.hasNewRecords(time.Now()))
-	r.dropStuck(r.hasJoined) // a member can read new records before it notices that it must rejoin
+	r.dropStuck(outcomes, r.hasNewRecords(time.Now()))
+	r.dropStuck(outcomes, r.hasJoined) // a member can read new records before it notices that it must rejoin
 	recovered := time.Now()
-	r.dropStuck(r.hasNewRecords(recovered))
+	r.dropStuck(outcomes, r.hasNewRecords(recovered))
 	read.to = time.Now()
 	read.after = r.readLogs()
-	r.dropStuck(r.hasRead(read.after))
+	r.dropStuck(outcomes, r.hasRead(read.after))
 
 	for _, c := range clients {
 		found := read.effectsOn(c, r.apps.History(c))
@@ -338,7 +340,9 @@ func (r *libraryRun) compare(name string, outcomes map[*st.Client]string, read *
 
 // dropStuck waits until the running clients pass a check, and removes those that fail it until the timeout. It does not
 // wait for a client that has ended, or for the controls.
-func (r *libraryRun) dropStuck(check func(*st.Client) error) {
+func (r *libraryRun) dropStuck(outcomes map[*st.Client]string, check func(*st.Client) error) {
+	const patience = 20 * time.Second // for a client that may be stuck without failing the test
+	start := time.Now()
 	failing := map[*st.Client]bool{}
 	err := r.apps.Await(r.t.Context(), r.running, func(c *st.Client) error {
 		ended := slices.ContainsFunc(r.apps.History(c).Messages, func(m st.Message) bool {
@@ -349,6 +353,9 @@ func (r *libraryRun) dropStuck(check func(*st.Client) error) {
 		}
 		err := check(c)
 		failing[c] = err != nil
+		if permits(outcomes[c], stuck) && time.Since(start) > patience {
+			return nil
+		}
 		return err
 	})
 	if err != nil {
