@@ -193,8 +193,10 @@ func TestFindingsStaySmallWhateverTheLengthOfNames(t *testing.T) {
 		}
 
 		found, _ := CheckSwitch(given.clients(Move{Forced: true}))
-		require.True(t, found.Has(status.GroupNotHandedOff))
-		stored, err := json.Marshal(found.List(finding.Context{}, finding.Warns, finding.Fails))
+		listed := found.List(finding.Context{}, finding.Warns, finding.Fails)
+		require.Len(t, listed, 1)
+		require.NotEmpty(t, listed[0].Subjects)
+		stored, err := json.Marshal(listed)
 		require.NoError(t, err)
 		require.Less(t, len(stored), 64<<10)
 	}

@@ -91,9 +91,10 @@ func (c Context) describe(rule Rule, items []Item) Finding {
 			found.Scope = item.Scope
 			found.Count++
 			size := storedSize(item.Subject)
-			if len(found.Subjects) < status.MaxSubjects && subjectBytes+size <= maxSubjectBytes {
+			fits := len(found.Subjects) < status.MaxSubjects && subjectBytes+size <= maxSubjectBytes
+			if fits || found.Count == 1 { // a condition with a count always has a subject
 				subjectBytes += size
-				found.Subjects = append(found.Subjects, item.Subject)
+				found.Subjects = append(found.Subjects, shorten(item.Subject, maxSubjectBytes))
 			}
 			if detail != "" {
 				example += " (" + detail + ")"
