@@ -194,7 +194,7 @@ func TestFindingsStaySmallWhateverTheLengthOfNames(t *testing.T) {
 
 		found, _ := CheckSwitch(given.clients(Move{Forced: true}))
 		listed := found.List(finding.Context{}, finding.Warns, finding.Fails)
-		require.Len(t, listed, 1)
+		require.Equal(t, status.GroupNotHandedOff, listed[0].Code)
 		require.NotEmpty(t, listed[0].Subjects)
 		stored, err := json.Marshal(listed)
 		require.NoError(t, err)
