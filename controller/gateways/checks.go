@@ -98,22 +98,16 @@ func checkSwitch(clients *Clients) (finding.Set, []clientswitch.Move) {
 // CheckUnused checks that no client of a gateway uses the topics of a plan that does not move the clients.
 func CheckUnused(view *View, observed *observe.Observation, move Move) finding.Set {
 	found := slices.Concat(checkUsable(view).Without(status.GatewayMisconfigured), checkSurveyed(view))
-	used := finding.Refuses.On(status.TopicUsedByGateway)
-	used.Acceptable = move.Forced // a client or a forged report must not prevent a failover
-	found = append(found, Users(used, view, observed, move)...)
+	found = append(found, Users(finding.Refuses.On(status.TopicUsedByGateway).UnlessAccepted(), view, observed, move)...)
 	found.AddResources(finding.Refuses.On(status.GatewayClientsUnknown).UnlessAccepted(), view.MayLackClients(), "")
 	return found
 }
 
-// Users lists the clients that use the observed topics. The blocker of a client without a connection is acceptable.
-// Such a client may have stopped, but it may also be waiting for a cluster that is down.
-func Users(connected finding.Rule, view *View, observed *observe.Observation, move Move) (found finding.Set) {
+// Users lists the clients that use the observed topics. That includes a client without a connection, which may be waiting
+// for a cluster that is down.
+func Users(rule finding.Rule, view *View, observed *observe.Observation, move Move) (found finding.Set) {
 	for _, client := range topicNamer(observed, move)(view.Clients()) {
 		for _, name := range topicsInUse(&client) {
-			rule := connected
-			if !client.StillUses(name) && rule.Effect != finding.Warns {
-				rule.Acceptable = true
-			}
 			if observed.Selects(name) {
 				found.AddTopic(rule, name, clientName(&client))
 			}

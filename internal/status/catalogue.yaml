@@ -1902,7 +1902,7 @@
   summary: clients of gateways use the topics, and they move only with all topics
   remedy: >-
     Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback --route ROUTE` first.
-    A client that keeps running stays on the old cluster, and its records are not mirrored.
+    If you continue, these clients stay on the old cluster, and the records that they write are not mirrored.
 - code: topic_used_by_other_gateway
   severity: warning
   summary: clients use the topics through the gateways of route {name}, which do not move
