@@ -146,7 +146,20 @@ func (s attackedSite) cutOver(running *attack, accepted []string, command ...str
 	s.awaitProgress()
 	s.awaitStableGroups()
 	s.awaitProgress()
-	return took
+	return took - timeToReverse(&plan)
+}
+
+// timeToReverse returns the duration of the steps that only start the opposite direction. They would hide a delay of the
+// switch itself.
+func timeToReverse(plan *cutover.Plan) (total time.Duration) {
+	previous := plan.Started
+	for _, step := range plan.Steps {
+		if step.Name == "prepare" || step.Name == "offsets" || step.Name == "start" {
+			total += step.Finished.Sub(previous)
+		}
+		previous = step.Finished
+	}
+	return total
 }
 
 // awaitEvents waits for progress in the topic that has no transactions. In the other topic, a hostile transaction stops the
