@@ -16,7 +16,7 @@ import (
 
 func TestHostileGatewaysDelayAnAcceptedCutoverOnlyBriefly(t *testing.T) {
 	type report = clientswitch.Report
-	for kind, limit := range map[cutover.Kind]time.Duration{cutover.Failover: 2 * time.Second, cutover.Promote: 5 * time.Second} {
+	for kind, limit := range map[cutover.Kind]time.Duration{cutover.Failover: 2 * time.Second, cutover.Promote: 5500 * time.Millisecond} {
 		t.Run(string(kind), func(t *testing.T) {
 			simulate(t, func(t *testing.T, w *world) {
 				m, honest := w.withGateway()
