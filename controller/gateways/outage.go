@@ -30,7 +30,7 @@ type outage struct {
 	newcomers map[clientswitch.Newcomer]*newcomerState
 	heard     map[string]time.Time // the latest outage report of each registered instance
 	ended     map[string]ending    // by registered instance
-	outdated  bool                 // a gateway has a later directive than the view
+	outdated  bool                 // a gateway has proven a later directive than the view has
 }
 
 type newcomerState struct {
@@ -96,8 +96,9 @@ func (o *outage) respond(v *View, c *contact, report *clientswitch.OutageReport,
 	response.Process = o.process
 
 	sponsors := len(instances) > 0 || newcomer.admitted && o.hasEnded(v, c.ID)
-	adopted := sponsors && o.adopt(c.Sponsored)
-	o.outdated = o.outdated || sponsors && v.ahead(&c.Report)
+	// Only a seal keeps all newcomers waiting, because the thief of a token can claim any version.
+	adopted := sponsors && !v.ahead(&c.Report) && o.adopt(c.Sponsored)
+	o.outdated = o.outdated || sponsors && provesLater(v, o.route, &report.Report)
 	for _, instance := range instances {
 		o.heard[instance] = v.now
 		if o.ended[instance] == removedByOperator { // the gateway runs after all

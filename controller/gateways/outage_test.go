@@ -21,6 +21,13 @@ func TestProvisionalDirectiveNeedsEvidence(t *testing.T) {
 	sponsors := from("g", "g1", 0, "", newcomer)
 	leaves := from("g", "g1", 0, "here")
 	restarts := clientswitch.OutageReport{Report: clientswitch.Report{ID: "g", Instance: "g2"}}
+	later := func(key sealKey) clientswitch.OutageReport {
+		report := from("g", "g1", 1, "")
+		d := &clientswitch.Directive{Version: *report.Report.Applied, Route: "r"}
+		d.Seal = key.seal(d, switchDigest(&clientswitch.Switch{}))
+		report.Report.Restore = d
+		return report
+	}
 
 	for name, tc := range map[string]struct {
 		before                               reports
@@ -31,6 +38,10 @@ func TestProvisionalDirectiveNeedsEvidence(t *testing.T) {
 		"no acknowledgement":           {before: reports{from("g", "g1", 0, "")}},
 		"sponsor":                      {before: reports{sponsors}, reachesStandby: true, admits: true},
 		"sponsor with a later version": {before: reports{from("g", "g1", 1, "", newcomer)}},
+		"later version with a seal":    {before: reports{later(sealKey{}), sponsors}},
+		"forged seal":                  {before: reports{later(newSealKey("guess")), sponsors}, admits: true},
+		"later version without seal":   {before: reports{from("g", "g1", 1, ""), sponsors}, admits: true},
+		"successor has left ahead":     {before: reports{leaves, restarts, from("g", "g2", 1, "here")}},
 		"impostor sponsors":            {before: reports{restarts, from("g", "g2", 0, "", newcomer)}},
 		"impostor leaves":              {before: reports{restarts, from("g", "g2", 0, "here")}},
 		"hold":                         {before: reports{sponsors}, hold: &clientswitch.Hold{}},

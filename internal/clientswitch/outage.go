@@ -14,7 +14,7 @@ type Newcomer struct {
 
 // OutageReport is a gateway's request to each process of the mirror while its reports to the leader fail.
 type OutageReport struct {
-	// Report has only the identity of the gateway, the version of its directive, and Sponsored.
+	// Report has only the identity of the gateway, the version of its directive, Sponsored, and Restore without a Switch.
 	Report Report `json:"report"`
 	// ReachesSource and ReachesTarget are the connection tests of a gateway without a directive.
 	ReachesSource bool `json:"reaches_source,omitempty"`

@@ -68,6 +68,13 @@ func (o *outageReporter) report() *clientswitch.OutageReport {
 	if d := f.state.Directive; d != nil {
 		report.Applied = &d.Version
 		report.OnTarget = d.OnTarget
+		// The seal proves the version to a process that has missed a cutover.
+		sealed := *d
+		sealed.Switch = nil
+		if d.Hold != nil {
+			sealed.Hold = &clientswitch.Hold{Phase: d.Hold.Phase}
+		}
+		report.Restore = &sealed
 	}
 	return &clientswitch.OutageReport{Report: report}
 }
