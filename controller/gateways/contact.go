@@ -16,7 +16,8 @@ import (
 // The limits of what the leader keeps in memory.
 const (
 	maxUnregistered = 100      // contacts of instances that have left, were rejected, or wait for their registration
-	maxListBytes    = 16 << 20 // the surveys, members and transactions of all instances, as JSON
+	maxListBytes    = 16 << 20 // the clients of all instances as JSON, and separately their members and transactions
+	maxSummaryBytes = 16 << 10 // a survey without its clients
 	maxTextBytes    = 300      // an error or a cluster ID
 	maxObserved     = 10 * 365 * 24 * time.Hour
 )
@@ -32,7 +33,7 @@ type contact struct {
 	sharedID       bool      // see Registration.SharedID
 	proven         bool      // a seal shows that a leader has sent the version Applied
 
-	surveyBytes, holdBytes int
+	clientBytes, holdBytes int
 }
 
 // newContact is the only way in which a report enters the registry.
@@ -55,8 +56,15 @@ func newContact(actor string, report *clientswitch.Report) (*contact, error) {
 		for _, text := range []*string{&survey.Active.Error, &survey.Active.ClusterID, &survey.Standby.Error, &survey.Standby.ClusterID} {
 			*text = strings.Clone((*text)[:min(len(*text), maxTextBytes)])
 		}
+		survey.Clients = nil
+		if encodedSize(&survey) > maxSummaryBytes {
+			return nil, fmt.Errorf("%w: a survey without its clients must have at most %d bytes", route.ErrInvalid, maxSummaryBytes)
+		}
+		survey.Clients = report.Survey.Clients
 		c.Survey = &survey
-		c.surveyBytes = encodedSize(&survey)
+		if len(survey.Clients) > 0 {
+			c.clientBytes = encodedSize(survey.Clients)
+		}
 	}
 	return c, nil
 }
@@ -98,7 +106,7 @@ func (all contacts) add(next contact, registered map[string]Registration) error 
 	next.sharedID = last.sharedID
 	if next.Survey == nil {
 		next.Survey = last.Survey
-		next.surveyBytes = last.surveyBytes
+		next.clientBytes = last.clientBytes
 		next.surveyedAt = last.surveyedAt
 	}
 	all[next.Instance] = &next
@@ -146,12 +154,18 @@ func (all contacts) limitUnregistered(registered map[string]Registration) {
 	}
 }
 
-// limitLists drops the lists that exceed maxListBytes. The oldest registrations keep theirs, so that new instances cannot
-// displace the clients of running gateways. An instance without its lists blocks a switch, as if it had not responded.
 func (all contacts) limitLists(registered map[string]Registration) {
+	// With one limit for both, long lists of clients would displace the confirmation of a hold.
+	all.dropExcess(registered, func(c *contact) int { return c.clientBytes }, withoutClients)
+	all.dropExcess(registered, func(c *contact) int { return c.holdBytes }, withoutHold)
+}
+
+// dropExcess drops the lists of one kind that exceed maxListBytes. The oldest registrations keep theirs, so that new
+// instances cannot displace the lists of running gateways.
+func (all contacts) dropExcess(registered map[string]Registration, size func(*contact) int, without func(contact) *contact) {
 	total := 0
 	for _, c := range all {
-		total += c.surveyBytes + c.holdBytes
+		total += size(c)
 	}
 	if total <= maxListBytes {
 		return
@@ -162,17 +176,29 @@ func (all contacts) limitLists(registered map[string]Registration) {
 	for _, c := range slices.SortedFunc(maps.Values(all), func(a, b *contact) int {
 		return cmp.Or(registered[a.Instance].Since, now).Compare(cmp.Or(registered[b.Instance].Since, now))
 	}) {
-		if size := c.surveyBytes + c.holdBytes; size <= left {
-			left -= size
-			continue
+		if size(c) <= left {
+			left -= size(c)
+		} else {
+			all[c.Instance] = without(*c)
 		}
-		reduced := *c
-		reduced.Confirmed = c.Confirmed && c.holdBytes == 0
-		reduced.Survey = nil
-		reduced.Members = nil
-		reduced.Transactions = nil
-		reduced.surveyBytes = 0
-		reduced.holdBytes = 0
-		all[c.Instance] = &reduced
 	}
+}
+
+// withoutClients keeps the rest of the survey. Kafka clients can fill the lists, and must not make a gateway unresponsive.
+func withoutClients(c contact) *contact {
+	survey := *c.Survey
+	survey.Clients = nil
+	survey.Dropped = true
+	c.Survey = &survey
+	c.clientBytes = 0
+	return &c
+}
+
+// withoutHold also withdraws the confirmation, because a switch would otherwise miss open transactions.
+func withoutHold(c contact) *contact {
+	c.Confirmed = false
+	c.Members = nil
+	c.Transactions = nil
+	c.holdBytes = 0
+	return &c
 }

@@ -165,7 +165,7 @@ func TestFloodOfRegistrationsIsBounded(t *testing.T) {
 		require.Less(t, encodedSize(view.Record), offsets.MaxDocumentBytes/2)
 		require.LessOrEqual(t, len(view.contacts), maxInstances+maxUnregistered)
 		require.Less(t, encodedSize(view.contacts), maxListBytes*11/10)
-		require.NotNil(t, view.contacts[clientswitch.Fingerprint("real1")].Survey)
+		require.NotEmpty(t, view.contacts[clientswitch.Fingerprint("real1")].Survey.Clients)
 
 		<-time.After(ResponseTimeout)
 		l.confirm("real", "real1")
@@ -173,6 +173,27 @@ func TestFloodOfRegistrationsIsBounded(t *testing.T) {
 		require.NoError(t, l.Remove(t.Context(), All))
 		require.False(t, slices.ContainsFunc(l.View().IDs(), func(id string) bool { return id[0] == '0' }))
 		require.Empty(t, l.missing())
+	})
+}
+
+func TestFullListsOfClientsMakeNoGatewayUnresponsive(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, _ *store, l leader) {
+		list := &clientswitch.Survey{
+			ObservedSeconds: time.Hour.Seconds(),
+			Clients:         []clientswitch.Client{{ClientID: strings.Repeat("x", maxListBytes/2)}},
+		}
+		for _, id := range []string{"first", "second"} {
+			l.report(clientswitch.Report{ID: id, Instance: id, Survey: list, Confirmed: true, Members: make([]clientswitch.Member, 1)})
+			<-time.After(time.Second)
+		}
+
+		view := l.View()
+		view.anySurvey = true
+		require.Empty(t, view.Unsurveyed())
+		require.Equal(t, []string{"second"}, view.MayLackClients())
+		require.True(t, checkListComplete(view).Has(status.ClientListIncomplete))
+		require.True(t, view.contacts[clientswitch.Fingerprint("second")].Confirmed)
 	})
 }
 
