@@ -3,7 +3,10 @@ package gateway
 import (
 	"context"
 	"errors"
+	"io"
+	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -66,13 +69,23 @@ func reacts(ctx context.Context, to cluster.Config, address string) bool {
 	defer cancel()
 	conn, err := to.Dial(ctx, address)
 	if err != nil {
-		return ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded)
+		return ctx.Err() == nil && endedByBroker(err)
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 
 	_, frame := ownRequest(&kmsg.ApiVersionsRequest{}, 0)
 	if _, err = conn.Write(frame); err == nil {
-		_, _ = conn.Read(make([]byte, 1)) // only the time of the result matters
+		_, err = conn.Read(make([]byte, 1)) // the content of the response does not matter
 	}
-	return ctx.Err() == nil
+	return ctx.Err() == nil && (err == nil || endedByBroker(err))
+}
+
+// endedByBroker reports whether the broker's host has refused, reset or closed a connection. Other errors, such as "no
+// route to host", show nothing about a broker that may still append a batch.
+func endedByBroker(err error) bool {
+	if _, isLookup := errors.AsType[*net.DNSError](err); isLookup { // a name server can also refuse a connection
+		return false
+	}
+	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.EPIPE)
+	return closed || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)
 }
