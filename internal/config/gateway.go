@@ -33,7 +33,7 @@ type Gateway struct {
 	TLSClientCA           string `yaml:"tls_client_ca" flag:"tls-client-ca FILE" help:"PEM FILE with the CA certificates that verify clients; makes client certificates mandatory"`
 	AllowAnonymousClients bool   `yaml:"allow_anonymous_clients" flag:"allow-anonymous-clients" help:"let clients without a certificate use the client certificate of --upstream-config"`
 
-	Memory                   yamlconf.Bytes    `yaml:"memory" default:"256MiB" min:"64MiB" flag:"memory SIZE" help:"memory limit for the process, as a SIZE such as 512MiB"`
+	Memory                   yamlconf.Bytes    `yaml:"memory" default:"512MiB" min:"64MiB" flag:"memory SIZE" help:"memory limit for the process, as a SIZE such as 1GiB"`
 	MaxConnections           int               `yaml:"max_connections" default:"10000" above:"0" flag:"max-connections" help:"maximum number of client connections, if --memory allows that many"`
 	MaxConnectionsPerAddress int               `yaml:"max_connections_per_address" default:"1000" above:"0" flag:"max-connections-per-address" help:"maximum number of connections per client IP address"`
 	MaxConnectionsOf         AddressLimits     `yaml:"max_connections_of" flag:"max-connections-of ADDRESS=N" help:"connection limit for one IP address, as ADDRESS=N; can be repeated"`

@@ -83,7 +83,7 @@ func DefaultConfig() Config {
 		Connections:  network.Quotas{PerAddress: 1000, Total: 10000},
 		MaxInFlight:  1000,
 		MaxRequest:   100 << 20, // socket.request.max.bytes
-		Memory:       256 << 20,
+		Memory:       512 << 20,
 		IdleTimeout:  10 * time.Minute, // connections.max.idle.ms
 		FrameTimeout: 30 * time.Second,
 		DrainTimeout: 30 * time.Second,

@@ -8,7 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// Config.Memory is divided into 64 shares. With the default of 256 MiB, a share has 4 MiB.
+// Config.Memory is divided into 64 shares. With the default of 512 MiB, a share has 8 MiB.
 //
 // The constants below add up to 58 shares. The other 6 are for garbage, and for the memory that no client can increase:
 // the Go runtime, the metrics, the broker addresses and the directive.
