@@ -56,7 +56,7 @@ func (a admission) reject(code status.Code, subject, used, sentence string) {
 }
 
 func (a admission) checkVersions() {
-	negotiates := adapts.MatchString(a.Software)
+	negotiates := negotiatesVersions.MatchString(a.Software)
 	for _, request := range a.client.Requests {
 		key := kmsg.Key(request.Key)
 		versions, exists := acceptedVersions(a.standby, key)

@@ -139,3 +139,13 @@ func TestListIsIncompleteWithoutTheGatewaysThatAreLeftOut(t *testing.T) {
 	require.Empty(t, view.Clients())
 	require.True(t, checkListComplete(view).Has(status.ClientListIncomplete))
 }
+
+func TestTopicsAreNotKnownToBeUnusedDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	view := viewWith()
+	view.contacts["1"].Survey.DroppedIdle = true
+	require.False(t, CheckUnused(view, &observe.Observation{}, Move{}).Blocks(nil))
+
+	view.contacts["1"].Survey.Outage = true
+	require.True(t, CheckUnused(view, &observe.Observation{}, Move{}).Has(status.GatewayClientsUnknown))
+}

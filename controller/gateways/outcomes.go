@@ -33,9 +33,11 @@ func severity(result string) int {
 
 // Clients choose the number of their names, so everything that a plan stores about them has a limit.
 const (
-	maxReasons    = 6    // the sentences of an outcome
-	maxSubjects   = 1000 // the items of a finding
-	maxMovesBytes = 128 << 10
+	maxReasons  = 6    // the sentences of an outcome
+	maxSubjects = 1000 // the items of a finding
+	// maxMovesBytes holds about 3,000 ordinary clients. A plan is compressed and stored several times while the clients are
+	// paused. With random names, this size already takes a quarter of the chunks that all finished plans may keep.
+	maxMovesBytes = 1 << 20
 )
 
 // outcomes is the part of CheckSwitch that concerns the clients, their groups and their topics.
@@ -221,7 +223,7 @@ func (o *outcome) checkPositions() {
 }
 
 func (o *outcome) checkMembers() {
-	waitsForAssignment := adapts.MatchString(o.Software)
+	waitsForAssignment := awaitsAssignment.MatchString(o.Software)
 	readsRecords := slices.ContainsFunc(o.Consumes, func(topic string) bool { return o.groups.hasRecords[topic] })
 	mayKeepPartitions := slices.Contains(o.all.cutover.Accepted, status.GroupKeepsPartitions)
 	for _, member := range o.Members {
@@ -279,7 +281,8 @@ func (o *outcome) checkProducer() {
 		o.note(mayRepeat, "A batch that it retries can be stored twice.")
 	}
 	if o.Software == "" && slices.ContainsFunc(o.ProducerIDs, func(id int64) bool { return id >= 0 }) {
-		o.note(continues, "If its library is KafkaJS, concurrent sends can lose records, as after any lost connection.")
+		o.note(continues, "Its library is unknown. KafkaJS has a bug that is independent of the switch: "+
+			"concurrent sends can lose records whenever a connection closes.")
 	}
 	if o.NoAcks {
 		o.block(finding.Warns.On(status.ProducerWithoutAcks), status.ScopeResource, o.Host, mayLose,

@@ -90,6 +90,9 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 		"preview of KIP-848":     {sends(kmsg.ConsumerGroupHeartbeat, 1, "kgo 1"), "protocol_unsupported"},
 		"new and negotiated":     {sends(kmsg.Produce, 13, "apache-kafka-java 4.3.1"), continues},
 		"new and fixed":          {sends(kmsg.Produce, 13, ""), needsRestart},
+		"sarama 1.45":            {sends(kmsg.Produce, 13, "sarama v1.45.2"), needsRestart},
+		"sarama 1.47":            {sends(kmsg.Produce, 13, "sarama v1.47.0"), continues},
+		"sarama without version": {sends(kmsg.Produce, 13, "sarama dev"), needsRestart},
 		"telemetry":              {sends(kmsg.PushTelemetry, 0, ""), continues},
 		"versions unknown":       {func(e *evidence) { e.standby = nil }, unknown},
 		"other mechanism":        {func(e *evidence) { e.client.Mechanism = "GSSAPI" }, "protocol_unsupported"},
@@ -160,6 +163,19 @@ func TestTransactionalKafkaPythonNeedsARestartAfterAFailover(t *testing.T) {
 	}
 }
 
+func TestPlanListsTwoThousandOrdinaryClients(t *testing.T) {
+	t.Parallel()
+	given := newEvidence()
+	clients := given.clients(Move{Forced: true})
+	for i := range 2000 {
+		given.client.ClientID = "checkout-service-producer-" + strconv.Itoa(i)
+		clients.list = append(clients.list, given.client)
+	}
+	found, moves := CheckSwitch(clients)
+	require.False(t, found.Has(status.ClientListIncomplete))
+	require.Len(t, moves, len(clients.list))
+}
+
 func TestPlanStaysSmallWhateverClientsUse(t *testing.T) {
 	t.Parallel()
 	given := newEvidence()
@@ -168,7 +184,7 @@ func TestPlanStaysSmallWhateverClientsUse(t *testing.T) {
 		given.client.Commits = append(given.client.Commits, strconv.Itoa(i))
 	}
 	clients := given.clients(Move{Forced: true})
-	for i := range 2000 {
+	for i := range maxMovesBytes / 128 {
 		clients.list = append(clients.list, clientswitch.Client{ClientID: strconv.Itoa(i), User: "shop", Consumes: []string{"orders"}})
 	}
 	clients.list = append(clients.list, clientswitch.Client{User: "other", Produces: []string{"orders"}})

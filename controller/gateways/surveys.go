@@ -36,6 +36,8 @@ func checkListComplete(view *View) (found finding.Set) {
 	for _, instance := range view.instances() {
 		if reason := whyIncomplete(view, instance); reason != "" {
 			found.AddSubject(rule, status.ScopeResource, instance.ID, reason)
+		} else if instance.Survey.DroppedIdle {
+			found.AddSubject(rule, status.ScopeResource, instance.ID, "it has omitted clients that use no topic or group")
 		}
 	}
 	if view.Hold != nil {
@@ -47,6 +49,7 @@ func checkListComplete(view *View) (found finding.Set) {
 	return found
 }
 
+// whyIncomplete returns why a survey may lack clients that use a topic or a group, or "" if it has all of them.
 func whyIncomplete(view *View, instance *contact) string {
 	switch survey := view.survey(instance); {
 	case survey == nil:
@@ -59,8 +62,6 @@ func whyIncomplete(view *View, instance *contact) string {
 		return "its list has reached the size limit"
 	case survey.ObservedSeconds < reconnectTime.Seconds():
 		return "it has just started or switched"
-	case survey.DroppedIdle:
-		return "it has omitted clients that use no topic or group"
 	}
 	return ""
 }

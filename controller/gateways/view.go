@@ -260,10 +260,7 @@ const reconnectTime = 15 * time.Second
 // MayLackClients lists the gateways whose surveys may lack running clients. A survey has only the clients that reach a
 // broker.
 func (v *View) MayLackClients() []string {
-	return v.where(func(c *contact) bool {
-		s := v.survey(c)
-		return s == nil || v.silent(c.Instance) || s.Active.Error != "" || s.Dropped || s.ObservedSeconds < reconnectTime.Seconds()
-	})
+	return v.where(func(c *contact) bool { return whyIncomplete(v, c) != "" })
 }
 
 // ObservedSince returns the time from which the surveys cover all requests that have passed through a gateway.

@@ -1912,8 +1912,9 @@
   severity: warning
   summary: gateways that do not move may have unknown clients that use the topics
   remedy: >-
-    A gateway does not know all its clients just after a start, a switch or a lost connection. Retry in 15 seconds, or
-    make sure that no client of these gateways uses the topics. To move the gateways of this route, omit `--topics`.
+    A gateway does not know all its clients just after a start, a switch or a lost connection, or while a broker or a
+    partition is unavailable. Retry in 15 seconds, or make sure that no client of these gateways uses the topics.
+    To move the gateways of this route, omit `--topics`.
 - code: gateway_unverified
   severity: warning
   summary: gateways cannot read the cluster ID of the standby, because it requires SASL
