@@ -101,7 +101,7 @@ func (c *readerCapacity) admit(ex *exchange, kind pool) error {
 	if err := c.pace(r.Context(), kind); err != nil {
 		return errBusy
 	}
-	if c.priority != nil && (kind == poolRequests || kind == poolMonitoring) {
+	if c.restricts() && kind != poolWaits {
 		began := time.Now()
 		ex.atEnd(func() { chosen.pacer.charge(c.cost(min(time.Since(began), maxChargedTime))) })
 	}

@@ -97,7 +97,8 @@ func newAttackedSite(t *testing.T) attackedSite {
 	s.enroll(append(others, member)...)
 	addHostileUsers(s)
 
-	s.startCauseway("--memory", fmt.Sprint(gatewayMemory>>20, "MiB"))
+	// The broker's proxy runs in this process, where the goroutines of an attack would delay it.
+	s.startCauseway(s.active.Bootstrap()[0], "--memory", fmt.Sprint(gatewayMemory>>20, "MiB"))
 	s.start(member)
 	s.awaitStableGroups()
 	s.start(others...)

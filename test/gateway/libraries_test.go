@@ -54,7 +54,7 @@ func TestOutcomesHoldForEachLibrary(t *testing.T) {
 	clients := run.enrollLibraries("")
 	late := run.enrollLibraries("-late")
 	run.enrollControls()
-	run.startCauseway()
+	run.startCauseway(run.active.ProxyBootstrap()[0])
 
 	run.launch(slices.Concat(clients, run.controls))
 	run.switchClusters(actUpgrade)

@@ -80,8 +80,8 @@ func securedOptions(version, authorizer string) kafkatest.Options {
 	return options
 }
 
-// startCauseway starts the mirror and the gateways. The mirror reads the source through the broker's proxy.
-func (s *securedSite) startCauseway(gatewayFlags ...string) {
+// startCauseway starts the mirror and the gateways. source is the mirror's bootstrap server.
+func (s *securedSite) startCauseway(source string, gatewayFlags ...string) {
 	authority := testkit.NewAuthority(s.t)
 	cert, key := authority.Files(s.t, "mirror")
 	s.APITLS = &tls.Config{RootCAs: authority.Pool()}
@@ -92,7 +92,7 @@ func (s *securedSite) startCauseway(gatewayFlags ...string) {
 		s.operatorToken.file, s.viewerToken.file, s.gatewayToken.file)
 	require.NoError(s.t, os.WriteFile(config, text, 0o600))
 	require.NoError(s.t, s.StartMirror(s.t.Context(), "--config", config,
-		"--source", s.active.ProxyBootstrap()[0], "--target", s.standby.Bootstrap()[0],
+		"--source", source, "--target", s.standby.Bootstrap()[0],
 		"--topics", eventsTopic+","+paymentsTopic, "--groups", ".*", "--sync-acls"))
 
 	var err error
