@@ -84,8 +84,8 @@ func (c allocationCheck) run(t *testing.T, message decodedsize.Message, body []b
 
 	var before, after runtime.MemStats
 	var reserved int
-	reserve := func(bytes int) error {
-		reserved = bytes
+	reserve := func(size int) error {
+		reserved = size
 		return nil
 	}
 	for range 10 { // the first call derives the layout, and other goroutines can allocate too

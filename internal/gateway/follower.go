@@ -132,7 +132,7 @@ func (f *follower) save(ctx context.Context) error {
 	if f.provisional { // a switch could miss the gateway while it is stopped
 		state.Directive = nil
 	}
-	value, err := json.Marshal(state)
+	value, err := json.Marshal(state) //nolint:gosec // the state directory is the place for this secret
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func TestOnlyVisibleCharactersStayUnescaped(t *testing.T) {
 func TestNameCannotStartALine(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	fmt.Fprintln(Writer{&out}, "group", "a\nb\n")
+	fmt.Fprintf(Writer{&out}, "group %s\n", "a\nb\n")
 	require.Equal(t, `group a\nb\n`+"\n", out.String())
 
 	err := fmt.Errorf("%s: %w", "a\nb", errors.Join(errors.New("c\nd"), errors.New("e\r")))
