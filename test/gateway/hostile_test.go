@@ -33,13 +33,14 @@ type caller struct {
 }
 
 func hostileCallers() []caller {
+	ofClients := []string{"open_transaction", "transaction_stalled", "group_keeps_partitions", "group_bypasses_gateway"}
 	ofGateways := []string{"gateway_unresponsive", "gateway_misconfigured"}
 	return []caller{
 		{name: "nobody", start: func(*securedSite, *attack) {}},
 		{name: "anonymous", start: attackAnonymously},
 		{name: "viewer", start: attackAsViewer},
 		{name: "client_without_acls", start: attackWithoutACLs},
-		{name: "client_with_acls", start: attackWithACLs, inSwitch: []string{"open_transaction", "group_keeps_partitions"}},
+		{name: "client_with_acls", start: attackWithACLs, inSwitch: ofClients},
 		{name: "gateway", start: attackAsGateway, inSwitch: ofGateways, inFailover: ofGateways},
 	}
 }
