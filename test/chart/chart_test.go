@@ -336,7 +336,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		"gateway.config.advertise: must":    `gateway: {enabled: true, config: {upstream: ["a:1"]}, service: {type: LoadBalancer}}`,
 		"gateway.tls.secret: must":          `gateway: {enabled: true, config: {upstream: ["a:1"], broker_names: "b{id}.a"}}`,
 		"target_upstream: must":             `gateway: {enabled: true, config: {upstream: ["a:1"], api: "http://m"}}`,
-		"auth.tokens: must have":            `{auth: {secret: s}, config: {route: {source: {bootstrap: ["a:1"]}, target: {bootstrap: ["b:1"]}}}, gateway: {enabled: true, config: {upstream: ["a:1"], target_upstream: ["b:1"]}}}`,
+		"auth.tokens: must have":            `{auth: {secret: s}, config: {route: {source: {bootstrap: ["a:1"]}, target: {bootstrap: ["b:1"]}, topics: {include: [a]}}}, gateway: {enabled: true, config: {upstream: ["a:1"], target_upstream: ["b:1"]}}}`,
 		"gateway.config.api: must":          `{mode: gateway, gateway: {config: {upstream: ["a:1"], target_upstream: ["b:1"]}}}`,
 		"gateway.port: must":                `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 8080}`,
 		"gateway.brokerPorts: must be":      `gateway: {enabled: true, config: {upstream: ["a:1"]}, brokerPorts: {last: 9000}}`,

@@ -395,6 +395,7 @@ spec:
           drain_timeout: 120s
           listen: :9093
           log_format: json
+          memory: 341MiB
           metrics: :8080
           tls_cert: /etc/causeway/tls/tls.crt
           tls_client_ca: /etc/causeway/tls/ca.crt

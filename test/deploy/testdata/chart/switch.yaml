@@ -235,6 +235,7 @@ spec:
           drain_timeout: 30s
           listen: :9092
           log_format: json
+          memory: 341MiB
           metrics: :8080
           port_range: 9100-9105
           route: default
