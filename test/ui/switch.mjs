@@ -35,14 +35,14 @@ try {
   }
 
   // A gateway that has not reported to this leader has unknown clients, and can be removed.
-  const silent = { id: "lost\u202e:9092", address: "gate:9092", state: "unresponsive", cluster: "", problems: [], clients: null };
+  const silent = { id: "lost\u202e:9092", instance: "0123abcd", address: "gate:9092", state: "unresponsive", cluster: "", problems: [], clients: null };
   await page.route("**/api/v1/gateways?*", (request) => request.fulfill({ json: { gateways: [silent] } }));
   await page.setViewportSize({ width: 390, height: 844 });
   await named("button", "Remove lost\\u202e:9092").click();
   assert.doesNotMatch(await page.locator("body").textContent(), /\u202e/, "a name can reverse the text");
   assert.equal(await page.locator('td[data-label="Clients"]').textContent(), "unknown");
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page is wider than a phone");
-  await Promise.all([page.waitForRequest((r) => r.method() === "DELETE" && r.url().includes("/gateways/lost%E2%80%AE%3A9092")), named("button", "Remove").click()]);
+  await Promise.all([page.waitForRequest((r) => r.method() === "DELETE" && r.url().includes("/gateways/0123abcd")), named("button", "Remove").click()]);
   assert.deepEqual(errors, []);
 } finally {
   await browser.close();
