@@ -98,8 +98,15 @@ func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T)
 	})
 	s.requireRealGroupIsProtected(t, kafkatest.Name(t, "plain")+"-part")
 	admin := kadm.NewClient(target.Client(t))
-	eachGroup(func(m *mirror, group string, _ []int) { // the first offsets that reach the target must already be exact
-		testkit.Await(t, func() error { _, err := s.syncedOffsets(t, admin, m.name, group); return err })
+	eachGroup(func(m *mirror, group string, limits []int) { // the first commit that reaches the target must already be exact
+		testkit.Await(t, func() error {
+			synced, err := s.syncedOffsets(t, admin, m.name, group)
+			// A round between the join of the consumer and its commit gives the group the log start offsets.
+			if err == nil && limits[0] > 0 && synced[m.name+"."+s.dense][0] == 0 {
+				return fmt.Errorf("the commit of group %s is not synced yet", group)
+			}
+			return err
+		})
 	})
 	require.NoError(t, s.source.Broker(0).Kill())
 
