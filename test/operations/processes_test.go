@@ -217,7 +217,7 @@ func TestProcessWithAWrongAddressNeverStarts(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		d.a.create("orders")
 		d.start("--topics orders").awaitProbe("/readyz")
-		require.NoError(t, d.get("/startupz").Err())
+		d.awaitProbe("/startupz")
 
 		misconfigured := map[status.Code]*process{
 			status.SourceUnreachable: d.startWith("--topics orders --source " + unreachable + " --target " + d.b.address),
