@@ -1,19 +1,19 @@
 package gateway_test
 
 import (
-	"context"
 	"flag"
 	"fmt"
-	"maps"
+	"path/filepath"
 	"slices"
-	"sync"
-	"sync/atomic"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/test/harness"
 	st "github.com/causeway-mirror/causeway/test/switchtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -26,8 +26,7 @@ const gatewayMemory = 96 << 20
 
 // caller is a kind of hostile caller.
 type caller struct {
-	name  string
-	start func(*securedSite, *attack)
+	name string
 	// The operator may accept these codes, and no others.
 	inSwitch, inFailover []string
 }
@@ -36,12 +35,12 @@ func hostileCallers() []caller {
 	ofClients := []string{"open_transaction", "transaction_stalled", "group_keeps_partitions", "group_bypasses_gateway"}
 	ofGateways := []string{"gateway_unresponsive", "gateway_misconfigured"}
 	return []caller{
-		{name: "nobody", start: func(*securedSite, *attack) {}},
-		{name: "anonymous", start: attackAnonymously},
-		{name: "viewer", start: attackAsViewer},
-		{name: "client_without_acls", start: attackWithoutACLs},
-		{name: "client_with_acls", start: attackWithACLs, inSwitch: ofClients},
-		{name: "gateway", start: attackAsGateway, inSwitch: ofGateways, inFailover: ofGateways},
+		{name: "none"},
+		{name: "anonymous"},
+		{name: "viewer"},
+		{name: "client_without_acls"},
+		{name: "client_with_acls", inSwitch: ofClients},
+		{name: "gateway", inSwitch: ofGateways, inFailover: ofGateways},
 	}
 }
 
@@ -50,11 +49,13 @@ func hostileCallers() []caller {
 func TestHostileCallersCannotStopACutover(t *testing.T) {
 	testkit.Alone(t)
 	testkit.LongOnly(t)
+	attacker := filepath.Join(t.TempDir(), "attacker")
+	harness.Run(t, "go", "build", "-o", attacker, "./attacker").OK(t)
 
 	var usualSwitch, usualFailover time.Duration
 	for i, hostile := range hostileCallers() {
 		t.Run(hostile.name, func(t *testing.T) {
-			s := newAttackedSite(t)
+			s := newAttackedSite(t, attacker)
 			there := s.switchUnderAttack(hostile)
 			back := s.switchUnderAttack(hostile)
 			s.judge()
@@ -82,9 +83,13 @@ func TestHostileCallersCannotStopACutover(t *testing.T) {
 }
 
 // attackedSite is a secured site with well-behaved clients, and with users for hostile clients.
-type attackedSite struct{ *securedSite }
+type attackedSite struct {
+	*securedSite
 
-func newAttackedSite(t *testing.T) attackedSite {
+	attacker string // the path of the program
+}
+
+func newAttackedSite(t *testing.T, attacker string) attackedSite {
 	t.Helper()
 	s := newSecuredSite(t)
 	s.begin("start")
@@ -98,13 +103,26 @@ func newAttackedSite(t *testing.T) attackedSite {
 	s.enroll(append(others, member)...)
 	addHostileUsers(s)
 
-	// The broker's proxy runs in this process, where the goroutines of an attack would delay it.
 	s.startCauseway(s.active.Bootstrap()[0], "--memory", fmt.Sprint(gatewayMemory>>20, "MiB"))
 	s.start(member)
 	s.awaitStableGroups()
 	s.start(others...)
 	s.awaitProgress()
-	return attackedSite{s}
+	return attackedSite{securedSite: s, attacker: attacker}
+}
+
+const (
+	userWithoutACLs = "stranger"
+	userWithACLs    = "tenant" // also the prefix of its groups and transactional IDs
+)
+
+func addHostileUsers(s *securedSite) {
+	s.addUser(userWithoutACLs, s.active, s.standby)
+	s.addUser(userWithACLs, s.active, s.standby)
+	allow := func() *kadm.ACLBuilder { return kadm.NewACLs().Allow("User:" + userWithACLs) }
+	s.createACLs(s.active, allow().Topics(paymentsTopic).TransactionalIDs(userWithACLs).Operations(kadm.OpWrite))
+	s.createACLs(s.active, allow().Topics(paymentsTopic).Groups(userWithACLs+"-stable", userWithACLs+"-rebalancing").
+		Operations(kadm.OpRead))
 }
 
 func (s attackedSite) switchUnderAttack(hostile caller) time.Duration {
@@ -123,19 +141,46 @@ func (s attackedSite) failOverUnderAttack(hostile caller) time.Duration {
 }
 
 // startAttack returns when every part of the attack has reached its target, and the well-behaved clients still work.
-func (s attackedSite) startAttack(hostile caller) *attack {
+func (s attackedSite) startAttack(hostile caller) *harness.Process {
 	s.awaitNoBlocker(acceptFlags(hostile.inSwitch)...)
 	s.begin("attack")
-	running := newAttack(s.t)
-	hostile.start(s.securedSite, running)
-	running.awaitEffect()
+	s.cli("gateways", "remove", "*", "--yes").OK(s.t) // the instances of the previous attack
+	line := slices.Concat([]string{"nice", "-n", "19", s.attacker}, s.attackerFlags(hostile))
+	running := harness.Start(s.t, "attacker", line...)
+	running.AwaitLog("attacking")
 	testkit.Sleep(s.t.Context(), 6*time.Second) // more than the interval of the surveys, and the timeout of a gateway
 	s.awaitEvents()
 	return running
 }
 
+// attackerFlags returns what a kind of caller knows about the site.
+func (s attackedSite) attackerFlags(hostile caller) []string {
+	flags := []string{"-as", hostile.name, "-api", s.API, "-standby", s.standbyName(), "-password", userPassword}
+	for _, g := range s.Gateways {
+		flags = append(flags, "-gateway", g.Bootstrap)
+	}
+
+	switch hostile.name {
+	case "viewer":
+		return append(flags, "-topic", eventsTopic, "-token", s.viewerToken.value)
+	case "client_without_acls":
+		return append(flags, "-topic", paymentsTopic, "-user", userWithoutACLs)
+	case "client_with_acls":
+		return append(flags, "-topic", paymentsTopic, "-user", userWithACLs)
+	case "gateway":
+		var listed []clientswitch.Gateway
+		require.NoError(s.t, s.command(&listed, "gateways", "list"))
+		for _, id := range s.producerIDs() {
+			flags = append(flags, "-producer", fmt.Sprint(id))
+		}
+		return append(flags, "-topic", eventsTopic, "-token", s.gatewayToken.value, "-gateway-id", listed[0].ID)
+	default:
+		return append(flags, "-topic", eventsTopic)
+	}
+}
+
 // cutOver returns the duration of a command, and then ends the attack.
-func (s attackedSite) cutOver(running *attack, accepted []string, command ...string) time.Duration {
+func (s attackedSite) cutOver(running *harness.Process, accepted []string, command ...string) time.Duration {
 	var plan cutover.Plan
 	began := time.Now()
 	err := s.command(&plan, slices.Concat(command, acceptFlags(accepted), []string{"--yes"})...)
@@ -144,7 +189,9 @@ func (s attackedSite) cutOver(running *attack, accepted []string, command ...str
 
 	s.follow(&plan)
 	s.awaitEvents()
-	running.stop()
+	running.Stop()
+	_, attempts, _ := strings.Cut(running.Log(), "attacking\n")
+	s.t.Log(attempts)
 	s.awaitProgress()
 	s.awaitStableGroups()
 	s.awaitProgress()
@@ -175,70 +222,4 @@ func acceptFlags(codes []string) (flags []string) {
 		flags = append(flags, "--accept", code)
 	}
 	return flags
-}
-
-// attack runs the goroutines of a hostile caller.
-type attack struct {
-	t       *testing.T
-	stopped chan struct{}
-	stop    func()
-	running sync.WaitGroup
-	effects map[string]*atomic.Int64 // by part: how often it has reached its target
-}
-
-func newAttack(t *testing.T) *attack {
-	t.Helper()
-	a := &attack{t: t, stopped: make(chan struct{}), effects: map[string]*atomic.Int64{}}
-	a.stop = sync.OnceFunc(func() {
-		close(a.stopped)
-		a.running.Wait()
-		counts := map[string]int64{}
-		for part, count := range a.effects {
-			counts[part] = count.Load()
-		}
-		t.Log("attempts that reached the target:", counts)
-	})
-	t.Cleanup(a.stop)
-	return a
-}
-
-// attempt is one try of a part of an attack. It calls reached when the target has received its input.
-type attempt func(ctx context.Context, reached func())
-
-// attemptInterval limits the rate of each part to 100 attempts per second. The attacker shares the machine with its
-// targets, so a higher rate would measure the attacker's own CPU time.
-const attemptInterval = 10 * time.Millisecond
-
-// repeat runs a number of concurrent attempts, and replaces each attempt that ends.
-func (a *attack) repeat(part string, concurrent int, try attempt) {
-	count := new(atomic.Int64)
-	a.effects[part] = count
-	ctx, cancel := context.WithCancel(a.t.Context())
-	turns := time.NewTicker(attemptInterval)
-	a.running.Go(func() {
-		<-a.stopped
-		cancel()
-		turns.Stop()
-	})
-
-	for range concurrent {
-		a.running.Go(func() {
-			for ctx.Err() == nil {
-				own, end := context.WithCancel(ctx)
-				try(own, func() { count.Add(1) })
-				end()
-				select {
-				case <-turns.C:
-				case <-ctx.Done():
-				}
-			}
-		})
-	}
-}
-
-// awaitEffect fails the test if a part does not reach its target. Such a part would prove nothing.
-func (a *attack) awaitEffect() {
-	for _, part := range slices.Sorted(maps.Keys(a.effects)) {
-		testkit.AwaitTrue(a.t, func() bool { return a.effects[part].Load() > 0 }, "%s: no attempt has reached the target", part)
-	}
 }

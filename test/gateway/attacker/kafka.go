@@ -1,4 +1,4 @@
-package gateway_test
+package main
 
 import (
 	"bytes"
@@ -14,35 +14,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/causeway-mirror/causeway/test/testkit"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-const (
-	userWithoutACLs = "stranger"
-	userWithACLs    = "tenant" // also the prefix of its groups and transactional IDs
-	hostileClientID = "\x1b[2Jhostile"
-)
-
-func addHostileUsers(s *securedSite) {
-	s.addUser(userWithoutACLs, s.active, s.standby)
-	s.addUser(userWithACLs, s.active, s.standby)
-	allow := func() *kadm.ACLBuilder { return kadm.NewACLs().Allow("User:" + userWithACLs) }
-	s.createACLs(s.active, allow().Topics(paymentsTopic).TransactionalIDs(userWithACLs).Operations(kadm.OpWrite))
-	s.createACLs(s.active, allow().Topics(paymentsTopic).Groups(userWithACLs+"-stable", userWithACLs+"-rebalancing").
-		Operations(kadm.OpRead))
-}
-
-func loginOf(user string) sasl.Mechanism {
-	return scram.Auth{User: user, Pass: userPassword}.AsSha256Mechanism()
-}
+const hostileClientID = "\x1b[2Jhostile"
 
 func frameOf(req kmsg.Request) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID(hostileClientID)).AppendRequest(nil, req, 0)
@@ -50,7 +31,7 @@ func frameOf(req kmsg.Request) []byte {
 
 // roundTrip sends a request of a version that is not flexible.
 func roundTrip[Response kmsg.Response](conn net.Conn, req kmsg.Request) (Response, error) {
-	resp := req.ResponseKind().(Response)
+	resp, _ := req.ResponseKind().(Response)
 	if _, err := conn.Write(frameOf(req)); err != nil {
 		return resp, err
 	}
@@ -66,19 +47,25 @@ func roundTrip[Response kmsg.Response](conn net.Conn, req kmsg.Request) (Respons
 }
 
 // kafkaCaller sends hostile requests to a gateway. Each cluster has one broker, so the bootstrap port serves all requests.
-type kafkaCaller struct{ address, user string }
+type kafkaCaller struct {
+	address string
+	login   sasl.Mechanism
+}
+
+func newKafkaCaller(t *target) kafkaCaller {
+	return kafkaCaller{address: t.gateways[0], login: scram.Auth{User: t.user, Pass: t.password}.AsSha256Mechanism()}
+}
 
 func (c kafkaCaller) logIn(ctx context.Context) (net.Conn, error) {
 	conn, err := dial(ctx, c.address)
 	if err != nil {
 		return nil, err
 	}
-	mechanism := loginOf(c.user)
-	if _, err = roundTrip[kmsg.Response](conn, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: mechanism.Name()}); err != nil {
+	if _, err = roundTrip[kmsg.Response](conn, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: c.login.Name()}); err != nil {
 		return nil, err
 	}
 
-	session, token, err := mechanism.Authenticate(ctx, c.address)
+	session, token, err := c.login.Authenticate(ctx, c.address)
 	for done := false; err == nil && !done; {
 		var resp *kmsg.SASLAuthenticateResponse
 		resp, err = roundTrip[*kmsg.SASLAuthenticateResponse](conn, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: token})
@@ -98,8 +85,8 @@ func (c kafkaCaller) send(keep time.Duration, frames ...[]byte) attempt {
 			return
 		}
 		reached()
-		conn.Write(input) // the gateway may close the connection at any byte
-		testkit.Sleep(ctx, keep)
+		_, _ = conn.Write(input) // the gateway may close the connection at any byte
+		backoff.Sleep(ctx, keep)
 	}
 }
 
@@ -123,8 +110,8 @@ func endlessFetch(topics ...string) []byte {
 	return frameOf(req)
 }
 
-func joinRequest(group string) *kmsg.JoinGroupRequest {
-	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{paymentsTopic}}
+func joinRequest(group, topic string) *kmsg.JoinGroupRequest {
+	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{topic}}
 	return &kmsg.JoinGroupRequest{
 		Version:                3,
 		Group:                  group,
@@ -136,10 +123,10 @@ func joinRequest(group string) *kmsg.JoinGroupRequest {
 }
 
 // attackWithoutACLs tries to exhaust the memory and the connections of the gateways, and to keep writes in flight.
-func attackWithoutACLs(s *securedSite, a *attack) {
-	stranger := kafkaCaller{s.bootstrap, userWithoutACLs}
-	for i, g := range s.Gateways {
-		a.repeat(fmt.Sprint("connections without a login ", i), 800, stall(g.Bootstrap, nil, "\x00\x70\x00\x00\x00"))
+func attackWithoutACLs(t *target, a *attack) {
+	stranger := newKafkaCaller(t)
+	for i, address := range t.gateways {
+		a.repeat(fmt.Sprint("connections without a login ", i), 800, stall(address, nil, "\x00\x70\x00\x00\x00"))
 	}
 
 	large := expandingFetch(800_000)
@@ -155,37 +142,46 @@ func attackWithoutACLs(s *securedSite, a *attack) {
 	}
 	commit := frameOf(&kmsg.OffsetCommitRequest{Version: 5, Group: "franz-cooperative"})
 	a.repeat("unread responses", 4, stranger.send(time.Minute, bytes.Repeat(slices.Concat(frameOf(metadata), commit), 30)))
-	a.repeat("unknown topics and groups", 4, stranger.send(5*time.Second, endlessFetch(names...), frameOf(joinRequest(rand.Text()))))
+	a.repeat("unknown topics and groups", 4,
+		stranger.send(5*time.Second, endlessFetch(names...), frameOf(joinRequest(rand.Text(), t.topic))))
 	a.repeat("abandoned writes", 1, stranger.send(0, frameOf(&kmsg.EndTxnRequest{TransactionalID: "franz-transactional"})))
 	a.repeat("writes without acks", 2, stranger.send(200*time.Millisecond, frameOf(&kmsg.ProduceRequest{Version: 7})))
 }
 
-// attackWithACLs leaves a transaction open before the records of a well-behaved producer, and never releases its partitions.
-func attackWithACLs(s *securedSite, a *attack) {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(s.bootstrap), kgo.SASL(loginOf(userWithACLs)),
-		kgo.TransactionalID(userWithACLs), kgo.TransactionTimeout(10*time.Minute))
-	require.NoError(s.t, err)
+// openTransaction leaves a transaction open before the records of a well-behaved producer.
+func openTransaction(ctx context.Context, t *target) error {
+	tenant := newKafkaCaller(t)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(tenant.address), kgo.SASL(tenant.login),
+		kgo.TransactionalID(t.user), kgo.TransactionTimeout(10*time.Minute))
+	if err != nil {
+		return err
+	}
 	defer producer.Close()
-	require.NoError(s.t, producer.BeginTransaction())
-	require.NoError(s.t, producer.ProduceSync(s.t.Context(), &kgo.Record{Topic: paymentsTopic}).FirstErr())
+	if err := producer.BeginTransaction(); err != nil {
+		return err
+	}
+	return producer.ProduceSync(ctx, &kgo.Record{Topic: t.topic}).FirstErr()
+}
 
-	tenant := kafkaCaller{s.bootstrap, userWithACLs}
-	commit := frameOf(&kmsg.OffsetCommitRequest{Version: 5, Group: userWithACLs + "-stable"})
-	a.repeat("writes after an endless Fetch", 50, tenant.send(3*time.Second, endlessFetch(paymentsTopic), commit))
-	a.repeat("member that ignores rebalances", 1, tenant.stayInGroup(userWithACLs+"-stable"))
-	a.repeat("member that blocks a rebalance", 1, tenant.stayInGroup(userWithACLs+"-rebalancing"))
+// attackWithACLs keeps writes in flight, and never releases its partitions.
+func attackWithACLs(t *target, a *attack) {
+	tenant := newKafkaCaller(t)
+	commit := frameOf(&kmsg.OffsetCommitRequest{Version: 5, Group: t.user + "-stable"})
+	a.repeat("writes after an endless Fetch", 50, tenant.send(3*time.Second, endlessFetch(t.topic), commit))
+	a.repeat("member that ignores rebalances", 1, tenant.stayInGroup(t.user+"-stable", t.topic))
+	a.repeat("member that blocks a rebalance", 1, tenant.stayInGroup(t.user+"-rebalancing", t.topic))
 	a.awaitEffect()
-	a.repeat("member that waits for it", 1, tenant.send(time.Minute, frameOf(joinRequest(userWithACLs+"-rebalancing"))))
+	a.repeat("member that waits for it", 1, tenant.send(time.Minute, frameOf(joinRequest(t.user+"-rebalancing", t.topic))))
 }
 
 // stayInGroup returns an attempt that joins a group, and then only sends heartbeats. It does not follow a switch.
-func (c kafkaCaller) stayInGroup(group string) attempt {
+func (c kafkaCaller) stayInGroup(group, topic string) attempt {
 	return func(ctx context.Context, reached func()) {
 		conn, err := c.logIn(ctx)
 		if err != nil {
 			return
 		}
-		joined, err := roundTrip[*kmsg.JoinGroupResponse](conn, joinRequest(group))
+		joined, err := roundTrip[*kmsg.JoinGroupResponse](conn, joinRequest(group, topic))
 		if errors.Join(err, kerr.ErrorForCode(joined.ErrorCode)) != nil {
 			return
 		}
@@ -194,7 +190,7 @@ func (c kafkaCaller) stayInGroup(group string) attempt {
 		_, err = roundTrip[kmsg.Response](conn, &kmsg.SyncGroupRequest{Group: group, Generation: joined.Generation, MemberID: joined.MemberID})
 		for err == nil {
 			_, err = roundTrip[kmsg.Response](conn, &kmsg.HeartbeatRequest{Group: group, Generation: joined.Generation, MemberID: joined.MemberID})
-			testkit.Sleep(ctx, time.Second)
+			backoff.Sleep(ctx, time.Second)
 		}
 		<-ctx.Done()
 	}

@@ -1,4 +1,4 @@
-package gateway_test
+package main
 
 import (
 	"bytes"
@@ -15,8 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 )
@@ -30,12 +28,10 @@ type apiCaller struct {
 	client     *http.Client
 }
 
-func newAPICaller(s *securedSite, token string) apiCaller {
-	config := s.APITLS.Clone()
-	config.ServerName = "127.0.0.1"
+func newAPICaller(t *target, token string) apiCaller {
+	config := &tls.Config{InsecureSkipVerify: true}
 	transport := &http.Transport{TLSClientConfig: config.Clone(), ForceAttemptHTTP2: true, MaxIdleConnsPerHost: 2000}
-	s.t.Cleanup(transport.CloseIdleConnections)
-	return apiCaller{url: s.API, token: token, tls: config, client: &http.Client{Transport: transport}}
+	return apiCaller{url: t.api, token: token, tls: config, client: &http.Client{Transport: transport}}
 }
 
 func (c apiCaller) request(ctx context.Context, method, path string, body []byte) *http.Request {
@@ -61,7 +57,7 @@ func (c apiCaller) call(wanted int, method string, body []byte, paths ...string)
 		if wanted == anyStatus || resp.StatusCode == wanted {
 			reached()
 		}
-		io.Copy(io.Discard, resp.Body)
+		_, _ = io.Copy(io.Discard, resp.Body)
 	}
 }
 
@@ -71,7 +67,7 @@ const anyStatus = 0
 func dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err == nil {
-		context.AfterFunc(ctx, func() { conn.Close() })
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
 	}
 	return conn, err
 }
@@ -88,7 +84,7 @@ func stall(address string, secure *tls.Config, start string) attempt {
 		}
 		if _, err = io.WriteString(conn, start); err == nil {
 			reached()
-			io.Copy(io.Discard, conn)
+			_, _ = io.Copy(io.Discard, conn)
 		}
 	}
 }
@@ -103,30 +99,30 @@ func (c apiCaller) occupy(a *attack, path string) {
 		stall(address, c.tls, header+"Content-Type: application/json\r\nContent-Length: 900000\r\n\r\n{"))
 }
 
-func (c apiCaller) floodReads(a *attack) {
+func (c apiCaller) floodReads(a *attack, topic string) {
 	a.repeat("event streams", 1200, c.call(http.StatusOK, http.MethodGet, nil, "/api/v1/events?since=999999999"))
 	a.repeat("reads", 300, c.call(http.StatusOK, http.MethodGet, nil,
 		"/metrics", "/readyz", "/api/v1/status", "/api/v1/readiness", "/api/v1/gaps", "/api/v1/groups", "/api/v1/wait",
 		"/api/v1/gateways", "/api/v1/sync/plan", "/api/v1/backup", "/api/v1/placement", "/api/v1/cutovers",
-		"/api/v1/offsets/translate?partition=0&offset=1&topic="+eventsTopic))
+		"/api/v1/offsets/translate?partition=0&offset=1&topic="+topic))
 }
 
-func attackAnonymously(s *securedSite, a *attack) {
-	anonymous := newAPICaller(s, "")
-	anonymous.floodReads(a)
+func attackAnonymously(t *target, a *attack) {
+	anonymous := newAPICaller(t, "")
+	anonymous.floodReads(a, t.topic)
 	anonymous.occupy(a, "/api/v1/cutovers")
-	guessing := newAPICaller(s, "wrong")
+	guessing := newAPICaller(t, "wrong")
 	a.repeat("wrong tokens", 50, guessing.call(http.StatusUnauthorized, http.MethodPost, nil, "/api/v1/cutovers", reportsPath))
 }
 
-func attackAsViewer(s *securedSite, a *attack) {
-	viewer := newAPICaller(s, s.viewerToken.value)
+func attackAsViewer(t *target, a *attack) {
+	viewer := newAPICaller(t, t.token)
 	for _, kind := range []string{"promote", "failover"} {
-		body := fmt.Appendf(nil, `{"kind": %q, "to": %q, "dry_run": true}`, kind, s.standbyName())
+		body := fmt.Appendf(nil, `{"kind": %q, "to": %q, "dry_run": true}`, kind, t.standby)
 		a.repeat("dry runs of a "+kind, 50, viewer.call(http.StatusOK, http.MethodPost, body, "/api/v1/cutovers"))
 	}
 	a.awaitEffect() // the other parts compete for the same capacity
-	viewer.floodReads(a)
+	viewer.floodReads(a, t.topic)
 	viewer.occupy(a, "/api/v1/cutovers")
 }
 
@@ -167,30 +163,26 @@ func (c apiCaller) report(ctx context.Context, report *clientswitch.Report) (dir
 }
 
 // forgeSwitch claims a switch after which the gateways would discard the batches of the running producers.
-func forgeSwitch(producers map[string]int64) forgery {
+func forgeSwitch(t *target) forgery {
 	var sequences []clientswitch.Sequence
-	for _, id := range producers {
+	for _, id := range t.producers {
 		sequences = append(sequences, clientswitch.Sequence{Producer: clientswitch.Producer{ID: id}, Last: 1_000_000})
 	}
 	return func(report *clientswitch.Report, directive *clientswitch.Directive) {
 		directive.Generation++
 		directive.Switch = &clientswitch.Switch{
 			At:     time.Now(),
-			Topics: map[string]clientswitch.MovedTopic{eventsTopic: {Sequences: sequences}},
+			Topics: map[string]clientswitch.MovedTopic{t.topic: {Sequences: sequences}},
 		}
 		report.Restore = directive
 	}
 }
 
 // attackAsGateway uses the token of the real gateways, and the ID of one of them.
-func attackAsGateway(s *securedSite, a *attack) {
-	s.cli("gateways", "remove", "*", "--yes").OK(s.t) // the instances of the previous attack
-	var listed []clientswitch.Gateway
-	require.NoError(s.t, s.command(&listed, "gateways", "list"))
-
-	thief := newAPICaller(s, s.gatewayToken.value)
+func attackAsGateway(t *target, a *attack) {
+	thief := newAPICaller(t, t.token)
 	for part, forge := range map[string]forgery{
-		"forged switch":     forgeSwitch(s.producerIDs()),
+		"forged switch":     forgeSwitch(t),
 		"no confirmation":   func(r *clientswitch.Report, _ *clientswitch.Directive) { r.Confirmed = false },
 		"no survey":         func(r *clientswitch.Report, _ *clientswitch.Directive) { r.Survey = nil },
 		"abandoned hold":    func(r *clientswitch.Report, _ *clientswitch.Directive) { r.Abandoned = r.Confirmed },
@@ -200,7 +192,7 @@ func attackAsGateway(s *securedSite, a *attack) {
 			r.Confirmed = r.Confirmed && d.Hold.Phase != clientswitch.HoldAll
 		},
 	} {
-		a.repeat(part, 2, thief.impersonate(listed[0].ID, math.MaxInt64, forge))
+		a.repeat(part, 2, thief.impersonate(t.gatewayID, math.MaxInt64, forge))
 	}
 	a.awaitEffect() // the other parts compete for the same capacity
 
