@@ -41,8 +41,8 @@ type planData struct {
 	AcceptedGaps bool `json:"accepted_gaps,omitempty"`
 	// RemovedGateways lists the unresponsive gateways that the request has removed. An early end does not revert that either.
 	RemovedGateways []string `json:"removed_gateways,omitempty"`
-	// LeftOutGateways lists the gateways that were too late for the hold.
-	LeftOutGateways []string `json:"left_out_gateways,omitempty"`
+	// ExcludedGateways lists the gateways that did not confirm the hold in time.
+	ExcludedGateways []string `json:"excluded_gateways,omitempty"`
 	// Generation is that of the gateways before the plan moves their clients.
 	Generation int32 `json:"generation,omitempty"`
 	// Topics has an entry for each topic of the plan, by its name on the source.
@@ -56,11 +56,13 @@ type planData struct {
 
 func (d planData) movesClients() bool { return len(d.Gateways) > 0 }
 
-func (d planData) patience() gateways.Patience { return d.procedure().Move.Patience(d.Accept) }
+func (d planData) timeoutPolicy() gateways.TimeoutPolicy {
+	return d.procedure().Move.TimeoutPolicy(d.Accept)
+}
 
 // omittedGateways lists the gateways without which the clients were moved.
 func (d planData) omittedGateways() []string {
-	return slices.Concat(d.RemovedGateways, d.LeftOutGateways)
+	return slices.Concat(d.RemovedGateways, d.ExcludedGateways)
 }
 
 // procedure returns the procedure of the plan. It has no steps if this release does not know it.

@@ -48,7 +48,7 @@ func (d *driver) Ending(ctx context.Context, old, next *storedPlan) error {
 	if err != nil {
 		return err
 	}
-	holding := old.Data.patience().AwaitResumed(ctx, d.env.registry, clientswitch.PollTimeout)
+	holding := old.Data.timeoutPolicy().AwaitResumed(ctx, d.env.registry, clientswitch.PollTimeout)
 	next.Warnings = append(next.Warnings, holding.List(next.Data.Context(), finding.Warns, finding.Warns)...)
 	return nil
 }

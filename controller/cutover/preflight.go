@@ -113,7 +113,7 @@ func checkOtherGateways(ctx context.Context, env *environment, try *attempt) err
 		view := other.Registry.View()
 		if !move.Forced {
 			other.Registry.RequestSurvey()
-			view = try.data.patience().AwaitSurvey(ctx, other.Registry)
+			view = try.data.timeoutPolicy().AwaitSurvey(ctx, other.Registry)
 			rule.Effect = finding.Refuses
 			rule.Acceptable = true
 			for _, id := range view.MayLackClients() {

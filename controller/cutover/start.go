@@ -209,7 +209,7 @@ func (d *draft) selectGateways(ctx context.Context) error {
 			return err
 		}
 		owner.RequestSurvey()
-		d.notes = append(d.notes, gateways.CheckUnused(d.data.patience().AwaitSurvey(ctx, owner), observed, plain.Move)...)
+		d.notes = append(d.notes, gateways.CheckUnused(d.data.timeoutPolicy().AwaitSurvey(ctx, owner), observed, plain.Move)...)
 	}
 	return nil
 }

@@ -166,8 +166,8 @@ func beforeSwitch(s step) step {
 	return s
 }
 
-// withoutDrain ends the reason of a switch that could not drain. A client can cause lag for ever, with records or with new
-// topics, and no code accepts that.
+// withoutDrain is appended to the failure reason of a switch that could not drain. A client can cause lag forever, with
+// records or with new topics, and --accept has no code for lag.
 const withoutDrain = "; if the mirror cannot catch up, `causeway failover --to TARGET --accept source_reachable " +
 	"--route ROUTE` moves them without the records that are not mirrored"
 
@@ -313,7 +313,8 @@ func awaitReady(ctx context.Context, env *environment, try *attempt) error {
 	}
 	reportAborted(try)
 
-	// A member cannot commit in every phase of a rebalance. An operator who accepts its repeated records waits less.
+	// A group member cannot commit in every phase of a rebalance. The wait is shorter if the operator has accepted that
+	// the group repeats records.
 	limit := rebalanceTime
 	if try.accepts(status.GroupKeepsPartitions) {
 		limit = catchUpTime
@@ -396,7 +397,7 @@ func hold(
 	ctx context.Context, registry *gateways.Registry, try *attempt, phase clientswitch.Phase, finishing []clientswitch.Producer,
 ) error {
 	next := clientswitch.Hold{Plan: try.Plan.ID, Phase: phase, Finishing: finishing, Forced: try.procedure.Move.Forced}
-	next.MayLeaveOut = try.data.patience().MayLeaveOut
+	next.MayExcludeLate = try.data.timeoutPolicy().MayExcludeLate
 	deadline := try.Plan.Deadline
 	if next.Forced { // the first step of a failover may last until the plan's deadline
 		deadline = time.Now().Add(gateways.HoldTimeout)
@@ -546,7 +547,7 @@ func holdAndObservePromoted(ctx context.Context, env *environment, try *attempt)
 		return nil, err
 	}
 	// checkClients must not wait between the observation and the commit.
-	try.data.patience().AwaitSurvey(ctx, env.registry)
+	try.data.timeoutPolicy().AwaitSurvey(ctx, env.registry)
 	observed, err := observePromoted(ctx, env, try)
 	if err != nil {
 		return nil, err
@@ -609,14 +610,14 @@ func switchClients(ctx context.Context, env *environment, try *attempt) error {
 	}
 
 	view := env.registry.View()
-	try.data.LeftOutGateways = view.LeftOut
-	try.add(gateways.CheckLeftOut(view))
+	try.data.ExcludedGateways = view.Excluded
+	try.add(gateways.CheckExcluded(view))
 	try.add(gateways.CheckMissing(view, try.data.Generation))
 	if !try.memory.announced {
 		try.memory.announced = true
 		announceSwitch(env, try)
 	}
-	try.add(try.data.patience().AwaitResumed(ctx, env.registry, env.cfg.StopTimeout))
+	try.add(try.data.timeoutPolicy().AwaitResumed(ctx, env.registry, env.cfg.StopTimeout))
 	_ = env.Events.Flush(ctx) // before the step is stored; after an error, the next flush retries
 	return nil
 }

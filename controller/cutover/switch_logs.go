@@ -27,9 +27,9 @@ type heldLog struct {
 	bypassed bool
 }
 
-// withoutBypass lets the source partitions that have grown during the hold end at their checkpoints, as soon as the
-// target has all records from before the hold. A producer without a gateway could otherwise keep the mirror lagging for
-// ever. Its remaining records are stranded, like those that it writes after the switch.
+// withoutBypass hides the unmirrored records that producers have written directly to the source during the hold. Such a
+// producer could otherwise keep the mirror lagging forever. As soon as the target has all records from before the hold,
+// the checkpoint counts as the log end offset. The later records are stranded, like those written after the switch.
 func (held heldLogs) withoutBypass(observed *observe.Observation) *observe.Observation {
 	source := *observed.Source
 	source.Offsets = maps.Clone(source.Offsets)

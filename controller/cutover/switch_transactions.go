@@ -17,7 +17,7 @@ import (
 
 // A switch cannot skip an open transaction, because the acknowledged records of other producers follow the last stable
 // offset. If the operator accepts open_transaction, the switch therefore aborts the transactions that do not end in time.
-// No application has been told that their records are committed.
+// No producer has received a successful EndTxn response for those transactions.
 
 const (
 	// transactionGrace is how long a transaction can continue before it is aborted.
@@ -28,14 +28,15 @@ const (
 
 // openTransactions is what a leader remembers about the transactions of a switch.
 type openTransactions struct {
-	first      *logscan.Snapshot   // the source when the switch was first ready otherwise
-	listedAt   time.Time           // when the gateways were first told which transactions may finish
+	first      *logscan.Snapshot   // the source offsets when the other checks of the step "ready" first passed
+	listedAt   time.Time           // when a directive first listed the transactions that may finish
 	unfinished finding.Set         // the latest result of gateways.CheckTransactions
 	aborted    map[string][]string // the transactional IDs, by step
 }
 
-// awaitTransactions adds findings that may have open transactions. It offers to accept them, but they block the step
-// even then, until they have ended. For the same reason, route.readiness.ignore does not apply.
+// awaitTransactions adds findings to the attempt. Accepting open_transaction only allows the switch to abort a
+// transaction, so that finding blocks the step until the transaction has ended. For the same reason,
+// route.readiness.ignore does not apply.
 func awaitTransactions(try *attempt, found finding.Set) {
 	for _, item := range found {
 		if item.Code == status.OpenTransaction {
@@ -134,8 +135,8 @@ func abortOpen(ctx context.Context, env *environment, try *attempt) error {
 	return nil
 }
 
-// reportLeftOpen warns of the reported transactions that have no record in the topics of the plan. They keep no other
-// producer's records back, but the offsets that they still commit may not be synced.
+// reportLeftOpen warns of the reported transactions that have no record in the topics of the plan. They do not block
+// the last stable offset there, but the group offsets that they commit later may not be synced.
 func reportLeftOpen(try *attempt, view *gateways.View) {
 	aborted := map[string]bool{}
 	for _, ids := range try.memory.transactions.aborted {

@@ -18,7 +18,7 @@ import (
 // admission checks whether the standby accepts a client that connects through one gateway.
 type admission struct {
 	*outcome
-	sighting
+	surveyEntry
 }
 
 func (a admission) check() {

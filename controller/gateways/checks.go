@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// problemConditions returns a condition for each of some instances that cannot take part in a switch.
+// problemConditions returns a condition for each of the given instances that cannot take part in a switch.
 func problemConditions(view *View, instances []*contact) (all []status.Condition) {
 	for _, c := range view.oldestFirst(instances) {
 		code := status.GatewayMisconfigured
@@ -49,8 +49,8 @@ func checkSurveyed(view *View) (found finding.Set) {
 	return found
 }
 
-// CheckMissing warns of the gateways that may forward to the old cluster, although the switch that ends a generation does
-// not wait for them.
+// CheckMissing warns of the unregistered gateways that may still forward to the old cluster. The switch that ends the
+// given generation does not wait for them.
 func CheckMissing(view *View, generation int32) (found finding.Set) {
 	var removed, replaced []string
 	for _, absent := range view.Missing {
@@ -196,7 +196,7 @@ func CheckReleased(view *View, described map[string][]groups.Member, err error, 
 	}
 	for _, id := range view.where(func(c *contact) bool { return c.MembersOmitted }) {
 		claimed := rule // no coordinator confirms this claim, so a plan that distrusts its gateways does not wait for it
-		claimed.Acceptable = rule.Acceptable || view.Hold != nil && view.Hold.MayLeaveOut
+		claimed.Acceptable = rule.Acceptable || view.Hold != nil && view.Hold.MayExcludeLate
 		found.Add(claimed, "gateway "+id+" has more members than it can report")
 	}
 	if err != nil {

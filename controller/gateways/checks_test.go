@@ -30,7 +30,7 @@ func TestAcceptingOneRiskAcceptsNoOther(t *testing.T) {
 			Source:      &logscan.Snapshot{}, Target: &logscan.Snapshot{},
 		}
 		clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: accepted, Moves: observed.Selects})
-		clients.sightings[clientswitch.Identity{ClientID: "member"}] = []sighting{
+		clients.surveyEntries[clientswitch.Identity{ClientID: "member"}] = []surveyEntry{
 			{standby: &clientswitch.Listener{}, client: clientswitch.Client{Requests: make([]clientswitch.Request, 1)}},
 		}
 		clients.members = map[string][]groups.Member{"direct": {{ID: "1"}}}
@@ -128,14 +128,14 @@ func TestConnectedClientCannotPreventTheFailoverOfSomeTopics(t *testing.T) {
 	require.False(t, found.Blocks([]status.Code{status.TopicUsedByGateway}))
 }
 
-func TestListIsIncompleteWithoutTheGatewaysThatAreLeftOut(t *testing.T) {
+func TestListIsIncompleteWithoutTheGatewaysThatAreExcluded(t *testing.T) {
 	t.Parallel()
 	view := viewWith(clientswitch.Client{Connections: 1})
 	view.Hold = &clientswitch.Hold{}
 	require.Empty(t, checkListComplete(view))
 
-	view.Instances["1"] = Registration{ID: "one", LeftOut: true}
-	view.LeftOut = []string{"one"}
+	view.Instances["1"] = Registration{ID: "one", Excluded: true}
+	view.Excluded = []string{"one"}
 	require.Empty(t, view.Clients())
 	require.True(t, checkListComplete(view).Has(status.ClientListIncomplete))
 }

@@ -67,7 +67,7 @@ type Clients struct {
 	ignored  []status.Ignore
 	deleted  map[string]bool // the topics in use that do not exist
 
-	sightings                   map[clientswitch.Identity][]sighting
+	surveyEntries               map[clientswitch.Identity][]surveyEntry
 	activeAccess, standbyAccess inventory.Access
 
 	// The members according to the group coordinators. They are not read for a forced move.
@@ -81,7 +81,13 @@ func surveyedClients(view *View, observed *observe.Observation, cutover Cutover)
 		observed = observed.WithoutSource()
 	}
 	named := topicNamer(observed, cutover.Move)
-	return &Clients{cutover: cutover, observed: observed, view: view, list: named(view.Clients()), sightings: sightings(view, named)}
+	return &Clients{
+		cutover:       cutover,
+		observed:      observed,
+		view:          view,
+		list:          named(view.Clients()),
+		surveyEntries: surveyEntries(view, named),
+	}
 }
 
 // groupFacts is what the outcomes need to know about the groups. It is computed once, because clients choose the number of

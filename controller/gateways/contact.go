@@ -22,7 +22,7 @@ const (
 	maxObserved     = 10 * 365 * 24 * time.Hour
 )
 
-// contact is the latest report of an instance, with its latest survey. It has fingerprints in place of the secrets, and
+// contact is the latest report of an instance, with its latest survey. It has hashes in place of the secrets, and
 // is not changed after it was published.
 type contact struct {
 	clientswitch.Report
@@ -43,8 +43,8 @@ func newContact(actor string, report *clientswitch.Report) (*contact, error) {
 	}
 	now := time.Now()
 	c := &contact{Report: *report, actor: actor, at: now, surveyedAt: now, first: now}
-	c.Instance = clientswitch.Fingerprint(report.Instance)
-	c.StateSecret = clientswitch.Fingerprint(report.StateSecret)
+	c.Instance = clientswitch.SecretHash(report.Instance)
+	c.StateSecret = clientswitch.SecretHash(report.StateSecret)
 	c.Restore = nil
 	if len(c.Members)+len(c.Transactions) > 0 {
 		c.holdBytes = encodedSize(c.Members) + encodedSize(c.Transactions)
@@ -77,17 +77,17 @@ func encodedSize(value any) int {
 	return len(text)
 }
 
-// identity is what stays the same when a gateway restarts. Only the state is hard to forge.
+// identity stays the same when a gateway restarts. Any process can claim an ID, but state is the hash of a secret.
 type identity struct{ id, state string }
 
 func (c *contact) identity() identity { return identity{c.ID, c.StateSecret} }
 
-// maySucceed reports whether an instance could be the next start of another one.
-func (c *contact) maySucceed(other *contact) bool {
+// mayBeRestartOf reports whether c could be the gateway of other after a restart.
+func (c *contact) mayBeRestartOf(other *contact) bool {
 	return c.ID == other.ID && (other.StateSecret == "" || other.StateSecret == c.StateSecret)
 }
 
-// contacts holds the contact of each instance, by fingerprint.
+// contacts holds the contact of each instance, by the hash of Report.Instance.
 type contacts map[string]*contact
 
 // add stores a contact unless a later report has arrived first, and then applies the limits.
@@ -116,15 +116,16 @@ func (all contacts) add(next contact, registered map[string]Registration) error 
 	return nil
 }
 
-// markSharedID marks the instances that have run beside a possible successor.
+// markSharedID marks the instances that have run at the same time as another instance with their ID. The other instance
+// must not be mistaken for a restart.
 func (all contacts) markSharedID(next *contact) {
 	for instance, other := range all {
 		// The margin allows for a late report of an instance that has ended.
 		if other == next || other.ID != next.ID || min(next.at.Sub(other.first), other.at.Sub(next.first)) < clientswitch.PollTimeout {
 			continue
 		}
-		next.sharedID = next.sharedID || other.maySucceed(next)
-		if !other.sharedID && next.maySucceed(other) {
+		next.sharedID = next.sharedID || other.mayBeRestartOf(next)
+		if !other.sharedID && next.mayBeRestartOf(other) {
 			marked := *other
 			marked.sharedID = true
 			all[instance] = &marked

@@ -6,7 +6,7 @@
 //
 //   - A gateway gets its first directive from the write that registers it.
 //   - A hold is either committed or aborted. It is committed only if every registered instance has confirmed it, or is
-//     left out with the consent of the operator (late.go).
+//     excluded with the consent of the operator (late.go).
 //
 // Reports are not trusted (docs/adr/049-gateways-are-not-trusted.md). contact.go limits them, registrar.go stores their
 // registrations, and restore.go has the only way in which one can change the directive.

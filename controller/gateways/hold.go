@@ -21,7 +21,7 @@ const (
 	HoldAllTimeout = 10 * time.Second
 )
 
-const leaveOutHint = "to continue without such gateways, add `--accept gateway_unresponsive`"
+const excludeLateHint = "to continue without such gateways, add `--accept gateway_unresponsive`"
 
 // ErrCommitted means that a hold can only end with a switch.
 var ErrCommitted = errors.New("the switch of the clients is committed")
@@ -71,9 +71,9 @@ func (r *Registry) Hold(ctx context.Context, generation int32, hold clientswitch
 			limits = append(limits, view.now.Add(HoldAllTimeout))
 		}
 		if view.Hold == nil {
-			view.LeftOut = nil
+			view.Excluded = nil
 			for instance, registration := range view.Instances {
-				registration.LeftOut = false
+				registration.Excluded = false
 				view.Instances[instance] = registration
 			}
 		}
@@ -103,15 +103,15 @@ func (r *Registry) Abort(ctx context.Context, generation int32, abort Abort) err
 	})
 }
 
-// Overdue returns why the hold must be aborted now, or nil. A hold that may leave gateways out is abandoned only after a
-// change of the leader, because all gateways may then have resumed.
+// Overdue returns why the hold must be aborted now, or nil. With Hold.MayExcludeLate, a gateway that has ended its hold
+// causes an abort only after a change of the leader, because all gateways may then have resumed.
 func (v *View) Overdue() *Abort {
 	switch {
 	case v.Hold == nil || v.Committed:
-	case len(v.Abandoned()) > 0 && !v.Hold.Forced && (!v.Hold.MayLeaveOut || v.inherited == v.Hold.Plan):
+	case len(v.Abandoned()) > 0 && !v.Hold.Forced && (!v.Hold.MayExcludeLate || v.inherited == v.Hold.Plan):
 		return &Abort{
 			Plan:   v.Hold.Plan,
-			Reason: "gateway " + v.Abandoned()[0] + " has lost contact with the leader and has ended its hold; " + leaveOutHint,
+			Reason: "gateway " + v.Abandoned()[0] + " has lost contact with the leader and has ended its hold; " + excludeLateHint,
 		}
 	case !v.now.Before(v.Deadline):
 		return &Abort{Plan: v.Hold.Plan, Reason: "timed out while the gateways held the clients", TimedOut: true}
@@ -142,9 +142,9 @@ func (r *Registry) Commit(ctx context.Context, checked *View, next *Switch) erro
 		}
 		// An instance that has registered since may have forwarded a write after the caller read the logs.
 		late := func(c *contact) bool { return checked.Instances[c.Instance].ID == "" || v.unconfirmed(c) }
-		leaveOut(v, late)
+		excludeLate(v, late)
 		if ids := v.where(late); len(ids) > 0 {
-			return fmt.Errorf("waiting until these gateways hold all requests: %s; %s", human.FirstNames(ids), leaveOutHint)
+			return fmt.Errorf("waiting until these gateways hold all requests: %s; %s", human.FirstNames(ids), excludeLateHint)
 		}
 		v.Committed = true
 		v.Next = blob

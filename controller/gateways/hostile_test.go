@@ -120,7 +120,7 @@ func TestImpostorDoesNotEndARegistrationSilently(t *testing.T) {
 		require.NoError(t, l.start("stateful", "impostor"))
 		require.Len(t, l.View().List(""), 2)
 		require.ErrorIs(t, l.Remove(t.Context(), "stateful"), route.ErrExists, "the ID is ambiguous")
-		require.NoError(t, l.Remove(t.Context(), clientswitch.Fingerprint("impostor")))
+		require.NoError(t, l.Remove(t.Context(), clientswitch.SecretHash("impostor")))
 
 		l.report(clientswitch.Report{ID: "stateful", Instance: "restarted", StateSecret: "secret2"})
 		l.report(clientswitch.Report{ID: "stateless", Instance: "secret3"})
@@ -165,7 +165,7 @@ func TestFloodOfRegistrationsIsBounded(t *testing.T) {
 		require.Less(t, encodedSize(view.Record), offsets.MaxDocumentBytes/2)
 		require.LessOrEqual(t, len(view.contacts), maxInstances+maxUnregistered)
 		require.Less(t, encodedSize(view.contacts), maxListBytes*11/10)
-		require.NotEmpty(t, view.contacts[clientswitch.Fingerprint("real1")].Survey.Clients)
+		require.NotEmpty(t, view.contacts[clientswitch.SecretHash("real1")].Survey.Clients)
 
 		<-time.After(ResponseTimeout)
 		l.confirm("real", "real1")
@@ -193,7 +193,7 @@ func TestFullListsOfClientsMakeNoGatewayUnresponsive(t *testing.T) {
 		require.Empty(t, view.Unsurveyed())
 		require.Equal(t, []string{"second"}, view.MayLackClients())
 		require.True(t, checkListComplete(view).Has(status.ClientListIncomplete))
-		require.True(t, view.contacts[clientswitch.Fingerprint("second")].Confirmed)
+		require.True(t, view.contacts[clientswitch.SecretHash("second")].Confirmed)
 	})
 }
 
@@ -211,11 +211,11 @@ func TestReportedValuesAreLimited(t *testing.T) {
 	})
 }
 
-func TestCommitLeavesOutLateGatewaysOnlyIfAccepted(t *testing.T) {
+func TestCommitExcludesLateGatewaysOnlyIfAccepted(t *testing.T) {
 	t.Parallel()
 	for _, accepted := range []bool{false, true} {
 		inBubble(t, func(t *testing.T, _ *store, l leader) {
-			hold := clientswitch.Hold{Plan: "1", Phase: clientswitch.HoldAll, MayLeaveOut: accepted}
+			hold := clientswitch.Hold{Plan: "1", Phase: clientswitch.HoldAll, MayExcludeLate: accepted}
 			require.NoError(t, l.Hold(t.Context(), 0, hold, time.Now().Add(time.Hour)))
 			l.confirm("g", "g1")
 			l.confirm("retracts", "r1")
@@ -227,7 +227,7 @@ func TestCommitLeavesOutLateGatewaysOnlyIfAccepted(t *testing.T) {
 			<-time.After(drainConfirmTime)
 			require.Equal(t, accepted, l.Commit(t.Context(), checked, nil) == nil)
 			if accepted {
-				require.Equal(t, []string{"retracts", "added"}, l.View().LeftOut)
+				require.Equal(t, []string{"retracts", "added"}, l.View().Excluded)
 			}
 		})
 	}

@@ -39,7 +39,7 @@ type Inspector struct {
 // Clients waits for the requested surveys, and reads what the clusters know about their clients.
 func (in *Inspector) Clients(ctx context.Context, observed *observe.Observation, cutover Cutover) *Clients {
 	cutover.mayHaveOldCopy = in.MayHaveOldCopy
-	clients := surveyedClients(cutover.Patience(cutover.Accepted).AwaitSurvey(ctx, in.Registry), observed, cutover)
+	clients := surveyedClients(cutover.TimeoutPolicy(cutover.Accepted).AwaitSurvey(ctx, in.Registry), observed, cutover)
 	clients.Groups = GroupsInUse(clients.list, observed.Groups, cutover.Moves)
 	clients.unsynced = slices.DeleteFunc(slices.Clone(clients.Groups), in.SyncsGroup)
 	clients.ignored = in.Ignored()
@@ -216,7 +216,7 @@ func (in *Inspector) CheckFailover(observed *observe.Observation, moves func(top
 	if !view.OnSource() {
 		return nil
 	}
-	view.anySurvey = true // as in Patience.AwaitSurvey
+	view.anySurvey = true // as in TimeoutPolicy.AwaitSurvey
 	failover := Cutover{Move: Move{Forced: true}, Target: in.Target.Name, Moves: moves, mayHaveOldCopy: in.MayHaveOldCopy}
 	clients := surveyedClients(view, observed, failover)
 	clients.ignored = in.Ignored()

@@ -11,14 +11,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// This file has the waits of a cutover for its gateways. The leader cannot distinguish a slow gateway from the thief of
-// a token who delays the cutover on purpose. By default, the cutover therefore does not complete without that gateway.
+// This file has the waits of a cutover for its gateways. The leader cannot distinguish a slow gateway from an attacker
+// who delays the cutover with a stolen token. By default, the cutover therefore does not complete without that gateway.
 //
-// An operator can accept gateway_unresponsive. Each wait is then short, and counts from the leader's request, so no
-// report and no new instance can extend it. A gateway that is late for a phase is left out of the rest of the hold, and
-// the plan names it. It stays registered, and moves its clients when it gets the next directive.
+// An operator can accept gateway_unresponsive. Each timeout is then short, and counts from the leader's request, so no
+// report and no new instance can extend it. A gateway that is late for a phase is excluded from the rest of the hold,
+// and the plan names it. The gateway stays registered, and moves its clients when it gets the next directive.
 //
-// The phases do not share one budget. A thief could use it up, and the real gateways would be left out of HoldAll.
+// Each phase has its own timeout. An attacker could use up a shared timeout, and the real gateways would then be
+// excluded from HoldAll.
 const (
 	shortWait   = 400 * time.Millisecond // for a survey, and for the end of a hold
 	confirmTime = 750 * time.Millisecond // for a phase
@@ -28,26 +29,26 @@ const (
 	refusalTime = 3 * time.Second
 )
 
-// Patience states how long a cutover waits for its gateways.
-type Patience struct {
-	Forced      bool // see Move
-	MayLeaveOut bool
+// TimeoutPolicy determines how long a cutover waits for its gateways.
+type TimeoutPolicy struct {
+	Forced         bool // see Move
+	MayExcludeLate bool
 }
 
-// Patience returns the waits of a plan that accepts some codes.
-func (m Move) Patience(accepted []status.Code) Patience {
-	return Patience{Forced: m.Forced, MayLeaveOut: slices.Contains(accepted, status.GatewayUnresponsive)}
+// TimeoutPolicy returns the policy of a plan that accepts the given codes.
+func (m Move) TimeoutPolicy(accepted []status.Code) TimeoutPolicy {
+	return TimeoutPolicy{Forced: m.Forced, MayExcludeLate: slices.Contains(accepted, status.GatewayUnresponsive)}
 }
 
 // AwaitSurvey waits for the requested surveys. A survey includes a connection test of the source, which takes seconds if
 // that cluster is lost. A failover therefore also takes the previous survey of a gateway that still reports.
-func (p Patience) AwaitSurvey(ctx context.Context, r *Registry) *View {
-	if !p.Forced && !p.MayLeaveOut {
+func (p TimeoutPolicy) AwaitSurvey(ctx context.Context, r *Registry) *View {
+	if !p.Forced && !p.MayExcludeLate {
 		return r.AwaitSurvey(ctx)
 	}
 	requested := r.View().surveyedAt
 	view := r.Await(ctx, time.Until(requested.Add(shortWait)), func(v *View) bool { return len(v.Unsurveyed()) == 0 })
-	if !p.MayLeaveOut && len(view.Unsurveyed()) > 0 {
+	if !p.MayExcludeLate && len(view.Unsurveyed()) > 0 {
 		view = r.Await(ctx, time.Until(requested.Add(surveyTimeout)), func(v *View) bool {
 			return !slices.ContainsFunc(v.instances(), func(c *contact) bool {
 				usable := v.survey(c) != nil && !c.at.Before(requested)
@@ -60,23 +61,23 @@ func (p Patience) AwaitSurvey(ctx context.Context, r *Registry) *View {
 }
 
 // AwaitResumed warns of the gateways that do not confirm the end of a hold in time.
-func (p Patience) AwaitResumed(ctx context.Context, r *Registry, timeout time.Duration) (found finding.Set) {
+func (p TimeoutPolicy) AwaitResumed(ctx context.Context, r *Registry, timeout time.Duration) (found finding.Set) {
 	switch {
-	case p.MayLeaveOut:
+	case p.MayExcludeLate:
 		timeout = shortWait
 	case p.Forced:
 		timeout = clientswitch.PollTimeout
 	}
 	view := r.Await(ctx, timeout, func(v *View) bool {
-		return !slices.ContainsFunc(v.instances(), func(c *contact) bool { return v.mayStillHold(c) && !v.Instances[c.Instance].LeftOut })
+		return !slices.ContainsFunc(v.instances(), func(c *contact) bool { return v.mayStillHold(c) && !v.Instances[c.Instance].Excluded })
 	})
 	found.AddResources(finding.Warns.On(status.GatewayHolding), view.MayStillHold(), "")
 	return found
 }
 
-// leavesOut reports whether the hold now continues without the instances that have not confirmed it.
-func leavesOut(v *View) bool {
-	if v.Hold == nil || !v.Hold.MayLeaveOut || v.Overdue() != nil {
+// shouldExcludeLate reports whether the hold now continues without the instances that have not confirmed it.
+func shouldExcludeLate(v *View) bool {
+	if v.Hold == nil || !v.Hold.MayExcludeLate || v.Overdue() != nil {
 		return false
 	}
 	if v.Hold.Phase != clientswitch.HoldGroups && !v.Hold.Forced {
@@ -85,35 +86,36 @@ func leavesOut(v *View) bool {
 	return v.DirectiveAge() >= confirmTime
 }
 
-// leaveOut changes the record of Registry.update. A gateway that has not found a new leader yet gets ResponseTimeout.
-func leaveOut(v *View, late func(*contact) bool) {
-	if !leavesOut(v) {
+// excludeLate marks the late instances as excluded. v must be the view of Registry.update. After a change of the
+// leader, a gateway has ResponseTimeout to send its first report.
+func excludeLate(v *View, late func(*contact) bool) {
+	if !shouldExcludeLate(v) {
 		return
 	}
 	var ids []string
 	for _, c := range v.oldestFirst(v.listed()) {
 		r, registered := v.Instances[c.Instance]
 		searching := c.at.IsZero() && v.now.Sub(v.since) < ResponseTimeout
-		if registered && (r.LeftOut || late(c) && !searching) {
-			r.LeftOut = true
+		if registered && (r.Excluded || late(c) && !searching) {
+			r.Excluded = true
 			v.Instances[c.Instance] = r
 			ids = append(ids, r.ID)
 		}
 	}
-	ended := slices.DeleteFunc(slices.Clone(v.LeftOut), func(id string) bool { return slices.Contains(ids, id) })
-	v.LeftOut = Named(append(ids, ended...))
+	ended := slices.DeleteFunc(slices.Clone(v.Excluded), func(id string) bool { return slices.Contains(ids, id) })
+	v.Excluded = Named(append(ids, ended...))
 }
 
-// AwaitConfirmed waits until the gateways have confirmed the hold, or are left out. The findings list the other gateways.
+// AwaitConfirmed waits until each gateway has confirmed the hold or is excluded. The findings list the other gateways.
 func AwaitConfirmed(ctx context.Context, r *Registry, timeout time.Duration) (*View, finding.Set, error) {
 	view := r.Await(ctx, timeout, func(v *View) bool { return len(v.Unconfirmed()) == 0 })
-	if leavesOut(view) && len(view.Unconfirmed()) > 0 {
+	if shouldExcludeLate(view) && len(view.Unconfirmed()) > 0 {
 		version := view.Version
 		err := r.update(ctx, func(v *View) error {
 			if v.Version != version {
 				return errors.New("the hold has changed")
 			}
-			leaveOut(v, v.unconfirmed)
+			excludeLate(v, v.unconfirmed)
 			view = v // in a later view, the next instance could have withdrawn its confirmation
 			return nil
 		})
@@ -138,11 +140,11 @@ func checkConfirmed(v *View) (found finding.Set) {
 	return found
 }
 
-// CheckLeftOut names the gateways without which the latest hold has continued.
-func CheckLeftOut(v *View) (found finding.Set) {
+// CheckExcluded names the gateways without which the latest hold has continued.
+func CheckExcluded(v *View) (found finding.Set) {
 	rule := finding.Rule{Code: status.GatewayUnresponsive, Effect: finding.Warns, Resolved: true}
-	found.AddResources(rule, v.LeftOut,
-		"it was left out, because it did not pause its clients in time; the old cluster may have their last records")
+	found.AddResources(rule, v.Excluded,
+		"it was excluded from the switch, because it did not pause its clients in time; the old cluster may have their last records")
 	return found
 }
 

@@ -21,38 +21,39 @@ const outageSilence = 3 * ResponseTimeout
 // outage is what one process has learned from the gateways since it last read the record. Its methods get the view of
 // that read, and do no I/O.
 //
-// Another process may still reach the state, and may fail over. A newcomer is therefore admitted only if a registered
-// instance keeps that failover from missing it. docs/adr/050-gateways-without-the-state.md lists the cases.
+// Another process may still reach the state, and may fail over. An unregistered gateway (a newcomer) would then keep
+// writing to the old cluster. A newcomer is therefore admitted only if a registered instance keeps that failover from
+// missing it. docs/adr/050-gateways-without-the-state.md lists the cases.
 type outage struct {
 	route   string
 	process string // OutageResponse.Process
 
-	newcomers map[clientswitch.Newcomer]*newcomerState
-	heard     map[string]time.Time // the latest outage report of each registered instance
-	ended     map[string]ending    // by registered instance
-	outdated  bool                 // a gateway has proven a later directive than the view has
+	newcomers  map[clientswitch.Newcomer]*newcomerState
+	lastReport map[string]time.Time    // the latest outage report of each registered instance
+	ended      map[string]stopEvidence // by registered instance
+	outdated   bool                    // a gateway has proven a later directive than the view has
 }
 
 type newcomerState struct {
-	heard          time.Time
+	lastReport     time.Time
 	admitted, left bool
 }
 
-// ending is the evidence that a registered instance has stopped.
-type ending int
+// stopEvidence is the evidence that a registered instance has stopped.
+type stopEvidence int
 
 const (
-	leftHere ending = iota + 1
+	leftHere stopEvidence = iota + 1
 	removedByOperator
 )
 
 func newOutage(routeName, process string) *outage {
 	return &outage{
-		route:     routeName,
-		process:   process,
-		newcomers: map[clientswitch.Newcomer]*newcomerState{},
-		heard:     map[string]time.Time{},
-		ended:     map[string]ending{},
+		route:      routeName,
+		process:    process,
+		newcomers:  map[clientswitch.Newcomer]*newcomerState{},
+		lastReport: map[string]time.Time{},
+		ended:      map[string]stopEvidence{},
 	}
 }
 
@@ -96,11 +97,12 @@ func (o *outage) respond(v *View, c *contact, report *clientswitch.OutageReport,
 	response.Process = o.process
 
 	sponsors := len(instances) > 0 || newcomer.admitted && o.hasEnded(v, c.ID)
-	// Only a seal keeps all newcomers waiting, because the thief of a token can claim any version.
+	// An attacker with a stolen token can claim any version. A later directive therefore stops the admission of all
+	// newcomers only if it has a valid seal.
 	adopted := sponsors && !v.ahead(&c.Report) && o.adopt(c.Sponsored)
 	o.outdated = o.outdated || sponsors && provesLater(v, o.route, &report.Report)
 	for _, instance := range instances {
-		o.heard[instance] = v.now
+		o.lastReport[instance] = v.now
 		if o.ended[instance] == removedByOperator { // the gateway runs after all
 			delete(o.ended, instance)
 		}
@@ -109,7 +111,8 @@ func (o *outage) respond(v *View, c *contact, report *clientswitch.OutageReport,
 			o.ended[instance] = leftHere
 		}
 	}
-	// The successor of an instance that has left must hand over its own newcomers before that instance counts again.
+	// When this newcomer has left, another one can rely on the stopped instance with its ID (see hasSuccessor). The
+	// gateways that this newcomer has sponsored must be recorded first, or no leader would register them.
 	if newcomer != nil && report.LeavingAt != "" && (adopted || !sponsors) {
 		newcomer.left = true
 	}
@@ -126,7 +129,7 @@ func (o *outage) listNewcomers(now time.Time, sponsor clientswitch.Newcomer, res
 		case gateway == sponsor:
 		case newcomer.left:
 			response.Left = append(response.Left, gateway)
-		case newcomer.admitted || now.Sub(newcomer.heard) < outageSilence:
+		case newcomer.admitted || now.Sub(newcomer.lastReport) < outageSilence:
 			response.Newcomers = append(response.Newcomers, gateway)
 		}
 	}
@@ -175,7 +178,7 @@ func (o *outage) hasSuccessor(id string) bool {
 	return false
 }
 
-// check fails if the view is not known to have the current directive, whatever the gateways or the operator state.
+// check fails if the view may lack the current directive. Neither a sponsor nor an operator can override that.
 func (o *outage) check(v *View) error {
 	switch {
 	case v.since.IsZero() || !v.Owned():
@@ -202,7 +205,7 @@ func (o *outage) admit(v *View, gateway clientswitch.Newcomer, reachesStandby bo
 	if newcomer == nil {
 		return fmt.Errorf("%d gateways have started during the outage; %s", clientswitch.MaxSponsored, restoreState)
 	}
-	newcomer.heard = v.now
+	newcomer.lastReport = v.now
 
 	for instance, evidence := range o.ended {
 		// If the standby is up, an operator may have failed over without the instance, which is known to have stopped.
@@ -248,10 +251,10 @@ func (o *outage) store(v *View) error {
 
 const placeholderPrefix = "sponsored-"
 
-// placeholderOf returns the key under which a newcomer is registered until it reports to a leader. The key is not a
-// fingerprint, so a sponsor can neither take the registration of a real instance, nor report as the placeholder.
+// placeholderOf returns the key under which a newcomer is registered until it reports to a leader. No SecretHash has
+// the prefix, so a sponsor can neither take the registration of a real instance, nor report as the placeholder.
 func placeholderOf(gateway clientswitch.Newcomer) string {
-	return placeholderPrefix + clientswitch.Fingerprint(gateway.ID+" "+gateway.State+" "+gateway.Instance)
+	return placeholderPrefix + clientswitch.SecretHash(gateway.ID+" "+gateway.State+" "+gateway.Instance)
 }
 
 // addPlaceholder registers a newcomer in the view of Registry.update. Beyond the limits, cutovers only warn of it.

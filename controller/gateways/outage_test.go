@@ -17,7 +17,7 @@ func TestProvisionalDirectiveNeedsEvidence(t *testing.T) {
 		report := clientswitch.Report{ID: id, Instance: instance, Applied: applied, Sponsored: sponsored}
 		return clientswitch.OutageReport{Report: report, LeavingAt: leavingAt}
 	}
-	newcomer := clientswitch.Newcomer{ID: "new", Instance: clientswitch.Fingerprint("new1")}
+	newcomer := clientswitch.Newcomer{ID: "new", Instance: clientswitch.SecretHash("new1")}
 	sponsors := from("g", "g1", 0, "", newcomer)
 	leaves := from("g", "g1", 0, "here")
 	restarts := clientswitch.OutageReport{Report: clientswitch.Report{ID: "g", Instance: "g2"}}
@@ -55,7 +55,7 @@ func TestProvisionalDirectiveNeedsEvidence(t *testing.T) {
 		"successor has left":           {before: reports{leaves, restarts, from("g", "g2", 0, "here")}, admits: true},
 	} {
 		v := &View{now: time.Now(), since: time.Now()}
-		v.Instances = map[string]Registration{clientswitch.Fingerprint("g1"): {ID: "g"}}
+		v.Instances = map[string]Registration{clientswitch.SecretHash("g1"): {ID: "g"}}
 		v.Hold = tc.hold
 		o := newOutage("r", "here")
 		asks := clientswitch.OutageReport{Report: clientswitch.Report{ID: "new", Instance: "new1"}, ReachesTarget: tc.reachesStandby}

@@ -25,13 +25,13 @@ const (
 	blocks        = "blocks"
 )
 
-// severity orders the outcomes. A client of which something is unknown may not work at all, so it ranks above those that
-// continue.
+// severity orders the outcomes from best to worst. A client with the outcome unknown may not work at all, so that
+// outcome is worse than those with which a client keeps running.
 func severity(result string) int {
 	return slices.Index([]string{continues, rejoins, mayRepeat, reinitializes, unknown, mayLose, needsRestart, blocks}, result)
 }
 
-// Clients choose the number of their names, so everything that a plan stores about them has a limit.
+// A client can use any number of topics, groups and IDs, so everything that a plan stores about them has a limit.
 const (
 	maxReasons  = 6    // the sentences of an outcome
 	maxSubjects = 1000 // the items of a finding
@@ -67,8 +67,8 @@ func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 	counts := map[finding.Rule]int{}
 	for _, client := range clients.list {
 		one := &outcome{all: clients, groups: facts, counts: counts, Move: clientswitch.Move{Client: client, Outcome: continues}}
-		for _, seen := range clients.sightings[client.Identity()] {
-			admission{one, seen}.check()
+		for _, entry := range clients.surveyEntries[client.Identity()] {
+			admission{one, entry}.check()
 		}
 		if client.Incomplete {
 			one.note(unknown, "Its gateway has not recorded everything that it uses, because of a size limit.")
@@ -96,8 +96,8 @@ func limitMoves(moves []clientswitch.Move) (kept []clientswitch.Move, found find
 	return kept, found
 }
 
-// outcome collects what a switch means for one client. The client can stand for several applications, so nothing in its lists
-// may make the outcome better.
+// outcome collects what a switch means for one client. Several applications can share the identity of a client, so one
+// application's topics or groups must never improve the outcome.
 type outcome struct {
 	clientswitch.Move
 

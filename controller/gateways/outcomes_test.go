@@ -22,7 +22,7 @@ import (
 
 // evidence begins as a SCRAM producer that both clusters accept.
 type evidence struct {
-	sighting
+	surveyEntry
 
 	from, to    inventory.Access
 	credentials map[wire.Credential]bool
@@ -45,7 +45,7 @@ func withACLs(acls ...admin.Binding) inventory.Access {
 func newEvidence() *evidence {
 	const scram = "SCRAM-SHA-256"
 	return &evidence{
-		sighting: sighting{
+		surveyEntry: surveyEntry{
 			client: clientswitch.Client{Connections: 1, Software: "kgo 1", Mechanism: scram, User: "shop", Produces: []string{"orders"}},
 			standby: &clientswitch.Listener{
 				Versions: map[int16][2]int16{0: {0, 11}, 1: {4, 17}, 68: {0, 0}}, SASL: true, Mechanisms: []string{"PLAIN", scram}, GatewayHost: "10.0.0.1",
@@ -61,7 +61,7 @@ func (e *evidence) clients(move Move, accepted ...status.Code) *Clients {
 	observed := &observe.Observation{Source: &logscan.Snapshot{}, Target: &logscan.Snapshot{}}
 	clients := surveyedClients(&View{}, observed, Cutover{Move: move, Accepted: accepted, Moves: func(string) bool { return true }})
 	clients.list = []clientswitch.Client{e.client}
-	clients.sightings[e.client.Identity()] = []sighting{e.sighting}
+	clients.surveyEntries[e.client.Identity()] = []surveyEntry{e.surveyEntry}
 	clients.activeAccess = e.from
 	clients.standbyAccess = e.to
 	clients.standbyAccess.Credentials = e.credentials

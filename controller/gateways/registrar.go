@@ -29,11 +29,11 @@ type registrar struct {
 	written time.Time // guarded by turn
 
 	mu      sync.Mutex
-	waiting []*application // guarded by mu
+	waiting []*pendingReport // guarded by mu
 }
 
-// application is a report that needs the stored record.
-type application struct {
+// pendingReport is a report that waits for the next update of the stored record.
+type pendingReport struct {
 	*contact
 
 	mayBeFirst bool
@@ -59,24 +59,24 @@ func (g *registrar) register(ctx context.Context, actor string, report *clientsw
 		return err
 	}
 
-	// A report that is ahead needs the record too, because another leader may have changed it.
+	// A report with a later directive than the view also needs the stored record, which another leader may have changed.
 	v := r.View()
 	stored, found := v.Instances[c.Instance]
 	routine := c.Applied != nil && !c.Leaving && !c.Stopping && len(c.Sponsored) == 0
 	if found && routine && stored == v.registration(c.Instance) && !v.ahead(report) {
 		return nil
 	}
-	return g.store(ctx, &application{contact: c, mayBeFirst: mayBeFirst})
+	return g.store(ctx, &pendingReport{contact: c, mayBeFirst: mayBeFirst})
 }
 
-func (g *registrar) store(ctx context.Context, own *application) error {
+func (g *registrar) store(ctx context.Context, own *pendingReport) error {
 	g.mu.Lock()
 	g.waiting = append(g.waiting, own)
 	g.mu.Unlock()
 	defer func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.waiting = slices.DeleteFunc(g.waiting, func(other *application) bool { return other == own })
+		g.waiting = slices.DeleteFunc(g.waiting, func(other *pendingReport) bool { return other == own })
 	}()
 
 	if err := g.turn.Lock(ctx); err != nil {
@@ -91,7 +91,7 @@ func (g *registrar) store(ctx context.Context, own *application) error {
 	}
 
 	g.mu.Lock()
-	batch := slices.DeleteFunc(slices.Clone(g.waiting), func(a *application) bool { return a.done })
+	batch := slices.DeleteFunc(slices.Clone(g.waiting), func(pending *pendingReport) bool { return pending.done })
 	g.mu.Unlock()
 	err := g.registry.update(ctx, func(v *View) error { return g.apply(v, batch) })
 	g.written = time.Now()
@@ -99,10 +99,10 @@ func (g *registrar) store(ctx context.Context, own *application) error {
 		return err
 	}
 	g.registry.publish(func(v *View) {
-		for _, a := range batch {
-			a.done = true
-			if v.contacts[a.Instance] == nil && v.Instances[a.Instance].ID != "" { // a flood has displaced the contact
-				v.contacts[a.Instance] = a.contact
+		for _, pending := range batch {
+			pending.done = true
+			if v.contacts[pending.Instance] == nil && v.Instances[pending.Instance].ID != "" {
+				v.contacts[pending.Instance] = pending.contact // a flood has displaced the contact
 			}
 		}
 		v.contacts.limitLists(v.Instances)
@@ -110,16 +110,16 @@ func (g *registrar) store(ctx context.Context, own *application) error {
 	return own.err
 }
 
-// apply changes the registrations, and sets the result of each application.
-func (g *registrar) apply(v *View, batch []*application) error {
+// apply changes the registrations, and sets the result of each report.
+func (g *registrar) apply(v *View, batch []*pendingReport) error {
 	if !v.Owned() {
 		return ErrNotOwned
 	}
 	ahead := v.aheadOfState(true)
-	for _, a := range batch {
-		c := cmp.Or(v.contacts[a.Instance], a.contact) // a later report may have arrived first
+	for _, pending := range batch {
+		c := cmp.Or(v.contacts[pending.Instance], pending.contact) // a later report may have arrived first
 		_, registered := v.Instances[c.Instance]
-		a.err = nil
+		pending.err = nil
 		switch {
 		case c.Leaving:
 			v.remove(c.Instance)
@@ -127,19 +127,19 @@ func (g *registrar) apply(v *View, batch []*application) error {
 			removePlaceholder(v, c)
 		case v.ahead(&c.Report): // the gateway ignores the directive, and returns its own with the next report
 		case len(ahead) > 0:
-			a.err = fmt.Errorf("gateway %s: %s", ahead[0], lostState)
+			pending.err = fmt.Errorf("gateway %s: %s", ahead[0], lostState)
 		case registered:
-		case len(v.Instances) == 0 && !a.mayBeFirst:
-			a.err = errFirst
-		case len(v.Instances) < maxInstances || v.makeRoom():
+		case len(v.Instances) == 0 && !pending.mayBeFirst:
+			pending.err = errFirst
+		case len(v.Instances) < maxInstances || v.evictShortLived():
 			v.add(c)
 		case c.Applied == nil: // a gateway that forwards anyway must still learn of a switch; CheckMissing warns of it
-			a.err = fmt.Errorf("the route has %d gateways; replace the gateways' token if it was stolen, and run %s",
+			pending.err = fmt.Errorf("the route has %d gateways; replace the gateways' token if it was stolen, and run %s",
 				maxInstances, route.CommandLine(g.registry.name, "gateways remove '*'"))
 		}
-		if a.err == nil && !c.Leaving && !v.ahead(&c.Report) {
-			for _, gateway := range a.Sponsored {
-				addPlaceholder(v, gateway, a.actor)
+		if pending.err == nil && !c.Leaving && !v.ahead(&c.Report) {
+			for _, gateway := range pending.Sponsored {
+				addPlaceholder(v, gateway, pending.actor)
 			}
 		}
 	}

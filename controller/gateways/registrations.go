@@ -15,15 +15,15 @@ import (
 type Registration struct {
 	ID      string    `json:"id"`
 	Address string    `json:"address"`
-	State   string    `json:"state,omitempty"` // the fingerprint of Report.StateSecret
+	State   string    `json:"state,omitempty"` // the hash of Report.StateSecret
 	Since   time.Time `json:"since"`
 	Actor   string    `json:"actor,omitempty"` // the name of the token
-	// SharedID is true if the instance has run beside another instance that could pass as its successor.
+	// SharedID is true if another instance with this ID has run at the same time, and could be mistaken for a restart.
 	SharedID bool `json:"shared_id,omitempty"`
 	// Held is true from HoldAll until the instance has applied a later directive without that phase.
 	Held bool `json:"held,omitempty"`
-	// LeftOut is true if the latest hold has continued without the instance.
-	LeftOut bool `json:"left_out,omitempty"`
+	// Excluded is true if the latest hold has continued without the instance.
+	Excluded bool `json:"excluded,omitempty"`
 }
 
 func (r Registration) identity() identity { return identity{r.ID, r.State} }
@@ -102,9 +102,9 @@ func (v *View) removeSuperseded() {
 	}
 }
 
-// makeRoom removes one unresponsive instance that has reported only for a moment. A gateway that has served clients for
-// longer keeps its registration, so a flood cannot turn its blocker into a warning.
-func (v *View) makeRoom() bool {
+// evictShortLived removes one unresponsive instance that has reported for less than ResponseTimeout. A gateway that has
+// served clients for longer keeps its registration, so a flood cannot turn its blocker into a warning.
+func (v *View) evictShortLived() bool {
 	for instance, r := range v.Instances {
 		if c := v.contacts[instance]; c != nil && c.at.Sub(r.Since) < ResponseTimeout && v.silent(instance) {
 			v.removeAsMissing(instance, nil)

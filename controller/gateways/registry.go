@@ -26,7 +26,7 @@ type Record struct {
 	clientswitch.Version
 
 	OnTarget  bool                    `json:"on_target"`           // as in clientswitch.Directive
-	Instances map[string]Registration `json:"instances,omitempty"` // by the fingerprint of Report.Instance
+	Instances map[string]Registration `json:"instances,omitempty"` // by the hash of Report.Instance
 	Missing   map[string]Absence      `json:"missing,omitempty"`   // with the same keys
 	UsedSince time.Time               `json:"used_since,omitzero"` // the time of the first registration
 	RemovedAt time.Time               `json:"removed_at,omitzero"` // when a registration last ended
@@ -42,8 +42,8 @@ type Record struct {
 	Deadline  time.Time          `json:"deadline,omitzero"` // of a hold that is not committed
 	Committed bool               `json:"committed,omitempty"`
 	Aborted   Abort              `json:"aborted,omitzero"` // the latest plan that may no longer hold
-	// LeftOut has the IDs of the gateways without which the latest hold has continued.
-	LeftOut []string `json:"left_out,omitempty"`
+	// Excluded has the IDs of the gateways without which the latest hold has continued.
+	Excluded []string `json:"excluded,omitempty"`
 
 	// Released is a random ID that is set while the opposite direction owns the gateways. That direction stores it as
 	// Adopted.
@@ -285,7 +285,7 @@ func (r *Registry) Poll(ctx context.Context, report *clientswitch.Report) *clien
 }
 
 // Remove ends the registration of a gateway that is unresponsive, or becomes unresponsive without a further report. name
-// is an ID, the fingerprint of an instance, or All. If no such gateway is unresponsive, Remove forgets a missing one.
+// is an ID, the hash of an instance, or All. If no such gateway is unresponsive, Remove forgets a missing one.
 func (r *Registry) Remove(ctx context.Context, name string) error {
 	named := func(instance, id string) bool { return name == All || name == id || name == instance }
 	began := time.Now()

@@ -226,7 +226,7 @@ func TestOnlyARestartReplacesASilentInstance(t *testing.T) {
 		l.confirm("restarted", "r2")
 		l.confirm("twin", "t2")
 		require.Equal(t, []string{"twin"}, l.unresponsive())
-		require.NoError(t, l.Remove(t.Context(), clientswitch.Fingerprint("t1")))
+		require.NoError(t, l.Remove(t.Context(), clientswitch.SecretHash("t1")))
 		require.NoError(t, l.Remove(t.Context(), "twin"))
 
 		require.NoError(t, l.Register(t.Context(), &clientswitch.Report{ID: "restarted", Instance: "r2", Number: 2, Leaving: true}))
@@ -249,8 +249,8 @@ func TestHandOverChangesNoPublishedView(t *testing.T) {
 
 	a.err = nil
 	require.NoError(t, forward.HandOver(t.Context(), reverse.Registry, (*View).Moved))
-	require.False(t, reverse.View().Instances[clientswitch.Fingerprint("g1")].Held)
-	require.True(t, forward.View().Instances[clientswitch.Fingerprint("g1")].Held, "other goroutines read this view without a lock")
+	require.False(t, reverse.View().Instances[clientswitch.SecretHash("g1")].Held)
+	require.True(t, forward.View().Instances[clientswitch.SecretHash("g1")].Held, "other goroutines read this view without a lock")
 }
 
 type noCutovers struct{ Cutovers }

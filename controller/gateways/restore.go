@@ -19,12 +19,13 @@ import (
 // The state can be lost while gateways run, for example with a standby that was replaced. Their clients still depend on
 // the topic IDs and the leader epochs of the last switch, so the gateways return their directive to the leader.
 //
-// An empty state does not show whether it was lost, and the first report can come from the thief of a token. The leader
-// therefore seals each directive with a key that is not in the state. A sealed directive that is later than the stored
-// one proves the loss, and has only values that a leader has chosen.
+// An empty state does not show whether it was lost, and the first report can come from an attacker with a stolen token.
+// The leader therefore seals each directive with an HMAC whose key is not in the state. A sealed directive that is
+// later than the stored one proves the loss, and has only values that a leader has chosen.
 
-// restoreWindow is how long after its first registration a state accepts a switch that is older than itself. An
-// operator may have started again in generation 0, and a directive from before that time still has a valid seal.
+// restoreWindow is the time after the first registration in which a switch from before that registration can be
+// restored. The time is limited because an operator may have started again with an empty state on purpose, and the
+// directives of the earlier state still have valid seals.
 const restoreWindow = 10 * time.Minute
 
 type sealKey [sha256.Size]byte

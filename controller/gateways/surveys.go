@@ -10,18 +10,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// sighting is a client as one gateway lists it. The gateways of a route can use different listeners.
-type sighting struct {
+// surveyEntry is a client as one gateway lists it. The gateways of a route can use different listeners.
+type surveyEntry struct {
 	active, standby *clientswitch.Listener // nil if unknown
 	client          clientswitch.Client
 }
 
-func sightings(view *View, named func([]clientswitch.Client) []clientswitch.Client) map[clientswitch.Identity][]sighting {
-	all := map[clientswitch.Identity][]sighting{}
+func surveyEntries(
+	view *View, named func([]clientswitch.Client) []clientswitch.Client,
+) map[clientswitch.Identity][]surveyEntry {
+	all := map[clientswitch.Identity][]surveyEntry{}
 	for _, instance := range view.instances() {
 		survey := cmp.Or(view.survey(instance), &clientswitch.Survey{})
 		for _, client := range named(slices.Clone(survey.Clients)) {
-			all[client.Identity()] = append(all[client.Identity()], sighting{survey.Active.Listener, survey.Standby.Listener, client})
+			all[client.Identity()] = append(all[client.Identity()], surveyEntry{survey.Active.Listener, survey.Standby.Listener, client})
 		}
 	}
 	return all
@@ -41,7 +43,7 @@ func checkListComplete(view *View) (found finding.Set) {
 		}
 	}
 	if view.Hold != nil {
-		found.AddResources(rule, view.LeftOut, "it was left out, so its clients are not listed")
+		found.AddResources(rule, view.Excluded, "it was excluded from the switch, so its clients are not listed")
 	}
 	if !view.RemovedAt.IsZero() && view.now.Sub(view.RemovedAt) < removalTime {
 		found.Add(rule, "a gateway has just been stopped or removed")

@@ -130,12 +130,12 @@ func (v *View) ahead(r *clientswitch.Report) bool {
 	return r.Applied != nil && (r.Applied.Compare(v.Version) > 0 || r.Applied.Generation == v.Generation && r.OnTarget != v.OnTarget)
 }
 
-// claimsLoss reports whether a running instance is ahead.
+// claimsLoss reports whether a running instance follows a directive that the stored state lacks.
 func (v *View) claimsLoss(c *contact) bool {
 	return v.ahead(&c.Report) && !c.Leaving && !v.silent(c.Instance)
 }
 
-// aheadOfState lists the running gateways that are ahead, and either have or have not proven that.
+// aheadOfState lists the gateways for which claimsLoss is true. proven selects those with or without a valid seal.
 func (v *View) aheadOfState(proven bool) (ids []string) {
 	for _, c := range v.contacts {
 		if c.proven == proven && v.claimsLoss(c) {
@@ -173,7 +173,7 @@ func (v *View) listed() (all []*contact) {
 func (v *View) instances() []*contact {
 	return slices.DeleteFunc(v.listed(), func(c *contact) bool {
 		r, registered := v.Instances[c.Instance]
-		return !registered || r.LeftOut && v.Hold != nil
+		return !registered || r.Excluded && v.Hold != nil
 	})
 }
 
@@ -265,7 +265,7 @@ func (v *View) MayLackClients() []string {
 
 // ObservedSince returns the time from which the surveys cover all requests that have passed through a gateway.
 func (v *View) ObservedSince() time.Time {
-	if v.Hold != nil && len(v.LeftOut) > 0 {
+	if v.Hold != nil && len(v.Excluded) > 0 {
 		return v.now
 	}
 	times := []time.Time{v.RemovedAt}

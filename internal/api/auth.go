@@ -51,7 +51,8 @@ const (
 type access int
 
 const (
-	// accessOperator needs the operator role. Every command has it. It is the zero value, so an omission opens nothing.
+	// accessOperator needs the operator role. Every command has it. It is the zero value, so an operation is restricted
+	// by default.
 	accessOperator access = iota
 	// accessProfile is accessOperator with server.pprof, because a profile costs CPU time. Otherwise it is accessRead,
 	// and the response says that profiling is disabled.

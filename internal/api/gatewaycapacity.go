@@ -23,8 +23,8 @@ const (
 	// attacker can register instances too, so large shares for all would add up to too much memory and CPU time.
 	maxKnownGateways = 128
 	firstGateways    = 8
-	// gatewayMemory is how long an instance keeps its share without sending a report.
-	gatewayMemory = time.Minute
+	// shareIdleTimeout is how long an instance keeps its share without sending a report.
+	shareIdleTimeout = time.Minute
 	// requestsPerGateway allows for the reports that have timed out, and whose handlers have not returned yet.
 	requestsPerGateway = 4
 
@@ -40,9 +40,9 @@ const (
 	sharedBodies      = 2
 )
 
-// gatewayCapacity is the capacity for reports. All gateways usually have the same token, so the token cannot separate a
-// thief from them. Instead, an instance whose report the leader has accepted gets its own share, and keeps it while it
-// reports. All other instances have one share together.
+// gatewayCapacity is the capacity for reports. All gateways usually have the same token, so the token cannot
+// distinguish them from an attacker who has stolen it. Instead, an instance whose report the leader has accepted gets
+// its own share, and keeps it while it reports. All other instances have one share together.
 type gatewayCapacity struct {
 	paced        bool // false if the server has no tokens
 	unknown      *gatewayShare
@@ -156,7 +156,7 @@ func (c *gatewayCapacity) remember(instance [sha256.Size]byte) {
 		if share.instance == instance {
 			return
 		}
-		if free == nil && share.requests == 0 && time.Since(share.lastUsed) > gatewayMemory {
+		if free == nil && share.requests == 0 && time.Since(share.lastUsed) > shareIdleTimeout {
 			free = share
 		}
 	}
@@ -187,7 +187,7 @@ func (c *gatewayCapacity) decode(r *http.Request, share *gatewayShare, parse fun
 	}
 	body, readErr := io.ReadAll(r.Body)
 
-	// An invalid body takes its turn too. It could otherwise be sent again at once.
+	// An invalid body also counts toward the rate limit. It could otherwise be sent again at once.
 	if len(body) > smallReportBytes {
 		decoder := &c.medium
 		if len(body) > mediumReportBytes {

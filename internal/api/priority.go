@@ -30,8 +30,8 @@ type cutoverPriority struct {
 	readers map[*exchange]context.CancelCauseFunc
 }
 
-// claim cancels the requests that have entered, and keeps others out until the exchange ends. A plan that the exchange
-// has started then keeps them out.
+// claim cancels the running requests of readers, and blocks new ones until the operator's request ends. If that request
+// has started a plan, they stay blocked while the plan is urgent.
 func (p *cutoverPriority) claim(ex *exchange) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -87,8 +87,8 @@ type Hold struct {
 	Finishing []Producer `json:"finishing,omitempty"`
 	// Forced is set with HoldAll in a failover. The gateway closes its connections and does not wait for responses.
 	Forced bool `json:"forced,omitempty"`
-	// MayLeaveOut is true if the operator has accepted that the leader switches without a gateway that confirms too late.
-	MayLeaveOut bool `json:"may_leave_out,omitempty"`
+	// MayExcludeLate is true if the operator has accepted that the leader excludes gateways that confirm too late.
+	MayExcludeLate bool `json:"may_exclude_late,omitempty"`
 }
 
 // Producer is a producer ID with its producer epoch.

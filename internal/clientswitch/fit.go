@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// usualSize exceeds the encoded size of an ordinary client. Fit omits some clients before it shortens all of them to less.
+// usualSize exceeds the encoded size of an ordinary client. Fit omits clients instead of shortening all of them below
+// this size.
 const usualSize = 2 << 10
 
 // Fit limits the size of a list of clients as JSON, and sorts the result by identity. It shortens the lists of the largest

@@ -6,7 +6,7 @@ const MaxSponsored = 50
 // Newcomer is a gateway that has started while it could not register (docs/adr/050-gateways-without-the-state.md).
 type Newcomer struct {
 	ID string `json:"id"`
-	// State is the Fingerprint of Report.StateSecret. Only a gateway without that secret has the Fingerprint of its
+	// State is the SecretHash of Report.StateSecret. Only a gateway without that secret has the SecretHash of its
 	// Instance, so a gateway with a state directory is the same newcomer after a restart.
 	State    string `json:"state,omitempty"`
 	Instance string `json:"instance,omitempty"`

@@ -5,7 +5,7 @@ import "time"
 // Report is a gateway's request to the leader. The first report registers the gateway. Reports can arrive out of order,
 // because a gateway sends the next one after a timeout.
 type Report struct {
-	// ID stays the same after a restart. Instance is a secret that is new at each start (see Fingerprint), and Number rises
+	// ID stays the same after a restart. Instance is a secret that is new at each start (see SecretHash), and Number rises
 	// with each report of an instance.
 	ID       string `json:"id"`
 	Instance string `json:"instance"`

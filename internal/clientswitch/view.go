@@ -5,7 +5,7 @@ import "time"
 // Gateway is a registered gateway, as the API lists it.
 type Gateway struct {
 	ID string `json:"id"`
-	// Instance is the Fingerprint of the process. Several processes can have one ID.
+	// Instance is the SecretHash of Report.Instance, and identifies the process. Several processes can have one ID.
 	Instance string `json:"instance"`
 	Route    string `json:"route"`
 	Address  string `json:"address"`

@@ -56,20 +56,20 @@ func (l *ReservingListener) Accept() (net.Conn, error) {
 		}
 
 		grace := min(evictionGrace, time.Duration(l.quotas.Total)*evictionInterval)
-		for surplus := l.surplus(); surplus != nil; surplus = l.surplus() {
-			if remaining := grace - time.Since(surplus.accepted); remaining > 0 {
+		for victim := l.selectVictim(); victim != nil; victim = l.selectVictim() {
+			if remaining := grace - time.Since(victim.accepted); remaining > 0 {
 				<-time.After(remaining) // further connections wait in the kernel's queue, in order
 			} else {
-				surplus.evict()
+				victim.evict()
 			}
 		}
 		return l.add(raw, address), nil
 	}
 }
 
-// surplus returns the connection that must make room for a new one, or nil. It prefers an address that has most of the
+// selectVictim returns the connection to evict for a new one, or nil. It prefers an address that has most of the
 // connections, so that a flood from one host does not affect other hosts.
-func (l *ReservingListener) surplus() (oldest *ReservableConn) {
+func (l *ReservingListener) selectVictim() (oldest *ReservableConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.unreserved < l.quotas.Total {

@@ -1045,7 +1045,7 @@
     the new cluster lacks the records that the gateway forwards. If gateways have started while the standby was
     unreachable, check that `causeway gateways list` has them.
   details: >-
-    A cutover that accepts this blocker removes the gateways that do not report. It also leaves out each gateway that
+    A cutover that accepts this blocker removes the gateways that do not report. It also excludes each gateway that
     does not pause its clients within about a second, and names it. Such a gateway forwards writes to the old cluster
     until it reaches the API. If you do not know the gateways, replace their token, and run `causeway gateways remove '*'`.
   failover: not ready

@@ -184,7 +184,7 @@ func TestOperatorReplacesAKilledGatewayWhileTheStandbyIsDown(t *testing.T) {
 	})
 }
 
-func TestFailoverInAnotherProcessDoesNotMissANewGateway(t *testing.T) {
+func TestFailoverInAnotherProcessDoesNotMissNewGateway(t *testing.T) {
 	simulate(t, func(_ *testing.T, w *world) {
 		cutOff := w.runWithStateOnStandby()
 		other := w.run()

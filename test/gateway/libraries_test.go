@@ -115,7 +115,7 @@ func (r *libraryRun) enrollLibraries(suffix string) (clients []*st.Client) {
 	return clients
 }
 
-// enrollControls adds the clients that must block the first switch.
+// enrollControls adds the negative controls: clients that must block the first switch.
 func (r *libraryRun) enrollControls() {
 	oldProducer := r.newClient(st.PinnedKafkaPython, st.Default, "")
 	oldConsumer := r.newClient(st.PinnedKafkaPython, st.Manual, "")
@@ -341,7 +341,7 @@ func (r *libraryRun) compare(name string, outcomes map[*st.Client]string, read *
 // dropStuck waits until the running clients pass a check, and removes those that fail it until the timeout. It does not
 // wait for a client that has ended, or for the controls.
 func (r *libraryRun) dropStuck(outcomes map[*st.Client]string, check func(*st.Client) error) {
-	const patience = 20 * time.Second // for a client that may be stuck without failing the test
+	const stuckTimeout = 20 * time.Second // for a client that may be stuck without failing the test
 	start := time.Now()
 	failing := map[*st.Client]bool{}
 	err := r.apps.Await(r.t.Context(), r.running, func(c *st.Client) error {
@@ -353,7 +353,7 @@ func (r *libraryRun) dropStuck(outcomes map[*st.Client]string, check func(*st.Cl
 		}
 		err := check(c)
 		failing[c] = err != nil
-		if permits(outcomes[c], stuck) && time.Since(start) > patience {
+		if permits(outcomes[c], stuck) && time.Since(start) > stuckTimeout {
 			return nil
 		}
 		return err

@@ -13,8 +13,8 @@ import (
 )
 
 // forgeReports sends reports as the thief of a gateway's token would, for some seconds or until the next heal. The thief
-// claims a later switch, with sequence numbers that would make the gateways discard batches. The oracle gets no excuse
-// for lost records.
+// claims a later switch, with sequence numbers that would make the gateways discard batches. The oracle still fails
+// if that loses a record.
 func (w *world) forgeReports() {
 	listed, _ := w.listGateways()
 	if len(listed) == 0 {

@@ -71,8 +71,8 @@ func obstacle(observed *observe.Observation, p route.Partition) (finding.Rule, s
 	return finding.Rule{}, ""
 }
 
-// CaughtUp waits until the checkpoints have reached an earlier state of the source, and the transactions that were open
-// in its first state have ended.
+// CaughtUp waits until the checkpoints have reached the last stable offsets of the snapshot earlier. It also waits for
+// the transactions that were already open in the snapshot first.
 func CaughtUp(observed *observe.Observation, earlier, first *logscan.Snapshot) (found finding.Set) {
 	for _, p := range observed.Partitions {
 		if log := observed.Source.Of(p); log.LastStable < min(log.End, first.Of(p).End) {

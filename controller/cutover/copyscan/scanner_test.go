@@ -198,12 +198,12 @@ func TestViewersHaveOneScanThatNoOperatorWaitsFor(t *testing.T) {
 	s.viewerSlot <- struct{}{} // the scans of viewers take long
 	defer func() { <-s.viewerSlot }()
 
-	impatient, cancel := context.WithCancel(ctx)
+	cancelable, cancel := context.WithCancel(ctx)
 	cancel()
 	var inputs []Input
 	for range 2 * concurrentScans {
 		inputs = append(inputs, Input{Standby: orders(), Active: orders()})
-		_, err := s.Poll(impatient, ForViewer, inputs)
+		_, err := s.Poll(cancelable, ForViewer, inputs)
 		require.True(t, plan.IsProgress(err))
 	}
 	require.Len(t, s.scans, 1)

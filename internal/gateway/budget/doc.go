@@ -8,7 +8,7 @@
 //     account count until it releases them.
 //   - A reservation within the allowance never waits and takes no lock. An account within its allowance is never evicted.
 //   - Large reservations leave an eighth of the pool to small ones, which can also pass them in the queue.
-//   - While a reservation waits, the largest stalled accounts are evicted to make room for it.
+//   - While a reservation waits, the largest stalled accounts are evicted to free the bytes that it needs.
 //
 // Concurrency: one goroutine at a time may reserve from an account. Any goroutine may release. The package starts no
 // goroutines.

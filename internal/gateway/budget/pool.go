@@ -29,7 +29,7 @@ type Pool struct {
 	used        int
 	usedBySmall int                   // the part of used that belongs to small accounts
 	borrowers   map[*Account]struct{} // the accounts that exceed their allowance
-	next        *reservation          // the reservation for which room is made; nil if none waits
+	next        *reservation          // the reservation for which accounts are evicted; nil if none waits
 	waiting     []*reservation        // the other reservations, in the order of their arrival
 	turn        int                   // see selectNextLocked
 }
@@ -150,8 +150,9 @@ func (p *Pool) grantLocked() {
 	})
 }
 
-// selectNextLocked uses three orders in turn, because an attacker can defeat any single order. In the order of arrival, a
-// client would wait until each of a thousand hostile connections has got its bytes and has stalled.
+// selectNextLocked rotates between three policies: the smallest reservation, the oldest account, and
+// newestOfRarestSize. An attacker can defeat any single policy. With FIFO, a client would wait until each of a thousand
+// hostile connections has got its bytes and has stalled.
 func (p *Pool) selectNextLocked() {
 	p.next = nil
 	if len(p.waiting) == 0 {

@@ -133,7 +133,7 @@ func (c *Connection) Lacks(fact Fact) bool {
 	return !known && !c.full
 }
 
-// Record adds a fact that a broker has allowed.
+// Record adds an entry, such as a topic or a group, after a broker has authorized the client to use it.
 func (c *Connection) Record(fact Fact) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,6 +6,6 @@
 //   - A topic, a group, a transactional ID or a producer ID is recorded only after a broker has allowed its use.
 //   - No password or token is kept.
 //   - The entries stay within a limit in bytes. Apart from them, an open connection needs less than 2 KiB.
-//   - An entry is never removed to make room for another. A survey says so if an entry was not recorded.
+//   - An entry is never evicted for a new one. A survey says so if an entry was not recorded.
 //   - Closed connections expire only through [Ledger.Age], so the caller can keep them during an outage.
 package usage

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Fact is one entry in the lists of a client.
+// Fact is one entry in the lists of a client, such as a topic that the client writes or its transactional ID.
 type Fact struct {
 	name   string
 	topic  route.TopicID

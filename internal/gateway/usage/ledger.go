@@ -58,8 +58,9 @@ func clientSize(id clientswitch.Identity) int64 {
 	return int64(2560 + len(id.ClientID) + len(id.Software) + len(id.User))
 }
 
-// reserve returns false if a client has used its share. The shares shrink with the free memory: an owner gets at most three
-// quarters of what the other owners have left, and a client at most half. A flood therefore always leaves room for others.
+// reserve returns false if a client has used its share. The shares shrink with the free memory: an owner (see
+// Identity.Owner) gets at most three quarters of what the other owners have left, and a client at most half. A flood
+// therefore always leaves capacity for other clients.
 func (p *pool) reserve(id clientswitch.Identity, size int64) bool {
 	if p.clients[id] == 0 {
 		size += clientSize(id)
