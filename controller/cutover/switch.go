@@ -305,12 +305,20 @@ func awaitReady(ctx context.Context, env *environment, try *attempt) error {
 	if err := env.Target.Groups.CreateCoordinators(ctx, cmp.Or(try.clients.Groups...), transactional); err != nil {
 		return err
 	}
-	if err := awaitLowLag(ctx, env, try); err != nil {
+
+	lagging, err := awaitLowLag(ctx, env, try)
+	if err != nil {
 		return err
 	}
-	if try.accepts(status.OpenTransaction) && try.found.Has(status.OpenTransaction) && try.blocked() {
-		return abortStalled(ctx, env, try)
+	if try.accepts(status.OpenTransaction) && lagging.Has(status.OpenTransaction) {
+		if err = abortStalled(ctx, env, try); err != nil {
+			return err
+		}
+		if lagging, err = awaitLowLag(ctx, env, try); err != nil {
+			return err
+		}
 	}
+	awaitTransactions(try, lagging)
 	reportAborted(try)
 
 	// A group member cannot commit in every phase of a rebalance. The wait is shorter if the operator has accepted that
@@ -325,23 +333,22 @@ func awaitReady(ctx context.Context, env *environment, try *attempt) error {
 	return nil
 }
 
-// awaitLowLag adds the partitions that do not reach the current end of the source within catchUpTime. It also waits for
+// awaitLowLag returns the partitions that do not reach the current end of the source within catchUpTime. It also waits for
 // the transactions that were open at first, because an abandoned one would pause all clients until the hold times out.
-func awaitLowLag(ctx context.Context, env *environment, try *attempt) error {
+func awaitLowLag(ctx context.Context, env *environment, try *attempt) (finding.Set, error) {
 	source := env.observer.Source(ctx, try.Names()...)
 	if source.Err != nil {
-		return source.Err
+		return nil, source.Err
 	}
 	deadline := time.Now().Add(max(catchUpTime, transactionGrace))
 	for {
 		last := time.Now().After(deadline)
 		observed, err := env.observer.Committed(ctx, try.observed.Topics)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if lagging := check.CaughtUp(observed, source, try.memory.transactions.first); len(lagging) == 0 || last {
-			awaitTransactions(try, lagging)
-			return nil
+			return lagging, nil
 		}
 		backoff.Sleep(ctx, env.cfg.Poll)
 	}

@@ -174,7 +174,7 @@ func bypassingProducers(clients *Clients, writes Writes) (found finding.Set) {
 // How long a member gets to release its partitions if the operator has accepted that it keeps them. A member learns of
 // the hold with its next heartbeat. The default interval is 3 seconds in the classic protocol, and 5 seconds with KIP-848.
 const (
-	classicReleaseTime  = 4500 * time.Millisecond
+	classicReleaseTime  = 4 * time.Second
 	consumerReleaseTime = 5750 * time.Millisecond
 )
 

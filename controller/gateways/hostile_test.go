@@ -211,6 +211,25 @@ func TestReportedValuesAreLimited(t *testing.T) {
 	})
 }
 
+func TestOnlyTheLastPhaseExcludesALateGateway(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, _ *store, l leader) {
+		l.confirm("late", "l1")
+		for _, phase := range []clientswitch.Phase{clientswitch.HoldGroups, clientswitch.HoldTransactions, clientswitch.HoldAll} {
+			require.Empty(t, l.View().Excluded)
+			hold := clientswitch.Hold{Plan: "1", Phase: phase, MayExcludeLate: true}
+			require.NoError(t, l.Hold(t.Context(), 0, hold, time.Now().Add(time.Hour)))
+			l.confirm("g", "g1")
+
+			view, needed, err := AwaitConfirmed(t.Context(), l.Registry, time.Minute)
+			require.NoError(t, err)
+			require.Empty(t, needed)
+			require.Equal(t, phase == clientswitch.HoldAll, view.DirectiveAge() > clientswitch.ConfirmTimeout, phase)
+		}
+		require.Equal(t, []string{"late"}, l.View().Excluded)
+	})
+}
+
 func TestCommitExcludesLateGatewaysOnlyIfAccepted(t *testing.T) {
 	t.Parallel()
 	for _, accepted := range []bool{false, true} {

@@ -15,16 +15,16 @@ import (
 // who delays the cutover with a stolen token. By default, the cutover therefore does not complete without that gateway.
 //
 // An operator can accept gateway_unresponsive. Each timeout is then short, and counts from the leader's request, so no
-// report and no new instance can extend it. A gateway that is late for a phase is excluded from the rest of the hold,
-// and the plan names it. The gateway stays registered, and moves its clients when it gets the next directive.
+// report and no new instance can extend it. A gateway that is late for HoldAll is excluded from the switch, and the plan
+// names it. The gateway stays registered, and moves its clients when it gets the next directive.
 //
-// Each phase has its own timeout. An attacker could use up a shared timeout, and the real gateways would then be
-// excluded from HoldAll.
+// The earlier phases continue without excluding a gateway, so their timeout can be shorter. No record depends on their
+// confirmations, because the cluster also lists the group members and the open transactions.
 const (
-	shortWait   = 400 * time.Millisecond // for a survey, and for the end of a hold
-	confirmTime = 750 * time.Millisecond // for a phase
-	// drainConfirmTime is for the phases in which a client can make its gateway wait for a write.
-	drainConfirmTime = clientswitch.ConfirmTimeout + 500*time.Millisecond
+	shortWait   = 250 * time.Millisecond // for a survey, and for the end of a hold
+	confirmTime = 400 * time.Millisecond // for a directive
+	// drainConfirmTime is for HoldAll of a planned switch, in which a gateway waits for the writes in flight.
+	drainConfirmTime = clientswitch.ConfirmTimeout + confirmTime
 	// refusalTime is how long a gateway may report without doing what a failover needs. It exceeds a connection test.
 	refusalTime = 3 * time.Second
 )
@@ -75,28 +75,37 @@ func (p TimeoutPolicy) AwaitResumed(ctx context.Context, r *Registry, timeout ti
 	return found
 }
 
-// shouldExcludeLate reports whether the hold now continues without the instances that have not confirmed it.
-func shouldExcludeLate(v *View) bool {
+// timeToConfirm returns how much longer the hold waits for confirmations. limited is false if it needs all of them.
+func timeToConfirm(v *View) (remaining time.Duration, limited bool) {
 	if v.Hold == nil || !v.Hold.MayExcludeLate || v.Overdue() != nil {
-		return false
+		return 0, false
 	}
-	if v.Hold.Phase != clientswitch.HoldGroups && !v.Hold.Forced {
-		return v.DirectiveAge() >= drainConfirmTime
+	if holdsAll(v.Hold) && !v.Hold.Forced {
+		return drainConfirmTime - v.DirectiveAge(), true
 	}
-	return v.DirectiveAge() >= confirmTime
+	return confirmTime - v.DirectiveAge(), true
 }
 
-// excludeLate marks the late instances as excluded. v must be the view of Registry.update. After a change of the
-// leader, a gateway has ResponseTimeout to send its first report.
+// continuesWithoutLate reports whether the hold now continues without the instances that have not confirmed it.
+func continuesWithoutLate(v *View) bool {
+	remaining, limited := timeToConfirm(v)
+	return limited && remaining <= 0
+}
+
+// searchesLeader reports whether an instance still has time for its first report after a change of the leader.
+func (v *View) searchesLeader(c *contact) bool {
+	return c.at.IsZero() && v.now.Sub(v.since) < ResponseTimeout
+}
+
+// excludeLate marks the late instances as excluded. v must be the view of Registry.update.
 func excludeLate(v *View, late func(*contact) bool) {
-	if !shouldExcludeLate(v) {
+	if !continuesWithoutLate(v) {
 		return
 	}
 	var ids []string
 	for _, c := range v.oldestFirst(v.listed()) {
 		r, registered := v.Instances[c.Instance]
-		searching := c.at.IsZero() && v.now.Sub(v.since) < ResponseTimeout
-		if registered && (r.Excluded || late(c) && !searching) {
+		if registered && (r.Excluded || late(c) && !v.searchesLeader(c)) {
 			r.Excluded = true
 			v.Instances[c.Instance] = r
 			ids = append(ids, r.ID)
@@ -106,22 +115,35 @@ func excludeLate(v *View, late func(*contact) bool) {
 	v.Excluded = Named(append(ids, ended...))
 }
 
-// AwaitConfirmed waits until each gateway has confirmed the hold or is excluded. The findings list the other gateways.
+// AwaitConfirmed waits for the confirmations of the hold. The findings list the gateways that the hold still needs.
 func AwaitConfirmed(ctx context.Context, r *Registry, timeout time.Duration) (*View, finding.Set, error) {
+	before := r.View()
+	remaining, limited := timeToConfirm(before)
+	if limited && len(before.where(before.searchesLeader)) == 0 {
+		timeout = min(timeout, remaining)
+	}
 	view := r.Await(ctx, timeout, func(v *View) bool { return len(v.Unconfirmed()) == 0 })
-	if shouldExcludeLate(view) && len(view.Unconfirmed()) > 0 {
-		version := view.Version
-		err := r.update(ctx, func(v *View) error {
-			if v.Version != version {
-				return errors.New("the hold has changed")
-			}
-			excludeLate(v, v.unconfirmed)
-			view = v // in a later view, the next instance could have withdrawn its confirmation
-			return nil
-		})
-		if err != nil {
-			return nil, nil, err
+	if len(view.Unconfirmed()) == 0 || !continuesWithoutLate(view) {
+		return view, checkConfirmed(view), nil
+	}
+	if !holdsAll(view.Hold) {
+		if len(view.where(view.searchesLeader)) > 0 {
+			return view, checkConfirmed(view), nil
 		}
+		return view, nil, nil
+	}
+
+	version := view.Version
+	err := r.update(ctx, func(v *View) error {
+		if v.Version != version {
+			return errors.New("the hold has changed")
+		}
+		excludeLate(v, v.unconfirmed)
+		view = v // in a later view, the next instance could have withdrawn its confirmation
+		return nil
+	})
+	if err != nil {
+		return nil, nil, err
 	}
 	return view, checkConfirmed(view), nil
 }

@@ -1046,7 +1046,7 @@
     unreachable, check that `causeway gateways list` has them.
   details: >-
     A cutover that accepts this blocker removes the gateways that do not report. It also excludes each gateway that
-    does not pause its clients within about a second, and names it. Such a gateway forwards writes to the old cluster
+    does not pause its clients within 0.4 to 1.2 seconds, and names it. Such a gateway forwards writes to the old cluster
     until it reaches the API. If you do not know the gateways, replace their token, and run `causeway gateways remove '*'`.
   failover: not ready
   promote_warns: true

@@ -26,7 +26,8 @@ const gatewayMemory = 96 << 20
 
 // caller is a kind of hostile caller.
 type caller struct {
-	name string
+	name     string
+	switches int
 	// The operator may accept these codes, and no others.
 	inSwitch, inFailover []string
 }
@@ -35,12 +36,12 @@ func hostileCallers() []caller {
 	ofClients := []string{"open_transaction", "transaction_stalled", "group_keeps_partitions", "group_bypasses_gateway"}
 	ofGateways := []string{"gateway_unresponsive", "gateway_misconfigured"}
 	return []caller{
-		{name: "none"},
-		{name: "anonymous"},
-		{name: "viewer"},
-		{name: "client_without_acls"},
-		{name: "client_with_acls", inSwitch: ofClients},
-		{name: "gateway", inSwitch: ofGateways, inFailover: ofGateways},
+		{name: "none", switches: 4}, // the next heartbeat of the consumer varies a switch by up to 3 seconds
+		{name: "anonymous", switches: 2},
+		{name: "viewer", switches: 2},
+		{name: "client_without_acls", switches: 2},
+		{name: "client_with_acls", switches: 2, inSwitch: ofClients},
+		{name: "gateway", switches: 2, inSwitch: ofGateways, inFailover: ofGateways},
 	}
 }
 
@@ -56,8 +57,10 @@ func TestHostileCallersCannotStopACutover(t *testing.T) {
 	for i, hostile := range hostileCallers() {
 		t.Run(hostile.name, func(t *testing.T) {
 			s := newAttackedSite(t, attacker)
-			there := s.switchUnderAttack(hostile)
-			back := s.switchUnderAttack(hostile)
+			var average time.Duration
+			for range hostile.switches {
+				average += s.switchUnderAttack(hostile) / time.Duration(hostile.switches)
+			}
 			s.judge()
 			failover := s.failOverUnderAttack(hostile)
 			s.judge()
@@ -66,16 +69,16 @@ func TestHostileCallersCannotStopACutover(t *testing.T) {
 			for _, g := range s.Gateways {
 				peak = max(peak, harness.PeakMemoryOf(t, g.Pid()))
 			}
-			t.Logf("RESULT %s: switches %.2f s and %.2f s, failover %.2f s, gateway memory %d of %d MiB",
-				hostile.name, there.Seconds(), back.Seconds(), failover.Seconds(), peak>>20, gatewayMemory>>20)
+			t.Logf("RESULT %s: switch %.2f s, failover %.2f s, gateway memory %d of %d MiB",
+				hostile.name, average.Seconds(), failover.Seconds(), peak>>20, gatewayMemory>>20)
 			require.LessOrEqual(t, peak, gatewayMemory)
 
 			if i == 0 {
-				usualSwitch = (there + back) / 2
+				usualSwitch = average
 				usualFailover = failover
 			}
 			if *timed {
-				require.LessOrEqual(t, (there+back)/2, 2*usualSwitch)
+				require.LessOrEqual(t, average, 2*usualSwitch)
 				require.LessOrEqual(t, failover, 2*usualFailover)
 			}
 		})

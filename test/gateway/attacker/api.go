@@ -194,10 +194,10 @@ func attackAsGateway(t *target, a *attack) {
 	} {
 		a.repeat(part, 2, thief.impersonate(t.gatewayID, math.MaxInt64, forge))
 	}
+	expanding := []byte(`{"id": "zz:1", "instance": "zz", "survey": {"clients": [{}` + strings.Repeat(",{}", 300_000) + "]}}")
+	a.repeat("large reports", 4, thief.call(anyStatus, http.MethodPost, expanding, reportsPath))
 	a.awaitEffect() // the other parts compete for the same capacity
 
 	a.repeat("new instances", 50, thief.impersonate("zz-flood:9092", 1, func(*clientswitch.Report, *clientswitch.Directive) {}))
-	expanding := []byte(`{"id": "zz:1", "instance": "zz", "survey": {"clients": [{}` + strings.Repeat(",{}", 300_000) + "]}}")
-	a.repeat("large reports", 4, thief.call(anyStatus, http.MethodPost, expanding, reportsPath))
 	thief.occupy(a, reportsPath)
 }
