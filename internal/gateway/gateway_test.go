@@ -350,8 +350,10 @@ func TestAddressQuotaCoversAllPorts(t *testing.T) {
 	defer second.Close()
 	_, err = call(t, second, &kmsg.ApiVersionsRequest{}, 1)
 	require.NoError(t, err)
-	_, err = call(t, first, listBrokers(), 2)
-	require.NoError(t, err)
+	for range 2 { // the gateway records the login after it has sent the first response
+		_, err = call(t, first, listBrokers(), 2)
+		require.NoError(t, err)
+	}
 
 	_, err = call(t, s.connect(t), &kmsg.ApiVersionsRequest{}, 1)
 	require.NoError(t, err)

@@ -30,7 +30,7 @@ func (s *switchFixture) stall(conn net.Conn, req kmsg.Request) (finish func() km
 		return nil, nil, false
 	})
 	read := begin[kmsg.Response](s.t, conn, req)
-	<-received
+	testkit.Receive(s.t, received)
 	return func() kmsg.Response {
 		resume()
 		return read()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	runtimemetrics "runtime/metrics"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,12 +90,25 @@ func frameOf(req kmsg.Request, correlation int32) []byte {
 	return frame
 }
 
+// liveBytes uses the result of the collection, because HeapAlloc includes the garbage of the time since then.
 func liveBytes() int {
 	runtime.GC()
 	runtime.GC() // a sync.Pool keeps its buffers for one cycle
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int(stats.HeapAlloc + stats.StackInuse)
+	samples := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	runtimemetrics.Read(samples)
+	return int(samples[0].Value.Uint64() + samples[1].Value.Uint64())
+}
+
+// requireLiveBytesBelow repeats a high measurement, because a collection also keeps all that is allocated while it runs.
+// It does not wait, since the gateway could evict the clients that exceed the limit in the meantime.
+func requireLiveBytesBelow(t *testing.T, limit int) {
+	t.Helper()
+	for range 4 {
+		if liveBytes() < limit {
+			return
+		}
+	}
+	require.Less(t, liveBytes(), limit)
 }
 
 func (s *fixture) rejections(label string) float64 {
@@ -170,7 +184,7 @@ func TestMixedAttackStaysWithinTheLimitAndStopsNoClient(t *testing.T) {
 		for _, req := range append(requests, &kmsg.HeartbeatRequest{Group: "g"}, fetchOf(10), records) {
 			_, err := call(t, conn, req, 1)
 			require.NoError(t, err, "%T", req)
-			require.Less(t, liveBytes()-before, limit*3/4)
+			requireLiveBytesBelow(t, before+limit*3/4)
 		}
 	}
 	running := s.connect(t)
@@ -219,6 +233,7 @@ func TestConnectionsStayWithinTheirFixedSize(t *testing.T) {
 			_, err := call(t, conn, joinOf(200_000), 1)
 			require.NoError(t, err)
 		}
+		s.awaitNoReservations(t) // the last request may still be in memory
 		each := (liveBytes() - before) / connections
 		t.Logf("%d bytes for each connection", each)
 		require.Less(t, each, s.cfg.connectionBytes())

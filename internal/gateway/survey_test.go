@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"crypto/rand"
+	"net"
 	"sync/atomic"
 	"testing"
 
@@ -18,6 +19,14 @@ func (s *switchFixture) newSurvey() *clientswitch.Survey {
 	s.change(func(d *clientswitch.Directive) { d.SurveyID = id })
 	testkit.AwaitTrue(s.t, func() bool { return s.survey.Load() != nil && s.survey.Load().ID == id })
 	return s.survey.Load()
+}
+
+// dropConnections makes a cluster unavailable. If the cluster were closed, a parallel test could get its port.
+func (s *switchFixture) dropConnections(cluster int) {
+	s.clusters[cluster].Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+		s.clusters[cluster].KeepControl()
+		return nil, net.ErrClosed, true
+	})
 }
 
 func TestSurveyListsOnlyWhatTheBrokerHasAllowed(t *testing.T) {
@@ -89,7 +98,7 @@ func TestClientsDoNotExpireDuringAnOutage(t *testing.T) {
 		require.NoError(t, conn.Close())
 		testkit.AwaitTrue(t, func() bool { return s.newSurvey().Clients[0].Connections == 0 })
 		if down {
-			s.clusters[0].Close()
+			s.dropConnections(0)
 		}
 		testkit.AwaitTrue(t, func() bool {
 			s.follower.expireClients(t.Context(), 2*clientswitch.ClientMemory)

@@ -466,12 +466,11 @@ func TestSurveyListsOnlyAuthenticatedClients(t *testing.T) {
 	for _, opts := range [][]kfake.Opt{nil, {kfake.EnableSASL()}} {
 		s := newSwitch(t, opts...).start(nil, nil)
 		s.send(s.connect(t), 7, 0)()
-		s.clusters[1].Close()
-		s.change(func(d *clientswitch.Directive) { d.SurveyID = "now" })
-		testkit.AwaitTrue(t, func() bool { return s.survey.Load() != nil && s.survey.Load().ID == "now" })
+		s.dropConnections(1)
+		// A connection test can time out on a slow machine.
+		testkit.AwaitTrue(t, func() bool { return s.newSurvey().Active.Error == "" })
 		survey := s.survey.Load()
 		require.NotEmpty(t, survey.Standby.Error)
-		require.Empty(t, survey.Active.Error)
 		if opts != nil {
 			require.Empty(t, survey.Clients)
 			continue

@@ -21,7 +21,8 @@ func TestFloodEvictsNeitherRunningNorNewClients(t *testing.T) {
 		limiter := NewLimiter(Quotas{PerAddress: 80, Total: 100}, NewMetrics("test", "", nil))
 		attack := func(connections int) {
 			for i := range connections {
-				if hostile := limiter.admit(nil, strconv.Itoa(i%flood.addresses)); flood.login {
+				hostile := limiter.admit(nil, strconv.Itoa(i%flood.addresses))
+				if flood.login {
 					hostile.Served()
 				}
 			}

@@ -41,7 +41,11 @@ func TestHostileClientLosesOnlyItsOwnTransactions(t *testing.T) {
 		require.NoError(t, unrelated.BeginTransaction())
 		record := &kgo.Record{Topic: "unrelated"}
 		require.NoError(t, unrelated.ProduceSync(t.Context(), record).FirstErr())
-		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+		var held time.Time // polling could miss the last phase
+		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
+			if phase == clientswitch.HoldAll && held.IsZero() {
+				held = time.Now()
+			}
 			r.Members = []clientswitch.Member{{Group: "stubborn", ID: "m"}}
 			r.Transactions = []clientswitch.Transaction{{Producer: clientswitch.Producer{ID: record.ProducerID, Epoch: int16(r.Number)}}}
 		})
@@ -56,8 +60,6 @@ func TestHostileClientLosesOnlyItsOwnTransactions(t *testing.T) {
 		values, end := w.a.begin("orders", 2)
 		g.awaits(func(d *clientswitch.Directive) bool { return d.Hold != nil && len(d.Hold.Finishing) > 0 })
 		end(kgo.TryCommit)
-		g.holds(clientswitch.HoldAll)
-		held := time.Now()
 		g.forwardsTo("b", 1)
 		require.Less(t, time.Since(held), 2*time.Second)
 		require.Less(t, time.Since(began), 9*time.Second)

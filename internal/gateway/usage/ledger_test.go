@@ -105,7 +105,8 @@ func TestUserComesFromTheFirstTokenOfAnAcceptedLogin(t *testing.T) {
 	} {
 		ledger := NewLedger(1 << 20)
 		conn := ledger.Open("host")
-		if accept := conn.Handshake(row.mechanism); !row.rejected {
+		accept := conn.Handshake(row.mechanism)
+		if !row.rejected {
 			accept()
 		}
 		conn.Token([]byte(row.token))
