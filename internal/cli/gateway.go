@@ -69,8 +69,10 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 	if err != nil {
 		return err
 	}
-	// The runtime's limit is soft: the heap exceeds it while a collection runs.
-	limitGatewayMemory(proxy.Memory - proxy.Memory/8)
+	if !program.HostOf(ctx).SharesRuntime {
+		// The runtime's limit is soft: the heap exceeds it while a collection runs.
+		limitGatewayMemory(proxy.Memory - proxy.Memory/8)
+	}
 	settings := &c.settings
 	screen, logs, finish := openConsole(settings.LogFormat, stdout, stderr)
 	defer finish()

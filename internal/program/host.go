@@ -15,6 +15,9 @@ type Host struct {
 	// Hangups returns a channel that receives SIGHUP, which then no longer terminates the process. That lasts until the
 	// process exits, because a SIGHUP during the shutdown must not kill the process.
 	Hangups func() <-chan os.Signal
+	// SharesRuntime is true if other processes use the same Go runtime. The small memory limit of a gateway must then not
+	// apply to that runtime, or garbage collection would stall all of them.
+	SharesRuntime bool
 }
 
 type hostKey struct{}

@@ -39,7 +39,8 @@ func (h Host) contextWithHangups(ctx context.Context, hangups <-chan os.Signal) 
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
 			return h.network.Listen(h.name, address), nil
 		},
-		Hangups: func() <-chan os.Signal { return hangups },
+		Hangups:       func() <-chan os.Signal { return hangups },
+		SharesRuntime: true,
 	})
 }
 
