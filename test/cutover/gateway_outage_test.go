@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/simulation"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -53,6 +54,12 @@ func (g *proxy) start(mirrors ...*process) *proxy {
 	if g.stateful {
 		line = append(line, "--state", filepath.Join(g.w.directory(), fmt.Sprint("gateway-", g.port)))
 	}
+	if name := mirrors[0].Route; name != route.DefaultName {
+		line = append(line, "--route", name)
+	}
+	if g.w.token != "" {
+		line = append(line, "--token-file", filepath.Join(g.w.directory(), "gateway"))
+	}
 	g.starts++
 	p := &process{t: g.w.t, platform: g.w.platform, host: fmt.Sprint("gateway-", g.port, "-", g.starts), base: "http://" + g.address(1)}
 	p.stoppable = g.w.launch(p.host, line...)
@@ -69,6 +76,11 @@ func (g *proxy) kill() *proxy {
 
 func (g *proxy) writesTo(s *site) *proxy {
 	g.t.Helper()
+	return g.writesToTopic(s, "orders")
+}
+
+func (g *proxy) writesToTopic(s *site, topic string) *proxy {
+	g.t.Helper()
 	g.awaitProbe("/readyz")
 	producer, err := kgo.NewClient(kgo.SeedBrokers(g.address(0)), kgo.Dialer(program.HostOf(g.w.hostContext(simulation.Apps)).Dial))
 	require.NoError(g.t, err)
@@ -76,8 +88,8 @@ func (g *proxy) writesTo(s *site) *proxy {
 	ctx, cancel := context.WithTimeout(g.t.Context(), testkit.Timeout)
 	defer cancel()
 	value := s.uniqueValues(1)[0]
-	require.NoError(g.t, producer.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte(value)}).FirstErr())
-	require.Contains(g.t, s.Values("orders"), value)
+	require.NoError(g.t, producer.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr())
+	require.Contains(g.t, s.Values(topic), value)
 	return g
 }
 

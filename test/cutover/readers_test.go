@@ -2,7 +2,6 @@ package cutover
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
@@ -19,15 +18,17 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// useTokens configures an operator token, which the API clients of the processes send, and the token "viewer".
+// useTokens configures an operator token, which the API clients of the processes send, and one for each other
+// role. Each token and its file have the name of the role.
 func (w *world) useTokens() {
 	w.t.Helper()
-	dir := w.t.TempDir()
-	for _, token := range []string{"operator", "viewer"} {
+	dir := w.directory()
+	for _, token := range []string{"operator", "viewer", "gateway"} {
 		require.NoError(w.t, os.WriteFile(filepath.Join(dir, token), []byte(token), 0o600))
 	}
 	w.token = "operator"
-	w.server = fmt.Sprintf("auth: {token_file: %s/operator, tokens: [{name: ui, role: viewer, token_file: %[1]s/viewer}]}", dir)
+	w.server = "auth: {token_file: $DIR/operator, tokens: [{name: ui, role: viewer, token_file: $DIR/viewer}, " +
+		"{name: edge, role: gateway, token_file: $DIR/gateway}]}"
 }
 
 // floodWithReads repeats every request that makes the leader do I/O for a reader, until the test ends.
@@ -66,6 +67,7 @@ func TestReadersDoNotDelayACutover(t *testing.T) {
 			simulation.Test(t, func(t *testing.T) {
 				usual := timeOfCutover(t, kind)
 				flooded := timeOfCutover(t, kind, "viewer", "")
+				t.Log("the cutover took", flooded, "instead of", usual)
 				require.LessOrEqual(t, flooded, usual+usual/2)
 			})
 		})
