@@ -95,7 +95,10 @@ func (w *world) gatewayArgs(g *gateway) []string {
 	if g.stateful {
 		args = append(args, "--state", w.path(g.id))
 	}
-	return args
+	if w.has("small-memory") {
+		args = append(args, "--memory", "64MiB")
+	}
+	return append(args, w.tokenFlags("gateway")...)
 }
 
 var anyPhase = startOf(`\w+`)
@@ -226,11 +229,11 @@ func (w *world) api() string {
 
 // command returns a function that runs a command. The function may run in another goroutine.
 func (w *world) command(args ...string) func() output {
-	api := w.api()
+	flags := append(w.tokenFlags("operator"), "--api", w.api())
 	return func() output {
 		ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 		defer cancel()
-		result := w.host("operator").Run(ctx, append(args, "--api", api)...)
+		result := w.host("operator").Run(ctx, slices.Concat(args, flags)...)
 		text := fmt.Sprintf("causeway %s: exit code %d\n%s", strings.Join(args, " "), result.Code, progressLines.ReplaceAllString(result.Stderr, "$1"))
 		return output{result.Code == 0 && ctx.Err() == nil, ctx.Err() != nil, []byte(result.Stdout), strings.TrimSpace(text)}
 	}
@@ -247,7 +250,7 @@ func (w *world) causeway(args ...string) output {
 
 // get reads from the API, which takes far less CPU time than a command. It returns the HTTP status, or 0.
 func (w *world) get(result any, path, direction string) int {
-	client := http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DialContext: w.net.Host("operator").Dial, DisableKeepAlives: true}}
+	client := http.Client{Timeout: 15 * time.Second, Transport: w.transportOf("operator")}
 	response, err := client.Get(w.api() + "/api/v1/" + path + "?direction=" + direction + "&route=" + routeName)
 	if err != nil {
 		return 0

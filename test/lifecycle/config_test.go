@@ -83,6 +83,12 @@ func (w *world) configKeys(patterns []string) []configKey {
 
 		{"slow-commits", "worker.commit_interval", "10m"},
 		{"keep-batches", "worker.merge_batches", false},
+
+		{"hostile-viewer", "server.auth.token_file", w.tokenFile("operator")},
+		{"hostile-viewer", "server.auth.tokens", []section{
+			{"name": "dashboard", "role": "viewer", "token_file": w.tokenFile("viewer")},
+			{"name": "edge", "role": "gateway", "token_file": w.tokenFile("gateway")},
+		}},
 	}
 }
 

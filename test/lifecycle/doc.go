@@ -63,6 +63,7 @@
 // are restarted only if the state and all gateways have lost the directive, or if a failover reports that their topic is missing.
 // The transactional producer initializes again after a fatal error. The step `at all 3ms` is
 // like `during`, but counts from the first directive with that phase. The other applications bypass the gateways.
+// With `small-memory` and `hostile-viewer`, a Kafka client and a viewer attack during each cutover command (attacks_test.go).
 //
 //	gateway second-gateway same-offsets transactions; at all 3ms; kill-leader restart; reverse all careful
 //

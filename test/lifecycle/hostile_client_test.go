@@ -13,7 +13,11 @@ import (
 const hostileClient = clientPrefix + "-hostile"
 
 // hostileClientOptions are drawn last, so that they do not change the actions of a seed.
-var hostileClientOptions = []option{{"hostile-client", 25}}
+var hostileClientOptions = []option{
+	{"hostile-client", 25},
+	{"small-memory", 35},   // the gateways have the lowest --memory, and a client exhausts it during each cutover command
+	{"hostile-viewer", 35}, // the API has tokens, and a viewer keeps it busy during each cutover command
+}
 
 // startHostileClient sends writes that need no ACL, and never reads a response. It is not a fault, so the oracle expects
 // the same results as without it.

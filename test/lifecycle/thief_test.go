@@ -31,7 +31,7 @@ func (w *world) forgeReports() {
 		w.unique("thief"), math.MaxInt32, onTarget, time.Now().Format(time.RFC3339), w.topics[0].name, strings.Join(sequences, ","))
 
 	addresses := w.apiAddresses()
-	client := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DialContext: w.net.Host("operator").Dial, DisableKeepAlives: true}}
+	client := http.Client{Timeout: 2 * time.Second, Transport: w.transportOf("gateway")}
 	send := func(extra string) {
 		for _, address := range addresses {
 			body := strings.NewReader("{" + extra + report + "}")
@@ -44,7 +44,8 @@ func (w *world) forgeReports() {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	var thief sync.WaitGroup
 	thief.Go(func() {
-		for send(""); backoff.Sleep(ctx, time.Second); {
+		send("")
+		for backoff.Sleep(ctx, time.Second) {
 			send("")
 		}
 		send(`"number": 1, "leaving": true, `)

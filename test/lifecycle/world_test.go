@@ -201,6 +201,7 @@ func (w *world) open() {
 	}
 	w.read(true)
 	a.listing = topicListing{} // no process has seen cluster a without topics
+	w.writeTokens()
 	w.writeConfig()
 	for i := range 3 {
 		if i == 0 || w.has("three-processes") {
