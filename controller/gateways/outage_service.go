@@ -172,11 +172,11 @@ func (s *OutageService) removeSilent(name string, began time.Time) (done bool, e
 		return true, &route.NotFoundError{What: "gateway", Name: name}
 	}
 	for _, c := range named {
-		heard := slices.MaxFunc([]time.Time{s.failedAt, c.at, s.outage.lastReport[c.Instance]}, time.Time.Compare)
-		if heard.After(began) {
+		lastReport := slices.MaxFunc([]time.Time{s.failedAt, c.at, s.outage.lastReport[c.Instance]}, time.Time.Compare)
+		if lastReport.After(began) {
 			return true, fmt.Errorf("%w: gateway %s is running; stop it and delete its --state first", route.ErrExists, c.ID)
 		}
-		if v.now.Sub(heard) < outageSilence {
+		if v.now.Sub(lastReport) < outageSilence {
 			return false, nil
 		}
 	}
