@@ -22,6 +22,9 @@ type admission struct {
 }
 
 func (a admission) check() {
+	if len(a.gatewayProblems) > 0 {
+		a.note(unknown, "It may stop until its gateway is repaired: "+a.gatewayProblems[0]+".")
+	}
 	if a.standby == nil {
 		a.note(unknown, "Its gateway has not read the request versions of the standby.")
 		return

@@ -138,6 +138,29 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 	}
 }
 
+func TestClientOfAGatewayThatCannotSwitchHasNoGoodOutcome(t *testing.T) {
+	t.Parallel()
+	given := newEvidence()
+	for name, change := range map[string]func(*View){
+		"unreachable standby": func(v *View) { v.contacts["1"].Survey.Standby.Error = "connection refused" },
+		"wrong standby":       func(v *View) { v.clusters[1].ID = "other" },
+		"no report":           func(v *View) { v.now = v.now.Add(ResponseTimeout) },
+	} {
+		view := viewWith(given.client)
+		view.contacts["1"].Survey.Standby = clientswitch.Upstream{ClusterID: "standby", Listener: given.standby}
+		predict := func() string {
+			clients := given.clients(Move{Drained: true})
+			clients.surveyEntries = surveyEntries(view, slices.Clone)
+			_, moves := CheckSwitch(clients)
+			return moves[0].Outcome
+		}
+
+		require.Equal(t, continues, predict())
+		change(view)
+		require.Equal(t, unknown, predict(), name)
+	}
+}
+
 func TestMembershipDoesNotImproveAnOutcome(t *testing.T) {
 	t.Parallel()
 	given := newEvidence()

@@ -14,6 +14,7 @@ import (
 type surveyEntry struct {
 	active, standby *clientswitch.Listener // nil if unknown
 	client          clientswitch.Client
+	gatewayProblems []string // why the gateway cannot take part in a switch
 }
 
 func surveyEntries(
@@ -22,8 +23,10 @@ func surveyEntries(
 	all := map[clientswitch.Identity][]surveyEntry{}
 	for _, instance := range view.instances() {
 		survey := cmp.Or(view.survey(instance), &clientswitch.Survey{})
+		entry := surveyEntry{active: survey.Active.Listener, standby: survey.Standby.Listener, gatewayProblems: view.problems(instance)}
 		for _, client := range named(slices.Clone(survey.Clients)) {
-			all[client.Identity()] = append(all[client.Identity()], surveyEntry{survey.Active.Listener, survey.Standby.Listener, client})
+			entry.client = client
+			all[client.Identity()] = append(all[client.Identity()], entry)
 		}
 	}
 	return all

@@ -287,6 +287,10 @@ func (l *location) openStore(ctx context.Context, onReplaced func()) (kv.Store, 
 	file := l.state.file.Load()
 	if file.Coordination.OnDisk() {
 		store, err := bolt.Open(file.Offsets.Dir)
+		if errors.Is(err, kv.ErrDamaged) {
+			err = fmt.Errorf("%w; restore the directory from a backup, "+
+				"or start with an empty directory and with route.start (--start) set to target", err)
+		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("offsets.dir (--state) %q: %w", file.Offsets.Dir, err)
 		}

@@ -250,10 +250,10 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 	return errors.Join(c.withAcceptingCommand(c.outcome(&report.Plan), mirror.Route, plan.Blockers), reportErr)
 }
 
-// withAcceptingCommand adds the command that continues despite the gateways. If their token was stolen, the operator can
-// neither repair nor stop them, so the remedies of the blockers do not help.
+// withAcceptingCommand adds the command that continues despite all blockers, if there is one. The operator can neither
+// repair nor stop a hostile client or gateway, so the remedies of the blockers may not help.
 func (c *cutoverCommand) withAcceptingCommand(err error, routeName string, blockers []finding.Finding) error {
-	if err == nil || !c.request.Kind.HasDestination() || !hasFinding(blockers, status.GatewayUnresponsive, status.GatewayMisconfigured) {
+	if err == nil || !c.request.Kind.HasDestination() || len(blockers) == 0 {
 		return err
 	}
 	accepted := slices.Clone(c.accept)

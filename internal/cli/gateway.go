@@ -28,6 +28,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/gateway"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -97,6 +98,10 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 
 	if settings.State != "" {
 		store, err := bolt.Open(settings.State)
+		if errors.Is(err, kv.ErrDamaged) {
+			err = fmt.Errorf("%w; do not restore the directory from a backup; delete it, start the gateway, "+
+				"and remove its earlier instance with `causeway gateways remove`", err)
+		}
 		if err != nil {
 			return config.InvalidValue("--state", settings.State, err.Error())
 		}

@@ -82,9 +82,7 @@ func openFile(dir string) (*file, map[string]kv.Entry, error) {
 	_ = opened.close() // nothing was written
 	// All other errors are reports of invalid content, from bbolt or from this package.
 	if _, fromOS := errors.AsType[syscall.Errno](err); !fromOS && !errors.Is(err, ErrVersion) {
-		return nil, nil, fmt.Errorf("%w: %s: %w; restore the directory from a backup, "+
-			"or start with an empty directory and "+
-			"with route.start (--start) set to target", kv.ErrDamaged, opened.path, err)
+		return nil, nil, fmt.Errorf("%w: %s: %w", kv.ErrDamaged, opened.path, err)
 	}
 	return nil, nil, fmt.Errorf("open %s: %w", opened.path, err)
 }
