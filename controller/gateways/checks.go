@@ -21,7 +21,7 @@ import (
 func problemConditions(view *View, instances []*contact) (all []status.Condition) {
 	for _, c := range view.oldestFirst(instances) {
 		code := status.GatewayMisconfigured
-		if view.silent(c.Instance) {
+		if view.silent(c.Instance) || c.StateError != "" { // only this code lets a hold continue without a confirmation
 			code = status.GatewayUnresponsive
 		}
 		if problems := view.problems(c); len(problems) > 0 {

@@ -45,6 +45,7 @@ func newContact(actor string, report *clientswitch.Report) (*contact, error) {
 	c := &contact{Report: *report, actor: actor, at: now, surveyedAt: now, first: now}
 	c.Instance = clientswitch.SecretHash(report.Instance)
 	c.StateSecret = clientswitch.SecretHash(report.StateSecret)
+	c.StateError = clipText(report.StateError)
 	c.Restore = nil
 	if len(c.Members)+len(c.Transactions) > 0 {
 		c.holdBytes = encodedSize(c.Members) + encodedSize(c.Transactions)
@@ -54,7 +55,7 @@ func newContact(actor string, report *clientswitch.Report) (*contact, error) {
 		survey := *report.Survey
 		survey.ObservedSeconds = min(max(survey.ObservedSeconds, 0), maxObserved.Seconds())
 		for _, text := range []*string{&survey.Active.Error, &survey.Active.ClusterID, &survey.Standby.Error, &survey.Standby.ClusterID} {
-			*text = strings.Clone((*text)[:min(len(*text), maxTextBytes)])
+			*text = clipText(*text)
 		}
 		survey.Clients = nil
 		if encodedSize(&survey) > maxSummaryBytes {
@@ -67,6 +68,10 @@ func newContact(actor string, report *clientswitch.Report) (*contact, error) {
 		}
 	}
 	return c, nil
+}
+
+func clipText(text string) string {
+	return strings.Clone(text[:min(len(text), maxTextBytes)])
 }
 
 func encodedSize(value any) int {
@@ -108,12 +113,35 @@ func (all contacts) add(next contact, registered map[string]Registration) error 
 		next.Survey = last.Survey
 		next.clientBytes = last.clientBytes
 		next.surveyedAt = last.surveyedAt
+	} else {
+		all.inheritClients(&next)
 	}
 	all[next.Instance] = &next
 	all.markSharedID(&next)
 	all.limitUnregistered(registered)
 	all.limitLists(registered)
 	return nil
+}
+
+// inheritClients gives a new survey the latest clients of its gateway if that has restarted while the active cluster is
+// down. The new instance cannot learn them, because it lists only what a broker has allowed.
+func (all contacts) inheritClients(next *contact) {
+	survey := *next.Survey
+	down := survey.Active.Error != "" || survey.Outage
+	if !down || len(survey.Clients) > 0 {
+		return
+	}
+
+	var latest time.Time
+	for _, earlier := range all {
+		listed := earlier.clientBytes > 0 && earlier.Survey.Generation == survey.Generation
+		if listed && next.mayBeRestartOf(earlier) && earlier.surveyedAt.After(latest) {
+			latest = earlier.surveyedAt
+			survey.Clients = earlier.Survey.Clients
+			next.clientBytes = earlier.clientBytes
+		}
+	}
+	next.Survey = &survey
 }
 
 // markSharedID marks the instances that have run at the same time as another instance with their ID. The other instance

@@ -73,6 +73,9 @@ func outcomes(clients *Clients) (found finding.Set, moves []clientswitch.Move) {
 		if client.Incomplete {
 			one.note(unknown, "Its gateway has not recorded everything that it uses, because of a size limit.")
 		}
+		if len(client.Produces)+len(client.Consumes)+len(client.Members)+len(client.Commits) == 0 {
+			one.note(unknown, "Its gateway has not seen it write or read a topic, so its topics and ACLs were not checked.")
+		}
 		one.checkTopics(changed)
 		one.checkShifted(shifted)
 		one.checkPositions()
@@ -261,7 +264,7 @@ func (o *outcome) checkCommits() {
 		if o.all.cutover.Back || len(o.Consumes)+len(o.Commits) == 0 || !unsynced {
 			continue
 		}
-		o.block(o.needsOldCluster(status.GroupNotSelected), status.ScopeGroup, group, mayRepeat,
+		o.block(o.needsOldCluster(status.GroupNotSelected), status.ScopeGroup, group, mayLose,
 			"Group "+group+" is not synced, so its auto.offset.reset decides whether it repeats or skips records.")
 	}
 }

@@ -80,6 +80,8 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 		return func(e *evidence) { e.to = withACLs(writeACL(change)) }
 	}
 	deny := writeACL(func(b *admin.Binding) { b.Deny = true })
+	denyDescribe := deny
+	denyDescribe.Operation = kmsg.ACLOperationDescribe
 	onCluster := admin.Binding{Resource: kmsg.ACLResourceTypeCluster, Principal: "User:broker"}
 	for name, row := range map[string]struct {
 		change func(*evidence)
@@ -109,6 +111,8 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 		"other host":             {acl(func(b *admin.Binding) { b.Host = "10.0.0.2" }), "acl_not_on_target"},
 		"other operation":        {acl(func(b *admin.Binding) { b.Operation = kmsg.ACLOperationRead }), "acl_not_on_target"},
 		"DENY":                   {func(e *evidence) { e.to = withACLs(writeACL(nil), deny) }, "access_denied_on_target"},
+		"DENY of Describe":       {func(e *evidence) { e.to = withACLs(writeACL(nil), denyDescribe) }, "access_denied_on_target"},
+		"no topic seen":          {func(e *evidence) { e.client.Produces, e.client.ProducerIDs = nil, []int64{1} }, unknown},
 		"group":                  {func(e *evidence) { e.from, e.client.Commits = inventory.NoAuthorizer(), []string{"g"} }, "acl_not_on_target"},
 		"source unknown":         {func(e *evidence) { e.from, e.to = inventory.Access{}, withACLs() }, "acl_not_on_target"},
 		"no authorizer":          {func(e *evidence) { e.to = inventory.NoAuthorizer() }, continues},
@@ -144,6 +148,7 @@ func TestClientOfAGatewayThatCannotSwitchHasNoGoodOutcome(t *testing.T) {
 	for name, change := range map[string]func(*View){
 		"unreachable standby": func(v *View) { v.contacts["1"].Survey.Standby.Error = "connection refused" },
 		"wrong standby":       func(v *View) { v.clusters[1].ID = "other" },
+		"full disk":           func(v *View) { v.contacts["1"].StateError = "no space left on device" },
 		"no report":           func(v *View) { v.now = v.now.Add(ResponseTimeout) },
 	} {
 		view := viewWith(given.client)

@@ -285,3 +285,20 @@ func TestNewGatewayDoesNotServeGenerationZeroAfterStateLoss(t *testing.T) {
 		require.EqualValues(t, 2, directive.Generation)
 	})
 }
+
+func TestClientsOutliveTheRestartOfTheirGatewayDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, _ *store, l leader) {
+		clients := []clientswitch.Client{{ClientID: "shop", Produces: []string{"orders"}}}
+		l.report(clientswitch.Report{ID: "g", Instance: "g1", Survey: &clientswitch.Survey{Clients: clients}})
+
+		for range 3 { // the contact of the first instance expires
+			<-time.After(clientswitch.ClientMemory)
+			l.report(clientswitch.Report{ID: "g", Instance: "g2", Survey: &clientswitch.Survey{Outage: true}})
+			require.Len(t, l.View().Clients(), 1)
+		}
+
+		l.report(clientswitch.Report{ID: "g", Instance: "g2", Survey: &clientswitch.Survey{}})
+		require.Empty(t, l.View().Clients())
+	})
+}

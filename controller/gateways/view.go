@@ -316,6 +316,8 @@ func (v *View) problems(c *contact) (all []string) {
 		return []string{"the leader has had no report since " + cmp.Or(c.at, v.since).UTC().Format(time.RFC3339)}
 	case v.ahead(&c.Report):
 		return []string{lostState}
+	case c.StateError != "":
+		return []string{"the gateway cannot confirm a cutover, because it cannot write its --state: " + c.StateError}
 	case v.survey(c) == nil:
 		return nil
 	case c.Survey.Standby.Error != "":

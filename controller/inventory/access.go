@@ -98,8 +98,11 @@ func (a Access) Authorize(needed admin.Binding) (Decision, admin.Binding) {
 	acls, restricted := a.applying(needed)
 	denial := needed
 	denial.Deny = true
+	// A client first needs Describe, for Metadata or FindCoordinator. Read and Write imply it, but do not override a DENY.
+	lookupDenial := denial
+	lookupDenial.Operation = kmsg.ACLOperationDescribe
 	for _, acl := range acls {
-		if acl.Includes(denial) {
+		if acl.Includes(denial) || acl.Includes(lookupDenial) {
 			return Denied, acl
 		}
 		if acl.Includes(needed) {

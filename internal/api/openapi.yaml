@@ -1951,6 +1951,7 @@ components:
         transactions: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
         highest_epoch: {type: integer, nullable: true}
         state_secret: {type: string, nullable: true}
+        state_error: {type: string, nullable: true}
         restore: {type: object, nullable: true, additionalProperties: true}
         survey: {type: object, nullable: true, additionalProperties: true}
     GatewayOutageReport:

@@ -13,6 +13,8 @@ type Report struct {
 	Address  string `json:"address"` // the advertised bootstrap address, for display
 	// StateSecret is stored in the state directory, if the gateway has one. It proves that the instance is a restart.
 	StateSecret string `json:"state_secret,omitempty"`
+	// StateError is set while the state directory cannot be written. The gateway then confirms no hold.
+	StateError string `json:"state_error,omitempty"`
 	// Leaving ends the registration. The gateway has closed all connections, and cannot start again without the API.
 	Leaving bool `json:"leaving,omitempty"`
 	// Stopping precedes Leaving. The leader responds as soon as it has reached the stored state.

@@ -28,6 +28,8 @@ const (
 	reportTimeout = clientswitch.PollTimeout + 4*time.Second
 	// reportBackoff is the minimum interval between two reports that have nothing new.
 	reportBackoff = 250 * time.Millisecond
+	// rewriteInterval is how often an unchanged state is written, so that a failed disk is reported before a cutover.
+	rewriteInterval = time.Minute
 	// stateKey is the only key of the state directory. docs/development/formats.md describes its value.
 	stateKey = "gateway"
 )
@@ -58,7 +60,9 @@ type follower struct {
 
 	// Only run uses the fields below.
 	state      storedState
-	unsaved    bool                // the state directory has an older directive
+	unsaved    bool // the state directory has an older directive
+	savedAt    time.Time
+	saveErr    error               // of the latest write
 	identity   clientswitch.Report // the fields of a report that identify the gateway
 	failing    bool                // the latest report has failed
 	reports    int64
@@ -136,7 +140,9 @@ func (f *follower) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return f.deps.State.Put(ctx, map[string][]byte{stateKey: value})
+	f.savedAt = time.Now()
+	f.saveErr = f.deps.State.Put(ctx, map[string][]byte{stateKey: value})
+	return f.saveErr
 }
 
 // run follows the route until ctx is canceled. All client connections must be closed by then.
@@ -224,6 +230,9 @@ func (f *follower) logFailure(err error) {
 func (f *follower) report() clientswitch.Report {
 	r := f.identity
 	r.Sponsored = f.state.Sponsored
+	if f.saveErr != nil {
+		r.StateError = f.saveErr.Error()
+	}
 	if g := f.current.Load(); g != nil {
 		d := f.state.Directive
 		g.describe(&r, &f.cfg)
@@ -299,7 +308,8 @@ func (f *follower) accept(ctx context.Context, directive *clientswitch.Directive
 	f.unsaved = f.unsaved || f.provisional || len(f.state.Sponsored) > 0
 	f.provisional = false
 	f.state.Sponsored = nil
-	if f.unsaved {
+	rewrite := directive.Hold == nil && time.Since(f.savedAt) >= rewriteInterval
+	if f.unsaved || rewrite || f.saveErr != nil {
 		if err := f.save(ctx); err != nil {
 			return fmt.Errorf("write the gateway's state in %s: %w", f.deps.State, err)
 		}

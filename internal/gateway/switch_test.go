@@ -529,3 +529,36 @@ func TestStateOfAnotherGatewayIsNotUsed(t *testing.T) {
 	require.False(t, s.Ready())
 	require.Equal(t, "copy", s.latest.Load().ID)
 }
+
+// fullDisk is a store whose writes can be made to fail.
+type fullDisk struct {
+	kv.Store
+
+	full atomic.Bool
+}
+
+func (d *fullDisk) Put(ctx context.Context, entries map[string][]byte) error {
+	if d.full.Load() {
+		return errors.New("no space left on device")
+	}
+	return d.Store.Put(ctx, entries)
+}
+
+func TestUnwritableStateIsReportedUntilAWriteSucceeds(t *testing.T) {
+	t.Parallel()
+	state, err := bolt.Open(t.TempDir())
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = state.Close() })
+	disk := &fullDisk{Store: state}
+	s := newSwitch(t).start(disk, nil)
+	s.resume()
+
+	disk.full.Store(true)
+	s.hold(clientswitch.HoldAll)
+	require.NotEmpty(t, s.latest.Load().StateError)
+	require.False(t, s.confirmed())
+
+	disk.full.Store(false)
+	testkit.AwaitTrue(t, s.confirmed)
+	require.Empty(t, s.latest.Load().StateError)
+}

@@ -1040,7 +1040,7 @@
   severity: info
   summary: gateways do not report to the leader, so their clients cannot be moved
   remedy: >-
-    Start the gateway, or repair its connection to the API. Otherwise make sure that it is stopped, delete its
+    Start the gateway, or repair its disk or its connection to the API. Otherwise make sure that it is stopped, delete its
     `--state`, and run `causeway gateways remove ID --route ROUTE`. If you continue without a gateway that still runs,
     the new cluster lacks the records that the gateway forwards. If gateways have started while the standby was
     unreachable, check that `causeway gateways list` has them.

@@ -253,12 +253,12 @@ func TestBlockersOfASwitch(t *testing.T) {
 			check(clientswitch.Client{Consumes: orders, Software: software}, forced, outcome)
 		}
 		check(clientswitch.Client{Produces: orders, NoAcks: true}, request{}, "may_lose")
-		check(clientswitch.Client{TransactionalIDs: orders}, request{}, "reinitializes")
+		check(clientswitch.Client{Produces: orders, TransactionalIDs: orders}, request{}, "reinitializes")
 		check(clientswitch.Client{Produces: []string{"unmirrored"}}, request{}, "blocks", status.TopicNotMoved)
 		check(clientswitch.Client{Produces: []string{"unmirrored"}}, forced, "needs_restart")
 		check(clientswitch.Client{Consumes: []string{"renamed"}}, request{}, "blocks", status.TopicNotMoved)
 		check(clientswitch.Client{Consumes: orders, Members: member("other", "classic")}, request{}, "blocks", status.GroupNotSelected)
-		check(clientswitch.Client{Consumes: orders, Members: member("ignored", "classic")}, request{}, "may_repeat")
+		check(clientswitch.Client{Consumes: orders, Members: member("ignored", "classic")}, request{}, "may_lose")
 		check(clientswitch.Client{Members: member(group, "share")}, request{}, "blocks", status.GroupNotHandedOff)
 		check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "may_repeat") // it has no commit
 		w.a.consume("orders", 3)
