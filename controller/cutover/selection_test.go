@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestNoRemedySelectsMoreTopicsThanTheRequest(t *testing.T) {
@@ -60,6 +61,37 @@ func TestRefusalsAfterAReversal(t *testing.T) {
 			require.NotContains(t, blocker.Remedy, "--to")
 		}
 	}
+}
+
+func TestPromoteWithReverseCanBeRepeatedDuringItsLastStep(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	ctx, cancel := context.WithCancel(t.Context())
+	stalled, resume := context.WithCancel(ctx)
+	defer resume()
+	p.reverse.wrote = func() {
+		if p.reverse.assigned.Load() {
+			<-stalled.Done()
+		}
+	}
+	defer p.start(ctx).Wait()
+	defer cancel()
+
+	req := Request{Options: Options{Kind: Promote, Reverse: true}}
+	first, err := p.forward.manager.Start(ctx, req)
+	require.NoError(t, err)
+	testkit.AwaitTrue(t, p.reverse.assigned.Load)
+
+	req.Accept = []status.Code{status.GatewayUnresponsive}
+	repeat := func() (finished bool) {
+		again, err := p.forward.manager.Start(ctx, req)
+		require.NoError(t, err)
+		require.Equal(t, first.ID, again.ID)
+		return again.State.Finished()
+	}
+	require.False(t, repeat())
+	resume()
+	testkit.AwaitTrue(t, repeat) // the plan can finish after package destination has chosen this direction
 }
 
 func TestRepeatedFailoverWarnsOfTheTopicsThatItOmitsNow(t *testing.T) {

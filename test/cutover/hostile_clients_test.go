@@ -99,6 +99,55 @@ func TestHostileClientsTransactionIsNeverSkipped(t *testing.T) {
 	})
 }
 
+func TestHostileClientNeedsOnlyTheCommandOfTheFirstRefusal(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = "preserve_offsets: true"
+		m, g := w.withGateway()
+		defer w.a.joinGroup("orders")()
+		w.a.leaveOpen("open")
+		w.a.produce("orders", 2)
+		m.awaitCondition(status.TransactionStalled, true)
+
+		timedOut := m.command("promote", "--yes", "--timeout", "5s")
+		require.Contains(t, timedOut.Stderr, "--accept group_bypasses_gateway,open_transaction ")
+
+		g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
+		const needed = "group_bypasses_gateway,open_transaction,topic_not_moved"
+		require.Contains(t, m.command("promote", "--yes").Stderr, "--accept "+needed+" ")
+		m.succeed("promote", "--yes", "--timeout", "20s", "--accept", needed)
+		require.Equal(t, w.a.Values("orders"), w.b.Values("orders"))
+	})
+}
+
+func TestHostileClientsPendingOffsetsNeedNoSecondCode(t *testing.T) {
+	for name, ends := range map[string]bool{"left open": false, "late marker": true} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.topics = "include: [orders]"
+				m, g := w.withGateway()
+				w.a.create("results", 1)
+				w.a.consume("orders", 1)
+				commit := w.a.commitInTransaction("orders", 3)
+
+				plan := m.begin(accepting(cutover.Promote, status.OpenTransaction))
+				g.holds(clientswitch.HoldAll)
+				held := time.Now()
+				want := int64(1)
+				if ends {
+					m.awaitBlocker(plan, status.GroupRepeatsRecords)
+					commit()
+					want = 3
+				}
+				plan = m.requireDone(plan)
+				require.Less(t, time.Since(held), 2*time.Second)
+				require.Equal(t, want, w.b.committed("orders"))
+				require.Equal(t, ends, plan.Totals.ExactGroups == 1)
+				require.Equal(t, !ends, slices.Contains(codes(plan.Warnings), status.GroupRepeatsRecords))
+			})
+		})
+	}
+}
+
 func TestHostileClientWithoutAGatewayCanBeLeftBehind(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m, g := w.withGateway()
