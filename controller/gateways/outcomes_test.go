@@ -103,24 +103,48 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 		"no credential":          {func(e *evidence) { clear(e.credentials) }, "scram_user_missing"},
 		"delegation token":       {func(e *evidence) { e.client.User = "" }, "scram_user_missing"},
 		"credentials unknown":    {func(e *evidence) { e.credentials = nil }, unknown},
-		"user without ACLs":      {func(e *evidence) { e.client.Produces, e.client.User = nil, "mallory" }, needsRestart},
-		"same ACL":               {acl(nil), continues},
-		"prefix":                 {acl(func(b *admin.Binding) { b.Name, b.Prefixed = "ord", true }), continues},
-		"wildcards":              {acl(func(b *admin.Binding) { b.Name, b.Principal = "*", "User:*" }), continues},
-		"gateway's host":         {acl(func(b *admin.Binding) { b.Host = "10.0.0.1" }), continues},
-		"other host":             {acl(func(b *admin.Binding) { b.Host = "10.0.0.2" }), "acl_not_on_target"},
-		"other operation":        {acl(func(b *admin.Binding) { b.Operation = kmsg.ACLOperationRead }), "acl_not_on_target"},
-		"DENY":                   {func(e *evidence) { e.to = withACLs(writeACL(nil), deny) }, "access_denied_on_target"},
-		"DENY of Describe":       {func(e *evidence) { e.to = withACLs(writeACL(nil), denyDescribe) }, "access_denied_on_target"},
-		"no topic seen":          {func(e *evidence) { e.client.Produces, e.client.ProducerIDs = nil, []int64{1} }, unknown},
-		"group":                  {func(e *evidence) { e.from, e.client.Commits = inventory.NoAuthorizer(), []string{"g"} }, "acl_not_on_target"},
-		"source unknown":         {func(e *evidence) { e.from, e.to = inventory.Access{}, withACLs() }, "acl_not_on_target"},
-		"no authorizer":          {func(e *evidence) { e.to = inventory.NoAuthorizer() }, continues},
-		"ACLs unknown":           {func(e *evidence) { e.to = inventory.Access{} }, unknown},
-		"possible super user":    {func(e *evidence) { e.from, e.to = withACLs(), withACLs() }, unknown},
-		"proven super user":      {func(e *evidence) { e.to = inventory.NewAccess([]admin.Binding{deny, onCluster}, "User:shop") }, continues},
-		"closed connection":      {func(e *evidence) { e.to, e.client.Closed = withACLs(), e.client.Produces }, needsRestart},
-		"size limit":             {func(e *evidence) { e.client.Incomplete = true }, unknown},
+		"user without ACLs": {func(e *evidence) {
+			e.client.Produces = nil
+			e.client.User = "mallory"
+		}, needsRestart},
+		"same ACL": {acl(nil), continues},
+		"prefix": {acl(func(b *admin.Binding) {
+			b.Name = "ord"
+			b.Prefixed = true
+		}), continues},
+		"wildcards": {acl(func(b *admin.Binding) {
+			b.Name = "*"
+			b.Principal = "User:*"
+		}), continues},
+		"gateway's host":   {acl(func(b *admin.Binding) { b.Host = "10.0.0.1" }), continues},
+		"other host":       {acl(func(b *admin.Binding) { b.Host = "10.0.0.2" }), "acl_not_on_target"},
+		"other operation":  {acl(func(b *admin.Binding) { b.Operation = kmsg.ACLOperationRead }), "acl_not_on_target"},
+		"DENY":             {func(e *evidence) { e.to = withACLs(writeACL(nil), deny) }, "access_denied_on_target"},
+		"DENY of Describe": {func(e *evidence) { e.to = withACLs(writeACL(nil), denyDescribe) }, "access_denied_on_target"},
+		"no topic seen": {func(e *evidence) {
+			e.client.Produces = nil
+			e.client.ProducerIDs = []int64{1}
+		}, unknown},
+		"group": {func(e *evidence) {
+			e.from = inventory.NoAuthorizer()
+			e.client.Commits = []string{"g"}
+		}, "acl_not_on_target"},
+		"source unknown": {func(e *evidence) {
+			e.from = inventory.Access{}
+			e.to = withACLs()
+		}, "acl_not_on_target"},
+		"no authorizer": {func(e *evidence) { e.to = inventory.NoAuthorizer() }, continues},
+		"ACLs unknown":  {func(e *evidence) { e.to = inventory.Access{} }, unknown},
+		"possible super user": {func(e *evidence) {
+			e.from = withACLs()
+			e.to = withACLs()
+		}, unknown},
+		"proven super user": {func(e *evidence) { e.to = inventory.NewAccess([]admin.Binding{deny, onCluster}, "User:shop") }, continues},
+		"closed connection": {func(e *evidence) {
+			e.to = withACLs()
+			e.client.Closed = e.client.Produces
+		}, needsRestart},
+		"size limit": {func(e *evidence) { e.client.Incomplete = true }, unknown},
 	} {
 		given := newEvidence()
 		row.change(given)
