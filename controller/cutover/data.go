@@ -155,6 +155,18 @@ func (d planData) Brief() planData {
 	return d
 }
 
+// WithAppendix implements plan.Data. The appendix is the list of groups. Kafka clients decide its size, and would
+// otherwise delay each step during which the gateways hold all clients.
+func (d planData) WithAppendix(from planData) planData {
+	d.Groups = from.Groups
+	return d
+}
+
+// SameAppendix implements plan.Data. It compares addresses, because steps replace the list instead of changing it.
+func (d planData) SameAppendix(other planData) bool {
+	return len(d.Groups) == len(other.Groups) && (len(d.Groups) == 0 || &d.Groups[0] == &other.Groups[0])
+}
+
 // describe returns a plan as the API shows it.
 func describe(stored *storedPlan) Plan {
 	totals := stored.Data.Totals

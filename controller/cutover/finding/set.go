@@ -66,12 +66,14 @@ func (s Set) Without(codes ...status.Code) Set {
 	return slices.DeleteFunc(slices.Clone(s), func(item Item) bool { return slices.Contains(codes, item.Code) })
 }
 
+// key identifies an item, whatever its effect.
+type key struct {
+	code    status.Code
+	subject string
+}
+
 // Except returns the items whose code and subject no item of another set has.
 func (s Set) Except(other Set) Set {
-	type key struct {
-		code    status.Code
-		subject string
-	}
 	known := make(map[key]bool, len(other))
 	for i := range other {
 		known[key{other[i].Code, other[i].Subject}] = true
@@ -83,16 +85,16 @@ func (s Set) Except(other Set) Set {
 // other groups, users and ACLs. Topics are not compared, because one check may name a topic, and another its partitions.
 func (s Set) Beyond(other Set) Set {
 	blocks := map[status.Code]bool{}
-	subjects := map[status.Code][]string{}
+	subjects := map[key]bool{}
 	for i := range other {
 		item := &other[i]
 		blocks[item.Code] = blocks[item.Code] || item.Effect != Warns
 		if item.comparedBySubject() {
-			subjects[item.Code] = append(subjects[item.Code], item.Subject)
+			subjects[key{item.Code, item.Subject}] = true
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(s), func(item Item) bool {
-		if item.comparedBySubject() && !slices.Contains(subjects[item.Code], item.Subject) {
+		if item.comparedBySubject() && !subjects[key{item.Code, item.Subject}] {
 			return false
 		}
 		blocking, known := blocks[item.Code]

@@ -30,7 +30,7 @@ func (original) steps() string { return "a b c!" }
 func (extended) steps() string { return "first a b inserted c!" }
 
 // visits records the attempts whose results were stored.
-type visits[R release] struct{ Log string }
+type visits[R release] struct{ Log, Appendix string }
 
 func (visits[R]) Steps() (steps []Step) {
 	var version R
@@ -43,7 +43,14 @@ func (visits[R]) Steps() (steps []Step) {
 func (visits[R]) Context() finding.Context { return finding.Context{} }
 func (v visits[R]) Clone() visits[R]       { return v }
 func (v visits[R]) Summarized() visits[R]  { return v }
-func (v visits[R]) Brief() visits[R]       { return v }
+func (v visits[R]) Brief() visits[R]       { return visits[R]{Log: v.Log} }
+
+func (v visits[R]) SameAppendix(other visits[R]) bool { return v.Appendix == other.Appendix }
+
+func (v visits[R]) WithAppendix(from visits[R]) visits[R] {
+	v.Appendix = from.Appendix
+	return v
+}
 
 // scripted is a driver whose steps have fixed findings.
 type scripted[R release] map[string]finding.Set

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/cmdline"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Step describes a step to the engine.
@@ -56,6 +57,11 @@ type Data[D any] interface {
 	Summarized() D
 	// Brief returns a copy without the lists that grow with the topics.
 	Brief() D
+	// WithAppendix returns a copy that has the appendix of other data. The appendix is a large part of the data that few
+	// steps change. It is stored separately, so that its size does not delay the other steps. The zero value has none.
+	WithAppendix(from D) D
+	// SameAppendix reports whether both are known to have the same appendix. It must be fast.
+	SameAppendix(other D) bool
 }
 
 // Plan is a stored plan. A plan that a Store has returned must not be changed.
@@ -80,10 +86,12 @@ type Plan[D Data[D]] struct {
 	Topics    []string            `json:"-"` // sorted
 	Remaining []string            `json:"-"` // the topics that have not finished all steps, sorted
 
-	// Details and Chunks locate the progress and the complete data. Each revision has a new name, so that the stored
+	// Details and Chunks locate the progress and most of the data. Each revision has a new name, so that the stored
 	// plan changes atomically.
 	Details string `json:"details"`
 	Chunks  int    `json:"chunks"`
+	// Appendix locates the appendix of the data, if there is one. Revisions share it until it changes.
+	Appendix offsets.Blob `json:"appendix,omitzero"`
 }
 
 // New returns a plan that has not started, with all topics at the first step.

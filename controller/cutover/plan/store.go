@@ -133,7 +133,13 @@ func (s *Store[D]) read(ctx context.Context) (map[string]*Plan[D], error) {
 		}
 		row.Progress = stored.Progress
 		if row.State == planstate.Running {
-			row.Data = stored.Data
+			var unread error
+			row.Data, unread = s.readAppendix(ctx, &row, stored.Data)
+			if errors.Is(unread, offsets.ErrCorrupt) { // the steps that commit must still be finished
+				s.log.Error("a running cutover plan has lost a part of its report", "plan", id, "error", unread)
+			} else if unread != nil {
+				return nil, unread
+			}
 		}
 		if invalid := row.validate(); invalid != nil || row.ID != id { // it would crash every leader
 			s.log.Error("ignoring a stored cutover plan that is invalid", "plan", id, "error", errors.Join(err, invalid))
@@ -152,6 +158,18 @@ func (s *Store[D]) readDetails(ctx context.Context, p *Plan[D]) (stored details[
 	return stored, nil
 }
 
+// readAppendix adds the stored appendix of a plan to data. With an error, it returns data.
+func (s *Store[D]) readAppendix(ctx context.Context, p *Plan[D], data D) (D, error) {
+	if p.Appendix.Chunks == 0 {
+		return data, nil
+	}
+	var appendix D
+	if err := s.details.Load(ctx, p.Appendix, &appendix); err != nil {
+		return data, fmt.Errorf("read the report: %w", err)
+	}
+	return data.WithAppendix(appendix), nil
+}
+
 // Complete returns a plan with all its data, which only a running plan has in memory. With an error, it returns p.
 func (s *Store[D]) Complete(ctx context.Context, p *Plan[D]) (*Plan[D], error) {
 	if p.State == planstate.Running {
@@ -162,7 +180,9 @@ func (s *Store[D]) Complete(ctx context.Context, p *Plan[D]) (*Plan[D], error) {
 		return p, err
 	}
 	complete := *p
-	complete.Data = stored.Data
+	if complete.Data, err = s.readAppendix(ctx, p, stored.Data); err != nil {
+		return p, err
+	}
 	return &complete, nil
 }
 
@@ -193,11 +213,16 @@ func (s *Store[D]) update(ctx context.Context, decide func(*List[D]) (map[string
 		if next == nil {
 			continue
 		}
-		if changes[id], err = s.writeDetails(ctx, next); err != nil {
+		old := list.Get(id)
+		if changes[id], err = s.writeDetails(ctx, old, next); err != nil {
 			return err
 		}
-		if old := list.Get(id); old != nil {
-			unused = append(unused, blobOf(old).Keys()...)
+		if old == nil {
+			continue
+		}
+		unused = append(unused, blobOf(old).Keys()...)
+		if old.Appendix != changes[id].Appendix {
+			unused = append(unused, old.Appendix.Keys()...)
 		}
 	}
 	if err = s.writeRows(ctx, changes); err != nil {
@@ -209,15 +234,28 @@ func (s *Store[D]) update(ctx context.Context, decide func(*List[D]) (map[string
 }
 
 // writeDetails stores the details of a plan under a new name, and returns the copy of the plan that is kept in memory.
-// Readers ignore the details until the plan's row has that name.
-func (s *Store[D]) writeDetails(ctx context.Context, p *Plan[D]) (*Plan[D], error) {
+// Readers ignore the details until the plan's row has that name. old is the previous revision, or nil.
+func (s *Store[D]) writeDetails(ctx context.Context, old, p *Plan[D]) (*Plan[D], error) {
+	var none D
 	next := p.clone()
 	next.Details = rand.Text()
-	saved, err := s.details.Save(ctx, blobOf(next).Name, details[D]{p.Progress, p.Data})
+	saved, err := s.details.Save(ctx, blobOf(next).Name, details[D]{p.Progress, p.Data.WithAppendix(none)})
 	if err != nil {
 		return nil, fmt.Errorf("store the report: %w", err)
 	}
 	next.Chunks = saved.Chunks
+
+	switch {
+	case old != nil && old.State == planstate.Running && p.Data.SameAppendix(old.Data):
+		next.Appendix = old.Appendix
+	case p.Data.SameAppendix(none):
+		next.Appendix = offsets.Blob{}
+	default:
+		if next.Appendix, err = s.details.Save(ctx, p.ID+"/"+rand.Text(), none.WithAppendix(p.Data)); err != nil {
+			return nil, fmt.Errorf("store the report: %w", err)
+		}
+	}
+
 	if next.State != planstate.Running {
 		next.Data = next.Data.Brief()
 	}
@@ -270,7 +308,7 @@ func (s *Store[D]) Prune(ctx context.Context) error {
 	deleted := map[string]*Plan[D]{}
 	chunks := 0
 	for i, p := range slices.Backward(plans) {
-		chunks += p.Chunks
+		chunks += p.Chunks + p.Appendix.Chunks
 		if p.State != planstate.Running && (len(plans)-i >= maxPlans || chunks > maxChunks) {
 			deleted[p.ID] = nil
 		}
