@@ -3,6 +3,7 @@ package inventory
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -95,15 +96,28 @@ func uncoveredGroups(all map[string]group, selected selection.Groups) (found []s
 		switch {
 		case len(topics) == 0:
 		case reader.connect != nil:
-			for _, item := range reader.connect.conditions(name) {
+			for _, item := range reader.connect.conditions(shortGroupName(name)) {
 				found = append(found, item.For(topics...))
 			}
 		case reader.share || !selected.Selects(name):
-			message := fmt.Sprintf("group %s reads topic %s", name, topics[0])
-			found = append(found, code.Of(status.ScopeGroup, name, message).For(topics...))
+			shown := shortGroupName(name)
+			message := fmt.Sprintf("group %s reads topic %s", shown, topics[0])
+			if !reader.share && selected.TooLong(name) {
+				message += fmt.Sprintf("; its name has more than %d bytes, so only the complete name selects it",
+					selection.MaxGroupBytes)
+			}
+			found = append(found, code.Of(status.ScopeGroup, shown, message).For(topics...))
 		}
 	}
 	return found
+}
+
+// shortGroupName shortens a name that exceeds selection.MaxGroupBytes. A checksum distinguishes names that start alike.
+func shortGroupName(name string) string {
+	if len(name) <= selection.MaxGroupBytes {
+		return name
+	}
+	return fmt.Sprintf("%.60s...%08x", name, crc32.ChecksumIEEE([]byte(name)))
 }
 
 func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Condition) {

@@ -215,3 +215,17 @@ func TestItemsNameTheTopicsThatTheyConcern(t *testing.T) {
 		read.source.acls[0].String(): {"orders"}, read.source.acls[1].String(): {"audit", "orders"},
 	}, concerned)
 }
+
+func TestGroupWithAVeryLongNameIsReportedBrieflyUnlessItIsNamed(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", 2000)
+	reader := group{topics: sameNames("orders")}
+	all := map[string]group{long[:249]: reader, long + "a": reader, long + "b": reader, long + "named": reader}
+	found := uncoveredGroups(all, selection.NewGroups([]string{"x.*", long + "named"}, nil, nil))
+	require.Len(t, found, 2)
+	require.NotEqual(t, found[0].Subjects, found[1].Subjects)
+	for _, item := range found {
+		require.Equal(t, status.GroupNotSelected, item.Code)
+		require.Less(t, len(item.Message)+len(item.Subjects[0]), 500)
+	}
+}

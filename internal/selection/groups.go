@@ -10,6 +10,13 @@ import (
 // GroupsKey is how messages refer to the setting that selects the consumer groups to sync.
 const GroupsKey = "route.sync.groups.include (--groups)"
 
+// MaxGroupBytes is the length of the longest group name that a regular expression selects. Kafka lets a client choose
+// names of 32 KB. Each round of group sync, the status and the report of a failover would have several copies of them.
+//
+// The value is Kafka's limit for topic names. It must be below the limit of usage.Clip. Otherwise a name that a gateway
+// has shortened would count as selected.
+const MaxGroupBytes = 249
+
 // OwnGroup reports whether Causeway uses a group for lineage records, dead-letter replays or coordination.
 func OwnGroup(name string) bool {
 	return strings.HasPrefix(name, "__causeway.") || strings.HasPrefix(name, "causeway.dead-letters.") ||
@@ -47,8 +54,18 @@ func (g Groups) Enabled() bool { return len(g.include) > 0 }
 
 // Selects reports whether a group is synced. Causeway's own groups are never synced.
 func (g Groups) Selects(group string) bool {
+	if g.TooLong(group) {
+		return false
+	}
 	matches := func(re *regexp.Regexp) bool { return re.MatchString(group) }
 	return !OwnGroup(group) && slices.ContainsFunc(g.include, matches) && !slices.ContainsFunc(g.exclude, matches)
+}
+
+// TooLong reports whether the name of a group exceeds MaxGroupBytes, and no include pattern names the group literally.
+func (g Groups) TooLong(group string) bool {
+	return len(group) > MaxGroupBytes && !slices.ContainsFunc(g.patterns, func(pattern string) bool {
+		return pattern == group || len(pattern) > len(group) && pattern == regexp.QuoteMeta(group)
+	})
 }
 
 // Outputs returns the patterns of the topics that a group writes, in any order.
@@ -74,6 +91,7 @@ func (g Groups) Names() (names []string) {
 
 // Check returns the include patterns, and the group patterns of the outputs, that select none of the given source groups.
 func (g Groups) Check(groups []string) (problems []Problem) {
+	groups = slices.DeleteFunc(slices.Clone(groups), g.TooLong)
 	for i, pattern := range slices.Concat(g.patterns, slices.Sorted(maps.Keys(g.outputs))) {
 		found := Matching(pattern, groups)
 		if slices.ContainsFunc(found, g.Selects) {
