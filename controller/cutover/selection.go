@@ -317,6 +317,28 @@ func (s *selected) repeated(req *Request, by selector) *storedPlan {
 			return running
 		}
 	}
+	if req.Reverse && len(s.topics)+len(s.finished) == 0 {
+		return s.reversingPlan()
+	}
+	return nil
+}
+
+// reversingPlan returns the promote that has just handed selected topics to the opposite direction, or nil. It does that
+// in its last step, where a request that accepts more codes can no longer replace it. The plan may also have finished
+// since package destination chose this direction for the request.
+func (s *selected) reversingPlan() *storedPlan {
+	for _, earlier := range slices.Backward(s.both.own.plans.All()) {
+		reversed := func(name string) bool {
+			record := s.both.own.Promoted[name]
+			if record == nil || record.Failback != earlier.ID {
+				return false
+			}
+			return earlier.Active(name) || earlier.State == planstate.Done && s.both.mirrorsBack(record.Target)
+		}
+		if earlier.Data.Reverse && slices.ContainsFunc(s.names, reversed) {
+			return earlier
+		}
+	}
 	return nil
 }
 
