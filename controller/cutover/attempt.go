@@ -103,7 +103,15 @@ func (a *attempt) addTopic(name string, topic observe.Topic) {
 	a.data.Topics[name] = topic
 }
 
-func (a *attempt) add(found finding.Set)  { a.found = append(a.found, found.Ignoring(a.ignored)...) }
+// add records the result of a check. A planned switch reads the last stable offsets itself, and reports a stalled
+// transaction as open_transaction. The condition of the status would be a second code for the same risk.
+func (a *attempt) add(found finding.Set) {
+	if a.data.movesClients() && a.procedure.Move.Drained {
+		found = found.Without(status.TransactionStalled)
+	}
+	a.found = append(a.found, found.Ignoring(a.ignored)...)
+}
+
 func (a *attempt) note(found finding.Set) { a.notes = append(a.notes, found...) }
 
 func (a *attempt) accepts(code status.Code) bool { return slices.Contains(a.data.Accept, code) }

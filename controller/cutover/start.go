@@ -236,8 +236,24 @@ func (d *draft) dryRun(ctx context.Context) (*storedPlan, error) {
 	all := slices.Concat(try.notes, try.found)
 	planned.Blockers = all.List(d.data.Context(), finding.Refuses, finding.Fails)
 	planned.Warnings = all.List(d.data.Context(), finding.Warns, finding.Waits)
+	if len(planned.Blockers) > 0 && d.data.movesClients() {
+		for i := range planned.Warnings {
+			if waitsForClient(planned.Warnings[i]) {
+				planned.Blockers = append(planned.Blockers, planned.Warnings[i])
+			}
+		}
+		planned.Warnings = slices.DeleteFunc(planned.Warnings, waitsForClient)
+	}
 	planned.Summarize()
 	return planned, nil
+}
+
+// waitsForClient reports whether a switch would wait for a client that may never react. A refusal lists such a finding
+// too, because the next command would otherwise time out. It omits the other waits, which usually end by themselves, so
+// that the operator accepts no risk without need.
+func waitsForClient(f finding.Finding) bool {
+	ofClient := f.Code == status.OpenTransaction || f.Code == status.GroupBypassesGateway
+	return ofClient && f.Acceptable && f.Effect != finding.Warns
 }
 
 // submit stores the plan, and thereby starts it.

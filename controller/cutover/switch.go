@@ -65,7 +65,7 @@ func promoteWithSwitch() *procedure {
 			switchStep(),
 		},
 		Observe:     observeForPromote,
-		Preflight:   []stepFunc{checkOtherGateways, checkPromoteLimits},
+		Preflight:   []stepFunc{checkOtherGateways, checkPromoteLimits, previewTransactions},
 		CheckRoutes: checkWayBack,
 		Move:        gateways.Move{Drained: true},
 		AfterCommit: reportCommittedDrain,
@@ -95,7 +95,7 @@ func promoteAndReverseWithSwitch() *procedure {
 			startOppositeStep(),
 		},
 		Observe:     observeForPromote,
-		Preflight:   []stepFunc{checkOtherGateways, checkPromoteLimits},
+		Preflight:   []stepFunc{checkOtherGateways, checkPromoteLimits, previewTransactions},
 		CheckRoutes: checkOpposite,
 		Move:        gateways.Move{Drained: true},
 		AfterCommit: reportCommittedDrain,
@@ -189,10 +189,9 @@ func readyStep() step {
 		Observe:     observeRunning,
 		Checks: []stepFunc{
 			pure(check.Drained), checkRunningGroups, checkDiscovered, checkUnmirrored,
-			checkClientsAndBypass, recheckBlockingLimits,
+			checkClientsAndBypass, recheckBlockingLimits, recheckTransactions,
 		},
-		Do:      awaitReady,
-		Preview: previewReady,
+		Do: awaitReady,
 	}
 }
 
@@ -354,14 +353,6 @@ func awaitLowLag(ctx context.Context, env *environment, try *attempt) (finding.S
 	}
 }
 
-func previewReady(ctx context.Context, env *environment, try *attempt) error {
-	if try.request.DryRun { // the result cannot block the start
-		stalled := stalledTransactions(ctx, env, try.undelayed(), transactionGrace)
-		awaitTransactions(try, check.OpenTransactions(stalled, finding.Waits))
-	}
-	return nil
-}
-
 func handOffStep() step {
 	return step{
 		Name:        "handoff",
@@ -478,6 +469,9 @@ func holdAndObserve(ctx context.Context, env *environment, try *attempt) (*obser
 
 // commitDrained syncs the groups of a drained source, and commits the switch.
 func commitDrained(ctx context.Context, env *environment, try *attempt) error {
+	// The offsets of a committed transaction are also pending until its marker arrives, so the switch first waits.
+	leavesPending := try.accepts(status.OpenTransaction) && time.Since(try.Since) >= transactionGrace
+
 	var input gateways.SwitchInput
 	var synced *groupsync.Status
 	var reading errgroup.Group
@@ -494,7 +488,7 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	}
 
 	try.observed = try.observed.WithGroups(synced)
-	try.add(check.ReleasedGroups(try.observed))
+	try.add(check.ReleasedGroups(try.observed, leavesPending))
 	if err := reportGroups(ctx, env, try); err != nil {
 		return err
 	}

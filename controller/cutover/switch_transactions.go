@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
@@ -45,6 +46,35 @@ func awaitTransactions(try *attempt, found finding.Set) {
 		}
 		try.found = append(try.found, item)
 	}
+}
+
+// previewTransactions lists the transactions that the switch would wait for. They cannot block the start, so a request
+// without other blockers does not spend the time.
+func previewTransactions(ctx context.Context, env *environment, try *attempt) error {
+	if try.request.DryRun || try.blocked() || try.notes.Blocks(try.data.Accept) {
+		addStalled(ctx, env, try)
+	}
+	return nil
+}
+
+// recheckTransactions lists the transactions while another blocker keeps awaitReady from running. A timeout then names
+// all codes that the next command needs.
+func recheckTransactions(ctx context.Context, env *environment, try *attempt) error {
+	if try.started() && try.blocked() && !try.accepts(status.OpenTransaction) {
+		addStalled(ctx, env, try)
+	}
+	return nil
+}
+
+func addStalled(ctx context.Context, env *environment, try *attempt) {
+	stalled := stalledTransactions(ctx, env, try.undelayed(), transactionGrace)
+	effect := finding.Waits
+	for p := range stalled {
+		if !try.started() && status.Has(try.observed.Reported(p).Conditions, status.TransactionStalled) {
+			effect = finding.Delays // Plan.Obstacles then counts the wait as a lasting one, and the dry run fails
+		}
+	}
+	awaitTransactions(try, check.OpenTransactions(stalled, effect))
 }
 
 // finishTransactions runs the phase HoldTransactions.

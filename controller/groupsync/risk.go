@@ -45,6 +45,8 @@ type Risk struct {
 	// Routine is true if the risk is normal for a short time, so that the status omits it. For example, the recovery point
 	// covers a group that is ahead of the mirror.
 	Routine bool
+	// Pending is true if the only cause is an unfinished transaction with a later offset of the group.
+	Pending bool
 }
 
 // Risks classifies a group. It is the only rule for the status and for all cutovers. The result has one entry for each
@@ -102,12 +104,13 @@ func (p *Partition) addRisk(all []Risk, code status.Code) []Risk {
 	if p.pending && code == status.GroupRepeatsRecords { // the other risks of the partition keep their own cause
 		risk.Cause = CauseLag
 		risk.Routine = true
+		risk.Pending = true
 		reason = reasonPending
 	}
 
 	at := slices.IndexFunc(all, func(known Risk) bool {
 		sameFlags := known.MaySkip == risk.MaySkip && known.ByClient == risk.ByClient && known.Routine == risk.Routine
-		return known.Code == code && known.Cause == risk.Cause && sameFlags
+		return known.Code == code && known.Cause == risk.Cause && known.Pending == risk.Pending && sameFlags
 	})
 	if at < 0 {
 		at = len(all)

@@ -262,6 +262,9 @@ func (c *cutoverCommand) withAcceptingCommand(err error, routeName string, block
 			return err
 		}
 		accepted = append(accepted, string(blockers[i].Code))
+		if blockers[i].Code == status.GroupBypassesGateway { // no gateway can make such a member release its partitions
+			accepted = append(accepted, string(status.GroupKeepsPartitions))
+		}
 	}
 	slices.Sort(accepted)
 

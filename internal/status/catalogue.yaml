@@ -1418,7 +1418,8 @@
     abortable: >-
       Let its producer commit or abort it. End a hanging transaction with `kafka-transactions.sh abort` (KIP-664). If you
       accept this code, the switch aborts each transaction that does not end within a second, and fences its producer.
-      The mirror needs the ACL Write on the transactional ID for that.
+      The mirror needs the ACL Write on the transactional ID for that. A transaction without mirrored records is not
+      aborted, and a group with offsets in it may repeat records.
 - code: source_reachable
   severity: warning
   summary: the source is reachable

@@ -33,7 +33,7 @@ type caller struct {
 }
 
 func hostileCallers() []caller {
-	ofClients := []string{"open_transaction", "transaction_stalled", "group_keeps_partitions", "group_bypasses_gateway"}
+	ofClients := []string{"open_transaction", "group_keeps_partitions", "group_bypasses_gateway"}
 	ofGateways := []string{"gateway_unresponsive", "gateway_misconfigured"}
 	return []caller{
 		{name: "none", switches: 4}, // the next heartbeat of the consumer varies a switch by up to 3 seconds

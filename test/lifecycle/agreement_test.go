@@ -61,9 +61,15 @@ func (f *forecast) listed() []string {
 // omits reports whether the dry run lacks a condition that limits the readiness. failover_blocked only repeats the
 // blockers. A dry run probes the source itself, and a failover requires that the source is unreachable.
 func (f *forecast) omits(c condition) bool {
+	if c.Code == "transaction_stalled" && slices.ContainsFunc(slices.Concat(f.dryRun.Blockers, f.dryRun.Warnings), abortable) {
+		return false
+	}
 	implied := c.Code == failoverBlocked || c.Code == "source_unreachable"
 	return c.Failover != "" && !implied && !slices.Contains(f.listed(), c.Code)
 }
+
+// abortable reports whether a finding is the open transaction of a client switch, which replaces transaction_stalled.
+func abortable(c condition) bool { return c.Code == "open_transaction" && c.Acceptable }
 
 // withoutEnded removes the conditions that a later status no longer has. During a fault, a dry run takes several seconds,
 // in which a new leader can get its first results. later may be nil.

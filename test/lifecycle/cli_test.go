@@ -1070,7 +1070,7 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	if strings.Contains(c.Message, "cutovers retire") && !strings.Contains(c.Message, rebuild+" --topics") {
 		r.intent = retire
 	}
-	if c.Code == "open_transaction" && strings.Contains(c.Message, "has lost the marker") {
+	if abortable(c) || c.Code == "open_transaction" && strings.Contains(c.Message, "has lost the marker") {
 		r.intent = abortOnSource
 	}
 	if c.Code == topicNotMirrored {

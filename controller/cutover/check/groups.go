@@ -16,7 +16,7 @@ import (
 // synced after the promotion, so it also waits for a group that could still make progress on the source. ends is the
 // result of Observer.RecordEnds, and may be nil.
 func Groups(observed *observe.Observation, ends map[route.Partition]boundary.Ending) finding.Set {
-	found := ReleasedGroups(observed)
+	found := ReleasedGroups(observed, false)
 	for _, group := range observe.GroupsIn(observed.Groups, observed.Selects, true) {
 		if stillReads(&group, observed, ends) {
 			found.AddGroup(finding.Waits.On(status.GroupActive).UnlessAccepted(), group.Group, "")
@@ -25,9 +25,15 @@ func Groups(observed *observe.Observation, ends map[route.Partition]boundary.End
 	return found
 }
 
-// ReleasedGroups is like Groups, for members that have released their partitions.
-func ReleasedGroups(observed *observe.Observation) finding.Set {
-	return groupRisks(observed, true, riskInPromote)
+// ReleasedGroups is like Groups, for members that have released their partitions. With leavesPending, it only warns of
+// the offsets in unfinished transactions. No Kafka API names the producer of such an offset, so a switch cannot abort it.
+func ReleasedGroups(observed *observe.Observation, leavesPending bool) finding.Set {
+	return groupRisks(observed, true, func(group *groupsync.Group, risk *groupsync.Risk) finding.Effect {
+		if leavesPending && risk.Pending && !group.Stale && group.Held == "" {
+			return finding.Warns
+		}
+		return riskInPromote(group, risk)
+	})
 }
 
 // RunningGroups is like Groups before a client switch. It omits what running clients cause, and what a hold resolves.
@@ -96,6 +102,7 @@ func groupRisks(
 			rule := effectOf(&group, &risk).On(risk.Code)
 			rule.Acceptable = rule.Effect != finding.Warns
 			rule.Case = remedyFor(&risk, drained)
+			rule.Resolved = drained && rule.Effect == finding.Warns // the operator has accepted open_transaction
 			if rule.Effect == "" || slices.Contains(listed, rule) {
 				continue
 			}
