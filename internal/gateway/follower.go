@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -30,18 +29,7 @@ const (
 	reportBackoff = 250 * time.Millisecond
 	// rewriteInterval is how often an unchanged state is written, so that a failed disk is reported before a cutover.
 	rewriteInterval = time.Minute
-	// stateKey is the only key of the state directory. docs/development/formats.md describes its value.
-	stateKey = "gateway"
 )
-
-// storedState lets a gateway start without the API.
-type storedState struct {
-	ID        string                  `json:"id"`
-	Secret    string                  `json:"secret"`    // Report.StateSecret
-	Directive *clientswitch.Directive `json:"directive"` // with its Switch; nil before the first directive
-	// Sponsored is Report.Sponsored.
-	Sponsored []clientswitch.Newcomer `json:"sponsored,omitempty"`
-}
 
 // follower reports to the leader of the route, and applies its directives.
 type follower struct {
@@ -60,6 +48,7 @@ type follower struct {
 
 	// Only run uses the fields below.
 	state      storedState
+	directory  stateDirectory
 	unsaved    bool // the state directory has an older directive
 	savedAt    time.Time
 	saveErr    error               // of the latest write
@@ -85,6 +74,7 @@ func newFollower(g *Gateway, deps Deps) *follower {
 		target:       side{Config: g.cfg.Follow.Target},
 		held:         purgatory.New[struct{}]("gateway", deps.Route, deps.Reg),
 		surveyWanted: make(chan struct{}, 1),
+		directory:    stateDirectory{store: deps.State},
 	}
 }
 
@@ -99,10 +89,8 @@ func (f *follower) side(target bool) *side {
 // cluster.
 func (f *follower) load(ctx context.Context, address string) error {
 	if f.deps.State != nil {
-		entries, err := f.deps.State.Get(ctx, stateKey)
-		if entry, found := entries[stateKey]; found {
-			err = json.Unmarshal(entry.Value, &f.state)
-		}
+		var err error
+		f.state, err = f.directory.load(ctx)
 		if err != nil {
 			return fmt.Errorf("read the gateway's state in %s: %w", f.deps.State, err)
 		}
@@ -136,12 +124,8 @@ func (f *follower) save(ctx context.Context) error {
 	if f.provisional { // a switch could miss the gateway while it is stopped
 		state.Directive = nil
 	}
-	value, err := json.Marshal(state) //nolint:gosec // the state directory is the place for this secret
-	if err != nil {
-		return err
-	}
 	f.savedAt = time.Now()
-	f.saveErr = f.deps.State.Put(ctx, map[string][]byte{stateKey: value})
+	f.saveErr = f.directory.save(ctx, state)
 	return f.saveErr
 }
 
@@ -308,14 +292,24 @@ func (f *follower) accept(ctx context.Context, directive *clientswitch.Directive
 	f.unsaved = f.unsaved || f.provisional || len(f.state.Sponsored) > 0
 	f.provisional = false
 	f.state.Sponsored = nil
-	rewrite := directive.Hold == nil && time.Since(f.savedAt) >= rewriteInterval
-	if f.unsaved || rewrite || f.saveErr != nil {
-		if err := f.save(ctx); err != nil {
-			return fmt.Errorf("write the gateway's state in %s: %w", f.deps.State, err)
-		}
-	}
-	f.unsaved = false
+	f.saveIfDue(ctx)
 	return nil
+}
+
+// saveIfDue does not fail. After an error, the gateway confirms no hold, but it must still follow the directives at once,
+// because an operator can switch without its confirmation.
+func (f *follower) saveIfDue(ctx context.Context) {
+	failedBefore := f.saveErr != nil
+	rewrite := f.state.Directive.Hold == nil && time.Since(f.savedAt) >= rewriteInterval
+	if !f.unsaved && !failedBefore && !rewrite {
+		return
+	}
+
+	f.unsaved = f.save(ctx) != nil
+	if f.unsaved && !failedBefore && ctx.Err() == nil {
+		f.log.Error("failed to write --state, so the gateway cannot confirm a cutover; repair the disk, and restart the gateway",
+			"error", f.saveErr)
+	}
 }
 
 // apply makes the connections follow the current directive. silence is the time since the last response of the leader.

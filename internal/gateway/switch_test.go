@@ -562,3 +562,31 @@ func TestUnwritableStateIsReportedUntilAWriteSucceeds(t *testing.T) {
 	testkit.AwaitTrue(t, s.confirmed)
 	require.Empty(t, s.latest.Load().StateError)
 }
+
+func TestSwitchOfAnySizeIsStored(t *testing.T) {
+	t.Parallel()
+	state, err := bolt.Open(t.TempDir())
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = state.Close() })
+	s := newSwitch(t).start(state, nil)
+	sequences := make([]clientswitch.Sequence, 30_000)
+	for i := range sequences {
+		sequences[i].ID = int64(i)
+	}
+
+	var stored []int
+	for range 2 {
+		s.switchOver(sequences...)
+		require.Empty(t, s.latest.Load().StateError)
+		keys, err := state.Keys(t.Context(), "")
+		require.NoError(t, err)
+		stored = append(stored, len(keys))
+	}
+	require.Equal(t, stored[0], stored[1], "the first switch is deleted")
+
+	require.NoError(t, s.finish())
+	s.down.Store(true)
+	s.start(state, nil)
+	testkit.AwaitTrue(t, func() bool { return s.follower.current.Load() != nil })
+	require.Equal(t, sequences, s.follower.current.Load().policy.Load().directive.Switch.Topics["t"].Sequences)
+}
