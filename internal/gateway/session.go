@@ -193,6 +193,8 @@ func (s *session) verify(ctx context.Context) error {
 	if err = s.follower.identify(s.generation, resp); err != nil {
 		return err
 	}
+	s.origin.raw.SetUser(s.usage.User())
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.verified = true

@@ -18,7 +18,7 @@ type Limiter struct {
 	slots    chan struct{}
 	arrivals atomic.Int64 // the number of admitted connections, which serves as a clock
 
-	mu        sync.Mutex     // guards the fields below, and LimitedConn.evicted and LimitedConn.onEvict
+	mu        sync.Mutex     // guards the fields below, and user, evicted and onEvict of each LimitedConn
 	open      []*LimitedConn // without the evicted connections, oldest first
 	byAddress map[string]*addressCount
 }
@@ -99,18 +99,33 @@ func connectionsFrom(all []*LimitedConn, from *addressCount) []*LimitedConn {
 // selectVictim returns the connection to evict. The candidates are sorted from old to new.
 //
 // Connections without a login go first. They keep an eighth of the quota, because new connections would otherwise evict
-// each other before any can log in. Next is the address with the most connections. Its older half is safe, so that a
-// flood of new connections cannot evict a running client that waits for a response.
+// each other before any can log in. Next is the user with the most connections, who can have any number of addresses, and
+// then that user's busiest address. Its older half is safe, so that a flood of new connections cannot evict a running
+// client that waits for a response.
 func selectVictim(candidates []*LimitedConn) *LimitedConn {
 	anonymous := slices.DeleteFunc(slices.Clone(candidates), func(c *LimitedConn) bool { return c.served.Load() })
 	byConnections := func(a, b *LimitedConn) int { return cmp.Compare(a.from.open, b.from.open) }
 	if len(anonymous) > len(candidates)/8 {
 		return anonymous[0]
 	}
+	candidates = ofBusiestUser(candidates)
 	busiest := connectionsFrom(candidates, slices.MaxFunc(candidates, byConnections).from)
 	return slices.MinFunc(busiest[len(busiest)/2:], func(a, b *LimitedConn) int {
 		return cmp.Compare(a.active.Load(), b.active.Load())
 	})
+}
+
+// ofBusiestUser counts all connections with an unknown user as those of one user.
+func ofBusiestUser(all []*LimitedConn) []*LimitedConn {
+	counts := map[string]int{}
+	var busiest string
+	for _, c := range all {
+		counts[c.user]++
+		if counts[c.user] > counts[busiest] {
+			busiest = c.user
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(c *LimitedConn) bool { return c.user != busiest })
 }
 
 func (l *Limiter) evictLocked(victim *LimitedConn, quota Quota) {
@@ -139,6 +154,7 @@ type LimitedConn struct {
 	from    *addressCount
 	served  atomic.Bool
 	active  atomic.Int64 // Limiter.arrivals at the latest call of Served
+	user    string
 	evicted Quota
 	onEvict func()
 }
@@ -147,6 +163,13 @@ type LimitedConn struct {
 func (c *LimitedConn) Served() {
 	c.served.Store(true)
 	c.active.Store(c.limiter.arrivals.Load())
+}
+
+// SetUser records the user whose login has succeeded.
+func (c *LimitedConn) SetUser(user string) {
+	c.limiter.mu.Lock()
+	defer c.limiter.mu.Unlock()
+	c.user = user
 }
 
 // OnEvict sets the function that makes the handler return at once. The function must not block.

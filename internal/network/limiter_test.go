@@ -42,3 +42,22 @@ func TestFloodEvictsNeitherRunningNorNewClients(t *testing.T) {
 		require.LessOrEqual(t, limiter.byAddress["0"].open, 80, name)
 	}
 }
+
+func TestUserWithManyAddressesEvictsNoOtherUser(t *testing.T) {
+	t.Parallel()
+	limiter := NewLimiter(Quotas{PerAddress: 80, Total: 100}, NewMetrics("test", "", nil))
+	logIn := func(user, address string) {
+		conn := limiter.admit(nil, address)
+		conn.SetUser(user)
+		conn.Served()
+	}
+	for range 10 {
+		logIn("shop", "application")
+	}
+	for i := range 500 {
+		logIn("hostile", strconv.Itoa(i))
+	}
+
+	require.Contains(t, limiter.byAddress, "application")
+	require.Equal(t, 10, limiter.byAddress["application"].open)
+}

@@ -118,6 +118,16 @@ func userOf(mechanism string, token []byte) string {
 	return ""
 }
 
+// User returns the PLAIN or SCRAM user that the client has claimed, or "". Use it only after the login has succeeded.
+func (c *Connection) User() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.login.accepted {
+		return ""
+	}
+	return c.login.user
+}
+
 // ClientID returns the client ID of the first request after the login.
 func (c *Connection) ClientID() string {
 	c.mu.Lock()
