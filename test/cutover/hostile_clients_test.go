@@ -102,7 +102,9 @@ func TestHostileClientsTransactionIsNeverSkipped(t *testing.T) {
 func TestHostileClientNeedsOnlyTheCommandOfTheFirstRefusal(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.route = "preserve_offsets: true"
+		w.topics = "include: [orders]"
 		m, g := w.withGateway()
+		w.a.create("unmirrored", 1)
 		defer w.a.joinGroup("orders")()
 		w.a.leaveOpen("open")
 		w.a.produce("orders", 2)
