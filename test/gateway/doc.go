@@ -20,7 +20,8 @@
 //	CAUSEWAY_LONG=1 go test ./test/gateway -v -run OutcomesHold -timeout 30m -write
 //
 // TestHostileCallersCannotStopACutover switches and fails over while an anonymous caller, a viewer, a Kafka client or the
-// thief of a gateway's token attacks. On an idle machine, -timed also compares the durations with those without an attack:
+// holder of a stolen gateway token attacks (see the directory attacker). On an idle machine, -timed also compares the
+// durations with those without an attack:
 //
 //	CAUSEWAY_LONG=1 go test ./test/gateway -v -run HostileCallers -timeout 1h -timed
 package gateway
