@@ -30,7 +30,7 @@ func TestLongGroupNamesDoNotEnlargeAFailover(t *testing.T) {
 		plan := m.complete(accepting(cutover.Failover, status.SourceReachable))
 		require.Len(t, plan.Groups, 1)
 		require.Equal(t, group, plan.Groups[0].Group)
-		require.NotEqualValues(t, "continues", plan.Clients[0].Outcome, "the shortened name must not count as selected")
+		require.NotEqual(t, "continues", plan.Clients[0].Outcome, "the shortened name must not count as selected")
 		require.Contains(t, codes(plan.Warnings), status.GroupNotSelected)
 		text, err := json.Marshal(plan)
 		require.NoError(t, err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -174,7 +175,7 @@ func (s attackedSite) attackerFlags(hostile caller) []string {
 		var listed []clientswitch.Gateway
 		require.NoError(s.t, s.command(&listed, "gateways", "list"))
 		for _, id := range s.producerIDs() {
-			flags = append(flags, "-producer", fmt.Sprint(id))
+			flags = append(flags, "-producer", strconv.FormatInt(id, 10))
 		}
 		return append(flags, "-topic", eventsTopic, "-token", s.gatewayToken.value, "-gateway-id", listed[0].ID)
 	default:

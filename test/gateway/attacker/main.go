@@ -9,7 +9,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"log"
+	"os"
 	"os/signal"
 	"strconv"
 	"syscall"
@@ -29,14 +29,17 @@ type target struct {
 }
 
 func main() {
-	if err := run(parseFlags()); err != nil {
-		log.Fatal(err)
+	kind := flag.String("as", "", "the kind of caller")
+	known := targetFlags()
+	flag.Parse()
+	if err := run(*kind, known); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 }
 
-func parseFlags() (kind string, t *target) {
-	t = &target{}
-	flag.StringVar(&kind, "as", "", "the kind of caller")
+func targetFlags() *target {
+	t := &target{}
 	flag.StringVar(&t.api, "api", "", "the https URL of the API")
 	flag.StringVar(&t.token, "token", "", "the stolen token")
 	flag.StringVar(&t.standby, "standby", "", "the name of the standby cluster")
@@ -53,8 +56,7 @@ func parseFlags() (kind string, t *target) {
 		t.producers = append(t.producers, id)
 		return err
 	})
-	flag.Parse()
-	return kind, t
+	return t
 }
 
 func run(kind string, t *target) error {
