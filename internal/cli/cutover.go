@@ -253,7 +253,7 @@ func (c *cutoverCommand) execute(ctx context.Context, mirror *client.Client, sho
 // withAcceptingCommand adds the command that continues despite all blockers, if there is one. The operator can neither
 // repair nor stop a hostile client or gateway, so the remedies of the blockers may not help.
 func (c *cutoverCommand) withAcceptingCommand(err error, routeName string, blockers []finding.Finding) error {
-	if err == nil || !c.request.Kind.HasDestination() || len(blockers) == 0 {
+	if err == nil || c.request.To == "" || len(blockers) == 0 {
 		return err
 	}
 	accepted := slices.Clone(c.accept)
