@@ -17,16 +17,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// problemConditions returns a condition for each of the given instances that cannot take part in a switch.
+// problemConditions returns the conditions of the given instances that cannot take part in a switch. An instance can
+// have both codes, because accepting one risk must not accept the other.
 func problemConditions(view *View, instances []*contact) (all []status.Condition) {
+	add := func(code status.Code, c *contact, reasons []string) {
+		if len(reasons) > 0 {
+			all = append(all, code.Of(status.ScopeResource, c.ID, strings.Join(reasons, "; ")))
+		}
+	}
 	for _, c := range view.oldestFirst(instances) {
-		code := status.GatewayMisconfigured
-		if view.silent(c.Instance) || c.StateError != "" { // only this code lets a hold continue without a confirmation
-			code = status.GatewayUnresponsive
-		}
-		if problems := view.problems(c); len(problems) > 0 {
-			all = append(all, code.Of(status.ScopeResource, c.ID, strings.Join(problems, "; ")))
-		}
+		add(status.GatewayUnresponsive, c, view.whyUnresponsive(c))
+		add(status.GatewayMisconfigured, c, view.whyMisconfigured(c))
 	}
 	return all
 }

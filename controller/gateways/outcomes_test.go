@@ -166,6 +166,18 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 	}
 }
 
+func TestUnwritableStateHidesNoOtherProblem(t *testing.T) {
+	t.Parallel()
+	view := viewWith()
+	view.contacts["1"].StateError = "no space left on device"
+	view.contacts["1"].Survey.Standby.Error = "connection refused"
+
+	found := checkUsable(view)
+	require.True(t, found.Blocks([]status.Code{status.GatewayUnresponsive}))
+	require.True(t, found.Blocks([]status.Code{status.GatewayMisconfigured}))
+	require.False(t, found.Blocks([]status.Code{status.GatewayUnresponsive, status.GatewayMisconfigured}))
+}
+
 func TestClientOfAGatewayThatCannotSwitchHasNoGoodOutcome(t *testing.T) {
 	t.Parallel()
 	given := newEvidence()

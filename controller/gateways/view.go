@@ -308,16 +308,30 @@ const lostState = "the gateway follows a directive that the route's state lacks;
 	"change it back; otherwise run `causeway restore FILE` with a backup from after the last cutover; only if the route's configured " +
 	"source has all records, you can instead stop all gateways, delete their --state, and restart them and their clients, which then use that source"
 
-// problems returns the reasons why an instance cannot take part in a switch. An unreachable active cluster is not such
-// a reason.
-func (v *View) problems(c *contact) (all []string) {
+// problems returns the reasons why an instance cannot take part in a switch.
+func (v *View) problems(c *contact) []string {
+	return slices.Concat(v.whyUnresponsive(c), v.whyMisconfigured(c))
+}
+
+// whyUnresponsive returns the reasons why an instance would not confirm a hold.
+func (v *View) whyUnresponsive(c *contact) []string {
 	switch {
 	case v.silent(c.Instance):
 		return []string{"the leader has had no report since " + cmp.Or(c.at, v.since).UTC().Format(time.RFC3339)}
-	case v.ahead(&c.Report):
-		return []string{lostState}
 	case c.StateError != "":
 		return []string{"the gateway cannot confirm a cutover, because it cannot write its --state: " + c.StateError}
+	}
+	return nil
+}
+
+// whyMisconfigured returns the reasons why a running instance would not reach the right cluster. An unreachable active
+// cluster is not such a reason.
+func (v *View) whyMisconfigured(c *contact) (all []string) {
+	switch {
+	case v.silent(c.Instance):
+		return nil
+	case v.ahead(&c.Report):
+		return []string{lostState}
 	case v.survey(c) == nil:
 		return nil
 	case c.Survey.Standby.Error != "":
