@@ -112,6 +112,12 @@ func (f *follower) load(ctx context.Context, address string) error {
 			return fmt.Errorf("write the gateway's state in %s: %w", f.deps.State, err)
 		}
 	}
+	// An operator can switch without a gateway whose disk has failed. Its stored directive then names the old cluster.
+	if f.state.Directive != nil && f.save(ctx) != nil {
+		f.log.Error("failed to write --state, so the stored active cluster may be outdated, and the gateway needs the API "+
+			"to start; repair the disk", "error", f.saveErr)
+		f.state.Directive = nil
+	}
 	f.identity = clientswitch.Report{ID: f.state.ID, Instance: rand.Text(), StateSecret: f.state.Secret, Address: address}
 	return nil
 }

@@ -563,6 +563,27 @@ func TestUnwritableStateIsReportedUntilAWriteSucceeds(t *testing.T) {
 	require.Empty(t, s.latest.Load().StateError)
 }
 
+func TestGatewayDoesNotStartFromAStateThatItCannotWrite(t *testing.T) {
+	t.Parallel()
+	state, err := bolt.Open(t.TempDir())
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = state.Close() })
+	disk := &fullDisk{Store: state}
+	s := newSwitch(t).start(disk, nil)
+	s.resume()
+	disk.full.Store(true)
+	s.switchOver()
+	require.NoError(t, s.finish())
+
+	s.down.Store(true)
+	s.start(disk, nil)
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number >= 2 })
+	require.Nil(t, s.latest.Load().Applied, "the stored directive names the old cluster")
+
+	s.down.Store(false)
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().OnTarget })
+}
+
 func TestSwitchOfAnySizeIsStored(t *testing.T) {
 	t.Parallel()
 	state, err := bolt.Open(t.TempDir())
