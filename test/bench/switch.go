@@ -39,10 +39,12 @@ type switchRoute struct {
 }
 
 // openSwitchRoute creates the topic and starts the mirror. The caller must close the route, also after an error.
-func (l *testEnv) openSwitchRoute(ctx context.Context, name string, partitions int, source, target *kafkaCluster) (*switchRoute, error) {
+func (l *testEnv) openSwitchRoute(
+	ctx context.Context, program, name string, partitions int, source, target *kafkaCluster,
+) (*switchRoute, error) {
 	from, to := source.Bootstrap()[0], target.Bootstrap()[0]
 	r := &switchRoute{
-		Deployment: st.Deployment{Program: l.program("causeway"), Dir: filepath.Join(l.dir, name)},
+		Deployment: st.Deployment{Program: program, Dir: filepath.Join(l.dir, name)},
 		upstreams:  []string{"--upstream", from, "--target-upstream", to},
 	}
 	if err := source.createTopic(ctx, name, partitions, 1); err != nil {
@@ -92,7 +94,7 @@ func (l *testEnv) switchPauses(ctx context.Context) (rep *report, err error) {
 	if err = errors.Join(errSource, errTarget); err != nil {
 		return nil, err
 	}
-	r, err := l.openSwitchRoute(ctx, "switch", switchPartitions, source, target)
+	r, err := l.openSwitchRoute(ctx, l.program("causeway"), "switch", switchPartitions, source, target)
 	defer func() { err = errors.Join(err, r.Close()) }()
 	if err != nil {
 		return nil, err
@@ -169,59 +171,102 @@ type gatewayCost struct {
 	latency                []float64 // the median of each run, in milliseconds
 }
 
-// switchCost compares a gateway that follows a route with a plain gateway.
+// switchCost compares a gateway that follows a route with a plain gateway. With -baseline, it compares that gateway with
+// the same kind of gateway of the other build.
 func (l *testEnv) switchCost(ctx context.Context) (*report, error) {
-	plain := "the same build"
+	reference := "a plain gateway"
+	goal := "≥ 0.8"
 	if l.opts.baseline != "" {
-		plain = "`" + filepath.Base(l.opts.baseline) + "`"
+		reference = "such a gateway of `" + filepath.Base(l.opts.baseline) + "`"
+		goal = "≥ 0.9"
 	}
-	rep := newReport(fmt.Sprintf("A gateway that follows a route, and a plain gateway of %s, take turns in front of the same broker. "+
+	rep := newReport(fmt.Sprintf("A gateway that follows a route takes turns with the reference, %s, in front of the same broker. "+
 		"franz-go produces and then fetches uncompressed records of %d bytes in 16 KB batches and %d partitions. "+
 		"It then sends single records, each when the consumer has received the previous one. That latency includes two passes through the gateway. "+
-		"Only the gateway's CPU time is counted.", plain, valueSize, costPartitions))
-	rep.results = table{head: []string{"case", "measurement", "plain", "following", "following / plain", "goal"}}
+		"Only the gateway's CPU time is counted.", reference, valueSize, costPartitions))
+	rep.results = table{head: []string{"case", "measurement", "reference", "gateway", "gateway / reference", "goal"}}
 	for _, when := range []string{"before", "after"} {
 		costs, err := l.compareGateways(ctx, when)
 		if err != nil {
 			return rep, err
 		}
-		add := func(name, goal string, decimals int, plain, following []float64) {
-			rep.results.add(when+" a switch", name, decimal(median(plain), decimals), decimal(median(following), decimals), ratios(following, plain).String(), goal)
+		add := func(name, goal string, decimals int, reference, measured []float64) {
+			rep.results.add(when+" a switch", name, decimal(median(reference), decimals), decimal(median(measured), decimals),
+				ratios(measured, reference).String(), goal)
 		}
-		add("Produce, MB per CPU s", "≥ 0.8", 0, costs[0].produce, costs[1].produce)
-		add("Fetch, MB per CPU s", "≥ 0.8", 0, costs[0].fetch, costs[1].fetch)
-		add("single records, MB per CPU s", "≥ 0.8", 1, costs[0].single, costs[1].single)
-		add("single records, p50 ms", "≤ plain + 1 ms", 2, costs[0].latency, costs[1].latency)
+		add("Produce, MB per CPU s", goal, 0, costs[0].produce, costs[1].produce)
+		add("Fetch, MB per CPU s", goal, 0, costs[0].fetch, costs[1].fetch)
+		add("single records, MB per CPU s", goal, 1, costs[0].single, costs[1].single)
+		add("single records, p50 ms", "≤ reference + 1 ms", 2, costs[0].latency, costs[1].latency)
 	}
 	return rep, nil
 }
 
-// compareGateways returns the costs of the plain and of the following gateway. The mirror copies nothing during the runs.
+// costCandidate is a gateway with its own route and topic.
+type costCandidate struct {
+	route   *switchRoute
+	plain   st.Deployment // runs a gateway that does not follow the route
+	gateway *st.Gateway
+	topic   string
+}
+
+// compareGateways returns the costs of the reference and of the gateway of this build.
 func (l *testEnv) compareGateways(ctx context.Context, when string) (costs [2]gatewayCost, err error) {
-	topic, active := "cost-"+when, l.source
-	r, err := l.openSwitchRoute(ctx, topic, costPartitions, l.source, l.target)
-	plain := st.Deployment{Program: cmp.Or(l.opts.baseline, r.Program), Dir: filepath.Join(r.Dir, "plain")}
-	defer func() {
-		err = errors.Join(err, r.Close(), plain.Close(), l.source.clean(ctx, topic), l.target.clean(ctx, topic, "__causeway-state-"+topic))
-	}()
-	if err != nil {
-		return costs, err
+	programs := [2]string{cmp.Or(l.opts.baseline, l.program("causeway")), l.program("causeway")}
+	var candidates [2]costCandidate
+	for i, program := range programs {
+		c := &candidates[i]
+		c.topic = fmt.Sprint("cost-", when, i)
+		c.route, err = l.openSwitchRoute(ctx, program, c.topic, costPartitions, l.source, l.target)
+		defer func() {
+			err = errors.Join(err, c.route.Close(), c.plain.Close())
+			err = errors.Join(err, l.source.clean(ctx, c.topic), l.target.clean(ctx, c.topic, "__causeway-state-"+c.topic))
+		}()
+		if err != nil {
+			return costs, err
+		}
+		plain := i == 0 && l.opts.baseline == ""
+		if c.gateway, err = l.prepareGateway(ctx, c, plain, when == "after"); err != nil {
+			return costs, err
+		}
+		if err = l.measureGateway(ctx, c.gateway, c.topic, &gatewayCost{}); err != nil { // warms up the broker
+			return costs, err
+		}
 	}
-	following, errFollowing := r.StartGateway(ctx, r.upstreams...)
-	if when == "after" {
-		active, err = l.target, l.promoteRoute(ctx, r)
-	} else if _, err = r.run(ctx, "wait"); err == nil {
-		_, err = r.run(ctx, "topics", "pause", topic)
-	}
-	other, errPlain := plain.StartGateway(ctx, "--upstream", active.Bootstrap()[0])
-	if err = errors.Join(err, errFollowing, errPlain); err == nil {
-		err = l.measureGateway(ctx, other, topic, &gatewayCost{}) // warms up the broker
-	}
+
 	for run := 0; run < 2*l.opts.pairs && err == nil; run++ {
 		i := (run + 1) / 2 % 2 // each gateway is the first in every second pair
-		err = l.measureGateway(ctx, []*st.Gateway{other, following}[i], topic, &costs[i])
+		err = l.measureGateway(ctx, candidates[i].gateway, candidates[i].topic, &costs[i])
 	}
 	return costs, err
+}
+
+// prepareGateway starts a gateway, and promotes or pauses its topic, so that the mirror copies nothing during the runs.
+func (l *testEnv) prepareGateway(ctx context.Context, c *costCandidate, plain, promoted bool) (*st.Gateway, error) {
+	deployment := &c.route.Deployment
+	flags := c.route.upstreams
+	if plain {
+		active := l.source
+		if promoted {
+			active = l.target
+		}
+		c.plain = st.Deployment{Program: c.route.Program, Dir: filepath.Join(c.route.Dir, "plain")}
+		deployment = &c.plain
+		flags = []string{"--upstream", active.Bootstrap()[0]}
+	}
+	gateway, err := deployment.StartGateway(ctx, flags...)
+	if err != nil {
+		return nil, err
+	}
+
+	if promoted {
+		return gateway, l.promoteRoute(ctx, c.route)
+	}
+	if _, err = c.route.run(ctx, "wait"); err != nil {
+		return nil, err
+	}
+	_, err = c.route.run(ctx, "topics", "pause", c.topic)
+	return gateway, err
 }
 
 func (l *testEnv) measureGateway(ctx context.Context, g *st.Gateway, topic string, cost *gatewayCost) error {
