@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -54,7 +55,7 @@ type memory struct {
 	firstSeen    map[string]time.Time // when the step "ready" first had each topic
 	unreleased   finding.Set          // the latest result of awaitMembers, for the report of a later attempt
 	transactions openTransactions
-	surveyed     bool // the surveys were requested during HoldAll
+	heldAt       time.Time // when all gateways had first confirmed HoldAll
 	held         heldLogs
 
 	announced bool // events.ClientsSwitched was emitted
@@ -101,6 +102,16 @@ func (a *attempt) topics() map[string]observe.Topic {
 func (a *attempt) addTopic(name string, topic observe.Topic) {
 	a.Include(name)
 	a.data.Topics[name] = topic
+}
+
+// addGroups adds the groups that read some topics to the report. See observe.GroupsIn for the arguments.
+func (a *attempt) addGroups(synced *groupsync.Status, selected func(topic string) bool, needsSource bool) {
+	known := a.data.knowsGroups() && (synced == nil || !synced.Unfinished)
+	a.data.addGroups(observe.GroupsIn(synced, selected, needsSource))
+	a.data.GroupCount = len(a.data.Groups)
+	if !known {
+		a.data.GroupCount = groupsync.Unknown
+	}
 }
 
 // add records the result of a check. A planned switch reads the last stable offsets itself, and reports a stalled

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/cutover/plan"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -45,6 +46,9 @@ type planData struct {
 	ExcludedGateways []string `json:"excluded_gateways,omitempty"`
 	// Generation is that of the gateways before the plan moves their clients.
 	Generation int32 `json:"generation,omitempty"`
+	// GroupCount is the length of Report.Groups, or -1 if the groups were not checked. It is stored apart from that list,
+	// so that a list that cannot be read does not count as empty.
+	GroupCount int `json:"group_count,omitempty"`
 	// Topics has an entry for each topic of the plan, by its name on the source.
 	Topics map[string]observe.Topic `json:"topics,omitempty"`
 
@@ -55,6 +59,9 @@ type planData struct {
 }
 
 func (d planData) movesClients() bool { return len(d.Gateways) > 0 }
+
+// knowsGroups is false if Report.Groups lacks groups, because they were not checked, or because the stored list is corrupt.
+func (d planData) knowsGroups() bool { return d.GroupCount == len(d.Groups) }
 
 func (d planData) timeoutPolicy() gateways.TimeoutPolicy {
 	return d.procedure().Move.TimeoutPolicy(d.Accept)
@@ -143,6 +150,10 @@ func (d planData) Summarized() planData {
 	d.Totals.Topics = len(d.Topics)
 	d.Totals.setPartitions(d.Partitions)
 	d.Totals.setGroups(d.Groups)
+	if !d.knowsGroups() {
+		d.Totals.Groups = groupsync.Unknown
+		d.Totals.Effect = groupsync.UnknownEffect()
+	}
 	return d
 }
 
@@ -152,6 +163,7 @@ func (d planData) Brief() planData {
 	d.Skipped = nil
 	d.Created = nil
 	d.Report = Report{}
+	d.GroupCount = 0
 	return d
 }
 

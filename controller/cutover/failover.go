@@ -3,6 +3,7 @@ package cutover
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -68,8 +70,35 @@ func observeForFailover(ctx context.Context, env *environment, try *attempt) (*o
 	}
 	observed = env.observer.WithFillers(ctx, observed)
 	env.comparer.Record(observed)
-	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	synced, err := syncForFailover(ctx, env, try)
 	return observed.WithGroups(synced), err
+}
+
+// How long a failover waits for a round of group sync, before its start and if groups_not_checked is accepted. The first
+// value is below the timeout of the API.
+const (
+	groupSyncTimeout      = 20 * time.Second
+	shortGroupSyncTimeout = 250 * time.Millisecond
+)
+
+// syncForFailover runs a round of group sync, and may return a result that is Unfinished. The duration of a round grows
+// with the number of groups, and any client can create groups. The operator must therefore be able to fail over without
+// the round. The groups then keep the offsets of the earlier rounds.
+func syncForFailover(ctx context.Context, env *environment, try *attempt) (*groupsync.Status, error) {
+	timeout := groupSyncTimeout
+	if try.accepts(status.GroupsNotChecked) {
+		timeout = shortGroupSyncTimeout
+	} else if try.started() { // a request that accepts the code replaces the plan
+		return env.syncGroups(ctx, try.data.WithSource)
+	}
+
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	synced, err := env.syncGroups(limited, try.data.WithSource)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return &groupsync.Status{Unfinished: true}, nil
+	}
+	return synced, err
 }
 
 func flushStep() step {
@@ -124,7 +153,7 @@ func syncAndObserveTarget(ctx context.Context, env *environment, try *attempt) (
 	if err := addNewTopics(ctx, env, try); err != nil {
 		return nil, err
 	}
-	synced, err := env.syncGroups(ctx, try.data.WithSource)
+	synced, err := syncForFailover(ctx, env, try)
 	if err != nil {
 		return nil, err
 	}

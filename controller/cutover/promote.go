@@ -230,7 +230,7 @@ func checkGroups(ctx context.Context, env *environment, try *attempt) error {
 // reportGroups adds where the groups resume to the report, and updates the partition counts of the plan.
 func reportGroups(_ context.Context, _ *environment, try *attempt) error {
 	observed := try.undelayed()
-	try.data.addGroups(observe.GroupsIn(observed.Groups, observed.Selects, try.procedure.Move.Drained))
+	try.addGroups(observed.Groups, observed.Selects, try.procedure.Move.Drained)
 	maps.Copy(try.data.Topics, observed.Topics)
 	return nil
 }

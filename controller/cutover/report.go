@@ -178,7 +178,7 @@ func (r *Report) setPartitions(promoted map[string]*history.Promotion, observed 
 type Totals struct {
 	Topics      int `json:"topics"`
 	Partitions  int `json:"partitions"`
-	Groups      int `json:"groups"`
+	Groups      int `json:"groups"` // -1 if that is unknown
 	ExactGroups int `json:"exact_groups"`
 
 	groupsync.Effect // the total of all groups

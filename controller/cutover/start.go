@@ -274,6 +274,7 @@ func (d *draft) submit(ctx context.Context, planned *storedPlan) (Plan, error) {
 
 	if data := &planned.Data; !data.procedure().KeepsForecast {
 		data.Report = Report{Clients: data.Clients, Decisions: data.Decisions, UniqueRecords: data.UniqueRecords}
+		data.GroupCount = 0
 		planned.Warnings = d.notes.List(data.Context(), finding.Warns, finding.Waits)
 	}
 	timeout := cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.leader.env.cfg.Timeout)

@@ -273,14 +273,15 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 		boundaries = try.measured.Boundaries
 	}
 	try.clients = env.inspector.Clients(ctx, try.undelayed(), gateways.Cutover{
-		Move:       try.procedure.Move,
-		Target:     try.data.Target,
-		Accepted:   try.data.Accept,
-		Moves:      try.Plan.Active,
-		Effects:    effects,
-		Started:    try.started(),
-		Predicted:  try.data.Clients,
-		Boundaries: boundaries,
+		Move:          try.procedure.Move,
+		Target:        try.data.Target,
+		Accepted:      try.data.Accept,
+		Moves:         try.Plan.Active,
+		Effects:       effects,
+		GroupsUnknown: !try.data.knowsGroups(),
+		Started:       try.started(),
+		Predicted:     try.data.Clients,
+		Boundaries:    boundaries,
 	})
 	found, moves := gateways.CheckSwitch(try.clients)
 	if found.Has(status.OffsetsDiffer) { // the remedy for a cutover without gateways does not apply
@@ -433,8 +434,11 @@ func holdAll(ctx context.Context, registry *gateways.Registry, try *attempt) (er
 	if err != nil {
 		return err
 	}
-	if !try.procedure.Move.Forced && !try.memory.surveyed {
-		try.memory.surveyed = true
+	if !try.memory.heldAt.IsZero() {
+		return nil
+	}
+	try.memory.heldAt = time.Now()
+	if !try.procedure.Move.Forced {
 		registry.RequestSurvey()
 	}
 	return nil
@@ -470,7 +474,7 @@ func holdAndObserve(ctx context.Context, env *environment, try *attempt) (*obser
 // commitDrained syncs the groups of a drained source, and commits the switch.
 func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	// The offsets of a committed transaction are also pending until its marker arrives, so the switch first waits.
-	leavesPending := try.accepts(status.OpenTransaction) && time.Since(try.Since) >= transactionGrace
+	leavesPending := try.accepts(status.OpenTransaction) && time.Since(try.memory.heldAt) >= transactionGrace
 
 	var input gateways.SwitchInput
 	var synced *groupsync.Status
@@ -507,7 +511,7 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 }
 
 func reportCommittedDrain(ctx context.Context, env *environment, try *attempt) error {
-	try.data.addGroups(observe.GroupsIn(env.lastSync(), try.Plan.Active, false))
+	try.addGroups(env.lastSync(), try.Plan.Active, false)
 	return addNewTopics(ctx, env, try)
 }
 

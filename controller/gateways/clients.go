@@ -47,6 +47,8 @@ type Cutover struct {
 	Boundaries map[route.Partition]boundary.Boundary
 	// Effects holds the result of the last round of group sync, by group.
 	Effects map[string]groupsync.Effect
+	// GroupsUnknown is true if Effects may lack groups that are synced.
+	GroupsUnknown bool
 	// Started is true for a running plan. Predicted holds the outcomes of its previous check.
 	Started   bool
 	Predicted []clientswitch.Move

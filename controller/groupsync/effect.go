@@ -19,7 +19,8 @@ type Effect struct {
 	Repeats int64 `json:"repeats"` // the group has read them, and would read them again
 }
 
-func unknownEffect() Effect { return Effect{Unknown, Unknown} }
+// UnknownEffect returns the effect of a group whose offsets are not known.
+func UnknownEffect() Effect { return Effect{Unknown, Unknown} }
 
 func sum(a, b int64) int64 {
 	if a == Unknown || b == Unknown {
@@ -62,11 +63,11 @@ func (s *sourcePartition) effectAt(offset route.Offset, position offsets.Transla
 	case log.Start == log.End && offset < 0 && exact: // every value of auto.offset.reset has the same result
 		return Effect{}
 	case offset < log.Start || offset > log.End: // auto.offset.reset decides
-		return unknownEffect()
+		return UnknownEffect()
 	case exact:
 		return Effect{Skips: copies(next, offset), Repeats: copies(offset, next)}
 	case copies(next, offset) > 0:
-		return unknownEffect()
+		return UnknownEffect()
 	}
 	return Effect{Repeats: Unknown}
 }

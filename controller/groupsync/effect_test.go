@@ -44,7 +44,7 @@ func TestEffectOfMovingNow(t *testing.T) {
 		"consumer tried on the target": {func(r *rig) { r.target.commit("billing", orders(0), 90) }, 90, Effect{Skips: 40}},
 		"members behind":               {activeAt(10), 10, Effect{Repeats: 40}},
 		"members ahead":                {activeAt(60), 60, Effect{Skips: 10}},
-		"members without an offset":    {activeAt(-1), -1, unknownEffect()},
+		"members without an offset":    {activeAt(-1), -1, UnknownEffect()},
 		"rejected commit":              {func(r *rig) { r.target.commit("billing", orders(0), 5); r.target.commitErr = errDown }, 5, Effect{Repeats: 45}},
 		"deleted on the target":        {func(r *rig) { r.target.topics["orders"].Logs[0].Start = 80 }, 80, Effect{Skips: 30}},
 		"gaps on the source":           {gaps(offsets.Gap{From: 110, To: 120}, offsets.Gap{From: 140, To: 160}, offsets.Gap{From: 200, To: 205}), 50, Effect{Skips: 15}},

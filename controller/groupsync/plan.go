@@ -106,7 +106,7 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 		case s.target.Partition >= 0:
 			out[s.target] = append(out[s.target], source)
 		case !p.stale || !p.keepReversed(source, c):
-			row := p.addRow(source, route.NoOffset, s.obstacle, unknownEffect())
+			row := p.addRow(source, route.NoOffset, s.obstacle, UnknownEffect())
 			row.routine = p.awaitsResume(row)
 			// As in a partition that exists, no repair could sync the offset while the group has members on the target.
 			_, mirrored := p.topics[source.Topic]
@@ -350,7 +350,7 @@ func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *d
 
 // addUntranslated adds the rows of a target partition for which the group's position is not known.
 func (p *plan) addUntranslated(sources []route.Partition, facts *situation, problem Result, byClient bool) {
-	effect := unknownEffect()
+	effect := UnknownEffect()
 	if problem.Problem == CameFromTarget && len(p.onTarget) > 0 { // the group has made its last commit on the target
 		effect = Effect{}
 	}

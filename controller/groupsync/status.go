@@ -149,7 +149,7 @@ func (g *Group) summarize() {
 	g.Topics = []string{}
 	g.PartitionCount = len(g.Partitions)
 	if g.Stale && len(g.Partitions) == 0 {
-		g.Effect = unknownEffect()
+		g.Effect = UnknownEffect()
 	}
 	for i := range g.Partitions {
 		row := &g.Partitions[i]
@@ -175,16 +175,17 @@ func (g *Group) summarize() {
 // In returns the status of the group in the selected source topics, and false if the group does not read them. The result
 // also has the partitions of the copies of target topics, because they move with the group and no cutover can select
 // them. Its state is that of the worst partition, even if the group is Stale. A group whose offsets have never been read
-// is returned unchanged, because it may read any topic.
+// is returned unchanged, because it may read any topic. The partitions of the result must not be changed.
 func (g *Group) In(selected func(topic string) bool) (Group, bool) {
 	if len(g.Partitions) == 0 {
 		return *g, true
 	}
-	part := Group{Group: g.Group, Stale: g.Stale, Held: g.Held}
-	for i := range g.Partitions {
-		if row := &g.Partitions[i]; selected(row.Topic) || row.reversed || row.Problem == CopyOfTarget {
-			part.Partitions = append(part.Partitions, *row)
-		}
+	omitted := func(row Partition) bool { return !selected(row.Topic) && !row.reversed && row.Problem != CopyOfTarget }
+
+	// The rows are shared if possible. Clients decide how many there are, and every verdict calls In for all groups.
+	part := Group{Group: g.Group, Stale: g.Stale, Held: g.Held, Partitions: slices.Clip(g.Partitions)}
+	if slices.ContainsFunc(g.Partitions, omitted) {
+		part.Partitions = slices.DeleteFunc(slices.Clone(g.Partitions), omitted)
 	}
 	part.summarize()
 	return part, len(part.Partitions) > 0
@@ -200,6 +201,8 @@ type Status struct {
 	Error string
 	// Tolerated is true if the round has a transient failure that is too recent for the route's status to show.
 	Tolerated bool
+	// Unfinished is true if the caller has stopped waiting for the round. All other fields are then zero.
+	Unfinished bool
 	// Unmatched describes the include patterns that select no group.
 	Unmatched []string
 	Groups    []Group // sorted by name

@@ -2024,7 +2024,7 @@ components:
       properties:
         topics: {type: integer}
         partitions: {type: integer}
-        groups: {type: integer}
+        groups: {type: integer, description: 'The number of synced groups, or -1 if that is unknown.'}
         exact_groups: {type: integer}
         skips: {type: integer, format: int64, description: 'The offsets that would not be read on either cluster, or -1 if that is unknown.'}
         repeats: {type: integer, format: int64, description: 'The offsets that would be read again, or -1 if that is unknown.'}

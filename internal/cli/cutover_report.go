@@ -233,7 +233,7 @@ func planSummary(out *table, plan *cutover.Plan) {
 	}
 
 	// An unchanged response has not read the clusters, so it does not claim that there is no group or no missing record.
-	if plan.Kind.HasDestination() && (!plan.Unchanged || plan.Totals.Groups > 0) {
+	if plan.Kind.HasDestination() && (!plan.Unchanged || plan.Totals.Groups != 0) {
 		out.row("Groups:", exactGroups(plan.Totals))
 	}
 	if len(plan.Gateways) > 0 {
@@ -421,6 +421,9 @@ func conditionRows(t *table, label string, c *status.Condition) {
 func exactGroups(totals cutover.Totals) string {
 	if totals.Groups == 0 {
 		return "none synced"
+	}
+	if totals.Groups < 0 {
+		return "unknown"
 	}
 	exact := fmt.Sprintf("%s of %s exact", human.Count(totals.ExactGroups), human.Count(totals.Groups))
 	return withDetail(exact, totals.Describe())

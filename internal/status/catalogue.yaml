@@ -1631,6 +1631,16 @@
   in:
     cutover:
       summary: source connector {name} may be ahead of the mirrored records
+- code: groups_not_checked
+  severity: warning
+  summary: group sync has not finished a round in time, so it is unknown whether consumer groups skip or repeat records
+  remedy: >-
+    The groups have the offsets of the earlier rounds on {target}. A group that was never synced starts as its
+    `auto.offset.reset` says. Before you start a consumer, check its group there with `kafka-consumer-groups.sh --describe`.
+  details: >-
+    A failover waits 20 seconds for a round, or 0.25 seconds if it accepts this blocker. The usual causes are a group
+    coordinator that hangs, and a client that has created very many groups. To keep a client from doing that, narrow
+    `route.sync.groups.include`.
 - code: group_sync_off
   severity: warning
   summary: consumer group sync is off, so no group gets offsets on the target

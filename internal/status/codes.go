@@ -68,6 +68,7 @@ const (
 	ApplicationSplit     Code = "application_split"
 	ConnectorAhead       Code = "connector_ahead"
 	GroupSyncOff         Code = "group_sync_off"
+	GroupsNotChecked     Code = "groups_not_checked"
 	TargetWritten        Code = "target_written"
 	CutoverInexact       Code = "cutover_offsets_inexact"
 	TopicCreatedOnTarget Code = "topic_created_on_target"

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // leaveOpen begins a transaction in the topic orders.
@@ -132,8 +133,11 @@ func TestHostileClientsPendingOffsetsNeedNoSecondCode(t *testing.T) {
 				w.a.consume("orders", 1)
 				commit := w.a.commitInTransaction("orders", 3)
 
+				g.stalls(clientswitch.HoldAll)
 				plan := m.begin(accepting(cutover.Promote, status.OpenTransaction))
 				g.holds(clientswitch.HoldAll)
+				testkit.Sleep(t.Context(), 2*time.Second) // a late gateway must not use up the wait for the marker
+				g.follows(nil)
 				held := time.Now()
 				want := int64(1)
 				if ends {

@@ -42,6 +42,7 @@ func hostileCallers() []caller {
 		{name: "viewer", switches: 2},
 		{name: "client_without_acls", switches: 2},
 		{name: "client_with_acls", switches: 2, inSwitch: ofClients},
+		{name: "client_with_groups", switches: 2, inSwitch: []string{"group_not_selected"}, inFailover: []string{"groups_not_checked"}},
 		{name: "gateway", switches: 2, inSwitch: ofGateways, inFailover: ofGateways},
 	}
 }
@@ -125,8 +126,8 @@ func addHostileUsers(s *securedSite) {
 	s.addUser(userWithACLs, s.active, s.standby)
 	allow := func() *kadm.ACLBuilder { return kadm.NewACLs().Allow("User:" + userWithACLs) }
 	s.createACLs(s.active, allow().Topics(paymentsTopic).TransactionalIDs(userWithACLs).Operations(kadm.OpWrite))
-	s.createACLs(s.active, allow().Topics(paymentsTopic).Groups(userWithACLs+"-stable", userWithACLs+"-rebalancing").
-		Operations(kadm.OpRead))
+	s.createACLs(s.active, allow().Topics(paymentsTopic).Operations(kadm.OpRead))
+	s.createACLsOfType(s.active, allow().Groups(userWithACLs).Operations(kadm.OpRead), kadm.ACLPatternPrefixed)
 }
 
 func (s attackedSite) switchUnderAttack(hostile caller) time.Duration {
@@ -169,7 +170,7 @@ func (s attackedSite) attackerFlags(hostile caller) []string {
 		return append(flags, "-topic", eventsTopic, "-token", s.viewerToken.value)
 	case "client_without_acls":
 		return append(flags, "-topic", paymentsTopic, "-user", userWithoutACLs)
-	case "client_with_acls":
+	case "client_with_acls", "client_with_groups":
 		return append(flags, "-topic", paymentsTopic, "-user", userWithACLs)
 	case "gateway":
 		var listed []clientswitch.Gateway
@@ -190,6 +191,8 @@ func (s attackedSite) cutOver(running *harness.Process, accepted []string, comma
 	err := s.command(&plan, slices.Concat(command, acceptFlags(accepted), []string{"--yes"})...)
 	took := time.Since(began)
 	require.NoError(s.t, err)
+	s.t.Logf("%s: %.2f s until the plan started, %.2f s for its steps, %.2f s until the command ended", command[0],
+		plan.Started.Sub(began).Seconds(), plan.Finished.Sub(plan.Started).Seconds(), began.Add(took).Sub(plan.Finished).Seconds())
 
 	s.follow(&plan)
 	s.awaitEvents()

@@ -152,7 +152,11 @@ func (s *securedSite) authorize(c *st.Client) {
 }
 
 func (s *securedSite) createACLs(c *cluster, acls *kadm.ACLBuilder) {
-	results, err := c.admin.CreateACLs(s.t.Context(), acls.ResourcePatternType(kadm.ACLPatternLiteral))
+	s.createACLsOfType(c, acls, kadm.ACLPatternLiteral)
+}
+
+func (s *securedSite) createACLsOfType(c *cluster, acls *kadm.ACLBuilder, pattern kadm.ACLPattern) {
+	results, err := c.admin.CreateACLs(s.t.Context(), acls.ResourcePatternType(pattern))
 	require.NoError(s.t, err)
 	for _, result := range results {
 		require.NoError(s.t, result.Err)

@@ -187,7 +187,7 @@ func (s *site) follow(plan *cutover.Plan) {
 	var steps []string
 	for _, step := range plan.Steps {
 		if !step.Finished.IsZero() {
-			steps = append(steps, fmt.Sprintf("%s=%.1fs", step.Name, step.Finished.Sub(plan.Started).Seconds()))
+			steps = append(steps, fmt.Sprintf("%s=%.2fs", step.Name, step.Finished.Sub(plan.Started).Seconds()))
 		}
 	}
 	s.t.Log(plan.Started.Format("15:04:05.000"), plan.State, plan.Reason, steps)

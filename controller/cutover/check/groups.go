@@ -87,6 +87,10 @@ func groupRisks(
 		found.Add(finding.Warns.On(status.GroupSyncOff), "")
 		return found
 	}
+	if observed.Groups.Unfinished {
+		found.Add(finding.Refuses.On(status.GroupsNotChecked).UnlessAccepted(), "")
+		return found
+	}
 	identical := drained && !slices.ContainsFunc(observed.Partitions, func(p route.Partition) bool {
 		checkpoint, started := observed.Started(p)
 		return !started || !checkpoint.Identical()

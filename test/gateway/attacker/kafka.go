@@ -174,6 +174,33 @@ func attackWithACLs(t *target, a *attack) {
 	a.repeat("member that waits for it", 1, tenant.send(time.Minute, frameOf(joinRequest(t.user+"-rebalancing", t.topic))))
 }
 
+// attackWithGroups creates groups that the mirror must sync, and groups with the longest names that Kafka allows.
+func attackWithGroups(t *target, a *attack) {
+	tenant := newKafkaCaller(t)
+	a.repeat("many groups", 1, tenant.createGroups(t.user+"-", 5000, t.topic))
+	a.repeat("long group names", 1, tenant.createGroups(t.user+strings.Repeat("x", 30_000), 100, t.topic))
+}
+
+// createGroups returns an attempt that commits an offset for each of a number of groups.
+func (c kafkaCaller) createGroups(prefix string, count int, topic string) attempt {
+	offsets := []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}}
+	return func(ctx context.Context, reached func()) {
+		conn, err := c.logIn(ctx)
+		if err != nil {
+			return
+		}
+		for i := range count {
+			req := &kmsg.OffsetCommitRequest{Version: 5, Group: fmt.Sprint(prefix, i), Generation: -1, Topics: offsets}
+			resp, err := roundTrip[*kmsg.OffsetCommitResponse](conn, req)
+			if err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+				return
+			}
+		}
+		reached()
+		<-ctx.Done()
+	}
+}
+
 // stayInGroup returns an attempt that joins a group, and then only sends heartbeats. It does not follow a switch.
 func (c kafkaCaller) stayInGroup(group, topic string) attempt {
 	return func(ctx context.Context, reached func()) {

@@ -79,6 +79,8 @@ func run(kind string, t *target) error {
 			return err
 		}
 		attackWithACLs(t, a)
+	case "client_with_groups":
+		attackWithGroups(t, a)
 	default:
 		return fmt.Errorf("-as %q: unknown kind of caller", kind)
 	}

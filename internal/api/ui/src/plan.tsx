@@ -23,7 +23,10 @@ export function planTitle(p: Plan): string {
   }[p.kind];
 }
 
-export const exactGroups = (t: Totals): string => (t.groups === 0 ? "none" : `${exact(t.exact_groups)} of ${exact(t.groups)} exact`);
+export function exactGroups(t: Totals): string {
+  if (t.groups < 0) return "unknown";
+  return t.groups === 0 ? "none" : `${exact(t.exact_groups)} of ${exact(t.groups)} exact`;
+}
 
 /** Describes what the target lacks besides the missing offsets. */
 export const notCounted = (t?: Totals): string | undefined => t?.not_counted && `not counting ${t.not_counted.join(", ")}`;
