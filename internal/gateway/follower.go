@@ -59,6 +59,8 @@ type follower struct {
 	abandoned  string // a plan that the gateway no longer follows
 	// provisional is true if the directive is not from a leader. The gateway may then be unregistered.
 	provisional bool
+	// awaitsLeader is true while the stored directive must not be applied; see checkWritable.
+	awaitsLeader bool
 
 	brokers liveness
 }
@@ -112,15 +114,24 @@ func (f *follower) load(ctx context.Context, address string) error {
 			return fmt.Errorf("write the gateway's state in %s: %w", f.deps.State, err)
 		}
 	}
-	// An operator can switch without a gateway whose disk has failed. Its stored directive then names the old cluster.
-	if f.state.Directive != nil && f.save(ctx) != nil {
-		f.log.Error("failed to write --state, so the stored active cluster may be outdated, and the gateway needs the API "+
-			"to start; repair the disk", "error", f.saveErr)
-		f.state.Directive = nil
+	if f.state.Directive != nil {
+		f.checkWritable(ctx)
 	}
 	f.identity = clientswitch.Report{ID: f.state.ID, Instance: rand.Text(), StateSecret: f.state.Secret, Address: address}
 	return nil
 }
+
+// checkWritable sets f.awaitsLeader if the state directory cannot be written. An operator can switch without a gateway
+// whose disk has failed, so its stored directive may name the old cluster. The directive is still kept, because it also
+// protects against a leader that has lost its state.
+func (f *follower) checkWritable(ctx context.Context) {
+	if err := f.save(ctx); err != nil {
+		f.awaitsLeader = true
+		f.log.Error("failed to write --state, so the gateway forwards nothing until it reaches the leader; "+repairDisk, "error", err)
+	}
+}
+
+const repairDisk = "repair the disk, and restart the gateway; delete --state first if there was a cutover since the disk failed"
 
 func (f *follower) save(ctx context.Context) error {
 	if f.deps.State == nil {
@@ -205,7 +216,7 @@ func (f *follower) leave(ctx context.Context, outage *outageReporter) {
 
 func (f *follower) logFailure(err error) {
 	switch d := f.state.Directive; {
-	case d == nil:
+	case d == nil || f.awaitsLeader:
 		f.log.Error("failed to get the active cluster, so nothing is forwarded; check --api, --token-file, --route "+
 			"and `causeway status`; retrying", "error", err)
 	case f.current.Load() == nil:
@@ -278,6 +289,7 @@ func (f *follower) inProgress(report *clientswitch.Report) bool {
 func (f *follower) accept(ctx context.Context, directive *clientswitch.Directive) error {
 	old := f.state.Directive
 	f.identity.Restore = nil
+	f.awaitsLeader = false
 	if old != nil && directive.Generation == old.Generation {
 		directive.Switch = old.Switch
 	}
@@ -313,8 +325,7 @@ func (f *follower) saveIfDue(ctx context.Context) {
 
 	f.unsaved = f.save(ctx) != nil
 	if f.unsaved && !failedBefore && ctx.Err() == nil {
-		f.log.Error("failed to write --state, so the gateway cannot confirm a cutover; repair the disk, and restart the gateway",
-			"error", f.saveErr)
+		f.log.Error("failed to write --state, so the gateway cannot confirm a cutover; "+repairDisk, "error", f.saveErr)
 	}
 }
 
@@ -322,7 +333,7 @@ func (f *follower) saveIfDue(ctx context.Context) {
 func (f *follower) apply(silence time.Duration) {
 	directive := f.state.Directive
 	gen := f.current.Load()
-	if directive == nil {
+	if directive == nil || f.awaitsLeader {
 		return
 	}
 	old := &policy{directive: &clientswitch.Directive{}}

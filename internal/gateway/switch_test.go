@@ -584,6 +584,24 @@ func TestGatewayDoesNotStartFromAStateThatItCannotWrite(t *testing.T) {
 	testkit.AwaitTrue(t, func() bool { return s.latest.Load().OnTarget })
 }
 
+func TestUnwritableStateStillProtectsAgainstALostState(t *testing.T) {
+	t.Parallel()
+	state, err := bolt.Open(t.TempDir())
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = state.Close() })
+	disk := &fullDisk{Store: state}
+	s := newSwitch(t).start(disk, nil)
+	empty := s.directive.Load()
+	s.switchOver()
+	require.NoError(t, s.finish())
+
+	disk.full.Store(true)
+	s.directive.Store(empty)
+	s.start(disk, nil)
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Applied != nil })
+	require.True(t, s.latest.Load().OnTarget)
+}
+
 func TestSwitchOfAnySizeIsStored(t *testing.T) {
 	t.Parallel()
 	state, err := bolt.Open(t.TempDir())
