@@ -16,11 +16,15 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	st "github.com/causeway-mirror/causeway/test/switchtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-var timed = flag.Bool("timed", false, "fail if hostile callers double the duration of a cutover; needs an idle machine")
+var (
+	timed = flag.Bool("timed", false, "fail if hostile callers double the duration of a cutover; needs an idle machine")
+	hang  = flag.Bool("hang", false, "freeze the source before the failover of the hostile callers, instead of killing it")
+)
 
 // gatewayMemory is low, so that the attacks exceed every budget.
 const gatewayMemory = 96 << 20
@@ -139,7 +143,11 @@ func (s attackedSite) switchUnderAttack(hostile caller) time.Duration {
 func (s attackedSite) failOverUnderAttack(hostile caller) time.Duration {
 	running := s.startAttack(hostile)
 	s.begin(actFailover)
-	s.killSource()
+	if *hang {
+		s.stopSource((*kafkatest.Broker).Pause)
+	} else {
+		s.stopSource((*kafkatest.Broker).Kill)
+	}
 	took := s.cutOver(running, hostile.inFailover, "failover", "--to", s.standbyName())
 	s.recoveredAt = time.Now()
 	return took

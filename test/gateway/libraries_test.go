@@ -213,7 +213,7 @@ func (r *libraryRun) loseSource() {
 	onSource := slices.Concat(slices.Concat(kafkatest.Records(r.t, r.active.Bootstrap(), eventsTopic),
 		kafkatest.Records(r.t, r.active.Bootstrap(), paymentsTopic))...)
 	oldEnds := r.active.EndOffsets(r.t, eventsTopic)
-	r.killSource()
+	r.stopSource((*kafkatest.Broker).Kill)
 	read.failedAt = r.failedAt
 
 	outcomes := r.predict(actFailover, []string{"failover"})

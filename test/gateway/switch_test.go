@@ -323,7 +323,7 @@ func (s *site) failOver() {
 	s.awaitProgress()
 	onSource := s.read(s.active)
 	s.begin(actFailover)
-	s.killSource()
+	s.stopSource((*kafkatest.Broker).Kill)
 	var report cutover.Plan
 	require.NoError(s.t, s.command(&report, "failover", "--yes"))
 	s.finish(&report)
@@ -346,10 +346,10 @@ func (s *site) failOver() {
 	require.Positive(s.t, lost, "the consumers must have been ahead of the mirror")
 }
 
-// killSource kills the active cluster, and waits until the clients have reported their last records.
-func (s *site) killSource() {
+// stopSource stops the brokers of the active cluster, and waits until the clients have reported their last records.
+func (s *site) stopSource(stop func(*kafkatest.Broker) error) {
 	for _, b := range s.active.Brokers() {
-		require.NoError(s.t, b.Kill())
+		require.NoError(s.t, stop(b))
 	}
 	require.NoError(s.t, s.apps.Await(s.t.Context(), s.running, func(c *st.Client) error {
 		if len(s.apps.History(c).Since(time.Now().Add(-3*time.Second))) > 0 {
