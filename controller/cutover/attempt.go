@@ -55,7 +55,7 @@ type memory struct {
 	firstSeen    map[string]time.Time // when the step "ready" first had each topic
 	unreleased   finding.Set          // the latest result of awaitMembers, for the report of a later attempt
 	transactions openTransactions
-	heldAt       time.Time // when all gateways had first confirmed HoldAll
+	heldAt       time.Time // when all gateways had first confirmed HoldAll; holdAll then requests the surveys
 	held         heldLogs
 
 	announced bool // events.ClientsSwitched was emitted
@@ -106,12 +106,13 @@ func (a *attempt) addTopic(name string, topic observe.Topic) {
 
 // addGroups adds the groups that read some topics to the report. See observe.GroupsIn for the arguments.
 func (a *attempt) addGroups(synced *groupsync.Status, selected func(topic string) bool, needsSource bool) {
-	known := a.data.knowsGroups() && (synced == nil || !synced.Unfinished)
+	noResult := synced != nil && (synced.Outdated || synced.Round.IsZero())
+	if noResult || !a.data.knowsGroups() {
+		a.data.GroupCount = groupsync.Unknown
+		return
+	}
 	a.data.addGroups(observe.GroupsIn(synced, selected, needsSource))
 	a.data.GroupCount = len(a.data.Groups)
-	if !known {
-		a.data.GroupCount = groupsync.Unknown
-	}
 }
 
 // add records the result of a check. A planned switch reads the last stable offsets itself, and reports a stalled

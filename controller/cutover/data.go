@@ -152,6 +152,7 @@ func (d planData) Summarized() planData {
 	d.Totals.setGroups(d.Groups)
 	if !d.knowsGroups() {
 		d.Totals.Groups = groupsync.Unknown
+		d.Totals.ExactGroups = 0
 		d.Totals.Effect = groupsync.UnknownEffect()
 	}
 	return d

@@ -2,6 +2,7 @@ package cutover
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -10,7 +11,7 @@ import (
 
 func TestLostListOfGroupsDoesNotCountAsEmpty(t *testing.T) {
 	t.Parallel()
-	synced := &groupsync.Status{Groups: []groupsync.Group{{Group: "billing"}}}
+	synced := &groupsync.Status{Round: time.Now(), Groups: []groupsync.Group{{Group: "billing"}}}
 	all := func(string) bool { return true }
 	try := &attempt{data: &planData{}}
 	try.addGroups(synced, all, false)

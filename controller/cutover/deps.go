@@ -121,6 +121,7 @@ type Store interface {
 type GroupSyncer interface {
 	Status() (*groupsync.Status, error)
 	SyncNow(ctx context.Context, req groupsync.Request) (*groupsync.Status, error)
+	Restart()
 }
 
 // ConfigSyncer is the route's config sync and ACL sync. *metasync.Syncer implements it and documents the methods.

@@ -74,31 +74,31 @@ func observeForFailover(ctx context.Context, env *environment, try *attempt) (*o
 	return observed.WithGroups(synced), err
 }
 
-// How long a failover waits for a round of group sync, before its start and if groups_not_checked is accepted. The first
-// value is below the timeout of the API.
 const (
-	groupSyncTimeout      = 20 * time.Second
+	// groupSyncTimeout is how long a failover waits for a round of group sync. It is below the timeout of the API.
+	groupSyncTimeout = 20 * time.Second
+	// shortGroupSyncTimeout applies instead if the operator has accepted groups_not_checked.
 	shortGroupSyncTimeout = 250 * time.Millisecond
 )
 
-// syncForFailover runs a round of group sync, and may return a result that is Unfinished. The duration of a round grows
-// with the number of groups, and any client can create groups. The operator must therefore be able to fail over without
-// the round. The groups then keep the offsets of the earlier rounds.
+// syncForFailover runs a round of group sync. The duration of a round grows with the number of groups, and any client can
+// create groups. The operator must therefore be able to fail over without the round. After the timeout, the result is that
+// of the previous round with Outdated set, so the risks that are already known still need their own codes.
 func syncForFailover(ctx context.Context, env *environment, try *attempt) (*groupsync.Status, error) {
 	timeout := groupSyncTimeout
 	if try.accepts(status.GroupsNotChecked) {
 		timeout = shortGroupSyncTimeout
-	} else if try.started() { // a request that accepts the code replaces the plan
-		return env.syncGroups(ctx, try.data.WithSource)
 	}
-
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	synced, err := env.syncGroups(limited, try.data.WithSource)
-	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		return &groupsync.Status{Unfinished: true}, nil
+	if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+		return synced, err
 	}
-	return synced, err
+
+	previous := *cmp.Or(env.lastSync(), &groupsync.Status{})
+	previous.Outdated = true
+	return &previous, nil
 }
 
 func flushStep() step {

@@ -272,6 +272,9 @@ func stopTopics(ctx context.Context, env *environment, try *attempt) error {
 			return err
 		}
 	}
+	if env.Groups != nil && !try.data.knowsGroups() { // a long round would continue to commit offsets in the promoted topics
+		env.Groups.Restart()
+	}
 	if err := endDiscoveryAfterLast(ctx, env); err != nil {
 		return err
 	}

@@ -41,15 +41,16 @@ func (m Move) TimeoutPolicy(accepted []status.Code) TimeoutPolicy {
 }
 
 // AwaitSurvey waits for the requested surveys. A survey includes a connection test of the source, which takes seconds if
-// that cluster is lost. A failover therefore also takes the previous survey of a gateway that still reports. With
-// MayExcludeLate, it takes the latest surveys at once, because an attacker would always use up the wait.
+// that cluster is lost. A failover therefore also takes the previous survey of a gateway that still reports. A failover
+// with MayExcludeLate takes the latest surveys at once, because an attacker would always use up the wait.
 func (p TimeoutPolicy) AwaitSurvey(ctx context.Context, r *Registry) *View {
 	if !p.Forced && !p.MayExcludeLate {
 		return r.AwaitSurvey(ctx)
 	}
 	view := r.View()
 	requested := view.surveyedAt
-	if !p.Forced || !p.MayExcludeLate {
+	takesLatest := p.Forced && p.MayExcludeLate
+	if !takesLatest {
 		view = r.Await(ctx, time.Until(requested.Add(shortWait)), func(v *View) bool { return len(v.Unsurveyed()) == 0 })
 	}
 	if !p.MayExcludeLate && len(view.Unsurveyed()) > 0 {

@@ -254,7 +254,7 @@ func (o *outcome) checkCommits() {
 	for _, group := range GroupsInUse([]clientswitch.Client{o.Client}, nil, nil) {
 		switch effect := o.all.cutover.Effects[group]; {
 		case o.all.cutover.GroupsUnknown:
-			o.note(mayLose, "Group "+group+" was not checked, and can skip records if it was never synced.")
+			o.note(mayLose, "It is unknown where group "+group+" resumes, so it may skip records.")
 		case o.all.view.Hold == nil: // a running group is ahead of its synced offsets
 		case effect.Skips != 0:
 			o.note(mayLose, "Group "+group+" can skip records.")

@@ -509,9 +509,13 @@ func (r *round) readRetention(ctx context.Context) {
 	if r.target.err != nil || !t.refreshKnown.IsZero() && r.start.Sub(t.refreshKnown) < r.cfg.Refresh {
 		return
 	}
+	retention, err := r.deps.Target.Retention(ctx)
+	if ctx.Err() != nil { // the round was canceled, so the next one reads the retention
+		return
+	}
 	t.refresh = r.cfg.Refresh
 	t.refreshKnown = r.start
-	if retention, err := r.deps.Target.Retention(ctx); err == nil && retention > 0 {
+	if err == nil && retention > 0 {
 		t.refresh = min(t.refresh, retention/3)
 	} else {
 		r.deps.Log.Debug("failed to read the offset retention of the target", "error", err, "refresh", t.refresh)

@@ -201,8 +201,8 @@ type Status struct {
 	Error string
 	// Tolerated is true if the round has a transient failure that is too recent for the route's status to show.
 	Tolerated bool
-	// Unfinished is true if the caller has stopped waiting for the round. All other fields are then zero.
-	Unfinished bool
+	// Outdated is set by a caller that has needed a later round, and has stopped waiting for it.
+	Outdated bool
 	// Unmatched describes the include patterns that select no group.
 	Unmatched []string
 	Groups    []Group // sorted by name

@@ -147,6 +147,7 @@ type Syncer struct {
 	mu        sync.Mutex              // guards the fields below
 	urgent    int                     // the number of calls with Request.WithoutSource
 	interrupt context.CancelCauseFunc // ends the requests of the latest round to the source; nil before the first round
+	restart   context.CancelFunc      // ends the latest round of Run; nil before the first round
 }
 
 // syncState is what the syncer remembers during one term of leadership.
@@ -192,9 +193,12 @@ func (s *Syncer) Run(ctx context.Context) {
 	defer refining.Wait()
 	refining.Go(func() { t.refiner.run(ctx) })
 	for retry := firstRetry; ; {
-		result, err := s.SyncNow(ctx, Request{scheduled: true})
-		if err != nil { // ctx has ended
+		result, err := s.syncScheduled(ctx)
+		if ctx.Err() != nil {
 			return
+		}
+		if err != nil { // see Restart
+			continue
 		}
 		wait := time.Until(result.Round.Add(s.cfg.Interval))
 		if result.unsettled {
@@ -204,6 +208,25 @@ func (s *Syncer) Run(ctx context.Context) {
 			retry = firstRetry
 		}
 		backoff.Sleep(ctx, wait)
+	}
+}
+
+func (s *Syncer) syncScheduled(ctx context.Context) (*Status, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s.mu.Lock()
+	s.restart = cancel
+	s.mu.Unlock()
+	return s.SyncNow(ctx, Request{scheduled: true})
+}
+
+// Restart ends the periodic round that is in progress, if there is one, and starts the next one. It does not wait. A round
+// reads Deps.Cutovers only at its start, so a long round would miss a promotion.
+func (s *Syncer) Restart() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.restart != nil {
+		s.restart()
 	}
 }
 

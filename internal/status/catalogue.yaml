@@ -1635,8 +1635,9 @@
   severity: warning
   summary: group sync has not finished a round in time, so it is unknown whether consumer groups skip or repeat records
   remedy: >-
-    The groups have the offsets of the earlier rounds on {target}. A group that was never synced starts as its
-    `auto.offset.reset` says. Before you start a consumer, check its group there with `kafka-consumer-groups.sh --describe`.
+    Without that round, the groups keep the offsets of the earlier rounds on {target}, and a group that was never synced
+    applies its `auto.offset.reset`. After the failover, run `causeway groups sync GROUP --force --route ROUTE` before you
+    start the consumers of a group.
   details: >-
     A failover waits 20 seconds for a round, or 0.25 seconds if it accepts this blocker. The usual causes are a group
     coordinator that hangs, and a client that has created very many groups. To keep a client from doing that, narrow

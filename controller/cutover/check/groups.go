@@ -87,15 +87,14 @@ func groupRisks(
 		found.Add(finding.Warns.On(status.GroupSyncOff), "")
 		return found
 	}
-	if observed.Groups.Unfinished {
-		found.Add(finding.Refuses.On(status.GroupsNotChecked).UnlessAccepted(), "")
-		return found
-	}
 	identical := drained && !slices.ContainsFunc(observed.Partitions, func(p route.Partition) bool {
 		checkpoint, started := observed.Started(p)
 		return !started || !checkpoint.Identical()
 	})
 	found = groupWarnings(observed, identical)
+	if observed.Groups.Outdated {
+		found.Add(finding.Fails.On(status.GroupsNotChecked).UnlessAccepted(), "")
+	}
 	if drained && observed.Groups.Error != "" {
 		found.Add(finding.Waits.On(status.GroupNotSynced).UnlessAccepted(), observed.Groups.Error)
 	}
