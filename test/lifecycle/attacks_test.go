@@ -25,8 +25,11 @@ type attack func(context.Context)
 // attackLead lets the attacks take their locks and their memory before the command starts.
 const attackLead = 20 * time.Millisecond
 
+// manyGroupsDelay stands for so many groups that a failover with groups_not_checked does not wait for group sync.
+const manyGroupsDelay = 500 * time.Millisecond
+
 // startAttacks repeats the attacks of the scenario until end is called. The pauses grow, because a command can wait for minutes.
-func (w *world) startAttacks(s selection) (end func()) {
+func (w *world) startAttacks(kind string, s selection) (end func()) {
 	var attacks []attack
 	if w.clients != nil && w.has("small-memory") {
 		for _, frame := range hostileFrames() {
@@ -35,6 +38,11 @@ func (w *world) startAttacks(s selection) (end func()) {
 	}
 	if w.clients != nil && w.has("hostile-viewer") {
 		attacks = append(attacks, w.viewerAttacks(s)...)
+	}
+
+	standby := s.topic.active.other.cluster
+	if kind == failover && w.has("unchecked-groups") {
+		standby.delayListGroups(manyGroupsDelay)
 	}
 
 	ctx, cancel := context.WithCancel(context.Background())
@@ -51,6 +59,7 @@ func (w *world) startAttacks(s selection) (end func()) {
 		time.Sleep(attackLead)
 	}
 	return func() {
+		standby.delayListGroups(0)
 		cancel()
 		running.Wait()
 	}

@@ -552,6 +552,7 @@ const (
 	aclNotOnTarget      = "acl_not_on_target"
 	failoverBlocked     = "failover_blocked"
 	groupNotSynced      = "group_not_synced"
+	groupsNotChecked    = "groups_not_checked"
 	groupRepeats        = "group_repeats_records"
 	topicNotMirrored    = "topic_not_mirrored"
 	failedOver          = "failed_over"
@@ -689,6 +690,9 @@ func (w *world) cutoverArgs(kind string, s selection, accept []string, export st
 	}
 	if len(accept) > 0 {
 		args = append(args, "--accept", strings.Join(accept, ","))
+	}
+	if kind == failover && w.has("unchecked-groups") {
+		args = append(args, "--accept", groupsNotChecked)
 	}
 	return args
 }

@@ -64,6 +64,7 @@
 // The transactional producer initializes again after a fatal error. The step `at all 3ms` is
 // like `during`, but counts from the first directive with that phase. The other applications bypass the gateways.
 // With `small-memory` and `hostile-viewer`, a Kafka client and a viewer attack during each cutover command (attacks_test.go).
+// With `unchecked-groups`, group sync is slow during a failover, and the operator does not wait for it.
 //
 //	gateway second-gateway same-offsets transactions; at all 3ms; kill-leader restart; reverse all careful
 //

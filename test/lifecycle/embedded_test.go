@@ -35,6 +35,8 @@ type cluster interface {
 	delayWrites(topic string, until time.Time)
 	// failRequests closes each connection on which the mirror sends a type of request until a time, if the cluster can do that.
 	failRequests(key kmsg.Key, until time.Time)
+	// delayListGroups delays each ListGroups request of the mirror, if the cluster can do that.
+	delayListGroups(delay time.Duration)
 	// replicas returns the replication factor that the cluster can give a topic instead of the wanted one.
 	replicas(wanted int) int
 	close()
@@ -50,11 +52,12 @@ type embedded struct {
 	listener net.Listener
 	private  *simulation.Network // connects to kfake
 
-	mu       sync.Mutex
-	appended chan struct{} // closed and replaced after each write
-	ids      map[string][16]byte
-	logs     map[[16]byte][]*partitionLog
-	failing  map[kmsg.Key]time.Time // see failRequests
+	mu        sync.Mutex
+	appended  chan struct{} // closed and replaced after each write
+	ids       map[string][16]byte
+	logs      map[[16]byte][]*partitionLog
+	failing   map[kmsg.Key]time.Time // see failRequests
+	listDelay time.Duration          // see delayListGroups
 	// heartbeats has a request for the latest generation of each group member of the mirror, by member ID.
 	heartbeats map[string]*kmsg.HeartbeatRequest
 
@@ -127,10 +130,19 @@ func (e *embedded) failRequests(key kmsg.Key, until time.Time) {
 	e.failing[key] = until
 }
 
-// faultsOf returns what delayWrites and failRequests mean for a request of the mirror.
+func (e *embedded) delayListGroups(delay time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.listDelay = delay
+}
+
+// faultsOf returns what the three methods above mean for a request of the mirror.
 func (e *embedded) faultsOf(request kmsg.Request) (delay time.Duration, fails bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if request.Key() == kmsg.ListGroups.Int16() {
+		delay = e.listDelay
+	}
 	if produce, ok := request.(*kmsg.ProduceRequest); ok {
 		for _, t := range produce.Topics {
 			if l, _ := e.logLocked(t.Topic, t.TopicID, 0, -1); l != nil {

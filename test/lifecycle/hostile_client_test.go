@@ -15,8 +15,9 @@ const hostileClient = clientPrefix + "-hostile"
 // hostileClientOptions are drawn last, so that they do not change the actions of a seed.
 var hostileClientOptions = []option{
 	{"hostile-client", 25},
-	{"small-memory", 35},   // the gateways have the lowest --memory, and a client exhausts it during each cutover command
-	{"hostile-viewer", 35}, // the API has tokens, and a viewer keeps it busy during each cutover command
+	{"small-memory", 35},     // the gateways have the lowest --memory, and a client exhausts it during each cutover command
+	{"hostile-viewer", 35},   // the API has tokens, and a viewer keeps it busy during each cutover command
+	{"unchecked-groups", 35}, // group sync is slow during each failover, which accepts groups_not_checked
 }
 
 // startHostileClient sends writes that need no ACL, and never reads a response. It is not a fault, so the oracle expects

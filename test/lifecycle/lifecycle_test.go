@@ -34,7 +34,7 @@ func TestMain(m *testing.M) { simulation.Main(m) }
 
 // clientSwitches lets the race detector, which uses short mode, see a planned switch and a failover of running clients.
 const clientSwitches = "gateway state second-gateway round-robin transactions same-offsets two-partitions " +
-	"hostile-client small-memory hostile-viewer; reverse all careful; settle; outage t1 active refuse; failover all accept"
+	"hostile-client small-memory hostile-viewer unchecked-groups; reverse all careful; settle; outage t1 active refuse; failover all accept"
 
 // TestLifecycle runs one scenario at a time; see simulation.Test.
 func TestLifecycle(t *testing.T) {

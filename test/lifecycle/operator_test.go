@@ -321,7 +321,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 			t.beforeMove = maps.Clone(t.on)
 		}
 	}
-	endAttacks := w.startAttacks(s)
+	endAttacks := w.startAttacks(kind, s)
 	w.pending = pendingCutover{selection: s, synced: synced, disturbed: w.postponed != nil, started: time.Now(), before: before}
 	w.pending.requested = kind
 	for _, t := range w.selected(s) {

@@ -82,6 +82,7 @@ func (*realCluster) compact(string) { time.Sleep(2 * time.Second) }
 func (*realCluster) replicas(int) int { return 1 }
 
 func (*realCluster) delayWrites(string, time.Time)    {}
+func (*realCluster) delayListGroups(time.Duration)    {}
 func (*realCluster) failRequests(kmsg.Key, time.Time) {}
 
 // setOffline is impossible with one broker.
