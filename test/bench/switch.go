@@ -38,11 +38,14 @@ type switchRoute struct {
 	moves     int      // the number of promotions so far
 }
 
-// openSwitchRoute creates the topic and starts the mirror. The caller must close the route, also after an error.
+// openSwitchRoute creates the topic and starts a mirror from the first cluster to the second.
+// The caller must close the route, also after an error.
 func (l *testEnv) openSwitchRoute(
-	ctx context.Context, program, name string, partitions int, source, target *kafkaCluster,
+	ctx context.Context, program, name string, partitions int, clusters [2]*kafkaCluster,
 ) (*switchRoute, error) {
-	from, to := source.Bootstrap()[0], target.Bootstrap()[0]
+	source := clusters[0]
+	from := source.Bootstrap()[0]
+	to := clusters[1].Bootstrap()[0]
 	r := &switchRoute{
 		Deployment: st.Deployment{Program: program, Dir: filepath.Join(l.dir, name)},
 		upstreams:  []string{"--upstream", from, "--target-upstream", to},
@@ -94,7 +97,7 @@ func (l *testEnv) switchPauses(ctx context.Context) (rep *report, err error) {
 	if err = errors.Join(errSource, errTarget); err != nil {
 		return nil, err
 	}
-	r, err := l.openSwitchRoute(ctx, l.program("causeway"), "switch", switchPartitions, source, target)
+	r, err := l.openSwitchRoute(ctx, l.program("causeway"), "switch", switchPartitions, [2]*kafkaCluster{source, target})
 	defer func() { err = errors.Join(err, r.Close()) }()
 	if err != nil {
 		return nil, err
@@ -213,15 +216,18 @@ type costCandidate struct {
 // compareGateways returns the costs of the reference and of the gateway of this build.
 func (l *testEnv) compareGateways(ctx context.Context, when string) (costs [2]gatewayCost, err error) {
 	programs := [2]string{cmp.Or(l.opts.baseline, l.program("causeway")), l.program("causeway")}
-	var candidates [2]costCandidate
-	for i, program := range programs {
-		c := &candidates[i]
-		c.topic = fmt.Sprint("cost-", when, i)
-		c.route, err = l.openSwitchRoute(ctx, program, c.topic, costPartitions, l.source, l.target)
-		defer func() {
+	var candidates []*costCandidate
+	defer func() {
+		for _, c := range candidates {
 			err = errors.Join(err, c.route.Close(), c.plain.Close())
 			err = errors.Join(err, l.source.clean(ctx, c.topic), l.target.clean(ctx, c.topic, "__causeway-state-"+c.topic))
-		}()
+		}
+	}()
+
+	for i, program := range programs {
+		c := &costCandidate{topic: fmt.Sprint("cost-", when, i)}
+		c.route, err = l.openSwitchRoute(ctx, program, c.topic, costPartitions, [2]*kafkaCluster{l.source, l.target})
+		candidates = append(candidates, c)
 		if err != nil {
 			return costs, err
 		}

@@ -80,7 +80,8 @@ func TestOperatorCanFailOverDespiteTooManyGroups(t *testing.T) {
 		require.Regexp(t, `Groups: +unknown`, string(m.succeed("cutovers", "describe", plan.ID)))
 
 		w.b.Commit(group, "orders", 0, 0)
-		m.command("groups", "sync", group, "--force") // the remedy; the source is lost, so the result is not exact
+		w.a.restore()
+		testkit.Await(t, func() error { return m.command("groups", "sync", group, "--force").Err() }) // the remedy
 		require.EqualValues(t, 2, w.b.committed("orders"))
 	})
 }
@@ -99,7 +100,7 @@ func TestFailoverNamesTheCodeIfGroupSyncBecomesSlowAfterItsStart(t *testing.T) {
 }
 
 func TestUncheckedGroupsKeepTheirKnownRisks(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		m, slowDown := w.runWithManyGroups()
 		w.a.Commit("beyond", "orders", 0, 1000)
 		m.awaitCondition(status.GroupNotSynced, true)
