@@ -64,7 +64,8 @@ func adviceFor(env *environment, data *planData) string {
 func (a *advice) clients(verb, cluster string) string {
 	if len(a.omitted) > 0 {
 		return "The clients of these gateways may still use the old cluster: " + human.FirstNames(a.omitted) + ". Stop each one unless `" +
-			cmdline.Scope{Route: a.id.Name}.Line("gateways list") + "` shows that it forwards to " + cluster + "."
+			cmdline.Scope{Route: a.id.Name}.Line("gateways list") + "` shows that it forwards to " + cluster +
+			" and has no problem. Delete the --state of a stopped gateway before you start it again."
 	}
 	if a.switched {
 		return "The clients of the gateways now use " + cluster + "."

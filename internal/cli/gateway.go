@@ -107,6 +107,7 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 		}
 		defer store.Close()
 		deps.State = store
+		deps.StateDir = settings.State
 	} else if deps.Report != nil {
 		deps.Log.Warn("without --state, the gateway cannot start while the mirror is down; while the standby is down, " +
 			"a killed or new gateway needs another running gateway or `causeway gateways remove`")

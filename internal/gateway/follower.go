@@ -59,7 +59,7 @@ type follower struct {
 	abandoned  string // a plan that the gateway no longer follows
 	// provisional is true if the directive is not from a leader. The gateway may then be unregistered.
 	provisional bool
-	// awaitsLeader is true while the stored directive must not be applied; see checkWritable.
+	// awaitsLeader is true while the stored directive must not be applied; see checkStored.
 	awaitsLeader bool
 
 	brokers liveness
@@ -76,7 +76,7 @@ func newFollower(g *Gateway, deps Deps) *follower {
 		target:       side{Config: g.cfg.Follow.Target},
 		held:         purgatory.New[struct{}]("gateway", deps.Route, deps.Reg),
 		surveyWanted: make(chan struct{}, 1),
-		directory:    stateDirectory{store: deps.State},
+		directory:    stateDirectory{store: deps.State, path: deps.StateDir},
 	}
 }
 
@@ -115,20 +115,27 @@ func (f *follower) load(ctx context.Context, address string) error {
 		}
 	}
 	if f.state.Directive != nil {
-		f.checkWritable(ctx)
+		f.checkStored(ctx)
 	}
 	f.identity = clientswitch.Report{ID: f.state.ID, Instance: rand.Text(), StateSecret: f.state.Secret, Address: address}
 	return nil
 }
 
-// checkWritable sets f.awaitsLeader if the state directory cannot be written. An operator can switch without a gateway
-// whose disk has failed, so its stored directive may name the old cluster. The directive is still kept, because it also
-// protects against a leader that has lost its state.
-func (f *follower) checkWritable(ctx context.Context) {
-	if err := f.save(ctx); err != nil {
-		f.awaitsLeader = true
+// checkStored sets f.awaitsLeader if the state directory has missed a write, or cannot be written. An operator can switch
+// without a gateway whose disk has failed, so its stored directive may name the old cluster. The directive is still kept,
+// because it also protects against a leader that has lost its state.
+func (f *follower) checkStored(ctx context.Context) {
+	err := f.save(ctx)
+	switch {
+	case err != nil:
 		f.log.Error("failed to write --state, so the gateway forwards nothing until it reaches the leader; "+repairDisk, "error", err)
+	case f.directory.isOutdated():
+		f.log.Warn("an earlier write to --state has failed, so the gateway forwards nothing until it reaches the leader")
+	default:
+		return
 	}
+	f.awaitsLeader = true
+	f.unsaved = true
 }
 
 const repairDisk = "repair the disk, and restart the gateway; delete --state first if there was a cutover since the disk failed"
@@ -324,6 +331,7 @@ func (f *follower) saveIfDue(ctx context.Context) {
 	}
 
 	f.unsaved = f.save(ctx) != nil
+	f.directory.markOutdated(f.unsaved)
 	if f.unsaved && !failedBefore && ctx.Err() == nil {
 		f.log.Error("failed to write --state, so the gateway cannot confirm a cutover; "+repairDisk, "error", f.saveErr)
 	}

@@ -32,6 +32,8 @@ type Deps struct {
 	ReportOutage func(ctx context.Context, route string, r *clientswitch.OutageReport) []*clientswitch.OutageResponse
 	// State lets a gateway that follows a route start without the API. It may be nil.
 	State kv.Store
+	// StateDir is the directory of State, or "".
+	StateDir string
 }
 
 // Gateway exposes a Kafka cluster on one host.

@@ -42,6 +42,7 @@ type switchFixture struct {
 	latest    atomic.Pointer[clientswitch.Report]
 	survey    atomic.Pointer[clientswitch.Survey]
 	down      atomic.Bool
+	stateDir  string
 }
 
 func newSwitch(t *testing.T, opts ...kfake.Opt) *switchFixture {
@@ -65,7 +66,7 @@ func (s *switchFixture) start(state kv.Store, adapt func(*Follow)) *switchFixtur
 		if adapt != nil {
 			adapt(&c.Follow)
 		}
-	}, Deps{Report: s.report, State: state})
+	}, Deps{Report: s.report, State: state, StateDir: s.stateDir})
 	return s
 }
 
@@ -563,25 +564,37 @@ func TestUnwritableStateIsReportedUntilAWriteSucceeds(t *testing.T) {
 	require.Empty(t, s.latest.Load().StateError)
 }
 
-func TestGatewayDoesNotStartFromAStateThatItCannotWrite(t *testing.T) {
+func TestGatewayDoesNotStartFromAStateThatHasMissedAWrite(t *testing.T) {
 	t.Parallel()
-	state, err := bolt.Open(t.TempDir())
+	s := newSwitch(t)
+	s.stateDir = t.TempDir()
+	state, err := bolt.Open(s.stateDir)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = state.Close() })
 	disk := &fullDisk{Store: state}
-	s := newSwitch(t).start(disk, nil)
+	s.start(disk, nil)
 	s.resume()
 	disk.full.Store(true)
 	s.switchOver()
 	require.NoError(t, s.finish())
 
 	s.down.Store(true)
-	s.start(disk, nil)
-	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number >= 2 })
-	require.Nil(t, s.latest.Load().Applied, "the stored directive names the old cluster")
+	for _, full := range []bool{true, false, false} {
+		disk.full.Store(full)
+		s.start(disk, nil)
+		testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number >= 2 })
+		require.Nil(t, s.latest.Load().Applied, "the stored directive names the old cluster")
+		require.NoError(t, s.finish())
+	}
 
 	s.down.Store(false)
+	s.start(disk, nil)
 	testkit.AwaitTrue(t, func() bool { return s.latest.Load().OnTarget })
+	require.NoError(t, s.finish())
+
+	s.down.Store(true)
+	s.start(disk, nil)
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().OnTarget }, "the state is usable again")
 }
 
 func TestUnwritableStateStillProtectsAgainstALostState(t *testing.T) {
