@@ -244,10 +244,21 @@ func checkClientsAndBypass(ctx context.Context, env *environment, try *attempt) 
 	if err != nil {
 		try.found.Add(finding.Warns.On(status.GatewayBypassed), "the producers cannot all be listed: "+err.Error())
 	}
+	if !try.started() { // the step "drain" has the final warning
+		producers, _ := env.Source.Producers(ctx, try.undelayed().Names()) // RecentWrites has reported an error
+		checkSequences(env, try, producers)
+	}
 	env.registry.RequestSurvey()
 	inspectClients(ctx, env, try)
 	try.add(gateways.CheckBypass(try.clients, writes))
 	return nil
+}
+
+// checkSequences warns of the topics whose sequence numbers would not all fit into the switch. It must precede
+// inspectClients, because the outcomes of their producers depend on it.
+func checkSequences(env *environment, try *attempt, producers map[route.Partition][]wire.ActiveProducer) {
+	input := gateways.SwitchInput{Producers: producers, Now: time.Now()}
+	try.add(gateways.LimitSequences(gateways.NextSwitch(env.registry.View(), try.undelayed(), input)))
 }
 
 // checkClients checks the clients. A running plan uses the surveys that it has requested last.
@@ -268,20 +279,27 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 	for _, group := range try.data.Groups {
 		effects[group.Group] = group.Effect
 	}
+	crowded := map[string]bool{}
+	for _, item := range try.found {
+		if item.Code == status.TooManyProducers {
+			crowded[item.Subject] = true
+		}
+	}
 	var boundaries map[route.Partition]boundary.Boundary
 	if try.measured != nil {
 		boundaries = try.measured.Boundaries
 	}
 	try.clients = env.inspector.Clients(ctx, try.undelayed(), gateways.Cutover{
-		Move:          try.procedure.Move,
-		Target:        try.data.Target,
-		Accepted:      try.data.Accept,
-		Moves:         try.Plan.Active,
-		Effects:       effects,
-		GroupsUnknown: !try.data.knowsGroups(),
-		Started:       try.started(),
-		Predicted:     try.data.Clients,
-		Boundaries:    boundaries,
+		Move:             try.procedure.Move,
+		Target:           try.data.Target,
+		Accepted:         try.data.Accept,
+		Moves:            try.Plan.Active,
+		Effects:          effects,
+		GroupsUnknown:    !try.data.knowsGroups(),
+		TooManyProducers: crowded,
+		Started:          try.started(),
+		Predicted:        try.data.Clients,
+		Boundaries:       boundaries,
 	})
 	found, moves := gateways.CheckSwitch(try.clients)
 	if found.Has(status.OffsetsDiffer) { // the remedy for a cutover without gateways does not apply
@@ -496,6 +514,7 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	if err := reportGroups(ctx, env, try); err != nil {
 		return err
 	}
+	checkSequences(env, try, input.Producers)
 	inspectClients(ctx, env, try)
 	try.add(limits(env, try, try.observed).AsWarnings().Beyond(try.found)) // the step "ready" has waited for the blockers
 
@@ -506,7 +525,7 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	input.Now = time.Now()
 	try.memory.held.restoreProducers(input.Producers)
 	next := gateways.NextSwitch(env.registry.View(), try.observed, input)
-	try.add(gateways.LimitSequences(next))
+	try.add(gateways.LimitSequences(next).Except(try.found))
 	return env.registry.Commit(ctx, try.held, next)
 }
 

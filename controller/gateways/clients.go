@@ -49,6 +49,8 @@ type Cutover struct {
 	Effects map[string]groupsync.Effect
 	// GroupsUnknown is true if Effects may lack groups that are synced.
 	GroupsUnknown bool
+	// TooManyProducers holds the topics of which LimitSequences warns.
+	TooManyProducers map[string]bool
 	// Started is true for a running plan. Predicted holds the outcomes of its previous check.
 	Started   bool
 	Predicted []clientswitch.Move

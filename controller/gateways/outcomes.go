@@ -284,6 +284,8 @@ func (o *outcome) checkProducer() {
 		o.note(mayRepeat, "It is not idempotent, so a batch that it retries can be stored twice. Without retries, its sends fail.")
 	case len(o.Produces) > 0 && o.all.cutover.Forced:
 		o.note(mayRepeat, "A batch that it retries can be stored twice.")
+	case slices.ContainsFunc(o.Produces, func(topic string) bool { return o.all.cutover.TooManyProducers[topic] }):
+		o.note(mayRepeat, "Its topic has too many producers, so a batch that it retries can be stored twice.")
 	}
 	if o.Software == "" && slices.ContainsFunc(o.ProducerIDs, func(id int64) bool { return id >= 0 }) {
 		o.note(continues, "Its library is unknown. KafkaJS has a bug that is independent of the switch: "+

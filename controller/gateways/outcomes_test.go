@@ -166,6 +166,16 @@ func TestOutcomesNeedEvidence(t *testing.T) {
 	}
 }
 
+func TestProducerOfATopicWithTooManyProducersMayRepeat(t *testing.T) {
+	t.Parallel()
+	for topic, want := range map[string]string{"orders": mayRepeat, "payments": continues} {
+		clients := newEvidence().clients(Move{Drained: true})
+		clients.cutover.TooManyProducers = map[string]bool{topic: true}
+		_, moves := outcomes(clients)
+		require.Equal(t, want, moves[0].Outcome, topic)
+	}
+}
+
 func TestUnwritableStateHidesNoOtherProblem(t *testing.T) {
 	t.Parallel()
 	view := viewWith()

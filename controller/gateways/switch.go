@@ -35,8 +35,10 @@ func NextSwitch(view *View, observed *observe.Observation, input SwitchInput) *S
 	previous := cmp.Or(view.Switch, &Switch{})
 	listed := producerIDs(view.Clients())
 	complete := input.Now.Sub(view.ObservedSince()) > clientswitch.ClientMemory
+	isEarlier := earlierIDs(view.Generation, listed, previous)
 	running := func(one wire.ActiveProducer) bool { // a broker remembers every short-lived producer for a day
-		return listed[one.ID] || !complete || input.Now.Sub(time.UnixMilli(one.LastTimestamp)) < clientswitch.RetryWindow
+		recent := !complete || input.Now.Sub(time.UnixMilli(one.LastTimestamp)) < clientswitch.RetryWindow
+		return listed[one.ID] || recent && !isEarlier(one.ID)
 	}
 
 	for _, partition := range observed.Partitions {
@@ -72,6 +74,29 @@ func NextSwitch(view *View, observed *observe.Observation, input SwitchInput) *S
 		}
 	}
 	return next
+}
+
+// earlierIDs returns a function that recognizes the IDs with which the known producers have written to the active cluster in
+// earlier generations. The brokers still list those IDs, but no client retries a batch with them. With their entries, each
+// switch would have more sequence numbers than the previous one, until LimitSequences removed those of running producers.
+func earlierIDs(generation int32, listed map[int64]bool, previous *Switch) func(id int64) bool {
+	known := map[int64]bool{} // the IDs that the clients use
+	for id := range listed {
+		known[clientswitch.MapProducerID(id, generation)] = true
+	}
+	for _, topic := range previous.Topics {
+		for _, sequence := range topic.Sequences {
+			known[sequence.ID] = true
+		}
+	}
+
+	var masks []int64
+	for earlier := generation - 2; earlier >= 0; earlier -= 2 { // the generations alternate between the clusters
+		masks = append(masks, clientswitch.MapProducerID(0, earlier))
+	}
+	return func(id int64) bool {
+		return slices.ContainsFunc(masks, func(mask int64) bool { return known[id^mask] })
+	}
 }
 
 // maxSequences limits the size of a Switch, which is stored and sent to each gateway while the clients wait.
