@@ -1636,12 +1636,13 @@
   summary: group sync has not finished a round in time, so it is unknown whether consumer groups skip or repeat records
   remedy: >-
     Without that round, the groups keep the offsets of the earlier rounds on {target}, and a group that was never synced
-    applies its `auto.offset.reset`. After the failover, run `causeway groups sync GROUP --force --route ROUTE` before you
-    start the consumers of a group.
+    applies its `auto.offset.reset`. What the report says about single groups can be outdated. Check the offsets of a group
+    before you start its consumers: `kafka-consumer-groups.sh --bootstrap-server BROKER --describe --group GROUP`. If {source}
+    is reachable, `causeway groups sync GROUP --force --route ROUTE` corrects them.
   details: >-
     A failover waits 20 seconds for a round, or 0.25 seconds if it accepts this blocker. The usual causes are a group
-    coordinator that hangs, and a client that has created very many groups. To keep a client from doing that, narrow
-    `route.sync.groups.include`.
+    coordinator that hangs, and a client that has created very many groups. Exclude those groups in
+    `route.sync.groups.exclude`, and restrict the client's group ACLs.
 - code: group_sync_off
   severity: warning
   summary: consumer group sync is off, so no group gets offsets on the target
@@ -1903,7 +1904,8 @@
   severity: warning
   summary: topics have too many producer IDs, so a batch that is retried after the switch can be stored twice
   remedy: >-
-    Find the application that creates many producers with `kafka-transactions.sh describe-producers`.
+    A switch recognizes the retries of 50,000 pairs of a producer ID and a partition. To avoid duplicates, stop the producers
+    of these topics during the switch. `kafka-transactions.sh describe-producers` lists the IDs.
 - code: producer_without_acks
   severity: warning
   summary: producers with acks=0 lose the records that they send while the gateways pause their clients

@@ -21,7 +21,7 @@
 //
 // TestHostileCallersCannotStopACutover switches and fails over while an anonymous caller, a viewer, a Kafka client or the
 // holder of a stolen gateway token attacks (see the directory attacker). On an idle machine, -timed also compares the
-// durations with those without an attack:
+// durations with those without an attack. The source is killed before the failover, or frozen with -hang:
 //
 //	CAUSEWAY_LONG=1 go test ./test/gateway -v -run HostileCallers -timeout 1h -timed
 package gateway
