@@ -54,10 +54,14 @@ func checkSurveyed(view *View) (found finding.Set) {
 // given generation does not wait for them.
 func CheckMissing(view *View, generation int32) (found finding.Set) {
 	var removed, replaced []string
+	omitted := false
 	for _, absent := range view.Missing {
-		if absent.ReplacedIn == nil {
+		switch {
+		case absent.ID == others: // no command can name it
+			omitted = true
+		case absent.ReplacedIn == nil:
 			removed = append(removed, absent.ID)
-		} else if *absent.ReplacedIn >= generation {
+		case *absent.ReplacedIn >= generation:
 			replaced = append(replaced, absent.ID)
 		}
 	}
@@ -71,6 +75,9 @@ func CheckMissing(view *View, generation int32) (found finding.Set) {
 	found.AddResources(rule, union(replaced, nil), "another process has taken its ID, and only its `--state` could prove a restart")
 	found.AddResources(rule, union(removed, nil), "it was removed while it was unresponsive, and has not returned")
 	found.AddResources(rule, view.aheadOfState(false), "it claims a directive that the route's state lacks, and cannot prove that")
+	if omitted {
+		found.Add(rule, "more gateways were removed than can be listed; `causeway gateways remove '*'` forgets all of them")
+	}
 	if len(view.Instances) >= maxInstances {
 		found.Add(rule, fmt.Sprintf("the route has %d gateways, so no further gateway can register", maxInstances))
 	}
