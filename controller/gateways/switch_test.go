@@ -24,17 +24,16 @@ func TestRepeatedSwitchesKeepOneSequenceForEachProducer(t *testing.T) {
 		Target:     &logscan.Snapshot{},
 	}
 	view := viewWith()
-	var clusters [2][]wire.ActiveProducer
+	var active, standby []wire.ActiveProducer // the producer state of the clusters
 	var want []clientswitch.Sequence
 
 	for generation := range int32(6) {
 		// Each generation has a new producer. Both clusters issue the same IDs.
 		issued := clientswitch.MapProducerID(int64(generation/2), generation)
 		want = append(want, clientswitch.Sequence{Producer: clientswitch.Producer{ID: issued}})
-		active := &clusters[generation%2]
 		for i := range want {
 			want[i].Last = generation
-			*active = append(*active, wire.ActiveProducer{
+			active = append(active, wire.ActiveProducer{
 				ID:            clientswitch.MapProducerID(want[i].ID, generation),
 				LastSequence:  generation,
 				LastTimestamp: time.Now().UnixMilli(),
@@ -43,8 +42,9 @@ func TestRepeatedSwitchesKeepOneSequenceForEachProducer(t *testing.T) {
 
 		view.Generation = generation
 		view.SwitchedAt = time.Now()
-		input := SwitchInput{Producers: map[route.Partition][]wire.ActiveProducer{partition: *active}, Now: time.Now()}
+		input := SwitchInput{Producers: map[route.Partition][]wire.ActiveProducer{partition: active}, Now: time.Now()}
 		view.Switch = NextSwitch(view, observed, input)
 		require.ElementsMatch(t, want, view.Switch.Topics["orders"].Sequences, "generation %d", generation)
+		active, standby = standby, active
 	}
 }
