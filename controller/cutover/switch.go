@@ -240,12 +240,11 @@ func recheckBlockingLimits(_ context.Context, env *environment, try *attempt) er
 // checkClientsAndBypass checks the clients with new surveys, and searches the source for clients without a gateway.
 func checkClientsAndBypass(ctx context.Context, env *environment, try *attempt) error {
 	// The writes are read before the surveys, which then list every producer that has used a gateway for them.
-	writes, err := env.inspector.RecentWrites(ctx, try.undelayed())
+	writes, producers, err := env.inspector.RecentWrites(ctx, try.undelayed())
 	if err != nil {
 		try.found.Add(finding.Warns.On(status.GatewayBypassed), "the producers cannot all be listed: "+err.Error())
 	}
 	if !try.started() { // the step "drain" has the final warning
-		producers, _ := env.Source.Producers(ctx, try.undelayed().Names()) // RecentWrites has reported an error
 		checkSequences(env, try, producers)
 	}
 	env.registry.RequestSurvey()

@@ -138,8 +138,10 @@ type Writes map[writer]write
 
 // RecentWrites returns the producers that have recently written to the source. The producer state lacks the producers
 // without idempotence, and its timestamps also change with transaction markers, so those producers are read from the
-// logs.
-func (in *Inspector) RecentWrites(ctx context.Context, observed *observe.Observation) (Writes, error) {
+// logs. The second result is that producer state.
+func (in *Inspector) RecentWrites(
+	ctx context.Context, observed *observe.Observation,
+) (Writes, map[route.Partition][]wire.ActiveProducer, error) {
 	ctx, cancel := context.WithTimeout(ctx, in.ReadTimeout)
 	defer cancel()
 	source := in.Source
@@ -187,7 +189,7 @@ func (in *Inspector) RecentWrites(ctx context.Context, observed *observe.Observa
 		err = cmp.Or(err, failed, recent[partition].Err) // the other partitions are read despite an error
 	})
 	writes.addEndedTransactions(producers, since, last.MirrorIDs)
-	return writes, err
+	return writes, producers, err
 }
 
 // addEndedTransactions adds the producers of which only a recent transaction marker is known. In a busy partition, their
