@@ -76,7 +76,7 @@ func CheckMissing(view *View, generation int32) (found finding.Set) {
 	found.AddResources(rule, union(removed, nil), "it was removed while it was unresponsive, and has not returned")
 	found.AddResources(rule, view.aheadOfState(false), "it claims a directive that the route's state lacks, and cannot prove that")
 	if omitted {
-		found.Add(rule, "more gateways were removed than can be listed; `causeway gateways remove '*'` forgets all of them")
+		found.Add(rule, "more gateways were removed than can be listed; the ID '*' selects all of them")
 	}
 	if len(view.Instances) >= maxInstances {
 		found.Add(rule, fmt.Sprintf("the route has %d gateways, so no further gateway can register", maxInstances))
