@@ -545,13 +545,21 @@ func (d *fullDisk) Put(ctx context.Context, entries map[string][]byte) error {
 	return d.Store.Put(ctx, entries)
 }
 
-func TestUnwritableStateIsReportedUntilAWriteSucceeds(t *testing.T) {
-	t.Parallel()
-	state, err := bolt.Open(t.TempDir())
+// startWithDisk starts a gateway with a state directory whose disk is not full yet.
+func startWithDisk(t *testing.T) (*switchFixture, *fullDisk) {
+	t.Helper()
+	s := newSwitch(t)
+	s.stateDir = t.TempDir()
+	state, err := bolt.Open(s.stateDir)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = state.Close() })
 	disk := &fullDisk{Store: state}
-	s := newSwitch(t).start(disk, nil)
+	return s.start(disk, nil), disk
+}
+
+func TestUnwritableStateIsReportedUntilAWriteSucceeds(t *testing.T) {
+	t.Parallel()
+	s, disk := startWithDisk(t)
 	s.resume()
 
 	disk.full.Store(true)
@@ -566,13 +574,7 @@ func TestUnwritableStateIsReportedUntilAWriteSucceeds(t *testing.T) {
 
 func TestGatewayDoesNotStartFromAStateThatHasMissedAWrite(t *testing.T) {
 	t.Parallel()
-	s := newSwitch(t)
-	s.stateDir = t.TempDir()
-	state, err := bolt.Open(s.stateDir)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = state.Close() })
-	disk := &fullDisk{Store: state}
-	s.start(disk, nil)
+	s, disk := startWithDisk(t)
 	s.resume()
 	disk.full.Store(true)
 	s.switchOver()
@@ -599,11 +601,7 @@ func TestGatewayDoesNotStartFromAStateThatHasMissedAWrite(t *testing.T) {
 
 func TestUnwritableStateStillProtectsAgainstALostState(t *testing.T) {
 	t.Parallel()
-	state, err := bolt.Open(t.TempDir())
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = state.Close() })
-	disk := &fullDisk{Store: state}
-	s := newSwitch(t).start(disk, nil)
+	s, disk := startWithDisk(t)
 	empty := s.directive.Load()
 	s.switchOver()
 	require.NoError(t, s.finish())
@@ -617,10 +615,7 @@ func TestUnwritableStateStillProtectsAgainstALostState(t *testing.T) {
 
 func TestSwitchOfAnySizeIsStored(t *testing.T) {
 	t.Parallel()
-	state, err := bolt.Open(t.TempDir())
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = state.Close() })
-	s := newSwitch(t).start(state, nil)
+	s, state := startWithDisk(t)
 	sequences := make([]clientswitch.Sequence, 30_000)
 	for i := range sequences {
 		sequences[i].ID = int64(i)
