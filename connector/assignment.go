@@ -12,6 +12,7 @@ type Assignment struct {
 	table   *partitionTable
 	claims  *claims
 	drainer *drainer
+	limit   func(topic string) // applies the rate limits that the rules have for a topic
 }
 
 // Online records this worker as the owner in the partition's checkpoint, and assigns the partition to this worker. It
@@ -28,6 +29,10 @@ func (a *Assignment) Online(ctx context.Context, p route.Partition) error {
 // Add assigns partitions to this worker without recording the owner in their checkpoints first. It returns immediately
 // and is idempotent.
 func (a *Assignment) Add(parts ...route.Partition) {
+	for _, source := range parts {
+		a.limit(source.Topic)
+	}
+
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
 	for _, source := range parts {

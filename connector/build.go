@@ -27,7 +27,6 @@ func New(cfg Config, deps Deps) *Connector {
 	c.buildMonitors()
 	c.buildExported()
 
-	c.Commands.limitConfiguredTopics()
 	registerMetrics(deps, c.pool)
 	return c
 }
@@ -230,8 +229,8 @@ func (c *Connector) buildMonitors() {
 }
 
 func (c *Connector) buildExported() {
-	c.Assignment = &Assignment{table: c.table, claims: c.starter.claims, drainer: c.drainer}
 	c.Commands = &Commands{table: c.table, drainer: c.drainer, mirror: c.mirror, handler: c.deps.Handler}
+	c.Assignment = &Assignment{table: c.table, claims: c.starter.claims, drainer: c.drainer, limit: c.Commands.limitNewTopic}
 	c.Waiter = &Waiter{table: c.table, source: c.deps.Source.Data, targets: c.targets, waits: c.waits}
 	c.Status = &Status{
 		cfg:          c.cfg,

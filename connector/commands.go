@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
@@ -35,8 +33,8 @@ type Commands struct {
 	mirror  *mirror.Mirror
 	handler *handler.Handler
 
-	limiting         sync.Mutex // makes limitTopic atomic; taken before the table's lock
-	configuredLimits []string   // the topics that had limits in the handler at the last limitConfiguredTopics
+	limiting sync.Mutex      // makes limitTopic atomic, and guards limited; taken before the table's lock
+	limited  map[string]bool // the topics to which the limits of a rule have been applied
 }
 
 // Has reports whether a partition is assigned to this worker, which must then carry out the commands for it.
@@ -149,13 +147,35 @@ func (c *Commands) SetAgreement(ctx context.Context, disagreement func(handler.T
 // SetLimits sets the rate limits for all partitions together.
 func (c *Commands) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 
-// limitConfiguredTopics applies the topic rate limits from the configuration, and removes the limits that are no longer
-// configured.
-func (c *Commands) limitConfiguredTopics() {
-	before := c.configuredLimits
-	c.configuredLimits = slices.Collect(maps.Keys(c.handler.Limits()))
-	for _, topic := range slices.Concat(before, c.configuredLimits) {
+// limitAssignedTopics applies the rate limits of the rules after a reload, and removes those that no longer apply.
+func (c *Commands) limitAssignedTopics() {
+	c.table.mu.Lock()
+	topics := map[string]bool{}
+	for p := range c.table.parts {
+		topics[p.Topic] = true
+	}
+	c.table.mu.Unlock()
+
+	c.limiting.Lock()
+	before := c.limited
+	c.limited = nil
+	c.limiting.Unlock()
+	for topic := range before {
 		c.limitTopic(topic)
+	}
+	for topic := range topics {
+		c.limitNewTopic(topic)
+	}
+}
+
+// limitNewTopic applies the rate limits that a rule has for a topic, unless they already apply.
+func (c *Commands) limitNewTopic(name string) {
+	topic, _ := c.handler.Topic(name) // a topic that cannot be mapped does not start
+	c.limiting.Lock()
+	applied := c.limited[name]
+	c.limiting.Unlock()
+	if !applied && topic.Limits != (handler.Limits{}) {
+		c.limitTopic(name)
 	}
 }
 
@@ -166,7 +186,15 @@ func (c *Commands) limitTopic(topic string) {
 	c.table.mu.Lock()
 	set := c.table.settings[topic].Limits
 	c.table.mu.Unlock()
-	configured := c.handler.Limits()[topic]
+
+	mapping, _ := c.handler.Topic(topic)
+	configured := mapping.Limits
+	if configured != (handler.Limits{}) {
+		if c.limited == nil {
+			c.limited = map[string]bool{}
+		}
+		c.limited[topic] = true
+	}
 	c.mirror.SetTopicLimits(topic, mirror.Limits{
 		RecordsPerSecond: cmp.Or(set.RecordsPerSecond, configured.RecordsPerSecond),
 		BytesPerSecond:   cmp.Or(set.BytesPerSecond, float64(configured.BytesPerSecond)),

@@ -222,7 +222,7 @@ func (c *Connector) BeginShutdown() { c.drainer.shutdownStart.CompareAndSwap(nil
 func (c *Connector) Reconfigure(selection lineage.Selection) {
 	c.loops.SetSelection(&selection)
 	c.topics.SetSelection(&selection)
-	c.Commands.limitConfiguredTopics()
+	c.Commands.limitAssignedTopics()
 }
 
 // SetTransactionStallTimeout changes Config.TransactionStallTimeout. The new value also applies to the transactions that

@@ -99,7 +99,7 @@ func (a *agreement) publishLocked(ctx context.Context, state *coordination.State
 	var group errgroup.Group
 	group.SetLimit(concurrentFingerprints)
 	for topic := range next {
-		if topic != route.AllTopics {
+		if topic != route.AllTopics && !maps.Equal(stored[topic], next[topic]) {
 			group.Go(func() error { return write(topic) })
 		}
 	}
@@ -114,17 +114,19 @@ func (a *agreement) fingerprints(
 	state *coordination.State, stored route.Fingerprints, creating []coordination.Topic,
 ) route.Fingerprints {
 	cfg := a.config.Load()
+	topics := slices.AppendSeq(slices.Clone(creating), maps.Values(state.Topics))
+	own := cfg.fingerprintsOf(topics)
 	var next route.Fingerprints
 	if len(cfg.outdated(state)) > 0 {
-		next = withOwnFilters(stored, cfg.Fingerprints)
+		next = withOwnFilters(stored, own)
 	} else {
-		next = cfg.replace(stored, a.differs(route.KeyOverrides))
+		next = cfg.replace(stored, own, a.differs(route.KeyFilters))
 	}
 
 	if next[route.AllTopics][route.KeyInclude] == "" { // the workers do not compare their patterns
 		return next
 	}
-	for _, topic := range slices.AppendSeq(slices.Clone(creating), maps.Values(state.Topics)) {
+	for _, topic := range topics {
 		if topic.Origin != coordination.OriginDiscovered && cfg.unselected(topic.Name) != "" {
 			next.Set(topic.Name, route.MarkManual, "true")
 		}
@@ -132,17 +134,31 @@ func (a *agreement) fingerprints(
 	return next
 }
 
+// fingerprintsOf returns Discovery.Fingerprints, completed with those of the given topics.
+func (d *Discovery) fingerprintsOf(topics []coordination.Topic) route.Fingerprints {
+	if d.Fingerprints == nil || d.TopicFingerprint == nil {
+		return d.Fingerprints
+	}
+	all := maps.Clone(d.Fingerprints)
+	for _, topic := range topics {
+		if digests := d.TopicFingerprint(topic.Name); len(digests) > 0 {
+			all[topic.Name] = digests
+		}
+	}
+	return all
+}
+
 // replace returns the fingerprints of a leader that is not outdated. With keepFilters, it removes no stored filter,
 // because a process with other filters may have the newer file.
-func (d *Discovery) replace(stored route.Fingerprints, keepFilters bool) route.Fingerprints {
+func (d *Discovery) replace(stored, own route.Fingerprints, keepFilters bool) route.Fingerprints {
 	next := route.Fingerprints{}
 	for topic, digests := range stored {
 		next[topic] = nil
-		if filter := digests[route.KeyOverrides]; filter != "" && keepFilters && topic != route.AllTopics {
-			next.Set(topic, route.KeyOverrides, filter)
+		if filter := digests[route.KeyFilters]; filter != "" && keepFilters && topic != route.AllTopics {
+			next.Set(topic, route.KeyFilters, filter)
 		}
 	}
-	for topic, digests := range d.Fingerprints {
+	for topic, digests := range own {
 		for key, digest := range digests {
 			next.Set(topic, key, digest)
 		}
@@ -167,10 +183,10 @@ func withOwnFilters(stored, own route.Fingerprints) route.Fingerprints {
 		next[topic] = maps.Clone(digests)
 	}
 	for topic, digests := range own {
-		filter := digests[route.KeyOverrides]
-		had := next[topic][route.KeyOverrides]
+		filter := digests[route.KeyFilters]
+		had := next[topic][route.KeyFilters]
 		if topic != route.AllTopics && !strings.Contains(had, filter) {
-			next.Set(topic, route.KeyOverrides, had+filter)
+			next.Set(topic, route.KeyFilters, had+filter)
 		}
 	}
 	return next

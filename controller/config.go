@@ -55,6 +55,9 @@ type Discovery struct {
 	Permit func(topic, target string) error
 	// TargetName returns the name of a topic on the target, or "" if it is unknown. It may be nil.
 	TargetName func(topic string) string
+	// Merged reports whether the configuration asks for copying two source topics into one target topic. If it is nil, any
+	// topics may share a target topic.
+	Merged func(topic, other string) bool
 	// SameCluster is true if the source cluster is also the target cluster. Discovery then skips the route's own target
 	// topics.
 	SameCluster bool
@@ -66,6 +69,8 @@ type Discovery struct {
 	Expand bool
 	// Fingerprints describes the configuration of this process. It is nil if only the workers know how topics are copied.
 	Fingerprints route.Fingerprints
+	// TopicFingerprint returns the fingerprint of a topic, also if Fingerprints does not list the topic. It may be nil.
+	TopicFingerprint func(topic string) route.Digests
 	// Decisive lists the config keys that decide which topics and records may be copied, and how.
 	Decisive []string
 

@@ -205,7 +205,7 @@ func (d *Discoverer) followSource(ctx context.Context, cfg *Discovery) error {
 	return errors.Join(errs...)
 }
 
-// addFound adds the newly selected topics, except those that a cutover covers.
+// addFound adds the newly selected topics, except those that a cutover covers or whose target topic is taken.
 func (d *Discoverer) addFound(
 	ctx context.Context, state *coordination.State, found []coordination.Topic, report *discoveryReport,
 ) error {
@@ -213,6 +213,7 @@ func (d *Discoverer) addFound(
 	if err != nil {
 		return err
 	}
+	found = d.withoutCollisions(state, found, report)
 	if err := d.starts.saveFirstDiscovery(ctx, state, report.listed, found); err != nil {
 		return err
 	}
@@ -220,6 +221,31 @@ func (d *Discoverer) addFound(
 		return nil
 	}
 	return d.assigner.adopt(ctx, found)
+}
+
+// withoutCollisions removes the discovered topics whose target topic belongs to another source topic, and records why. A
+// topic keeps its target topic while a cutover, a rebuild or an operator has stopped it.
+func (d *Discoverer) withoutCollisions(
+	state *coordination.State, found []coordination.Topic, report *discoveryReport,
+) []coordination.Topic {
+	if len(found) == 0 {
+		return nil
+	}
+	cfg := d.config.Load()
+	holders := state.TopicNames()
+	for name := range state.Excluded {
+		if report.promoted[name] || cfg.unselected(name) == "" {
+			holders = append(holders, name)
+		}
+	}
+	added := make([]string, len(found))
+	for i, topic := range found {
+		added[i] = topic.Name
+	}
+
+	reasons := cfg.collisions(added, holders)
+	maps.Copy(report.excluded, reasons)
+	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return reasons[topic.Name] != "" })
 }
 
 // recordRetired records the topics that a retirement has stopped. The configuration may still name them.
@@ -265,9 +291,10 @@ func (d *Discoverer) newReport(
 		}
 	}
 	for target, names := range report.sources {
-		if target != "" && len(names) > max(1, len(before.sources[target])) {
+		grown := target != "" && len(names) > max(1, len(before.sources[target]))
+		if grown && (cfg.Merged == nil || cfg.Merged(names[0], names[1])) {
 			d.log.Warn("several source topics share a target topic: "+
-				"their records are mixed in it, so the copy cannot be verified",
+				"their records are mixed in it, so the copy can be neither verified nor failed back",
 				"topics", strings.Join(names, ","), "target", target)
 		}
 	}

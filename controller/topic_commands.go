@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -87,6 +88,11 @@ func (c *TopicCommands) checkConfigAllows(name string) error {
 	if reason := cfg.stopReason(name, coordination.OriginManual); reason != "" {
 		return &route.InvalidError{Key: "topic", Value: name, Reason: reason + "; change route.topics.exclude first"}
 	}
+	// A worker with the same file would copy the topic without a rule that the newer file has for it.
+	if keys := cfg.outdated(c.cluster.State()); slices.Contains(keys, route.KeyFilters) || slices.Contains(keys, route.KeyRenames) {
+		const reason = "cannot be added, because the leader has an earlier value of route.topics.rules; reload its file first"
+		return &route.InvalidError{Key: "topic", Value: name, Reason: reason}
+	}
 	if cfg.TargetName == nil {
 		return nil
 	}
@@ -118,7 +124,27 @@ func (c *TopicCommands) checkStateAllows(ctx context.Context, name string) error
 	if err := c.guard.rejectPromoted(ctx, name); err != nil {
 		return err
 	}
+	if err := c.rejectCollision(ctx, name); err != nil {
+		return err
+	}
 	return c.owners.rejectTaken(ctx, name)
+}
+
+// rejectCollision returns an error if the target topic of a topic belongs to a mirrored or promoted topic.
+func (c *TopicCommands) rejectCollision(ctx context.Context, name string) error {
+	cfg := c.config.Load()
+	state := c.cluster.State()
+	holders := state.TopicNames()
+	for stopped := range state.Excluded {
+		collides := len(cfg.collisions([]string{name}, []string{stopped})) > 0
+		if collides && c.guard.rejectPromoted(ctx, stopped) != nil {
+			holders = append(holders, stopped)
+		}
+	}
+	if reason := cfg.collisions([]string{name}, holders)[name]; reason != "" {
+		return &route.InvalidError{Key: "topic", Value: name, Reason: "cannot be added: " + reason}
+	}
+	return nil
 }
 
 // AddFromSource is like Add, but uses the partition count of the source and returns it. Additional errors:

@@ -3,7 +3,6 @@ package handler
 import (
 	"errors"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,37 +21,39 @@ const (
 	Modulo = "modulo"
 )
 
-// Config is the part of route.topics that maps topics, and filters and transforms records. Package config
+// Config is the part of route.topics that gives each topic its target name and its settings. Package config
 // describes the struct tags.
 type Config struct {
-	// Rename is the pattern for target topic names. It must contain {topic}, and may contain the cluster names {source}
-	// and {target}. Empty means "{topic}".
+	// Rename is the template for the names of target topics that get none from a rule or from the mapping file. It must
+	// contain {topic}, and may contain the cluster names {source} and {target}. Empty means "{topic}".
 	Rename string `yaml:"rename" fingerprint:"true" flag:"rename TEMPLATE" help:"TEMPLATE for target topic names; can contain {source}, {target} and {topic}"`
-	// Mapping maps source topics to target topics. It takes precedence over MappingFile, which takes precedence over
-	// Rename.
-	Mapping map[string]string `yaml:"mapping" reload:"route worker controller"`
 	// MappingFile is a Java properties file with source=target lines, in uReplicator's format. Blank targets are
-	// ignored. The file is read at startup and on SIGHUP.
+	// ignored. The file is read at startup and on SIGHUP. A rule with a rename takes precedence.
 	MappingFile string `yaml:"mapping_file" reload:"route worker controller"`
 	// PartitionMismatch is the policy for a target topic with fewer partitions than its source. With "halt" (also when
 	// empty), the mirror adds the missing partitions if create is true, and otherwise halts the topic. With "modulo", it
 	// never adds partitions, and copies partition p to p modulo the target's partition count.
 	PartitionMismatch string `yaml:"partition_mismatch" fingerprint:"true"`
-	// Overrides holds per-topic settings. Each key is the exact name of a source topic.
-	Overrides map[string]TopicConfig `yaml:"overrides" reload:"route worker controller"`
+	// Rules is an ordered list of [topic rules](../guides/topic-rules.md). For each setting, the first matching rule that
+	// has it applies.
+	Rules []Rule `yaml:"rules" reload:"route worker controller"`
 
-	// Reversed is set for the reverse direction of a route. The names are then mapped from the route's target to its
-	// source.
-	Reversed bool `yaml:"-"`
+	// Reverse is set for the reverse direction of a route.
+	Reverse *Reverse `yaml:"-"`
 }
 
-// TopicConfig holds the settings of one source topic. The filter is applied before the transform.
-type TopicConfig struct {
-	Filter    *FilterConfig    `yaml:"filter"`
-	Transform *TransformConfig `yaml:"transform"`
-	// Limits are the rate limits of the topic on each worker. A limit that an operator sets at runtime takes
-	// precedence.
-	Limits Limits `yaml:"limits" json:"-"` // not part of the fingerprint
+// Reverse makes a Handler map names from the route's target to its source. The renames and the configs of the rules then
+// still refer to the names on the route's source.
+//
+// Several source names can lead to one target name: a rule that removes the prefix "prod." turns both "prod.orders" and
+// "orders" into "orders". The fields decide between them.
+type Reverse struct {
+	// Originals maps topics of the route's target to the source topics that they were copied from. An entry has no effect
+	// unless the configuration maps that source topic to that target topic.
+	Originals map[string]string
+	// Include holds the patterns that select the route's source topics. They decide for a topic that was created on the
+	// target.
+	Include []string
 }
 
 // Limits are the rate limits of one topic on one worker.
@@ -130,46 +131,18 @@ func (e *ConfigError) Error() string {
 func (e *ConfigError) Unwrap() error { return e.Err }
 
 // Validate reports all errors at once, as *ConfigError or *MappingError. It does not read MappingFile or check the
-// cluster names; ValidateNames does that.
+// cluster names; New does that.
 func (c Config) Validate() error {
-	errs := []error{validateRename(c.Rename)}
-	switch c.PartitionMismatch {
-	case "", Halt, Modulo:
-	default:
-		errs = append(errs, &ConfigError{
-			Key:    "partition_mismatch",
-			Value:  c.PartitionMismatch,
-			Reason: "must be " + Halt + " or " + Modulo,
-		})
-	}
-
-	errs = append(errs, validateMapping("mapping", c.Mapping))
-	for _, topic := range slices.Sorted(maps.Keys(c.Overrides)) {
-		if reason := invalidNameReason(topic); reason != "" {
-			errs = append(errs, &ConfigError{
-				Key:    "overrides",
-				Value:  topic,
-				Reason: "must be the exact name of one topic: the name " + reason,
-			})
-		}
-		if rate := c.Overrides[topic].Limits.RecordsPerSecond; rate < 0 || math.IsNaN(rate) || math.IsInf(rate, 1) {
-			errs = append(errs, &ConfigError{
-				Key:    "overrides." + topic + ".limits.records_per_second",
-				Value:  strconv.FormatFloat(rate, 'f', -1, 64),
-				Reason: "must be a non-negative number; 0 = no limit",
-			})
-		}
-		if _, err := compile("overrides."+topic, c.Overrides[topic]); err != nil {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
+	c.MappingFile = ""
+	_, err := New(c, "source", "target")
+	return err
 }
 
-// ValidateNames checks the mapping file, and checks Rename with the cluster names substituted.
-func (c Config) ValidateNames(source, target string) error {
-	_, err := newMapping(c, source, target)
-	return err
+func validatePartitionMismatch(value string) error {
+	if value == "" || value == Halt || value == Modulo {
+		return nil
+	}
+	return &ConfigError{Key: "partition_mismatch", Value: value, Reason: "must be " + Halt + " or " + Modulo}
 }
 
 // validateRename rejects a pattern that cannot produce a valid topic name.
@@ -179,11 +152,12 @@ func validateRename(pattern string) error {
 	}
 	invalid := func(reason string) error { return &ConfigError{Key: "rename", Value: pattern, Reason: reason} }
 	if !strings.Contains(pattern, "{topic}") {
-		return invalid("must contain {topic}; otherwise all topics would be copied to the same target topic")
+		return invalid("must contain {topic}; otherwise all topics would be copied to the same target topic; " +
+			"only the rename of a rule can change a part of a name")
 	}
 	const shortest = "x" // the shortest possible name
 	name := strings.NewReplacer("{topic}", shortest, "{source}", shortest, "{target}", shortest).Replace(pattern)
-	if strings.ContainsAny(name, "{}") {
+	if strings.ContainsAny(name, "{}$") {
 		return invalid("has a placeholder other than {source}, {target} and {topic}")
 	}
 	if reason := invalidTargetReason(name); reason != "" {

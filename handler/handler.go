@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -8,171 +9,300 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// Handler determines the target topic, the filter and the transform for each topic of one route. It is safe for
+// Handler determines the target topic and the settings of each topic of one direction of a route. It is safe for
 // concurrent use.
-type Handler struct{ rules atomic.Pointer[rules] }
+type Handler struct{ current atomic.Pointer[resolver] }
 
-// rules are a compiled Config. They are immutable.
-type rules struct {
-	mapping *mapping
-	modulo  bool
-	topics  map[string]processing
-	limits  map[string]Limits
-}
-
-// processing is the compiled filter and transform of one topic.
-type processing struct {
-	records     transform
-	headers     []batch.Header
-	fingerprint string
-}
-
-// Topic describes how a route copies one source topic.
+// Topic describes how a route copies one source topic. The caller must not change its maps and slices.
 type Topic struct {
 	Source, Target string
+	// Merged is true if the configuration asks for copying other source topics into the same target topic.
+	Merged bool
+	// Mapped identifies the target topic, and whether it is merged. It is empty if Config.Rename alone decides both.
+	Mapped string
+
 	// Records filters and transforms one record. It is nil if the topic has no filter or transform, in which case
 	// batches are forwarded raw.
 	Records func(*batch.Record) (batch.Verdict, error)
-	// AddedHeaders are the headers that Records appends. The caller must not change them.
+	// AddedHeaders are the headers that Records appends.
 	AddedHeaders []batch.Header
 	// Fingerprint is a hash of the filter and transform configuration. The same configuration has the same fingerprint
 	// in every process and release. It is empty if batches are forwarded raw.
 	Fingerprint string
-	// Mapped identifies the target topic, and whether other source topics share it. It is empty if the rename pattern
-	// alone decides both.
-	Mapped string
+
+	// Configs are the topic configs for the route's target cluster. In a reverse direction, that is the source.
+	Configs map[string]string
+	// ReplicationFactor is 0 if no rule has one.
+	ReplicationFactor int16
+	Limits            Limits
+
+	// Rules has the index of the rule that each setting comes from, by the name of the setting. A topic config has the
+	// prefix "configs.".
+	Rules map[string]int
 }
 
-// New returns the handler of a route between the named clusters. It reads the mapping file, and reports all
-// configuration errors at once.
+// New returns the handler of a direction between the named clusters. It reads the mapping file, and reports all
+// configuration errors at once, as *ConfigError or *MappingError.
 func New(cfg Config, source, target string) (*Handler, error) {
-	m, err := newMapping(cfg, source, target)
-	if err = errors.Join(cfg.Validate(), err); err != nil {
+	if cfg.Reverse != nil {
+		source, target = target, source
+	}
+	clusters := strings.NewReplacer("{source}", source, "{target}", target)
+	rules, rulesErr := compileRules(cfg.Rules, clusters)
+	names, namesErr := newMapping(cfg, rules, clusters)
+	if err := errors.Join(namesErr, validatePartitionMismatch(cfg.PartitionMismatch), rulesErr); err != nil {
 		return nil, err
 	}
-	compiled := &rules{
-		mapping: m,
-		modulo:  cfg.PartitionMismatch == Modulo,
-		topics:  map[string]processing{},
-		limits:  map[string]Limits{},
-	}
-	for topic, tc := range cfg.Overrides {
-		if tc.Limits != (Limits{}) {
-			compiled.limits[topic] = tc.Limits
-		}
-		records, err := compile("overrides."+topic, tc)
-		if err != nil {
-			return nil, err
-		}
-		if records == nil {
-			continue
-		}
-		hash, err := fingerprint(tc)
-		if err != nil {
-			return nil, fmt.Errorf("fingerprint topic %s: %w", topic, err)
-		}
-		compiled.topics[topic] = processing{records: records, headers: tc.Transform.headers(), fingerprint: hash}
+
+	compiled := &resolver{names: names, modulo: cfg.PartitionMismatch == Modulo, cache: map[string]*resolved{}}
+	if cfg.Reverse != nil {
+		compiled.reversal = newReversal(names, cfg.Reverse)
 	}
 	h := &Handler{}
-	h.rules.Store(compiled)
-	return h, nil
+	h.current.Store(compiled)
+	return h, h.validateMerged()
 }
 
-// Replace switches this handler to the configuration of the handler "next". Running partitions keep their old topic and
-// partition mapping. The caller must therefore first use ChangedKey to check that no running topic is affected.
-func (h *Handler) Replace(next *Handler) { h.rules.Store(next.rules.Load()) }
-
-// ChangedKey compares a topic's settings in the current handler and in the handler "next". If the target topic, the
-// filter or the transform differs, it returns the config key that differs, relative to route.topics. It returns "" if
-// there is no difference, or if the current handler cannot map the topic.
-func (h *Handler) ChangedKey(next *Handler, topic string) string {
-	before, err := h.Topic(topic)
-	after, _ := next.Topic(topic) // the zero value if next cannot map the topic
-	switch {
-	case err != nil:
-	case after.Target != before.Target, after.Mapped != before.Mapped:
-		return "mapping"
-	case after.Fingerprint != before.Fingerprint:
-		return "overrides." + topic
-	}
-	return ""
-}
-
-// Topic returns the target topic, the filter and the transform of a source topic. It returns a *MappingError if the
-// target name is invalid.
-func (h *Handler) Topic(topic string) (Topic, error) {
-	r := h.rules.Load()
-	target, err := r.mapping.target(topic)
-	if err != nil {
-		return Topic{}, err
-	}
-	w := r.topics[topic]
-	t := Topic{Source: topic, Target: target, Records: w.records, AddedHeaders: w.headers, Fingerprint: w.fingerprint}
-	if r.mapping.shared(topic, target) {
-		t.Mapped = target + " (shared)"
-	} else if target != r.mapping.renamed(topic) {
-		t.Mapped = target
-	}
-	return t, nil
-}
-
-// Special returns the topics that have their own mapping, filter or transform, whether or not they exist.
-func (h *Handler) Special() (all []Topic) {
-	r := h.rules.Load()
-	names := slices.Collect(maps.Keys(r.topics))
-	for target := range r.mapping.sources {
-		mapped, renamed := h.Sources(target)
-		names = append(append(names, mapped...), renamed...)
-	}
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		if t, _ := h.Topic(name); t.Mapped != "" || t.Fingerprint != "" {
-			all = append(all, t)
+// validateMerged rejects rules that ask for different settings on one target topic. A shorter retention for one source
+// topic would also delete the records of the others.
+func (h *Handler) validateMerged() error {
+	var errs []error
+	named := h.current.Load().names.named
+	for _, target := range slices.Sorted(maps.Keys(named)) {
+		first, _ := h.Topic(named[target][0])
+		for _, name := range named[target][1:] {
+			other, _ := h.Topic(name)
+			same := maps.Equal(first.Configs, other.Configs) && first.ReplicationFactor == other.ReplicationFactor
+			if !same && first.Merged {
+				errs = append(errs, &ConfigError{Key: "rules", Reason: fmt.Sprintf(
+					"topics %s and %s are merged into topic %s, so they need the same configs and replication_factor",
+					first.Source, name, target)})
+			}
 		}
 	}
-	return all
+	return errors.Join(errs...)
+}
+
+// Replace switches this handler to the configuration of the handler "next". Running partitions keep their target topic,
+// filter and transform. The caller must therefore first check that those of the running topics do not change.
+func (h *Handler) Replace(next *Handler) { h.current.Store(next.current.Load()) }
+
+// Topic returns the target topic and the settings of a source topic. It returns a *MappingError if the target name is
+// invalid. Every way of adding a topic to a route ends here, so this also keeps the internal topics from being read or
+// written.
+func (h *Handler) Topic(topic string) (Topic, error) {
+	found := h.current.Load().lookup(topic)
+	return found.topic, found.err
 }
 
 // TargetName returns the name of a topic on the target, or "" if the topic cannot be mapped.
-func (h *Handler) TargetName(topic string) string {
-	target, _ := h.rules.Load().mapping.target(topic)
-	return target
+func (h *Handler) TargetName(topic string) string { return h.current.Load().lookup(topic).topic.Target }
+
+// Configs returns Topic.Configs, or nil if the topic cannot be mapped.
+func (h *Handler) Configs(topic string) map[string]string {
+	return h.current.Load().lookup(topic).topic.Configs
+}
+
+// Merged reports whether the configuration asks for copying two source topics into one target topic.
+func (h *Handler) Merged(topic, other string) bool {
+	first, _ := h.Topic(topic)
+	second, _ := h.Topic(other)
+	return first.Merged && second.Merged && first.Target == second.Target
 }
 
 // Sources returns the source topic names that map to a target topic, whether or not those topics exist or are mirrored.
-// The first result lists the names from explicit mappings. The second result is the name that the rename pattern would
-// turn into the target topic, if there is such a name.
-func (h *Handler) Sources(target string) (mapped, renamed []string) {
-	m := h.rules.Load().mapping
-	if source, ok := m.reverseRename(target); ok && m.table[source] == "" {
-		renamed = []string{source}
+// The first result lists the topics for which the configuration has the target name literally. The second lists those
+// that get it from a template.
+func (h *Handler) Sources(target string) (named, derived []string) {
+	r := h.current.Load()
+	if r.reversal == nil {
+		return slices.Clone(r.names.named[target]), slices.Collect(r.names.derived(target))
 	}
-	return slices.Clone(m.sources[target]), renamed
+	if source := r.names.nameOf(target).name; h.TargetName(source) == target {
+		return nil, []string{source}
+	}
+	return nil, nil
 }
 
-// Limits returns the configured rate limits by source topic. The caller must not modify the map.
-func (h *Handler) Limits() map[string]Limits { return h.rules.Load().limits }
+// Listed returns the sorted source topics that a rule or the mapping file lists by name, or that are merged with such a
+// topic. They need not exist.
+func (h *Handler) Listed() []string {
+	r := h.current.Load()
+	listed := r.names.listedTopics()
+	if r.reversal != nil {
+		return slices.Sorted(maps.Keys(r.names.named))
+	}
+	for target, inFile := range r.names.inFile {
+		if inFile {
+			listed = slices.AppendSeq(listed, r.names.derived(target))
+		}
+	}
+	slices.Sort(listed)
+	return slices.Compact(listed)
+}
+
+// RenamesByPattern reports whether a rule renames topics that it does not list.
+func (h *Handler) RenamesByPattern() bool { return len(h.current.Load().names.renamings) > 1 }
+
+// MappingFile returns the entries of the mapping file. The caller must not change them.
+func (h *Handler) MappingFile() map[string]string { return h.current.Load().names.file }
+
+// resolver is a compiled Config.
+type resolver struct {
+	names    *mapping
+	reversal *reversal // nil in a forward direction
+	modulo   bool
+
+	// The controller asks for all topics several times a second, and each answer may need every pattern.
+	mu    sync.RWMutex
+	cache map[string]*resolved
+}
+
+// resolved is the result of Handler.Topic.
+type resolved struct {
+	topic Topic
+	err   error
+}
+
+// maxCached limits resolver.cache, because the clients of a cluster can create any number of topic names over time.
+const maxCached = 100_000
+
+func (r *resolver) lookup(topic string) *resolved {
+	if len(r.names.rules.patterns) == 0 {
+		return r.resolve(topic)
+	}
+	r.mu.RLock()
+	found := r.cache[topic]
+	r.mu.RUnlock()
+	if found != nil {
+		return found
+	}
+
+	found = r.resolve(topic)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.cache) >= maxCached {
+		clear(r.cache)
+	}
+	r.cache[topic] = found
+	return found
+}
+
+func (r *resolver) resolve(source string) *resolved {
+	topic := Topic{Source: source}
+	original := source // the name on the route's source
+	if r.reversal != nil {
+		original = r.reversal.originalOf(source)
+	}
+	given := r.names.nameOf(original)
+	onTarget := given.name // the name on the route's target
+	topic.Target = onTarget
+	if r.reversal != nil {
+		topic.Target = original
+	}
+
+	reason := invalidTargetReason(topic.Target)
+	if selection.Internal(source) { // a stored assignment can name any topic
+		reason = cmp.Or(reason, "would be a copy of an internal topic")
+	}
+	if reason != "" {
+		return &resolved{err: &MappingError{Topic: source, Key: given.key, Value: topic.Target, Reason: reason}}
+	}
+
+	topic.Merged = r.reversal == nil && r.names.merges(source, onTarget)
+	if topic.Merged {
+		topic.Mapped = topic.Target + " (shared)"
+	} else if onTarget != r.names.fallback.apply(original) {
+		topic.Mapped = topic.Target
+	}
+	topic.from("rename", given.rule)
+	topic.setTopicSettings(r.names.rules.matching(original))
+	topic.setRecordSettings(r.names.rules.matching(source))
+	return &resolved{topic: topic}
+}
+
+// from records that a setting comes from a rule. It returns false if the rule is nil.
+func (t *Topic) from(setting string, r *rule) bool {
+	if r == nil {
+		return false
+	}
+	if t.Rules == nil {
+		t.Rules = map[string]int{}
+	}
+	t.Rules[setting] = r.index
+	return true
+}
+
+// setTopicSettings applies the settings for the topic on the route's target.
+func (t *Topic) setTopicSettings(rules []*rule) {
+	for _, r := range slices.Backward(rules) {
+		for key, value := range r.Configs {
+			if t.Configs == nil {
+				t.Configs = map[string]string{}
+			}
+			t.Configs[key] = value
+			t.from("configs."+key, r)
+		}
+	}
+
+	replicas := firstWith(rules, func(r *rule) bool { return r.ReplicationFactor != 0 })
+	if t.from("replication_factor", replicas) {
+		t.ReplicationFactor = int16(replicas.ReplicationFactor)
+	}
+}
+
+// setRecordSettings applies the settings for reading and changing records.
+func (t *Topic) setRecordSettings(rules []*rule) {
+	limits := firstWith(rules, func(r *rule) bool { return r.Limits != nil })
+	if t.from("limits", limits) {
+		t.Limits = *limits.Limits
+	}
+
+	var settings recordSettings
+	keep := &filter{}
+	filtering := firstWith(rules, func(r *rule) bool { return r.Filter != nil })
+	if t.from("filter", filtering) {
+		settings.Filter = filtering.Filter
+		keep = filtering.filter
+	}
+	transforming := firstWith(rules, func(r *rule) bool { return r.Transform != nil })
+	if t.from("transform", transforming) {
+		settings.Transform = transforming.Transform
+	}
+
+	if settings != (recordSettings{}) {
+		t.AddedHeaders = settings.Transform.headers()
+		t.Records = newTransform(keep, t.AddedHeaders)
+		t.Fingerprint = settings.fingerprint()
+	}
+}
+
+// recordSettings are the settings that decide which records of a topic are copied, and in which form.
+type recordSettings struct {
+	Filter    *FilterConfig
+	Transform *TransformConfig
+}
 
 // fingerprintVersion must be incremented when a release changes the meaning of an existing configuration.
 const fingerprintVersion = "1:"
 
-// fingerprint hashes the filter and transform settings of a topic. The hash is stable because encoding/json sorts map
-// keys. Defaults are filled in first, so that writing a default explicitly does not change the hash.
-func fingerprint(cfg TopicConfig) (string, error) {
-	if f := cfg.Filter; f != nil && f.Tombstones == "" {
-		explicit := *f
+// fingerprint hashes the settings. The hash is stable because encoding/json sorts map keys. Defaults are filled in first,
+// so that writing a default explicitly does not change the hash.
+func (s recordSettings) fingerprint() string {
+	if s.Filter != nil && s.Filter.Tombstones == "" {
+		explicit := *s.Filter
 		explicit.Tombstones = KeepTombstones
-		cfg.Filter = &explicit
+		s.Filter = &explicit
 	}
-	text, err := json.Marshal(cfg)
-	if err != nil {
-		return "", err
-	}
+	text, _ := json.Marshal(s) // it has only strings
 	sum := sha256.Sum256(text)
-	return fingerprintVersion + hex.EncodeToString(sum[:16]), nil
+	return fingerprintVersion + hex.EncodeToString(sum[:16])
 }

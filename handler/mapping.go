@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -14,9 +15,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
-
-// maxTopicName is Kafka's limit on the length of a topic name.
-const maxTopicName = 249
 
 // MappingError means that a source topic is mapped to an invalid target topic name.
 type MappingError struct {
@@ -38,8 +36,8 @@ func invalidNameReason(name string) string {
 		return "is empty"
 	case name == "." || name == "..":
 		return "is a reserved name"
-	case len(name) > maxTopicName:
-		return fmt.Sprintf("has %d characters, but the maximum is %d", len(name), maxTopicName)
+	case len(name) > selection.MaxTopicName:
+		return fmt.Sprintf("has %d characters, but the maximum is %d", len(name), selection.MaxTopicName)
 	}
 	for _, c := range name {
 		switch {
@@ -59,74 +57,164 @@ func invalidTargetReason(name string) string {
 	return invalidNameReason(name)
 }
 
-// mapping resolves the target topic of every source topic.
+// mapping gives each topic of the route's source its name on the route's target, and finds the topics that have a given
+// name there.
 type mapping struct {
-	table   map[string]string   // source → target, from Mapping and MappingFile
-	origin  map[string]string   // source topic → the config key of its entry
-	rename  string              // the rename pattern with the cluster names substituted
-	prefix  string              // the part of rename before the first {topic}
-	sources map[string][]string // for each target topic, the source topics that are explicitly mapped to it
-	// reversed is true if the rename pattern applies backwards. A topic that is no copy then has an empty target.
-	reversed bool
+	rules    *ruleList
+	file     map[string]string // the mapping file
+	fileKey  string
+	fallback *renaming // Config.Rename
+
+	// named lists the source topics to which a rule or the mapping file gives a fixed name, by that name and sorted.
+	named map[string][]string
+	// inFile holds the names in named that come from the mapping file.
+	inFile map[string]bool
+	// renamings holds the fallback, and then the renamings of the rules.
+	renamings []*renaming
 }
 
-func newMapping(cfg Config, source, target string) (*mapping, error) {
-	pattern := cmp.Or(cfg.Rename, "{topic}")
-	if cfg.Reversed {
-		source, target = target, source
-	}
-	result := &mapping{
-		table:   map[string]string{},
-		origin:  map[string]string{},
-		sources: map[string][]string{},
-		rename:  strings.NewReplacer("{source}", source, "{target}", target).Replace(pattern),
-	}
-	result.prefix, _, _ = strings.Cut(result.rename, "{topic}")
-	var errs []error
-	if reason := invalidTargetReason(result.renamed("x")); reason != "" && validateRename(pattern) == nil {
-		// The pattern is valid, so a cluster name is invalid.
-		reason = fmt.Sprintf("expands to %q, which cannot produce a valid topic name: the result %s", result.rename, reason)
-		errs = append(errs, &ConfigError{Key: "rename", Value: pattern, Reason: reason})
-	}
+func newMapping(cfg Config, rules *ruleList, clusters *strings.Replacer) (*mapping, error) {
+	m := &mapping{rules: rules, named: map[string][]string{}, inFile: map[string]bool{}}
+	var fileErr error
 	if cfg.MappingFile != "" {
-		table, err := readMapping(cfg.MappingFile)
-		errs = append(errs, err)
-		result.add("mapping_file "+cfg.MappingFile, table)
+		m.file, fileErr = readMapping(cfg.MappingFile)
+		m.fileKey = "mapping_file " + cfg.MappingFile
 	}
-	result.add("mapping", cfg.Mapping)
-	if cfg.Reversed {
-		result.reverse()
+	var renameErr error
+	m.fallback, renameErr = newFallback(cmp.Or(cfg.Rename, "{topic}"), clusters)
+	if renameErr != nil {
+		return nil, errors.Join(renameErr, fileErr)
 	}
-	for _, s := range slices.Sorted(maps.Keys(result.table)) {
-		result.sources[result.table[s]] = append(result.sources[result.table[s]], s)
-	}
-	return result, errors.Join(errs...)
-}
 
-func (m *mapping) add(origin string, table map[string]string) {
-	for source, target := range table {
-		m.table[source] = target
-		m.origin[source] = origin + "." + source
-	}
-}
-
-// reverse exchanges the source topics and the target topics.
-func (m *mapping) reverse() {
-	forward := m.table
-	origin := m.origin
-	m.table = map[string]string{}
-	m.origin = map[string]string{}
-	for source := range forward { // the pattern does not apply to a mapped topic, so this name is no copy of it
-		m.table[m.renamed(source)] = ""
-	}
-	for source, target := range forward {
-		m.table[target] = source
-		if m.origin[target] != "" { // the records of several topics cannot be separated again
-			m.table[target] = ""
+	m.renamings = []*renaming{m.fallback}
+	for _, r := range rules.all {
+		if r.renaming != nil {
+			m.renamings = append(m.renamings, r.renaming)
 		}
-		m.origin[target] = origin[source]
 	}
-	m.reversed = true
+
+	for _, source := range m.listedTopics() {
+		if given := m.nameOf(source); given.fixed {
+			m.named[given.name] = append(m.named[given.name], source)
+			m.inFile[given.name] = m.inFile[given.name] || given.rule == nil
+		}
+	}
+	return m, fileErr
+}
+
+func newFallback(pattern string, clusters *strings.Replacer) (*renaming, error) {
+	if err := validateRename(pattern); err != nil {
+		return nil, err
+	}
+	filled := clusters.Replace(pattern)
+	target := parseTemplate(filled)
+	reason := invalidTargetReason(target.example())
+	if slices.Max(target.groups()) > wholeName {
+		reason = `contains the character '$'`
+	}
+	if reason != "" { // the pattern is valid, so a cluster name is invalid
+		reason = fmt.Sprintf("expands to %q, which cannot produce a valid topic name: the result %s", filled, reason)
+		return nil, &ConfigError{Key: "rename", Value: pattern, Reason: reason}
+	}
+	return newRenaming("rename", nil, target)
+}
+
+// listedTopics returns the sorted source topics that a rule or the mapping file lists by name.
+func (m *mapping) listedTopics() []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(m.file)), maps.Keys(m.rules.byName))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// givenName is the name of a target topic, with its origin.
+type givenName struct {
+	name  string
+	key   string // the config key, relative to route.topics
+	rule  *rule  // nil unless a rule has given the name
+	fixed bool   // the configuration has the name literally
+}
+
+// nameOf returns the name of a source topic on the target. The name may be invalid.
+func (m *mapping) nameOf(topic string) givenName {
+	first := firstWith(m.rules.matching(topic), func(r *rule) bool { return r.Rename != "" })
+	switch {
+	case first != nil && first.renaming != nil:
+		return givenName{name: first.renaming.apply(topic), key: first.renaming.key, rule: first}
+	case first != nil:
+		return givenName{name: first.fixedName, key: first.key("rename"), rule: first, fixed: true}
+	case m.file[topic] != "":
+		return givenName{name: m.file[topic], key: m.fileKey + "." + topic, fixed: true}
+	}
+	return givenName{name: m.fallback.apply(topic), key: m.fallback.key}
+}
+
+// derived returns the source topics that get a target name from a template. The result of Config.Rename comes first.
+func (m *mapping) derived(target string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, r := range m.renamings {
+			for _, source := range r.reverse(target) {
+				if m.nameOf(source).key == r.key && !yield(source) { // an earlier rule may give the topic another name
+					return
+				}
+			}
+		}
+	}
+}
+
+// merges reports whether the configuration asks for copying a source topic into a target topic together with other
+// topics. That is so if it lists several topics for the target topic. As in uReplicator, an entry of the mapping file also
+// merges its topic with a topic that has the same target name anyway.
+//
+// The result does not depend on which topics exist. All workers must get the same one, even if some have not discovered
+// the other topic yet.
+func (m *mapping) merges(topic, target string) bool {
+	named := m.named[target]
+	if len(named) > 1 && slices.Contains(named, topic) {
+		return true
+	}
+	return m.inFile[target] && len(slices.Collect(m.derived(target))) > 0
+}
+
+// reversal maps the topics of the route's target back to its source.
+type reversal struct {
+	*mapping
+
+	originals map[string]string // see Reverse
+	include   []*selection.Pattern
+}
+
+func newReversal(m *mapping, cfg *Reverse) *reversal {
+	r := &reversal{mapping: m, originals: cfg.Originals}
+	for _, text := range cfg.Include {
+		if pattern, err := selection.Compile(text); err == nil { // package config reports the error
+			r.include = append(r.include, pattern)
+		}
+	}
+	return r
+}
+
+// originalOf returns the source topic of a target topic. It returns "" if the route gives that name to no topic, or to
+// several. The records of merged topics cannot be separated again.
+func (r *reversal) originalOf(target string) string {
+	named := r.named[target]
+	original := r.originals[target]
+	switch {
+	case len(named) > 1:
+		return ""
+	case original != "" && !r.inFile[target] && r.nameOf(original).name == target:
+		return original
+	case len(named) == 1:
+		return named[0]
+	}
+
+	first := ""
+	for source := range r.derived(target) {
+		if slices.ContainsFunc(r.include, func(p *selection.Pattern) bool { return p.MatchString(source) }) {
+			return source
+		}
+		first = cmp.Or(first, source)
+	}
+	return first
 }
 
 // readMapping reads a mapping file in uReplicator's format: Java properties in ISO 8859-1, without ${…} expansion. If a
@@ -155,71 +243,8 @@ func withoutPath(err error) error {
 	return err
 }
 
-// target returns the target topic of a source topic, or a *MappingError. Every way of adding a topic to a route
-// ends here, so this check keeps the internal topics from being read or written.
-func (m *mapping) target(topic string) (string, error) {
-	key := m.origin[topic]
-	target, ok := m.table[topic]
-	if !ok {
-		key = "rename"
-		target = m.renamed(topic)
-	}
-	reason := invalidTargetReason(target)
-	if selection.Internal(topic) { // a stored assignment can name any topic
-		reason = cmp.Or(reason, "would be a copy of an internal topic")
-	}
-	if reason != "" {
-		return "", &MappingError{Topic: topic, Key: key, Value: target, Reason: reason}
-	}
-	return target, nil
-}
-
-func (m *mapping) renamed(topic string) string {
-	if m.reversed {
-		return m.strip(topic)
-	}
-	return m.expand(topic)
-}
-
-// shared reports whether any other source topic name maps to the same target topic. It ignores whether that other topic
-// exists. All workers must get the same result, even if some have not discovered the other topic yet.
-func (m *mapping) shared(topic, target string) bool {
-	for _, other := range m.sources[target] {
-		if other != topic {
-			return true
-		}
-	}
-	other, ok := m.reverseRename(target)
-	_, mapped := m.table[other]
-	return ok && other != topic && !mapped
-}
-
-// reverseRename returns the source topic that the rename pattern maps to target, if there is one.
-func (m *mapping) reverseRename(target string) (string, bool) {
-	if m.reversed {
-		return m.expand(target), true
-	}
-	topic := m.strip(target)
-	return topic, topic != ""
-}
-
-func (m *mapping) expand(topic string) string { return strings.ReplaceAll(m.rename, "{topic}", topic) }
-
-// strip is the inverse of expand. It returns "" for a name that the rename pattern cannot produce.
-func (m *mapping) strip(name string) string {
-	n := strings.Count(m.rename, "{topic}")
-	length := len(name) - (len(m.rename) - n*len("{topic}"))
-	if length <= 0 || length%n != 0 || !strings.HasPrefix(name, m.prefix) {
-		return ""
-	}
-	if topic := name[len(m.prefix):][:length/n]; m.expand(topic) == name && invalidNameReason(topic) == "" {
-		return topic
-	}
-	return ""
-}
-
 // MappingFileTopics returns the source topics of the mapping file, sorted. It returns an empty list if the file cannot
-// be read; ValidateNames reports that error.
+// be read; New reports that error.
 func (c Config) MappingFileTopics() []string {
 	if c.MappingFile == "" {
 		return nil
@@ -261,19 +286,18 @@ func (a Alignment) Target(p int32) (target int32, shared bool) {
 // Align maps source partition i to target partition i. The target topic may have more partitions than the source topic.
 // If it has fewer, Align returns an *AlignmentError, unless PartitionMismatch is Modulo.
 func (h *Handler) Align(topic string, sourcePartitions, targetPartitions int32) (Alignment, error) {
-	r := h.rules.Load()
-	target, err := r.mapping.target(topic)
+	mapped, err := h.Topic(topic)
 	if err != nil {
 		return Alignment{}, err
 	}
 	counts := route.PartitionCounts{Source: sourcePartitions, Target: targetPartitions}
-	if sourcePartitions <= 0 || targetPartitions <= 0 || (counts.MergesAny() && !r.modulo) {
+	if sourcePartitions <= 0 || targetPartitions <= 0 || (counts.MergesAny() && !h.current.Load().modulo) {
 		return Alignment{}, &AlignmentError{
 			Topic:            topic,
-			Target:           target,
+			Target:           mapped.Target,
 			SourcePartitions: sourcePartitions,
 			TargetPartitions: targetPartitions,
 		}
 	}
-	return Alignment{Counts: counts, topicShared: r.mapping.shared(topic, target)}, nil
+	return Alignment{Counts: counts, topicShared: mapped.Merged}, nil
 }

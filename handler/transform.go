@@ -16,22 +16,8 @@ import (
 // headers, but must not write into the slices, which belong to the decoder. An error halts the partition.
 type transform = func(r *batch.Record) (batch.Verdict, error)
 
-// compile validates a topic's configuration, and returns the function that filters its records and then adds the
-// headers. The function is nil if the topic has neither a filter nor a transform. configKey identifies the topic in
-// errors.
-func compile(configKey string, cfg TopicConfig) (transform, error) {
-	keep := &filter{}
-	headers := cfg.Transform.headers()
-	var filterErr, headersErr error
-	if cfg.Filter != nil {
-		keep, filterErr = newFilter(configKey+".filter", *cfg.Filter)
-	}
-	if cfg.Transform != nil {
-		headersErr = validateHeaders(configKey+".transform.add_headers", cfg.Transform.AddHeaders)
-	}
-	if err := errors.Join(filterErr, headersErr); err != nil || cfg.Filter == nil && cfg.Transform == nil {
-		return nil, err
-	}
+// newTransform returns the function that filters a record and then adds the headers.
+func newTransform(keep *filter, headers []batch.Header) transform {
 	return func(r *batch.Record) (batch.Verdict, error) {
 		switch {
 		case keep.drops(r):
@@ -41,7 +27,7 @@ func compile(configKey string, cfg TopicConfig) (transform, error) {
 		}
 		r.Headers = append(r.Headers, headers...)
 		return batch.Changed, nil
-	}, nil
+	}
 }
 
 // filter keeps the records that match all of its conditions.

@@ -264,7 +264,7 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 func (v syncView) conflicts(
 	name string, id route.TopicID, sources sourceSet, have topicconfig.Target,
 ) (conflicts []topicconfig.Conflict, syncing []string) {
-	policy := v.manager.cfg.Policy
+	policy := sources.policy
 	conflicts = policy.Conflicts(sources.topics, have)
 	// Only retention.bytes can be enough for this route, and too low for all routes together.
 	limitsSize := !topicconfig.SameValue(cmp.Or(have.Configs[topicconfig.RetentionBytes], "-1"), "-1")

@@ -15,10 +15,7 @@ import (
 
 // Creator creates topics on one target cluster.
 type Creator struct {
-	Admin  *admin.Client
-	Policy topicconfig.Policy
-	// ReplicationFactor is 0 for the target's default.
-	ReplicationFactor int16
+	Admin *admin.Client
 	// Defaults is the result of topicconfig.BrokerDefaults. It is empty if the broker configs cannot be read.
 	Defaults map[string]string
 	// ValidateOnly makes the broker validate the topics without creating them.
@@ -32,7 +29,8 @@ type Topic struct {
 	Name       string
 	Partitions int32
 	Sources    []topicconfig.Source
-	// ReplicationFactor replaces Creator.ReplicationFactor, unless it is 0.
+	Policy     topicconfig.Policy // the result of topicconfig.Policy.For
+	// ReplicationFactor is 0 or -1 for the target's default.
 	ReplicationFactor int16
 	// Configs are set in addition to those that the policy asks for.
 	Configs map[string]string
@@ -70,6 +68,7 @@ func Describe(rejected []Rejection) string {
 type attempt struct {
 	Result
 
+	policy  topicconfig.Policy
 	sources []topicconfig.Source
 	spec    admin.TopicSpec
 }
@@ -82,13 +81,14 @@ type attempt struct {
 func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 	attempts := make([]*attempt, len(topics))
 	for i, t := range topics {
-		desired := c.Policy.Desired(t.Sources, topicconfig.Target{Partitions: t.Partitions, Configs: c.Defaults})
+		desired := t.Policy.Desired(t.Sources, topicconfig.Target{Partitions: t.Partitions, Configs: c.Defaults})
 		attempts[i] = &attempt{
+			policy:  t.Policy,
 			sources: t.Sources,
 			spec: admin.TopicSpec{
 				Name:              t.Name,
 				Partitions:        t.Partitions,
-				ReplicationFactor: cmp.Or(t.ReplicationFactor, c.ReplicationFactor, -1),
+				ReplicationFactor: cmp.Or(t.ReplicationFactor, -1),
 				Configs:           topicconfig.With(t.Configs, desired),
 			},
 		}
@@ -101,7 +101,7 @@ func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 	})
 	retry := slices.DeleteFunc(c.removeRejectedConfigs(ctx, invalid), func(a *attempt) bool {
 		target := topicconfig.Target{Partitions: a.spec.Partitions, Configs: a.spec.Configs}
-		if !c.Policy.LosesData(a.sources, target, c.Defaults) {
+		if !a.policy.LosesData(a.sources, target, c.Defaults) {
 			return false
 		}
 		a.Err = &DataLossError{Topic: a.spec.Name, Rejected: a.Rejected, cause: a.Err}
@@ -187,7 +187,7 @@ func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt)
 		}
 		failed = c.Admin.TryTopics(ctx, specsOf(attempts)...)
 		attempts = slices.DeleteFunc(attempts, func(a *attempt) bool {
-			return !c.recordValidation(a, key, failed[a.spec.Name])
+			return !a.recordValidation(key, failed[a.spec.Name])
 		})
 	}
 	return attempts
@@ -195,7 +195,7 @@ func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt)
 
 // recordValidation applies the result of a validate-only request that added one more config key. It returns false if
 // the remaining keys cannot be tested.
-func (c Creator) recordValidation(a *attempt, key string, err error) bool {
+func (a *attempt) recordValidation(key string, err error) bool {
 	switch {
 	case err == nil:
 		return true
@@ -205,7 +205,7 @@ func (c Creator) recordValidation(a *attempt, key string, err error) bool {
 	}
 	// Do not report a rejected config if its value only disables a limit. A broker that does not know the config does
 	// not enforce that limit anyway.
-	if value := a.spec.Configs[key]; value != topicconfig.Unlimited || c.Policy.Overrides[key] != "" {
+	if value := a.spec.Configs[key]; value != topicconfig.Unlimited || a.policy.Overrides[key] != "" {
 		a.Rejected = append(a.Rejected, Rejection{Key: key, Value: value, Err: admin.RejectionReason(err)})
 	}
 	delete(a.spec.Configs, key)

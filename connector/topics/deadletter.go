@@ -62,9 +62,15 @@ func (m *Manager) writeDeadLetter(
 		return err
 	}
 	if t := meta.Topics[topic]; len(t.Partitions) == 0 && m.cfg.Create && errclass.Of(t.Err) != errclass.Authorization {
-		policy, keepAll := m.cfg.Policy.DeadLetter()
-		spec := Topic{Name: topic, Partitions: int32(len(pair.Target.Partitions)), Sources: []topicconfig.Source{keepAll}}
-		if err := m.create(ctx, Creator{Policy: policy}, []Topic{spec}, Groups{topic: {source.Topic}})[topic]; err != nil {
+		policy, keepAll := m.cfg.Policy.For(source.Topic).DeadLetter()
+		spec := Topic{
+			Name:              topic,
+			Partitions:        int32(len(pair.Target.Partitions)),
+			Sources:           []topicconfig.Source{keepAll},
+			Policy:            policy,
+			ReplicationFactor: m.replicationFactor(source.Topic),
+		}
+		if err := m.create(ctx, Creator{}, []Topic{spec}, Groups{topic: {source.Topic}})[topic]; err != nil {
 			return creationError(err)
 		}
 		if meta, err = m.deps.Target.Metadata(ctx, topic); err != nil {

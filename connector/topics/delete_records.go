@@ -70,5 +70,5 @@ func (m *Manager) desiredConfigs(ctx context.Context, source, target string) (ma
 	if sources.err != nil {
 		return nil, fmt.Errorf("read the configs of source topic %s: %w", source, sources.err)
 	}
-	return m.cfg.Policy.Desired(sources.topics, topicconfig.Target{Partitions: sources.topics[0].Partitions}), nil
+	return sources.policy.Desired(sources.topics, topicconfig.Target{Partitions: sources.topics[0].Partitions}), nil
 }

@@ -68,7 +68,7 @@ func (m *Manager) Join(ctx context.Context, pairs []*Pair) (waiting map[string]e
 	}
 	m.refreshShared(ctx, joiners)
 	for _, j := range joiners {
-		j.decide(m.cfg.Policy, unpublished)
+		j.decide(unpublished)
 	}
 
 	m.raise(ctx, joiners)
@@ -189,7 +189,7 @@ func (m *Manager) refreshShared(ctx context.Context, joiners []*joiner) {
 }
 
 // decide sets changes and unsafe. unpublished is the reason why the route's need may not be on the target.
-func (j *joiner) decide(policy topicconfig.Policy, unpublished error) {
+func (j *joiner) decide(unpublished error) {
 	fromOtherRoute := len(j.others) > 0 || !j.need.Created && topicconfig.LooksCreated(j.set)
 	if err := cmp.Or(j.sources.err, unpublished); fromOtherRoute && err != nil && !rejected(err) {
 		j.unsafe = err
@@ -199,7 +199,7 @@ func (j *joiner) decide(policy topicconfig.Policy, unpublished error) {
 		return
 	}
 
-	policy = policy.SharedWith(j.others)
+	policy := j.sources.policy.SharedWith(j.others)
 	if j.need.Created || policy.ExistingTopics || topicconfig.AnyManages(j.others) {
 		j.changes = policy.Raises(j.sources.topics, j.target)
 	}

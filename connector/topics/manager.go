@@ -29,11 +29,11 @@ import (
 
 // Config configures a Manager.
 type Config struct {
-	Create            bool  // create missing topics
-	AddPartitions     bool  // add missing partitions to existing topics
-	ReplicationFactor int16 // replication factor of created topics; 0 means the target's default
-	Policy            topicconfig.Policy
-	Selection         lineage.Selection // the source topics that the route selects by name
+	Create            bool               // create missing topics
+	AddPartitions     bool               // add missing partitions to existing topics
+	ReplicationFactor int16              // replication factor of created topics; 0 means the target's default
+	Policy            topicconfig.Policy // Deps.Handler supplies its Rules
+	Selection         lineage.Selection  // the source topics that the route selects by name
 	RequestTimeout    time.Duration
 	JoinWait          time.Duration // see Manager.Join
 }
@@ -70,6 +70,7 @@ func NewManager(cfg Config, deps Deps) *Manager {
 		joiningSince: map[string]time.Time{},
 		unconfirmed:  map[string]int32{},
 	}
+	m.cfg.Policy.Rules = deps.Handler.Configs
 	m.SetSelection(&cfg.Selection)
 	return m
 }
@@ -125,7 +126,8 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 		if errors.Is(sources.err, errclass.ErrUnsupported) { // unlike a missing ACL, an operator cannot fix this
 			sources = m.assumeUnknownConfigs(target, sources)
 		}
-		topic := Topic{Name: target, Sources: sources.topics}
+		topic := Topic{Name: target, Sources: sources.topics, Policy: sources.policy}
+		topic.ReplicationFactor = m.replicationFactor(groups[target][0])
 		for _, s := range sources.topics {
 			topic.Partitions = max(topic.Partitions, s.Partitions)
 		}
@@ -153,9 +155,15 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 	}
 
 	record := func(ctx context.Context, specs []admin.TopicSpec) error { return m.recordCreation(ctx, specs, sets) }
-	maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: record}, specs, groups))
+	maps.Copy(failed, m.create(ctx, Creator{BeforeCreate: record}, specs, groups))
 	m.reportDeviations(ctx, deviations, groups, failed)
 	return failed
+}
+
+// replicationFactor returns the replication factor for the target topic of a source topic, or 0 for the target's default.
+func (m *Manager) replicationFactor(source string) int16 {
+	topic, _ := m.deps.Handler.Topic(source) // the topic is known to have a target topic
+	return cmp.Or(topic.ReplicationFactor, m.cfg.ReplicationFactor)
 }
 
 // create creates topics, reports the configs that the target rejected, and returns the errors by topic. It fills in
@@ -164,14 +172,13 @@ func (m *Manager) create(ctx context.Context, creator Creator, specs []Topic, gr
 	// The ACL for this request is optional; the Creator also works without the broker defaults.
 	broker, _ := m.deps.TargetAdmin.BrokerConfig(ctx)
 	creator.Admin = m.deps.TargetAdmin
-	creator.ReplicationFactor = m.cfg.ReplicationFactor
 	creator.Defaults = topicconfig.BrokerDefaults(broker)
 	failed := map[string]error{}
 	var reports []events.Event
 	for name, result := range creator.Create(ctx, specs) {
 		if result.Err != nil {
 			failed[name] = result.Err
-		} else if len(result.Rejected) > 0 && !creator.Policy.Enabled { // otherwise config sync retries and reports them
+		} else if len(result.Rejected) > 0 && !specs[0].Policy.Enabled { // otherwise config sync retries and reports them
 			reports = append(reports,
 				conflictEvent(groups[name][0], "the target topic was created without some of its configs",
 					fmt.Sprintf("target topic %s: the target rejected %s", name, Describe(result.Rejected))))

@@ -39,9 +39,8 @@ func (m *Manager) readOriginals(ctx context.Context, sources, targets []string) 
 
 // apply returns a source topic without the settings for its cluster. It stores an error, or the former settings of a
 // missing target topic, in set.
-func (o originals) apply(
-	policy topicconfig.Policy, set *sourceSet, source topicconfig.Source, name, target string,
-) topicconfig.Source {
+func (o originals) apply(set *sourceSet, source topicconfig.Source, name, target string) topicconfig.Source {
+	policy := set.policy
 	original := o.bySource[name]
 	set.replicas = original.Replicas
 	set.restored, set.unknown = policy.Restored(source, original)

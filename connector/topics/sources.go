@@ -18,6 +18,7 @@ import (
 
 // sourceSet is the source topics of one target topic, or the reason why their configs are unknown.
 type sourceSet struct {
+	policy topicconfig.Policy // for the target topic
 	topics []topicconfig.Source
 	ids    []route.TopicID // of topics
 	err    error
@@ -32,39 +33,42 @@ type sourceSet struct {
 // into the same target topic, because a new target topic must suit all of its source topics.
 func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string]sourceSet {
 	merged := Groups{}
-	var names []string
+	var names, needed []string
 	for target, local := range groups {
 		merged[target] = m.mergedSources(target, local)
 		names = append(names, merged[target]...)
+		if m.cfg.Policy.For(merged[target]...).NeedsSource() {
+			needed = append(needed, merged[target]...)
+		}
 	}
 
 	sets := make(map[string]sourceSet, len(groups))
 	meta, err := m.deps.Source.Metadata(ctx, names...)
 	if err != nil {
 		for target := range groups {
-			sets[target] = sourceSet{err: fmt.Errorf("source: %w", err)}
+			sets[target] = sourceSet{policy: m.cfg.Policy.For(merged[target]...), err: fmt.Errorf("source: %w", err)}
 		}
 		return sets
 	}
 
 	var configs map[string]map[string]string
 	var errs map[string]error
-	if m.cfg.Policy.NeedsSource() {
-		configs, errs = m.describeConfigs(ctx, m.deps.SourceAdmin, names)
+	if len(needed) > 0 {
+		configs, errs = m.describeConfigs(ctx, m.deps.SourceAdmin, needed)
 	}
 	originals := m.readOriginals(ctx, names, slices.Collect(maps.Keys(groups)))
 	for target, sources := range merged {
-		var set sourceSet
+		sources = slices.DeleteFunc(sources, func(name string) bool { // the rules may list a topic that does not exist
+			return len(meta.Topics[name].Partitions) == 0 && !slices.Contains(groups[target], name)
+		})
+		set := sourceSet{policy: m.cfg.Policy.For(sources...)}
 		for _, name := range sources {
 			partitions := int32(len(meta.Topics[name].Partitions))
-			if partitions == 0 && !slices.Contains(groups[target], name) {
-				continue // the mapping names a topic that does not exist
-			}
 			topic, _ := m.deps.Handler.Topic(name) // this cannot fail, because the topic is known to map to the target
 			set.err = cmp.Or(set.err, errs[name])
 			source := topicconfig.Source{Partitions: partitions, Configs: configs[name], Rewritten: topic.Records != nil}
 			if m.cfg.Policy.IsReverse() {
-				source = originals.apply(m.cfg.Policy, &set, source, name, target)
+				source = originals.apply(&set, source, name, target)
 			}
 			set.topics = append(set.topics, source)
 			set.ids = append(set.ids, meta.Topics[name].ID)
@@ -82,16 +86,16 @@ func (m *Manager) assumeUnknownConfigs(target string, set sourceSet) sourceSet {
 	for i := range set.topics {
 		set.topics[i].Configs = topicconfig.Unknown()
 	}
-	return sourceSet{topics: set.topics}
+	return sourceSet{policy: set.policy, topics: set.topics}
 }
 
 // mergedSources returns all source topics that the route mirrors into a target topic, including those on other workers.
 func (m *Manager) mergedSources(target string, local []string) []string {
-	mapped, renamed := m.deps.Handler.Sources(target)
 	sources := slices.Clone(local)
-	for _, name := range append(mapped, renamed...) {
-		// Without patterns, operators add topics by name. A topic that has a mapping is then expected to be added.
-		expected := len(m.selection.Load().Include) == 0 && slices.Contains(mapped, name)
+	named, derived := m.mergedWith(local[0])
+	for _, name := range append(named, derived...) {
+		// Without patterns, operators add topics by name. A topic that the configuration lists is then expected to be added.
+		expected := len(m.selection.Load().Include) == 0 && slices.Contains(named, name)
 		if !slices.Contains(sources, name) && (expected || m.selection.Load().Matches(name)) {
 			sources = append(sources, name)
 		}
@@ -100,15 +104,26 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 	return sources
 }
 
-// findMerged sets Pair.merged. With the mapping {orders: sales}, a source topic named sales would have the same target
-// topic. It counts only if it exists, because otherwise no topic with a mapping could keep its offsets.
+// mergedWith returns the other source topics that the configuration merges with a topic, like handler.Handler.Sources.
+func (m *Manager) mergedWith(source string) (named, derived []string) {
+	topic, _ := m.deps.Handler.Topic(source)
+	if !topic.Merged {
+		return nil, nil
+	}
+	named, derived = m.deps.Handler.Sources(topic.Target)
+	separate := func(other string) bool { return other == source || !m.deps.Handler.Merged(source, other) }
+	return slices.DeleteFunc(named, separate), slices.DeleteFunc(derived, separate)
+}
+
+// findMerged sets Pair.merged. With the entry orders=sales in the mapping file, a source topic named sales would have the
+// same target topic. It counts only if it exists, because otherwise no topic with an entry could keep its offsets.
 func (m *Manager) findMerged(ctx context.Context, pairs []*Pair) error {
 	namesakes := map[string]*Pair{}
 	for _, p := range pairs {
-		mapped, renamed := m.deps.Handler.Sources(p.Mapping.Target)
-		p.merged = slices.ContainsFunc(mapped, func(name string) bool { return name != p.Mapping.Source })
-		if !p.merged && len(renamed) > 0 && renamed[0] != p.Mapping.Source {
-			namesakes[renamed[0]] = p
+		named, derived := m.mergedWith(p.Mapping.Source)
+		p.merged = len(named) > 0
+		for _, name := range derived {
+			namesakes[name] = p
 		}
 	}
 	if len(namesakes) == 0 {
@@ -120,7 +135,7 @@ func (m *Manager) findMerged(ctx context.Context, pairs []*Pair) error {
 		return fmt.Errorf("source: %w", err)
 	}
 	for name, p := range namesakes {
-		p.merged = len(meta.Topics[name].Partitions) > 0
+		p.merged = p.merged || len(meta.Topics[name].Partitions) > 0
 	}
 	return nil
 }
@@ -139,8 +154,8 @@ func (m *Manager) recordCreation(ctx context.Context, specs []admin.TopicSpec, s
 	// even if the source is lost before the first round of config sync.
 	withheld := map[string]map[string]string{}
 	for _, spec := range specs {
-		limit := m.cfg.Policy.Remaining(sources[spec.Name].topics,
-			topicconfig.Target{Partitions: spec.Partitions})[maxMessageBytes]
+		set := sources[spec.Name]
+		limit := set.policy.Remaining(set.topics, topicconfig.Target{Partitions: spec.Partitions})[maxMessageBytes]
 		if limit != "" && limit != spec.Configs[maxMessageBytes] {
 			withheld[spec.Name] = map[string]string{maxMessageBytes: limit}
 		}
@@ -168,7 +183,7 @@ func (m *Manager) recordCreation(ctx context.Context, specs []admin.TopicSpec, s
 
 // need returns what the route needs on a target topic. It has no configs if those of the source are unknown.
 func (m *Manager) need(sources sourceSet, target topicconfig.Target, id route.TopicID) topicconfig.Need {
-	need := m.cfg.Policy.Need(sources.topics, target)
+	need := sources.policy.Need(sources.topics, target)
 	if sources.err != nil {
 		need.Configs = nil
 	}
@@ -229,6 +244,6 @@ func (m *Manager) withoutSynced(ctx context.Context, target string, sources []st
 	if len(others) == 0 && !view.synced(target, now.ID, nil) {
 		return keys
 	}
-	desired := m.cfg.Policy.SharedWith(others).Desired(set.topics, topicconfig.Target{Partitions: now.Partitions})
+	desired := set.policy.SharedWith(others).Desired(set.topics, topicconfig.Target{Partitions: now.Partitions})
 	return slices.DeleteFunc(keys, func(key string) bool { return desired[key] == now.Configs[key] })
 }

@@ -170,8 +170,8 @@ type Topology interface {
 	// Select returns the source topic of each of the target topics that the route's patterns select. The name is empty if
 	// another route mirrors the topic.
 	Select(targets []string) (map[string]string, error)
-	// Prepare starts the direction, without topics. It is idempotent.
-	Prepare(ctx context.Context) error
+	// Prepare starts the direction, so that it can map the given topics back. It adds no topic, and is idempotent.
+	Prepare(ctx context.Context, topics map[string]observe.Topic) error
 	// SetShare stores which of the directions are listed. It is idempotent.
 	SetShare(ctx context.Context, share route.Share) error
 	// RemoveReverse removes the reverse direction, and keeps its checkpoints.

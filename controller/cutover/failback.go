@@ -127,7 +127,7 @@ func prepareOpposite(ctx context.Context, env *environment, topics map[string]ob
 	if err := env.Topology.Check(ctx, topics); err != nil {
 		return nil, err
 	}
-	if err := env.Topology.Prepare(ctx); err != nil {
+	if err := env.Topology.Prepare(ctx, topics); err != nil {
 		return nil, err
 	}
 	opposite, err := env.awaitOpposite(ctx)

@@ -209,7 +209,7 @@ func match(patterns, names []string) ([]string, error) {
 	}
 	var selected []string
 	for _, pattern := range patterns {
-		re, err := selection.Compile(pattern)
+		re, err := selection.TopicNames.Compile(pattern)
 		if err != nil {
 			return nil, &route.InvalidError{Key: "topics", Value: pattern, Reason: err.Error()}
 		}

@@ -95,7 +95,7 @@ func (e *Expiry) readRetention(ctx context.Context, all []*deletion) (undecided 
 	for _, one := range all {
 		name := one.source.Topic
 		next := &expiryCheck{deletion: one, targetErr: targetErrs[one.target.Topic]}
-		next.allowed = e.Policy.Retention(sources[name].Effective, targets[one.target.Topic].Effective, originals[name])
+		next.allowed = e.Policy.For(name).Retention(sources[name].Effective, targets[one.target.Topic].Effective, originals[name])
 		next.since = next.allowed.KeepsSince(now)
 		switch err := cmp.Or(sourceErrs[name], storeErr); {
 		case err != nil:

@@ -126,12 +126,12 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 	for _, t := range f.topics {
 		settings := f.source.configs[t.Source]
 		source := topicconfig.Source{Partitions: t.Partitions, Configs: settings.Effective, Set: settings.Overrides}
-		source = policy.WithoutStandbySettings(source, f.failover.Originals[t.Source], f.target.configs[t.Target].Effective)
+		source = policy.For(t.Source).WithoutStandbySettings(source, f.failover.Originals[t.Source], f.target.configs[t.Target].Effective)
 		sources[t.Target] = append(sources[t.Target], source)
 
 		set[t.Source] = source.Set
 		if f.failover.Shared[t.Target] { // the workers report a synced config that puts records at risk
-			set[t.Source] = policy.WithoutSynced(source.Set)
+			set[t.Source] = policy.For(t.Source).WithoutSynced(source.Set)
 		}
 	}
 	for _, t := range f.topics {
@@ -143,7 +143,7 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 			continue
 		}
 		target.Configs = topicconfig.With(target.Configs, f.failover.Configs[t.Target])
-		if differences := policy.Differences(set[t.Source], sources[t.Target], target); len(differences) > 0 {
+		if differences := policy.For(t.Source).Differences(set[t.Source], sources[t.Target], target); len(differences) > 0 {
 			found = append(found, status.ConfigDiffers.Of(status.ScopeTopic, t.Source,
 				"topic "+t.Source+" has "+strings.Join(differences, ", ")))
 		}

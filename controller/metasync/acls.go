@@ -251,15 +251,18 @@ func (now *snapshot) recordsWithSources() map[string]topicconfig.Record {
 	return records
 }
 
-// targetPrefixes returns aclInput.prefixes. It omits a prefix if the rename does not keep prefixes. It also omits a
-// prefix under which the mirror may not describe every topic, because such a prefix could match topics that the
-// mirror cannot see. A broker denies a Metadata request for such a name even if the topic does not exist.
+// targetPrefixes returns aclInput.prefixes. It omits a prefix if the rename does not keep prefixes, or if later copies of
+// other source topics could get that prefix. It also omits a prefix under which the mirror may not describe every topic,
+// because such a prefix could match topics that the mirror cannot see. A broker denies a Metadata request for such a name
+// even if the topic does not exist.
 func (s *Syncer) targetPrefixes(ctx context.Context, source []admin.Binding) (map[string]string, error) {
 	const probe = "causeway-prefix-probe"
 	probes := map[string]string{}
 	for _, b := range source {
 		if prefix, isPattern := b.Prefix(); isPattern && b.Resource == kmsg.ACLResourceTypeTopic {
-			if name := s.deps.TargetName(prefix + probe); strings.HasSuffix(name, probe) && name != probe {
+			name := s.deps.TargetName(prefix + probe)
+			ambiguous := s.deps.Ambiguous != nil && s.deps.Ambiguous(prefix+probe)
+			if strings.HasSuffix(name, probe) && name != probe && !ambiguous {
 				probes[prefix] = name
 			}
 		}

@@ -117,7 +117,7 @@ func (t *topicConfigs) desired(policy topicconfig.Policy, created bool) map[stri
 	return changes
 }
 
-const overridden = "route.sync.configs.overrides has another value"
+const overridden = "route.topics.rules has another value"
 
 // planRemaining returns the changes that give a promoted topic the remaining configs of its source. The sync plan, a
 // promote and a failover all use it. current has the configs of the target topic.

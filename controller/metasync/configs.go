@@ -61,8 +61,9 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot, plan configP
 	to.settings, to.failed = s.deps.Target.Admin.DescribeTopicSettings(ctx, nil, targets...)
 	var originals map[string]topicconfig.Original
 	if now.source != nil {
-		if s.cfg.Configs.NeedsSource() {
-			from.settings, from.failed = s.deps.Source.Admin.DescribeTopicSettings(ctx, nil, sources...)
+		needed := slices.DeleteFunc(slices.Clone(sources), func(name string) bool { return !s.cfg.Configs.For(name).NeedsSource() })
+		if len(needed) > 0 {
+			from.settings, from.failed = s.deps.Source.Admin.DescribeTopicSettings(ctx, nil, needed...)
 		}
 		// The topic IDs are read after the configs. Otherwise the configs of a topic that has just been recreated could
 		// be taken for those of the old topic.
@@ -87,12 +88,23 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot, plan configP
 	return r, nil
 }
 
+// policyOf returns the policy for one target topic.
+func (s *Syncer) policyOf(m *mirrored) topicconfig.Policy {
+	names := make([]string, len(m.sources))
+	for i, topic := range m.sources {
+		names[i] = topic.Source
+	}
+	return s.cfg.Configs.For(names...)
+}
+
 // planTopics sets the changes and the next records. It replaces the result of an earlier call.
 func (r *configRound) planTopics(plan configPlanner) {
 	r.changes = slices.Clone(r.unplanned)
 	for _, m := range r.now.topics {
 		if t := r.inputs[m.name]; t != nil {
-			changes, next := plan(r.cfg, t)
+			cfg := r.cfg
+			cfg.Configs = r.policyOf(m)
+			changes, next := plan(cfg, t)
 			r.changes = append(r.changes, changes...)
 			r.records[m.name] = next
 		}
@@ -152,7 +164,7 @@ func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs 
 			Set:        from.settings[topic.Source].Overrides,
 		}
 		configs.sourceConfigs = append(configs.sourceConfigs,
-			r.cfg.Configs.WithoutStandbySettings(found, r.originals[topic.Source], configs.target.Configs))
+			r.policyOf(mirror).WithoutStandbySettings(found, r.originals[topic.Source], configs.target.Configs))
 	}
 	if err != nil {
 		r.unreadable(configs, err)
@@ -285,7 +297,7 @@ func (r *configRound) accepted(ctx context.Context, topic string, changes []*Cha
 			accepted = attempt
 		}
 	}
-	unsafe := r.inputs[topic].unsafeWithout(r.cfg.Configs, valuesOf(accepted))
+	unsafe := r.inputs[topic].unsafeWithout(r.policyOf(r.inputs[topic].mirrored), valuesOf(accepted))
 	return slices.DeleteFunc(accepted, func(c *Change) bool {
 		if slices.Contains(unsafe, c.Name) {
 			c.block("the target rejects another config of the topic, and without that config this change could delete " +

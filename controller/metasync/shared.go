@@ -84,9 +84,10 @@ func (r *configRound) ownNeeds() map[string]topicconfig.Need {
 }
 
 func (r *configRound) ownNeed(t *topicConfigs) topicconfig.Need {
-	need := r.cfg.Configs.Need(t.sourceConfigs, t.target)
+	policy := r.policyOf(t.mirrored)
+	need := policy.Need(t.sourceConfigs, t.target)
 	need.Created = t.record.Owns(t.targetID, t.overrides)
-	need.Hold = need.Hold || t.protectsOldRecords(r.cfg.Configs)
+	need.Hold = need.Hold || t.protectsOldRecords(policy)
 	return r.registry.Identify(need, slices.Collect(maps.Values(t.sourceIDs)), t.targetID)
 }
 

@@ -76,6 +76,9 @@ type Deps struct {
 	Topics func() []Topic
 	// TargetName returns the name that a source topic would have on the target, or "" if it is unknown.
 	TargetName func(source string) string
+	// Ambiguous reports whether the route would give the target name of a source topic to another source topic as well.
+	// It may be nil.
+	Ambiguous func(source string) bool
 }
 
 // Syncer syncs the topic configs and the ACLs of one route. It is safe for concurrent use.

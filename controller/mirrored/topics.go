@@ -24,8 +24,12 @@ import (
 type Mapping interface {
 	// TargetName returns the name of a source topic on the target.
 	TargetName(topic string) string
-	// Sources returns the source topics that an explicit mapping or the rename rule maps to a target topic.
-	Sources(target string) (mapped, renamed []string)
+	// Sources returns the source topics that get a target name literally, and those that get it from a template.
+	Sources(target string) (named, derived []string)
+	// Listed returns the source topics that the rules or the mapping file list by name.
+	Listed() []string
+	// RenamesByPattern reports whether a rule renames topics that it does not list.
+	RenamesByPattern() bool
 	// Describe describes a source topic. Its target is empty if the topic has no valid mapping.
 	Describe(topic string, partitions int32) metasync.Topic
 }
@@ -33,8 +37,7 @@ type Mapping interface {
 // Patterns is the part of route.topics that selects topics.
 type Patterns struct {
 	Include, Exclude []string
-	Mapped           []string // the topics that have an explicit mapping
-	Reversed         bool     // the patterns match the names on the target
+	Reversed         bool // the patterns match the names on the target
 }
 
 // Store lists the stored checkpoints.
@@ -68,6 +71,16 @@ func (t *Topics) TargetName(topic string) string {
 		return ""
 	}
 	return t.deps.Mapping.TargetName(topic)
+}
+
+// Ambiguous reports whether discovery would give the target name of a source topic to another source topic as well.
+func (t *Topics) Ambiguous(topic string) bool {
+	term, err := t.deps.Term()
+	if err != nil || t.deps.Mapping == nil {
+		return false
+	}
+	_, derived := t.deps.Mapping.Sources(t.TargetName(topic))
+	return slices.ContainsFunc(derived, func(other string) bool { return other != topic && term.Selection.WouldMirror(other) })
 }
 
 // CheckMapping returns an error unless the route gives a source topic the target topic that stored state claims.
@@ -280,15 +293,26 @@ func (t *Topics) MayDiscover(discovers bool, promoting []metasync.Topic) func(pr
 		return func(string) bool { return false }
 	}
 
+	if t.deps.Mapping.RenamesByPattern() { // the include patterns then do not show how the target names start
+		return func(string) bool { return true }
+	}
+
 	patterns := t.deps.Patterns()
 	rename := t.TargetName
 	if patterns.Reversed {
 		rename = func(name string) string { return name }
 	}
+	var targets []string
+	for _, name := range selection.Literals(patterns.Include) {
+		targets = append(targets, rename(name))
+	}
+	for _, name := range t.deps.Mapping.Listed() {
+		targets = append(targets, t.TargetName(name))
+	}
 	named := map[string]bool{} // the target topics of the names in the configuration
-	for _, name := range slices.Concat(selection.Literals(patterns.Include), patterns.Mapped) {
-		mapped, renamed := t.deps.Mapping.Sources(rename(name))
-		named[rename(name)] = slices.ContainsFunc(append(mapped, renamed...), term.Selection.WouldMirror)
+	for _, target := range targets {
+		literal, derived := t.deps.Mapping.Sources(target)
+		named[target] = slices.ContainsFunc(append(literal, derived...), term.Selection.WouldMirror)
 	}
 	for _, topic := range promoting {
 		delete(named, topic.Target)

@@ -65,12 +65,53 @@ func (o *Opposite) spec() (spec route.Spec, exists bool, err error) {
 	}
 }
 
-func (o *Opposite) rules() (Rules, error) {
+// rules returns the rules that the opposite direction has after a Prepare for the given topics.
+func (o *Opposite) rules(topics map[string]observe.Topic) (Rules, error) {
 	spec, _, err := o.spec()
 	if err != nil {
 		return Rules{}, err
 	}
+	if spec.Originals, err = o.originals(spec, topics); err != nil {
+		return Rules{}, err
+	}
 	return o.resolve(spec)
+}
+
+// originals returns the route.Spec.Originals with which the opposite direction copies the given topics, and the other
+// mirrored and promoted topics, back to where they came from. The rules alone may not show that. After the prefix "prod."
+// was removed, "orders" can be the copy of "prod.orders" or of "orders".
+func (o *Opposite) originals(spec route.Spec, topics map[string]observe.Topic) (map[string]string, error) {
+	own := o.routes.Own
+	if own.Name.Direction == route.Reverse {
+		return nil, nil //nolint:nilnil // a forward direction has none
+	}
+	var names []string
+	for _, topic := range own.Topics.Copied() {
+		names = append(names, topic.Source)
+	}
+	promotions, _ := own.Cutovers.Promotions()
+	for i := range promotions {
+		names = append(names, promotions[i].Topic)
+	}
+	sources := map[string]string{}
+	for _, name := range slices.AppendSeq(names, maps.Keys(topics)) {
+		sources[own.Topics.TargetName(name)] = name
+	}
+
+	stored, err := o.resolve(spec)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(sources, func(target, name string) bool {
+		reversed := stored.TargetName(target)
+		return reversed == name || reversed == "" // no entry could separate merged topics
+	})
+	if len(sources) == 0 {
+		return spec.Originals, nil
+	}
+	originals := maps.Collect(maps.All(spec.Originals))
+	maps.Copy(originals, sources)
+	return originals, nil
 }
 
 // Others implements cutover.Opposite.
@@ -146,7 +187,7 @@ func (o *Opposite) readFromTarget() map[string]bool {
 // Allows implements cutover.Opposite. The topics come from stored state, so they must not make Causeway write to a
 // topic of the source that the file does not connect with the route.
 func (o *Opposite) Allows(topics map[string]observe.Topic) error {
-	rules, err := o.rules()
+	rules, err := o.rules(topics)
 	if err != nil {
 		return err
 	}
@@ -162,14 +203,14 @@ func (o *Opposite) Allows(topics map[string]observe.Topic) error {
 		if err := o.routes.Own.Topics.CheckMapping(name, target); err != nil {
 			return err
 		}
+		if rules.TargetName(target) != name {
+			return fmt.Errorf("topic %s shares its target topic %s with another topic", name, target)
+		}
 		if err := rules.Permit(target, name); err != nil {
 			return err
 		}
 		if err := others.Conflicts[target]; err != nil {
 			return err
-		}
-		if rules.TargetName(target) != name {
-			return fmt.Errorf("topic %s shares its target topic %s with another topic", name, target)
 		}
 	}
 	return nil
@@ -188,7 +229,7 @@ func (o *Opposite) Check(ctx context.Context, topics map[string]observe.Topic) e
 
 // Select implements cutover.Opposite.
 func (o *Opposite) Select(targets []string) (map[string]string, error) {
-	rules, err := o.rules()
+	rules, err := o.rules(nil)
 	if err != nil {
 		return nil, err
 	}
@@ -210,7 +251,7 @@ func (o *Opposite) Select(targets []string) (map[string]string, error) {
 }
 
 // Prepare implements cutover.Opposite.
-func (o *Opposite) Prepare(ctx context.Context) error {
+func (o *Opposite) Prepare(ctx context.Context, topics map[string]observe.Topic) error {
 	if stored := o.Reverse(); stored.Whole {
 		if err := o.SetRetirement(ctx, route.Retirement{Pending: stored.Pending}); err != nil {
 			return err
@@ -221,13 +262,21 @@ func (o *Opposite) Prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if running, _ := o.Manager(); running != nil {
-		return nil
+	originals, err := o.originals(spec, topics)
+	if err != nil {
+		return err
 	}
-	if exists {
+
+	switch running, _ := o.Manager(); {
+	case !exists:
+		spec.Originals = originals
+		return o.routes.Catalog.Add(ctx, spec)
+	case !maps.Equal(originals, spec.Originals):
+		return o.routes.Catalog.SetOriginals(ctx, spec.ID(), originals)
+	case running == nil:
 		return o.routes.Catalog.CreateState(ctx, spec.Target)
 	}
-	return o.routes.Catalog.Add(ctx, spec)
+	return nil
 }
 
 // Manager implements cutover.Opposite.

@@ -215,12 +215,12 @@ func TestProcessWithTheOldFileDoesNotBypassANewFilter(t *testing.T) {
 	d.awaitCopying(other, "orders")
 	require.NoError(t, leader.supervisor.reload(d.file(next...)))
 	d.requireCopy("customers") // the leader has chosen the worker that agrees
-	leader.await(t, status.ConfigurationDiffers, "p1", route.KeyInclude, route.KeyOverrides)
+	leader.await(t, status.ConfigurationDiffers, "p1", route.KeyInclude, route.KeyFilters)
 
 	term, err := leader.route.Controller.Term()
 	require.NoError(t, err)
 	require.NoError(t, term.Workers.Move(t.Context(), route.Partition{Topic: "customers"}, "p1"))
-	leader.await(t, status.FingerprintMismatch, "p1", route.KeyOverrides)
+	leader.await(t, status.FingerprintMismatch, "p1", route.KeyFilters)
 	d.produce("customers", "secret")
 	d.produce("customers", "public")
 	require.NoError(t, other.supervisor.reload(d.file(next...)))
@@ -242,7 +242,7 @@ func TestRunningPartitionStopsWhenALeaderWithANewFilterTakesOver(t *testing.T) {
 	d.requireCopy("orders")
 	first.end(t)
 	second := d.startAs(controller, next...)
-	second.await(t, status.FingerprintMismatch, "w", route.KeyOverrides)
+	second.await(t, status.FingerprintMismatch, "w", route.KeyFilters)
 	testkit.AwaitTrue(t, func() bool { return w.holdsBack("orders") })
 	d.produce("orders", "secret")
 	d.produce("orders", "public")

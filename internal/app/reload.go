@@ -3,7 +3,9 @@ package app
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,14 +25,14 @@ import (
 // restartError means that a configuration reload was rejected, because it changes a key that takes effect only after a
 // restart.
 type restartError struct {
-	keys  []string
-	topic string // if set, the change was rejected only because this topic is currently being mirrored
+	keys   []string
+	reason string // if set, the change was rejected only because of a topic that is being mirrored
 }
 
 func (e *restartError) Error() string {
 	text := strings.Join(e.keys, ", ") + ": a change needs a restart"
-	if e.topic != "" {
-		text += ", because it affects the target or the records of the running topic " + e.topic
+	if e.reason != "" {
+		text += ", because " + e.reason
 	}
 	return text
 }
@@ -100,6 +102,13 @@ func (sv *supervisor) emit(e events.Event) {
 // to or removed from the YAML list `routes`.
 func (sv *supervisor) reload(next *config.File) error {
 	process := sv.process
+	sv.mu.Lock()
+	defer sv.mu.Unlock()
+	// This check comes first. The later ones advise a restart, and a file that fails this one would not start.
+	if err := sv.checkStartsLocked(next); err != nil {
+		return err
+	}
+
 	keys := process.initial.RestartKeys(next)
 	if next.HasRoute(route.DefaultName) != process.initial.HasRoute(route.DefaultName) {
 		keys = append(keys, "routes[default]")
@@ -107,8 +116,6 @@ func (sv *supervisor) reload(next *config.File) error {
 	if len(keys) > 0 {
 		return &restartError{keys: keys}
 	}
-	sv.mu.Lock()
-	defer sv.mu.Unlock()
 	if err := sv.process.checkRouteCount(countRoutes(next, sv.defs.stored)); err != nil {
 		return err
 	}
@@ -134,6 +141,25 @@ func (sv *supervisor) reload(next *config.File) error {
 	sv.applyLocked(next)
 	for _, apply := range changes {
 		apply()
+	}
+	return nil
+}
+
+// checkStartsLocked returns an error if the stored state of a running direction contradicts a file.
+func (sv *supervisor) checkStartsLocked(next *config.File) error {
+	for _, id := range slices.SortedFunc(maps.Keys(sv.slots), route.ID.Compare) {
+		s := sv.slots[id]
+		if s.route == nil || s.retired || s.entry.Origin == route.OriginFile && !next.Defines(id) {
+			continue
+		}
+		f, err := next.ForRoute(&s.entry.Spec)
+		if err != nil { // reload reports the errors of the file's routes, and stops a run-time route that is not allowed
+			continue
+		}
+		mapping, _ := f.Handler()
+		if err = s.route.checkStarts(f, mapping); err != nil {
+			return withName(id, err)
+		}
 	}
 	return nil
 }
@@ -179,6 +205,42 @@ func (p *Process) readMapping(f *config.Route) (*handler.Handler, error) {
 	return mapping, err
 }
 
+// checkStarts returns an error if a new configuration describes another route, or gives another target topic to a
+// mirrored or promoted topic. A restart cannot apply such a change either. mapping may be nil.
+func (r *Route) checkStarts(next *config.Route, mapping *handler.Handler) error {
+	if err := agreement.CheckIdentity(r.initial, next); err != nil {
+		return err
+	}
+	if r.handler == nil || mapping == nil {
+		return nil
+	}
+
+	for _, current := range r.runningTopics() {
+		if changed, _ := mapping.Topic(current.Source); changed.Target != current.Target {
+			return renamedError(next.RouteName().ID(), current, changed.Target)
+		}
+	}
+	for _, name := range r.promotedTopics() {
+		if target := r.handler.TargetName(name); mapping.TargetName(name) != target {
+			return fmt.Errorf("%s: the change gives the promoted topic %s another target topic than %s, so a failback would "+
+				"fail; to keep the target topic, put %s first in %[1]s",
+				route.KeyRules, name, target, route.KeepNameRule(name, target))
+		}
+	}
+	return nil
+}
+
+// renamedError explains why a direction cannot copy a running topic to another target topic, which may be "".
+func renamedError(id route.ID, topic handler.Topic, target string) error {
+	if id.Direction == route.Reverse {
+		return fmt.Errorf("route.topics: topic %s is mirrored back to %s, and the change gives it another name; "+
+			"to keep the name, put %s first in %s", topic.Source, topic.Target,
+			route.KeepNameRule(topic.Target, topic.Source), route.KeyRules)
+	}
+	return fmt.Errorf("%s: the running topic %s is copied to %s, and cannot continue in %q; %s",
+		route.KeyRules, topic.Source, topic.Target, target, route.RenameRemedy(id.Name, topic.Source, topic.Target))
+}
+
 // checkReload compares a new configuration of the route with the one that the route started with. It changes nothing.
 func (r *Route) checkReload(next *config.Route, mapping *handler.Handler) error {
 	if keys := r.initial.RestartKeys(next); len(keys) > 0 {
@@ -190,18 +252,61 @@ func (r *Route) checkReload(next *config.Route, mapping *handler.Handler) error 
 	if mapping == nil {
 		return config.InvalidValue("route.topics.mapping_file", next.Topics.MappingFile, "does not exist")
 	}
-	// Producer sequence numbers depend on how the records of a topic are mapped to the target. A change is therefore safe
-	// only when a partition starts from its checkpoint.
-	topics, published := r.mirroredTopics()
-	disagreement := agreement.Disagreement(r.file.Load(), r.handler, published)
-	for _, topic := range topics {
-		key := r.handler.ChangedKey(mapping, topic)
-		// A topic whose current mapping disagrees with the leader is waiting for a reload.
-		if current, _ := r.handler.Topic(topic); key != "" && len(disagreement(current)) == 0 {
-			return &restartError{keys: []string{"route.topics." + key}, topic: topic}
+
+	for _, current := range r.runningTopics() {
+		changed, _ := mapping.Topic(current.Source)
+		if reason := restartReason(&current, &changed, next.Sync.Configs.Enabled); reason != "" {
+			return &restartError{keys: []string{route.KeyRules}, reason: reason}
 		}
 	}
 	return nil
+}
+
+// restartReason returns why a reload cannot apply the changed settings of a running topic, or "".
+func restartReason(current, changed *handler.Topic, syncsConfigs bool) string {
+	running := "the running topic " + current.Source
+	switch {
+	// Producer sequence numbers depend on which records are copied, and on who else writes the target partition. A change
+	// is therefore safe only when a partition starts from its checkpoint.
+	case changed.Fingerprint != current.Fingerprint:
+		return "it changes the filter or the transform of " + running
+	case changed.Merged != current.Merged:
+		return "it changes which topics are merged with " + running
+	case changed.ReplicationFactor != current.ReplicationFactor:
+		return "it changes the replication factor of " + running + "; even a restart applies that only to new topics, " +
+			"so change target topic " + current.Target + " with kafka-reassign-partitions.sh"
+	case !syncsConfigs && !maps.Equal(changed.Configs, current.Configs):
+		return "it changes the configs of " + running + ", and route.sync.configs.enabled is false; enable that, or " +
+			"change target topic " + current.Target + " with kafka-configs.sh"
+	}
+	return ""
+}
+
+// runningTopics returns the settings with which the route copies its topics. It omits a topic whose settings differ
+// from those of the leader, because that topic is waiting for a reload.
+func (r *Route) runningTopics() (running []handler.Topic) {
+	names, published := r.mirroredTopics()
+	disagreement := agreement.Disagreement(r.file.Load(), r.handler, published)
+	for _, name := range names {
+		if topic, err := r.handler.Topic(name); err == nil && len(disagreement(topic)) == 0 {
+			running = append(running, topic)
+		}
+	}
+	return running
+}
+
+// promotedTopics returns the promoted topics that may still be failed back. Only the leader knows them.
+func (r *Route) promotedTopics() (names []string) {
+	if r.Controller == nil || r.Controller.Cutovers() == nil || r.initial.Topics.Reversed() {
+		return nil
+	}
+	promotions, _ := r.Controller.Cutovers().Promotions()
+	for i := range promotions {
+		if promotions[i].Retired.IsZero() {
+			names = append(names, promotions[i].Topic)
+		}
+	}
+	return names
 }
 
 // mirroredTopics returns the topics of the route and the leader's fingerprints. On ZooKeeper, a process that is not the
@@ -218,6 +323,7 @@ func (r *Route) mirroredTopics() (topics []string, published route.Fingerprints)
 	} else if r.Worker != nil {
 		published = r.Worker.Published()
 	}
+	slices.Sort(topics)
 	return slices.Compact(topics), published
 }
 
@@ -239,7 +345,7 @@ func (r *Route) reloadHooks() []config.Hook[config.Route] {
 	return []config.Hook[config.Route]{
 		{Keys: []string{"log.level"}, Apply: func(f *config.Route) { r.Log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
 		{
-			Keys: []string{"route.topics.mapping", "route.topics.mapping_file", "route.topics.overrides"},
+			Keys: []string{"route.topics.mapping_file", "route.topics.rules"},
 			Apply: func(*config.Route) {
 				if r.handler != nil {
 					// This precedes the worker's reload, which reads the limits of the topics from the handler.

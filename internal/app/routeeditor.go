@@ -138,12 +138,22 @@ func (e *routeEditor) changeOn(ctx context.Context, target string, change edit) 
 
 // SetShare implements controlplane.Routes.
 func (e *routeEditor) SetShare(ctx context.Context, reverse route.ID, share route.Share) error {
-	return e.changeStored(ctx, reverse, func(c *coordination.StoredRoutes, _ *config.File) error {
-		i := slices.IndexFunc(c.Routes, func(spec route.Spec) bool { return spec.ID() == reverse })
+	return e.changeSpec(ctx, reverse, func(spec *route.Spec) { spec.Share = share })
+}
+
+// SetOriginals implements controlplane.Routes.
+func (e *routeEditor) SetOriginals(ctx context.Context, reverse route.ID, originals map[string]string) error {
+	return e.changeSpec(ctx, reverse, func(spec *route.Spec) { spec.Originals = originals })
+}
+
+// changeSpec changes the definition of a stored direction.
+func (e *routeEditor) changeSpec(ctx context.Context, id route.ID, change func(*route.Spec)) error {
+	return e.changeStored(ctx, id, func(c *coordination.StoredRoutes, _ *config.File) error {
+		i := slices.IndexFunc(c.Routes, func(spec route.Spec) bool { return spec.ID() == id })
 		if i < 0 {
-			return &route.NotFoundError{What: "route", Name: reverse.String()}
+			return &route.NotFoundError{What: "route", Name: id.String()}
 		}
-		c.Routes[i].Share = share
+		change(&c.Routes[i])
 		return nil
 	})
 }

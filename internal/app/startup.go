@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -131,8 +132,13 @@ func (r *Route) selfCopy(ctx context.Context) error {
 	}
 	filter, _ := r.file.Load().Filter() // ValidateRoute has already reported any error
 	for name, t := range source.Topics {
-		mapped, _ := r.handler.Sources(name) // discovery skips the route's own target topics
-		if filter.SkipReason(name, t.Internal) == "" && r.handler.TargetName(name) == name && len(mapped) == 0 {
+		if filter.SkipReason(name, t.Internal) != "" || r.handler.TargetName(name) != name {
+			continue
+		}
+		// Discovery skips the route's own target topics.
+		named, derived := r.handler.Sources(name)
+		isOriginal := func(other string) bool { return other != name && len(source.Topics[other].Partitions) > 0 }
+		if len(named) == 0 && !slices.ContainsFunc(derived, isOriginal) {
 			return fmt.Errorf("the source and target addresses lead to the same cluster, "+
 				"so topic %s would be mirrored onto itself", name)
 		}

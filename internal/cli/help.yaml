@@ -130,7 +130,7 @@ causeway topics describe:
 causeway topics expand:
   examples: causeway topics expand orders --partitions 3
 causeway topics limit:
-  text: A topic without such a limit uses the limits in `route.topics.overrides`.
+  text: A topic without such a limit uses the limits in `route.topics.rules`.
   examples: |
     causeway topics limit orders --records-per-second 5000 --bytes-per-second 10MiB
     causeway topics limit orders --records-per-second 0

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,7 +20,7 @@ import (
 // topicPatterns is the flag --topics of a command that selects some of the mirrored topics. It implements pflag.Value.
 type topicPatterns struct {
 	texts    []string
-	compiled []*regexp.Regexp
+	compiled []*selection.Pattern
 }
 
 func (p *topicPatterns) flag(set *pflag.FlagSet) {
@@ -41,7 +40,7 @@ func (p *topicPatterns) Set(list string) error {
 		if text == "" {
 			return errors.New("has an empty pattern; omit the flag to select the whole route")
 		}
-		re, err := selection.Compile(text)
+		re, err := selection.TopicNames.Compile(text)
 		if err != nil {
 			return err
 		}
@@ -52,7 +51,7 @@ func (p *topicPatterns) Set(list string) error {
 }
 
 func (p *topicPatterns) selects(topic string) bool {
-	return len(p.compiled) == 0 || slices.ContainsFunc(p.compiled, func(re *regexp.Regexp) bool {
+	return len(p.compiled) == 0 || slices.ContainsFunc(p.compiled, func(re *selection.Pattern) bool {
 		return re.MatchString(topic)
 	})
 }

@@ -92,14 +92,15 @@ func (a Authority) restrict(one *Route, spec *route.Spec) error {
 		return fmt.Errorf("%w by server.read_only: a read-only process runs only the routes of its file", route.ErrNotAllowed)
 	case len(one.granted) == 0:
 		return fmt.Errorf("%w by %s: %s", route.ErrNotAllowed, AllowKey, reason)
-	case one.Topics.Reversed: // it need not copy all topics that the route names
+	case one.Topics.Reversed(): // it need not copy all topics that the route names
 		return nil
 	}
 
 	// Discovery skips the forbidden topics that a pattern matches. A topic that the route names is an error instead.
 	filter, _ := one.Filter() // ForRoute has already reported any error
+	rules := one.Rules()
 	for _, topic := range slices.Concat(selection.Literals(spec.Topics), sortedKeys(spec.Mapping)) {
-		if err := filter.Permit(topic, one.TargetName(topic)); err != nil {
+		if err := filter.Permit(topic, rules.TargetName(topic)); err != nil {
 			return err
 		}
 	}
@@ -129,17 +130,17 @@ func (a Authority) grantFailback(one *Route, excluded []string) {
 // route one. It returns the excluded topics of those routes, and whether one of them syncs ACLs. If several have a
 // filter or a transform for a topic, the route called like takes precedence, and then the first one.
 func (a Authority) inherit(one *Route, like string) (excluded []string, syncsACLs bool) {
-	one.Topics.Overrides = map[string]handler.TopicConfig{}
+	var inherited []handler.Rule
 	_ = a.file.EachRoute(func(other *Route) error {
 		sameNames := other.Source.Name == one.Source.Name && other.Target.Name == one.Target.Name
 		if !sameNames && !sameClusters(one, other) {
 			return nil
 		}
-		for topic, settings := range other.Topics.Overrides {
-			_, found := one.Topics.Overrides[topic]
-			if (settings.Filter != nil || settings.Transform != nil) && (!found || other.RouteName().ID().Name == like) {
-				one.Topics.Overrides[topic] = settings
-			}
+		rules := withOnly(other.Topics.Rules, recordSettings)
+		if other.RouteName().ID().Name == like {
+			inherited = slices.Concat(rules, inherited)
+		} else {
+			inherited = append(inherited, rules...)
 		}
 		if groups := &one.Sync.Groups; len(groups.Include) > 0 {
 			groups.Exclude = slices.Concat(groups.Exclude, other.Sync.Groups.Exclude)
@@ -148,6 +149,7 @@ func (a Authority) inherit(one *Route, like string) (excluded []string, syncsACL
 		syncsACLs = syncsACLs || other.Sync.ACLs.Enabled
 		return nil
 	})
+	one.Topics.Rules = slices.Concat(one.Topics.Rules, inherited)
 	return excluded, syncsACLs
 }
 
@@ -162,8 +164,8 @@ func (a Authority) SameFor(spec *route.Spec, next Authority) bool {
 		return false
 	}
 	sameGrants := reflect.DeepEqual(before.granted, after.granted)
-	sameOverrides := reflect.DeepEqual(before.Topics.Overrides, after.Topics.Overrides)
-	return sameGrants && sameOverrides && reflect.DeepEqual(before.Sync, after.Sync)
+	sameRules := reflect.DeepEqual(before.Topics.Config, after.Topics.Config)
+	return sameGrants && sameRules && reflect.DeepEqual(before.Sync, after.Sync)
 }
 
 // AddRoute adds a run-time route to the catalog. The error wraps route.ErrInvalid if the route is invalid with this

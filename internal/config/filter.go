@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,7 +29,7 @@ type Filter struct {
 // pattern is one RE2 expression that a topic's whole name must match.
 type pattern struct {
 	text string
-	re   *regexp.Regexp
+	re   *selection.Pattern
 }
 
 // plainName matches the characters that Kafka allows in a topic name.
@@ -38,8 +37,8 @@ var plainName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 
 // Filter compiles the topic patterns.
 func (r *Route) Filter() (Filter, error) {
-	include, includeErr := compilePatterns("route.topics.include", "topics", r.Topics.Include)
-	exclude, excludeErr := compilePatterns("route.topics.exclude", "topics", r.Topics.Exclude)
+	include, includeErr := compilePatterns("route.topics.include", selection.TopicNames, r.Topics.Include)
+	exclude, excludeErr := compilePatterns("route.topics.exclude", selection.TopicNames, r.Topics.Exclude)
 	filter := Filter{
 		include:      include,
 		exclude:      exclude,
@@ -48,7 +47,7 @@ func (r *Route) Filter() (Filter, error) {
 		stored:       r.restricted,
 		selectedOnly: len(include) > 0 && (r.Server.ReadOnly || r.NeedsPromotion()),
 	}
-	if r.Topics.Reversed && r.UniformRenamePattern() != "{topic}" {
+	if r.Topics.Reversed() && r.UniformRenamePattern() != "{topic}" {
 		filter.lists = selection.Lists{}
 		filter.original = func(string) string { return "" }
 		if h, _ := r.Handler(); h != nil { // only a controller may lack the mapping file, and it cannot fail back then
@@ -56,7 +55,7 @@ func (r *Route) Filter() (Filter, error) {
 		}
 	}
 	for i := range r.granted {
-		filter.permits = append(filter.permits, compilePermit(&r.granted[i], r.Topics.Mapping))
+		filter.permits = append(filter.permits, compilePermit(&r.granted[i], r.mapping))
 	}
 	return filter, errors.Join(includeErr, excludeErr)
 }
@@ -66,36 +65,21 @@ func (g GroupSync) Selection() selection.Groups {
 	return selection.NewGroups(g.Include, g.Exclude, g.Outputs)
 }
 
-// compilePatterns returns the valid patterns of a list, and an error for each other one. noun says what they match.
-func compilePatterns(key, noun string, texts []string) ([]pattern, error) {
+// compilePatterns returns the valid patterns of a list, and an error for each other one.
+func compilePatterns(key string, names selection.Names, texts []string) ([]pattern, error) {
 	var (
 		valid []pattern
 		errs  []error
 	)
 	for i, text := range texts {
-		p, err := compilePattern(text)
-		if err == nil {
-			valid = append(valid, p)
+		compiled, err := names.Compile(text)
+		if err != nil {
+			errs = append(errs, InvalidValue(fmt.Sprintf("%s[%d]", key, i), text, err.Error()))
 			continue
 		}
-		reason := err.Error()
-		if text == "*" {
-			reason += ` (use ".*" to match all ` + noun + ")"
-		}
-		errs = append(errs, InvalidValue(fmt.Sprintf("%s[%d]", key, i), text, reason))
+		valid = append(valid, pattern{text: text, re: compiled})
 	}
 	return valid, errors.Join(errs...)
-}
-
-func compilePattern(text string) (pattern, error) {
-	if text == "" {
-		return pattern{}, errors.New("is empty")
-	}
-	re, err := selection.Compile(text)
-	if err != nil {
-		return pattern{}, fmt.Errorf("invalid regular expression (RE2): %w", err)
-	}
-	return pattern{text: text, re: re}, nil
 }
 
 // IncludeKey is how messages refer to the setting that selects the topics to mirror.
@@ -163,9 +147,9 @@ type permit func(topic, target string) bool
 // compilePermit returns the permit for a route that has the given topic mapping.
 func compilePermit(g *AllowedRoute, mapping map[string]string) permit {
 	var patterns, targets Filter // ValidateRoute has already reported any error
-	patterns.include, _ = compilePatterns("", "", g.Topics)
-	patterns.exclude, _ = compilePatterns("", "", g.Exclude)
-	targets.exclude, _ = compilePatterns("", "", g.excludeTargets)
+	patterns.include, _ = compilePatterns("", selection.TopicNames, g.Topics)
+	patterns.exclude, _ = compilePatterns("", selection.TopicNames, g.Exclude)
+	targets.exclude, _ = compilePatterns("", selection.TopicNames, g.excludeTargets)
 	included := func(topic string) bool { return len(g.Topics) == 0 || patterns.included(topic) }
 	// A mapping can name any existing topic, so its target must be an allowed topic too.
 	return func(topic, target string) bool {
@@ -209,17 +193,17 @@ func SplitPatterns(list string) []string {
 // topicLists returns all settings of the configuration file that refer to source topics.
 func topicLists(r *Route) selection.Lists {
 	t := &r.Topics
-	overrides := slices.Sorted(maps.Keys(t.Overrides))
-	if r.restricted { // they belong to the routes of the file, so this route need not select their topics
-		overrides = nil
+	lists := selection.Lists{
+		Include:  selection.Entries(IncludeKey, t.Include...),
+		Exclude:  selection.Entries("route.topics.exclude (--exclude)", t.Exclude...),
+		Settings: selection.Entries("route.topics.mapping_file", t.MappingFileTopics()...),
 	}
-	return selection.Lists{
-		Include: selection.Entries(IncludeKey, t.Include...),
-		Exclude: selection.Entries("route.topics.exclude (--exclude)", t.Exclude...),
-		Settings: slices.Concat(
-			selection.Entries("route.topics.overrides", overrides...),
-			selection.Entries("route.topics.mapping", slices.Sorted(maps.Keys(t.Mapping))...),
-			selection.Entries("route.topics.mapping_file", t.MappingFileTopics()...),
-		),
+	if r.restricted { // the other rules belong to the routes of the file, so this route need not select their topics
+		lists.Settings = append(lists.Settings, selection.Entries("mapping", sortedKeys(r.mapping)...)...)
+		return lists
 	}
+	for i := range t.Rules {
+		lists.Rules = append(lists.Rules, selection.Entry{Key: RuleKey(i, "match"), Text: t.Rules[i].Match})
+	}
+	return lists
 }

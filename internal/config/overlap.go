@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -40,7 +41,7 @@ func commonTopic(own, other *Route) string {
 	if !sameClusters(own, other) {
 		return ""
 	}
-	if own.Topics.Reversed || other.Topics.Reversed { // a failback checks the owner of each topic
+	if own.Topics.Reversed() || other.Topics.Reversed() { // a failback checks the owner of each topic
 		return ""
 	}
 
@@ -48,16 +49,30 @@ func commonTopic(own, other *Route) string {
 	otherFilter, _ := other.Filter()
 	sameExcludes := slices.Equal(own.Topics.Exclude, other.Topics.Exclude)
 	sameMappingFile := own.Topics.MappingFile == other.Topics.MappingFile
+	ownRules := own.Rules()
+	otherRules := other.Rules()
 	for _, text := range own.Topics.Include {
 		samePattern := sameExcludes && slices.Contains(other.Topics.Include, text)
 		namedByOwn := plainName.MatchString(text) && ownFilter.SkipReason(text, false) == ""
 		selectedByBoth := namedByOwn && len(other.Topics.Include) > 0 && otherFilter.SkipReason(text, false) == ""
-		sameTarget := sameMappingFile && own.TargetName(text) == other.TargetName(text)
+		sameTarget := sameMappingFile && ownRules.TargetName(example(text)) == otherRules.TargetName(example(text))
 		if sameTarget && (samePattern || selectedByBoth) {
 			return text
 		}
 	}
 	return ""
+}
+
+// example returns a topic name that resembles the names that a pattern matches.
+func example(pattern string) string {
+	if plainName.MatchString(pattern) {
+		return pattern
+	}
+	prefix := ""
+	if re, err := regexp.Compile(strings.TrimPrefix(pattern, "^")); err == nil {
+		prefix, _ = re.LiteralPrefix()
+	}
+	return prefix + "example"
 }
 
 // sameClusters reports whether the bootstrap servers show that two routes have the same source and the same target.

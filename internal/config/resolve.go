@@ -143,7 +143,7 @@ func (f *File) RouteSpecs() []route.Spec {
 			ExcludeTopics:   r.Topics.Exclude,
 			Groups:          r.Sync.Groups.Include,
 			Rename:          r.Topics.Rename,
-			Mapping:         r.Topics.Mapping,
+			Mapping:         fixedNames(r.Topics.Rules),
 			Start:           r.Start,
 			SyncACLs:        r.Sync.ACLs.Enabled,
 			PreserveOffsets: r.PreserveOffsets,
@@ -175,6 +175,9 @@ func (f *File) ForRoute(spec *route.Spec) (*Route, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !f.HasRoute(spec.Name) {
+		one.mapping = spec.Mapping
+	}
 	if err = one.Validate(); err != nil {
 		return one, inRoute("", err)
 	}
@@ -195,6 +198,9 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 	if spec.Name == route.DefaultName {
 		return NamedRoute{}, InvalidValue("name", spec.Name, "is reserved for a route of the configuration file")
 	}
+	if err := validateMapping(spec.Mapping); err != nil {
+		return NamedRoute{}, err
+	}
 	settings := defaultRouteSettings()
 	if spec.Like != "" {
 		like, found := f.findRoute(spec.Like)
@@ -209,11 +215,12 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 			settings.Sync.Configs.ExistingTopics = false
 		}
 	}
+	likeRules := settings.Topics.Rules
 	settings.Topics.Include = spec.Topics
 	settings.Topics.Exclude = spec.ExcludeTopics
 	settings.Topics.Config = handler.DefaultConfig()
 	settings.Topics.Rename = cmp.Or(spec.Rename, settings.Topics.Rename)
-	settings.Topics.Mapping = spec.Mapping
+	settings.Topics.Rules = append(mappingRules(spec.Mapping), withOnly(likeRules, topicSettings)...)
 	settings.Start = cmp.Or(spec.Start, "earliest")
 	settings.PreserveOffsets = spec.PreserveOffsets
 	settings.Sync.ACLs.Enabled = settings.Sync.ACLs.Enabled || spec.SyncACLs
@@ -231,8 +238,8 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 }
 
 // reverseOf returns the reverse direction of a route. It has the settings of the route, so that a round trip changes
-// nothing. The patterns and the mapping still name the topics of the route's source (see Route.Filter). The replication
-// factor and the config overrides are settings for the route's target, so they do not apply to the route's source.
+// nothing. The patterns and the rules still name the topics of the route's source (see Route.Filter). The replication
+// factor and the configs of the rules are settings for the route's target, so they do not apply to the route's source.
 func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 	forward := *spec
 	forward.Direction = route.Forward
@@ -248,8 +255,8 @@ func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 	}
 	s := r.RouteSettings
 	// The copies have passed the filters and the transforms already, and the other settings concern only the source.
-	s.Topics.Reversed = true
-	s.Topics.Overrides = nil
+	s.Topics.Reverse = &handler.Reverse{Originals: spec.Originals, Include: s.Topics.Include}
+	s.Topics.Rules = withOnly(s.Topics.Rules, reverseSettings)
 	s.Start = "earliest"
 	s.ProgressGroup = ""
 	s.Topics.ReplicationFactor = 0

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
 // Route is the resolved configuration of one direction of one route. It is the same for a route of the section `route`,
@@ -33,6 +34,7 @@ type Route struct {
 	stateCluster cluster.Config // may be neither the source nor the target
 	restricted   bool           // the route was added at run time, and may copy only the topics that granted covers
 	granted      []AllowedRoute
+	mapping      map[string]string // route.Spec.Mapping of a route that was added at run time
 }
 
 // RouteName returns the route's identity, as used in metrics and logs.
@@ -64,10 +66,11 @@ func (r *Route) Codecs() ([]batch.Codec, error) {
 }
 
 // UniformRenamePattern returns the template for target topic names, with {topic} as the only placeholder. It returns ""
-// if no single template applies to all topics, for example because a mapping is configured.
+// if no single template applies to all topics, for example because a rule has a rename.
 func (r *Route) UniformRenamePattern() string {
 	t := &r.Topics
-	if len(t.Mapping) > 0 || t.MappingFile != "" || t.Reversed && r.RenamePattern() != "{topic}" {
+	renames := slices.ContainsFunc(t.Rules, func(rule handler.Rule) bool { return rule.Rename != "" })
+	if renames || t.MappingFile != "" || t.Reversed() && r.RenamePattern() != "{topic}" {
 		return ""
 	}
 	return r.RenamePattern()
@@ -79,12 +82,7 @@ func (r *Route) RenamePattern() string {
 	return names.Replace(cmp.Or(r.Topics.Rename, "{topic}"))
 }
 
-// TargetName returns the target topic of a source topic, without regard to the mapping file.
-func (r *Route) TargetName(topic string) string {
-	return cmp.Or(r.Topics.Mapping[topic], strings.ReplaceAll(r.RenamePattern(), "{topic}", topic))
-}
-
-// Handler compiles the route's topic mapping, filters and transforms. It reads the mapping file. The result is nil
+// Handler compiles the route's topic rules. It reads the mapping file. The result is nil
 // with Compat.MappingUnknown.
 func (r *Route) Handler() (*handler.Handler, error) {
 	if r.Compat.MappingUnknown {
@@ -94,17 +92,36 @@ func (r *Route) Handler() (*handler.Handler, error) {
 	return h, TopicErrors(err)
 }
 
+// Rules is like Handler, but ignores the mapping file, and is never nil. It has no rules if the route is invalid.
+func (r *Route) Rules() *handler.Handler {
+	cfg := r.Topics.Config
+	cfg.MappingFile = ""
+	rules, err := handler.New(cfg, r.Source.Name, r.Target.Name)
+	if err != nil {
+		rules, _ = handler.New(handler.DefaultConfig(), r.Source.Name, r.Target.Name)
+	}
+	return rules
+}
+
+// ConfigPolicy returns route.sync.configs together with the topic configs of the rules. rules is usually
+// handler.Handler.Configs.
+func (r *Route) ConfigPolicy(rules func(topic string) map[string]string) topicconfig.Policy {
+	policy := r.Sync.Configs
+	policy.Rules = rules
+	return policy
+}
+
 // Restricted reports whether the route was added at run time, so that the Authority of the file limits its topics.
 func (r *Route) Restricted() bool { return r.restricted }
 
 // NeedsPromotion reports whether r is a reverse direction that only the default allows. It may then copy only the topics
 // that the route selects and that its forward direction has promoted.
 func (r *Route) NeedsPromotion() bool {
-	return r.Topics.Reversed && r.RuntimeRoutes.Allow == nil && !r.Compat.Unrestricted
+	return r.Topics.Reversed() && r.RuntimeRoutes.Allow == nil && !r.Compat.Unrestricted
 }
 
 func (r *Route) copiesNothing() bool {
-	hasTopics := len(r.Topics.Include) > 0 || len(r.Topics.Mapping) > 0 || r.Topics.Reversed
+	hasTopics := len(r.Topics.Include) > 0 || len(r.mapping) > 0 || r.Topics.Reversed()
 	return !hasTopics && len(r.Sync.Groups.Include) == 0 && !r.Sync.ACLs.Enabled
 }
 

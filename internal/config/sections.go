@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -11,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -88,11 +90,15 @@ func (r Readiness) Ignored() ([]status.Ignore, error) {
 	var all []status.Ignore
 	var errs []error
 	for i, text := range r.Ignore {
-		if entry, err := status.ParseIgnore(text); err != nil {
-			errs = append(errs, InvalidValue(fmt.Sprintf("route.readiness.ignore[%d]", i), text, err.Error()))
-		} else {
-			all = append(all, entry)
+		entry, err := status.ParseIgnore(text)
+		if _, pattern, limited := strings.Cut(text, ":"); err == nil && limited {
+			_, err = selection.GroupNames.Compile(pattern) // the name of a subject can have any character
 		}
+		if err != nil {
+			errs = append(errs, InvalidValue(fmt.Sprintf("route.readiness.ignore[%d]", i), text, err.Error()))
+			continue
+		}
+		all = append(all, entry)
 	}
 	return all, errors.Join(errs...)
 }
@@ -144,8 +150,8 @@ type Topics struct {
 	// as 30s.
 	DiscoverInterval yamlconf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
 
-	// The replication factor of created topics; 0 or -1 uses the target's default.replication.factor. It does not apply to
-	// the source after a failback.
+	// The replication factor of created topics, unless a rule has one; 0 or -1 uses the target's
+	// default.replication.factor. It does not apply to the source after a failback.
 	ReplicationFactor int `yaml:"replication_factor" min:"-1" max:"32767"`
 
 	handler.Config `yaml:",inline"`
@@ -153,6 +159,9 @@ type Topics struct {
 	// ModuloAsFallback is set by uReplicator's options. Their workers add partitions, and use modulo only if that fails.
 	ModuloAsFallback bool `yaml:"-"`
 }
+
+// Reversed reports whether the section belongs to the reverse direction of a route.
+func (t Topics) Reversed() bool { return t.Reverse != nil }
 
 // CheckInterval returns DiscoverInterval with an upper limit. A route stays ready until a check finds a new topic, a
 // revoked ACL, or an idle target topic that has lost records.

@@ -9,6 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // ValidateRoute validates the clusters, and the topics and policies of every route.
@@ -64,18 +67,19 @@ func (f *File) validateAllow() error {
 	clusters := f.NamedClusters()
 	for i, entry := range f.RuntimeRoutes.Allow {
 		key := fmt.Sprintf("%s[%d].", AllowKey, i)
-		_, topicsErr := compilePatterns(key+"topics", "topics", entry.Topics)
-		_, excludeErr := compilePatterns(key+"exclude", "topics", entry.Exclude)
+		_, topicsErr := compilePatterns(key+"topics", selection.TopicNames, entry.Topics)
+		_, excludeErr := compilePatterns(key+"exclude", selection.TopicNames, entry.Exclude)
 		errs = append(errs, checkCluster(key+"source", entry.Source, clusters),
 			checkCluster(key+"target", entry.Target, clusters), topicsErr, excludeErr)
 	}
 	return errors.Join(errs...)
 }
 
-// ValidateMapping validates the mapping file, and the rename template with the cluster names filled in.
+// ValidateMapping validates the mapping file, and the rename templates with the cluster names filled in.
 func (f *File) ValidateMapping() error {
 	return f.EachRoute(func(r *Route) error {
-		return TopicErrors(r.Topics.ValidateNames(r.Source.Name, r.Target.Name))
+		_, err := handler.New(r.Topics.Config, r.Source.Name, r.Target.Name)
+		return TopicErrors(err)
 	})
 }
 

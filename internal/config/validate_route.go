@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -21,6 +20,7 @@ func (r *Route) Validate() error {
 	errs := []error{
 		TopicErrors(r.Topics.Validate()),
 		inSection("route.sync.configs", r.Sync.Configs.Validate()),
+		validateRuleConfigs(r),
 		validateKeys("route", &r.RouteSection),
 		validateCombinations(r),
 		codecErr,
@@ -55,16 +55,17 @@ func validateTargetNames(cfg *Route) error {
 	}
 
 	var errs []error
-	for _, topic := range topics.Include {
-		target := cfg.TargetName(topic)
-		renamed := plainName.MatchString(topic) && target != topic && topics.Mapping[topic] == ""
-		if renamed && !topics.Reversed && selection.InternalTarget(target) {
-			errs = append(errs, InvalidValue("route.topics.rename", topics.Rename,
-				"maps "+topic+" to "+target+", which "+selection.ReasonInternalTarget))
+	rules := cfg.Rules()
+	for _, topic := range selection.Literals(topics.Include) {
+		_, err := rules.Topic(topic)
+		invalid, found := errors.AsType[*handler.MappingError](err)
+		if found && invalid.Value != topic && !topics.Reversed() && selection.InternalTarget(invalid.Value) {
+			errs = append(errs, InvalidValue("route.topics."+invalid.Key, invalid.Value,
+				"is the target name of topic "+topic+", and "+selection.ReasonInternalTarget))
 		}
 	}
 
-	keepsNames := cmp.Or(topics.Rename, "{topic}") == "{topic}" && len(topics.Mapping) == 0
+	keepsNames := cfg.UniformRenamePattern() == "{topic}"
 	if keepsNames && SameCluster(cfg.Source.Bootstrap, cfg.Target.Bootstrap) {
 		errs = append(errs, &ValueError{
 			Setting: Setting{Key: "route.target", Flag: "target"},
@@ -106,14 +107,14 @@ func validateCombinations(cfg *Route) error {
 
 // validate validates route.sync.groups.
 func (g GroupSync) validate() error {
-	_, includeErr := compilePatterns("route.sync.groups.include", "groups", g.Include)
-	_, excludeErr := compilePatterns("route.sync.groups.exclude", "groups", g.Exclude)
+	_, includeErr := compilePatterns("route.sync.groups.include", selection.GroupNames, g.Include)
+	_, excludeErr := compilePatterns("route.sync.groups.exclude", selection.GroupNames, g.Exclude)
 	writers := slices.Sorted(maps.Keys(g.Outputs))
-	_, writersErr := compilePatterns("route.sync.groups.outputs", "groups", writers)
+	_, writersErr := compilePatterns("route.sync.groups.outputs", selection.GroupNames, writers)
 	errs := []error{includeErr, excludeErr, writersErr}
 	for _, group := range writers {
 		key := "route.sync.groups.outputs." + group
-		_, err := compilePatterns(key, "topics", g.Outputs[group])
+		_, err := compilePatterns(key, selection.TopicNames, g.Outputs[group])
 		errs = append(errs, err)
 		if len(g.Outputs[group]) == 0 {
 			errs = append(errs, InvalidValue(key, "[]", "must list the patterns of the topics that the groups write"))

@@ -61,10 +61,6 @@ func (r *Route) Merge(own Route) (differences []Difference) {
 	return differences
 }
 
-// MappingKey is the prefix of the config key that sets the target topic of a source topic. The name of the source topic
-// follows the prefix.
-const MappingKey = "route.topics.mapping."
-
 // Difference describes a config key that has one value in this process and another value in the stored route record.
 type Difference struct{ Key, Recorded, Own string }
 

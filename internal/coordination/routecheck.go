@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const (
@@ -220,12 +222,17 @@ func (c *RouteCheck) checkMapping(ctx context.Context) error {
 	}
 
 	var differences []Difference
+	var remedy string
 	for _, topic := range slices.Sorted(maps.Keys(rejected)) {
 		if e, remapped := errors.AsType[*ownership.RemappedError](rejected[topic]); remapped {
-			differences = append(differences, Difference{Key: MappingKey + topic, Recorded: e.Recorded, Own: e.Own})
+			differences = append(differences, Difference{Key: "the target of topic " + topic, Recorded: e.Recorded, Own: e.Own})
+			remedy = cmp.Or(remedy, route.RenameRemedy(e.Route, topic, e.Recorded))
 		}
 	}
-	return c.mismatch(differences)
+	if differences == nil {
+		return nil
+	}
+	return &RouteMismatchError{Location: c.Store.RouteLocation(), Differences: differences, Hint: "The name of a mirrored topic cannot change: " + remedy}
 }
 
 // Scope implements ownership.Table.Scope. It uses the recorded cluster IDs, so it works while a cluster is down.

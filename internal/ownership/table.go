@@ -203,9 +203,8 @@ type RemappedError struct{ Route, Topic, Recorded, Own string }
 
 // Error names both target topics and what to do.
 func (e *RemappedError) Error() string {
-	return fmt.Sprintf("route.topics.mapping.%s is %q in this process, but route %s copies the topic to %q; "+
-		"correct the configuration, or run %s and add the topic again", e.Topic, e.Own, e.Route, e.Recorded,
-		route.RemoveTopicCommand(e.Route, e.Topic))
+	return fmt.Sprintf("the target of topic %s is %q in this process, but route %s copies the topic to %q; %s",
+		e.Topic, e.Own, e.Route, e.Recorded, route.RenameRemedy(e.Route, e.Topic, e.Recorded))
 }
 
 // CheckTargets returns the topics that Claim would reject with a *RemappedError, or because their record is unreadable.

@@ -15,10 +15,11 @@ const UnknownDigest = "?"
 
 // The config keys whose digests have a special meaning. The last two are also the keys of a topic's fingerprint.
 const (
-	KeyInclude   = "route.topics.include"
-	KeyExclude   = "route.topics.exclude"
-	KeyMapping   = "route.topics.mapping"
-	KeyOverrides = "route.topics.overrides" // the filters and transforms
+	KeyInclude = "route.topics.include"
+	KeyExclude = "route.topics.exclude"
+	KeyRules   = "route.topics.rules"          // the settings of the rules that the next two do not cover
+	KeyRenames = "route.topics.rules[].rename" // also the mapping file
+	KeyFilters = "route.topics.rules[].filter" // also the transforms
 )
 
 // The entries of a published fingerprint that are not config keys.
@@ -42,7 +43,7 @@ func (d Digests) Differences(other Digests) []string {
 }
 
 // Fingerprints describes how a route copies its topics. The entry AllTopics has the keys of the whole route. A source
-// topic has an entry only if it has its own mapping, filter, transform or mark.
+// topic has an entry only if it has its own target name, filter, transform or mark.
 type Fingerprints map[string]Digests
 
 // Set sets one entry of a topic's fingerprint.

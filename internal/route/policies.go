@@ -1,6 +1,9 @@
 package route
 
-import "fmt"
+import (
+	"fmt"
+	"regexp"
+)
 
 // DefaultDeadLetter is the default name of the topic for records that the target rejects. {topic} is replaced with the
 // source topic.
@@ -35,6 +38,18 @@ func ResetCommand(routeName string, p Partition, to string) string {
 // RemoveTopicCommand returns the command that removes a topic from a route, for an error message.
 func RemoveTopicCommand(routeName, topic string) string {
 	return CommandLine(routeName, "topics remove "+topic)
+}
+
+// KeepNameRule returns a rule that keeps the target topic of a source topic, for an error message.
+func KeepNameRule(topic, target string) string {
+	return "{match: '" + regexp.QuoteMeta(topic) + "', rename: '" + target + "'}"
+}
+
+// RenameRemedy tells an operator what to do about a configuration that gives a mirrored topic another target topic.
+func RenameRemedy(routeName, topic, target string) string {
+	return "to keep the target topic, put " + KeepNameRule(topic, target) + " first in route.topics.rules; " +
+		"to copy the topic again under the new name, run " + RemoveTopicCommand(routeName, topic) +
+		" with the previous rules in effect, reload the new rules, and run " + CommandLine(routeName, "topics add "+topic)
 }
 
 // CommandLine returns a command in backquotes, for a message. It names the route unless the name is empty, because a

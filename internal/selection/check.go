@@ -30,7 +30,8 @@ func Entries(key string, texts ...string) []Entry {
 type Lists struct {
 	Include, Exclude []Entry // RE2 patterns that must match the whole name
 	Added            []Entry // names of topics that are mirrored without a pattern
-	Settings         []Entry // names of topics that have a mapping, a filter or another setting
+	Rules            []Entry // the patterns of route.topics.rules
+	Settings         []Entry // names of topics that have an entry in a mapping file
 }
 
 // Source describes the source cluster.
@@ -47,6 +48,14 @@ const (
 	ReasonInternal = "is an internal topic and cannot be mirrored"
 	reasonNoMatch  = "matches no topic on the source"
 )
+
+// CollisionReason says why a topic is not mirrored if another source topic has the same target topic.
+func CollisionReason(other, target string) string {
+	return "topic " + other + " has the same target topic " + target
+}
+
+// CollisionHint is the remedy for CollisionReason.
+const CollisionHint = "give one of the topics another name in route.topics.rules, or add it to route.topics.exclude"
 
 // Problem describes a configured topic name or pattern that is probably a mistake.
 type Problem struct {
@@ -100,6 +109,11 @@ func (l Lists) Check(source Source) []Problem {
 		for _, text := range alternatives(e.Text) {
 			checks.exclude(Entry{Key: e.Key, Text: text})
 			checks.wildcard(Entry{Key: e.Key, Text: text}, l.Exclude, false)
+		}
+	}
+	for _, e := range l.Rules {
+		for _, text := range alternatives(e.Text) {
+			checks.rule(Entry{Key: e.Key, Text: text})
 		}
 	}
 	for _, e := range l.Settings {
@@ -224,6 +238,25 @@ func (c *checker) glob(e Entry, found []string) {
 			c.add(Problem{Entry: e, Reason: "does not match topic " + topic}, patternHint)
 			return
 		}
+	}
+}
+
+func (c *checker) rule(e Entry) {
+	if name, isName := literal(e.Text); isName && !strings.HasSuffix(name, ".") {
+		c.setting(Entry{Key: e.Key, Text: name})
+		return
+	}
+
+	found := Matching(e.Text, c.Topics)
+	switch {
+	case len(found) == 0:
+		c.add(Problem{Entry: e, Reason: reasonNoMatch, NotFound: true}, patternHint)
+	case !slices.ContainsFunc(found, func(topic string) bool { return c.SkipReason(topic) == "" }):
+		reason := fmt.Sprintf("has no effect, because it matches only topics that are not mirrored, such as %s: %s",
+			found[0], c.SkipReason(found[0]))
+		c.add(Problem{Entry: e, Reason: reason}, nil)
+	default:
+		c.glob(e, found)
 	}
 }
 

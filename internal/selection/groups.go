@@ -26,7 +26,7 @@ func OwnGroup(name string) bool {
 // Groups selects consumer groups by name. The zero value selects none.
 type Groups struct {
 	patterns         []string // the include patterns, split into their alternatives
-	include, exclude []*regexp.Regexp
+	include, exclude []*Pattern
 	outputs          map[string][]string // the topic patterns for each group pattern
 }
 
@@ -40,7 +40,7 @@ func NewGroups(include, exclude []string, outputs map[string][]string) Groups {
 	return g
 }
 
-func compileAll(patterns []string) (compiled []*regexp.Regexp) {
+func compileAll(patterns []string) (compiled []*Pattern) {
 	for _, pattern := range patterns {
 		if re, err := Compile(pattern); err == nil {
 			compiled = append(compiled, re)
@@ -57,7 +57,7 @@ func (g Groups) Selects(group string) bool {
 	if g.TooLong(group) {
 		return false
 	}
-	matches := func(re *regexp.Regexp) bool { return re.MatchString(group) }
+	matches := func(re *Pattern) bool { return re.MatchString(group) }
 	return !OwnGroup(group) && slices.ContainsFunc(g.include, matches) && !slices.ContainsFunc(g.exclude, matches)
 }
 

@@ -2,6 +2,7 @@ package selection
 
 import (
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -75,13 +76,64 @@ func alternatives(pattern string) []string {
 	return slices.DeleteFunc(yamlconf.Split(pattern, '|'), func(part string) bool { return part == "" })
 }
 
-// Compile compiles an RE2 pattern that must match a whole name.
-func Compile(pattern string) (*regexp.Regexp, error) {
+// Exact escapes the dots of a pattern that is a topic name or a list of names, so that it matches only those names. It
+// returns any other pattern unchanged. A dot at the end of a name is meant as a wildcard.
+func Exact(pattern string) string {
+	for _, text := range alternatives(pattern) {
+		if name, isName := literal(text); !isName || strings.HasSuffix(name, ".") {
+			return pattern
+		}
+	}
+	return strings.ReplaceAll(strings.ReplaceAll(pattern, `\.`, "."), ".", `\.`)
+}
+
+// Pattern is an RE2 expression that must match a whole name. It is safe for concurrent use.
+type Pattern struct {
+	*regexp.Regexp
+
+	tree *syntax.Regexp
+	// required is a text that every matching name contains. Searching for it is much faster than the expression, which
+	// matters when hundreds of patterns are applied to all topics of a cluster.
+	required string
+}
+
+// Compile compiles a pattern. Use Names.Compile to validate what a user has written.
+func Compile(pattern string) (*Pattern, error) {
 	// Inside the anchoring group, an invalid pattern such as "a)|(b" would compile.
-	if _, err := regexp.Compile(pattern); err != nil {
+	tree, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
 		return nil, err
 	}
-	return regexp.Compile(`^(?:` + pattern + `)$`)
+	anchored, err := regexp.Compile(`^(?:` + pattern + `)$`)
+	if err != nil {
+		return nil, err
+	}
+	tree = tree.Simplify()
+	return &Pattern{Regexp: anchored, tree: tree, required: requiredText(tree)}, nil
+}
+
+// MatchString reports whether the pattern matches a whole name.
+func (p *Pattern) MatchString(name string) bool {
+	return strings.Contains(name, p.required) && p.Regexp.MatchString(name)
+}
+
+// Syntax returns the simplified syntax tree of the pattern. The caller must not change it.
+func (p *Pattern) Syntax() *syntax.Regexp { return p.tree }
+
+// requiredText returns the longest literal that is part of every match, or "".
+func requiredText(tree *syntax.Regexp) (longest string) {
+	if tree.Op == syntax.OpLiteral && tree.Flags&syntax.FoldCase == 0 {
+		return string(tree.Rune)
+	}
+	if tree.Op != syntax.OpConcat && tree.Op != syntax.OpCapture {
+		return ""
+	}
+	for _, sub := range tree.Sub {
+		if text := requiredText(sub); len(text) > len(longest) {
+			longest = text
+		}
+	}
+	return longest
 }
 
 // Matching returns the topics whose whole name matches a pattern. An invalid pattern matches nothing.

@@ -664,7 +664,7 @@
     --topics TOPIC --route ROUTE`. After a cutover, save the records first with `causeway gaps export FILE --route ROUTE`.
   details: >-
     The cause is a DeleteRecords request, or a retention on the target that is or was shorter than the source's. Declare an
-    intended retention in `route.sync.configs.overrides`. Mirroring continues, and `causeway gaps list` shows the offsets.
+    intended retention in `route.topics.rules`. Mirroring continues, and `causeway gaps list` shows the offsets.
     The condition also ends when the records expire on the source.
   records: true
   failover: not ready
@@ -967,7 +967,7 @@
   details: >-
     Mirroring continues, but a permission that was revoked on the source may still exist on the target. For a `blocked`
     change, grant the missing ACL, allow the value on the target, or make the change manually. If a config should
-    differ, add it to `route.sync.configs.overrides` or `route.sync.configs.exclude`.
+    differ, add it to `route.topics.rules` or `route.sync.configs.exclude`.
   failover: ready with limits
   in:
     cutover:
@@ -1159,7 +1159,7 @@
   severity: info
   summary: the route renames the internal topics of Kafka Streams applications, which would start on the target without their state
   remedy: >-
-    Map each of these topics to its own name in `route.topics.mapping`, or mirror the application with a route that renames
+    Give each of these topics its own name in `route.topics.rules`, or mirror the application with a route that renames
     nothing.
   failover: not ready
   ignorable: true
@@ -1348,7 +1348,7 @@
   severity: info
   summary: topic configs differ
   remedy: >-
-    Set the configs on the target topic, or in `route.sync.configs.overrides`. If a difference is intended, add the
+    Set the configs on the target topic, or in `route.topics.rules`. If a difference is intended, add the
     config to `route.sync.configs.exclude`, or the topic to `route.readiness.ignore`.
   details: >-
     `causeway sync plan` shows why a cutover cannot set them.

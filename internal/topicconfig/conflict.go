@@ -39,7 +39,7 @@ func (c Conflict) String() string {
 }
 
 // IntendedHint is the advice that is shown to an operator who configured the target topic differently on purpose.
-const IntendedHint = "if the difference is intended, add the config to route.sync.configs.overrides or " +
+const IntendedHint = "if the difference is intended, add the config to route.topics.rules or " +
 	"route.sync.configs.exclude"
 
 // Describe returns one line about the conflicts of a target topic, or "" if there are none.

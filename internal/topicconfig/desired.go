@@ -198,7 +198,7 @@ func (p Policy) Differences(set map[string]string, sources []Source, target Targ
 		case slices.Contains(CopiedKeys(), key) && changes[key] == "": // several sources share the target topic
 		case key == MaxMessageBytes && limitOrUnlimited(target.Configs, key) > limitOrUnlimited(set, key):
 		case p.Overrides[key] != "":
-			found = append(found, key+"="+p.Overrides[key]+" as an override and "+cmp.Or(have, "no such config")+" on the target")
+			found = append(found, key+"="+p.Overrides[key]+" in route.topics.rules and "+cmp.Or(have, "no such config")+" on the target")
 		default:
 			found = append(found, key+"="+set[key]+" on the source and "+cmp.Or(have, "no such config")+" on the target")
 		}
@@ -342,4 +342,4 @@ func Unknown() map[string]string {
 
 // UnknownHint describes the effect of Unknown for an operator.
 const UnknownHint = "the source's Kafka version cannot report topic configs, so the target topic keeps all records; " +
-	"set cleanup.policy and retention.ms on the topic, or beforehand in route.sync.configs.overrides"
+	"set cleanup.policy and retention.ms on the topic, or beforehand in route.topics.rules"

@@ -19,13 +19,14 @@ type Policy struct {
 	ExistingTopics bool `yaml:"existing_topics"`
 	// Include lists topic configs, such as segment.ms, that are copied in addition to the default ones.
 	Include []string `yaml:"include"`
-	// Overrides are topic configs, such as min.insync.replicas, that are set on every created or synced topic. They
-	// replace the source's values. A difference from the source is not reported as a conflict if the target topic has
-	// the override's value.
-	Overrides map[string]string `yaml:"overrides"`
 	// Exclude lists topic configs that are neither copied nor compared.
 	Exclude []string `yaml:"exclude"`
 
+	// Rules returns the configs that route.topics.rules has for a source topic. It may be nil. See For.
+	Rules func(topic string) map[string]string `yaml:"-"`
+	// Overrides are the configs that one target topic gets instead of the source's values. A difference from the source
+	// is not reported as a conflict if the target topic has the override's value. For sets them.
+	Overrides map[string]string `yaml:"-"`
 	// TwoWay is true if the source topics may receive the records of the target topics.
 	TwoWay bool `yaml:"-"`
 
@@ -34,19 +35,39 @@ type Policy struct {
 	others          []Need            // see SharedWith
 }
 
-// Validate reports all invalid entries. The target broker validates the overrides that this package does not know.
-func (p Policy) Validate() error {
-	var errs []error
-	for _, key := range slices.Sorted(maps.Keys(p.Overrides)) {
-		reason := invalidValue(key, p.Overrides[key])
-		if p.excludes(key) {
-			reason = "the config is also listed in exclude; remove one of the two entries"
-		}
-		if reason != "" {
-			errs = append(errs, fmt.Errorf("overrides.%s %q: %s", key, p.Overrides[key], reason))
-		}
+// For returns the policy for the target topic of the given source topics. Call it before every method that takes the
+// configs of a topic. If the source topics disagree on a config, none of their values applies.
+func (p Policy) For(sources ...string) Policy {
+	if p.Rules == nil || len(sources) == 0 {
+		return p
+	}
+	overrides := p.Rules(sources[0])
+	for _, name := range sources[1:] {
+		other := p.Rules(name)
+		overrides = maps.Clone(overrides)
+		maps.DeleteFunc(overrides, func(key, value string) bool { return other[key] != value })
 	}
 
+	if p.reversed {
+		p.sourceOverrides = overrides
+	} else {
+		p.Overrides = overrides
+	}
+	return p
+}
+
+// InvalidOverride returns why a rule cannot set a config to a value, or "". The target broker validates the configs that
+// this package does not know.
+func (p Policy) InvalidOverride(key, value string) string {
+	if p.excludes(key) {
+		return "the config is also listed in route.sync.configs.exclude; remove one of the two entries"
+	}
+	return invalidValue(key, value)
+}
+
+// Validate reports all invalid entries.
+func (p Policy) Validate() error {
+	var errs []error
 	for i, key := range p.Exclude {
 		if !slices.Contains(Keys(), key) && !ownedByTarget.MatchString(key) {
 			errs = append(errs, fmt.Errorf("exclude[%d] %q: unknown topic config; the copied or compared configs are %s",
@@ -70,9 +91,9 @@ func (p Policy) invalidInclude(key string) string {
 	case slices.Contains(CopiedKeys(), key):
 		return ""
 	case neverCopied.MatchString(key):
-		return "the config is never copied, because the right value depends on the target cluster; set it in overrides"
+		return "the config is never copied, because the right value depends on the target cluster; set it in route.topics.rules"
 	case !ownedByTarget.MatchString(key):
-		return "not a topic config of Apache Kafka (patterns are not supported); set a vendor's config in overrides"
+		return "not a topic config of Apache Kafka (patterns are not supported); set a vendor's config in route.topics.rules"
 	}
 	return ""
 }

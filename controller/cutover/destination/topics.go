@@ -61,7 +61,7 @@ func (l topicList) findings(rule finding.Rule) (found finding.Set) {
 
 type pattern struct {
 	text   string
-	regexp *regexp.Regexp
+	regexp *selection.Pattern
 }
 
 // patternList is Request.Topics. An empty list selects all topics.
@@ -70,7 +70,7 @@ type patternList []pattern
 func compile(texts []string) (patternList, error) {
 	var all patternList
 	for _, text := range texts {
-		compiled, err := selection.Compile(text)
+		compiled, err := selection.TopicNames.Compile(text)
 		if err != nil {
 			return nil, &route.InvalidError{Key: "topics", Value: text, Reason: err.Error()}
 		}

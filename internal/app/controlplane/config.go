@@ -61,9 +61,10 @@ func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Dis
 	discovery.Lists = filter.Lists()
 	discovery.Exclusion = filter.Exclusion
 	discovery.Permit = filter.Permit
-	targetName := cfg.TargetName
+	targetName := cfg.Rules().TargetName
 	if mapping != nil {
 		discovery.TargetName = mapping.TargetName
+		discovery.Merged = mapping.Merged
 		targetName = mapping.TargetName
 	}
 	if len(topics.Include) > 0 {
@@ -72,6 +73,7 @@ func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Dis
 		}
 	}
 	discovery.Fingerprints = agreement.Fingerprints(cfg, mapping)
+	discovery.TopicFingerprint = agreement.TopicFingerprints(cfg, mapping)
 	discovery.Decisive = agreement.DecisiveKeys()
 	return discovery
 }

@@ -35,5 +35,5 @@ func TestLongDiscoverIntervalDoesNotDelayTheRevocationOfAnACL(t *testing.T) {
 	t.Parallel()
 	var settings config.Route
 	settings.Topics.DiscoverInterval = yamlconf.Duration(time.Hour)
-	require.Equal(t, 30*time.Second, metaSyncConfig(&settings).Interval)
+	require.Equal(t, 30*time.Second, metaSyncConfig(&settings, nil).Interval)
 }

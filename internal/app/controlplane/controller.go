@@ -112,7 +112,7 @@ type Controller struct {
 // method value would bind the nil pointer.
 func New(f *config.Route, deps Deps) (*Controller, error) {
 	ctrl := &Controller{file: f, deps: deps}
-	ctrl.reloaded.setTopics(f)
+	ctrl.reloaded.setTopics(f, deps.Handler)
 	ctrl.reloaded.setIgnored(f)
 	ctrl.reload = config.Hooks(config.InController, ctrl.reloadHooks()...)
 
@@ -302,7 +302,7 @@ func (c *Controller) reloadHooks() []config.Hook[config.Route] {
 		{
 			Keys: config.TopicKeys(),
 			Apply: func(f *config.Route) {
-				c.reloaded.setTopics(f)
+				c.reloaded.setTopics(f, c.deps.Handler)
 				c.SetDiscovery(ControllerConfig(f, c.deps.Handler).Discovery)
 			},
 		},

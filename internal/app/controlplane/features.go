@@ -151,6 +151,7 @@ func (c *Controller) newConfigSync() *metasync.Syncer {
 		Target:       c.deps.Target,
 		Store:        c.deps.Store,
 		TargetName:   c.topics.TargetName,
+		Ambiguous:    c.topics.Ambiguous,
 		Topics:       c.topics.Copied,
 		MirroredBack: func(target string) bool { return c.cutovers.MirroredBack(target) },
 		MayMirror:    c.neighbors.MayMirror,
@@ -158,7 +159,7 @@ func (c *Controller) newConfigSync() *metasync.Syncer {
 	if deps.Route.Direction == route.Reverse {
 		deps.Forward = c.newOpposite().ForwardDocuments()
 	}
-	return metasync.New(metaSyncConfig(c.file), deps)
+	return metasync.New(metaSyncConfig(c.file, c.reloaded.topicConfigs), deps)
 }
 
 // newInventory builds the inventory. Call it after config sync has been built.
@@ -178,7 +179,7 @@ func (c *Controller) newInventory() *inventory.Job {
 
 	return inventory.New(inventory.Config{
 		Groups:      c.file.Sync.Groups.Selection(),
-		Configs:     c.file.Sync.Configs,
+		Configs:     c.file.ConfigPolicy(c.reloaded.topicConfigs),
 		AtLeastOnce: c.file.AtLeastOnce(),
 	}, deps)
 }
@@ -207,7 +208,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 	cfg.ReadOnly = c.file.Server.ReadOnly
 	cfg.CreatesTopics = c.file.Topics.Create
 	cfg.AddsPartitions = c.file.Topics.AddsPartitions()
-	cfg.TopicConfigs = c.file.Sync.Configs
+	cfg.TopicConfigs = c.file.ConfigPolicy(c.reloaded.topicConfigs)
 	cfg.SyncsConfigs = c.file.Sync.Configs.Enabled
 
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {

@@ -1,11 +1,10 @@
 package controlplane
 
 import (
-	"maps"
-	"slices"
 	"sync/atomic"
 
 	"github.com/causeway-mirror/causeway/controller/mirrored"
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -13,10 +12,23 @@ import (
 // reloadedKeys holds the latest values of the reloadable keys that the features read.
 type reloadedKeys struct {
 	topics  atomic.Pointer[config.Topics]
+	rules   atomic.Pointer[handler.Handler]
 	ignored atomic.Pointer[[]status.Ignore]
 }
 
-func (k *reloadedKeys) setTopics(f *config.Route) { k.topics.Store(&f.Topics) }
+// setTopics stores the section route.topics. mapping is nil if the process lacks the mapping file.
+func (k *reloadedKeys) setTopics(f *config.Route, mapping *handler.Handler) {
+	if mapping == nil {
+		mapping = f.Rules()
+	}
+	k.topics.Store(&f.Topics)
+	k.rules.Store(mapping)
+}
+
+// topicConfigs returns the configs that the rules have for a topic.
+func (k *reloadedKeys) topicConfigs(topic string) map[string]string {
+	return k.rules.Load().Configs(topic)
+}
 
 func (k *reloadedKeys) setIgnored(f *config.Route) {
 	ignored, _ := f.Readiness.Ignored() // f has been validated
@@ -29,10 +41,5 @@ func (k *reloadedKeys) include() []string { return k.topics.Load().Include }
 
 func (k *reloadedKeys) patterns() mirrored.Patterns {
 	topics := k.topics.Load()
-	return mirrored.Patterns{
-		Include:  topics.Include,
-		Exclude:  topics.Exclude,
-		Mapped:   slices.Concat(slices.Collect(maps.Keys(topics.Mapping)), topics.MappingFileTopics()),
-		Reversed: topics.Reversed,
-	}
+	return mirrored.Patterns{Include: topics.Include, Exclude: topics.Exclude, Reversed: topics.Reversed()}
 }

@@ -21,9 +21,9 @@ import (
 // syncTimeout limits one round of config sync or ACL sync.
 const syncTimeout = 5 * time.Minute
 
-func metaSyncConfig(f *config.Route) metasync.Config {
+func metaSyncConfig(f *config.Route, rules func(topic string) map[string]string) metasync.Config {
 	return metasync.Config{
-		Configs:         f.Sync.Configs,
+		Configs:         f.ConfigPolicy(rules),
 		ACLs:            f.Sync.ACLs.Enabled,
 		Interval:        f.Topics.CheckInterval(),
 		Timeout:         syncTimeout,
@@ -82,6 +82,10 @@ func PlanSync(ctx context.Context, cfg *config.Route) (plan metasync.Plan, err e
 
 	var topics []metasync.Topic
 	deps := metasync.Deps{Route: cfg.RouteName(), TargetName: mapping.TargetName, Topics: func() []metasync.Topic { return topics }}
+	deps.Ambiguous = func(topic string) bool {
+		_, derived := mapping.Sources(mapping.TargetName(topic))
+		return slices.ContainsFunc(derived, func(other string) bool { return other != topic && filter.SkipReason(other, false) == "" })
+	}
 	if deps.Source, err = clients.New(cluster.RoleSource, cfg.Source, hclog.NewNullLogger()); err != nil {
 		return plan, err
 	}
@@ -108,5 +112,5 @@ func PlanSync(ctx context.Context, cfg *config.Route) (plan metasync.Plan, err e
 			return slices.ContainsFunc(selected, func(other metasync.Topic) bool { return other.Target == t.Source })
 		})
 	}
-	return metasync.New(metaSyncConfig(cfg), deps).Plan(ctx), nil
+	return metasync.New(metaSyncConfig(cfg, mapping.Configs), deps).Plan(ctx), nil
 }

@@ -1,12 +1,14 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -42,10 +44,19 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 	return sources, max(partitions, 1)
 }
 
+// policyOf returns the policy for the configs of a pair's target topic.
+func (p *checker) policyOf(pair *topicPair) topicconfig.Policy {
+	names := make([]string, len(pair.merged))
+	for i, m := range pair.merged {
+		names[i] = m.Source
+	}
+	return p.file.ConfigPolicy(p.handler.Configs).For(names...)
+}
+
 // validateCreation sends a worker's CreateTopics request with ValidateOnly set. If the target would create the topic,
 // it saves the resulting topic configs and returns true. Otherwise it adds a finding to the report.
 func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pair *topicPair, at result) bool {
-	policy := p.file.Sync.Configs
+	policy := p.policyOf(pair)
 	sources, partitions := pair.configSources()
 	if policy.NeedsSource() && slices.ContainsFunc(sources, func(s topicconfig.Source) bool { return s.Configs == nil }) {
 		if pair.source.err == nil && pair.source.configs == nil {
@@ -60,17 +71,14 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pai
 		return false
 	}
 
-	creator := topics.Creator{
-		Admin:             target.Admin,
+	creator := topics.Creator{Admin: target.Admin, Defaults: topicconfig.BrokerDefaults(target.configs), ValidateOnly: true}
+	created := creator.Create(ctx, []topics.Topic{{
+		Name:              pair.Target,
+		Partitions:        partitions,
+		Sources:           sources,
 		Policy:            policy,
-		ReplicationFactor: int16(p.file.Topics.ReplicationFactor),
-		Defaults:          topicconfig.BrokerDefaults(target.configs),
-		ValidateOnly:      true,
-	}
-
-	created := creator.Create(ctx, []topics.Topic{
-		{Name: pair.Target, Partitions: partitions, Sources: sources},
-	})[pair.Target]
+		ReplicationFactor: cmp.Or(pair.ReplicationFactor, int16(p.file.Topics.ReplicationFactor)),
+	}})[pair.Target]
 	_, losesData := errors.AsType[*topics.DataLossError](created.Err)
 	if created.Err != nil && !losesData {
 		p.add(target.creationRejected(at, created.Err, "the Create ACL on the topic or the cluster"), pair.Target)
@@ -91,8 +99,8 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pai
 				"and without them the topic could lose data: %v", r.Err)
 		} else if policy.Overrides[r.Key] != "" {
 			found.Severity = Error
-			found.Key = "route.sync.configs.overrides." + r.Key
-			found.Fix = "correct or remove the override"
+			found.Key = config.RuleKey(pair.Rules["configs."+r.Key], "configs."+r.Key)
+			found.Fix = "correct or remove the config"
 		}
 		p.add(found, pair.Target)
 	}
@@ -116,7 +124,7 @@ func (p *checker) checkConflicts(pair *topicPair) {
 	target := topicconfig.Target{Partitions: partitions, Configs: pair.target.configs}
 	shared := p.writes[pair.Target]
 	target.Configs = shared.afterJoining(pair, sources, target)
-	for _, conflict := range p.file.Sync.Configs.SharedWith(shared.others).Conflicts(sources, target) {
+	for _, conflict := range p.policyOf(pair).SharedWith(shared.others).Conflicts(sources, target) {
 		var code status.Code
 		level := Warning
 		hint := topicconfig.IntendedHint

@@ -60,7 +60,7 @@ func (p *checker) compareClusters(ctx context.Context, source, target *clusterIn
 
 	settings := inventory.Config{
 		Groups:      p.file.Sync.Groups.Selection(),
-		Configs:     p.file.Sync.Configs,
+		Configs:     p.file.ConfigPolicy(p.handler.Configs),
 		AtLeastOnce: p.file.AtLeastOnce(),
 	}
 	items, err := inventory.Preview(ctx, settings, inventory.Deps{Source: source.Set, Target: target.Set}, topics)

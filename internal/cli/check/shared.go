@@ -22,6 +22,7 @@ const sharedKey = "shared target topic"
 type write struct {
 	file   *config.Route
 	need   topicconfig.Need
+	policy topicconfig.Policy
 	others []topicconfig.Need // as published on the target
 	// current has the configs of the target topic. It is nil if the topic does not exist.
 	current map[string]string
@@ -43,8 +44,6 @@ func (p *checker) readWriters(ctx context.Context, target *clusterInfo, pairs []
 		})
 	}
 
-	policy := routeConfig.Sync.Configs
-	policy.TwoWay = routeConfig.Loops == config.LoopsDrop
 	p.writes = map[string]*write{}
 	for _, t := range pairs {
 		if t != t.merged[0] {
@@ -54,12 +53,14 @@ func (p *checker) readWriters(ctx context.Context, target *clusterInfo, pairs []
 		for _, m := range t.merged {
 			ids = append(ids, m.source.id)
 		}
+		policy := p.policyOf(t)
+		policy.TwoWay = routeConfig.Loops == config.LoopsDrop
 		sources, partitions := t.configSources()
 		have := topicconfig.Target{Partitions: max(partitions, t.target.partitions), Configs: t.target.configs}
 		need := registry.Identify(policy.Need(sources, have), ids, t.target.id)
 		need.Created = published.Created(t.Target, t.target.id)
 		others := published.Others(t.Target, need)
-		p.writes[t.Target] = &write{file: p.file, need: need, others: others, current: t.target.configs}
+		p.writes[t.Target] = &write{file: p.file, policy: p.policyOf(t), need: need, others: others, current: t.target.configs}
 	}
 }
 
@@ -69,7 +70,7 @@ func (w *write) afterJoining(t *topicPair, sources []topicconfig.Source, target 
 	if !topicconfig.AnyManages(w.others) || t.target.operations.Denies(kmsg.ACLOperationAlterConfigs) {
 		return target.Configs
 	}
-	return topicconfig.With(target.Configs, w.file.Sync.Configs.SharedWith(w.others).Raises(sources, target))
+	return topicconfig.With(target.Configs, w.policy.SharedWith(w.others).Raises(sources, target))
 }
 
 // AddSharedTopics adds a finding with the resulting configs of each target topic that several routes write. The
@@ -132,7 +133,7 @@ func sharedConfigs(current map[string]string, needs []topicconfig.Need) map[stri
 // addShared adds the findings of one route about a shared topic.
 func (r *Report) addShared(topic string, own *write, planned []*write, needs []topicconfig.Need) {
 	configs := sharedConfigs(own.current, needs)
-	policy := own.file.Sync.Configs
+	policy := own.policy
 
 	var names, values []string
 	for i, need := range needs {

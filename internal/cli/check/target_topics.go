@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -180,8 +182,11 @@ func (p *checker) checkDefaults(target *clusterInfo, pair *topicPair) {
 	key := "target default.replication.factor"
 	fix := "increase the default replication factor, set route.topics.replication_factor, or create the topic manually"
 	replicas, err := strconv.ParseInt(target.configs["default.replication.factor"], 10, 64)
-	if n := p.file.Topics.ReplicationFactor; n > 0 {
+	if n := cmp.Or(int(pair.ReplicationFactor), p.file.Topics.ReplicationFactor); n > 0 {
 		key = "route.topics.replication_factor"
+		if index, found := pair.Rules["replication_factor"]; found {
+			key = config.RuleKey(index, "replication_factor")
+		}
 		fix = "increase it"
 		replicas = int64(n)
 		err = nil
@@ -297,7 +302,7 @@ func (p *checker) checkLimits(target *clusterInfo, pair *topicPair) {
 			Value:    "unknown",
 			Reason: "the source's Kafka version cannot report topic configs, so retention and limits cannot be compared, " +
 				"and a topic that the mirror creates keeps all records",
-			Fix: "set cleanup.policy and retention.ms on the target topic, or in route.sync.configs.overrides",
+			Fix: "set cleanup.policy and retention.ms on the target topic, or in route.topics.rules",
 		}, pair.Source)
 		return
 	}

@@ -55,6 +55,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 	}
 	if p.describePairs(ctx, source, target, pairs) {
 		groupByTarget(pairs)
+		p.showRules(pairs)
 		p.readWriters(ctx, target, pairs)
 		for _, t := range pairs {
 			p.checkSource(t)
@@ -155,10 +156,10 @@ func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[
 			reasons[name] = err.Error()
 			p.add(result{
 				Severity: Error,
-				Key:      "route.topics.rename (--rename)",
-				Value:    p.file.Topics.Rename,
-				Reason:   err.Error(),
-				Fix:      "exclude the topic, or map it to another target name",
+				Key:      targetNameKey,
+				Value:    "invalid",
+				Reason:   "route.topics." + err.Error(),
+				Fix:      "exclude the topic, or give it another name in route.topics.rules",
 			}, name)
 			continue
 		}
@@ -174,7 +175,7 @@ func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[
 	}
 	skipReason := func(topic string) string { return reasons[topic] }
 	p.checkSelection(ctx, source, p.filter.Lists().Check(selection.Source{Topics: names, SkipReason: skipReason}))
-	return pairs
+	return p.withoutCollisions(pairs)
 }
 
 // checkSource checks that a source topic can be read.

@@ -92,12 +92,13 @@ func (v *verification) checkRetention(
 		}
 	}
 
-	policy := v.Route.Sync.Configs
+	policies := v.Route.ConfigPolicy(v.handler.Configs)
 	targets := slices.Sorted(maps.Keys(sourcesOf))
 	sourceConfigs, sourceErrs := source.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), names...)
 	targetConfigs, targetErrs := target.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), targets...)
 	expected := map[string]cleanup{}
 	for _, name := range targets {
+		policy := policies.For(sourcesOf[name]...)
 		err := targetErrs[name]
 		var sources []topicconfig.Source
 		for _, s := range sourcesOf[name] {

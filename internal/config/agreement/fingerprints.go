@@ -3,7 +3,7 @@ package agreement
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"reflect"
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,7 +35,7 @@ func recordKeys() (names []string) {
 
 // DecisiveKeys returns the keys that decide which topics and records a route copies, and how.
 func DecisiveKeys() []string {
-	return append(recordKeys(), route.KeyInclude, route.KeyExclude, route.KeyMapping, route.KeyOverrides, config.AllowKey)
+	return append(recordKeys(), route.KeyInclude, route.KeyExclude, route.KeyRenames, route.KeyFilters, config.AllowKey)
 }
 
 // digest hashes the YAML form of a value, in which the keys of maps are sorted. The order of a list of strings does not
@@ -49,20 +49,63 @@ func digest(value any) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// topicDigests returns the fingerprint of one topic. It is empty unless the topic has its own mapping, filter or transform.
+// topicDigests returns the fingerprint of one topic. It is empty unless the topic has its own target name, filter or
+// transform.
 func topicDigests(t handler.Topic) route.Digests {
 	d := route.Digests{}
 	if t.Mapped != "" {
-		d[route.KeyMapping] = digest(t.Mapped)
+		sum := sha256.Sum256([]byte(t.Mapped))
+		d[route.KeyRenames] = hex.EncodeToString(sum[:8])
 	}
 	if t.Fingerprint != "" {
-		d[route.KeyOverrides] = t.Fingerprint
+		d[route.KeyFilters] = t.Fingerprint
 	}
 	return d
 }
 
+// TopicFingerprints returns the function that computes the fingerprint of any topic of a validated route. mapping is nil
+// if the process lacks the mapping file.
+func TopicFingerprints(cfg *config.Route, mapping *handler.Handler) func(topic string) route.Digests {
+	if mapping == nil {
+		mapping = cfg.Rules()
+	}
+	return func(name string) route.Digests {
+		topic, _ := mapping.Topic(name) // the worker halts a topic that cannot be mapped
+		return topicDigests(topic)
+	}
+}
+
+// ruleDigests returns the digests of the rules. Renames and filters have their own keys, because they decide which
+// records a worker may copy. It omits a key without any rule.
+func ruleDigests(rules []handler.Rule, mappingFile map[string]string) route.Digests {
+	parts := map[string][]any{}
+	for i := range rules {
+		rule := &rules[i]
+		for key, part := range map[string]handler.Rule{
+			route.KeyRenames: {Rename: rule.Rename},
+			route.KeyFilters: {Filter: rule.Filter, Transform: rule.Transform},
+			route.KeyRules:   {Configs: rule.Configs, ReplicationFactor: rule.ReplicationFactor, Limits: rule.Limits},
+		} {
+			part.Match = rule.Match
+			if len(part.Settings()) > 0 {
+				parts[key] = append(parts[key], part)
+			}
+		}
+	}
+	if len(mappingFile) > 0 {
+		parts[route.KeyRenames] = append(parts[route.KeyRenames], mappingFile)
+	}
+
+	digests := route.Digests{}
+	for key, part := range parts {
+		digests[key] = digest(part)
+	}
+	return digests
+}
+
 // Fingerprints describes a validated route. mapping is nil if the process lacks the mapping file. The result is nil
-// if only the workers know how the topics are copied.
+// if only the workers know how the topics are copied. It has the topics that the configuration lists by name; use
+// TopicFingerprints for those that a pattern matches.
 func Fingerprints(cfg *config.Route, mapping *handler.Handler) route.Fingerprints {
 	if cfg.Compat.MappingUnknown {
 		return nil
@@ -77,36 +120,22 @@ func Fingerprints(cfg *config.Route, mapping *handler.Handler) route.Fingerprint
 		own[config.AllowKey] = digest(cfg.RuntimeRoutes.Allow)
 	}
 
-	mappingKnown := mapping != nil
-	if !mappingKnown {
-		mapping, _ = handler.New(handler.Config{Overrides: cfg.Topics.Overrides}, "", "") // the overrides have been validated
+	known := mapping
+	if known == nil {
+		known = cfg.Rules()
 	}
-	// The handler has the effective values of these keys. For example, a mapping may be in the file or in the mapping file.
+	delete(own, route.KeyRules)
+	maps.Copy(own, ruleDigests(cfg.Topics.Rules, known.MappingFile()))
+	if mapping == nil {
+		own[route.KeyRenames] = route.UnknownDigest
+	}
+
 	all := route.Fingerprints{route.AllTopics: own}
-	mappings := map[string]string{}
-	filters := map[string]string{}
-	for _, t := range mapping.Special() {
-		all[t.Source] = topicDigests(t)
-		if t.Mapped != "" {
-			mappings[t.Source] = t.Mapped
+	ofTopic := TopicFingerprints(cfg, known)
+	for _, name := range known.Listed() {
+		if digests := ofTopic(name); len(digests) > 0 {
+			all[name] = digests
 		}
-		if t.Fingerprint != "" {
-			filters[t.Source] = t.Fingerprint
-		}
-	}
-	effective := map[string]any{
-		route.KeyMapping:                 mappings,
-		route.KeyOverrides:               filters,
-		route.KeyOverrides + ".*.limits": mapping.Limits(),
-	}
-	for key, value := range effective {
-		own[key] = digest(value)
-		if reflect.ValueOf(value).Len() == 0 {
-			delete(own, key)
-		}
-	}
-	if !mappingKnown {
-		own[route.KeyMapping] = route.UnknownDigest
 	}
 	if cfg.Restricted() { // all processes get the patterns from the catalog, and they show nothing about a process's file
 		delete(own, route.KeyInclude)
@@ -138,7 +167,7 @@ func Disagreement(cfg *config.Route, h *handler.Handler, leader route.Fingerprin
 		})
 		return slices.DeleteFunc(append(keys, topicDigests(t).Differences(leader[t.Source])...), func(key string) bool {
 			// uReplicator's options imply other defaults than a file has. Such a worker only must not bypass a filter.
-			return cfg.Compat.NoCatalog && key != route.KeyOverrides || key == route.KeyMapping && ofRoute[key] == route.UnknownDigest
+			return cfg.Compat.NoCatalog && key != route.KeyFilters || key == route.KeyRenames && ofRoute[key] == route.UnknownDigest
 		})
 	}
 }

@@ -61,13 +61,13 @@ func TestDisagreementNamesTheKeysThatConcernATopic(t *testing.T) {
 		"order of the patterns":             {same, func(f *config.Route) { slices.Reverse(f.Topics.Include) }, ""},
 		"setting of a process":              {same, func(f *config.Route) { f.Worker.Streams, f.Source.ClientRack = 9, "a" }, ""},
 		"feature of the leader":             {func(f *config.Route) { f.Sync.ACLs.Enabled = true }, same, ""},
-		"filter of the leader":              {filter, same, route.KeyOverrides},
-		"filter of the worker":              {same, filter, route.KeyOverrides},
-		"mapping":                           {mapping("orders", "x"), mapping("orders", "y"), route.KeyMapping},
+		"filter of the leader":              {filter, same, route.KeyFilters},
+		"filter of the worker":              {same, filter, route.KeyFilters},
+		"mapping":                           {mapping("orders", "x"), mapping("orders", "y"), route.KeyRenames},
 		"mapping of another topic":          {mapping("clicks", "x"), same, ""},
-		"another topic shares the target":   {mapping("clicks", "orders"), same, route.KeyMapping},
+		"another topic shares the target":   {mapping("clicks", "orders"), same, route.KeyRenames},
 		"leader without the mapping file":   {func(f *config.Route) { f.Topics.MappingFile = "absent" }, mapping("orders", "x"), ""},
-		"the same leader with a filter":     {func(f *config.Route) { f.Topics.MappingFile = "absent"; filter(f) }, same, route.KeyOverrides},
+		"the same leader with a filter":     {func(f *config.Route) { f.Topics.MappingFile = "absent"; filter(f) }, same, route.KeyFilters},
 		"policy":                            {same, func(f *config.Route) { f.On["oversized"] = "skip" }, "route.on"},
 		"isolation":                         {func(f *config.Route) { f.Isolation = "read_uncommitted" }, same, "route.isolation"},
 		"narrower patterns":                 {same, func(f *config.Route) { f.Topics.Include = []string{"clicks"} }, route.KeyInclude},
@@ -76,7 +76,7 @@ func TestDisagreementNamesTheKeysThatConcernATopic(t *testing.T) {
 		"exclusion":                         {same, func(f *config.Route) { f.Topics.Exclude = []string{"ord.*"} }, route.KeyExclude},
 		"leader with uReplicator options":   {func(f *config.Route) { f.Compat.MappingUnknown = true }, filter, ""},
 		"worker with uReplicator options":   {mapping("orders", "x"), options, ""},
-		"such a worker and a leader filter": {filter, options, route.KeyOverrides},
+		"such a worker and a leader filter": {filter, options, route.KeyFilters},
 	} {
 		build := func(change func(*config.Route)) (*config.Route, *handler.Handler) {
 			f := new(config.Default()).SectionRoute()

@@ -15,14 +15,11 @@ func RouteCheck(cfg *config.Route, mapping *handler.Handler) *coordination.Route
 		return &coordination.RouteCheck{}
 	}
 	check := &coordination.RouteCheck{
-		Route:           coordination.Route{Rename: cfg.RenamePattern()},
+		Route:           identity(cfg),
 		SourceBootstrap: cfg.Source.Bootstrap,
 		TargetBootstrap: cfg.Target.Bootstrap,
 	}
-	if cfg.Coordination.OnZooKeeper() {
-		check.Route.Group = cfg.Group()
-	} else {
-		check.Route.ID = cfg.ID
+	if !cfg.Coordination.OnZooKeeper() {
 		check.Hint = mismatchHint(cfg)
 	}
 
@@ -36,6 +33,32 @@ func RouteCheck(cfg *config.Route, mapping *handler.Handler) *coordination.Route
 		return mapping.TargetName(topic)
 	}
 	return check
+}
+
+// identity returns the part of the route record that comes from the configuration.
+func identity(cfg *config.Route) coordination.Route {
+	if cfg.Coordination.OnZooKeeper() {
+		return coordination.Route{Rename: cfg.RenamePattern(), Group: cfg.Group()}
+	}
+	return coordination.Route{Rename: cfg.RenamePattern(), ID: cfg.ID}
+}
+
+// CheckIdentity returns an error if a running route would fail its RouteCheck after a restart with the next configuration.
+func CheckIdentity(running, next *config.Route) error {
+	elsewhere := running.Coordination.ClusterName() != next.Coordination.ClusterName() || running.Offsets.Dir != next.Offsets.Dir
+	recorded := identity(running)
+	differences := recorded.Merge(identity(next))
+	if elsewhere || len(differences) == 0 {
+		return nil
+	}
+
+	changed := differences[0]
+	remedy := "keep the value"
+	if changed.Recorded == running.RenamePattern() {
+		remedy += ", and rename new topics with route.topics.rules"
+	}
+	return fmt.Errorf("%s cannot change from %q to %q, not even with a restart, because it identifies the stored state; "+
+		"%s, or see docs/guides/operations.md#change-the-route", changed.Key, changed.Recorded, changed.Own, remedy)
 }
 
 // mismatchHint returns the advice for a process that has found the state of another route.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -398,6 +399,9 @@ func readDiscovery(v *values) (config.AutoWhitelist, error) {
 	exclude, err := regexp.Compile("^(?:" + text + ")$")
 	if err != nil {
 		return whitelist, invalid("patternToExcludeTopics", text, "not a regular expression (RE2): "+err.Error())
+	}
+	if _, err = selection.TopicNames.Compile(text); err != nil { // uReplicator starts with such a pattern
+		v.warn("-patternToExcludeTopics " + strconv.Quote(text) + " " + err.Error())
 	}
 	whitelist.Lists.Exclude = selection.Entries("-patternToExcludeTopics", text)
 	whitelist.SkipReason = func(topic string) string {

@@ -1,0 +1,130 @@
+package check
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+)
+
+// targetNameKey is the key of the findings that show a topic's target name and its rules.
+const targetNameKey = "target topic name"
+
+// withoutCollisions reports the topics that discovery would not add, because another topic has the same target topic. It
+// returns the other pairs.
+func (p *checker) withoutCollisions(pairs []*topicPair) []*topicPair {
+	groupByTarget(pairs)
+	return slices.DeleteFunc(pairs, func(pair *topicPair) bool {
+		i := slices.IndexFunc(pair.merged, func(other *topicPair) bool {
+			return other != pair && !p.handler.Merged(pair.Source, other.Source)
+		})
+		if i < 0 {
+			return false
+		}
+		p.add(result{
+			Severity: Error,
+			Key:      route.KeyRules,
+			Value:    pair.Target,
+			Reason:   "the topic would not start, because " + selection.CollisionReason(pair.merged[i].Source, pair.Target),
+			Fix:      selection.CollisionHint,
+		}, pair.Source)
+		return true
+	})
+}
+
+// showRules lists the target name and the rules of each topic, unless the route copies all topics unchanged.
+func (p *checker) showRules(pairs []*topicPair) {
+	if len(p.file.Topics.Rules) == 0 && p.file.UniformRenamePattern() == "{topic}" {
+		return
+	}
+	for _, pair := range pairs {
+		p.add(result{OK, targetNameKey, pair.Target, describeRules(&pair.Topic), ""}, pair.Source)
+		p.checkMerged(pair)
+		p.checkRuleReplicas(pair)
+	}
+	p.checkUnusedRules(pairs)
+}
+
+// describeRules lists the rules of a topic, each with the settings that the topic gets from it.
+func describeRules(topic *handler.Topic) string {
+	settings := map[int][]string{}
+	for _, name := range slices.Sorted(maps.Keys(topic.Rules)) {
+		text := name
+		if key, isConfig := strings.CutPrefix(name, "configs."); isConfig {
+			text = key + "=" + topic.Configs[key]
+		}
+		settings[topic.Rules[name]] = append(settings[topic.Rules[name]], text)
+	}
+	if len(settings) == 0 {
+		return "no rule applies"
+	}
+
+	var rules []string
+	for _, index := range slices.Sorted(maps.Keys(settings)) {
+		rules = append(rules, fmt.Sprintf("%s sets %s", handler.RuleKey(index), human.And(settings[index])))
+	}
+	return strings.Join(rules, "; ")
+}
+
+// checkMerged warns about a target topic that gets the records of several source topics.
+func (p *checker) checkMerged(pair *topicPair) {
+	if len(pair.merged) > 1 {
+		p.add(result{
+			Severity: Warning,
+			Key:      route.KeyRules,
+			Value:    pair.Target,
+			Reason:   "the records are merged into one target topic, which can be neither verified nor failed back",
+			Fix:      "unless that is intended, give each topic its own name",
+		}, pair.Source)
+	}
+}
+
+// checkRuleReplicas warns if a rule has a replication factor that the existing target topic does not have.
+func (p *checker) checkRuleReplicas(pair *topicPair) {
+	wanted := int(pair.ReplicationFactor)
+	if wanted > 0 && pair.target.partitions > 0 && pair.target.replicas != wanted {
+		p.add(result{
+			Severity: Warning,
+			Key:      config.RuleKey(pair.Rules["replication_factor"], "replication_factor"),
+			Value:    strconv.Itoa(wanted),
+			Reason:   fmt.Sprintf("applies only to new topics, and the target topic has %d", pair.target.replicas),
+			Fix:      "change the topic with kafka-reassign-partitions.sh",
+		}, pair.Target)
+	}
+}
+
+// checkUnusedRules warns about a rule that matches topics and gives them nothing. That happens if a general rule precedes
+// a specific one.
+func (p *checker) checkUnusedRules(pairs []*topicPair) {
+	used := map[int]bool{}
+	names := make([]string, len(pairs))
+	for i, pair := range pairs {
+		names[i] = pair.Source
+		for _, index := range pair.Rules {
+			used[index] = true
+		}
+	}
+
+	for i := range p.file.Topics.Rules {
+		if used[i] {
+			continue
+		}
+		match := p.file.Topics.Rules[i].Match
+		if found := selection.Matching(selection.Exact(match), names); len(found) > 0 {
+			p.add(result{
+				Severity: Warning,
+				Key:      config.RuleKey(i, "match"),
+				Value:    match,
+				Reason:   "the rule has no effect, because earlier rules have all of its settings",
+				Fix:      "move it before those rules",
+			}, found...)
+		}
+	}
+}
