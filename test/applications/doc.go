@@ -4,4 +4,6 @@
 //
 // All tests share two brokers, and one JVM that runs the applications (java/Applications.java). Each test has its own
 // topics, groups and Causeway process. Only that process reaches the source through a proxy, so a test can cut it off.
+//
+// The Flink job (java/FlinkJob.java) has its own JVM. Only `make test-long` runs it, and downloads its libraries.
 package applications
