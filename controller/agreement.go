@@ -33,8 +33,9 @@ type agreement struct {
 	writer      *writer
 }
 
-// concurrentFingerprints limits how many fingerprints are written at the same time.
-const concurrentFingerprints = 256
+// concurrentFingerprints limits how many fingerprints are written at the same time. A store commits concurrent writes
+// together, and one rule can give thousands of topics a fingerprint.
+const concurrentFingerprints = 2048
 
 // publishedRoute returns the stored fingerprint of the whole route, or nil.
 func publishedRoute(s *coordination.State) route.Digests {

@@ -52,10 +52,10 @@ type fakeCluster struct {
 // neverCompleted is a value for fakeCluster.reject that keeps every command pending.
 const neverCompleted = "pending"
 
-func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
-	t.Helper()
-	store := coordinationtest.OpenStore(t, t.TempDir())
-	backend := coordinationtest.NewLocal(t, store)
+func newFakeCluster(tb testing.TB, workers ...string) *fakeCluster {
+	tb.Helper()
+	store := coordinationtest.OpenStore(tb, tb.TempDir())
+	backend := coordinationtest.NewLocal(tb, store)
 	backend.Config.ForgetAfter = 1000 * time.Hour // the backend does not see the simulated workers as live
 	c := &fakeCluster{
 		store: store, Coordinator: backend.Coordinator("c1", "http://c1"),
@@ -72,7 +72,7 @@ func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
 			return nil
 		})
 	})
-	t.Cleanup(func() { resign(); term.Wait() })
+	tb.Cleanup(func() { resign(); term.Wait() })
 	c.Cluster = <-elected
 	for _, id := range workers {
 		c.live(id, true)
@@ -473,10 +473,10 @@ type rig struct {
 	events      *events.Log
 }
 
-func newRig(t *testing.T, cfg Config, workers ...string) *rig {
-	t.Helper()
+func newRig(tb testing.TB, cfg Config, workers ...string) *rig {
+	tb.Helper()
 	r := &rig{
-		cluster: newFakeCluster(t, workers...), source: &fakeKafka{counts: map[string]int32{}, ends: map[route.Partition]route.Offset{}},
+		cluster: newFakeCluster(tb, workers...), source: &fakeKafka{counts: map[string]int32{}, ends: map[route.Partition]route.Offset{}},
 		target: &fakeKafka{counts: map[string]int32{}}, checkpoints: &fakeCheckpoints{at: map[route.Partition]route.Offset{}, reads: map[route.Partition]int{}},
 		registry: prometheus.NewRegistry(),
 	}
@@ -487,7 +487,7 @@ func newRig(t *testing.T, cfg Config, workers ...string) *rig {
 		Log: hclog.NewNullLogger(), Registerer: r.registry, Route: who, ID: "c1", Coordinator: r.cluster,
 		Source: r.source, Target: r.target, Checkpoints: r.checkpoints, Events: r.events,
 	})
-	require.NoError(t, err)
+	require.NoError(tb, err)
 	return r
 }
 

@@ -202,7 +202,8 @@ func (r *resolver) resolve(source string) *resolved {
 	if r.reversal != nil {
 		original = r.reversal.originalOf(source)
 	}
-	given := r.names.nameOf(original)
+	rules := r.names.rules.matching(original)
+	given := r.names.nameBy(rules, original)
 	onTarget := given.name // the name on the route's target
 	topic.Target = onTarget
 	if r.reversal != nil {
@@ -224,8 +225,11 @@ func (r *resolver) resolve(source string) *resolved {
 		topic.Mapped = topic.Target
 	}
 	topic.from("rename", given.rule)
-	topic.setTopicSettings(r.names.rules.matching(original))
-	topic.setRecordSettings(r.names.rules.matching(source))
+	topic.setTopicSettings(rules)
+	if source != original { // a reverse direction may have inherited the filters of a route that reads its source
+		rules = r.names.rules.matching(source)
+	}
+	topic.setRecordSettings(rules)
 	return &resolved{topic: topic}
 }
 

@@ -18,10 +18,16 @@ func TestInternalTopicIsNeverATarget(t *testing.T) {
 		for _, prefix := range []string{"__", "._"} {
 			file := filepath.Join(t.TempDir(), "mapping")
 			require.NoError(t, os.WriteFile(file, []byte("s="+prefix+name), 0o600))
-			for _, cfg := range []handler.Config{{Mapping: map[string]string{"s": prefix + name}}, {MappingFile: file}} {
-				_, err := handler.New(cfg, "a", "b")
-				require.ErrorAs(t, err, new(*handler.MappingError), prefix+name)
-			}
+			_, err := handler.New(handler.Config{MappingFile: file}, "a", "b")
+			require.ErrorAs(t, err, new(*handler.MappingError), prefix+name)
+			_, err = handler.New(handler.Config{Rules: []handler.Rule{{Match: "s", Rename: prefix + name}}}, "a", "b")
+			require.ErrorAs(t, err, new(*handler.ConfigError), prefix+name)
+
+			byRule, err := handler.New(handler.Config{Rules: []handler.Rule{{Match: "x(.*)", Rename: "$1"}}}, "a", "b")
+			require.NoError(t, err)
+			_, err = byRule.Topic("x" + prefix + name)
+			require.ErrorAs(t, err, new(*handler.MappingError), prefix+name)
+
 			h, err := handler.New(handler.Config{Rename: prefix + "{topic}"}, "a", "b")
 			require.NoError(t, err)
 			_, err = h.Topic(name)
@@ -36,7 +42,7 @@ func TestInternalTopicIsNeverATarget(t *testing.T) {
 
 func TestInternalTopicIsNeverASource(t *testing.T) {
 	t.Parallel()
-	h, err := handler.New(handler.Config{Rename: "a.{topic}", Mapping: map[string]string{"__consumer_offsets": "__consumer_offsets"}}, "a", "b")
+	h, err := handler.New(handler.Config{Rename: "a.{topic}", Rules: []handler.Rule{{Match: "__consumer_offsets", Rename: "copy"}}}, "a", "b")
 	require.NoError(t, err)
 	for _, name := range []string{"__causeway-state-x", "__consumer_offsets"} {
 		_, err = h.Topic(name)

@@ -135,8 +135,11 @@ type givenName struct {
 }
 
 // nameOf returns the name of a source topic on the target. The name may be invalid.
-func (m *mapping) nameOf(topic string) givenName {
-	first := firstWith(m.rules.matching(topic), func(r *rule) bool { return r.Rename != "" })
+func (m *mapping) nameOf(topic string) givenName { return m.nameBy(m.rules.matching(topic), topic) }
+
+// nameBy is like nameOf, for a caller that has the matching rules.
+func (m *mapping) nameBy(rules []*rule, topic string) givenName {
+	first := firstWith(rules, func(r *rule) bool { return r.Rename != "" })
 	switch {
 	case first != nil && first.renaming != nil:
 		return givenName{name: first.renaming.apply(topic), key: first.renaming.key, rule: first}

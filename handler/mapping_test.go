@@ -42,8 +42,8 @@ func TestTargetTopic(t *testing.T) {
 		{"renamed", Config{Rename: "{source}.{topic}"}, "orders", "sjc1.orders", ""},
 		{"all placeholders", Config{Rename: "{source}-{target}-{topic}_x"}, "orders", "sjc1-dca1-orders_x", ""},
 		{"repeated placeholder", Config{Rename: "{topic}.{topic}"}, "a", "a.a", ""},
-		{"table before rename", Config{Rename: "x.{topic}", Mapping: map[string]string{"orders": "bestellungen"}}, "orders", "bestellungen", ""},
-		{"table before file", Config{MappingFile: file, Mapping: map[string]string{"both": "won"}}, "both", "won", ""},
+		{"rule before rename", Config{Rename: "x.{topic}", Rules: renames("orders", "bestellungen").Rules}, "orders", "bestellungen", ""},
+		{"rule before file", Config{MappingFile: file, Rules: renames("both", "won").Rules}, "both", "won", ""},
 		{"file before rename", Config{MappingFile: file, Rename: "x.{topic}"}, "fromFile", "file.target", ""},
 		{"file, space as separator", Config{MappingFile: file}, "spaced", "target2", ""},
 		{"file, colon as separator", Config{MappingFile: file}, "colon", "target3", ""},
@@ -68,15 +68,20 @@ func TestTargetTopic(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, Topic{Source: test.topic, Target: test.want, Mapped: got.Mapped}, got, "a raw topic has no record function and no fingerprint")
+			require.Equal(t, Topic{Source: test.topic, Target: test.want, Merged: got.Merged, Mapped: got.Mapped, Rules: got.Rules}, got, "a raw topic has no record function and no fingerprint")
 		})
 	}
 }
 
 func TestConfigErrors(t *testing.T) {
 	t.Parallel()
-	over := func(tc TopicConfig) Config { return Config{Overrides: map[string]TopicConfig{"orders": tc}} }
-	filtered := func(f FilterConfig) Config { return over(TopicConfig{Filter: &f}) }
+	over := func(rule Rule) Config {
+		rule.Match = "orders"
+		return Config{Rules: []Rule{rule}}
+	}
+	merged := renames("east|west", "sales")
+	merged.Rules = append(merged.Rules, Rule{Match: "east", Configs: map[string]string{"retention.ms": "5"}})
+	filtered := func(f FilterConfig) Config { return over(Rule{Filter: &f}) }
 	illegal := mappingFile(t, "a=b/c")
 	tests := []struct {
 		name string
@@ -86,12 +91,23 @@ func TestConfigErrors(t *testing.T) {
 		{"rename with a blank", Config{Rename: "{topic} x"}},
 		{"rename with a slash", Config{Rename: "{topic}x/y"}},
 		{"rename that is always too long", Config{Rename: "{topic}" + strings.Repeat("x", 249)}},
-		{"override of a pattern", Config{Overrides: map[string]TopicConfig{"(": {}}}},
+		{"rename with a group", Config{Rename: "$1.{topic}"}},
+		{"invalid pattern", renames("(", "x")},
+		{"no pattern", renames("", "x")},
+		{"no setting", over(Rule{})},
+		{"replication factor", over(Rule{ReplicationFactor: -2})},
 		{"unknown placeholder", Config{Rename: "{topic}.{dc}"}},
 		{"mismatch", Config{PartitionMismatch: "wrap"}},
-		{"illegal target", Config{Mapping: map[string]string{"a": "b c"}}},
-		{"empty target", Config{Mapping: map[string]string{"a": ""}}},
-		{"illegal source", Config{Mapping: map[string]string{"ä": "b"}}},
+		{"illegal target", renames("a", "b c")},
+		{"illegal source", renames("ä", "b")},
+		{"missing group", renames(`prod\..*`, "$1")},
+		{"group with a backslash", renames(`prod\.(.*)`, `\1`)},
+		{"one name for a pattern", renames("orders-.*", "orders")},
+		{"any prefix is dropped", renames(`.*\.(.*)`, "$1")},
+		{"one of two prefixes is dropped", renames(`(east|west)\.(.*)`, "$2")},
+		{"optional prefix", renames(`(?:prod\.)?(.*)`, "$1")},
+		{"unescaped dot", renames(`prod.(.*)`, "$1")},
+		{"merged topics with different configs", merged},
 		{"no file", Config{MappingFile: "/nowhere/x"}},
 		{"illegal in file", Config{MappingFile: illegal}},
 		{"header pattern", filtered(FilterConfig{Header: &HeaderMatch{Name: "h", Matches: "("}})},
@@ -99,10 +115,10 @@ func TestConfigErrors(t *testing.T) {
 		{"empty pattern", filtered(FilterConfig{Key: &KeyMatch{}})},
 		{"header without name", filtered(FilterConfig{Header: &HeaderMatch{Matches: "x"}})},
 		{"tombstones", filtered(FilterConfig{Key: &KeyMatch{Matches: "x"}, Tombstones: "hide"})},
-		{"negative limit", over(TopicConfig{Limits: Limits{RecordsPerSecond: -1}})},
+		{"negative limit", over(Rule{Limits: &Limits{RecordsPerSecond: -1}})},
 		{"empty filter", filtered(FilterConfig{})},
-		{"no headers", over(TopicConfig{Transform: &TransformConfig{}})},
-		{"header without a name", over(TopicConfig{Transform: &TransformConfig{AddHeaders: map[string]string{"": "x"}}})},
+		{"no headers", over(Rule{Transform: &TransformConfig{}})},
+		{"header without a name", over(Rule{Transform: &TransformConfig{AddHeaders: map[string]string{"": "x"}}})},
 	}
 	var messages strings.Builder
 	for _, test := range tests {
@@ -114,9 +130,9 @@ func TestConfigErrors(t *testing.T) {
 	fmt.Fprintf(&messages, "# cluster name with a blank, and no file\n%v\n", err)
 	testkit.Golden(t, "testdata/config_errors.txt", strings.ReplaceAll(messages.String(), illegal, "FILE"))
 
-	all := Config{Rename: "x", PartitionMismatch: "y", Mapping: map[string]string{"a": " "}, MappingFile: "/nowhere/x"}
+	all := Config{Rename: "x", PartitionMismatch: "y", Rules: renames("a", " ").Rules, MappingFile: "/nowhere/x"}
 	_, err = New(all, "a", "b")
-	for _, want := range []string{"rename", "partition_mismatch", "mapping.a", "mapping_file"} {
+	for _, want := range []string{"rename", "partition_mismatch", "rules[0].rename", "mapping_file"} {
 		require.ErrorContains(t, err, want, "all errors are reported at once")
 	}
 }
@@ -186,19 +202,23 @@ func TestSharedTopics(t *testing.T) {
 		want  bool
 	}{
 		{"nothing mapped", Config{}, "a", false},
-		{"two topics mapped to one", Config{Mapping: map[string]string{"a": "x", "b": "x"}}, "a", true},
-		{"unmapped topic that is the target of a mapping", Config{Mapping: map[string]string{"a": "x"}}, "x", true},
-		{"topic mapped to an unmapped name", Config{Mapping: map[string]string{"a": "x"}}, "a", true},
-		{"target name is itself mapped elsewhere", Config{Mapping: map[string]string{"a": "b", "b": "c"}}, "a", false},
-		{"swapped", Config{Mapping: map[string]string{"a": "b", "b": "a"}}, "a", false},
-		{"mapped to itself", Config{Mapping: map[string]string{"a": "a"}}, "a", false},
-		{"unrelated topic", Config{Mapping: map[string]string{"a": "x", "b": "x"}}, "c", false},
-		{"rename avoids the collision", Config{Rename: "p.{topic}", Mapping: map[string]string{"a": "x"}}, "a", false},
-		{"renamed topic collides with a mapping", Config{Rename: "p.{topic}", Mapping: map[string]string{"a": "p.b"}}, "b", true},
-		{"mapped topic collides with a rename", Config{Rename: "p.{topic}.s", Mapping: map[string]string{"a": "p.b.s"}}, "a", true},
-		{"repeated placeholder collides", Config{Rename: "{topic}-{topic}", Mapping: map[string]string{"a": "b-b"}}, "a", true},
-		{"repeated placeholder cannot collide", Config{Rename: "{topic}-{topic}", Mapping: map[string]string{"a": "b-c"}}, "a", false},
-		{"collision would need an empty topic name", Config{Rename: "p.{topic}", Mapping: map[string]string{"a": "p."}}, "a", false},
+		{"rule that lists two topics", renames("a|b", "x"), "a", true},
+		{"two rules with one name", renames("a", "x", "b", "x"), "b", true},
+		{"rule that lists one topic", renames("a", "x"), "a", false},
+		{"topic that no rule lists", renames("a|b", "x"), "x", false},
+		{"two topics mapped to one", Config{MappingFile: mappingFile(t, "a=x\nb=x")}, "a", true},
+		{"unmapped topic that is the target of a mapping", Config{MappingFile: mappingFile(t, "a=x")}, "x", true},
+		{"topic mapped to an unmapped name", Config{MappingFile: mappingFile(t, "a=x")}, "a", true},
+		{"target name is itself mapped elsewhere", Config{MappingFile: mappingFile(t, "a=b\nb=c")}, "a", false},
+		{"swapped", Config{MappingFile: mappingFile(t, "a=b\nb=a")}, "a", false},
+		{"mapped to itself", Config{MappingFile: mappingFile(t, "a=a")}, "a", false},
+		{"unrelated topic", Config{MappingFile: mappingFile(t, "a=x\nb=x")}, "c", false},
+		{"rename avoids the collision", Config{Rename: "p.{topic}", MappingFile: mappingFile(t, "a=x")}, "a", false},
+		{"renamed topic collides with a mapping", Config{Rename: "p.{topic}", MappingFile: mappingFile(t, "a=p.b")}, "b", true},
+		{"mapped topic collides with a rename", Config{Rename: "p.{topic}.s", MappingFile: mappingFile(t, "a=p.b.s")}, "a", true},
+		{"repeated placeholder collides", Config{Rename: "{topic}-{topic}", MappingFile: mappingFile(t, "a=b-b")}, "a", true},
+		{"repeated placeholder cannot collide", Config{Rename: "{topic}-{topic}", MappingFile: mappingFile(t, "a=b-c")}, "a", false},
+		{"collision would need an empty topic name", Config{Rename: "p.{topic}", MappingFile: mappingFile(t, "a=p.")}, "a", false},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -212,15 +232,21 @@ func TestSharedTopics(t *testing.T) {
 	}
 }
 
-// For any configuration, if two source topics have the same target topic, Alignment.Target must report the target as
+// For any mapping file, if two source topics have the same target topic, Alignment.Target must report the target as
 // shared for both.
 func TestSharedModel(t *testing.T) {
 	t.Parallel()
+	file := mappingFile(t, "")
 	names := []string{"a", "b", "p.a", "p.b", "p.p.a"}
 	rapid.Check(t, func(t *rapid.T) {
+		var text strings.Builder
+		for source, target := range rapid.MapOf(rapid.SampledFrom(names), rapid.SampledFrom(names)).Draw(t, "mapping") {
+			text.WriteString(source + "=" + target + "\n")
+		}
+		require.NoError(t, os.WriteFile(file, []byte(text.String()), 0o600))
 		cfg := Config{
-			Rename:  rapid.SampledFrom([]string{"", "p.{topic}", "{topic}.a", "{topic}"}).Draw(t, "rename"),
-			Mapping: rapid.MapOf(rapid.SampledFrom(names), rapid.SampledFrom(names)).Draw(t, "mapping"),
+			Rename:      rapid.SampledFrom([]string{"", "p.{topic}", "{topic}.a", "{topic}"}).Draw(t, "rename"),
+			MappingFile: file,
 		}
 		h, err := New(cfg, "s", "t")
 		require.NoError(t, err)

@@ -8,9 +8,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
-func topicOf(t *testing.T, tc TopicConfig) Topic {
+func topicOf(t *testing.T, tc Rule) Topic {
 	t.Helper()
-	topic, err := build(t, Config{Overrides: map[string]TopicConfig{"orders": tc}}).Topic("orders")
+	tc.Match = "orders"
+	topic, err := build(t, Config{Rules: []Rule{tc}}).Topic("orders")
 	require.NoError(t, err)
 	require.NotNil(t, topic.Records)
 	require.NotEmpty(t, topic.Fingerprint)
@@ -55,7 +56,7 @@ func TestFilter(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			r := test.record
-			got, err := topicOf(t, TopicConfig{Filter: &test.filter}).Records(&r)
+			got, err := topicOf(t, Rule{Filter: &test.filter}).Records(&r)
 			require.NoError(t, err)
 			require.Equal(t, map[bool]batch.Verdict{true: batch.Keep, false: batch.Drop}[test.keep], got)
 			require.Equal(t, test.record, r, "a filter must not modify the record")
@@ -65,7 +66,7 @@ func TestFilter(t *testing.T) {
 
 func TestAddHeaders(t *testing.T) {
 	t.Parallel()
-	topic := topicOf(t, TopicConfig{Transform: &TransformConfig{AddHeaders: map[string]string{"z": "1", "a": "2"}}})
+	topic := topicOf(t, Rule{Transform: &TransformConfig{AddHeaders: map[string]string{"z": "1", "a": "2"}}})
 	r := batch.Record{Key: []byte("k"), Value: []byte("v"), Headers: []batch.Header{{Key: "mine"}}}
 	got, err := topic.Records(&r)
 	require.NoError(t, err)
@@ -75,7 +76,7 @@ func TestAddHeaders(t *testing.T) {
 
 func TestFilterComesBeforeTransform(t *testing.T) {
 	t.Parallel()
-	topic := topicOf(t, TopicConfig{
+	topic := topicOf(t, Rule{
 		Filter:    &FilterConfig{Header: &HeaderMatch{Name: "added", Matches: "x"}},
 		Transform: &TransformConfig{AddHeaders: map[string]string{"added": "x"}},
 	})
@@ -93,7 +94,7 @@ func TestFilterComesBeforeTransform(t *testing.T) {
 
 func TestOtherTopicsStayRaw(t *testing.T) {
 	t.Parallel()
-	h := build(t, Config{Overrides: map[string]TopicConfig{"orders": {Filter: &FilterConfig{Tombstones: DropTombstones}}, "plain": {}}})
+	h := build(t, Config{Rules: []Rule{{Match: "orders", Filter: &FilterConfig{Tombstones: DropTombstones}}, {Match: "plain", Limits: &Limits{}}}})
 	for _, name := range []string{"plain", "payments"} {
 		topic, err := h.Topic(name)
 		require.NoError(t, err)
@@ -104,8 +105,8 @@ func TestOtherTopicsStayRaw(t *testing.T) {
 
 func TestFingerprint(t *testing.T) {
 	t.Parallel()
-	base := func() TopicConfig {
-		return TopicConfig{
+	base := func() Rule {
+		return Rule{
 			Filter:    &FilterConfig{Header: &HeaderMatch{Name: "n", Matches: "m"}, Key: &KeyMatch{Matches: "k"}},
 			Transform: &TransformConfig{AddHeaders: map[string]string{"a": "1", "b": "2", "c": "3", "d": "4"}},
 		}
@@ -116,20 +117,20 @@ func TestFingerprint(t *testing.T) {
 	same := base()
 	same.Filter.Tombstones = KeepTombstones
 	require.Equal(t, golden, topicOf(t, same).Fingerprint, "an explicit default must not change the fingerprint")
-	same.Limits = Limits{RecordsPerSecond: 5, BytesPerSecond: 1000}
+	same.Limits = &Limits{RecordsPerSecond: 5, BytesPerSecond: 1000}
 	require.Equal(t, golden, topicOf(t, same).Fingerprint, "limits must not change the fingerprint")
 
-	changes := map[string]func(*TopicConfig){
-		"header name":       func(c *TopicConfig) { c.Filter.Header.Name = "x" },
-		"header pattern":    func(c *TopicConfig) { c.Filter.Header.Matches = "x" },
-		"no header":         func(c *TopicConfig) { c.Filter.Header = nil },
-		"key pattern":       func(c *TopicConfig) { c.Filter.Key.Matches = "x" },
-		"no key":            func(c *TopicConfig) { c.Filter.Key = nil },
-		"tombstones":        func(c *TopicConfig) { c.Filter.Tombstones = DropTombstones },
-		"no filter":         func(c *TopicConfig) { c.Filter = nil },
-		"no transform":      func(c *TopicConfig) { c.Transform = nil },
-		"additional header": func(c *TopicConfig) { c.Transform.AddHeaders["e"] = "5" },
-		"header value":      func(c *TopicConfig) { c.Transform.AddHeaders["d"] = "5" },
+	changes := map[string]func(*Rule){
+		"header name":       func(c *Rule) { c.Filter.Header.Name = "x" },
+		"header pattern":    func(c *Rule) { c.Filter.Header.Matches = "x" },
+		"no header":         func(c *Rule) { c.Filter.Header = nil },
+		"key pattern":       func(c *Rule) { c.Filter.Key.Matches = "x" },
+		"no key":            func(c *Rule) { c.Filter.Key = nil },
+		"tombstones":        func(c *Rule) { c.Filter.Tombstones = DropTombstones },
+		"no filter":         func(c *Rule) { c.Filter = nil },
+		"no transform":      func(c *Rule) { c.Transform = nil },
+		"additional header": func(c *Rule) { c.Transform.AddHeaders["e"] = "5" },
+		"header value":      func(c *Rule) { c.Transform.AddHeaders["d"] = "5" },
 	}
 	seen := map[string]string{golden: "base"}
 	for name, change := range changes {
@@ -144,7 +145,7 @@ func TestFingerprint(t *testing.T) {
 const golden = "1:55bd5788a7db41735ec956de2b495df4"
 
 func BenchmarkFilter(b *testing.B) {
-	h, err := New(Config{Overrides: map[string]TopicConfig{"orders": {Filter: &FilterConfig{Header: &HeaderMatch{Name: "region", Matches: "^eu-"}}}}}, "a", "b")
+	h, err := New(Config{Rules: []Rule{{Match: "orders", Filter: &FilterConfig{Header: &HeaderMatch{Name: "region", Matches: "^eu-"}}}}}, "a", "b")
 	require.NoError(b, err)
 	topic, err := h.Topic("orders")
 	require.NoError(b, err)

@@ -120,8 +120,8 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 		return d.haltWithEvent("target topic ID "+id.String(), events.TargetChanged,
 			"the target topic's ID differs from the ID in the checkpoint",
 			status.TargetLostRecords.Haltf(
-				"target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or the mapping was changed "+
-					"and %s was copied to another topic before; undo the mapping change, or, %s",
+				"target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or its name was changed "+
+					"and %s was copied to another topic before; restore the previous rules, or, %s",
 				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic, route.CopyAgainHint(d.cfg.Route, d.source.Topic)))
 	}
 	if d.Replaced(id) {

@@ -247,17 +247,26 @@ func (c *checker) rule(e Entry) {
 		return
 	}
 
-	found := Matching(e.Text, c.Topics)
-	switch {
-	case len(found) == 0:
-		c.add(Problem{Entry: e, Reason: reasonNoMatch, NotFound: true}, patternHint)
-	case !slices.ContainsFunc(found, func(topic string) bool { return c.SkipReason(topic) == "" }):
-		reason := fmt.Sprintf("has no effect, because it matches only topics that are not mirrored, such as %s: %s",
-			found[0], c.SkipReason(found[0]))
-		c.add(Problem{Entry: e, Reason: reason}, nil)
-	default:
-		c.glob(e, found)
+	pattern, err := Compile(e.Text)
+	if err != nil { // alternatives has split the pattern inside an escape sequence
+		return
 	}
+	mirrored := func(topic string) bool { return pattern.MatchString(topic) && c.SkipReason(topic) == "" }
+	if slices.ContainsFunc(c.Topics, mirrored) {
+		if _, isGlob := fromGlob(e.Text); isGlob {
+			c.glob(e, Matching(e.Text, c.Topics))
+		}
+		return
+	}
+
+	first := slices.IndexFunc(c.Topics, pattern.MatchString)
+	if first < 0 {
+		c.add(Problem{Entry: e, Reason: reasonNoMatch, NotFound: true}, patternHint)
+		return
+	}
+	reason := fmt.Sprintf("has no effect, because it matches only topics that are not mirrored, such as %s: %s",
+		c.Topics[first], c.SkipReason(c.Topics[first]))
+	c.add(Problem{Entry: e, Reason: reason}, nil)
 }
 
 func (c *checker) setting(e Entry) {

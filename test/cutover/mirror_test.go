@@ -98,6 +98,8 @@ type process struct {
 	host     string
 	base     string // the URL of the API
 	token    string
+
+	file, serverSection string // the path of its configuration, and the part of it that only this process has
 }
 
 // memory is worker.memory. In a simulation, that limit applies to the whole test process.
@@ -127,9 +129,10 @@ worker: {memory: %s, commit_interval: 10m, %s}
 func (w *world) start(line ...string) *process {
 	w.t.Helper()
 	address := w.freeAddress()
-	file := w.configFile(fmt.Sprintf("server: {listen: %q, %s}", address, w.server))
 	p := &process{t: w.t, platform: w.platform, host: line[0] + "@" + address, base: "http://" + address, token: w.token}
-	p.stoppable = w.launch(p.host, append(line, "--config", file)...)
+	p.serverSection = fmt.Sprintf("server: {listen: %q, %s}", address, w.server)
+	p.file = w.configFile(p.serverSection)
+	p.stoppable = w.launch(p.host, append(line, "--config", p.file)...)
 
 	p = p.on(route.DefaultName)
 	p.awaitProbe("/healthz")

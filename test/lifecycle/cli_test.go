@@ -48,7 +48,7 @@ func (w *world) secondDeployment(source, target string) []string {
 	text := fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%[1]q]}
   target: {name: b, bootstrap: [%[2]q]}
-  topics: {include: [%[3]s], mapping: {%[3]s: %[4]s}, discover_interval: 10s}
+  topics: {include: [%[3]s], rules: [{match: %[3]s, rename: %[4]s}], discover_interval: 10s}
   sync: {configs: {existing_topics: true}}
 worker: {memory: 2GiB, streams: 1, fetchers: 1}
 coordination: {backend: kafka, name: second}
@@ -307,7 +307,7 @@ func (w *world) cutoverFlags(kind string, s selection) []string {
 	var names []string
 	for _, t := range w.selected(s) {
 		if (t.phase == mirroring) == (s.topic.phase == mirroring) {
-			names = append(names, t.name)
+			names = append(names, w.nameOn(w.sites[0], t))
 		}
 	}
 	return append(flags, "--topics", strings.Join(names, "|"))
@@ -382,7 +382,7 @@ func (w *world) waitForMirror(within time.Duration) (ok, failedOver bool) {
 }
 
 func (w *world) verify(t *topic) (equal bool, text string) {
-	args := []string{"verify", "--config", w.path("causeway.yaml"), "--route", routeName, "--topics", t.name, "--timeout", "5s"}
+	args := []string{"verify", "--config", w.path("causeway.yaml"), "--route", routeName, "--topics", w.nameOn(w.sites[0], t), "--timeout", "5s"}
 	if w.startedLate(t) {
 		args = append(args, "--from", "mirror-start")
 	}

@@ -40,29 +40,21 @@ func (w *world) configKeys(patterns []string) []configKey {
 	return []configKey{
 		{"", "route.source", section{"name": "a", "bootstrap": []string{w.sites[0].address}}},
 		{"", "route.target", section{"name": "b", "bootstrap": []string{w.sites[1].address}}},
-		{"", "route.topics.include", append([]string{"t1", "t2"}, patterns...)},
+		{"", "route.topics.include", append(w.includePatterns(), patterns...)},
+		{"", "route.topics.rules", w.reloadedRules(patterns)},
 		{"", "route.topics.discover_interval", w.discoverInterval().String()},
 		{"", "route.sync.groups.include", []string{"g.*"}},
 		{"", "route.sync.configs.include", []string{"segment.ms"}},
 		{"", "route.sync.configs.exclude", w.excludedConfigs()},
-		{"", "route.sync.configs.overrides", w.overrides()},
 		{"", "worker", section{"memory": "2GiB", "streams": 1, "fetchers": 1}},
 		{"", "controller.rebalance.settle_time", "1s"},
 		{"", "coordination", section{"backend": "kafka", "session_timeout": mirrorSession.String()}},
 
-		{"pattern", "route.topics.include", append([]string{"t.*"}, patterns...)},
 		{"rename", "route.topics.rename", "copy.{topic}"},
 		{"rename-matching", "route.topics.rename", "to-{target}.{topic}"},
-		{"mapping", "route.topics.mapping.t2", mappedTopic},
-		{"fan-in", "route.topics.mapping.t2", w.nameOn(w.sites[1], w.topics[0])},
 		{"modulo", "route.topics.partition_mismatch", "modulo"},
 		{"no-create", "route.topics.create", false},
 		{"standby-replicas", "route.topics.replication_factor", w.sites[1].cluster.replicas(standbyReplicas)},
-
-		{"key-filter", "route.topics.overrides.TOPIC.filter.key.matches", "^k[^3]$"},
-		{"header-filter", "route.topics.overrides.TOPIC.filter.header", section{"name": audienceHeader, "matches": "public"}},
-		{"drop-tombstones", "route.topics.overrides.TOPIC.filter.tombstones", "drop"},
-		{"add-headers", "route.topics.overrides.TOPIC.transform.add_headers.origin", "a"},
 
 		{"acls", "route.sync.acls.enabled", true},
 		{"sync-existing", "route.sync.configs.existing_topics", true},
@@ -96,11 +88,8 @@ func (w *world) configKeys(patterns []string) []configKey {
 func (w *world) writeConfig(patterns ...string) {
 	file := section{}
 	for _, one := range w.configKeys(patterns) {
-		if one.option != "" && !w.has(one.option) {
-			continue
-		}
-		for _, t := range w.topics[:2] { // an override for t3 would be reported until that topic exists
-			file.set(strings.Replace(one.key, "TOPIC", t.name, 1), one.value)
+		if one.option == "" || w.has(one.option) {
+			file.set(one.key, one.value)
 		}
 	}
 
@@ -108,25 +97,3 @@ func (w *world) writeConfig(patterns ...string) {
 	require.NoError(w.t, err)
 	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), text, 0o600))
 }
-
-// mappedTopic is the copy of t2 with the option "mapping".
-const mappedTopic = "mapped.t2"
-
-func (w *world) nameOn(s *site, t *topic) string {
-	switch {
-	case s == w.sites[0]:
-		return t.name
-	case w.has("fan-in") && t == w.topics[1]:
-		return w.nameOn(s, w.topics[0])
-	case w.has("mapping") && t == w.topics[1]:
-		return mappedTopic
-	case w.has("rename-matching"):
-		return "to-b." + t.name
-	case w.has("rename"):
-		return "copy." + t.name
-	}
-	return t.name
-}
-
-// modelName returns the name that a topic has on the cluster a.
-func modelName(topic string) string { return topic[strings.LastIndex(topic, ".")+1:] }

@@ -83,6 +83,10 @@
 //
 //	compacted expiring; produce t1 active x3; stop-mirror; delete-keys t1 x1; expire t1 active; heal; promote all careful
 //
+// The scenarios without gateways also draw topic rules (rules_test.go). A rule removes or replaces a prefix of all topics,
+// or of t1 alone, so that a failback must remember where each topic came from. The overrides apply to all topics or only
+// to t1, and a later rule may have other values that must not apply.
+//
 // Every sixth seed is a journey of the guides: a rehearsal, a migration topic by topic, a disaster after which the source
 // returns with its data or empty, and a retirement. In the scenarios without gateways, applications also make mistakes
 // before the cutovers. They start on the standby, crash without leaving their group, leave offsets in an open
@@ -102,7 +106,7 @@
 //
 // # Configuration that is not drawn
 //
-// config_test.go lists the keys that the options set. These other keys and values also affect the data:
+// config_test.go and rules_test.go list the keys that the options set. These other keys and values also affect the data:
 //
 //   - route.isolation `read_uncommitted` and route.delivery `at-least-once`. They give up property 2, and the oracle finds a
 //     record by its only offset.
@@ -112,7 +116,7 @@
 //   - route.on.deleted, diverged, foreign_writer, recreated, target_lost and truncated. The faults are drawn, but only with
 //     the default policies. The oracle learns of intended losses and duplicates from the operator's `partitions reset`.
 //   - route.topics.exclude and route.sync.groups.exclude. The model has no topic or group that must stay behind.
-//   - route.topics.mapping_file. It fills the same table as route.topics.mapping.
+//   - route.topics.mapping_file. Its entries work like rules with a fixed name.
 //   - route.topics.rename with a suffix. The oracle finds the topics in messages and prefixed ACLs by the ends of their names.
 //   - route.topics.create `false`, except with `modulo`, and route.sync.configs.enabled `false`. The operator would have to
 //     repeat each change of a topic on the standby.
@@ -167,7 +171,7 @@
 //	agreement_test.go  the property 12
 //	outcomes_test.go  the property 13, for journeys_test.go and members_test.go
 //	rebuild_test.go   `topics rebuild`, and the decisions of a failback
-//	config_test.go    the configuration file
+//	config_test.go, rules_test.go  the configuration file
 //	world_test.go     one run, with its processes
 //	embedded_test.go, log_test.go, cleaner_test.go, coordinator_test.go, real_test.go  the two kinds of clusters
 package lifecycle

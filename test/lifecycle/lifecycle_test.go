@@ -101,7 +101,7 @@ func parseNamed(t *testing.T, name, text string) namedScenario {
 
 func generateAll(first, last uint64) (all []namedScenario) {
 	for seed := first; seed <= last; seed++ {
-		s := withDataOptions(generate(seed), seed)
+		s := withRules(withDataOptions(generate(seed), seed), seed)
 		s = withMistakes(s, seed)
 		s = withRepetitions(s, seed)
 		all = append(all, namedScenario{s, fmt.Sprint("seed-", seed)})

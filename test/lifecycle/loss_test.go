@@ -273,7 +273,7 @@ func (w *world) isSuperseded(t *topic, id string, c storedCopy) bool {
 // isIntended reports whether a user has chosen the current value of a config, on a topic or in the route's configuration.
 func (w *world) isIntended(t *topic, s *site, key string) bool {
 	value := t.on[s].configs[key]
-	overridden := s == w.sites[1] && w.overrides()[key] == value
+	overridden := s == w.sites[1] && w.overridesOf(t)[key] == value
 	return overridden || t.chosen[setting{key, value}] || slices.Contains(w.excludedConfigs(), key)
 }
 

@@ -94,7 +94,7 @@ func parseScenario(text string) (scenario, error) {
 func optionNames() []string {
 	names := []string{"processor", "second-deployment", "journey", "rebuilds-copy", "avoids-rebuilds"}
 	for _, o := range slices.Concat(options, gatewayOptions, hostileClientOptions, applicationOptions, settingOptions,
-		wireOptions, namingOptions, compactionOptions) {
+		wireOptions, namingOptions, compactionOptions, prefixOptions, ruleOptions) {
 		names = append(names, o.name)
 	}
 	for _, v := range variations {

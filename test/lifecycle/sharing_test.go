@@ -12,7 +12,7 @@ import (
 
 // sharings lists the ways to share a target partition, as their options.
 var sharings = []string{
-	"fan-in", // route.topics.mapping copies t2 into the copy of t1
+	"fan-in", // a rule gives t1 and t2 the same name
 	"fan-in",
 	"fan-in modulo two-partitions fewer-partitions",
 	"modulo two-partitions fewer-partitions",

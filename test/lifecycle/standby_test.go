@@ -91,7 +91,7 @@ func standbyActions() []action {
 
 func (s scenario) hasAny(options ...string) bool { return slices.ContainsFunc(options, s.has) }
 
-// overrides returns route.sync.configs.overrides. No application sets these values by accident.
+// overrides returns the topic configs of the rules. No application sets these values by accident.
 func (s scenario) overrides() map[string]string {
 	overrides := map[string]string{}
 	for option, override := range map[string]setting{

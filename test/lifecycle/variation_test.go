@@ -22,7 +22,7 @@ var wireOptions = []option{
 // namingOptions need applications that know both names of a topic, so they exclude gateways.
 var namingOptions = []option{
 	{"rename-matching", 10}, // the names on the cluster b also match the pattern t.*
-	{"mapping", 10},         // route.topics.mapping renames t2
+	{"mapping", 10},         // a rule gives t2 a fixed name
 }
 
 // compactionOptions apply to compacted topics.

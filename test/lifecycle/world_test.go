@@ -355,7 +355,7 @@ func (w *world) restart() {
 	time.Sleep(time.Second)
 }
 
-// reload adds a pattern that matches nothing to the file, and sends SIGHUP.
+// reload adds a pattern that matches nothing and a rule to the file, and sends SIGHUP.
 func (w *world) reload() {
 	w.writeConfig(w.unique("unused") + ".*")
 	for _, p := range w.processes {

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -126,5 +127,41 @@ func (p *checker) checkUnusedRules(pairs []*topicPair) {
 				Fix:      "move it before those rules",
 			}, found...)
 		}
+	}
+}
+
+// checkReverseSelection warns about topics of the target that are no copies, and that a failback would copy to the source
+// because of a rule. A rule that removes a prefix can produce any name, although the include patterns look narrow.
+func (p *checker) checkReverseSelection(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
+	if !p.handler.RenamesByPattern() {
+		return
+	}
+	listed, err := target.Control.Metadata(ctx)
+	if err != nil { // other checks report an unreachable cluster
+		return
+	}
+	cfg := p.file.Topics.Config
+	cfg.Reverse = &handler.Reverse{Include: p.file.Topics.Include}
+	reverse, err := handler.New(cfg, p.file.Target.Name, p.file.Source.Name)
+	if err != nil { // Run has built the handler of the same rules
+		return
+	}
+
+	for _, pair := range pairs {
+		delete(listed.Topics, pair.Target)
+	}
+	for _, name := range slices.Sorted(maps.Keys(listed.Topics)) {
+		back, err := reverse.Topic(name)
+		index, byRule := back.Rules["rename"]
+		if err != nil || !byRule || selection.Reserved(name) || p.filter.SkipReason(back.Target, false) != "" {
+			continue
+		}
+		p.add(result{
+			Severity: Warning,
+			Key:      config.RuleKey(index, "rename"),
+			Value:    p.file.Topics.Rules[index].Rename,
+			Reason:   "the target topic is no copy, but the rule can produce its name, so a failback would copy it to the source",
+			Fix:      "unless that is intended, add the name that it would get on the source to route.topics.exclude",
+		}, name)
 	}
 }

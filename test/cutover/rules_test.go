@@ -1,0 +1,187 @@
+package cutover
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+const removePrefix = `{match: 'prod\.(.*)', rename: '$1'}`
+
+// withRules returns a value for world.topics that selects all topics.
+func withRules(rules string) string { return `include: [".*"], rules: [` + rules + `]` }
+
+// reload gives a process a file with other rules, and waits for the result.
+func (w *world) reload(p *process, rules string, result events.Type) {
+	w.t.Helper()
+	w.topics = withRules(rules)
+	text, err := os.ReadFile(w.configFile(p.serverSection))
+	require.NoError(w.t, err)
+	require.NoError(w.t, os.WriteFile(p.file, text, 0o600))
+
+	before := p.count(result)
+	p.stoppable.(simulatedProcess).process.Hangup()
+	testkit.AwaitTrue(w.t, func() bool { return p.count(result) > before }, "no event %s", result)
+}
+
+func (s *site) topics() []string {
+	s.t.Helper()
+	listed, err := s.Admin.ListTopics(s.t.Context())
+	require.NoError(s.t, err)
+	return listed.Names()
+}
+
+func TestTopicsWithOneTargetNameAreNotMixed(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = withRules(removePrefix)
+		for _, name := range []string{"prod.orders", "prod.both", "both", "stays"} {
+			w.a.create(name, 1)
+			w.a.produce(name, 2)
+		}
+		m := w.run()
+		require.Error(t, m.platform.causeway("check", "--config", w.configFile()).Err())
+		w.b.AwaitValues("orders", w.a.Values("prod.orders"))
+		m.awaitCondition(status.TopicMissing, true)
+		require.NotContains(t, w.b.topics(), "both", "neither of two new topics starts")
+
+		w.a.create("orders", 1)
+		w.a.produce("orders", 2)
+		require.Error(t, m.command("topics", "add", "orders").Err())
+		m.complete(request{Kind: cutover.Promote, Topics: []string{`prod\.orders`}, Accept: []status.Code{status.TopicMissing}})
+		require.Error(t, m.command("topics", "add", "orders").Err(), "a promoted topic keeps its target topic")
+
+		w.reload(m, `{match: 'orders|both', rename: 'plain.{topic}'}, `+removePrefix, events.ConfigReloaded)
+		w.b.AwaitValues("plain.orders", w.a.Values("orders"))
+		w.b.AwaitValues("both", w.a.Values("prod.both"))
+		require.Equal(t, w.a.Values("prod.orders"), w.b.Values("orders"))
+	})
+}
+
+func TestReloadAppliesRulesOrRefusesThem(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("prod.orders", 1)
+		w.a.produce("prod.orders", 3)
+		m := w.run()
+		m.caughtUp()
+
+		w.reload(m, removePrefix, events.ConfigReloadFailed)
+		w.reload(m, `{match: 'prod.*', filter: {tombstones: drop}}`, events.ConfigReloadFailed)
+		w.reload(m, `{match: 'prod.*', replication_factor: 1}`, events.ConfigReloadFailed)
+
+		// The first remedy keeps the name of the running topic.
+		const retention = `{match: 'prod\..*', configs: {retention.ms: 999999999999}}`
+		w.reload(m, route.KeepNameRule("prod.orders", "prod.orders")+", "+removePrefix+", "+retention, events.ConfigReloaded)
+		w.a.create("prod.late", 1)
+		w.b.AwaitValues("late", w.a.produce("prod.late", 2))
+		require.NoError(t, w.b.checkConfigs("late", "retention.ms=999999999999"))
+		testkit.Await(t, func() error { return w.b.checkConfigs("prod.orders", "retention.ms=999999999999") })
+
+		// The second remedy copies it again.
+		old := w.a.Values("prod.orders")
+		m.succeed("topics", "remove", "prod.orders", "--yes")
+		w.a.produce("prod.orders", 2)
+		w.reload(m, removePrefix+", "+retention, events.ConfigReloaded)
+		m.succeed("topics", "add", "prod.orders")
+		m.succeed("partitions", "reset", "--topic", "prod.orders", "--to", "target", "--yes")
+		w.b.AwaitValues("orders", w.a.Values("prod.orders"))
+		require.Equal(t, old, w.b.Values("prod.orders"))
+		m.awaitProblems()
+
+		m.Stop()
+		m = w.run()
+		w.a.produce("prod.orders", 1)
+		m.caughtUp()
+		w.verify(m)
+	})
+}
+
+func TestReloadKeepsTheNamesOfMovedTopics(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = withRules(removePrefix)
+		w.a.create("prod.orders", 1)
+		m := w.run()
+		m.failOverEarly()
+		w.reload(m, "", events.ConfigReloadFailed)
+
+		m.do(cutover.Failback)
+		w.b.create("new", 1)
+		w.a.AwaitValues("new", w.b.produce("new", 1))
+		w.reload(m, `{match: new, rename: other}, `+removePrefix, events.ConfigReloadFailed)
+		w.a.AwaitValues("prod.orders", w.b.produce("orders", 2))
+	})
+}
+
+func TestLaterFailbackRestoresTheNameOfALaterTopic(t *testing.T) {
+	for _, backend := range []string{"offsets: {dir: $DIR/state}", "coordination: {backend: kafka, session_timeout: 6s}"} {
+		t.Run(backend[:7], func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.extra = backend
+				w.topics = withRules(removePrefix)
+				w.a.create("prod.first", 1)
+				w.a.create("stays", 1)
+				m := w.run()
+				m.caughtUp()
+				m.complete(request{Kind: cutover.Promote, Reverse: true, Topics: []string{`prod\.first`}})
+
+				w.a.create("prod.second", 1)
+				w.b.AwaitValues("second", w.a.produce("prod.second", 1))
+				m.in(route.Forward).complete(request{Kind: cutover.Promote, Reverse: true, Topics: []string{`prod\.second`}})
+				for _, name := range []string{"first", "second"} {
+					w.b.produce(name, 2)
+					w.a.AwaitValues("prod."+name, w.b.Values(name))
+					require.NotContains(t, w.a.topics(), name)
+				}
+			})
+		})
+	}
+}
+
+func TestACLsFollowARemovedPrefix(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		for _, name := range []string{"prod.pay", "payroll"} {
+			w.a.create(name, 1)
+		}
+		for user, prefix := range map[string]string{"User:all": "prod.", "User:pay": "prod.pay"} {
+			acl := kadm.NewACLs().Topics(prefix).Allow(user).Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternPrefixed)
+			_, err := w.a.Admin.CreateACLs(t.Context(), acl)
+			require.NoError(t, err)
+		}
+		w.file = fmt.Sprintf(`route:
+  source: {name: a, bootstrap: [%s]}
+  target: {name: b, bootstrap: [%s]}
+  topics: {discover_interval: 1s, %s}
+  sync: {acls: {enabled: true}}
+worker: {memory: %s}
+%s
+`, w.a.address, w.b.address, withRules(removePrefix), memory, w.extra)
+		w.run().caughtUp()
+
+		want := []string{"User:all LITERAL pay", "User:pay LITERAL pay"}
+		filter := kadm.NewACLs().Topics().Allow().AllowHosts().Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternAny)
+		testkit.Await(t, func() error {
+			described, err := w.b.Admin.DescribeACLs(t.Context(), filter)
+			if err != nil {
+				return err
+			}
+			var found []string
+			for _, acl := range described[0].Described {
+				found = append(found, fmt.Sprintf("%s %s %s", acl.Principal, acl.Pattern, acl.Name))
+			}
+			slices.Sort(found)
+			if !slices.Equal(found, want) {
+				return fmt.Errorf("the target has the ACLs %q", found)
+			}
+			return nil
+		})
+	})
+}
