@@ -147,6 +147,8 @@ type Inventory interface {
 	Access() *inventory.AccessReader
 	// ConnectorsAhead returns the source connectors that must be rewound after a failover. It reads only the target.
 	ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) []status.Condition
+	// ConnectorsUsingSource returns the connectors that would still use the source. It reads only the target.
+	ConnectorsUsingSource(ctx context.Context, topics []metasync.Topic) []status.Condition
 }
 
 // Opposite is the other direction of the route. A reverse direction exists only while a failback needs it.

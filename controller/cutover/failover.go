@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
@@ -196,8 +197,8 @@ func releaseStoredStep() step {
 	}
 }
 
-// listConnectors lists the source connectors that must be rewound. It covers all topics of the plan, because the
-// offsets and the records of a connector may be at different steps.
+// listConnectors lists the connectors that must be rewound or reconfigured. It covers all topics of the plan, because
+// the offsets and the records of a connector may be at different steps.
 func listConnectors(ctx context.Context, env *environment, try *attempt) {
 	if env.Inventory == nil {
 		return
@@ -209,10 +210,23 @@ func listConnectors(ctx context.Context, env *environment, try *attempt) {
 		topics = append(topics, metasync.Topic{Source: name, Target: topic.Target, Partitions: topic.Partitions})
 	}
 
+	var usingSource []status.Condition
+	var reading sync.WaitGroup
+	reading.Go(func() { usingSource = env.Inventory.ConnectorsUsingSource(ctx, topics) })
+
 	complete := maps.Collect(maps.All(try.memory.complete))
 	for _, ahead := range env.Inventory.ConnectorsAhead(ctx, topics, complete) {
 		rule := finding.Warns.On(ahead.Code)
 		rule.Name = cmp.Or(strings.Join(ahead.Subjects, ""), "offsets") // one finding each, so that no message is omitted
 		try.found.AddCondition(rule, &ahead)
+	}
+
+	reading.Wait()
+	for i := range usingSource {
+		if item := &usingSource[i]; !status.Ignored(env.Ignored(), *item) {
+			rule := finding.Warns.On(item.Code)
+			rule.Name = item.Subjects[0]
+			try.found.AddCondition(rule, item)
+		}
 	}
 }

@@ -24,7 +24,7 @@ import (
 // Kafka does not store which topics belong to a Connect cluster, so they are recognized by their names and their keys.
 var (
 	connectName = regexp.MustCompile(`(?i)connect|config|offset|status`)
-	configKey   = regexp.MustCompile(`^(session-key|task-.+-\d+|(connector|commit|target-state|tasks-fencing)-.+)$`)
+	configKey   = regexp.MustCompile(`^(session-key|task-.+-\d+|(connector|commit|target-state|tasks-fencing|restart-connector|logger-cluster)-.+)$`)
 	offsetsKey  = regexp.MustCompile(`^\["[^"]+",(\{|null)`)
 	statusKey   = regexp.MustCompile(`^status-(connector|task|topic)-`)
 	// activeTopic matches the key with which a worker records that a connector uses a topic (KIP-558).
@@ -173,6 +173,9 @@ func (c *connectCluster) conditions(name string) []status.Condition {
 	if len(c.notFound) > 0 {
 		message += "; its " + strings.Join(c.notFound, ", ") + " was not found, because it is empty, the mirror may not read it, " +
 			"or its name does not contain connect, config, offset or status"
+	}
+	if slices.Contains(c.notFound, configRole) {
+		message += "; it is therefore unknown whether its connectors contain an address of the source"
 	}
 	found := []status.Condition{status.ConnectCluster.Of(status.ScopeGroup, name, message)}
 	if len(c.unmirrored) > 0 {

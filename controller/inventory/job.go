@@ -65,7 +65,8 @@ type Job struct {
 	latest                       status.Observation
 	topics                       []metasync.Topic // those of latest
 	sourceOffline, targetOffline []status.Condition
-	unmirrored                   int // the number of source partitions that Topics lacked at the latest check
+	unmirrored                   int      // the number of source partitions that Topics lacked at the latest check
+	sourceAddresses              []string // see facts
 }
 
 // New returns a job. It does no I/O.
@@ -219,6 +220,9 @@ func (j *Job) readItems(ctx context.Context, topics []metasync.Topic) ([]status.
 		return nil, err
 	}
 	j.access.remember(f)
+	j.mu.Lock()
+	j.sourceAddresses = f.sourceAddresses
+	j.mu.Unlock()
 	return uncoveredItems(j.cfg, f), ctx.Err()
 }
 

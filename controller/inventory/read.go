@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // The parts of the inventory. They are the subjects of inventory_incomplete.
@@ -45,6 +46,8 @@ type facts struct {
 	unread              map[string]error    // by part
 	topicsOf            map[string][]string // the result of topicsByPrincipal
 	noFence             string              // why a cutover cannot fence a worker; empty if it can
+	connectors          []status.Condition  // see readConnectors
+	sourceAddresses     []string            // nil unless a config topic of Connect may be mirrored
 }
 
 type group struct {
@@ -84,6 +87,7 @@ func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (
 	readFence := func(ctx context.Context) { reading.readFence(ctx, cfg.AtLeastOnce) }
 	parts := []func(context.Context){
 		reading.readGroups, readFence, reading.readConfigs, reading.readACLs, reading.readForecast, reading.readUsers,
+		reading.readConnectors,
 	}
 	for _, part := range parts {
 		if len(topics) > 0 && reading.err == nil {

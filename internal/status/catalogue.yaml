@@ -543,7 +543,8 @@
     Exclude the topic from one of the routes, or give its copy another name.
   details: >-
     A removed route still counts for three days. To start sooner, delete its consumer group `__causeway.<route>` on the
-    halted route's source. Never do that with `loops: drop`.
+    halted route's source. Never do that with `loops: drop`. If clusters share a cluster ID, a chain can look like a loop
+    before Kafka 2.8, or if its first and last cluster advertise the same address. The message then names that cause.
   state: halted
   records: true
   failover: not ready
@@ -1167,8 +1168,8 @@
   severity: info
   summary: applications keep state or results in topics that this route does not mirror
   remedy: >-
-    Select these topics with `route.topics.include` (`--topics`), or add the group to `route.readiness.ignore`. If another
-    route mirrors them, move them to this route, because a commit waits only for the topics of its own route.
+    Select these topics with `route.topics.include` (`--topics`), or add the group or the connector to `route.readiness.ignore`.
+    If another route mirrors them, move them to this route, because a commit waits only for the topics of its own route.
   details: >-
     The application would continue on the target after records whose results are only on the source. See
     [Move applications](../guides/applications.md).
@@ -1284,9 +1285,23 @@
   summary: after a failover, the source connectors of Kafka Connect can resume after records that were not mirrored
   remedy: >-
     The report of a failover lists these connectors as `connector_ahead`, with the offsets to rewind them to. A promote
-    needs no such step.
+    needs no rewind. After either cutover, change the connectors that are listed as `connector_uses_source`.
   details: >-
     See [Move applications](../guides/applications.md).
+  failover: ready with limits
+  ignorable: true
+- code: connector_uses_source
+  severity: info
+  summary: connectors have their own Kafka address, and may still use the old cluster after a promote or a failover
+  remedy: >-
+    Stop each connector before its workers start on the new cluster. Change the listed config keys there, and then resume the
+    connector, as docs/guides/applications.md shows. If the keys are correct on both clusters, add
+    `connector_uses_source:CONNECTOR` to `route.readiness.ignore`.
+  details: >-
+    For example, Debezium would continue to write its schema history to the old cluster, and would fail when the address is
+    corrected later. An alias, a third cluster and the placeholder of a config provider cannot be told from the source, so they
+    are listed too. Config values are never shown. See
+    [Move applications](../guides/applications.md#change-connectors-that-contain-the-sources-address).
   failover: ready with limits
   ignorable: true
 - code: offset_metadata_dropped

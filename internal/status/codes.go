@@ -240,6 +240,7 @@ const (
 	StatefulApplication   Code = "stateful_application"
 	StreamsStateInvalid   Code = "streams_state_invalid"
 	ConnectCluster        Code = "connect_cluster"
+	ConnectorUsesSource   Code = "connector_uses_source"
 	OffsetMetadataDropped Code = "offset_metadata_dropped"
 	GroupRepeatsRecords   Code = "group_repeats_records"
 	OffsetsDiffer         Code = "offsets_differ"

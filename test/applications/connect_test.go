@@ -96,17 +96,23 @@ func (f *fileSource) copyLines(t *testing.T, on cluster, n int) {
 }
 
 // TestConnectMissesNoLineAfterFailoverWithLaggingData has two source connectors. The topic orders starts to lag after its
-// first lines, so its connector has an offset to rewind to. The topic audit lags from the start.
+// first lines, so its connector has an offset to rewind to. The topic audit lags from the start. The connector of orders
+// also has the settings of Debezium's schema history, which it ignores.
 func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 	t.Parallel()
+	const historyAddress = "schema.history.internal.kafka.bootstrap.servers"
+	const password = "database-secret"
 	s := newSite(t)
 	orders, audit := s.newFileSource(t, "orders"), s.newFileSource(t, "audit")
 	sources, sinkFile := []*fileSource{audit, orders}, filepath.Join(s.guide.Dir, "sink.txt")
 	worker := s.startWorker(t, s.sjc1)
+	s.sjc1.CreateTopic(t, s.name+"-history", 1, nil)
 	s.startMirror("connect-start")
-	for _, f := range sources {
-		s.createConnector(t, f.connector, "Source", map[string]string{"file": f.file, "topic": f.topic})
-	}
+	s.createConnector(t, audit.connector, "Source", map[string]string{"file": audit.file, "topic": audit.topic})
+	s.createConnector(t, orders.connector, "Source", map[string]string{
+		"file": orders.file, "topic": orders.topic, "database.password": password,
+		historyAddress: "PLAINTEXT://" + s.link.Addr(), "schema.history.internal.kafka.topic": s.name + "-history",
+	})
 	s.createConnector(t, s.name+"-sink", "Sink", map[string]string{"file": sinkFile, "topics": orders.topic})
 	orders.copyLines(t, s.sjc1, 100)
 	s.awaitMirrored(t)
@@ -117,11 +123,18 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 	}
 	s.awaitMirrored(t, s.name+"-configs", s.name+"-offsets", s.name+"-status")
 	s.step("readiness")
+	promote := s.api.CLI("promote", "--dry-run").Stdout
+	require.Contains(t, promote, "connector "+orders.connector+" has an address of cluster")
 	s.link.Refuse()
 	worker.stop(t)
 	s.step("failover")
 	require.Equal(t, numbers(0, 100), s.dca1.Values(orders.topic))
 	require.Empty(t, s.dca1.Values(audit.topic))
+
+	for _, report := range []string{"readiness.json", "failover.json"} {
+		require.Contains(t, s.finding(t, report, "connector_uses_source", orders.connector).Message, historyAddress)
+		require.NotContains(t, s.guide.ReadFile(report)+promote, password)
+	}
 
 	offsets := map[string]string{}
 	for _, f := range sources {
@@ -131,6 +144,12 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 	worker = s.startWorker(t, s.dca1)
 	for _, f := range sources {
 		s.connectStep(t, "connect-stopped", f.connector)
+		if f == orders {
+			s.connectStep(t, "connect-address", f.connector)
+			config := s.connect.Get("/connectors/" + f.connector + "/config").Body
+			require.Contains(t, config, `"`+historyAddress+`":"`+s.dca1.address+`"`)
+			require.Contains(t, s.connect.Get("/connectors/"+f.connector+"/status").Body, "STOPPED")
+		}
 		s.guide.WriteFile("offsets.json", offsets[f.connector])
 		s.connectStep(t, "connect-rewind", f.connector)
 		s.connectStep(t, "connect-resume", f.connector)

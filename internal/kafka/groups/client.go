@@ -199,6 +199,15 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*wire.Metadata,
 	return c.wire.Metadata(ctx, topics...)
 }
 
+// Identify returns the identity of the cluster, with the named topics.
+func (c *Client) Identify(ctx context.Context, topics []string) (route.ClusterIdentity, error) {
+	m, err := c.metadata(ctx, topics)
+	if err != nil {
+		return route.ClusterIdentity{}, err
+	}
+	return m.Identity(), nil
+}
+
 // Topic describes the logs of a topic.
 type Topic struct {
 	ID   route.TopicID

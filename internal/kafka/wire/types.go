@@ -2,7 +2,9 @@ package wire
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -65,6 +67,19 @@ const UnknownOperations Operations = -1 << 31
 // Denies reports whether the operations are known and do not include op.
 func (o Operations) Denies(op kmsg.ACLOperation) bool {
 	return o != UnknownOperations && o&(1<<op) == 0
+}
+
+// Identity returns what tells the cluster apart from others with the same cluster ID.
+func (m *Metadata) Identity() route.ClusterIdentity {
+	identity := route.ClusterIdentity{ID: m.ClusterID, Topics: map[string]route.TopicID{}, Missing: map[string]bool{}}
+	for _, id := range slices.Sorted(maps.Keys(m.Brokers)) {
+		identity.Brokers = append(identity.Brokers, m.Brokers[id].Addr)
+	}
+	for name, t := range m.Topics {
+		identity.Topics[name] = t.ID
+		identity.Missing[name] = errors.Is(t.Err, kerr.UnknownTopicOrPartition)
+	}
+	return identity
 }
 
 // SameCluster reports whether source and target have the same cluster ID, and a broker address or a topic ID in common.
