@@ -162,6 +162,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	}
 
 	ends := lineage.Identity{Source: source.ClusterID, Target: target.ClusterID, Producer: stored.ProducerID}
+	a.starter.loops.SetSource(source.Identity())
 	a.checkLoops(ctx, lineage.StepAdmit, ends)
 	if len(a.topics) == 0 {
 		return nil

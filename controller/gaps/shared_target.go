@@ -108,11 +108,12 @@ func (w *ForeignWatcher) expectsOthers(target string, sources map[string]observe
 		}
 	}
 	writers := w.writersOf(target)
-	otherSource := slices.ContainsFunc(writers.Sources, func(from lineage.ClusterTopic) bool {
+	otherSource := slices.ContainsFunc(writers.Sources, func(from lineage.Hop) bool {
 		_, own := sources[from.Topic]
 		return !own || from.Cluster != writers.Sources[0].Cluster
 	})
-	return otherSource || w.deps.OtherWriters()[target].Name != ""
+	sameNameElsewhere := len(writers.Sources) > len(sources) // clusters can share their ID
+	return otherSource || sameNameElsewhere || w.deps.OtherWriters()[target].Name != ""
 }
 
 func (w *ForeignWatcher) writersOf(target string) lineage.Writers {

@@ -25,13 +25,15 @@ const (
 	maxPublishedMap = 2400
 )
 
-// readLineage sets term.loops and term.returned. A lineage record that cannot be read keeps its previous value.
+// readLineage sets term.loops, and the fields that are derived from it. A lineage record that cannot be read keeps its
+// previous value.
 func (r *round) readLineage(ctx context.Context) {
 	if r.source.err != nil || r.source.listing.Err != nil && r.term.loops != nil {
 		return
 	}
 	if found, err := fetchLineage(ctx, r.deps.Source, r.source.listing); err == nil {
 		r.term.loops = found
+		r.term.targetIdentity = identify(ctx, r.deps.Target, r.target.listing.ClusterID, found)
 		r.term.returned = returnedRoutes(found)
 	}
 }
@@ -83,7 +85,9 @@ func fetchLineage(ctx context.Context, cluster Cluster, listing groups.Listing) 
 func (r *round) isCopy(topic string) bool {
 	record := r.term.loops[topic]
 	record.Hops = slices.DeleteFunc(slices.Clone(record.Hops), r.writesOtherStandby)
-	return record.CopiesFrom(r.target.listing.ClusterID)
+	target := r.term.targetIdentity
+	target.ID = r.target.listing.ClusterID
+	return record.CopiesFrom(&target)
 }
 
 // writesOtherStandby reports whether another route writes a standby topic, and not the copy of a two-way mirror. Only the

@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/lineage"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Copy is a topic of the active cluster whose records are copied to the standby, or would be after a failback.
@@ -79,8 +80,9 @@ func (f *OverlapFinder) Find(ctx context.Context, copies []Copy) ([]Overlap, err
 	found := f.compare(byStandby)
 	if slices.ContainsFunc(found, func(o Overlap) bool { return !o.AfterCutover }) {
 		records, _ := fetchLineage(ctx, f.active.cluster, active) // the workers report records that cannot be read
+		identity := identify(ctx, f.standby.cluster, standby.ClusterID, records)
 		found = slices.DeleteFunc(found, func(o Overlap) bool {
-			return !o.AfterCutover && f.isTwoWay(&o, records, standby.ClusterID)
+			return !o.AfterCutover && f.isTwoWay(&o, records, &identity)
 		})
 	}
 	return found, cmp.Or(standbyErr, activeErr)
@@ -108,14 +110,14 @@ func (f *OverlapFinder) compare(byStandby map[string][]Copy) (found []Overlap) {
 // isTwoWay reports whether a route copies the same topic from the standby, or another topic that the group consumes.
 // records has the lineage of the active cluster. Other copies prove nothing: they exist during every migration that goes
 // topic by topic.
-func (f *OverlapFinder) isTwoWay(o *Overlap, records map[string]lineage.Record, standbyID string) bool {
+func (f *OverlapFinder) isTwoWay(o *Overlap, records map[string]lineage.Record, standby *route.ClusterIdentity) bool {
 	sameTopic := func(hop lineage.Hop) bool {
-		return hop.Cluster == standbyID && (hop.Topic == o.Active || hop.Topic == o.Standby)
+		return hop.MayComeFrom(standby) && (hop.Topic == o.Active || hop.Topic == o.Standby)
 	}
 	for name, record := range records {
 		seen := f.active.known[groupTopic{o.Group, name}]
 		related := seen != nil && seen.consumes() || slices.ContainsFunc(record.Hops, sameTopic)
-		if related && record.CopiesFrom(standbyID) {
+		if related && record.CopiesFrom(standby) {
 			return true
 		}
 	}

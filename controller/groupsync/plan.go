@@ -130,6 +130,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		}
 	}
 	facts.lastWritten = p.memory.written[target]
+	p.otherSources.disown(&facts)
 	for _, source := range sources {
 		facts.copiesEnd = max(facts.copiesEnd, p.partition(source).checkpoint.TargetOffset)
 		facts.unsynced = facts.unsynced || p.memory.commits[source].unsynced

@@ -135,6 +135,7 @@ type round struct {
 	applicationsErr   error
 	syncRecordsDenied error
 	originals         []string // see consumedCopies
+	otherSources      otherSources
 	cutovers          Cutovers
 	cutoversErr       error
 	partitions        map[route.Partition]*sourcePartition // filled on demand
@@ -180,6 +181,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 		func() { r.source.describe(sourceCtx, source, sourceTopics) },
 		func() { r.target.describe(ctx, target, targetTopics) },
 	)
+	r.otherSources = findOtherSources(ctx, r)
 	if ctx.Err() != nil {
 		return
 	}

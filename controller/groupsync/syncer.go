@@ -60,6 +60,7 @@ type Cluster interface {
 	Commit(ctx context.Context, commits map[string]groups.Offsets) map[string]groups.Failures
 	Topics(ctx context.Context, names []string) (map[string]groups.Topic, error)
 	TopicNames(ctx context.Context) ([]string, error)
+	Identify(ctx context.Context, topics []string) (route.ClusterIdentity, error)
 	Producers(ctx context.Context, topics []string) (map[string][]int64, map[string]error)
 	Retention(ctx context.Context) (time.Duration, error)
 }
@@ -159,10 +160,11 @@ type syncState struct {
 	// sourceStarts holds the last known log start offsets of the source.
 	sourceStarts map[route.Partition]route.Offset
 
-	loops     map[string]lineage.Record // the last known lineage records on the source, by topic
-	returned  map[string]bool           // see returnedRoutes
-	surveyed  time.Time                 // see surveyInterval
-	producers map[string][]int64        // the last known producer IDs, by source topic
+	loops          map[string]lineage.Record // the last known lineage records on the source, by topic
+	targetIdentity route.ClusterIdentity     // describes the topics that loops may have copied from the target
+	returned       map[string]bool           // see returnedRoutes
+	surveyed       time.Time                 // see surveyInterval
+	producers      map[string][]int64        // the last known producer IDs, by source topic
 
 	published   groups.Offsets // what this leader has stored in the mapsGroup since publishedAt
 	publishedAt time.Time

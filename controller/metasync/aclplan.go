@@ -256,7 +256,8 @@ func (p *aclPlanner) reversedNotice() Change {
 		Name:   name,
 		Status: Skipped,
 		warn:   true,
-		Reason: "another route copies ACLs from this route's target to its source, so revoked ACLs would be copied back; " +
+		Reason: "another route copies ACLs to this route's source from its target, or from a cluster that shares the " +
+			"target's cluster ID, so revoked ACLs could be copied back; " +
 			"if that route no longer exists, delete this ACL on the source: " + directionTag(p.targetID).String(),
 	}
 }

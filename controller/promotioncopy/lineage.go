@@ -277,9 +277,7 @@ func (l *Lineage) TargetWriters(ctx context.Context) (map[string]lineage.Writers
 				continue
 			}
 			writers := all[target]
-			if !slices.Contains(writers.Sources, hop.From()) {
-				writers.Sources = append(writers.Sources, hop.From())
-			}
+			writers.Sources = lineage.DistinctSources(append(writers.Sources, *hop))
 			writers.Producers = append(writers.Producers, hop.Producers...)
 			all[target] = writers
 		}

@@ -13,13 +13,15 @@ import (
 // stored as committed offsets, which have no compare-and-set, so the workers of a route can overwrite each other's
 // lineage records. Each producer ID is therefore also stored as a separate lineage record in its own consumer group.
 //
-// A stored producer ID record (claim) is never deleted, and every worker writes the same content for it. A delayed
+// A stored producer ID record (claim) is never deleted, and every worker writes the same producer ID to it. A delayed
 // write therefore cannot remove a producer ID.
 type claim struct {
 	route  string
 	from   ClusterTopic
 	target string
 	id     int64
+
+	fingerprint Fingerprint // of from
 }
 
 // claimSeparator separates the route's group name from the producer ID. It cannot occur in a route name, whose parts
@@ -46,10 +48,15 @@ func (c claim) group() string {
 // text encodes the stored producer ID as a lineage record without timestamps. Omitting the timestamps has two effects.
 // Every worker writes the same text. Also, loop detection treats this lineage record as expired and ignores it.
 func (c claim) text() string {
-	return encode(Record{
-		Version: version,
-		Hops:    []Hop{{Route: c.route, Cluster: c.from.Cluster, Topic: c.from.Topic, Producers: ids{c.id}, Drop: true}},
-	})
+	hop := Hop{
+		Route:       c.route,
+		Cluster:     c.from.Cluster,
+		Topic:       c.from.Topic,
+		Fingerprint: c.fingerprint,
+		Producers:   ids{c.id},
+		Drop:        true,
+	}
+	return encode(Record{Version: version, Hops: []Hop{hop}})
 }
 
 func (c claim) store(ctx context.Context, target Store) error {
@@ -78,7 +85,8 @@ func Claim(ctx context.Context, target Store, route, topic string, id int64) err
 				continue
 			}
 			found = true
-			if err := (claim{route: route, from: h.From(), target: to, id: id}).store(ctx, target); err != nil {
+			c := claim{route: route, from: h.From(), target: to, id: id, fingerprint: h.Fingerprint}
+			if err := c.store(ctx, target); err != nil {
 				return err
 			}
 		}
@@ -114,8 +122,9 @@ func (w *Watch) maybeClaim(ctx context.Context, topic, target string, producers 
 	if !w.cfg.Drop {
 		return nil
 	}
+	source := w.sourceOf(topic)
 	for _, id := range producers.with() {
-		c := claim{route: w.cfg.Route, from: ClusterTopic{w.ends.Source, topic}, target: target, id: id}
+		c := claim{route: w.cfg.Route, from: source.From(), target: target, id: id, fingerprint: source.Fingerprint}
 		if err := c.store(ctx, w.target); !w.recordResult(msgClaim, err) {
 			return err
 		}

@@ -5,12 +5,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Candidate is a topic that a route is about to copy. It must first be checked for a replication loop.
 type Candidate struct {
-	Hop    // Hop.Upstream lists the routes that copy into the source topic
-	Target ClusterTopic
+	Hop // Hop.Upstream lists the routes that copy into the source topic
+	// Target should describe the topics of TopicsFrom. Without them, only the cluster ID is compared.
+	Target      route.ClusterIdentity
+	TargetTopic string
 }
 
 // LoopError means that copying a topic would create a replication loop.
@@ -19,10 +23,21 @@ type LoopError struct {
 	Drop   bool         // the rejecting route has `loops: drop`
 	Target ClusterTopic // the target of the rejected topic
 	Loop   []Hop        // the other routes of the loop, nearest first
+	// Unconfirmed is true if no topic ID proves that the records have come from the target cluster.
+	Unconfirmed bool
 }
 
 // Error names all routes of the loop.
 func (e *LoopError) Error() string {
+	if !e.Unconfirmed {
+		return e.describeLoop()
+	}
+	return e.describeLoop() + "; no topic ID confirms the loop, so the cause may instead be two clusters that share the " +
+		"cluster ID " + e.Target.Cluster + ", as those from Kafka's container image do; in that case, give the target topic a " +
+		"name that the other routes do not select (route.topics.rename), or create the target with its own cluster ID"
+}
+
+func (e *LoopError) describeLoop() string {
 	routes := make([]string, len(e.Loop))
 	for i := range e.Loop {
 		routes[len(routes)-1-i] = e.Loop[i].Route
@@ -56,7 +71,30 @@ func (e *LoopError) describePath(origin Hop, routes []string) string {
 // lineage records on their source are not counted, because they do not see the loop and would continue to copy. Every
 // route that runs Detect reaches the same decision.
 func Detect(c Candidate) *LoopError {
+	for _, h := range c.Upstream {
+		if c.mayDropUncopiedRecords(h) {
+			return c.reject([]Hop{h})
+		}
+	}
 	return c.walk(c.Upstream, nil)
+}
+
+// mayDropUncopiedRecords reports whether `loops: drop` would skip the batches of a route, although nothing but a shared
+// cluster ID suggests that they come from the target. In a chain, the target would silently get none of the records.
+func (c *Candidate) mayDropUncopiedRecords(h Hop) bool {
+	sharedID := c.Cluster == c.Target.ID
+	return c.Drop && sharedID && h.copiesTopic(&c.Target, c.TargetTopic) &&
+		!h.comesFrom(&c.Target) && !h.sharesBroker(&c.Target)
+}
+
+func (c *Candidate) reject(loop []Hop) *LoopError {
+	return &LoopError{
+		Route:       c.Route,
+		Drop:        c.Drop,
+		Target:      ClusterTopic{c.Target.ID, c.TargetTopic},
+		Loop:        loop,
+		Unconfirmed: !loop[len(loop)-1].comesFrom(&c.Target),
+	}
 }
 
 func (c *Candidate) walk(hops, path []Hop) *LoopError {
@@ -69,7 +107,7 @@ func (c *Candidate) walk(hops, path []Hop) *LoopError {
 		}
 		extended := slices.Concat(path, []Hop{h})
 		if c.closesLoop(extended) && c.isNewest(extended) {
-			return &LoopError{Route: c.Route, Drop: c.Drop, Target: c.Target, Loop: extended}
+			return c.reject(extended)
 		}
 		if rejected := c.walk(h.Upstream, extended); rejected != nil {
 			return rejected
@@ -82,32 +120,31 @@ func (c *Candidate) walk(hops, path []Hop) *LoopError {
 // needs two conditions: the next route copies back to the given route's source, and both routes use `loops: drop`. The
 // next route is the last element of path, or the candidate if path is empty.
 func (c *Candidate) dropped(h Hop, path []Hop) bool {
-	next := &c.Hop
-	to := c.Target
-	if n := len(path); n == 1 {
-		next = &path[0]
-		to = c.From()
-	} else if n > 1 {
-		next = &path[n-1]
-		to = path[n-2].From()
+	n := len(path)
+	if n == 0 {
+		return h.Drop && c.Drop && h.copiesTopic(&c.Target, c.TargetTopic)
 	}
-	return h.Drop && next.Drop && h.From() == to
+	readsTargetOfNext := &c.Hop
+	if n > 1 {
+		readsTargetOfNext = &path[n-2]
+	}
+	return h.Drop && path[n-1].Drop && h.SameSource(readsTargetOfNext)
 }
 
 // closesLoop reports whether a chain of upstream routes and the candidate form a loop. path lists the nearest route
 // first.
 func (c *Candidate) closesLoop(path []Hop) bool {
 	origin := path[len(path)-1]
-	if origin.Cluster != c.Target.Cluster {
+	if !origin.MayComeFrom(&c.Target) {
 		return false
 	}
-	if origin.Topic == c.Target.Topic {
+	if origin.Topic == c.TargetTopic {
 		return true
 	}
 
 	// The records return to their original cluster in a topic with another name. If every route also mirrors that name,
 	// the records are copied again without end.
-	topic := c.Target.Topic
+	topic := c.TargetTopic
 	known := true
 	for i := len(path) - 1; i >= 0 && known; i-- {
 		if !path[i].Selection.Matches(topic) {
@@ -125,7 +162,7 @@ func (c *Candidate) isNewest(path []Hop) bool {
 		h := &path[i]
 		later := cmp.Or(cmp.Compare(h.Since, c.Since), strings.Compare(h.Route, c.Route),
 			strings.Compare(h.Cluster, c.Cluster),
-			strings.Compare(h.Topic, c.Topic)) > 0 // names break ties
+			strings.Compare(h.Topic, c.Topic), slices.Compare(h.TopicID[:], c.TopicID[:])) > 0 // names and IDs break ties
 		if later && !h.CannotReadSource {
 			return false
 		}

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // hop returns a lineage record entry for route @from@to@1. since is the time at which the route started.
@@ -26,6 +28,10 @@ func cannotReadSource(h Hop) Hop {
 func dropping(h Hop) Hop {
 	h.Drop = true
 	return h
+}
+
+func candidate(h Hop, target ClusterTopic) Candidate {
+	return Candidate{Hop: h, Target: route.ClusterIdentity{ID: target.Cluster}, TargetTopic: target.Topic}
 }
 
 func TestDetect(t *testing.T) {
@@ -89,7 +95,7 @@ func TestDetect(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rejected := Detect(Candidate{Hop: tc.hop, Target: tc.target})
+			rejected := Detect(candidate(tc.hop, tc.target))
 			if tc.loop == nil {
 				require.Nil(t, rejected)
 				return
@@ -121,7 +127,7 @@ func TestOneRouteOfEachLoopIsRejected(t *testing.T) {
 					before = []Hop{hop(name(j), name(j+1), "t", since(j), before...)}
 				}
 				own := hop(name(i), name(i+1), "t", since(i), before...)
-				if Detect(Candidate{Hop: own, Target: ClusterTopic{name(i + 1), "t"}}) != nil {
+				if Detect(candidate(own, ClusterTopic{name(i + 1), "t"})) != nil {
 					rejected++
 					require.EqualValues(t, n-1, since(i), "the newest route is rejected")
 				}

@@ -142,12 +142,19 @@ func (w *Watch) updateFilters(requested map[string]map[int64]bool) {
 			continue // the topic is no longer mirrored; the IDs are looked up again if it is added back
 		}
 		for _, h := range w.upstream[topic] {
-			if h.From() == (ClusterTopic{w.ends.Target, c.target}) {
+			if w.skipsBatchesOf(h, c.target) {
 				c.droppedIDs = c.droppedIDs.with(h.Producers...)
 			}
 		}
 		s.update(c.droppedIDs, requested[topic])
 	}
+}
+
+// skipsBatchesOf reports whether an upstream entry is that of a reverse route. The IDs of such a route are kept forever,
+// so an entry for which the topic is rejected does not count.
+func (w *Watch) skipsBatchesOf(h Hop, target string) bool {
+	c := w.candidate(Hop{Cluster: w.ends.Source, Drop: true}, target)
+	return h.copiesTopic(&c.Target, target) && !c.mayDropUncopiedRecords(h)
 }
 
 // RunLookups looks up the producer IDs that filters request, until ctx ends. It retries failed lookups.

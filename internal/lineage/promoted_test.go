@@ -10,7 +10,7 @@ import (
 
 // Two source topics can share a target topic, and only one of them may be promoted.
 func TestWorkerKeepsThePromotionsOfARecord(t *testing.T) {
-	w := NewWatch(Config{Route: "r"}, nil, nil, hclog.NewNullLogger(), nil)
+	w := NewWatch(Config{Route: "r"}, nil, &fakeCluster{}, hclog.NewNullLogger(), nil)
 	w.setStored(map[string]string{"all": WithPromoted("", []Promotion{{Topic: "orders"}})})
 	hop := Hop{Route: "r", Cluster: "a", Topic: "clicks"}
 	for _, hops := range [][]Hop{nil, {hop}} {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -73,7 +74,9 @@ type Hop struct {
 	Route   string `json:"route"`
 	Cluster string `json:"cluster"` // the ID of the source cluster
 	Topic   string `json:"topic"`   // the source topic
-	Since   int64  `json:"since"`   // when the route started to copy the topic, in Unix milliseconds
+	Fingerprint
+
+	Since int64 `json:"since"` // when the route started to copy the topic, in Unix milliseconds
 	// Renewed is when the route last renewed this entry, in Unix milliseconds. It is 0 in the nested entries of
 	// upstream routes.
 	Renewed int64 `json:"renewed,omitempty"`
@@ -108,14 +111,14 @@ type Record struct {
 	Promoted []Promotion `json:"promoted,omitempty"`
 }
 
-// CopiesFrom reports whether the route still copies a topic of a source cluster, which is given by its ID. A promoted
-// topic keeps its hop, but is no longer copied.
-func (m *Record) CopiesFrom(cluster string) bool {
+// CopiesFrom reports whether the route still copies a topic of a source cluster; see Hop.MayComeFrom. A promoted topic
+// keeps its hop, but is no longer copied.
+func (m *Record) CopiesFrom(cluster *route.ClusterIdentity) bool {
 	return slices.ContainsFunc(m.Hops, func(h Hop) bool {
 		promoted := slices.ContainsFunc(m.Promoted, func(p Promotion) bool {
-			return p.Topic == h.Topic && p.From(cluster) && !p.Ended
+			return p.Topic == h.Topic && p.From(cluster.ID) && !p.Ended
 		})
-		return h.Cluster == cluster && !promoted
+		return h.MayComeFrom(cluster) && !promoted
 	})
 }
 
@@ -161,8 +164,9 @@ func Parse(text string) (Record, error) {
 //
 // If the lineage record is too long, Format first removes the topic patterns (Selection) of upstream routes, and then
 // those of all routes. That is safe: a route without patterns is assumed to mirror every topic, so no loop is missed.
-// If the lineage record is still too long, Format removes the entries of the most distant routes first, and returns
-// true for truncated.
+// Next it removes the fingerprints, which is safe too, because the cluster ID alone then identifies a cluster. If the
+// lineage record is still too long, Format removes the entries of the most distant routes first, and returns true for
+// truncated.
 func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 	if len(hops) == 0 {
 		return "", false
@@ -179,6 +183,7 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 			h.Selection = nil
 			return h, true
 		},
+		func(h Hop, _ int) (Hop, bool) { return h.shortest(), true },
 	} {
 		text = encode(Record{Version: version, Hops: mapHops(hops, shorten, 0)})
 		if len(text) <= maxBytes {
@@ -188,8 +193,7 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 
 	for depthLimit := maxDepth - 1; depthLimit > 0; depthLimit-- {
 		short := mapHops(hops, func(h Hop, depth int) (Hop, bool) {
-			h.Selection = nil
-			return h, depth < depthLimit
+			return h.shortest(), depth < depthLimit
 		}, 0)
 		text = encode(Record{Version: version, Hops: short, Truncated: true})
 		if len(text) <= maxBytes {
@@ -197,6 +201,14 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 		}
 	}
 	return "", true
+}
+
+// shortest returns a copy of the entry without the fields that loop detection can do without.
+func (h *Hop) shortest() Hop {
+	short := *h
+	short.Selection = nil
+	short.Fingerprint = Fingerprint{}
+	return short
 }
 
 // Promoted returns Record.Promoted of a lineage record. The result is empty if the text is not a lineage record.
@@ -255,7 +267,7 @@ func withoutCycles(hops, ancestors []Hop, depth int) []Hop {
 	}
 	var out []Hop
 	for _, h := range hops {
-		if slices.ContainsFunc(ancestors, func(o Hop) bool { return o.Route == h.Route && o.From() == h.From() }) {
+		if slices.ContainsFunc(ancestors, func(o Hop) bool { return o.Route == h.Route && o.SameSource(&h) }) {
 			continue
 		}
 		h.Upstream = withoutCycles(h.Upstream, slices.Concat(ancestors, []Hop{h}), depth+1)
@@ -266,8 +278,8 @@ func withoutCycles(hops, ancestors []Hop, depth int) []Hop {
 
 // Writers summarizes the lineage records that all routes have for one target topic.
 type Writers struct {
-	Sources   []ClusterTopic // without duplicates
-	Producers []int64        // may be incomplete; see Hop.Producers
+	Sources   []Hop   // see DistinctSources
+	Producers []int64 // may be incomplete; see Hop.Producers
 }
 
 // Merged reports whether the target topic receives several source topics.

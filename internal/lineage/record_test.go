@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // full returns a lineage record entry with most fields set.
@@ -134,7 +136,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		Detect(Candidate{Hop: Hop{Route: "r", Cluster: "s", Topic: "t", Upstream: m.Hops}, Target: ClusterTopic{"c", "t"}})
+		Detect(candidate(Hop{Route: "r", Cluster: "s", Topic: "t", Upstream: m.Hops}, ClusterTopic{"c", "t"}))
 		again, truncated := Format(m.Hops, MaxBytes)
 		if len(again) > MaxBytes {
 			t.Fatalf("%d bytes", len(again))
@@ -151,10 +153,10 @@ func FuzzParse(f *testing.F) {
 func TestTargetTopicIsACopyUntilAllItsSourceTopicsArePromoted(t *testing.T) {
 	t.Parallel()
 	m := Record{Hops: []Hop{{Cluster: "a", Topic: "x"}, {Cluster: "a", Topic: "y"}}, Promoted: []Promotion{{Cluster: "a", Topic: "x"}}}
-	require.True(t, m.CopiesFrom("a"))
-	require.False(t, m.CopiesFrom("b"))
+	require.True(t, m.CopiesFrom(&route.ClusterIdentity{ID: "a"}))
+	require.False(t, m.CopiesFrom(&route.ClusterIdentity{ID: "b"}))
 	m.Promoted = append(m.Promoted, Promotion{Cluster: "a", Topic: "y"})
-	require.False(t, m.CopiesFrom("a"))
+	require.False(t, m.CopiesFrom(&route.ClusterIdentity{ID: "a"}))
 	m.Promoted[0].Ended = true
-	require.True(t, m.CopiesFrom("a"))
+	require.True(t, m.CopiesFrom(&route.ClusterIdentity{ID: "a"}))
 }

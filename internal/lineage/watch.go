@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Store stores lineage records on a cluster as committed offset metadata. *groups.Client implements it.
@@ -28,6 +29,13 @@ type Store interface {
 	// SaveGroupMetadata stores lineage records by topic, and returns when the broker has acknowledged them. An empty text
 	// deletes the lineage record of its topic.
 	SaveGroupMetadata(ctx context.Context, group string, records map[string]string) error
+}
+
+// Target is the target cluster of a route. *groups.Client implements it.
+type Target interface {
+	Store
+	// Identify returns the identity of the cluster, with the named topics. It has its own timeout.
+	Identify(ctx context.Context, topics []string) (route.ClusterIdentity, error)
 }
 
 // timeoutStore applies requestTimeout to each call. The client would otherwise retry for minutes while a group
@@ -87,6 +95,7 @@ func (i Identity) sameClusters(o Identity) bool { return i.Source == o.Source &&
 type Watch struct {
 	cfg              Config
 	source, target   Store
+	identifyTarget   func(ctx context.Context, topics []string) (route.ClusterIdentity, error)
 	events           *events.Log
 	log              hclog.Logger
 	currentSelection atomic.Pointer[Selection] // the current topic patterns; used instead of cfg.Selection
@@ -95,6 +104,7 @@ type Watch struct {
 	ends            Identity
 	topics          map[string]*watchedTopic // by source topic
 	upstream        map[string][]Hop         // the lineage record entries last read from the source, including expired ones, by topic
+	targetCluster   route.ClusterIdentity    // describes the topics that upstream may have copied from the target
 	stored          map[string]Record        // this route's lineage records as last read or written, by target topic
 	ownRead         bool                     // a read of this route's lineage records has succeeded or was denied
 	texts           map[string]string        // the encoded form of the stored lineage records
@@ -106,11 +116,12 @@ type Watch struct {
 	filters         map[string]*Filter       // by source topic
 	lookups         chan struct{}            // signals that a filter has a pending lookup
 
-	mu        sync.Mutex
-	rejected  map[string]*LoopError // by source topic; guarded by mu
-	producers map[string]ids        // by source topic: the result of Producers; guarded by mu
-	disabled  bool                  // a cluster has no ID, so there are no lineage records; guarded by mu
-	announced map[string]ids        // new producer IDs not yet merged into w.topics, by source topic; guarded by mu
+	mu           sync.Mutex
+	rejected     map[string]*LoopError  // by source topic; guarded by mu
+	producers    map[string]ids         // by source topic: the result of Producers; guarded by mu
+	disabled     bool                   // a cluster has no ID, so there are no lineage records; guarded by mu
+	announced    map[string]ids         // new producer IDs not yet merged into w.topics, by source topic; guarded by mu
+	fingerprints map[string]Fingerprint // by source topic; guarded by mu
 }
 
 // watchedTopic is a source topic that the route mirrors or is about to mirror.
@@ -129,7 +140,7 @@ type failure struct {
 }
 
 // NewWatch returns a Watch. It does no I/O.
-func NewWatch(cfg Config, source, target Store, log hclog.Logger, eventLog *events.Log) *Watch {
+func NewWatch(cfg Config, source Store, target Target, log hclog.Logger, eventLog *events.Log) *Watch {
 	watch := &Watch{
 		cfg:       cfg,
 		source:    timeoutStore{source},
@@ -146,6 +157,9 @@ func NewWatch(cfg Config, source, target Store, log hclog.Logger, eventLog *even
 		filters:   map[string]*Filter{},
 		lookups:   make(chan struct{}, 1),
 		announced: map[string]ids{},
+
+		identifyTarget: target.Identify,
+		fingerprints:   map[string]Fingerprint{},
 	}
 	watch.SetSelection(cfg.Selection)
 	return watch
@@ -153,6 +167,26 @@ func NewWatch(cfg Config, source, target Store, log hclog.Logger, eventLog *even
 
 // SetSelection replaces the route's include, exclude and rename patterns. The next Review updates the lineage records.
 func (w *Watch) SetSelection(s *Selection) { w.currentSelection.Store(s) }
+
+// SetSource records the fingerprints of the source topics that the identity describes. Call it before a topic is checked,
+// and again whenever its partitions start, because the topic may have been recreated. It does not block.
+func (w *Watch) SetSource(source route.ClusterIdentity) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for topic := range source.Topics {
+		// A topic with an error has no ID in the response, and keeps the one that is known.
+		if found := fingerprintOf(&source, topic); !found.TopicID.IsZero() || w.fingerprints[topic].TopicID.IsZero() {
+			w.fingerprints[topic] = found
+		}
+	}
+}
+
+// sourceOf returns an entry with only the fields that identify a source topic of this route.
+func (w *Watch) sourceOf(topic string) *Hop {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return &Hop{Cluster: w.ends.Source, Topic: topic, Fingerprint: w.fingerprints[topic]}
+}
 
 // Admit checks topics for loops before their target topics are created, and returns the rejected topics. The argument
 // topics maps source topics to target topics. The lineage records are read only if a topic is new; otherwise the previous
@@ -328,12 +362,35 @@ func (w *Watch) readOwnRecords(ctx context.Context) error {
 // readSourceRecords reads the lineage records on the source and updates the filters.
 func (w *Watch) readSourceRecords(ctx context.Context) error {
 	requested := w.pendingLookups()
-	before, err := w.fetchUpstream(ctx, requested)
+	err := w.readUpstream(ctx, requested)
 	if w.recordResult(msgSourceRead, err) {
-		w.upstream = before
 		w.updateFilters(requested)
 	}
 	return err
+}
+
+// readUpstream sets w.upstream and w.targetCluster, or neither of them. It sends a request to the target only if a watched
+// topic has come from a cluster with the target's ID.
+func (w *Watch) readUpstream(ctx context.Context, requested map[string]map[int64]bool) error {
+	upstream, err := w.fetchUpstream(ctx, requested)
+	if err != nil {
+		return err
+	}
+
+	var names []string
+	for topic := range w.topics {
+		names = append(names, TopicsFrom(w.ends.Target, upstream[topic])...)
+	}
+	var target route.ClusterIdentity
+	if len(names) > 0 {
+		target, err = w.identifyTarget(ctx, slices.Compact(slices.Sorted(slices.Values(names))))
+		if err != nil {
+			return fmt.Errorf("look up their source topics on the target: %w", err)
+		}
+	}
+	w.upstream = upstream
+	w.targetCluster = target
+	return nil
 }
 
 // setStored replaces the cached lineage records of this route. texts is keyed by target topic.
@@ -360,11 +417,10 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 		w.topics[topic] = &watchedTopic{target: to, since: time.Now().UnixMilli()}
 	}
 
-	var err error
-	if w.upstream, err = w.fetchUpstream(ctx, nil); err != nil {
+	if err := w.readUpstream(ctx, nil); err != nil {
 		return nil, fmt.Errorf("read the lineage records on the source: %w", err)
 	}
-	if err = w.readOwnRecordsIfAny(ctx); err != nil {
+	if err := w.readOwnRecordsIfAny(ctx); err != nil {
 		return nil, fmt.Errorf("read this route's lineage records on the target: %w", err)
 	}
 
@@ -442,6 +498,7 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 		Route:            w.cfg.Route,
 		Cluster:          w.ends.Source,
 		Topic:            topic,
+		Fingerprint:      w.sourceOf(topic).Fingerprint,
 		Since:            c.since,
 		Selection:        w.currentSelection.Load(),
 		Renewed:          time.Now().UnixMilli(),
@@ -467,7 +524,14 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 
 // isOwnHop reports whether a stored lineage record entry describes how this route copies the topic.
 func (w *Watch) isOwnHop(h Hop, topic string) bool {
-	return h.Route == w.cfg.Route && h.Cluster == w.ends.Source && h.Topic == topic
+	return h.Route == w.cfg.Route && h.SameSource(w.sourceOf(topic))
+}
+
+// candidate returns the input of Detect for an entry of this route and its target topic.
+func (w *Watch) candidate(hop Hop, target string) Candidate {
+	c := Candidate{Hop: hop, Target: w.targetCluster, TargetTopic: target}
+	c.Target.ID = w.ends.Target // also before the target has been identified
+	return c
 }
 
 // evaluate runs loop detection for every topic and publishes the results.
@@ -485,7 +549,7 @@ func (w *Watch) evaluate() {
 		}
 		hop := w.ownHop(topic, c)
 		hop.Upstream = Fresh(w.upstream[topic])
-		if why := Detect(Candidate{Hop: hop, Target: ClusterTopic{w.ends.Target, c.target}}); why != nil {
+		if why := Detect(w.candidate(hop, c.target)); why != nil {
 			rejected[topic] = why
 		}
 	}
@@ -554,7 +618,7 @@ func (w *Watch) changedRecords(topics map[string]string) map[string]string {
 // record encodes the lineage record of a target topic. It logs one warning if the lineage record has to be truncated.
 func (w *Watch) record(target string, hops []Hop) string {
 	slices.SortFunc(hops, func(a, b Hop) int {
-		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Topic, b.Topic))
+		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Broker, b.Broker))
 	})
 	text, truncated := Format(hops, MaxBytes)
 	if truncated && w.cfg.Drop {

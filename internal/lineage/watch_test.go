@@ -25,6 +25,14 @@ type fakeCluster struct {
 	records map[string]map[string]string // by group, by topic
 	fails   error                        // returned by all reads and writes
 	writes  int
+
+	identity route.ClusterIdentity
+}
+
+func (b *fakeCluster) Identify(context.Context, []string) (route.ClusterIdentity, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.identity, b.fails
 }
 
 func (b *fakeCluster) Groups(_ context.Context, prefix string) ([]string, error) {

@@ -117,7 +117,12 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 		Drop:      p.file.Loops == config.LoopsDrop,
 	}
 	watch := lineage.NewWatch(cfg, source.Groups, target.Groups, hclog.NewNullLogger(), nil)
-	looping, err := watch.Preview(ctx, lineage.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
+	var looping map[string]*lineage.LoopError
+	identity, err := source.Groups.Identify(ctx, slices.Collect(maps.Keys(topics)))
+	if err == nil {
+		watch.SetSource(identity)
+		looping, err = watch.Preview(ctx, lineage.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
+	}
 	if err != nil {
 		p.add(result{
 			Severity: Warning,
