@@ -71,7 +71,8 @@ causeway verify:
     - In a compacted topic, only the latest record of each key is compared. Each key needs about 150 bytes of memory.
     - With `--config` or `--api`, known gaps and the records written after a cutover are not differences.
     - Replayed dead letters are differences, because they are out of order.
-    - Source partitions that share a target partition cannot be compared.
+    - A fan-in of several routes, topics or partitions cannot be compared. The lineage records on the target show the
+      routes of other deployments.
   examples: causeway verify --source kafka-a:9092 --target kafka-b:9092 --topics orders
 causeway wait:
   text: |

@@ -102,6 +102,7 @@ func TestTwoSourceClustersMayShareATargetTopic(t *testing.T) {
 		d.c.write("audit")
 		d.restartWith(routeOf("ab", "audit"), routeOf("cb", "audit"))
 		d.requireOneCopy()
+		require.Contains(t, d.exits(exitIncomparable, "verify --route ab"+d.routes(routeOf("ab", "audit"))), "fan-in")
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -31,6 +32,8 @@ type side struct {
 
 	partitions map[string]int32 // by topic; set by listTopics
 	ids        map[string]route.TopicID
+	hops       map[string][]lineage.Hop // by topic; set by readLineage
+	hopsErr    error                    // why hops may be incomplete
 }
 
 func openSide(ctx context.Context, name string, cfg cluster.Config, committed bool, idle time.Duration) (*side, error) {

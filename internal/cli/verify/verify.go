@@ -140,7 +140,7 @@ func (v Result) String() string {
 	if len(v.AtRisk) > 0 {
 		text = strings.TrimPrefix(text+"; at risk: "+strings.Join(v.AtRisk, "; "), "; ")
 	}
-	if v.Difference == "" {
+	if v.Difference == "" && v.Partitions > 0 {
 		text += "; otherwise equal: " + v.compared()
 	}
 	return text
@@ -212,6 +212,9 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if err != nil {
 		return found, err
 	}
+	if len(pairs)+len(found.absent)+len(found.AtRisk) == 0 {
+		return found, errors.New(strings.Join(found.NotCompared, "; "))
+	}
 	if err = v.findPurged(ctx, target, pairs); err != nil {
 		return found, err
 	}
@@ -235,6 +238,9 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 
 	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
 		return found, err
+	}
+	if found.Difference != "" {
+		found.Warnings = append(found.Warnings, v.possibleFanIns(target)...)
 	}
 	if found.Difference == "" && len(found.absent) > 0 {
 		found.Difference = fmt.Sprintf("topic %s does not exist on the target", strings.Join(found.absent, ", "))
@@ -368,7 +374,8 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 			return nil, found, pairErr
 		}
 		pairs = append(pairs, some...)
-		found.Skipped += int(source.partitions[name]) - len(some)
+		merged := v.mergedPartitions(t, source.partitions[name], target.partitions[t.Target], &found)
+		found.Skipped += int(source.partitions[name]) - merged - len(some)
 		pairs = append(pairs,
 			v.extraTargetPartitions(t, source.partitions[name], target.partitions[t.Target], listed[target])...)
 	}
@@ -378,7 +385,7 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 }
 
 // selected returns the topics to compare. It skips topics that cannot be compared or are missing on the target, and
-// lists them in the result. It returns an error if there are neither topics to compare nor missing topics to report.
+// lists them in the result. It returns an error if no topic is selected.
 func (v *verification) selected(ctx context.Context, source, target *side) (map[string]handler.Topic, Result, error) {
 	topics := map[string]handler.Topic{}
 	sharing := map[string][]string{}
@@ -397,15 +404,19 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 	}
 
 	v.checkSelection(ctx, source, &found)
+	target.readLineage(ctx)
 	for _, shared := range slices.Sorted(maps.Keys(sharing)) {
 		sources := sharing[shared]
 		_, exists := target.partitions[shared]
+		fanIn := target.fanIn(shared)
 		switch {
 		case !exists:
 			found.absent = append(found.absent, shared)
 		case len(sources) > 1:
 			found.NotCompared = append(found.NotCompared,
-				fmt.Sprintf("topics %s share the target topic %s and cannot be compared", human.And(sources), shared))
+				fmt.Sprintf("topics %s share the target topic %s (a fan-in) and cannot be compared", human.And(sources), shared))
+		case fanIn != "":
+			found.NotCompared = append(found.NotCompared, fanIn)
 		default:
 			continue
 		}
@@ -415,14 +426,10 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 	}
 
 	found.Topics = len(topics)
-	switch {
-	case len(topics) > 0 || len(found.absent) > 0:
-		return topics, found, nil
-	case len(found.NotCompared) > 0:
-		return nil, found, errors.New(strings.Join(found.NotCompared, "; "))
-	default:
+	if len(topics)+len(found.absent)+len(found.NotCompared) == 0 {
 		return nil, found, errors.New("no source topic matches --topics")
 	}
+	return topics, found, nil
 }
 
 func (v *verification) pairs(
@@ -441,11 +448,10 @@ func (v *verification) pairs(
 
 	var all []pair
 	for p := range sourceCount {
-		q, shared := align.Target(p)
-		if shared && sourceCount > targetCount {
-			return nil, fmt.Errorf("cannot compare topic %s: several of its partitions are interleaved in one "+
-				"target partition", topic.Source)
+		if align.Counts.Merges(p) {
+			continue // mergedPartitions reports it
 		}
+		q, _ := align.Target(p)
 		s := route.Partition{Topic: topic.Source, Partition: p}
 		d := route.Partition{Topic: topic.Target, Partition: q}
 		all = append(all, pair{
@@ -462,7 +468,7 @@ func (v *verification) pairs(
 		})
 	}
 
-	if v.Sample < 1 {
+	if v.Sample < 1 && len(all) > 0 {
 		rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		all = all[:max(1, int(float64(len(all))*v.Sample))]
 	}
@@ -487,7 +493,7 @@ func (v *verification) extraTargetPartitions(
 // fromCheckpoints makes the comparison of each partition start at its checkpoint, which holds a source offset and the
 // matching target offset.
 func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair, found *Result) error {
-	if v.Checkpoints == nil {
+	if v.Checkpoints == nil || len(pairs) == 0 {
 		return nil
 	}
 	parts := make([]route.Partition, len(pairs))

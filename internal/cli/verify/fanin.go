@@ -1,0 +1,79 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/lineage"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// readLineage reads which routes have written the topics of the cluster, in any deployment. A comparison is also possible
+// without the lineage records, so an error is only stored.
+func (s *side) readLineage(ctx context.Context) {
+	s.hops = map[string][]lineage.Hop{}
+	groups, err := s.explain.Groups.Groups(ctx, lineage.GroupPrefix)
+	s.hopsErr = err
+
+	for _, group := range slices.DeleteFunc(groups, func(name string) bool { return !lineage.HoldsRecords(name) }) {
+		texts, err := s.explain.Groups.GroupMetadata(ctx, group)
+		if err != nil {
+			s.hopsErr = err
+		}
+		for topic, text := range texts {
+			record, _ := lineage.Parse(text) // an invalid lineage record is empty
+			s.hops[topic] = append(s.hops[topic], record.Hops...)
+		}
+	}
+}
+
+// fanIn returns why a topic cannot be compared if its lineage records have several sources, and otherwise "".
+// A route that has stopped counts too, because its records remain.
+func (s *side) fanIn(topic string) string {
+	hops := lineage.DistinctSources(s.hops[topic])
+	if len(hops) < 2 {
+		return ""
+	}
+
+	sources := make([]string, len(hops))
+	for i := range hops {
+		sources[i] = fmt.Sprintf("topic %s of cluster %s (route %s)",
+			hops[i].Topic, hops[i].Cluster, route.ParseStorageKey(hops[i].Route).Name)
+	}
+	return fmt.Sprintf("topic %s on the %s is a fan-in of %s, so its records are interleaved and cannot be compared",
+		topic, s.name, human.And(sources))
+}
+
+// mergedPartitions adds the source partitions that share a target partition to the result, and returns their number.
+func (v *verification) mergedPartitions(t handler.Topic, sourceCount, targetCount int32, found *Result) (merged int) {
+	align, err := v.handler.Align(t.Source, sourceCount, targetCount)
+	if err != nil {
+		return 0
+	}
+	for p := range sourceCount {
+		if align.Counts.Merges(p) {
+			merged++
+		}
+	}
+	if merged > 0 {
+		found.NotCompared = append(found.NotCompared, fmt.Sprintf("%d of the %d partitions of topic %s share a target "+
+			"partition (a fan-in by route.topics.partition_mismatch: modulo) and cannot be compared", merged, sourceCount, t.Source))
+	}
+	return merged
+}
+
+// possibleFanIns returns the warnings for a difference that a fan-in may have caused, although nothing proves one.
+func (v *verification) possibleFanIns(target *side) (warnings []string) {
+	if target.hopsErr != nil {
+		warnings = append(warnings, fmt.Sprintf("the difference may be a fan-in of several routes, "+
+			"but the lineage records on the target were not read: %v", target.hopsErr))
+	}
+	if v.Route.Topics.PartitionMismatch == handler.Modulo {
+		warnings = append(warnings, "the difference may be a fan-in of several partitions, if the target topic has had "+
+			"fewer partitions than the source topic (route.topics.partition_mismatch is modulo)")
+	}
+	return warnings
+}
