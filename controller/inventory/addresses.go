@@ -286,6 +286,7 @@ func (j *Job) ConnectorsUsingSource(ctx context.Context, topics []metasync.Topic
 	j.mu.Unlock()
 
 	mirrored, _ := j.deps.Topics()
-	check := newAddressCheck(j.deps.Source.Config.Name, source, addressesOf(ctx, j.deps.Target), slices.Concat(mirrored, topics))
+	target := addressesOf(ctx, j.deps.Target)
+	check := newAddressCheck(j.deps.Source.Config.Name, source, target, slices.Concat(mirrored, topics))
 	return check.read(ctx, j.deps.Target, candidates, targetName)
 }

@@ -24,9 +24,10 @@ import (
 // Kafka does not store which topics belong to a Connect cluster, so they are recognized by their names and their keys.
 var (
 	connectName = regexp.MustCompile(`(?i)connect|config|offset|status`)
-	configKey   = regexp.MustCompile(`^(session-key|task-.+-\d+|(connector|commit|target-state|tasks-fencing|restart-connector|logger-cluster)-.+)$`)
-	offsetsKey  = regexp.MustCompile(`^\["[^"]+",(\{|null)`)
-	statusKey   = regexp.MustCompile(`^status-(connector|task|topic)-`)
+	configKey   = regexp.MustCompile(
+		`^(session-key|task-.+-\d+|(connector|commit|target-state|tasks-fencing|restart-connector|logger-cluster)-.+)$`)
+	offsetsKey = regexp.MustCompile(`^\["[^"]+",(\{|null)`)
+	statusKey  = regexp.MustCompile(`^status-(connector|task|topic)-`)
 	// activeTopic matches the key with which a worker records that a connector uses a topic (KIP-558).
 	activeTopic = regexp.MustCompile(`^status-topic-([^:]+):connector-(.+)$`)
 )

@@ -32,9 +32,10 @@ func (e *LoopError) Error() string {
 	if !e.Unconfirmed {
 		return e.describeLoop()
 	}
-	return e.describeLoop() + "; no topic ID confirms the loop, so the cause may instead be two clusters that share the " +
-		"cluster ID " + e.Target.Cluster + ", as those from Kafka's container image do; in that case, give the target topic a " +
-		"name that the other routes do not select (route.topics.rename), or create the target with its own cluster ID"
+	return e.describeLoop() + "; no topic ID confirms the loop, so the cause may instead be two clusters that share " +
+		"the cluster ID " + e.Target.Cluster + ", as those from Kafka's container image do; in that case, give the " +
+		"target topic a name that the other routes do not select (route.topics.rename), " +
+		"or create the target with its own cluster ID"
 }
 
 func (e *LoopError) describeLoop() string {

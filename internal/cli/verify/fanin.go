@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -11,9 +12,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
+// lineageTimeout limits the wait for a group coordinator, which a comparison does not otherwise need.
+const lineageTimeout = 10 * time.Second
+
 // readLineage reads which routes have written the topics of the cluster, in any deployment. A comparison is also possible
 // without the lineage records, so an error is only stored.
 func (s *side) readLineage(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lineageTimeout)
+	defer cancel()
 	s.hops = map[string][]lineage.Hop{}
 	groups, err := s.explain.Groups.Groups(ctx, lineage.GroupPrefix)
 	s.hopsErr = err
@@ -60,7 +66,8 @@ func (v *verification) mergedPartitions(t handler.Topic, sourceCount, targetCoun
 	}
 	if merged > 0 {
 		found.NotCompared = append(found.NotCompared, fmt.Sprintf("%d of the %d partitions of topic %s share a target "+
-			"partition (a fan-in by route.topics.partition_mismatch: modulo) and cannot be compared", merged, sourceCount, t.Source))
+			"partition (a fan-in by route.topics.partition_mismatch: modulo) and cannot be compared",
+			merged, sourceCount, t.Source))
 	}
 	return merged
 }

@@ -413,8 +413,8 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 		case !exists:
 			found.absent = append(found.absent, shared)
 		case len(sources) > 1:
-			found.NotCompared = append(found.NotCompared,
-				fmt.Sprintf("topics %s share the target topic %s (a fan-in) and cannot be compared", human.And(sources), shared))
+			found.NotCompared = append(found.NotCompared, fmt.Sprintf(
+				"topics %s share the target topic %s (a fan-in) and cannot be compared", human.And(sources), shared))
 		case fanIn != "":
 			found.NotCompared = append(found.NotCompared, fanIn)
 		default:
