@@ -99,8 +99,9 @@ func TestReverseDirectionCreatesATopicWithItsFormerReplicationFactor(t *testing.
 	}
 	require.NoError(t, topicconfig.Originals(store).Update(t.Context(), []string{"orders"}, remember))
 	l.connector, l.events, _ = startAs(t, l.source.ListenAddrs(), target.ListenAddrs(), store,
-		func(cfg *connector.Config, _ *handler.Config) {
-			cfg.TopicConfigs = topicconfig.Policy{Overrides: map[string]string{"retention.ms": "5000"}}.Reverse()
+		func(cfg *connector.Config, h *handler.Config) {
+			cfg.TopicConfigs = topicconfig.Policy{}.Reverse()
+			h.Rules = []handler.Rule{{Match: ".*", Configs: map[string]string{"retention.ms": "5000"}}}
 		})
 	l.connector.Assignment.Add(parts("orders", 1)...)
 

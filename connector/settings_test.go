@@ -21,7 +21,7 @@ func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 	k.CreateTopic(t, p.Topic, 1, nil)
 	store := openDir(t, t.TempDir())
 	c, _, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(_ *connector.Config, h *handler.Config) {
-		h.Overrides = map[string]handler.TopicConfig{p.Topic: {Limits: handler.Limits{RecordsPerSecond: 10}}}
+		h.Rules = []handler.Rule{{Match: p.Topic, Limits: &handler.Limits{RecordsPerSecond: 10}}}
 	})
 	c.Assignment.Add(p)
 	// Check the configured rate limit twice: at the start, and after the operator's rate limit is removed.

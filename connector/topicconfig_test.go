@@ -136,7 +136,7 @@ func TestCreatedTopicKeepsTheDataOfEveryMergedSourceTopic(t *testing.T) {
 	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "1000", "retention.bytes": "100"}))
 	require.NoError(t, l.source.CreateTopic("bills", 1, map[string]string{"retention.ms": "5000", "retention.bytes": "200"}))
 	l.mirror(func(_ *connector.Config, h *handler.Config) { // another worker mirrors "bills"
-		h.Mapping = map[string]string{"orders": "all", "bills": "all", "absent": "all"}
+		h.Rules = []handler.Rule{{Match: "orders|bills|absent", Rename: "all"}}
 	})
 	l.requireCreated("all", map[string]string{"retention.ms": "5000", "retention.bytes": "300"})
 }

@@ -139,27 +139,27 @@ func (*fakeRoute) TargetWriters(context.Context) (map[string]lineage.Writers, er
 	return map[string]lineage.Writers{}, nil
 }
 
-func (*fakeRoute) Permit(string, string) error                           { return nil }
-func (*fakeRoute) Targets(context.Context) (map[string]bool, error)      { return map[string]bool{}, nil }
-func (*fakeRoute) Reverse() route.ReverseState                           { return route.ReverseState{} }
-func (*fakeRoute) SetRetirement(context.Context, route.Retirement) error { return nil }
-func (*fakeRoute) ReadReverse(context.Context) (*history.State, error)   { return &history.State{}, nil }
-func (*fakeRoute) Paused() bool                                          { return false }
-func (*fakeRoute) Others() Others                                        { return Others{} }
-func (*fakeRoute) Allows(map[string]observe.Topic) error                 { return nil }
-func (*fakeRoute) Discover(context.Context) error                        { return nil }
-func (*fakeRoute) CommitCheckpoints(context.Context)                     {}
-func (*fakeRoute) Stopped(context.Context, []string) error               { return nil }
-func (*fakeRoute) Record(context.Context) error                          { return nil }
-func (*fakeRoute) DeleteHops(context.Context, []string) error            { return nil }
-func (*fakeRoute) Prepare(context.Context) error                         { return nil }
-func (*fakeRoute) Rebind(context.Context) error                          { return nil }
-func (*fakeRoute) SetShare(context.Context, route.Share) error           { return nil }
-func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error { return nil }
-func (*fakeRoute) Select([]string) (map[string]string, error)            { return map[string]string{}, nil }
-func (*fakeRoute) Unmirrored() []string                                  { return nil }
-func (r *fakeRoute) Excluded(string) bool                                { return r.excluded }
-func (r *fakeRoute) Manager() (*Manager, bool)                           { return r.manager, true }
+func (*fakeRoute) Permit(string, string) error                             { return nil }
+func (*fakeRoute) Targets(context.Context) (map[string]bool, error)        { return map[string]bool{}, nil }
+func (*fakeRoute) Reverse() route.ReverseState                             { return route.ReverseState{} }
+func (*fakeRoute) SetRetirement(context.Context, route.Retirement) error   { return nil }
+func (*fakeRoute) ReadReverse(context.Context) (*history.State, error)     { return &history.State{}, nil }
+func (*fakeRoute) Paused() bool                                            { return false }
+func (*fakeRoute) Others() Others                                          { return Others{} }
+func (*fakeRoute) Allows(map[string]observe.Topic) error                   { return nil }
+func (*fakeRoute) Discover(context.Context) error                          { return nil }
+func (*fakeRoute) CommitCheckpoints(context.Context)                       {}
+func (*fakeRoute) Stopped(context.Context, []string) error                 { return nil }
+func (*fakeRoute) Record(context.Context) error                            { return nil }
+func (*fakeRoute) DeleteHops(context.Context, []string) error              { return nil }
+func (*fakeRoute) Prepare(context.Context, map[string]observe.Topic) error { return nil }
+func (*fakeRoute) Rebind(context.Context) error                            { return nil }
+func (*fakeRoute) SetShare(context.Context, route.Share) error             { return nil }
+func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error   { return nil }
+func (*fakeRoute) Select([]string) (map[string]string, error)              { return map[string]string{}, nil }
+func (*fakeRoute) Unmirrored() []string                                    { return nil }
+func (r *fakeRoute) Excluded(string) bool                                  { return r.excluded }
+func (r *fakeRoute) Manager() (*Manager, bool)                             { return r.manager, true }
 
 // pair is a route that has mirrored the source offsets 2 to 4 to the target offsets 0 to 2, and its reverse direction.
 type pair struct {

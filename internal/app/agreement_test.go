@@ -46,7 +46,8 @@ func including(topics ...string) fileEdit {
 
 func filtering(topic string) fileEdit {
 	return func(f *config.File) {
-		f.Route.Topics.Overrides[topic] = handler.TopicConfig{Filter: &handler.FilterConfig{Key: &handler.KeyMatch{Matches: "^public-"}}}
+		public := &handler.FilterConfig{Key: &handler.KeyMatch{Matches: "^public-"}}
+		f.Route.Topics.Rules = append(f.Route.Topics.Rules, handler.Rule{Match: topic, Filter: public})
 	}
 }
 
@@ -72,7 +73,7 @@ func newRollout(t *testing.T, topics ...string) *rollout {
 func (d *rollout) file(edits ...fileEdit) *config.File {
 	f := config.DefaultForRun()
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap, f.Server.Listen = d.source.ListenAddrs(), d.target.ListenAddrs(), "127.0.0.1:0"
-	f.Route.Topics.Overrides, f.Worker.CommitInterval = map[string]handler.TopicConfig{}, yamlconf.Duration(50*time.Millisecond)
+	f.Worker.CommitInterval = yamlconf.Duration(50 * time.Millisecond)
 	for _, change := range edits {
 		change(&f)
 	}

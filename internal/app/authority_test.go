@@ -22,7 +22,7 @@ func TestReloadAppliesTheFileToStoredRoutes(t *testing.T) {
 		require.Same(t, first, h.built(t, "stored"))
 
 		next = fileWith("one")
-		next.Routes[0].Topics.Overrides = map[string]handler.TopicConfig{"two": {Filter: &handler.FilterConfig{Tombstones: handler.DropTombstones}}}
+		next.Routes[0].Topics.Rules = []handler.Rule{{Match: "two", Filter: &handler.FilterConfig{Tombstones: handler.DropTombstones}}}
 		reload()
 		mapping, err := h.built(t, "stored").handler.Topic("two")
 		require.NoError(t, err)

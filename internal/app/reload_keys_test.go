@@ -101,12 +101,6 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 			func(_ *liveMirror, f *config.File) { f.Route.Topics.Exclude = []string{"ord.*"} },
 			func(m *liveMirror) bool { return m.partition("orders").Topic == "" },
 		},
-		"route.topics.mapping": {
-			func(_ *liveMirror, f *config.File) {
-				f.Route.Topics.Include, f.Route.Topics.Mapping = []string{"orders", "clicks"}, map[string]string{"clicks": "renamed"}
-			},
-			renamed,
-		},
 		"route.topics.mapping_file": {
 			func(m *liveMirror, f *config.File) {
 				f.Route.Topics.Include, f.Route.Topics.MappingFile = []string{"orders", "clicks"}, filepath.Join(m.t.TempDir(), "mapping")
@@ -114,11 +108,15 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 			},
 			renamed,
 		},
-		"route.topics.overrides": {
+		"route.topics.rules": {
 			func(_ *liveMirror, f *config.File) {
-				f.Route.Topics.Overrides = map[string]handler.TopicConfig{"orders": {Limits: handler.Limits{RecordsPerSecond: 1}}}
+				f.Route.Topics.Include = []string{"orders", "clicks"}
+				f.Route.Topics.Rules = []handler.Rule{
+					{Match: "clicks", Rename: "renamed"},
+					{Match: "orders", Limits: &handler.Limits{RecordsPerSecond: 1}},
+				}
 			},
-			(*liveMirror).rateLimited,
+			func(m *liveMirror) bool { return renamed(m) && m.rateLimited() },
 		},
 		"route.transaction_stall_timeout": {
 			func(m *liveMirror, f *config.File) {

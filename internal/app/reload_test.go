@@ -28,27 +28,29 @@ func (runningOrders) Status() *status.Status {
 
 func TestReloadAppliesAllOrNothing(t *testing.T) {
 	t.Parallel()
-	filter := handler.TopicConfig{Filter: &handler.FilterConfig{Tombstones: handler.DropTombstones}}
-	override := func(topic string, c handler.TopicConfig) func(*config.File) {
-		return func(f *config.File) { f.Route.Topics.Overrides = map[string]handler.TopicConfig{topic: c} }
+	filter := &handler.FilterConfig{Tombstones: handler.DropTombstones}
+	adding := func(rule handler.Rule) func(*config.File) {
+		return func(f *config.File) { f.Route.Topics.Rules = append(f.Route.Topics.Rules, rule) }
 	}
+	rules := []string{route.KeyRules}
 	for name, row := range map[string]struct {
-		change   func(*config.File)
-		rejected []string
+		change       func(*config.File)
+		needsRestart []string // the keys
+		cannotStart  string   // the key of a change that a restart cannot apply either
 	}{
-		"patterns":                  {func(f *config.File) { f.Route.Topics.Include, f.Route.Topics.Exclude = []string{"a"}, []string{"b"} }, nil},
-		"route limits":              {func(f *config.File) { f.Route.Limits.RecordsPerSecond = 5 }, nil},
-		"limits of a running topic": {override("orders", handler.TopicConfig{Limits: handler.Limits{RecordsPerSecond: 5}}), nil},
-		"filter of another topic":   {override("clicks", filter), nil},
-		"filter of a running topic": {override("orders", filter), []string{"route.topics.overrides.orders"}},
-		"target of a running topic": {func(f *config.File) { f.Route.Topics.Mapping["orders"] = "x" }, []string{"route.topics.mapping"}},
-		"second source of a target": {func(f *config.File) { f.Route.Topics.Mapping["x"] = "orders" }, []string{"route.topics.mapping"}},
-		"rename":                    {func(f *config.File) { f.Route.Topics.Rename = "x.{topic}" }, []string{"route.topics.rename"}},
+		"patterns":                  {change: func(f *config.File) { f.Route.Topics.Include, f.Route.Topics.Exclude = []string{"a"}, []string{"b"} }},
+		"route limits":              {change: func(f *config.File) { f.Route.Limits.RecordsPerSecond = 5 }},
+		"limits of a running topic": {change: adding(handler.Rule{Match: "orders", Limits: &handler.Limits{RecordsPerSecond: 5}})},
+		"filter of another topic":   {change: adding(handler.Rule{Match: "clicks", Filter: filter})},
+		"filter of a running topic": {change: adding(handler.Rule{Match: "orders", Filter: filter}), needsRestart: rules},
+		"target of a running topic": {change: adding(handler.Rule{Match: "orders", Rename: "x"}), cannotStart: route.KeyRules},
+		"second source of a target": {change: adding(handler.Rule{Match: "x|orders", Rename: "orders"}), needsRestart: rules},
+		"rename":                    {change: func(f *config.File) { f.Route.Topics.Rename = "x.{topic}" }, cannotStart: "route.topics.rename"},
 		"cluster and secret": {
-			func(f *config.File) {
+			change: func(f *config.File) {
 				f.Route.Source.Bootstrap, f.Route.Target.SASL.Password = []string{"a:1"}, "s3cret"
 			},
-			[]string{"route.source.bootstrap", "route.target.sasl.password"},
+			needsRestart: []string{"route.source.bootstrap", "route.target.sasl.password"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -59,15 +61,20 @@ func TestReloadAppliesAllOrNothing(t *testing.T) {
 			r, _ := p.routes.Route(route.ID{Name: route.DefaultName})
 			r.mirror = runningOrders{}
 			component, next := r.Log.Named("component"), *initial
-			next.Log.Level, next.Route.Topics.Mapping = "debug", map[string]string{"new": "renamed"}
+			next.Log.Level = "debug"
+			next.Route.Topics.Rules = []handler.Rule{{Match: "new", Rename: "renamed"}}
 			row.change(&next)
 			err := p.supervisor.reload(&next)
-			if row.rejected == nil {
-				require.NoError(t, err)
-			} else {
-				var restart *restartError
+			var restart *restartError
+			switch {
+			case row.needsRestart != nil:
 				require.ErrorAs(t, err, &restart)
-				require.Equal(t, row.rejected, restart.keys)
+				require.Equal(t, row.needsRestart, restart.keys)
+			case row.cannotStart != "":
+				require.ErrorContains(t, err, row.cannotStart)
+				require.NotErrorAs(t, err, &restart)
+			default:
+				require.NoError(t, err)
 			}
 			applied := err == nil
 			require.Equal(t, applied, r.file.Load() != r.initial)

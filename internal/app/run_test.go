@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
@@ -218,7 +219,8 @@ func TestMappingFileMayBeMissingOnlyWithoutAWorker(t *testing.T) {
 		return r
 	}
 	r := build(func(f *config.File) {
-		f.Route.Topics.Rename, f.Route.Topics.Mapping = "{source}.{topic}", map[string]string{"clicks": "views"}
+		f.Route.Topics.Rename = "{source}.{topic}"
+		f.Route.Topics.Rules = []handler.Rule{{Match: "clicks", Rename: "views"}}
 	})
 	require.Equal(t, "source.orders", r.handler.TargetName("orders"))
 	require.Equal(t, "views", r.handler.TargetName("clicks"))

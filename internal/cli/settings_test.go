@@ -20,7 +20,7 @@ route:
   id: 7
   source: {name: sjc1, bootstrap: [kafka-a:9092], sasl: {mechanism: SCRAM-SHA-512, username: me, password: "hunter2"}, tls: {enabled: true}}
   target: {name: dca1, bootstrap: [kafka-b:9092]}
-  topics: {include: ["orders", "payments\\..*"], exclude: [secret], rename: "{source}.{topic}", create: false, discover_interval: 10s, partition_mismatch: modulo, mapping: {orders: bestellungen}}
+  topics: {include: ["orders", "payments\\..*"], exclude: [secret], rename: "{source}.{topic}", create: false, discover_interval: 10s, partition_mismatch: modulo, rules: [{match: orders, rename: bestellungen}]}
   start: 24h
   isolation: read_uncommitted
   delivery: exactly-once

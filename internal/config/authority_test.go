@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -20,7 +21,7 @@ routes:
   - name: a-b
     source: a
     target: b
-    topics: {include: ['ord.*'], exclude: [salaries, ordeals], rename: 'a.{topic}', overrides: {orders: {filter: {key: {matches: ^public}}}}}
+    topics: {include: ['ord.*'], exclude: [salaries, ordeals], rename: 'a.{topic}', rules: [{match: orders, filter: {key: {matches: ^public}}}]}
     sync: {groups: {include: ['app.*'], exclude: [app-secret]}}
   - {name: a-b-2, source: a, target: b, topics: {include: [clicks]}}
   - {name: a-c, source: a, target: c, topics: {include: [audit]}, sync: {acls: {enabled: true}, configs: {existing_topics: true}}}
@@ -117,7 +118,7 @@ func TestReverseDirectionOfAStoredRouteKeepsTheExcludesOfTheFile(t *testing.T) {
 	require.True(t, one.NeedsPromotion())
 	require.True(t, one.PreserveOffsets)
 	require.Equal(t, []string{"app-secret"}, one.Sync.Groups.Exclude)
-	require.Empty(t, one.Topics.Overrides)
+	require.Equal(t, []handler.Rule{{Match: "ordeals", Rename: "evil"}}, one.Topics.Rules, "no filter is inherited")
 	h, err := one.Handler()
 	require.NoError(t, err)
 	for topic, allowed := range map[string]bool{"x.payments": true, "x.salaries": false, "evil": false} {
@@ -134,12 +135,15 @@ func TestStoredRouteKeepsTheFiltersAndExcludesOfTheFile(t *testing.T) {
 	require.Empty(t, discovery.SkipReason("payments"))
 	require.NotEmpty(t, discovery.SkipReason("salaries"))
 	require.ErrorIs(t, discovery.Permit("salaries", "salaries"), route.ErrNotAllowed)
-	require.Empty(t, discovery.Lists.Settings, "an inherited filter for a topic that the route lacks is no mistake")
+	require.Empty(t, discovery.Lists.Settings)
+	require.Empty(t, discovery.Lists.Rules, "an inherited filter for a topic that the route lacks is no mistake")
 
 	f := loadText(t, guardedRoutes+"runtime_routes: {allow: [{source: alias, target: b, sync_acls: true}]}")
 	one, err = f.ForRoute(&route.Spec{Name: "x", Source: "alias", Target: "b", Like: "a-c"})
 	require.NoError(t, err)
-	require.NotNil(t, one.Topics.Overrides["orders"].Filter)
+	orders, err := one.Rules().Topic("orders")
+	require.NoError(t, err)
+	require.Contains(t, orders.Rules, "filter")
 	require.False(t, one.Sync.Configs.ExistingTopics)
 }
 

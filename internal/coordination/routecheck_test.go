@@ -99,7 +99,7 @@ func TestOnlyAProcessOfTheRecordedRouteJoins(t *testing.T) {
 		"other source":         {func(c *coordination.RouteCheck) { c.Source = id("x") }, [3]string{"route.source.bootstrap (cluster ID)", "s", "x"}},
 		"other group":          {func(c *coordination.RouteCheck) { c.Route.Group = "x" }, [3]string{"offsets.group", "g", "x"}},
 		"other rename":         {func(c *coordination.RouteCheck) { c.Route.Rename = "x.{topic}" }, [3]string{"route.topics.rename", "{topic}", "x.{topic}"}},
-		"maps a running topic": {func(c *coordination.RouteCheck) { c.TargetTopic = mapping("orders", "x") }, [3]string{"route.topics.mapping.orders", "orders", "x"}},
+		"maps a running topic": {func(c *coordination.RouteCheck) { c.TargetTopic = mapping("orders", "x") }, [3]string{"the target of topic orders", "orders", "x"}},
 		"other target, source down": {
 			func(c *coordination.RouteCheck) { c.Source, c.Target = unreachable, id("x") }, [3]string{"route.target.bootstrap (cluster ID)", "t", "x"},
 		},

@@ -204,15 +204,18 @@ func TestDeadLetterTopicKeepsEverything(t *testing.T) {
 
 func TestValidateNamesKeyAndValue(t *testing.T) {
 	t.Parallel()
-	require.NoError(t, policy("retention.ms=-1 cleanup.policy=compact,delete vendor.key=x", "segment.ms compression.type").Validate())
-	for want, p := range map[string]topicconfig.Policy{
-		`overrides.retention.ms "7d"`:          policy("retention.ms=7d", ""),
-		`overrides.max.message.bytes "-1"`:     policy("max.message.bytes=-1", ""),
-		`overrides.cleanup.policy "compacted"`: policy("cleanup.policy=compacted", ""),
-		`overrides.retention.ms "5"`:           policy("retention.ms=5", "retention.ms"),
-		`exclude[0] "retention.hours"`:         policy("", "retention.hours"),
-	} {
-		require.ErrorContains(t, p.Validate(), want)
+	require.NoError(t, policy("", "segment.ms compression.type").Validate())
+	require.ErrorContains(t, policy("", "retention.hours").Validate(), `exclude[0] "retention.hours"`)
+}
+
+func TestOverrideNeedsAValidValueAndMustNotBeExcluded(t *testing.T) {
+	t.Parallel()
+	p := policy("", "segment.ms compression.type")
+	for key, value := range parse("retention.ms=-1 cleanup.policy=compact,delete vendor.key=x") {
+		require.Empty(t, p.InvalidOverride(key, value), key)
+	}
+	for key, value := range parse("retention.ms=7d max.message.bytes=-1 cleanup.policy=compacted segment.ms=5") {
+		require.NotEmpty(t, p.InvalidOverride(key, value), key)
 	}
 }
 
@@ -228,5 +231,5 @@ func TestDifferenceNamesTheOverrideThatTheTargetLacks(t *testing.T) {
 
 	found := differences("retention.ms=500")
 	require.Len(t, found, 1)
-	require.Regexp(t, "retention.ms=9000.*override.*500", found[0])
+	require.Regexp(t, "retention.ms=9000.*route.topics.rules.*500", found[0])
 }

@@ -9,8 +9,8 @@ import (
 // unfiltered copy, and with a mirror that uses an ordinary consumer and producer.
 func (l *testEnv) filter(ctx context.Context) (*report, error) {
 	const (
-		keepAll    = "route:\n  topics:\n    overrides:\n      TOPIC:\n        filter:\n          key:\n            matches: '^key-'\n"
-		addHeaders = "route:\n  topics:\n    overrides:\n      TOPIC:\n        transform:\n          add_headers:\n            origin: bench\n"
+		keepAll    = "route:\n  topics:\n    rules:\n      - match: TOPIC\n        filter:\n          key:\n            matches: '^key-'\n"
+		addHeaders = "route:\n  topics:\n    rules:\n      - match: TOPIC\n        transform:\n          add_headers:\n            origin: bench\n"
 	)
 	records := l.records(2_000_000, 200_000)
 	rep := newReport(fmt.Sprintf("8 partitions, lz4, 64 KB batches, %s records of %d bytes. `filter` matches each key against a pattern and keeps all records. `headers` adds a header to each record, so every batch is re-encoded and recompressed. `causeway` and `kgo` have no filter or transform.",

@@ -24,10 +24,10 @@ func (l *testEnv) hot(ctx context.Context) (rep *report, err error) {
 	rep = newReport(fmt.Sprintf("One partition with %s records of %d bytes, lz4, 64 KB batches; one fetcher (`--fetchers 1`). `among-%d` also mirrors a topic with that number of empty partitions, through the same fetcher.",
 		thousands(float64(records)), valueSize, idlePartitions))
 	among := fmt.Sprintf("among-%d", idlePartitions)
-	mapping := "route:\n  topics:\n    mapping:\n      " + idle + ": " + idleCopy + "\n"
+	rules := fmt.Sprintf("route: {topics: {rules: [{match: %s, rename: %s}]}}\n", idle, idleCopy)
 	s, err := l.runCase(ctx, benchCase{
 		name: "1 busy", job: l.job("hot", 1, "lz4", records), batch: 64 << 10, pairs: l.opts.pairs, target: l.target,
-		candidates: []candidate{l.causeway("alone", "", "--fetchers", "1"), l.causeway(among, mapping, "--fetchers", "1", "--topics", idle)},
+		candidates: []candidate{l.causeway("alone", "", "--fetchers", "1"), l.causeway(among, rules, "--fetchers", "1", "--topics", idle)},
 		compare:    [][2]string{{among, "alone"}},
 	})
 	rep.add(s)

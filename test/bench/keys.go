@@ -120,7 +120,7 @@ func (l *testEnv) startKeys(ctx context.Context, r jobRun, run keysRun) (mirror 
 	}
 	address := free.Addr().String()
 	config := filepath.Join(r.dir, "causeway.yaml")
-	text := fmt.Sprintf("route: {topics: {include: [%s], mapping: {%s: %s}}}\n", keysTopic, r.topic, r.targetTopic())
+	text := fmt.Sprintf("route: {topics: {include: [%s], rules: [{match: %s, rename: %s}]}}\n", keysTopic, r.topic, r.targetTopic())
 	if err = errors.Join(free.Close(), os.WriteFile(config, []byte(text), 0o600)); err != nil {
 		return nil, "", err
 	}

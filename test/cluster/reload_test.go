@@ -63,7 +63,7 @@ func TestDeselectedTopicsStopAndResumeAfterReloads(t *testing.T) {
 
 	for _, p := range []*harness.Process{w, b} {
 		reload(t, p, file(p, "include: ['(']"), events.ConfigReloadFailed)
-		reload(t, p, file(p, both+", mapping: {reload-kept: elsewhere}"), events.ConfigReloadFailed)
+		reload(t, p, file(p, both+", rules: [{match: reload-kept, rename: elsewhere}]"), events.ConfigReloadFailed)
 	}
 	w.API().AwaitState("", 2, "mirroring")
 
@@ -77,7 +77,7 @@ func TestDeselectedTopicsStopAndResumeAfterReloads(t *testing.T) {
 	require.Contains(t, excluded, "exclude pattern")
 
 	// A leader with a new filter stops the running partition, until the worker has that filter too.
-	const filtered = next + ", overrides: {reload-kept: {filter: {key: {matches: '^public-'}}}}"
+	const filtered = next + ", rules: [{match: reload-kept, filter: {key: {matches: '^public-'}}}]"
 	b.Stop()
 	b.Configure(file(b, filtered))
 	b.Start()

@@ -45,7 +45,7 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 
 	b := l.newController(t, "boss")
 	b.Start()
-	own := start("own", topics, topics+", mapping: {unmirrored: x}")
+	own := start("own", topics, topics+", rules: [{match: unmirrored, rename: x}]")
 	addTopic(b, topic)
 	awaitShare(own, topic, 1)
 
@@ -68,8 +68,8 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	requireRejection(foreignController, "route.source.bootstrap", "other-cluster")
 	requireRejection(start("target", target, otherTarget), "route.target.bootstrap", "other-cluster")
 	requireRejection(start("rename", "{topic}.copy", "ams.{topic}"), "route.topics.rename", "ams.{topic}")
-	mapped := start("mapping", topics, topics+", mapping: {"+topic+": "+topic+".elsewhere}")
-	requireRejection(mapped, "route.topics.mapping."+topic, topic+".elsewhere")
+	mapped := start("mapping", topics, topics+", rules: [{match: "+topic+", rename: "+topic+".elsewhere}]")
+	requireRejection(mapped, "the target of topic "+topic, topic+".elsewhere")
 	instances, err := l.session.Children(t.Context(), "/"+l.cluster+"/INSTANCES", nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"late", "own"}, instances)
@@ -77,7 +77,7 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	// Some configuration differences must not stop a worker from joining: other broker addresses, other cluster names,
 	// and a different mapping for a topic that is not mirrored.
 	direct := "new, bootstrap: [" + strings.Join(l.kafka.Bootstrap(), ", ")
-	same := start("same", target, direct, topics, topics+", mapping: {unmirrored: y}")
+	same := start("same", target, direct, topics, topics+", rules: [{match: unmirrored, rename: y}]")
 	testkit.AwaitTrue(t, func() bool { return l.live(t, "same") })
 
 	// Change the route by following the documented procedure.

@@ -21,7 +21,7 @@ func TestPrefixedACLIsNotReleasedWhileARouteCanWriteUnderThePrefix(t *testing.T)
 		"the other route has another prefix":    {own: `include: ["app-.*"]`, other: `include: [".*"], rename: "c.{topic}"`, released: true},
 		"the other route excludes the prefix":   {own: `include: ["app-.*"]`, other: `include: [".*"], exclude: ["app-.*"]`, released: true},
 		"the other route can discover a topic":  {own: `include: ["app-.*"]`, other: `include: [".*"]`},
-		"the other route maps a missing topic":  {own: `include: ["app-.*"]`, other: `include: ["l.*"], mapping: {later: app-later}`},
+		"the other route maps a missing topic":  {own: `include: ["app-.*"]`, other: `include: ["l.*"], rules: [{match: later, rename: app-later}]`},
 		"a part of a route with names":          {own: `include: [app-1, log]`, other: `include: [logs]`, selected: []string{"app-1"}, released: true},
 		"a part of a route with a wide pattern": {own: `include: [".*"]`, other: `include: [logs]`, selected: []string{"app-.*"}},
 	} {

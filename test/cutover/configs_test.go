@@ -117,8 +117,9 @@ func TestOverridesStayOnTheStandbyThroughRoundTrips(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.a.createWith("orders", own)
 		w.a.produce("orders", 3)
-		w.syncConfigs(`existing_topics: true, overrides: {retention.ms: "86400000", delete.retention.ms: "9000",
-    segment.ms: "60000", max.message.bytes: "900000"}`)
+		w.topics += `, rules: [{match: ".*", configs: {retention.ms: "86400000", delete.retention.ms: "9000",
+    segment.ms: "60000", max.message.bytes: "900000"}}]`
+		w.syncConfigs("existing_topics: true")
 		p := w.run()
 
 		for range 2 {
@@ -139,7 +140,9 @@ func TestReplacedSourceGetsItsOwnConfigsBack(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.a.createWith("orders", own)
 		values := w.a.produce("orders", 3)
-		w.syncConfigs(`overrides: {retention.ms: "86400000", segment.ms: "60000"}, exclude: [compression.type]`)
+		withoutRules := w.topics
+		w.topics += `, rules: [{match: ".*", configs: {retention.ms: "86400000", segment.ms: "60000"}}]`
+		w.syncConfigs("exclude: [compression.type]")
 		p := w.run()
 		p.caughtUp()
 		p.awaitProblems()
@@ -149,7 +152,8 @@ func TestReplacedSourceGetsItsOwnConfigsBack(t *testing.T) {
 
 		p.Kill()
 		w.replace(w.a)
-		w.syncConfigs("") // the overrides are no longer in the file
+		w.topics = withoutRules
+		w.syncConfigs("")
 		p = w.run()
 		p.complete(request{Kind: cutover.Failback, Rebuild: true})
 		w.a.AwaitValues("orders", values)

@@ -227,7 +227,7 @@ func TestFirstGatewayFindsTheActiveClusterAndUndoMovesItBack(t *testing.T) {
 
 func TestBlockersOfASwitch(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.topics = `include: [orders, renamed], mapping: {renamed: copy}`
+		w.topics = `include: [orders, renamed], rules: [{match: renamed, rename: copy}]`
 		w.route = `readiness: {ignore: ["group_not_selected:ignored"]}`
 		w.a.create("renamed", 1)
 		w.a.create("unmirrored", 1)

@@ -293,10 +293,10 @@ func TestKeysOfAnotherDeploymentDoNotDiffer(t *testing.T) {
 		w.a.Send(&kgo.Record{Topic: "admins", Key: []byte("root"), Value: []byte("1")})
 		w.a.createWith(users, "cleanup.policy=compact")
 		w.a.setUsers("first=1 a=1")
-		w.topics = "include: [admins], mapping: {admins: people}"
+		w.topics = "include: [admins], rules: [{match: admins, rename: people}]"
 		w.run().caughtUp()
 
-		w.topics = "include: [users], mapping: {users: people}"
+		w.topics = "include: [users], rules: [{match: users, rename: people}]"
 		w.extra = "offsets: {dir: $DIR/second}"
 		second := w.run()
 		second.caughtUp()

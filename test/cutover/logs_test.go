@@ -211,7 +211,7 @@ func TestStartPositionAndPaddingAreNoLoss(t *testing.T) {
 
 func TestSharedTargetPartitionsHaveNoForeignRecords(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.topics += ", partition_mismatch: modulo, mapping: {east: sales, west: sales}"
+		w.topics += ", partition_mismatch: modulo, rules: [{match: 'east|west', rename: sales}]"
 		w.a.create("orders", 3)
 		w.b.create("orders", 2)
 		w.a.create("east", 1)
@@ -234,7 +234,7 @@ func TestSharedTargetPartitionsHaveNoForeignRecords(t *testing.T) {
 
 func TestNoRecordOfAHealthySharedTargetIsRead(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.topics += ", mapping: {east: sales, west: sales}"
+		w.topics += ", rules: [{match: 'east|west', rename: sales}]"
 		w.a.create("east", 1)
 		w.a.create("west", 1)
 		m := w.run()
@@ -253,7 +253,7 @@ func TestNoRecordOfAHealthySharedTargetIsRead(t *testing.T) {
 
 func TestOtherProducerInASharedTargetIsAGap(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.topics += ", mapping: {east: sales, west: sales}"
+		w.topics += ", rules: [{match: 'east|west', rename: sales}]"
 		w.a.create("east", 1)
 		w.a.create("west", 1)
 		m := w.run()

@@ -25,7 +25,7 @@ const (
 	compacted = "cleanup.policy=compact"
 	allTopics = `include: [".*"]`
 	// withoutLocalUsers is a value for world.topics whose filter drops the key "local".
-	withoutLocalUsers = allTopics + `, overrides: {users: {filter: {key: {matches: "^[^l]"}}}}`
+	withoutLocalUsers = allTopics + `, rules: [{match: users, filter: {key: {matches: "^[^l]"}}}]`
 )
 
 // exportOf runs a command that rebuilds topics, and returns the values that it has exported.

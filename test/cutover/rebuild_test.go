@@ -38,7 +38,7 @@ func timestampsOf(records []*kgo.Record) (all []int64) {
 func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.route = "start: latest"
-		w.topics += ", overrides: {orders: {transform: {add_headers: {origin: a}}}}"
+		w.topics += ", rules: [{match: orders, transform: {add_headers: {origin: a}}}]"
 		configs := map[string]string{"segment.ms": "3600000", "message.timestamp.type": "LogAppendTime"}
 		require.NoError(t, w.a.fake.CreateTopic("orders", 1, configs))
 		history := w.a.transact("orders")

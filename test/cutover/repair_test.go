@@ -142,7 +142,7 @@ func TestRebuildOfACompactedTopicListsOnlyTheRecordsThatTheSourceNeverHad(t *tes
 
 func TestRebuildKeepsTopicsThatOthersUse(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.topics += ", mapping: {east: both, west: both}"
+		w.topics += ", rules: [{match: 'east|west', rename: both}]"
 		for _, topic := range []string{"east", "west", "promoted", "read"} {
 			w.a.create(topic, 1)
 			w.a.produce(topic, 1)
@@ -346,7 +346,7 @@ func TestRebuildKeepsATopicThatAnotherDeploymentWrites(t *testing.T) {
 		for _, topic := range []string{"east", "west"} {
 			w.a.create(topic, 1)
 			w.a.produce(topic, 1)
-			w.topics = fmt.Sprintf("include: [%s], mapping: {%[1]s: both}", topic)
+			w.topics = fmt.Sprintf("include: [%s], rules: [{match: %[1]s, rename: both}]", topic)
 			w.extra = "offsets: {dir: $DIR/" + topic + "}"
 			m = w.run()
 			m.caughtUp()

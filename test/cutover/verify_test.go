@@ -11,7 +11,7 @@ import (
 
 func TestVerifyExplainsRecordsThatWereCopiedBackWithoutTheTransform(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.topics += ", overrides: {orders: {transform: {add_headers: {origin: a}}}}"
+		w.topics += ", rules: [{match: orders, transform: {add_headers: {origin: a}}}]"
 		require.NoError(t, w.a.fake.CreateTopic("orders", 1, nil))
 		w.a.produce("orders", 3)
 		m := w.run()
@@ -28,10 +28,10 @@ func TestVerifyExplainsRecordsThatWereCopiedBackWithoutTheTransform(t *testing.T
 	})
 }
 
-func TestVerifyOfSomeTopicsDoesNotWarnOfTheOverridesOfOthers(t *testing.T) {
+func TestVerifyOfSomeTopicsDoesNotWarnOfTheRulesOfOthers(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		const override = "{transform: {add_headers: {origin: a}}}"
-		w.topics += ", overrides: {payments: " + override + ", missing: " + override + "}"
+		const transform = "transform: {add_headers: {origin: a}}"
+		w.topics += ", rules: [{match: payments, " + transform + "}, {match: missing, " + transform + "}]"
 		w.a.create("orders", 1)
 		w.a.create("payments", 1)
 		w.a.produce("orders", 1)

@@ -84,8 +84,8 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 		produceBatch(t, k, topic, 0, b)
 	}
 	m := mirrorWithin(t, k, `bomb\.[a-z]+`, "--memory", "256MiB", "--commit-interval", "200ms")
-	m.Configure(fmt.Sprintf("route: {topics: {overrides: {%s: %[4]s, %[2]s: %[4]s, %[3]s: %[4]s}}}",
-		filtered, expanding, oversized, "{filter: {key: {matches: keep}}}"))
+	m.Configure(fmt.Sprintf("route: {topics: {rules: [{match: '%s|%s|%s', filter: {key: {matches: keep}}}]}}",
+		filtered, expanding, oversized))
 	m.Start()
 	for topic, want := range map[string]int{filtered: 4 * 216, raw: 240, expanding: 90} {
 		m.API().AwaitCaughtUp(topic)

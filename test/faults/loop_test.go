@@ -34,7 +34,7 @@ func TestC18ReplicationLoopIsRejected(t *testing.T) {
 	startRoute := func(name string, from, to *kafkatest.Cluster, names ...string) *harness.Process {
 		m := newMirror(t, name, routeFlags(from.Bootstrap(), to.Bootstrap(), `ways\.same,ways\.pair,(.*\.)?ways\.grows`,
 			"--source-name", names[0], "--target-name", names[1])...)
-		m.Configure(`route: {topics: {discover_interval: 1s, rename: "{source}.{topic}", mapping: {ways.same: ways.same}}}`)
+		m.Configure(`route: {topics: {discover_interval: 1s, rename: "{source}.{topic}", rules: [{match: ways.same, rename: ways.same}]}}`)
 		m.Start()
 		return m
 	}

@@ -77,7 +77,7 @@ func TestFilterChangedAfterKill(t *testing.T) {
 	m := mirrorWithin(t, k, topic, "--commit-interval", "1h")
 	files := []string{}
 	for i, keys := range []string{"[ab]", "[bc]"} {
-		text := fmt.Sprintf("route: {topics: {overrides: {%s: {filter: {key: {matches: %q}}}}}}\n", topic, keys)
+		text := fmt.Sprintf("route: {topics: {rules: [{match: %s, filter: {key: {matches: %q}}}]}}\n", topic, keys)
 		files = append(files, m.WriteFile(strconv.Itoa(i)+".yaml", text))
 	}
 	w := newNumberedProducer(t, k, topic, "a", "b", "c")

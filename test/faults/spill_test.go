@@ -27,7 +27,7 @@ func newSpillingMirror(t *testing.T, src, dst *kafkatest.Cluster, topic string, 
 	s.Process = newMirror(t, topic, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "300ms",
 		"--spill-max", "8GiB", "--memory", "64MiB")...)
 	// Disable retention on the target topic, which would otherwise inherit the source's short retention.
-	s.Configure(fmt.Sprintf("route: {id: %d, sync: {configs: {overrides: {retention.ms: -1}}}}\n", id))
+	s.Configure(fmt.Sprintf("route: {id: %d, topics: {rules: [{match: '.*', configs: {retention.ms: -1}}]}}\n", id))
 	var configs map[string]string
 	if testkit.Long() {
 		configs = map[string]string{"retention.ms": "30000", "segment.ms": "2000"}

@@ -322,16 +322,16 @@ func TestRunReloadsOnSIGHUP(t *testing.T) {
 		}
 
 		reload("include: ['(']", events.ConfigReloadFailed, 0)
-		reload("include: [.*], mapping: {orders: other}", events.ConfigReloadFailed, 0)
-		require.Contains(t, d.run("wait", "events"), "route.topics.mapping")
+		reload("include: [.*], rules: [{match: orders, rename: other}]", events.ConfigReloadFailed, 0)
+		require.Contains(t, d.run("wait", "events"), "route.topics.rules")
 		require.Nil(t, d.b.TopicInfo("clicks"), "a rejected file is not applied in part")
 
-		reload("include: [.*], exclude: [orders], mapping: {clicks: views}", events.ConfigReloaded, 1)
+		reload("include: [.*], exclude: [orders], rules: [{match: clicks, rename: views}]", events.ConfigReloaded, 1)
 		d.run("wait", "topics describe orders") // the flag --exclude overrides the list in the file
 		require.Equal(t, 4, d.b.count("views"))
 		require.Nil(t, d.b.TopicInfo("secret"))
 
-		reload("include: [odrers], mapping: {clicks: views}", events.ConfigReloaded, 1)
+		reload("include: [odrers], rules: [{match: clicks, rename: views}]", events.ConfigReloaded, 1)
 		d.awaitExit(exitFailure, "status")
 		require.Contains(t, d.refused("wait --timeout 1s"), "odrers")
 	})

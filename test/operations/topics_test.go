@@ -263,8 +263,8 @@ func TestGlobThatSelectsNothingIsNotCaughtUp(t *testing.T) {
 func TestEntriesThatMatchNothingAreWarningsWhileOthersMatch(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		d.a.create("log1")
-		flags := d.startTopics(`include: [log1, "nomatch.*"], exclude: [Log1], mapping: {log2: other},
-  overrides: {LOG1: {limits: {records_per_second: 5}}}`)
+		flags := d.startTopics(`include: [log1, "nomatch.*"], exclude: [Log1],
+  rules: [{match: log2, rename: other}, {match: LOG1, limits: {records_per_second: 5}}]`)
 		require.Contains(t, d.run("wait"), `"Log1"`)
 		outputs := []string{d.refused("status"), d.run("events"), d.run("verify" + flags), d.run("check" + flags)}
 		for _, entry := range []string{"nomatch.*", "Log1", "log2", "LOG1"} {

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -20,7 +21,7 @@ func TestTargetTopicIsCreatedWithTheSourceConfigs(t *testing.T) {
 		r.kafka.CreateTopic(t, r.source, 1, map[string]string{
 			"cleanup.policy": "compact", "retention.ms": "-1", "message.timestamp.difference.max.ms": "3600000",
 		})
-		r.cfg.TopicConfigs.Overrides = map[string]string{"segment.ms": "123456", "unknown.config": "1"}
+		r.rules = []handler.Rule{{Match: ".*", Configs: map[string]string{"segment.ms": "123456", "unknown.config": "1"}}}
 		r.cfg.TopicConfigs.Enabled = false // otherwise the controller's config sync reports the rejected override
 		r.produce(0, 10)
 		r.start()

@@ -35,6 +35,7 @@ type rig struct {
 	source, target string
 	state          string
 	cfg            connector.Config
+	rules          []handler.Rule
 	clientID       string // empty for the default
 
 	connector *connector.Connector
@@ -90,6 +91,7 @@ func (r *rig) start() {
 	require.NoError(t, err)
 	hc := handler.DefaultConfig()
 	hc.Rename = "{topic}-copy"
+	hc.Rules = r.rules
 	h, err := handler.New(hc, "src", "dst")
 	require.NoError(t, err)
 	log := hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: t.Output()})

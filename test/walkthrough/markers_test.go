@@ -116,7 +116,7 @@ func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 	}, "the log cleaner must leave one of the 15 records with the same key")
 
 	s := newPreservingSite(t, source, fmt.Sprintf("bootstrap: [%q]", target.Bootstrap()[0]),
-		fmt.Sprintf("include: [%s], replication_factor: %d, overrides: {%s: {filter: {key: {matches: ^keep}}}}",
+		fmt.Sprintf("include: [%s], replication_factor: %d, rules: [{match: %s, filter: {key: {matches: ^keep}}}]",
 			strings.Join(topics, ", "), len(target.Bootstrap()), filtered))
 	s.startMirror(t)
 	s.awaitOffsets(t, len(topics)*partitions, 0)

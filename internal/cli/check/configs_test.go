@@ -45,8 +45,8 @@ func TestCheckReportsTargetTopicsThatDeleteEarlierOrRejectRecords(t *testing.T) 
 		"recent target message.timestamp.before.max.ms": Warning, "brief source delete.retention.ms": Warning,
 	}, l.problems(t, l.file(t, `include: [".*"]`, "", "")))
 
-	const intended = "  sync: {configs: {overrides: {retention.ms: 604800000}, exclude: [cleanup.policy]}}\n"
-	require.Empty(t, l.problems(t, l.file(t, `include: [table, forever, new]`, "", intended)))
+	const intended = `include: [table, forever, new], rules: [{match: ".*", configs: {retention.ms: 604800000}}]`
+	require.Empty(t, l.problems(t, l.file(t, intended, "", "  sync: {configs: {exclude: [cleanup.policy]}}\n")))
 }
 
 func TestCheckValidatesTheReplicationFactor(t *testing.T) {

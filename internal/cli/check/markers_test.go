@@ -22,20 +22,20 @@ import (
 func TestCheckEstimatesMarkers(t *testing.T) {
 	testkit.NotShort(t)
 	t.Parallel()
-	const everyOther = `filter: {key: {matches: "[02468]$"}}`
+	const everyOther = `{match: orders, filter: {key: {matches: "[02468]$"}}}`
 	for name, c := range map[string]struct {
-		load             kafkatest.LoadOptions
-		policy, override string
-		response         *kerr.Error
-		severity         Severity
-		want             string
+		load         kafkatest.LoadOptions
+		policy, rule string
+		response     *kerr.Error
+		severity     Severity
+		want         string
 	}{
 		"no holes":              {want: "no holes"},
 		"no holes, no ACL":      {response: kerr.ClusterAuthorizationFailed, want: "refuses markers"},
 		"transactions":          {load: kafkatest.LoadOptions{Records: 50, TxnRecords: 10, AbortEvery: 3}, want: " 15 markers"},
-		"timestamps":            {override: everyOther, want: "lookup"},
-		"extrapolated filter":   {load: kafkatest.LoadOptions{Records: 20_000}, override: everyOther, want: " 10,000 markers"},
-		"compacted, many holes": {load: kafkatest.LoadOptions{Records: 20_000}, policy: "compact", override: everyOther, want: " 10,000 fillers"},
+		"timestamps":            {rule: everyOther, want: "lookup"},
+		"extrapolated filter":   {load: kafkatest.LoadOptions{Records: 20_000}, rule: everyOther, want: " 10,000 markers"},
+		"compacted, many holes": {load: kafkatest.LoadOptions{Records: 20_000}, policy: "compact", rule: everyOther, want: " 10,000 fillers"},
 		"compacted, no ACL":     {policy: "compact", response: kerr.ClusterAuthorizationFailed, severity: Warning, want: "ClusterAction"},
 		"unknown permission":    {response: kerr.UnknownServerError, severity: Warning, want: "cannot test"},
 	} {
@@ -57,7 +57,7 @@ func TestCheckEstimatesMarkers(t *testing.T) {
 				}}}}
 				return resp, nil, true
 			})
-			r := l.check(t, l.file(t, fmt.Sprintf("include: [orders], overrides: {orders: {%s}}", c.override), "", "  preserve_offsets: true\n"))
+			r := l.check(t, l.file(t, fmt.Sprintf("include: [orders], rules: [%s]", c.rule), "", "  preserve_offsets: true\n"))
 			require.True(t, slices.ContainsFunc(r.Findings, func(f *Finding) bool {
 				return f.Severity == cmp.Or(c.severity, OK) && strings.Contains(f.Reason, c.want)
 			}), "%v", r.Findings)

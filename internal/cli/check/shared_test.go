@@ -34,7 +34,7 @@ func TestCheckShowsTheConfigsOfATopicThatTwoRoutesWrite(t *testing.T) {
 	require.NoError(t, second.source.CreateTopic("sales", 1, nil))
 	reports := []*Report{
 		first.check(t, first.file(t, "include: [sales]", "", "")),
-		second.check(t, second.file(t, "include: [sales]", "", "  sync: {configs: {overrides: {retention.ms: 5000}}}\n")),
+		second.check(t, second.file(t, "include: [sales], rules: [{match: sales, configs: {retention.ms: 5000}}]", "", "")),
 	}
 
 	AddSharedTopics(reports)

@@ -91,7 +91,7 @@ func TestVerifyContinuesAfterAnIncomparableTopic(t *testing.T) {
 	source, target := embedded(t, "orders", "a", "b", "lost"), embedded(t, "orders", "both")
 	fill(t, source, "orders", sampleRecords()...)
 	fill(t, target, "orders", sampleRecords()...)
-	const merged = "topics: {mapping: {a: both, b: both}}"
+	const merged = "topics: {rules: [{match: 'a|b', rename: both}]}"
 	check := func(topics string, different bool, notCompared int) Result {
 		found := mustRun(t, source, target, topics, merged)
 		require.False(t, found.Equal, topics)

@@ -94,7 +94,7 @@ func TestVerifyAllowsForCompactionAndRetention(t *testing.T) {
 			writeLog(t, target, topic, row.target, at)
 			route := ""
 			if row.filter != "" {
-				route = "topics: {overrides: {" + topic + ": {filter: " + row.filter + "}}}"
+				route = "topics: {rules: [{match: " + topic + ", filter: " + row.filter + "}]}"
 			}
 			found := mustRun(t, source, target, topic, route)
 			require.Equal(t, row.equal, found.Equal, found)
@@ -116,7 +116,7 @@ func TestVerifyFailsIfTheTargetWillDeleteDataEarlier(t *testing.T) {
 	require.Contains(t, found.String(), "retention.ms=60000")
 
 	require.NoError(t, target.DeleteRecords("orders", 0, 1))
-	found = mustRun(t, source, target, "orders", `sync: {configs: {overrides: {retention.ms: "60000"}}}`)
+	found = mustRun(t, source, target, "orders", `topics: {rules: [{match: orders, configs: {retention.ms: "60000"}}]}`)
 	require.True(t, found.Equal, found)
 }
 

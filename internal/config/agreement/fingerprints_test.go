@@ -48,10 +48,10 @@ func TestDisagreementNamesTheKeysThatConcernATopic(t *testing.T) {
 	t.Parallel()
 	same := func(*config.Route) {}
 	filter := func(f *config.Route) {
-		f.Topics.Overrides = map[string]handler.TopicConfig{"orders": {Filter: &handler.FilterConfig{Tombstones: handler.DropTombstones}}}
+		f.Topics.Rules = []handler.Rule{{Match: "orders", Filter: &handler.FilterConfig{Tombstones: handler.DropTombstones}}}
 	}
 	mapping := func(from, to string) func(*config.Route) {
-		return func(f *config.Route) { f.Topics.Mapping = map[string]string{from: to} }
+		return func(f *config.Route) { f.Topics.Rules = []handler.Rule{{Match: from, Rename: to}} }
 	}
 	options := func(f *config.Route) { f.Compat.NoCatalog, f.Start = true, "latest" }
 	for name, row := range map[string]struct {
@@ -65,7 +65,7 @@ func TestDisagreementNamesTheKeysThatConcernATopic(t *testing.T) {
 		"filter of the worker":              {same, filter, route.KeyFilters},
 		"mapping":                           {mapping("orders", "x"), mapping("orders", "y"), route.KeyRenames},
 		"mapping of another topic":          {mapping("clicks", "x"), same, ""},
-		"another topic shares the target":   {mapping("clicks", "orders"), same, route.KeyRenames},
+		"another topic shares the target":   {mapping("clicks|orders", "orders"), same, route.KeyRenames},
 		"leader without the mapping file":   {func(f *config.Route) { f.Topics.MappingFile = "absent" }, mapping("orders", "x"), ""},
 		"the same leader with a filter":     {func(f *config.Route) { f.Topics.MappingFile = "absent"; filter(f) }, same, route.KeyFilters},
 		"policy":                            {same, func(f *config.Route) { f.On["oversized"] = "skip" }, "route.on"},
