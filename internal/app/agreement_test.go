@@ -367,7 +367,7 @@ func TestFollowerRejectsANewFilterForARunningTopic(t *testing.T) {
 		require.False(t, p.leads())
 		var restart *restartError
 		require.ErrorAs(t, p.supervisor.reload(d.file(including("orders"), filtering("orders"))), &restart)
-		require.Equal(t, "orders", restart.topic)
+		require.Contains(t, restart.reason, "orders")
 	}
 }
 

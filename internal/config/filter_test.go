@@ -6,22 +6,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func filterOf(t *testing.T, include, exclude []string) Filter {
 	t.Helper()
 	var f Filter
-	for _, text := range include {
-		p, err := compilePattern(text)
-		require.NoError(t, err)
-		f.include = append(f.include, p)
-	}
-	for _, text := range exclude {
-		p, err := compilePattern(text)
-		require.NoError(t, err)
-		f.exclude = append(f.exclude, p)
-	}
+	var err error
+	f.include, err = compilePatterns("include", selection.TopicNames, include)
+	require.NoError(t, err)
+	f.exclude, err = compilePatterns("exclude", selection.TopicNames, exclude)
+	require.NoError(t, err)
 	return f
 }
 
@@ -45,7 +41,7 @@ func TestLiterallyNamedTopicWithTwoUnderscoresIsMirrored(t *testing.T) {
 func TestCompilePattern(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"", "a(", "a)|(b", "[z-a]"} {
-		_, err := compilePattern(text)
+		_, err := compilePatterns("include", selection.TopicNames, []string{text})
 		require.Error(t, err, text)
 	}
 }
