@@ -78,7 +78,11 @@ func (f *File) validateAllow() error {
 // ValidateMapping validates the mapping file, and the rename templates with the cluster names filled in.
 func (f *File) ValidateMapping() error {
 	return f.EachRoute(func(r *Route) error {
-		_, err := handler.New(r.Topics.Config, r.Source.Name, r.Target.Name)
+		cfg := r.Topics.Config
+		if cfg.Validate() != nil { // ValidateRoute reports those errors, and they must not be listed twice
+			cfg = handler.Config{MappingFile: cfg.MappingFile}
+		}
+		_, err := handler.New(cfg, r.Source.Name, r.Target.Name)
 		return TopicErrors(err)
 	})
 }
