@@ -189,6 +189,10 @@ func (r *renaming) apply(topic string) string {
 
 // reverse returns the source names that the renaming turns into a target name.
 func (r *renaming) reverse(target string) (sources []string) {
+	lacking := func(p piece) bool { return !strings.Contains(target, p.text) }
+	if slices.ContainsFunc(r.target, lacking) {
+		return nil
+	}
 	r.target.split(target, func(values []string) {
 		source := r.source.expand(values)
 		matches := invalidNameReason(source) == "" && (r.match == nil || r.match.MatchString(source))
