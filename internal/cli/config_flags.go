@@ -52,6 +52,7 @@ func (f *settingFlags) clusterFlags(cmd *cobra.Command) {
 	for _, role := range []string{cluster.RoleSource, cluster.RoleTarget} {
 		f.set.String(role, "", "bootstrap servers of the "+role+" cluster, as `HOST:PORT,...`")
 		f.set.String(role+"-config", "", "Kafka client properties `FILE` for the "+role+" (TLS, SASL)")
+		f.set.String(role+"-proxy", "", "`URL` of the http://, https:// or socks5:// proxy through which the "+role+" is reached")
 		f.set.String(role+"-name", role, "`NAME` of the "+role+" cluster, used in metrics, logs and the {"+role+"} placeholder")
 	}
 }
@@ -99,7 +100,7 @@ func addKeyFlag(cmd *cobra.Command, key config.Key) {
 		set.Duration(name, field.Duration(), help)
 	case *yamlconf.Bytes: // parsed later, so that an invalid size is reported together with the other errors
 		set.String(name, strings.TrimPrefix(field.String(), "0"), help)
-	case *config.Addresses:
+	case *config.Addresses, *cluster.Proxy:
 		set.String(name, "", help)
 	case *[]string, *config.AddressLimits:
 		set.StringArray(name, nil, help)
@@ -146,6 +147,8 @@ func applyKeyFlag(set *pflag.FlagSet, key config.Key) (err error) {
 		if err = field.Set(value.String()); err != nil {
 			return config.InvalidValue("--"+name, value.String(), withoutValue(err))
 		}
+	case *cluster.Proxy:
+		*field = cluster.Proxy(value.String())
 	case *config.Addresses:
 		*field = splitList(value.String())
 	case *[]string:
@@ -222,13 +225,17 @@ func (f *settingFlags) isSet(name string) bool { return f.set.Changed(name) }
 // text returns the value of a flag that has been registered.
 func (f *settingFlags) text(name string) string { return f.set.Lookup(name).Value.String() }
 
-// applyCluster applies the flags --ROLE, --ROLE-name and --ROLE-config. The bootstrap flag overrides the properties file.
+// applyCluster applies the flags --ROLE, --ROLE-name, --ROLE-proxy and --ROLE-config. The bootstrap flag overrides the
+// properties file.
 func (f *settingFlags) applyCluster(c *cluster.Config, role string) error {
 	if f.isSet(role) {
 		c.Bootstrap = splitList(f.text(role))
 	}
 	if f.isSet(role + "-name") {
 		c.Name = f.text(role + "-name")
+	}
+	if f.isSet(role + "-proxy") {
+		c.Proxy = cluster.Proxy(f.text(role + "-proxy"))
 	}
 	if !f.isSet(role + "-config") {
 		return nil
@@ -241,7 +248,8 @@ func (f *settingFlags) applyCluster(c *cluster.Config, role string) error {
 }
 
 // applyProperties replaces the settings of a cluster with those in the Kafka client properties file of a flag. The
-// cluster keeps its bootstrap servers if keepServers is true, or if the file has none.
+// cluster keeps its bootstrap servers if keepServers is true, or if the file has none. It always keeps its proxy, for
+// which Kafka has no property.
 func applyProperties(c *cluster.Config, flag, file string, keepServers bool) (unreadable bool, _ error) {
 	properties, err := javaprops.Load(file)
 	if err != nil {
@@ -255,6 +263,7 @@ func applyProperties(c *cluster.Config, flag, file string, keepServers bool) (un
 		c.Bootstrap = read.Bootstrap
 		return false, config.PrefixEach(err, "--"+flag+" "+file+": ")
 	}
+	read.Proxy = c.Proxy
 	*c = read
 	return false, nil
 }

@@ -164,8 +164,10 @@ func (c *gatewayCommand) proxyConfig() (gateway.Config, error) {
 	settings := &c.settings
 	source, sourceErr := c.upstream("upstream", settings.Upstream, settings.UpstreamConfig)
 	target, targetErr := c.upstream("target-upstream", settings.TargetUpstream, settings.TargetUpstreamConfig)
+	source.Proxy = settings.UpstreamProxy
+	target.Proxy = settings.TargetUpstreamProxy
 	errs := []error{sourceErr, targetErr}
-	for _, flag := range []string{"target-upstream-config", "api", "route", "state"} {
+	for _, flag := range []string{"target-upstream-config", "target-upstream-proxy", "api", "route", "state"} {
 		if c.isSet(flag) && len(target.Bootstrap) == 0 {
 			errs = append(errs, config.InvalidValue("--target-upstream", "", "is required with --"+flag))
 		}

@@ -131,7 +131,13 @@ type running struct {
 
 func start(t *testing.T, args ...string) *running {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
+	return startIn(t, t.Context(), args...)
+}
+
+// startIn is like start, with a context that is derived from the test's.
+func startIn(t *testing.T, ctx context.Context, args ...string) *running {
+	t.Helper()
+	ctx, cancel := context.WithCancel(ctx)
 	p := &running{stop: cancel, done: make(chan int, 1)}
 	testkit.KeepLog(t, args[0], p.errs.String)
 	var run sync.WaitGroup

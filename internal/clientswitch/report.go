@@ -130,7 +130,8 @@ type Listener struct {
 	// SASL is true if the listener requires a login. Mechanisms is then empty if the broker has not listed them.
 	SASL       bool     `json:"sasl,omitempty"`
 	Mechanisms []string `json:"mechanisms,omitempty"`
-	// GatewayHost is the gateway's own IP address. Unless it is translated, the brokers compare it with the hosts in ACLs.
+	// GatewayHost is the IP address of the gateway, or of its proxy. Unless it is translated, the brokers compare it with
+	// the hosts in ACLs.
 	GatewayHost string `json:"gateway_host,omitempty"`
 	// Certificate is true if the gateway has a client certificate, which can be the principal of the clients without SASL.
 	Certificate bool `json:"certificate,omitempty"`

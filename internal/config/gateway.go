@@ -6,22 +6,25 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // Gateway is the configuration file of `causeway gateway`. Every key has a flag, whose name has - instead of _. Errors
 // name the flags.
 type Gateway struct {
-	Upstream       Addresses `yaml:"upstream" flag:"upstream HOST:PORT,..." help:"bootstrap servers of the upstream cluster, as HOST:PORT,..."`
-	UpstreamConfig string    `yaml:"upstream_config" flag:"upstream-config FILE" help:"Kafka client properties FILE for TLS to the upstream brokers (clients do their own SASL)"`
+	Upstream       Addresses     `yaml:"upstream" flag:"upstream HOST:PORT,..." help:"bootstrap servers of the upstream cluster, as HOST:PORT,..."`
+	UpstreamConfig string        `yaml:"upstream_config" flag:"upstream-config FILE" help:"Kafka client properties FILE for TLS to the upstream brokers (clients do their own SASL)"`
+	UpstreamProxy  cluster.Proxy `yaml:"upstream_proxy" flag:"upstream-proxy URL" help:"URL of the http://, https:// or socks5:// proxy through which the upstream brokers are reached"`
 
-	TargetUpstream       Addresses `yaml:"target_upstream" flag:"target-upstream HOST:PORT,..." help:"bootstrap servers of the route's target, as HOST:PORT,...; the gateway then follows the route, and --upstream is its source"`
-	TargetUpstreamConfig string    `yaml:"target_upstream_config" flag:"target-upstream-config FILE" help:"Kafka client properties FILE for TLS to the brokers of --target-upstream"`
-	API                  string    `yaml:"api" default:"http://127.0.0.1:8080" flag:"api URL,..." help:"the mirror's API, as URL,...; list all its processes, unless a load balancer reaches them (or CAUSEWAY_API)"`
-	TokenFile            string    `yaml:"token_file" flag:"token-file FILE" help:"FILE that contains the API's bearer token (or CAUSEWAY_TOKEN_FILE)"`
-	APICA                string    `yaml:"api_ca" flag:"api-ca FILE" help:"PEM FILE of the CA certificates that verify the API's certificate (default: the system's CAs)"`
-	Route                string    `yaml:"route" flag:"route NAME" help:"NAME of the route to follow; optional if there is only one route"`
-	State                string    `yaml:"state" flag:"state DIR" help:"DIR in which the gateway stores the active cluster, so that it can restart while the mirror or the standby is down; a new gateway needs the mirror"`
+	TargetUpstream       Addresses     `yaml:"target_upstream" flag:"target-upstream HOST:PORT,..." help:"bootstrap servers of the route's target, as HOST:PORT,...; the gateway then follows the route, and --upstream is its source"`
+	TargetUpstreamConfig string        `yaml:"target_upstream_config" flag:"target-upstream-config FILE" help:"Kafka client properties FILE for TLS to the brokers of --target-upstream"`
+	TargetUpstreamProxy  cluster.Proxy `yaml:"target_upstream_proxy" flag:"target-upstream-proxy URL" help:"URL of the proxy through which the brokers of --target-upstream are reached"`
+	API                  string        `yaml:"api" default:"http://127.0.0.1:8080" flag:"api URL,..." help:"the mirror's API, as URL,...; list all its processes, unless a load balancer reaches them (or CAUSEWAY_API)"`
+	TokenFile            string        `yaml:"token_file" flag:"token-file FILE" help:"FILE that contains the API's bearer token (or CAUSEWAY_TOKEN_FILE)"`
+	APICA                string        `yaml:"api_ca" flag:"api-ca FILE" help:"PEM FILE of the CA certificates that verify the API's certificate (default: the system's CAs)"`
+	Route                string        `yaml:"route" flag:"route NAME" help:"NAME of the route to follow; optional if there is only one route"`
+	State                string        `yaml:"state" flag:"state DIR" help:"DIR in which the gateway stores the active cluster, so that it can restart while the mirror or the standby is down; a new gateway needs the mirror"`
 
 	Listen      string `yaml:"listen" default:":9092" flag:"listen HOST:PORT" help:"HOST:PORT of the bootstrap listener for clients"`
 	Advertise   string `yaml:"advertise" flag:"advertise HOST" help:"HOST name, IPv4 address or IPv6 address that is advertised to clients"`

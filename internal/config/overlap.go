@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -62,10 +63,12 @@ func commonTopic(own, other *Route) string {
 
 // sameClusters reports whether the bootstrap servers show that two routes have the same source and the same target.
 func sameClusters(a, b *Route) bool {
-	return SameCluster(a.Source.Bootstrap, b.Source.Bootstrap) && SameCluster(a.Target.Bootstrap, b.Target.Bootstrap)
+	return SameCluster(a.Source, b.Source) && SameCluster(a.Target, b.Target)
 }
 
-// SameCluster reports whether two lists of bootstrap servers have an address in common.
-func SameCluster(a, b []string) bool {
-	return slices.ContainsFunc(a, func(address string) bool { return slices.Contains(b, address) })
+// SameCluster reports whether two clusters have a bootstrap address in common. Each proxy resolves names in its own
+// network, so an address such as kafka:9092 counts only if both clusters have the same proxy, or none.
+func SameCluster(a, b cluster.Config) bool {
+	shared := slices.ContainsFunc(a.Bootstrap, func(address string) bool { return slices.Contains(b.Bootstrap, address) })
+	return shared && a.Proxy.Name() == b.Proxy.Name()
 }

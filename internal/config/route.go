@@ -137,8 +137,8 @@ func (r *Route) StateCluster() cluster.Config { return r.stateCluster }
 // StateOnSource reports whether the bootstrap servers show that the state of the route is lost together with
 // its source.
 func (r *Route) StateOnSource() bool {
-	state := r.StateCluster().Bootstrap
-	return r.Coordination.OnKafka() && SameCluster(state, r.Source.Bootstrap) && !SameCluster(state, r.Target.Bootstrap)
+	state := r.StateCluster()
+	return r.Coordination.OnKafka() && SameCluster(state, r.Source) && !SameCluster(state, r.Target)
 }
 
 // separateState gives a named route its own directories, Helix cluster and offsets group. These names are part of the

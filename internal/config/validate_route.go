@@ -65,7 +65,7 @@ func validateTargetNames(cfg *Route) error {
 	}
 
 	keepsNames := cmp.Or(topics.Rename, "{topic}") == "{topic}" && len(topics.Mapping) == 0
-	if keepsNames && SameCluster(cfg.Source.Bootstrap, cfg.Target.Bootstrap) {
+	if keepsNames && SameCluster(cfg.Source, cfg.Target) {
 		errs = append(errs, &ValueError{
 			Setting: Setting{Key: "route.target", Flag: "target"},
 			Value:   strings.Join(cfg.Target.Bootstrap, ","),

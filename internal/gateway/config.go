@@ -126,6 +126,9 @@ func (c Config) Validate() error {
 			n, errPort := strconv.ParseUint(port, 10, 16)
 			reject(err != nil || errPort != nil || host == "" || n == 0, key, address, "must be HOST:PORT")
 		}
+		if invalid, ok := errors.AsType[*cluster.ConfigError](upstream.Proxy.Validate()); ok {
+			errs = append(errs, &ConfigError{key + "-proxy", invalid.Value, invalid.Reason + "; " + invalid.Hint})
+		}
 		reject(upstream.SASL.Mechanism != "", key+"-config", upstream.SASL.Mechanism,
 			"must not configure SASL: clients authenticate to the brokers with their own credentials")
 		reject(upstream.TLS.HasClientCertificate() && c.TLS.ClientCAFile == "" && !c.AllowAnonymousClients, "tls-client-ca", "",
@@ -134,8 +137,9 @@ func (c Config) Validate() error {
 	}
 	checkUpstream("upstream", c.Upstream)
 	checkUpstream("target-upstream", c.Follow.Target)
+	sameProxy := c.Upstream.Proxy.Name() == c.Follow.Target.Proxy.Name()
 	for _, address := range c.Follow.Target.Bootstrap {
-		reject(slices.Contains(c.Upstream.Bootstrap, address), "target-upstream", address,
+		reject(sameProxy && slices.Contains(c.Upstream.Bootstrap, address), "target-upstream", address,
 			"is also in --upstream, but must belong to the other cluster")
 	}
 	reject(route.CheckReservedName(c.Follow.Route) != nil, "route", c.Follow.Route,

@@ -31,24 +31,25 @@ type liveness struct {
 // respondedSince reports whether a broker has passed a test that began after a time. Otherwise it starts a test, and
 // does not wait for it.
 func (l *liveness) respondedSince(since time.Time, to cluster.Config, address string) bool {
+	broker := to.Proxy.Qualify(address)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.passed[address].Before(since) {
+	if !l.passed[broker].Before(since) {
 		return true
 	}
-	if l.active[address] || time.Now().Before(since) {
+	if l.active[broker] || time.Now().Before(since) {
 		return false
 	}
 
-	l.active[address] = true
+	l.active[broker] = true
 	l.running.Go(func() {
 		began := time.Now()
 		passed := l.test(to, address)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		delete(l.active, address)
+		delete(l.active, broker)
 		if passed {
-			l.passed[address] = began
+			l.passed[broker] = began
 		}
 	})
 	return false
@@ -84,6 +85,9 @@ func reacts(ctx context.Context, to cluster.Config, address string) bool {
 // route to host", show nothing about a broker that may still append a batch.
 func endedByBroker(err error) bool {
 	if _, isLookup := errors.AsType[*net.DNSError](err); isLookup { // a name server can also refuse a connection
+		return false
+	}
+	if _, isProxy := errors.AsType[*cluster.ProxyError](err); isProxy { // so can a proxy
 		return false
 	}
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.EPIPE)

@@ -31,6 +31,7 @@ func TestUnreachableBrokerDoesNotReact(t *testing.T) {
 			}
 			ctx := program.WithHost(t.Context(), program.Host{Dial: dial})
 			require.Equal(t, want, reacts(ctx, cluster.Config{}, "broker:9092"), failure)
+			require.False(t, reacts(ctx, cluster.Config{Proxy: "http://proxy"}, "broker:9092"), "the proxy has failed: %v", failure)
 		}
 	})
 }

@@ -3,7 +3,6 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -236,10 +235,8 @@ func (p *pipe) attach(conn net.Conn) error {
 		_ = conn.Close()
 		return net.ErrClosed
 	}
-	p.broker = conn
-	if secure, ok := conn.(*tls.Conn); ok { // its Close blocks for seconds if a client has filled the broker's socket
-		p.broker = secure.NetConn()
-	}
+	// The Close of a TLS connection blocks for seconds if a client has filled the broker's socket.
+	p.broker = network.Underlying(conn)
 	return nil
 }
 

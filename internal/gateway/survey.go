@@ -221,7 +221,11 @@ func (s *side) connect(ctx context.Context, g *Gateway, address string) (*networ
 	}
 
 	listener := &clientswitch.Listener{Versions: map[int16][2]int16{}, Certificate: s.TLS.HasClientCertificate()}
-	listener.GatewayHost, _, _ = net.SplitHostPort(conn.LocalAddr().String())
+	seenByBroker := conn.LocalAddr()
+	if s.Proxy != "" {
+		seenByBroker = conn.RemoteAddr()
+	}
+	listener.GatewayHost, _, _ = net.SplitHostPort(seenByBroker.String())
 	for _, api := range versions.ApiKeys {
 		if _, allowed := g.allowed[api.ApiKey]; allowed {
 			listener.Versions[api.ApiKey] = [2]int16{api.MinVersion, api.MaxVersion}

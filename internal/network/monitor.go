@@ -126,11 +126,16 @@ type Socket struct {
 
 // SocketOf returns the Socket of a plaintext or TLS connection, or nil if no Monitor watches the connection.
 func SocketOf(conn net.Conn) *Socket {
-	if secure, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = secure.NetConn()
-	}
-	socket, _ := conn.(*Socket)
+	socket, _ := Underlying(conn).(*Socket)
 	return socket
+}
+
+// Underlying returns a connection without its layers of TLS. A connection through a proxy can have two.
+func Underlying(conn net.Conn) net.Conn {
+	if secure, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		return Underlying(secure.NetConn())
+	}
+	return conn
 }
 
 // Read implements net.Conn.

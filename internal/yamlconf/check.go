@@ -119,13 +119,14 @@ func (c *checker) pairs(node *yaml.Node, key string, value func(name, value *yam
 
 func (c *checker) fields(n *yaml.Node, t reflect.Type, key string) bool {
 	known := fieldsOf(t)
+	hasCredentials := sensitive(key) || hasProxy(n)
 	return c.pairs(n, key, func(name, value *yaml.Node) bool {
 		if name.ShortTag() == "!!merge" {
 			return c.merge(value, t, key)
 		}
 		f, ok := known[name.Value]
 		if !ok {
-			c.addError(name, join(key, printableName(key, name, value)), "unknown key%s", hint(name.Value, known))
+			c.addError(name, join(key, printableName(hasCredentials, name, value)), "unknown key%s", hint(name.Value, known))
 			c.lastError().Unknown = true
 			return false
 		}

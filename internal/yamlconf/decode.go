@@ -187,11 +187,21 @@ var (
 // section, because a typo can move a secret to any key in it.
 func sensitive(key string) bool { return sensitiveKey.MatchString(key) }
 
+// hasProxy reports whether a mapping has a key for the URL of a proxy, which can contain a password.
+func hasProxy(mapping *yaml.Node) bool {
+	for i := 0; i < len(mapping.Content); i += 2 {
+		if strings.Contains(mapping.Content[i].Value, "proxy") {
+			return true
+		}
+	}
+	return false
+}
+
 // printableName returns the name of an unknown key for an error message. A syntax mistake can make YAML parse part of a
 // password as a key without a value. For example, inside { }, "password: a,bc" gives the key "bc". In a section with
 // credentials, printableName therefore masks every key that has no value.
-func printableName(section string, name, value *yaml.Node) string {
-	if sensitive(section) && value.ShortTag() == "!!null" {
+func printableName(hasCredentials bool, name, value *yaml.Node) string {
+	if hasCredentials && value.ShortTag() == "!!null" {
 		return redact.Mask
 	}
 	return name.Value

@@ -40,6 +40,9 @@ type Options struct {
 	Secure bool
 	// SecureIP is the IP address of that listener. Default: 127.0.0.1.
 	SecureIP string
+	// SecureHost is a host name that the listener advertises instead of its IP address. The brokers' certificate is then
+	// valid only for that name.
+	SecureHost string
 	// Heap is each broker's maximum heap size, in the format of Java's -Xmx. Default: 512m.
 	Heap string
 	// JavaOptions are added to the command line of each broker's JVM.

@@ -36,7 +36,7 @@ func (b *Broker) config() map[string]string {
 	}
 	if c.opts.Secure {
 		listeners = append(listeners, "SECURE://"+b.secureAddr())
-		advertised = append(advertised, "SECURE://"+b.secureAddr())
+		advertised = append(advertised, "SECURE://"+b.advertisedSecureAddr())
 		protocols = append(protocols, "SECURE:SASL_SSL")
 		maps.Copy(conf, c.secureConfig())
 	}

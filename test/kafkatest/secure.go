@@ -51,7 +51,7 @@ func (c *Cluster) Secure() Secure {
 		User: secureUser, Password: securePassword,
 	}
 	for _, b := range c.brokers {
-		s.Bootstrap = append(s.Bootstrap, b.secureAddr())
+		s.Bootstrap = append(s.Bootstrap, b.advertisedSecureAddr())
 	}
 	return s
 }
@@ -61,6 +61,10 @@ func (c *Cluster) secureIP() string { return cmp.Or(c.opts.SecureIP, "127.0.0.1"
 
 func (b *Broker) secureAddr() string {
 	return net.JoinHostPort(b.cluster.secureIP(), strconv.Itoa(b.securePort))
+}
+
+func (b *Broker) advertisedSecureAddr() string {
+	return net.JoinHostPort(cmp.Or(b.cluster.opts.SecureHost, b.cluster.secureIP()), strconv.Itoa(b.securePort))
 }
 
 // secureConfig returns the broker settings for the SECURE listener.
@@ -154,6 +158,10 @@ func (c *Cluster) issue(name string, ca *identity) (*identity, error) {
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		BasicConstraintsValid: true,
+	}
+	if c.opts.SecureHost != "" {
+		cert.DNSNames = []string{c.opts.SecureHost}
+		cert.IPAddresses = nil
 	}
 	parent := &identity{cert: cert, key: key}
 	if ca == nil {

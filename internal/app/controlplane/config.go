@@ -56,7 +56,7 @@ func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Dis
 	discovery.Interval = topics.CheckInterval()
 	// Workers that spill must get new topics while the target is down. They halt a topic that the target does not have.
 	discovery.NeedTarget = !topics.Create && cfg.Worker.Spill.MaxBytes == 0
-	discovery.SameCluster = config.SameCluster(cfg.Source.Bootstrap, cfg.Target.Bootstrap)
+	discovery.SameCluster = config.SameCluster(cfg.Source, cfg.Target)
 	filter, _ := cfg.Filter() // ValidateRoute has already reported any error
 	discovery.Lists = filter.Lists()
 	discovery.Exclusion = filter.Exclusion

@@ -49,5 +49,5 @@ func resolveRules(routes Routes, spec route.Spec) (topology.Rules, error) {
 }
 
 func sameCluster(a, b *cluster.Config) bool {
-	return a.Name == b.Name || config.SameCluster(a.Bootstrap, b.Bootstrap)
+	return a.Name == b.Name || config.SameCluster(*a, *b)
 }

@@ -102,7 +102,7 @@ func PlanSync(ctx context.Context, cfg *config.Route) (plan metasync.Plan, err e
 			topics = append(topics, t)
 		}
 	}
-	if config.SameCluster(cfg.Source.Bootstrap, cfg.Target.Bootstrap) { // discovery skips the route's own target topics
+	if config.SameCluster(cfg.Source, cfg.Target) { // discovery skips the route's own target topics
 		selected := slices.Clone(topics)
 		topics = slices.DeleteFunc(topics, func(t metasync.Topic) bool {
 			return slices.ContainsFunc(selected, func(other metasync.Topic) bool { return other.Target == t.Source })

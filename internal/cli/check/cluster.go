@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -107,6 +108,9 @@ func (s *clusterInfo) tryAddress(ctx context.Context, address string) result {
 		return s.failure(at, err)
 	}
 	at.Reason = "connected to a cluster of " + human.Plural(len(metadata.Brokers), "broker")
+	if s.Config.Proxy != "" {
+		at.Reason += " through proxy " + s.Config.Proxy.Name()
+	}
 	if !ends.IsZero() && time.Until(ends) < certificateWarning {
 		at.Severity = Warning
 		at.Fix = "renew the broker's certificate"
@@ -160,18 +164,32 @@ func (s *clusterInfo) failure(at result, err error) result {
 	if login, ok := errors.AsType[*auth.Error](err); ok { // the broker was not involved
 		at.Reason = login.Reason
 		at.Fix = login.Fix
+		if login.Problem == auth.IssuerUnavailable && s.Config.Proxy != "" {
+			at.Fix += "; " + s.key("proxy") + " applies only to the brokers: token requests use HTTPS_PROXY, " +
+				"and a KDC is reached directly"
+		}
+		return at
+	}
+	if tunnel, ok := errors.AsType[*cluster.ProxyError](err); ok {
+		at.Fix = tunnel.Fix()
 		return at
 	}
 
 	switch errclass.Of(err) {
 	case errclass.Unreachable:
 		at.Fix = "check that the broker is running, and check the address and the network"
+		if s.Config.Proxy == "" && mayNeedProxy(err) {
+			at.Fix += "; if the brokers are behind a proxy, set " + s.key("proxy") + ", because HTTPS_PROXY does not apply"
+		}
 		// The broker accepted the connection and then closed it.
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			at.Fix = "if the listener requires TLS or SASL, check the tls and sasl settings of route." + s.role
 		}
 	case errclass.Authentication:
 		at.Fix = "check the tls and sasl settings of route." + s.role + ", and that the user exists on the broker"
+		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted && s.Config.Proxy != "" {
+			at.Fix = "check " + s.key("tls") + ", and that proxy " + s.Config.Proxy.Name() + " does not intercept TLS"
+		}
 	case errclass.Authorization:
 		at.Fix = "grant the missing ACL to the mirror's principal (see docs/reference/acls.md)"
 	case errclass.Invalid, errclass.NotFound, errclass.Exists, errclass.Other:
@@ -179,8 +197,18 @@ func (s *clusterInfo) failure(at result, err error) result {
 	return at
 }
 
+// mayNeedProxy reports whether a direct connection has failed as it would in a network that requires a proxy.
+func mayNeedProxy(err error) bool {
+	_, unresolved := errors.AsType[*net.DNSError](err)
+	dial, ok := errors.AsType[*net.OpError](err)
+	return unresolved || errors.Is(err, syscall.ENETUNREACH) || ok && dial.Op == "dial" && dial.Timeout()
+}
+
 // cause returns the innermost error message. It omits the address, which the finding already shows.
 func cause(err error) string {
+	if tunnel, ok := errors.AsType[*cluster.ProxyError](err); ok {
+		return tunnel.Reason()
+	}
 	if disconnect, ok := errors.AsType[*cluster.DisconnectError](err); ok {
 		return disconnect.Error()
 	}
@@ -346,7 +374,8 @@ func (s *clusterInfo) checkBuffer(ctx context.Context, report *Report, host stri
 	switch {
 	case size <= 0:
 		at.Reason = "the operating system of the brokers tunes the buffer size"
-	case isLoopback(ctx, host): // on loopback, a slow response means a busy host, not network latency
+	// On loopback, a slow response means a busy host, not network latency. Only a proxy may resolve the names behind it.
+	case s.Config.Proxy == "" && isLoopback(ctx, host):
 		at.Reason = "the brokers are on this host"
 	default:
 		if trip, tripErr := s.roundTrip(ctx); tripErr != nil {

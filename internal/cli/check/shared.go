@@ -90,7 +90,7 @@ func AddSharedTopics(reports []*Report) {
 func writesTo(reports []*Report, of *config.Route, topic string) (found []*write) {
 	for _, report := range reports {
 		w := report.writes[topic]
-		if w != nil && config.SameCluster(w.file.Target.Bootstrap, of.Target.Bootstrap) {
+		if w != nil && config.SameCluster(w.file.Target, of.Target) {
 			found = append(found, w)
 		}
 	}

@@ -27,7 +27,7 @@ func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) e
 	switch {
 	case p.file.StateOnSource():
 		side = source
-	case !config.SameCluster(cfg.Bootstrap, target.Config.Bootstrap):
+	case !config.SameCluster(cfg, target.Config):
 		var err error
 		if side, err = newClusterInfo(roleState, cfg); err != nil {
 			return err

@@ -165,7 +165,7 @@ func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[
 		pairs = append(pairs, &topicPair{Topic: t})
 	}
 
-	if config.SameCluster(p.file.Source.Bootstrap, p.file.Target.Bootstrap) {
+	if config.SameCluster(p.file.Source, p.file.Target) {
 		for _, t := range pairs {
 			reasons[t.Target] = "the source and target are the same cluster, and this topic is the copy of topic " +
 				t.Source

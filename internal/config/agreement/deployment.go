@@ -45,7 +45,9 @@ func CheckDeployment(file *config.File, location string, stored map[string]coord
 			one, _ := file.ForRoute(&route.Spec{Name: ownName}) // the file has been validated
 			filter, _ := one.Filter()
 			selected := func(topic string) bool { return filter.SkipReason(topic, false) == "" }
-			sameSource := config.SameCluster(one.Source.Bootstrap, s.Source)
+			sameSource := slices.ContainsFunc(s.Source, func(address string) bool { // the state does not record the proxy
+				return slices.Contains(one.Source.Bootstrap, address)
+			})
 			samePatterns := digests[route.KeyInclude] == s.Include
 			if sameSource {
 				stopped = slices.DeleteFunc(stopped, func(topic string) bool { return samePatterns || selected(topic) })

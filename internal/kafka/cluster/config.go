@@ -21,6 +21,9 @@ type Config struct {
 	ClientID string `json:"client_id,omitempty" yaml:"client_id,omitempty"`
 	// ClientRack is this client's rack. It enables fetching from the closest replica (KIP-392).
 	ClientRack string `json:"client_rack,omitempty" yaml:"client_rack,omitempty"`
+	// Proxy is the http://, https:// or socks5:// URL of a [proxy](../guides/security.md#proxies) through which all
+	// brokers are reached. It can have a percent-encoded user name and password.
+	Proxy Proxy `json:"proxy,omitempty" yaml:"proxy,omitempty"`
 	// TLS is disabled unless one of its fields is set.
 	TLS TLS `json:"tls,omitzero" yaml:"tls,omitempty"`
 	// SASL is disabled unless its mechanism is set.

@@ -15,9 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// DialError reports that the TCP connection or the TLS handshake to an address failed.
+// DialError reports that the TCP connection, the tunnel (see ProxyError) or the TLS handshake to an address failed.
 type DialError struct {
 	Address string // host:port
+	Proxy   string // set if the TLS handshake failed inside a tunnel; see Proxy.Name
 	Err     error
 }
 
@@ -30,12 +31,18 @@ func (e *DialError) Unwrap() error { return e.Err }
 // Reason returns the cause of the failure and advice on what to check. It omits the address, for callers that print the
 // address themselves.
 func (e *DialError) Reason() string {
+	if tunnel, ok := errors.AsType[*ProxyError](e.Err); ok {
+		return tunnel.Error()
+	}
 	if dns, ok := errors.AsType[*net.DNSError](e.Err); ok {
 		return "DNS lookup failed: " + dns.Err + " (check the bootstrap address and the broker's advertised.listeners)"
 	}
 	if certificate, ok := errors.AsType[*tls.CertificateVerificationError](e.Err); ok {
-		return "cannot verify the broker's TLS certificate: " + certificate.Err.Error() +
-			" (check tls.ca_file and tls.server_name)"
+		advice := "check tls.ca_file and tls.server_name"
+		if e.Proxy != "" {
+			advice += ", and that proxy " + e.Proxy + " does not intercept TLS"
+		}
+		return "cannot verify the broker's TLS certificate: " + certificate.Err.Error() + " (" + advice + ")"
 	}
 	switch {
 	case errors.Is(e.Err, syscall.ECONNREFUSED):
@@ -119,15 +126,20 @@ func (c DisconnectCause) String() string { return string(c) }
 // DisconnectError reports that the peer closed the connection or used an unexpected protocol.
 type DisconnectError struct {
 	Cause DisconnectCause
+	Proxy string // set if a proxy may have closed the connection instead; see Proxy.Name
 	Err   error
 }
 
 // Error describes the likely cause. It omits the underlying error if that is only an EOF.
 func (e *DisconnectError) Error() string {
-	if errors.Is(e.Err, io.EOF) || errors.Is(e.Err, io.ErrUnexpectedEOF) {
-		return e.Cause.String()
+	cause := e.Cause.String()
+	if e.Proxy != "" {
+		cause += "; or proxy " + e.Proxy + " closed the tunnel"
 	}
-	return e.Cause.String() + ": " + e.Err.Error()
+	if errors.Is(e.Err, io.EOF) || errors.Is(e.Err, io.ErrUnexpectedEOF) {
+		return cause
+	}
+	return cause + ": " + e.Err.Error()
 }
 
 // Unwrap returns the underlying error.
@@ -165,7 +177,11 @@ func (c Config) ExplainDisconnect(stage Stage, err error) error {
 	case stage == StageFirstRequest && c.SASL.Mechanism == "":
 		cause = CauseSASLRequired
 	}
-	return &DisconnectError{Cause: cause, Err: err}
+	explained := &DisconnectError{Cause: cause, Err: err}
+	if closed {
+		explained.Proxy = c.Proxy.Name()
+	}
+	return explained
 }
 
 // FirstBytesCause examines the first bytes received on a connection, which should start an ApiVersions response. It

@@ -8,12 +8,10 @@ import (
 	"fmt"
 	"net"
 	"time"
-
-	"github.com/causeway-mirror/causeway/internal/program"
 )
 
-// dialTimeout limits the TCP connect and the TLS handshake together. Even across continents they normally take less
-// than a second.
+// dialTimeout limits the TCP connect, the request to a proxy and the TLS handshake together. Even across continents they
+// normally take less than a second.
 const dialTimeout = 10 * time.Second
 
 // TLSConfig returns the TLS configuration for a connection, or nil for plaintext. This call reads the CA certificates
@@ -44,8 +42,8 @@ func (c Config) TLSConfig() (*tls.Config, error) {
 	return out, nil
 }
 
-// Dial connects to one broker and performs the TLS handshake if TLS is enabled. The caller performs SASL
-// authentication. The data path and the admin client both use Dial.
+// Dial connects to one broker, through the proxy if there is one, and performs the TLS handshake if TLS is enabled. The
+// caller performs SASL authentication. Every connection to a broker comes from Dial.
 func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -58,12 +56,11 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := program.HostOf(ctx).Dial(ctx, "tcp", address)
+	conn, err := c.connect(ctx, address)
 	if err != nil {
 		return nil, &DialError{Address: address, Err: err}
 	}
 
-	conn = c.Monitor.Watch(ctx, conn, address, c.Probe(address))
 	if secure == nil {
 		return conn, nil
 	}
@@ -74,7 +71,7 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	encrypted := tls.Client(conn, secure)
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
-		return nil, &DialError{Address: address, Err: c.ExplainDisconnect(StageTLSHandshake, err)}
+		return nil, &DialError{Address: address, Proxy: c.Proxy.Name(), Err: c.ExplainDisconnect(StageTLSHandshake, err)}
 	}
 	// Each connection has its own copy of the CA certificates, which can have hundreds of KiB. Without renegotiation, it
 	// never uses them again.
@@ -124,19 +121,30 @@ func (t TLS) trustStore() (Store, string) {
 
 // roots reads the CA certificates. It returns nil if the system's CA certificates should be used.
 func (c Config) roots() (*x509.CertPool, error) {
+	if store, _ := c.TLS.trustStore(); store == (Store{}) {
+		return nil, nil //nolint:nilnil // crypto/tls uses the system's CA certificates for a nil pool
+	}
+	pool := x509.NewCertPool()
+	if err := c.addRoots(pool); err != nil {
+		return nil, err
+	}
+	return pool, nil
+}
+
+// addRoots adds the configured CA certificates to a pool, if there are any.
+func (c Config) addRoots(pool *x509.CertPool) error {
 	store, key := c.TLS.trustStore()
 	if store == (Store{}) {
-		return nil, nil //nolint:nilnil // crypto/tls uses the system's CA certificates for a nil pool
+		return nil
 	}
 	certificates, err := readTrust(store, key)
 	if err != nil {
-		return nil, c.withUserKey(err)
+		return c.withUserKey(err)
 	}
-	pool := x509.NewCertPool()
 	for _, certificate := range certificates {
 		pool.AddCert(certificate)
 	}
-	return pool, nil
+	return nil
 }
 
 // clientCertificates reads the client certificates and their keys.

@@ -67,6 +67,9 @@ func (c Config) Validate() error {
 func (c Config) ValidateWithoutBrokers() error {
 	var v validator
 	v.bootstrap(c.Bootstrap)
+	if invalid, ok := errors.AsType[*ConfigError](c.Proxy.Validate()); ok {
+		v.errs = append(v.errs, invalid)
+	}
 	v.errs = append(v.errs, c.tlsErrors()...)
 	v.sasl(c.SASL, c.Bootstrap)
 	v.cloudTLS(c)
