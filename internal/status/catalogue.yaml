@@ -85,7 +85,8 @@
     then `causeway failover --to TARGET --route ROUTE`.
   details: >-
     The recovery point shows how much a [failover](../guides/disaster-recovery.md#fail-over) could lose. If the summary
-    names processes, only those cannot reach the source. Repair their connection, or stop them.
+    names processes, only those cannot reach the source. Repair their connection, or stop them. If the message says that
+    a [proxy](../guides/security.md#proxies) has failed, the source and its applications are probably still running.
   state: degraded
   records: true
   failover: ready with limits

@@ -55,6 +55,22 @@ func requireProxyProblem(t *testing.T, want cluster.ProxyProblem, proxy, broker 
 	require.Equal(t, want, failure.Problem, err)
 }
 
+// awaitOutage waits until the status has a condition whose message names the proxy of a cluster.
+func awaitOutage(t *testing.T, api harness.API, code status.Code, of hiddenCluster) {
+	t.Helper()
+	namesProxy := func(c status.Condition) bool {
+		return c.Code == code && strings.Contains(c.Message, cluster.Proxy(of.proxy.URL).Name())
+	}
+	testkit.Await(t, func() error {
+		var current struct{ Route status.Route }
+		api.Read("/api/v1/status", &current)
+		if !slices.ContainsFunc(current.Route.Conditions, namesProxy) {
+			return fmt.Errorf("no condition %s names the proxy: %v", code, current.Route.Conditions)
+		}
+		return nil
+	})
+}
+
 func TestMirrorCopiesAndFailsOverThroughRealProxies(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -108,17 +124,7 @@ server: {listen: "127.0.0.1:0"}
 	b.proxy.Kill()
 	produce(a)
 	a.site.Commit("billing", "orders", 0, 140)
-	testkit.Await(t, func() error {
-		var current struct{ Conditions []status.Condition }
-		api.Read("/api/v1/status", &current)
-		namesProxy := func(c status.Condition) bool {
-			return c.Code == status.TargetUnreachable && strings.Contains(c.Message, cluster.Proxy(b.proxy.URL).Name())
-		}
-		if !slices.ContainsFunc(current.Conditions, namesProxy) {
-			return fmt.Errorf("no condition names the proxy: %v", current.Conditions)
-		}
-		return nil
-	})
+	awaitOutage(t, api, status.TargetUnreachable, b)
 	outage := api.CLI("status").String() + api.Body("/api/v1/config") + api.Body("/metrics")
 	b.proxy.Start()
 	b.site.AwaitValues("orders", values)
@@ -127,6 +133,7 @@ server: {listen: "127.0.0.1:0"}
 	harness.Run(t, "causeway", "verify", "--config", file).OK(t)
 
 	require.NoError(t, a.Broker(0).Kill())
+	awaitOutage(t, api, status.SourceUnreachable, a)
 	var report plans.Plan
 	require.NoError(t, json.Unmarshal([]byte(api.CLI("failover", "--to", "b", "--yes", "-o", "json").OK(t)), &report))
 	require.Equal(t, planstate.Done, report.State)

@@ -32,8 +32,9 @@ func Start(t testing.TB, ca *testkit.Authority) string {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tunnels.Add(1)
 		defer tunnels.Done()
-		serveTunnel(t.Context(), w, r)
+		serveTunnel(w, r)
 	}))
+	server.Config.BaseContext = func(net.Listener) context.Context { return t.Context() }
 	server.Config.ErrorLog = log.New(io.Discard, "", 0) //nolint:forbidigo // net/http logs the failed handshakes of the tests
 	t.Cleanup(func() {
 		server.Close()
@@ -55,8 +56,8 @@ func withCredentials(scheme, address, password string) string {
 	return (&url.URL{Scheme: scheme, User: url.UserPassword(User, password), Host: address}).String()
 }
 
-// serveTunnel forwards the bytes of one CONNECT request until a peer closes its connection or ctx ends.
-func serveTunnel(ctx context.Context, w http.ResponseWriter, r *http.Request) {
+// serveTunnel forwards the bytes of one CONNECT request until a peer closes its connection or the test ends.
+func serveTunnel(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Proxy-Authorization") != "Basic "+base64.StdEncoding.EncodeToString([]byte(User+":"+Password)) {
 		w.WriteHeader(http.StatusProxyAuthRequired)
 		return
@@ -74,7 +75,7 @@ func serveTunnel(ctx context.Context, w http.ResponseWriter, r *http.Request) {
 	defer client.Close()
 
 	_, _ = io.WriteString(client, "HTTP/1.1 200 Connection established\r\n\r\n") // a failure also ends the copying
-	ctx, end := context.WithCancel(ctx)
+	ctx, end := context.WithCancel(r.Context())
 	defer end()
 	forward := func(to, from net.Conn) {
 		_, _ = io.Copy(to, from)

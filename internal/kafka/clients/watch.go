@@ -93,6 +93,10 @@ func (s *Set) Status() status.Observation {
 		if state.err != nil {
 			message = state.err.Error()
 		}
+		// In a tunnel that is already open, a proxy that hangs looks like a broker that hangs.
+		if proxy := s.Config.Proxy.Name(); proxy != "" && !strings.Contains(message, proxy) {
+			message += "; also check proxy " + proxy + ", through which the brokers are reached"
+		}
 		return status.Observed(now.Add(probeValidity), s.unreachable.OfRoute(message).From(state.waiting))
 	case state.responded.IsZero():
 		return status.Observation{}

@@ -96,3 +96,14 @@ func TestOneHangingBrokerIsNotAnOutage(t *testing.T) {
 		require.Never(t, func() bool { return len(s.Status().Conditions) > 0 }, probeInterval+unreachableAfter+time.Second, 10*time.Millisecond)
 	})
 }
+
+func TestOutageWithoutAnErrorNamesTheProxy(t *testing.T) {
+	t.Parallel()
+	cfg := cluster.Config{Bootstrap: []string{"kafka:9092"}, Proxy: "http://me:s3cr3t@proxy:3128"}
+	s, err := New(cluster.RoleSource, cfg, hclog.NewNullLogger())
+	require.NoError(t, err)
+	defer s.Close()
+	s.state.waiting = time.Now().Add(-unreachableAfter)
+
+	require.Contains(t, s.Status().Conditions[0].Message, "http://proxy:3128")
+}
