@@ -66,7 +66,7 @@ func validateTargetNames(cfg *Route) error {
 	}
 
 	keepsNames := cfg.UniformRenamePattern() == "{topic}"
-	if keepsNames && SameCluster(cfg.Source.Bootstrap, cfg.Target.Bootstrap) {
+	if keepsNames && SameCluster(cfg.Source, cfg.Target) {
 		errs = append(errs, &ValueError{
 			Setting: Setting{Key: "route.target", Flag: "target"},
 			Value:   strings.Join(cfg.Target.Bootstrap, ","),
