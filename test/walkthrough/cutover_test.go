@@ -27,14 +27,15 @@ type twoSites struct {
 }
 
 // newTwoSites replaces the guide's topic with a unique name.
-func newTwoSites(t *testing.T, guide, topic string) *twoSites {
+func newTwoSites(t *testing.T, guide, topic string, replacements ...string) *twoSites {
 	t.Helper()
 	s := &twoSites{
 		sjc1: kafkatest.Shared(t, kafkatest.Kafka3), dca1: kafkatest.Shared(t, kafkatest.Kafka4),
 		topic: kafkatest.Name(t, topic), group: kafkatest.Name(t, "billing"),
 	}
-	s.site = newSite(t, guide, "kafka-a:9092", s.sjc1.ProxyBootstrap()[0], "kafka-b:9092", s.dca1.Bootstrap()[0],
+	replacements = append(replacements, "kafka-a:9092", s.sjc1.ProxyBootstrap()[0], "kafka-b:9092", s.dca1.Bootstrap()[0],
 		topic, s.topic, "billing", s.group, "dr-mirror", kafkatest.Name(t, "mirror"))
+	s.site = newSite(t, guide, replacements...)
 	return s
 }
 

@@ -2,7 +2,6 @@ package walkthrough_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,8 +11,7 @@ import (
 
 func TestTopicRulesGuide(t *testing.T) {
 	t.Parallel()
-	s := newTwoSites(t, "guides/topic-rules.md", "shop")
-	s.WriteFile("rules.yaml", strings.Replace(s.ReadFile("rules.yaml"), "interval: 30s", "interval: 500ms", 1))
+	s := newTwoSites(t, "guides/topic-rules.md", "shop", "discover_interval: 30s", "discover_interval: 500ms")
 	sjc1 := kafkatest.NewSite(t, s.sjc1.Bootstrap())
 	dca1 := kafkatest.NewSite(t, s.dca1.Bootstrap())
 

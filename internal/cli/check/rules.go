@@ -130,7 +130,7 @@ func (p *checker) checkUnusedRules(pairs []*topicPair) {
 	}
 }
 
-// checkReverseSelection warns about topics of the target that are no copies, and that a failback would copy to the source
+// checkReverseSelection warns about topics of the target that are not copies, and that a failback would copy to the source
 // because of a rule. A rule that removes a prefix can produce any name, although the include patterns look narrow.
 func (p *checker) checkReverseSelection(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
 	if !p.handler.RenamesByPattern() {
@@ -160,7 +160,7 @@ func (p *checker) checkReverseSelection(ctx context.Context, target *clusterInfo
 			Severity: Warning,
 			Key:      config.RuleKey(index, "rename"),
 			Value:    p.file.Topics.Rules[index].Rename,
-			Reason:   "the target topic is no copy, but the rule can produce its name, so a failback would copy it to the source",
+			Reason:   "the target topic is not a copy, but the rule can produce its name, so a failback would copy it to the source",
 			Fix:      "unless that is intended, add the name that it would get on the source to route.topics.exclude",
 		}, name)
 	}
