@@ -131,6 +131,7 @@ func (c *Connector) buildRecovery() {
 		Store:            c.deps.Store,
 		Source:           c.deps.Source.Data,
 		Target:           c.deps.Target.Data,
+		SourceGroups:     c.deps.Source.Groups,
 		Topics:           c.topics,
 		LineageProducers: c.loops.Producers,
 		DiscardSource:    c.spiller.discardSource,

@@ -45,7 +45,7 @@ type Config struct {
 	TargetCodecs mirror.Codecs
 	// Start is the start position for the partitions that exist when the route first runs: earliest, latest, or a time
 	// (RFC 3339). If the value is "target", a partition without a checkpoint resumes after the last record of its
-	// target partition.
+	// target partition. With "group:NAME", it starts at the committed offset of that group on the source.
 	Start         string
 	CreateTopics  bool // create missing topics on the target
 	AddPartitions bool // add missing partitions to existing target topics
@@ -125,7 +125,10 @@ const (
 
 // ParseStart returns the ListOffsets timestamp: -2 earliest, -1 latest, else milliseconds since 1970.
 func ParseStart(start string) (int64, error) {
-	// With StartTarget, a partition starts at the earliest source offset if its target partition is empty.
+	// With StartTarget or a group, a partition starts at the earliest source offset if no mirror has copied it.
+	if _, found := route.StartGroup(start); found {
+		start = StartEarliest
+	}
 	spec, err := route.ParseOffsetSpec(cmp.Or(start, StartEarliest))
 	return spec.Timestamp(), err
 }
@@ -196,12 +199,14 @@ func (c Config) topics() topics.Config {
 
 func (c Config) recovery(deps Deps) recovery.Config {
 	startAt, _ := ParseStart(c.Start) // the configuration file has been validated
+	startGroup, _ := route.StartGroup(c.Start)
 	return recovery.Config{
 		Route:           deps.Route.ID().Name,
 		Worker:          deps.Worker,
 		SourceCluster:   deps.Source.Config.Name,
 		StartAt:         startAt,
 		StartAtTarget:   c.Start == StartTarget,
+		StartGroup:      startGroup,
 		ReadCommitted:   c.readCommitted(),
 		AtLeastOnce:     c.AtLeastOnce,
 		DropLoops:       c.DropLoops,

@@ -43,6 +43,10 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 		mapped.Reason = fmt.Sprintf("the target has deleted the record at offset %d; the result is its log start offset",
 			mapped.Offset)
 	}
+	start := l.from.StartPosition()
+	if l.from.Continuity.Start != (route.OffsetPair{}) && out.Offset < start.Source && l.target.Start < start.Target {
+		mapped.Reason = "the offset precedes route.start; an earlier mirror may have copied the record to any partition, or not at all"
+	}
 	out.TargetOffset = max(mapped.Offset, l.target.Start)
 	out.Exact = mapped.Reason == ""
 	out.Reason = mapped.Reason

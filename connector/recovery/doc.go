@@ -3,7 +3,8 @@
 // Resolver.Resolve takes the partitions of one topic and returns a stored checkpoint, or an error, for each. For one
 // partition the first matching rule applies:
 //
-//  1. It has no checkpoint and is new: it gets a first checkpoint (first_checkpoint.go).
+//  1. It has no checkpoint and is new: it gets a first checkpoint (first_checkpoint.go). After an earlier mirror, it
+//     starts at that mirror's committed offset (group_start.go), or halts if it may repeat records (earlier_mirror.go).
 //  2. An operator has requested a reset (reset.go).
 //  3. Its checkpoint was lost: it halts, or resumes after the target's last record (missing_checkpoint.go).
 //  4. Another program wrote the checkpoint, a topic was recreated, or the mapping or filter has changed (resume.go).

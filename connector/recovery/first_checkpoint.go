@@ -31,7 +31,9 @@ type newPartition struct {
 	*Partition
 
 	start, targetEnd route.Offset
-	skips            bool // Config.StartAt would skip records of the source partition
+	skips            bool   // route.start would skip records of the source partition
+	committed        bool   // start is the committed offset of Config.StartGroup
+	repeats          string // why the record at that committed offset may be on the target already, or ""
 }
 
 // storeFirstCheckpoints stores checkpoints for the partitions that have none, before any of their records is fetched.
@@ -44,17 +46,15 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	if err != nil || len(parts) == 0 {
 		return err
 	}
-	others := slices.DeleteFunc(slices.Clone(parts), func(p newPartition) bool { return a.fullCopies[p.Source] != nil })
-	if err := a.findLostCheckpoints(ctx, others); err != nil {
+	others := slices.DeleteFunc(slices.Clone(parts), func(p *newPartition) bool { return a.fullCopies[p.Source] != nil })
+	if err := a.applyEarlierCopies(ctx, others); err != nil {
 		return err
 	}
+	parts = a.stillNew(parts)
 
 	var firsts []offsets.BeginRequest
 	var written []route.Partition // the partitions whose target already has records
 	for _, part := range parts {
-		if a.missing[part.Source] != nil {
-			continue
-		}
 		first := offsets.Checkpoint{
 			Partition:     part.Source,
 			SourceOffset:  part.start,
@@ -74,7 +74,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			return err
 		}
 		firsts = append(firsts, offsets.BeginRequest{Old: a.fullCopies[part.Source], Next: first})
-		if part.targetEnd > 0 && !a.pair.SharesTarget(part.Source) {
+		if part.targetEnd > 0 && !part.committed && !a.pair.SharesTarget(part.Source) {
 			written = append(written, part.Source)
 		}
 	}
@@ -85,6 +85,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	for _, b := range firsts {
 		a.stored[b.Next.Partition] = b.Next
 	}
+	a.reportGroupStart(parts)
 
 	// Warn about possible duplicates. This route may have copied records earlier that the search did not find, for
 	// example because retention has deleted them.
@@ -101,11 +102,37 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	return nil
 }
 
+// applyEarlierCopies finds out what this route or an earlier mirror has copied of the partitions without a checkpoint. It
+// moves their start offsets, or marks them as missing.
+func (a *attempt) applyEarlierCopies(ctx context.Context, parts []*newPartition) error {
+	var err error
+	switch {
+	case len(parts) == 0:
+	case a.cfg.StartGroup != "":
+		err = a.startAtGroup(ctx, parts)
+	case a.cfg.StartAtTarget:
+		err = a.findRepartitioned(ctx, parts)
+	}
+	if err != nil {
+		return err
+	}
+	return a.findLostCheckpoints(ctx, a.stillNew(parts))
+}
+
+// stillNew returns the partitions that have neither failed nor been marked as missing.
+func (a *attempt) stillNew(parts []*newPartition) []*newPartition {
+	remaining := map[*Partition]bool{}
+	for _, p := range a.newPartitions() {
+		remaining[p] = true
+	}
+	return slices.DeleteFunc(slices.Clone(parts), func(p *newPartition) bool { return !remaining[p.Partition] })
+}
+
 // locateNewPartitions finds the start offsets of the new partitions and the log end offsets of their target partitions.
 // It succeeds for all partitions or for none. A partial result would be harmful: once one partition has a checkpoint,
 // the others look like partitions that were added later (see startOffsets). They would then start at a different
 // position.
-func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartition, err error) {
+func (a *attempt) locateNewPartitions(ctx context.Context) (located []*newPartition, err error) {
 	parts := a.newPartitions()
 	if len(parts) == 0 {
 		return nil, nil
@@ -149,7 +176,7 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 				p.Source, err)
 		}
 		skips := p.Source.Partition < initial && start.Offset > 0
-		located = append(located, newPartition{Partition: p, start: start.Offset, targetEnd: end.Offset, skips: skips})
+		located = append(located, &newPartition{Partition: p, start: start.Offset, targetEnd: end.Offset, skips: skips})
 	}
 	return located, nil
 }

@@ -25,6 +25,11 @@ func (a *attempt) markMissing(p route.Partition, evidence error) {
 	a.stored[p] = offsets.NotStarted(p)
 }
 
+// markNotNew is markMissing for a partition whose records may be on the target already.
+func (a *attempt) markNotNew(p route.Partition, evidence string) {
+	a.markMissing(p, &targetHasCopyError{fmt.Sprintf("%s has no checkpoint, but %s", p, evidence)})
+}
+
 // targetHasCopyError is the reason why a partition without a checkpoint is not new. It matches offsets.ErrMissing.
 type targetHasCopyError struct{ text string }
 
@@ -39,21 +44,18 @@ var errLineageUnread = errors.New("the route's lineage record, which shows wheth
 
 // findLostCheckpoints marks the partitions that have no checkpoint but were mirrored before. It returns errSearching
 // until all searches of the target logs have finished.
-func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition) error {
+func (a *attempt) findLostCheckpoints(ctx context.Context, parts []*newPartition) error {
 	// A complete copy to an empty target is correct even if a checkpoint was lost, so it does not wait.
-	needsLineage := slices.ContainsFunc(parts, func(p newPartition) bool { return p.skips || p.targetEnd > 0 })
+	needsLineage := slices.ContainsFunc(parts, func(p *newPartition) bool { return p.skips || p.targetEnd > 0 })
 	if _, known := a.deps.LineageProducers(a.pair.Mapping.Source); needsLineage && !known {
 		return errLineageUnread
 	}
 
-	lost := func(p newPartition, evidence string) {
-		a.markMissing(p.Source, &targetHasCopyError{fmt.Sprintf("%s has no checkpoint, but %s", p.Source, evidence)})
-	}
-	var searched []newPartition
+	var searched []*newPartition
 	for _, p := range parts {
 		switch {
 		case p.targetEnd > 0 && a.cfg.StartAtTarget:
-			lost(p, "its target partition is not empty")
+			a.markNotNew(p.Source, "its target partition is not empty")
 		case p.targetEnd > 0: // start all log searches first, so that they run concurrently
 			searched = append(searched, p)
 			a.startSearch(ctx, p.Partition, searchEvidence, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
@@ -74,7 +76,7 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 		case err != nil:
 			unfinished = err
 		case result.evidence != "":
-			lost(p, result.evidence)
+			a.markNotNew(p.Source, result.evidence)
 		}
 	}
 
@@ -88,8 +90,12 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 		if err != nil {
 			return err
 		}
-		if producers.predatesStore {
-			lost(p, "the route's lineage record on the target shows that the topic was mirrored before, "+
+		mirroredBefore := producers.predatesStore
+		if p.committed { // predatesStore is also set after a reset of another partition, which the group may need
+			mirroredBefore = len(producers.lost) > 0
+		}
+		if mirroredBefore {
+			a.markNotNew(p.Source, "the route's lineage record on the target shows that the topic was mirrored before, "+
 				"and starting at route.start would skip records")
 		}
 	}
@@ -98,6 +104,9 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 
 // resumeMissing halts a partition whose checkpoint is lost, unless the route may resume after the target's last record.
 func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
+	if status.IsHalt(evidence) {
+		return evidence
+	}
 	if !d.cfg.StartAtTarget {
 		return status.CheckpointMissing.Haltf(
 			"%w. If a deployment with another name or state still copies the topic, stop this one or exclude the topic. "+
@@ -171,6 +180,7 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 // startResumeSearch starts a background search of the source log for the last record of the target partition. Copying
 // resumes after that record. producerID is the producer ID of the stored checkpoint, or -1.
 func (a *attempt) startResumeSearch(ctx context.Context, p *Partition, producerID int64) {
+	lost := a.missing[p.Source] != nil // otherwise this route has written the partition
 	a.startSearch(ctx, p, searchResume, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
 		if producerID >= 0 {
 			// After a round trip, the records that follow those of an earlier producer ID are on the source too.
@@ -179,12 +189,16 @@ func (a *attempt) startResumeSearch(ctx context.Context, p *Partition, producerI
 			}
 			s.ours[producerID] = true
 		}
-		return s.resumePosition(ctx)
+		position, err := s.resumePosition(ctx)
+		if err == nil && lost {
+			err = s.checkOtherPartitions(ctx, position)
+		}
+		return position, err
 	})
 }
 
 // NoMatchError reports that the last record of a target partition cannot be matched to exactly one position in the
-// source partition.
+// source partition, or that an earlier mirror may have copied the records after that position to other partitions.
 type NoMatchError struct {
 	Route          string
 	Source, Target route.Partition
@@ -193,6 +207,7 @@ type NoMatchError struct {
 
 // Error names both partitions, the reason and what to do.
 func (e *NoMatchError) Error() string {
-	return fmt.Sprintf("cannot find the last record of target partition %s in source partition %s: %s. Restore the state, or choose "+
-		"an offset with %s", e.Target, e.Source, e.Reason, route.ResetCommand(e.Route, e.Source, "OFFSET"))
+	return fmt.Sprintf("cannot find where target partition %s ends in source partition %s: %s. To replace a mirror that commits "+
+		"to a group, such as MirrorMaker 1, use `--start group:NAME`. Otherwise restore the state, or choose an offset with %s",
+		e.Target, e.Source, e.Reason, route.ResetCommand(e.Route, e.Source, "OFFSET"))
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -32,6 +33,8 @@ type Config struct {
 	StartAt int64
 	// StartAtTarget lets a partition without a checkpoint resume after the last record of its target partition.
 	StartAtTarget bool
+	// StartGroup is the source group at whose committed offsets new partitions start, or "". StartAt must be wire.AtStart.
+	StartGroup string
 	// PreserveOffsets pads an unused target partition up to the source offset at which copying starts.
 	PreserveOffsets bool
 	ReadCommitted   bool
@@ -50,6 +53,7 @@ type Deps struct {
 	Events         *events.Log
 	Store          offsets.Store
 	Source, Target *wire.Client
+	SourceGroups   GroupReader
 	Topics         *topics.Manager // writes dead letters
 	Padder         Padder
 	// LineageProducers returns the producer IDs in the route's lineage record for a source topic, without I/O.
@@ -109,6 +113,7 @@ type Resolver struct {
 	searching   sync.WaitGroup
 
 	leaderEpochs *leaderEpochReader
+	startGroup   groupCache
 
 	mu        sync.Mutex // guards the maps
 	replaced  map[route.TopicID]bool
@@ -158,7 +163,7 @@ type attempt struct {
 	parts  []*Partition // the partitions that have not failed
 	stored map[route.Partition]offsets.Checkpoint
 	// missing maps each partition with a lost checkpoint to the evidence for the loss. They start only after a reset,
-	// or with StartAtTarget.
+	// or with StartAtTarget. A partition for which route.start gives no offset has a *status.HaltError instead.
 	missing map[route.Partition]error
 	// fullCopies holds the seeds with which a cutover asks for a copy from the log start offset. Such a partition is new.
 	fullCopies map[route.Partition]*offsets.Checkpoint
@@ -169,6 +174,8 @@ type attempt struct {
 	sourceEnds       map[route.Partition]route.Offset // see mayHaveManyHoles
 	producers        func() (knownProducers, error)   // loads the route's producer IDs on the first call
 	searchDeadline   time.Time                        // when Resolve stops waiting for log searches; zero before the first wait
+
+	earlier func() (logscan.EarlierRecords, error) // calls loadEarlierRecords once
 }
 
 // Resolve returns the checkpoints from which partitions of one topic start. The failure of one partition does not
@@ -176,6 +183,7 @@ type attempt struct {
 func (r *Resolver) Resolve(ctx context.Context, pair *topics.Pair, parts []*Partition) (Result, error) {
 	a := &attempt{Resolver: r, pair: pair, parts: slices.Clone(parts), missing: map[route.Partition]error{}}
 	a.producers = sync.OnceValues(func() (knownProducers, error) { return a.loadProducers(ctx) })
+	a.earlier = sync.OnceValues(func() (logscan.EarlierRecords, error) { return a.loadEarlierRecords(ctx) })
 	err := a.resolve(ctx)
 	return a.result, err
 }
@@ -199,8 +207,8 @@ func (a *attempt) resolve(ctx context.Context) error {
 	var storeFailure *offsets.StorageError
 	if err := a.storeFirstCheckpoints(ctx); errors.As(err, &storeFailure) {
 		return err
-	} else if err != nil { // new partitions start together, so they fail together
-		a.result.Failures = append(a.result.Failures, Failure{sourcesOf(a.newPartitions()), err})
+	} else if failed := a.newPartitions(); err != nil && len(failed) > 0 { // they start together, so they fail together
+		a.result.Failures = append(a.result.Failures, Failure{sourcesOf(failed), err})
 		a.parts = slices.DeleteFunc(a.parts, a.isNew)
 	}
 	for _, p := range a.parts { // start all log searches before waiting for any of them
@@ -279,6 +287,12 @@ func (a *attempt) excludeFailed(try func(*Partition) error) {
 		}
 		return err != nil
 	})
+}
+
+// exclude removes one partition from a.parts, and records it as failed.
+func (a *attempt) exclude(source route.Partition, err error) {
+	a.result.Failures = append(a.result.Failures, Failure{[]route.Partition{source}, err})
+	a.parts = slices.DeleteFunc(a.parts, func(p *Partition) bool { return p.Source == source })
 }
 
 func sourcesOf(parts []*Partition) []route.Partition {

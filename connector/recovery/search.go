@@ -38,8 +38,10 @@ var errSearching = errors.New("comparing the target partition with the source to
 type searchKind int8
 
 const (
-	searchEvidence searchKind = iota // does the target already have a copy of the partition?
-	searchResume                     // which source offset follows the target's last record?
+	searchEvidence  searchKind = iota // does the target already have a copy of the partition?
+	searchResume                      // which source offset follows the target's last record?
+	searchEarlier                     // may an earlier mirror have copied the partition to any target partition?
+	searchCommitted                   // has an earlier mirror copied the record at its committed offset?
 	searchKinds
 )
 
@@ -169,6 +171,8 @@ type targetSearcher struct {
 	// twoWay is set if another route copies the target's records to the source (loops: drop). A record that is on both
 	// clusters then does not prove that this route copied it.
 	twoWay bool
+	// earlier lists the records that the target topic had before this route wrote to it.
+	earlier func() (logscan.EarlierRecords, error)
 }
 
 // searchResult is what a targetSearcher has found.
@@ -202,6 +206,7 @@ func (a *attempt) newSearcher(ctx context.Context, source route.Partition) (*tar
 		ours:          map[int64]bool{},
 		producerLimit: producerSearchBytes,
 		twoWay:        a.cfg.DropLoops,
+		earlier:       a.earlier,
 	}
 	if a.pair.SharesTarget(source) {
 		searcher.others = producers.stored

@@ -92,7 +92,7 @@ func (p *plan) missingRecords(source route.Partition, t offsets.Translation, was
 	if first, n := partition.notMirrored.within(next, end); n != 0 {
 		skips = sum(skips, n)
 		result = resultOf(RecordsNotMirrored, fmt.Sprintf("the group has not read source partition %s from offset %d on, "+
-			"and target partition %s lacks some of these records, because of route.start, a reset or added target partitions; "+
+			"and target partition %s may lack some of these records, because of route.start, a reset or added target partitions; "+
 			"let the group read them on the source before it fails over", source, first, partition.target))
 	}
 	if first, n := partition.gaps.onSource.within(max(offset, start), end); n != 0 {
@@ -141,6 +141,12 @@ func (s *sourcePartition) findNotMirrored() (missing ranges) {
 		if span.TargetEnd <= max(span.Target, s.targetLog.Start) {
 			missing = append(missing, offsetRange{span.Source, span.SourceEnd})
 		}
+	}
+	// The target's records from before route.start do not prove that the partition has the source's. An earlier mirror may
+	// have written them to other partitions, in which the group's offset is past them. After a failback, the same holds for
+	// the records of that mirror.
+	if start := s.checkpoint.Continuity.Start; start != (route.OffsetPair{}) {
+		missing = missing.with(offsetRange{0, max(start.Source, s.checkpoint.StartPosition().Source)})
 	}
 	for _, known := range slices.Concat(s.gaps.onSource, s.gaps.accepted) {
 		missing = missing.without(known)

@@ -67,6 +67,7 @@ causeway verify:
 
     - Topics that were added manually are compared only with `--topics`.
     - For a mirror that started at `latest`, use `--from mirror-start`.
+    - After a mirror that changed the partitions, such as MirrorMaker 1, set `--from` to a time after it stopped.
     - `--from checkpoint` needs a stopped mirror, and compares only the records after its checkpoints.
     - In a compacted topic, only the latest record of each key is compared. Each key needs about 150 bytes of memory.
     - With `--config` or `--api`, known gaps and the records written after a cutover are not differences.

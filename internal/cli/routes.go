@@ -146,7 +146,7 @@ func newRoutesAdd() *cobra.Command {
 				"`TEMPLATE` for target topic names; can contain {source}, {target} and {topic}")
 			set.StringToStringVar(&spec.Mapping, "mapping", nil, "target names of single topics, as `SOURCE=TARGET,...`")
 			set.StringVar(&spec.Start, "start", "",
-				"start `POSITION`: earliest (the default), latest, target, a time (RFC 3339) or a duration ago (24h)")
+				"start `POSITION`: earliest (the default), latest, target, group:NAME, a time (RFC 3339) or a duration ago (24h)")
 			set.BoolVar(&spec.SyncACLs, "sync-acls", false,
 				"copy topic and group ACLs to the target; write permissions are withheld")
 			set.BoolVar(&spec.PreserveOffsets, "preserve-offsets", false,

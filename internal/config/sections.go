@@ -33,8 +33,9 @@ type RouteSettings struct {
 	Readiness Readiness `yaml:"readiness"`
 	// The start position of the topics that are found at the first start: earliest, latest, a time (RFC 3339) or a
 	// duration ago, such as 24h. With `target`, every partition without a checkpoint resumes after the last record of
-	// its target partition.
-	Start string `yaml:"start" fingerprint:"true" default:"earliest" suggest:"earliest latest" flag:"start POSITION" help:"start POSITION of the topics found at the first start: earliest, latest, a time (RFC 3339) or a duration ago (24h); \"target\" resumes every partition that has no checkpoint after the last record of its target partition"`
+	// its target partition. With `group:NAME`, partitions start at the committed offsets of that group on the source, to
+	// replace a mirror such as MirrorMaker 1.
+	Start string `yaml:"start" fingerprint:"true" default:"earliest" suggest:"earliest latest" flag:"start POSITION" help:"start POSITION of the topics found at the first start: earliest, latest, a time (RFC 3339) or a duration ago (24h); group:NAME starts at the committed offsets of a source group; \"target\" resumes every partition that has no checkpoint after the last record of its target partition"`
 	// The isolation level for reading the source. With `read_uncommitted`, open and aborted transactions are copied too.
 	Isolation string `yaml:"isolation" fingerprint:"true" default:"read_committed" oneof:"read_committed read_uncommitted" flag:"isolation LEVEL" help:"isolation LEVEL for reading the source: read_committed or read_uncommitted"`
 	// The delivery guarantee. Use [at-least-once](../guides/restricted-targets.md) for a target that has no idempotent

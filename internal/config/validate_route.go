@@ -189,9 +189,15 @@ func validatePolicies(on map[string]string) error {
 	return errors.Join(errs...)
 }
 
-// validateStart accepts earliest, latest, target, a time or a positive duration.
+// validateStart accepts earliest, latest, target, group:NAME, a time or a positive duration.
 func validateStart(text string) error {
 	if text == "earliest" || text == "latest" || text == "target" {
+		return nil
+	}
+	if group, found := route.StartGroup(text); found {
+		if strings.TrimSpace(group) == "" {
+			return InvalidValue("route.start", text, "must have the name of a consumer group after the colon")
+		}
 		return nil
 	}
 	if _, err := time.Parse(time.RFC3339, text); err == nil {
@@ -200,5 +206,6 @@ func validateStart(text string) error {
 	if d, err := time.ParseDuration(text); err == nil && d > 0 {
 		return nil
 	}
-	return InvalidValue("route.start", text, "must be earliest, latest, target, a time (RFC 3339) or a duration such as 24h")
+	return InvalidValue("route.start", text,
+		"must be earliest, latest, target, group:NAME, a time (RFC 3339) or a duration such as 24h")
 }

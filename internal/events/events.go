@@ -75,7 +75,8 @@ const (
 	PartitionHalted Type = "partition_halted"
 	// The partition is mirroring again.
 	PartitionRecovered Type = "partition_recovered"
-	// A reset, `start: target` or another program has changed the checkpoint, or a reset was rejected.
+	// A reset, `start: target` or another program has changed the checkpoint, partitions have started at the offsets of
+	// a group, or a reset was rejected.
 	CheckpointOverridden Type = "checkpoint_overridden"
 	// An open transaction on the source has held back the offset range for `route.transaction_stall_timeout`.
 	TransactionStalled Type = "transaction_stalled"

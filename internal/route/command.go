@@ -123,6 +123,15 @@ const (
 // copied to the target, and continues with the next source record.
 const OffsetTarget = "target"
 
+// StartGroup returns the name in a start position of the form group:NAME. The name may contain colons. For other start
+// positions, the name is empty.
+func StartGroup(start string) (name string, found bool) {
+	if name, found = strings.CutPrefix(start, "group:"); !found {
+		return "", false
+	}
+	return name, true
+}
+
 // ParseOffsetSpec parses earliest, latest, target, an offset, or an RFC 3339 time. The error is an *InvalidError with
 // the key "to".
 func ParseOffsetSpec(text string) (OffsetSpec, error) {

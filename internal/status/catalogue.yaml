@@ -511,7 +511,8 @@
     If all partitions are affected, the process may have started with an empty state directory, or with another
     `coordination.name` or `offsets.group`. To add a process to a deployment, give it the same name. If the state is lost
     and no other deployment runs, `--start target` resumes all topics. See [Recover from lost
-    checkpoints](../guides/backup.md#recover-from-lost-checkpoints).
+    checkpoints](../guides/backup.md#recover-from-lost-checkpoints). To
+    [replace MirrorMaker 1](../guides/migrate-from-mirrormaker1.md), use `--start group:NAME`.
   state: halted
   records: true
   failover: not ready

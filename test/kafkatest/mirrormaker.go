@@ -60,6 +60,21 @@ func MirrorMaker(version, dir string, properties map[string]string, flags ...str
 	return &kafkad.Process{Name: "mm2", Dir: dir, Args: args}, nil
 }
 
+// MirrorMaker1 returns the command line of kafka-mirror-maker.sh without its arguments. Kafka 4.0 has removed that tool.
+// dir must exist.
+func MirrorMaker1(dir string) ([]string, error) {
+	java, err := JDK("java")
+	if err != nil {
+		return nil, fmt.Errorf("find java: %w", err)
+	}
+	libs, err := Libs(Kafka3)
+	if err != nil {
+		return nil, err
+	}
+	in := kafkad.Install{Java: java, Libs: libs, ShortLived: true}
+	return in.Command(dir, "256m", "kafka.tools.MirrorMaker")
+}
+
 // MirrorMakerOffsets reads MirrorMaker 2's offsets topic. For each topic and partition it returns the source offset of the last
 // record that MirrorMaker 2 has committed as copied.
 func MirrorMakerOffsets(t testing.TB, bootstrap []string, topic string) map[string]map[int32]int64 {

@@ -87,6 +87,16 @@ func (p *checker) listRanges(
 	if logs.starts, err = source.listOffsets(ctx, sources, at, false); err != nil {
 		return logs, err
 	}
+	if group, found := route.StartGroup(cfg.Start); found {
+		committed, err := source.Groups.GroupOffsets(ctx, group)
+		if err != nil {
+			return logs, err
+		}
+		for part, start := range logs.starts {
+			start.Offset = max(start.Offset, committed[part].Offset)
+			logs.starts[part] = start
+		}
+	}
 	if logs.ends, err = source.listOffsets(ctx, sources, wire.AtEnd, false); err != nil {
 		return logs, err
 	}

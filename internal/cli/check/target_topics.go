@@ -24,7 +24,8 @@ import (
 // have written those records in an earlier run that used a different state directory.
 func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
 	routeConfig := p.file
-	if !routeConfig.Coordination.OnDisk() || routeConfig.Start == "latest" || routeConfig.Start == "target" {
+	_, atGroup := route.StartGroup(routeConfig.Start)
+	if !routeConfig.Coordination.OnDisk() || atGroup || routeConfig.Start == "latest" || routeConfig.Start == "target" {
 		return
 	}
 	if _, err := os.Stat(routeConfig.Offsets.Dir); !errors.Is(err, os.ErrNotExist) {
@@ -48,7 +49,7 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 			Reason: "there are no checkpoints, but the target topic has records; " +
 				"partitions that were mirrored before will halt",
 			Fix: "use the state directory of the mirror that wrote the target topic, " +
-				"or resume after the existing records with --start target",
+				"or resume after the existing records with --start target or --start group:NAME",
 		}, topic)
 	}
 }

@@ -236,6 +236,10 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
 		return found, err
 	}
+	if _, atGroup := route.StartGroup(v.Route.Start); atGroup && found.Difference != "" && v.Since.IsZero() {
+		found.Warnings = append(found.Warnings, "another mirror has copied the records before route.start, and may have "+
+			"written them to other partitions; to compare only the later records, set --from to a time after that mirror stopped")
+	}
 	if found.Difference == "" && len(found.absent) > 0 {
 		found.Difference = fmt.Sprintf("topic %s does not exist on the target", strings.Join(found.absent, ", "))
 		if found.Partitions > 0 {

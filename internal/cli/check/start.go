@@ -1,0 +1,243 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/lineage"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// This file predicts how a route continues the work of an earlier mirror. Package connector/recovery has the same rules.
+
+const (
+	startKey   = "route.start (--start)"
+	resetStart = "choose the offset with `causeway partitions reset` when the partition has halted"
+)
+
+// newTopic is a topic that the route has not started to copy.
+type newTopic struct {
+	*topicPair
+
+	earlier logscan.EarlierRecords
+}
+
+// startCheck holds the inputs of the checks of route.start.
+type startCheck struct {
+	*checker
+
+	sourceLogs *logscan.Set
+}
+
+// checkStart checks the start positions `target` and `group:NAME`.
+func (p *checker) checkStart(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
+	group, atGroup := route.StartGroup(p.file.Start)
+	moved := p.running != nil && p.running.Moved
+	if moved || !atGroup && p.file.Start != connector.StartTarget {
+		return
+	}
+	topics, err := p.newTopics(ctx, target, pairs)
+	if err != nil {
+		p.add(result{Warning, startKey, p.file.Start, "cannot predict the start offsets: " + cause(err), checkAgain})
+		return
+	}
+	if len(topics) == 0 {
+		return
+	}
+
+	var position groups.Position
+	if atGroup { // the group is read before the logs, so that a valid committed offset cannot exceed them
+		if position, err = source.Groups.Position(ctx, group); err != nil {
+			p.add(source.failure(result{Key: startKey, Value: p.file.Start}, err))
+			return
+		}
+	}
+	var parts []route.Partition
+	for _, t := range topics {
+		parts = append(parts, t.partitions()...)
+	}
+	check := &startCheck{checker: p, sourceLogs: logscan.OpenAll(ctx, source.Control, parts)}
+	defer check.sourceLogs.Close()
+	if atGroup {
+		check.checkGroup(ctx, position, topics, len(topics) == len(pairs))
+	} else {
+		check.checkEmptyTargets(ctx, topics)
+	}
+}
+
+// newTopics returns the topics that the route has not started, according to its lineage records. If it has started
+// others, route.start matters only for the topics whose target topic has records.
+func (p *checker) newTopics(ctx context.Context, target *clusterInfo, pairs []*topicPair) ([]newTopic, error) {
+	name := p.file.RouteName().String()
+	records, _ := target.Groups.GroupMetadata(ctx, lineage.Group(name)) // checkLoops reports the error
+	unstarted := slices.DeleteFunc(slices.Clone(pairs), func(pair *topicPair) bool {
+		record, _ := lineage.Parse(records[pair.Target]) // an invalid record has no hops
+		return slices.ContainsFunc(record.Hops, func(hop lineage.Hop) bool {
+			return hop.Topic == pair.Source && (len(hop.Producers) > 0 || p.file.AtLeastOnce())
+		})
+	})
+
+	_, targets := sides(unstarted)
+	ends, err := target.listOffsets(ctx, targets, wire.AtEnd, false)
+	if err != nil {
+		return nil, err
+	}
+	var topics []newTopic
+	for _, pair := range unstarted {
+		earlier := logscan.EarlierRecords{
+			Client:  target.Control,
+			Leaders: pair.target.leaders,
+			Ends:    map[route.Partition]route.Offset{},
+		}
+		for part := range pair.target.leaders {
+			if ends[part].Offset > 0 {
+				earlier.Ends[part] = ends[part].Offset
+			}
+		}
+		if len(earlier.Ends) > 0 || len(unstarted) == len(pairs) {
+			topics = append(topics, newTopic{pair, earlier})
+		}
+	}
+	return topics, nil
+}
+
+// partitions returns the sorted source partitions.
+func (t newTopic) partitions() []route.Partition {
+	return slices.SortedFunc(maps.Keys(t.source.leaders), route.Partition.Compare)
+}
+
+// report adds a finding about route.start for a topic.
+func (c *startCheck) report(t newTopic, severity Severity, reason, fix string) {
+	found := result{severity, startKey, c.file.Start, reason, fix}
+	if known := c.byResult[found]; known == nil || !slices.Contains(known.Topics, t.Source) {
+		c.add(found, t.Source)
+	}
+}
+
+// reportUnknown reports a partition whose logs cannot be read.
+func (c *startCheck) reportUnknown(t newTopic, err error) {
+	c.report(t, Warning, "cannot predict the start offsets: "+cause(err), checkAgain)
+}
+
+// open returns the log of a source partition with the route's isolation level and filter.
+func (c *startCheck) open(t newTopic, part route.Partition) (*logscan.Source, error) {
+	log, err := c.sourceLogs.Log(part, c.file.Isolation == connector.ReadCommitted)
+	return &logscan.Source{Log: log, Records: t.Records}, err
+}
+
+// mayBeCopied reports whether an earlier mirror may have copied records of a partition whose position is unknown.
+func (c *startCheck) mayBeCopied(ctx context.Context, t newTopic, part route.Partition) bool {
+	var record logscan.EarlierRecord
+	log, err := c.open(t, part)
+	if err == nil {
+		record, err = t.earlier.FindNotOlder(ctx, log, log.Start)
+	}
+	if err != nil {
+		c.reportUnknown(t, err)
+	}
+	return record.Found
+}
+
+// checkEmptyTargets finds the partitions that `start: target` halts although their target partitions are empty.
+func (c *startCheck) checkEmptyTargets(ctx context.Context, topics []newTopic) {
+	for _, t := range topics {
+		for _, part := range t.partitions() {
+			to := route.Partition{Topic: t.Target, Partition: part.Partition}
+			if c.sharesPartitions(t.topicPair) || t.earlier.Ends[to] > 0 || !c.mayBeCopied(ctx, t, part) {
+				continue
+			}
+			c.report(t, Error, "a target partition is empty, but another mirror may have copied its records to other "+
+				"partitions, so it would halt", "if that mirror commits to a group, use --start group:NAME; otherwise "+resetStart)
+			break
+		}
+	}
+}
+
+// checkGroup checks the group of `start: group:NAME`. first is true if the route has not started any topic.
+func (c *startCheck) checkGroup(ctx context.Context, group groups.Position, topics []newTopic, first bool) {
+	if len(group.Offsets) == 0 && len(group.Members) == 0 && first {
+		c.add(result{Error, startKey, c.file.Start, "the group has no committed offsets on the source, so no partition would start",
+			"check the name with `kafka-consumer-groups.sh --list`; Kafka deletes the offsets of a group that stays empty"})
+		return
+	}
+
+	committed := 0
+	for _, t := range topics {
+		member, active := group.Reader(t.Source)
+		if active {
+			c.report(t, Warning, fmt.Sprintf("the group has a member (client ID %q on host %s), so the partitions would wait",
+				member.ClientID, member.Host), "stop the previous mirror, and "+checkAgain)
+		}
+		for _, part := range t.partitions() {
+			offset, found := group.Offsets[part]
+			if found {
+				committed++
+			}
+			switch {
+			case active: // the offsets are not final
+			case found:
+				c.checkCommitted(ctx, t, part, offset)
+			default:
+				c.checkUncommitted(ctx, t, part)
+			}
+		}
+	}
+	if committed > 0 {
+		c.add(result{OK, startKey, c.file.Start, "the group has the start offsets of " + human.Plural(committed, "partition"), ""})
+	}
+}
+
+// checkUncommitted checks a partition for which the group has no offset.
+func (c *startCheck) checkUncommitted(ctx context.Context, t newTopic, part route.Partition) {
+	log, err := c.open(t, part)
+	switch {
+	case err != nil:
+		c.reportUnknown(t, err)
+	case log.Start == log.End:
+	case c.mayBeCopied(ctx, t, part):
+		c.report(t, Error, "a partition has no committed offset, but the target topic may have its records, so it would halt",
+			"commit an offset to the group, or "+resetStart)
+	default:
+		c.report(t, Warning, "a partition has no committed offset, so it would be copied from its first record",
+			"if the previous mirror has copied the topic, check the names of the group and of the target topic")
+	}
+}
+
+// checkCommitted checks the committed offset of a partition.
+func (c *startCheck) checkCommitted(ctx context.Context, t newTopic, part route.Partition, committed groups.Committed) {
+	all, err := c.sourceLogs.Log(part, false)
+	log, openErr := c.open(t, part)
+	if err = cmp.Or(err, openErr); err != nil {
+		c.reportUnknown(t, err)
+		return
+	}
+	switch {
+	case committed.Offset > all.End:
+		c.report(t, Error, "a committed offset is beyond the log end offset, so the partition would halt",
+			"correct the offset in the group, or "+resetStart)
+		return
+	case committed.Offset < all.Start:
+		c.report(t, Error, "a committed offset is below the log start offset, so the source has deleted records that "+
+			"were not copied", "route.on.truncated applies; to accept the loss, move the group to the log start offset")
+		return
+	case committed.Offset > all.Start && len(t.earlier.Ends) == 0:
+		c.report(t, Warning, "the target topic is empty, and the records before the committed offsets would not be copied",
+			"check that the previous mirror has used this target topic, or use --start earliest")
+	}
+
+	record, err := t.earlier.FindCopy(ctx, log, committed.Offset)
+	if err != nil {
+		c.reportUnknown(t, err)
+	} else if record.Found {
+		c.report(t, Warning, "the target already has the record at a committed offset, so some records would be copied again",
+			"check that the previous mirror has stopped cleanly, and that this is its group")
+	}
+}
