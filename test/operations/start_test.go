@@ -52,7 +52,8 @@ func (d *deployment) requireEachOnce(topic string) {
 
 // checkStart runs `causeway check`, and returns the severities of its findings about route.start.
 func (d *deployment) checkStart(flags string) (severities []string) {
-	for line := range strings.Lines(d.try("check" + d.aToB() + flags).Stdout) {
+	checked := d.network.Host(d.nextIP()).Run(d.t.Context(), strings.Fields("check"+d.aToB()+flags)...)
+	for line := range strings.Lines(checked.Stdout) {
 		if words := strings.Fields(line); len(words) > 1 && words[1] == "route.start" {
 			severities = append(severities, words[0])
 		}
@@ -63,7 +64,6 @@ func (d *deployment) checkStart(flags string) (severities []string) {
 // checkAndStart requires the severities of checkStart, and then starts a process.
 func (d *deployment) checkAndStart(flags string, severities ...string) {
 	d.t.Helper()
-	d.process = &process{t: d.t, operator: d.network.Host(d.nextIP())}
 	require.Equal(d.t, severities, d.checkStart(flags))
 	d.start(flags)
 }
@@ -83,6 +83,8 @@ func TestStartAtGroupContinuesAnotherMirror(t *testing.T) {
 		d.checkAndStart(atGroup+flags, "ok")
 		d.requireEachOnce("orders")
 		require.False(t, d.hasEvent(events.DuplicatesPossible))
+		file := d.config(fmt.Sprintf("route: {start: 'group:%s'}", oldGroup))
+		require.Contains(t, d.refused("verify --topics orders"+d.aToB()+file), "route.start")
 
 		// The group is not needed any more, not even for new topics and partitions.
 		d.stop()
@@ -141,7 +143,6 @@ func TestStartAtGroupHaltsWithoutAUsableOffset(t *testing.T) {
 		row.prepare(d)
 		before := d.b.count("orders")
 		d.a.write("orders")
-		d.process = &process{t: t, operator: d.network.Host(d.nextIP())}
 		require.Contains(t, d.checkStart(atGroup), "error")
 		d.start(atGroup)
 		d.awaitCondition(status.ConfigurationInvalid)
@@ -285,15 +286,24 @@ func TestGroupBeforeTheStartIsNotReadyForACutover(t *testing.T) {
 		d.a.Commit("app", "orders", 0, 1)
 		d.a.Commit("app", "orders", 1, 2)
 		d.start(atGroup + " --groups app").run("wait")
+		_, err := d.a.Admin.DeleteGroup(t.Context(), oldGroup)
+		require.NoError(t, err)
 		d.awaitCondition(status.GroupSkipsRecords)
-		d.refused("promote --yes --timeout 1m")
+		require.Contains(t, d.refused("promote --yes --timeout 1m"), status.GroupSkipsRecords)
+		require.Contains(t, d.run("offsets translate --topic orders --partition 0 --offset 1"), "route.start")
 
 		d.a.write("orders")
 		d.a.Commit("app", "orders", 0, 4)
 		d.b.AwaitCommitted("app", "orders", 0, 2)
 		d.run("promote --yes")
 		d.b.write("orders")
+
+		// The same holds on the way back, for a group that has not read all records of the old mirror.
+		d.b.Commit("app", "orders", 1, 1)
 		d.run("failback --yes", "wait")
+		require.Contains(t, d.refused("promote --yes --to source --timeout 1m"), status.GroupSkipsRecords)
+		d.b.Commit("app", "orders", 1, 4)
+		d.run("promote --yes --to source")
 		require.ElementsMatch(t, d.b.Values("orders"), d.a.Values("orders"))
 	})
 }
@@ -317,7 +327,6 @@ func TestStartTargetCopiesNoPartitionAgain(t *testing.T) {
 		before := d.b.count("orders")
 		emptyPartition := slices.Contains(d.b.EndOffsets("orders"), 0)
 
-		d.process = &process{t: t, operator: d.network.Host(d.nextIP())}
 		require.Equal(t, emptyPartition, slices.Contains(d.checkStart(atTarget), "error"))
 		d.start(atTarget).awaitCondition(status.CheckpointMissing)
 		d.awaitOutput("--start group:NAME", "status")

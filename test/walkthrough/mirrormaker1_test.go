@@ -25,12 +25,13 @@ func TestMirrorMaker1IsReplaced(t *testing.T) {
 	target := kafkatest.Shared(t, kafkatest.Kafka4)
 	visits := kafkatest.Name(t, "visits")
 	accounts := kafkatest.Name(t, "accounts")
+	group := kafkatest.Name(t, "mm1")
 	for _, topic := range []string{visits, accounts} {
 		source.CreateTopic(t, topic, 3, nil)
 		target.CreateTopic(t, topic, 3, nil)
 	}
 	s := newSite(t, "guides/migrate-from-mirrormaker1.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0],
-		"visits|accounts", visits+"|"+accounts, "mirror-maker", kafkatest.Name(t, "mm1"), "mirror-a-b", kafkatest.Name(t, "mirror"))
+		"visits|accounts", visits+"|"+accounts, "mirror-maker", group, "mirror-a-b", kafkatest.Name(t, "mirror"))
 	s.Replace("mirror-1:8080", s.address)
 
 	mm1 := harness.NewProcess(t, "MirrorMaker 1")
@@ -54,10 +55,12 @@ func TestMirrorMaker1IsReplaced(t *testing.T) {
 	testkit.AwaitTrue(t, func() bool { return copied() >= before+300 }, "Causeway has not copied the records")
 	written := stopProducer()
 	s.step("verify")
+	from := kafkatest.NewSite(t, source.Bootstrap())
+	_, err = from.Admin.DeleteGroup(t.Context(), group)
+	require.NoError(t, err)
 	s.awaitReady()
 	require.Empty(t, s.Unused(), "commands that no test runs")
 
-	from := kafkatest.NewSite(t, source.Bootstrap())
 	to := kafkatest.NewSite(t, target.Bootstrap())
 	require.Len(t, to.Values(accounts), written)
 	require.Equal(t, from.Values(accounts), to.Values(accounts), "records with keys keep their partitions and their order")
