@@ -44,14 +44,17 @@ func TestMirrorMaker1IsReplaced(t *testing.T) {
 	copied := func() int64 { return min(target.RecordCount(t, visits), target.RecordCount(t, accounts)) }
 	testkit.AwaitTrue(t, func() bool { return copied() >= 300 }, "MirrorMaker 1 has not copied the records")
 
-	// A careless operator starts Causeway too early. It must wait for the last commit.
-	s.start("mirror-1", s.Block("start")[0])
-	s.awaitAPI("/api/v1/partitions?topic="+visits, "still has a member")
+	// A careless operator starts Causeway too early. It must not use the offsets yet.
+	early := s.Start("too early", s.Block("start")[0])
+	s.awaitAPI("/api/v1/partitions?topic="+visits, group)
+	early.Stop()
+
 	mm1.Signal(syscall.SIGTERM)
 	mm1.AwaitExit()
 	s.Replace("2026-03-01T12:00:00Z", time.Now().UTC().Format(time.RFC3339Nano))
 	before := source.RecordCount(t, visits)
-	s.step("check")
+	require.Contains(t, s.Run(s.Block("check")...), "the start offsets of 6 partitions")
+	s.start("mirror-1", s.Block("start")[0])
 	testkit.AwaitTrue(t, func() bool { return copied() >= before+300 }, "Causeway has not copied the records")
 	written := stopProducer()
 	s.step("verify")
