@@ -93,7 +93,8 @@ func TestStartAtGroupContinuesAnotherMirror(t *testing.T) {
 		d.a.create("orders-new")
 		d.a.write("orders", "orders-new")
 		d.a.addPartition("orders")
-		d.checkAndStart(atGroup + flags)
+		require.NotContains(t, d.checkStart(atGroup+flags), "error")
+		d.start(atGroup + flags)
 		d.b.awaitCount("orders-new", 4)
 		testkit.AwaitTrue(t, func() bool { return len(d.b.EndOffsets("orders")) == 3 })
 		d.requireEachOnce("orders")
@@ -148,6 +149,9 @@ func TestStartAtGroupHaltsWithoutAUsableOffset(t *testing.T) {
 		d.awaitCondition(status.ConfigurationInvalid)
 		d.refused("wait --timeout 1m")
 		require.Equal(t, before+row.copied, d.b.count("orders"))
+		if row.copied == 0 {
+			require.Contains(t, d.checkStart(atGroup), "warning")
+		}
 
 		// A reset of one partition and a commit for the other end the halt.
 		d.run("partitions reset --yes --topic orders --partition 0 --to 2")

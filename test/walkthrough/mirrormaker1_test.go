@@ -89,7 +89,7 @@ func produceNumbers(t *testing.T, kafka *kafkatest.Cluster, withoutKeys, withKey
 				keyed := &kgo.Record{Topic: withKeys, Key: fmt.Append(nil, "key", count%20), Value: value}
 				err = likeJava.ProduceSync(t.Context(), keyed).FirstErr()
 			}
-			testkit.Sleep(running, 5 * time.Millisecond)
+			testkit.Sleep(running, 5*time.Millisecond)
 		}
 		done <- err
 	}()

@@ -23,11 +23,13 @@ const (
 	resetStart = "choose the offset with `causeway partitions reset` when the partition has halted"
 )
 
-// newTopic is a topic that the route has not started to copy.
+// newTopic is a topic that may have partitions without a checkpoint.
 type newTopic struct {
 	*topicPair
 
 	earlier logscan.EarlierRecords
+	// ranBefore is true if the route has run with the topic. The checks do not read the checkpoints, so the topic may have them.
+	ranBefore bool
 }
 
 // startCheck holds the inputs of the checks of route.start.
@@ -73,40 +75,59 @@ func (p *checker) checkStart(ctx context.Context, source, target *clusterInfo, p
 	}
 }
 
-// newTopics returns the topics that the route has not started, according to its lineage records. If it has started
-// others, route.start matters only for the topics whose target topic has records.
+// newTopics returns the topics that the route may not have started. If it has started others, route.start matters only
+// for the topics whose target topic has records.
 func (p *checker) newTopics(ctx context.Context, target *clusterInfo, pairs []*topicPair) ([]newTopic, error) {
-	name := p.file.RouteName().String()
-	records, _ := target.Groups.GroupMetadata(ctx, lineage.Group(name)) // checkLoops reports the error
-	unstarted := slices.DeleteFunc(slices.Clone(pairs), func(pair *topicPair) bool {
-		record, _ := lineage.Parse(records[pair.Target]) // an invalid record has no hops
-		return slices.ContainsFunc(record.Hops, func(hop lineage.Hop) bool {
-			return hop.Topic == pair.Source && (len(hop.Producers) > 0 || p.file.AtLeastOnce())
-		})
-	})
-
-	_, targets := sides(unstarted)
+	topics := p.withoutStarted(ctx, target, pairs)
+	var targets []*topicInfo
+	for _, t := range topics {
+		targets = append(targets, &t.target)
+	}
 	ends, err := target.listOffsets(ctx, targets, wire.AtEnd, false)
 	if err != nil {
 		return nil, err
 	}
-	var topics []newTopic
-	for _, pair := range unstarted {
-		earlier := logscan.EarlierRecords{
+	for _, t := range topics {
+		for part := range t.target.leaders {
+			if ends[part].Offset > 0 {
+				t.earlier.Ends[part] = ends[part].Offset
+			}
+		}
+	}
+
+	if len(topics) < len(pairs) {
+		topics = slices.DeleteFunc(topics, func(t newTopic) bool { return len(t.earlier.Ends) == 0 })
+	}
+	return topics, nil
+}
+
+// withoutStarted omits the topics that the route has written recently, and those for which the running mirror reports its
+// halts itself. A lineage record alone does not prove a start, because it also lists a topic that waits or has halted.
+func (p *checker) withoutStarted(ctx context.Context, target *clusterInfo, pairs []*topicPair) (topics []newTopic) {
+	records, _ := target.Groups.GroupMetadata(ctx, lineage.Group(p.file.RouteName().String())) // checkLoops reports the error
+	recent, _ := target.Groups.Producers(ctx, slices.Collect(maps.Keys(records)))              // an error only adds warnings
+	for _, pair := range pairs {
+		topic := newTopic{topicPair: pair, earlier: logscan.EarlierRecords{
 			Client:  target.Control,
 			Leaders: pair.target.leaders,
 			Ends:    map[route.Partition]route.Offset{},
-		}
-		for part := range pair.target.leaders {
-			if ends[part].Offset > 0 {
-				earlier.Ends[part] = ends[part].Offset
+			Ignored: map[int64]bool{},
+		}}
+		record, _ := lineage.Parse(records[pair.Target]) // an invalid record has no hops
+		if i := slices.IndexFunc(record.Hops, func(hop lineage.Hop) bool { return hop.Topic == pair.Source }); i >= 0 {
+			topic.ranBefore = true
+			for _, id := range record.Hops[i].Producers {
+				topic.earlier.Ignored[id] = true
 			}
 		}
-		if len(earlier.Ends) > 0 || len(unstarted) == len(pairs) {
-			topics = append(topics, newTopic{pair, earlier})
+
+		written := slices.ContainsFunc(recent[pair.Target], func(id int64) bool { return topic.earlier.Ignored[id] })
+		reported := topic.ranBefore && p.running != nil
+		if !written && !reported {
+			topics = append(topics, topic)
 		}
 	}
-	return topics, nil
+	return topics
 }
 
 // partitions returns the sorted source partitions.
@@ -117,6 +138,10 @@ func (t newTopic) partitions() []route.Partition {
 // report adds a finding about route.start for a topic.
 func (c *startCheck) report(t newTopic, severity Severity, reason, fix string) {
 	found := result{severity, startKey, c.file.Start, reason, fix}
+	if t.ranBefore {
+		found.Severity = Warning
+		found.Reason += " (the route has run before, and this does not affect partitions with a checkpoint)"
+	}
 	if known := c.byResult[found]; known == nil || !slices.Contains(known.Topics, t.Source) {
 		c.add(found, t.Source)
 	}
@@ -161,11 +186,13 @@ func (c *startCheck) checkEmptyTargets(ctx context.Context, topics []newTopic) {
 	}
 }
 
-// checkGroup checks the group of `start: group:NAME`. first is true if the route has not started any topic.
+// checkGroup checks the group of `start: group:NAME`. first is true if no topic is known to have started.
 func (c *startCheck) checkGroup(ctx context.Context, group groups.Position, topics []newTopic, first bool) {
 	if len(group.Offsets) == 0 && len(group.Members) == 0 && first {
-		c.add(result{Error, startKey, c.file.Start, "the group has no committed offsets on the source, so no partition would start",
-			"check the name with `kafka-consumer-groups.sh --list`; Kafka deletes the offsets of a group that stays empty"})
+		for _, t := range topics {
+			c.report(t, Error, "the group has no committed offsets on the source, so the partitions would halt",
+				"check the name with `kafka-consumer-groups.sh --list`; Kafka deletes the offsets of a group that stays empty")
+		}
 		return
 	}
 
