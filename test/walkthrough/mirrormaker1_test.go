@@ -61,7 +61,7 @@ func TestMirrorMaker1IsReplaced(t *testing.T) {
 	from := kafkatest.NewSite(t, source.Bootstrap())
 	_, err = from.Admin.DeleteGroup(t.Context(), group)
 	require.NoError(t, err)
-	s.awaitReady()
+	s.Run(command("causeway promote --dry-run")) // the status would notice the deletion only after its next inventory
 	require.Empty(t, s.Unused(), "commands that no test runs")
 
 	to := kafkatest.NewSite(t, target.Bootstrap())

@@ -30,6 +30,7 @@ type newTopic struct {
 	earlier logscan.EarlierRecords
 	// ranBefore is true if the route has run with the topic. The checks do not read the checkpoints, so the topic may have them.
 	ranBefore bool
+	later     bool // the route has run before, but without the topic
 }
 
 // startCheck holds the inputs of the checks of route.start.
@@ -69,14 +70,14 @@ func (p *checker) checkStart(ctx context.Context, source, target *clusterInfo, p
 	check := &startCheck{checker: p, sourceLogs: logscan.OpenAll(ctx, source.Control, parts)}
 	defer check.sourceLogs.Close()
 	if atGroup {
-		check.checkGroup(ctx, position, topics, len(topics) == len(pairs))
+		check.checkGroup(ctx, position, topics)
 	} else {
 		check.checkEmptyTargets(ctx, topics)
 	}
 }
 
-// newTopics returns the topics that the route may not have started. If it has started others, route.start matters only
-// for the topics whose target topic has records.
+// newTopics returns the topics that the route may not have started. For a topic that is discovered after the first start,
+// route.start matters only if the target topic has records.
 func (p *checker) newTopics(ctx context.Context, target *clusterInfo, pairs []*topicPair) ([]newTopic, error) {
 	topics := p.withoutStarted(ctx, target, pairs)
 	var targets []*topicInfo
@@ -95,10 +96,11 @@ func (p *checker) newTopics(ctx context.Context, target *clusterInfo, pairs []*t
 		}
 	}
 
-	if len(topics) < len(pairs) {
-		topics = slices.DeleteFunc(topics, func(t newTopic) bool { return len(t.earlier.Ends) == 0 })
+	routeHasRun := len(topics) < len(pairs) || slices.ContainsFunc(topics, func(t newTopic) bool { return t.ranBefore })
+	for i := range topics {
+		topics[i].later = routeHasRun && !topics[i].ranBefore
 	}
-	return topics, nil
+	return slices.DeleteFunc(topics, func(t newTopic) bool { return t.later && len(t.earlier.Ends) == 0 }), nil
 }
 
 // withoutStarted omits the topics that the route has written recently, and those for which the running mirror reports its
@@ -186,22 +188,18 @@ func (c *startCheck) checkEmptyTargets(ctx context.Context, topics []newTopic) {
 	}
 }
 
-// checkGroup checks the group of `start: group:NAME`. first is true if no topic is known to have started.
-func (c *startCheck) checkGroup(ctx context.Context, group groups.Position, topics []newTopic, first bool) {
-	if len(group.Offsets) == 0 && len(group.Members) == 0 && first {
-		for _, t := range topics {
-			c.report(t, Error, "the group has no committed offsets on the source, so the partitions would halt",
-				"check the name with `kafka-consumer-groups.sh --list`; Kafka deletes the offsets of a group that stays empty")
-		}
-		return
-	}
-
+// checkGroup checks the group of `start: group:NAME`.
+func (c *startCheck) checkGroup(ctx context.Context, group groups.Position, topics []newTopic) {
 	committed := 0
 	for _, t := range topics {
 		member, active := group.Reader(t.Source)
 		if active {
 			c.report(t, Warning, fmt.Sprintf("the group has a member (client ID %q on host %s), so the partitions would wait",
 				member.ClientID, member.Host), "stop the previous mirror, and "+checkAgain)
+		} else if len(group.Offsets) == 0 && !t.later {
+			c.report(t, Error, "the group has no committed offsets on the source, so the partitions would halt",
+				"check the name with `kafka-consumer-groups.sh --list`; Kafka deletes the offsets of a group that stays empty")
+			continue
 		}
 		for _, part := range t.partitions() {
 			offset, found := group.Offsets[part]
