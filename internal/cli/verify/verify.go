@@ -519,15 +519,20 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair, found 
 // warnings.
 func (v *verification) checkSelection(ctx context.Context, source *side, found *Result) {
 	lists := v.topics.Lists()
-	if v.Narrowed { // the settings of any existing topic may have an effect
-		lists.Settings = slices.DeleteFunc(slices.Clone(lists.Settings), func(e selection.Entry) bool {
-			return source.partitions[e.Text] > 0
-		})
-	}
-	problems := lists.Check(selection.Source{
+	settings := selection.Lists{Rules: lists.Rules, Settings: lists.Settings}
+	lists.Rules = nil
+	lists.Settings = nil
+
+	topics := selection.Source{
 		Topics:     slices.Sorted(maps.Keys(source.partitions)),
 		SkipReason: func(topic string) string { return v.topics.SkipReason(topic, false) },
-	})
+	}
+	problems := lists.Check(topics)
+	if v.Narrowed { // the settings of any existing topic may have an effect
+		topics.SkipReason = func(string) string { return "" }
+	}
+	problems = append(problems, settings.Check(topics)...)
+
 	selection.ExplainHidden(ctx, problems, source.explain.Control.HiddenTopics)
 	for _, problem := range problems {
 		if !problem.Blocking {
