@@ -20,7 +20,7 @@ type Rule struct {
 	// {target}. A failback must be able to reverse it, so it must keep every variable part of the name. Topics that
 	// are listed by name may get a fixed name, also the same one.
 	Rename string `yaml:"rename,omitempty"`
-	// Configs are topic configs, such as retention.ms, that the target topic gets instead of the source's values. Each
+	// Topic configs, such as retention.ms, that the target topic gets instead of the source's values. Each
 	// config counts as one setting.
 	Configs map[string]string `yaml:"configs,omitempty"`
 	// The replication factor with which the target topic is created; -1 uses the target's default.
