@@ -6,7 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -30,9 +32,10 @@ type route struct {
 type topics struct {
 	patterns `yaml:",inline"`
 
-	Rename            string `yaml:"rename"`
-	ReplicationFactor int    `yaml:"replication_factor"`
-	DiscoverInterval  string `yaml:"discover_interval,omitempty"`
+	Rename            string         `yaml:"rename"`
+	Rules             []handler.Rule `yaml:"rules,omitempty"`
+	ReplicationFactor int            `yaml:"replication_factor"`
+	DiscoverInterval  string         `yaml:"discover_interval,omitempty"`
 }
 
 type configSync struct {
@@ -155,9 +158,10 @@ func (f flow) topics(source string) topics {
 	}
 	var implied []string
 	section.Rename, implied = f.policy(source)
-	section.patterns = f.patterns(f.get(".*", "topics"),
+	section.patterns = f.patterns(selection.TopicNames, f.get(".*", "topics"),
 		f.get(internalSuffix+`, .*\.replica, __.*`, "topics.exclude", "topics.blacklist"))
 	section.addExcludes(implied)
+	f.convertRouters(&section, strings.TrimSuffix(strings.ReplaceAll(section.Rename, "{source}", source), wholeName))
 	if slices.Contains(section.Exclude, internalSuffix) {
 		f.note(Difference, "topics.exclude", "topics that end with -internal or .internal are excluded, as in Kafka 3; "+
 			`if you run MirrorMaker 2 of Kafka 4, replace that pattern with mm2.*\.internal and .*\.checkpoints\.internal`)
@@ -194,17 +198,20 @@ func (f flow) policy(source string) (rename string, exclude []string) {
 		if separator != "" { // a name with the target's alias as a prefix, also after other prefixes, has come from the target
 			exclude = append(exclude, `(.*`+quoted+`)?`+regexp.QuoteMeta(to)+quoted+`.+`)
 		}
+		if err := (naming{rename: from + separator + wholeName}).validate(); err != nil {
+			f.note(Unconverted, f.get(".", "replication.policy.separator").key, "the source alias and the separator give "+err.Error())
+		}
 		if from == source {
 			from = "{source}"
 		}
 		return from + separator + "{topic}", exclude
 	case "IdentityReplicationPolicy":
 		f.note(Difference, class.key, "MirrorMaker 2 still adds the source alias to topics whose names end with heartbeats; "+
-			"if your applications have such a topic, add it to topics.mapping")
+			"if your applications have such a topic, give it that name in topics.rules")
 		return "{topic}", exclude
 	default:
 		f.note(Unconverted, class.key,
-			"Java classes cannot be loaded; set topics.rename or topics.mapping to the names that the class produces")
+			"Java classes cannot be loaded; set topics.rename or topics.rules to the names that the class produces")
 		return rewriteTag, exclude
 	}
 }
@@ -241,7 +248,7 @@ func (f flow) groupSync() groupSync {
 		return groupSync{}
 	}
 	f.note(Difference, checkpoints.key, text)
-	p := f.patterns(include, exclude)
+	p := f.patterns(selection.GroupNames, include, exclude)
 	return groupSync{Include: p.Include, Exclude: p.Exclude, Interval: interval}
 }
 
@@ -258,9 +265,5 @@ func (f flow) checkClasses() {
 		if class := f.get(known[1], known[0]); javaprops.SimpleName(class.value) != known[1] {
 			f.note(Unconverted, class.key, "Java classes cannot be loaded; the route behaves as with "+known[1])
 		}
-	}
-	if transforms := f.get("", "transforms"); transforms.value != "" {
-		f.note(Unconverted, transforms.key, "Connect transformations cannot be run; see topics.rename and topics.overrides. "+
-			"`start: target` cannot find a record that a transformation has changed")
 	}
 }

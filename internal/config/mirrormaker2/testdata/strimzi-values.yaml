@@ -6,7 +6,7 @@
 #   standby/spec.clusters[0].tls.trustedCertificates[0].pattern: only the key ca.crt of the Secret is trusted
 #   standby/spec.clusters[3].authentication.tlsTrustedCertificates: the brokers and the token endpoint share one truststore
 #   standby/spec.rack: is not converted; docs/guides/helm.md lists the values of the chart
-#   standby/spec.mirrors[0].sourceConnector.config.replication.policy.class: MirrorMaker 2 still adds the source alias to topics whose names end with heartbeats; if your applications have such a topic, add it to topics.mapping
+#   standby/spec.mirrors[0].sourceConnector.config.replication.policy.class: MirrorMaker 2 still adds the source alias to topics whose names end with heartbeats; if your applications have such a topic, give it that name in topics.rules
 #   topics.exclude: topics that end with -internal or .internal are excluded, as in Kafka 3; if you run MirrorMaker 2 of Kafka 4, replace that pattern with mm2.*\.internal and .*\.checkpoints\.internal
 #   isolation.level: the default of MirrorMaker 2 also copies aborted transactions, and is kept; change isolation to read_committed after the switch
 #   sync.topic.configs.enabled: is on, and Causeway syncs retention, compaction, compression and max.message.bytes; list other configs in sync.configs.include
