@@ -176,6 +176,12 @@ func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt)
 	}
 
 	slices.Sort(keys)
+	// A broker compares the local retention with the total retention only for a tiered topic, so tiering is tried last.
+	// It would otherwise be validated against the broker's default retention.
+	if slices.Contains(keys, topicconfig.RemoteStorageEnable) {
+		keys = slices.DeleteFunc(keys, func(key string) bool { return key == topicconfig.RemoteStorageEnable })
+		keys = append(keys, topicconfig.RemoteStorageEnable)
+	}
 	// A topic that is invalid without any config, for example because of its name, keeps its first error.
 	failed := c.Admin.TryTopics(ctx, specsOf(attempts)...)
 	attempts = slices.DeleteFunc(attempts, func(a *attempt) bool { return failed[a.spec.Name] != nil })

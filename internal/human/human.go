@@ -49,6 +49,8 @@ func FirstNames(names []string) string {
 // Bytes returns a size in the largest decimal unit in which it is at least 1, such as "4.2 kB".
 func Bytes[N ~int64 | ~int | ~float64](size N) string {
 	switch n := float64(size); {
+	case n >= 1e12:
+		return fmt.Sprintf("%.2f TB", n/1e12)
 	case n >= 1e9:
 		return fmt.Sprintf("%.2f GB", n/1e9)
 	case n >= 1e6:

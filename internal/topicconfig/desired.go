@@ -262,7 +262,7 @@ var notCompared = regexp.MustCompile(`^((leader|follower)\.replication\..*|messa
 func Portable(key string) bool {
 	known := ownedByTarget.MatchString(key) && !notCompared.MatchString(key) || key == MaxMessageBytes ||
 		ForTimestamps(key)
-	return known && !strings.HasPrefix(key, "remote.") && !strings.HasPrefix(key, "local.retention.")
+	return known && !ForTiering(key)
 }
 
 // ForTimestamps reports whether a config makes a broker replace or reject the timestamps of records.

@@ -73,6 +73,7 @@ func BrokerDefaults(broker map[string]string) map[string]string {
 		TimestampType: "log." + TimestampType, MessageFormatVersion: "log." + MessageFormatVersion,
 		TimestampBeforeMaxMs: "log." + TimestampBeforeMaxMs, TimestampAfterMaxMs: "log." + TimestampAfterMaxMs,
 		TimestampDifferenceMaxMs: "log." + TimestampDifferenceMaxMs, MinInsyncReplicas: MinInsyncReplicas,
+		localRetentionMs: "log." + localRetentionMs, localRetentionBytes: "log." + localRetentionBytes,
 	} {
 		if value := broker[name]; value != "" {
 			defaults[key] = value

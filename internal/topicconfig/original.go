@@ -164,8 +164,11 @@ func (p Policy) Restored(source Source, original Original) (configs map[string]s
 	})
 
 	configs = map[string]string{}
+	wasTiered := SameValue(original.Configs[RemoteStorageEnable].Own, "true")
 	for key, setting := range p.standbySettings(source, original) {
 		switch {
+		case ForTiering(key) && wasTiered && setting.Own != "": // the disks of that cluster may be too small for the topic
+			configs[key] = setting.Own
 		case ForTimestamps(key), !slices.Contains(CopiedKeys(), key) && !Portable(key):
 		case setting.Own != "":
 			configs[key] = setting.Own

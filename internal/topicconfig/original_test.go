@@ -43,3 +43,19 @@ func TestTopicWithUnknownOriginalConfigsDeletesNothing(t *testing.T) {
 	require.Subset(t, desired, Unknown())
 	require.NotContains(t, desired, MinInsyncReplicas)
 }
+
+func TestALostTopicIsTieredAgainOnlyIfItWasTiered(t *testing.T) {
+	t.Parallel()
+	rule := map[string]string{RemoteStorageEnable: "true", localRetentionMs: "1000"}
+	standby := Source{Partitions: 1, Configs: rule}
+	restore := func(own map[string]string) map[string]string {
+		policy := Policy{Overrides: rule}
+		original := Original{Configs: policy.Settings(Original{}, []Source{{Configs: own}}, rule, rule, rule)}
+		restored, _ := policy.Reverse().Restored(standby, original)
+		return restored
+	}
+
+	tiered := map[string]string{RemoteStorageEnable: "true", localRetentionMs: "5000"}
+	require.Equal(t, tiered, restore(tiered))
+	require.Empty(t, restore(map[string]string{RemoteStorageEnable: "false", localRetentionMs: "-2"}))
+}

@@ -2,9 +2,6 @@ package topicconfig
 
 import "time"
 
-// tieredStorage is the topic config of KIP-405.
-const tieredStorage = "remote.storage.enable"
-
 // Retention describes which records a target topic may delete although its source topic still has them. Two clusters never
 // delete their segments at the same time, even with equal configs.
 type Retention struct {
@@ -16,7 +13,7 @@ type Retention struct {
 
 // RetentionKeys returns the configs that Policy.Retention needs.
 func RetentionKeys() []string {
-	return []string{CleanupPolicy, RetentionMs, RetentionBytes, tieredStorage}
+	return []string{CleanupPolicy, RetentionMs, RetentionBytes, RemoteStorageEnable}
 }
 
 // Retention returns the shorter of the source's retention and the one that the route intends for the target. The arguments
@@ -33,7 +30,7 @@ func (p Policy) Retention(source, target map[string]string, original Original) R
 		}
 	}
 
-	allowed := Retention{ms: unlimited, bytes: unlimited, tiered: target[tieredStorage] == "true"}
+	allowed := Retention{ms: unlimited, bytes: unlimited, tiered: Tiered(target)}
 	for _, configs := range []map[string]string{source, intended} {
 		policy := parseCleanup(configs[CleanupPolicy])
 		allowed.Compacts = allowed.Compacts || policy.compacts

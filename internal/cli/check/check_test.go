@@ -68,6 +68,10 @@ func (l *fixture) record(req kmsg.Request) {
 		if r.ValidateOnly {
 			return
 		}
+	case *kmsg.IncrementalAlterConfigsRequest:
+		if r.ValidateOnly {
+			return
+		}
 	case *kmsg.WriteTxnMarkersRequest:
 		if strings.Contains(r.Markers[0].Topics[0].Topic, " ") { // no topic has such a name
 			return

@@ -86,6 +86,9 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pai
 	}
 
 	for _, r := range created.Rejected {
+		if topicconfig.ForTiering(r.Key) && (tiering{p, target}).ruleFails(pair) {
+			continue // tiering.checkRules reports the cause
+		}
 		found := result{
 			Severity: Warning,
 			Key:      "target " + r.Key,

@@ -63,6 +63,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 			p.checkTarget(ctx, target, t)
 		}
 
+		tiering{p, target}.run(ctx, source, pairs)
 		p.checkTransactions(ctx, source, pairs)
 		p.checkPreservedOffsets(ctx, source, target, pairs)
 		p.checkSelfCopy(ctx, source, target, pairs)
