@@ -73,7 +73,7 @@ func valueOf(matched []match, group int) string {
 }
 
 // maxSteps limits the searches in a regex. The repetition of an expression that matches the empty text never ends.
-const maxSteps = 10_000
+const maxSteps = 1000
 
 // branchesAfter returns the states in which a matcher can be after it has matched a prefix, in the order in which it tries
 // them. The tree must be simplified.
