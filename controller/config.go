@@ -55,8 +55,8 @@ type Discovery struct {
 	Permit func(topic, target string) error
 	// TargetName returns the name of a topic on the target, or "" if it is unknown. It may be nil.
 	TargetName func(topic string) string
-	// Merged reports whether the configuration asks for copying two source topics into one target topic. If it is nil, any
-	// topics may share a target topic.
+	// Merged reports whether the configuration asks for copying two source topics into one target topic. It is nil if no
+	// rule can give two topics one name by accident.
 	Merged func(topic, other string) bool
 	// SameCluster is true if the source cluster is also the target cluster. Discovery then skips the route's own target
 	// topics.

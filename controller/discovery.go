@@ -213,7 +213,9 @@ func (d *Discoverer) addFound(
 	if err != nil {
 		return err
 	}
-	found = d.withoutCollisions(state, found, report)
+	if found, err = d.withoutCollisions(ctx, state, found, report); err != nil {
+		return err
+	}
 	if err := d.starts.saveFirstDiscovery(ctx, state, report.listed, found); err != nil {
 		return err
 	}
@@ -223,29 +225,20 @@ func (d *Discoverer) addFound(
 	return d.assigner.adopt(ctx, found)
 }
 
-// withoutCollisions removes the discovered topics whose target topic belongs to another source topic, and records why. A
-// topic keeps its target topic while a cutover, a rebuild or an operator has stopped it.
+// withoutCollisions removes the discovered topics whose target topic belongs to another source topic, and records why.
 func (d *Discoverer) withoutCollisions(
-	state *coordination.State, found []coordination.Topic, report *discoveryReport,
-) []coordination.Topic {
-	if len(found) == 0 {
-		return nil
-	}
-	cfg := d.config.Load()
-	holders := state.TopicNames()
-	for name := range state.Excluded {
-		if report.promoted[name] || cfg.unselected(name) == "" {
-			holders = append(holders, name)
-		}
-	}
+	ctx context.Context, state *coordination.State, found []coordination.Topic, report *discoveryReport,
+) ([]coordination.Topic, error) {
 	added := make([]string, len(found))
 	for i, topic := range found {
 		added[i] = topic.Name
 	}
-
-	reasons := cfg.collisions(added, holders)
+	reasons, err := d.owners.collisions(ctx, state, added)
+	if err != nil {
+		return nil, err
+	}
 	maps.Copy(report.excluded, reasons)
-	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return reasons[topic.Name] != "" })
+	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return reasons[topic.Name] != "" }), nil
 }
 
 // recordRetired records the topics that a retirement has stopped. The configuration may still name them.

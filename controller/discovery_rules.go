@@ -53,30 +53,6 @@ func (d *Discovery) skipReason(s *coordination.State, name string, target map[st
 	return ""
 }
 
-// collisions returns why some of the new topics must not be mirrored: a rule gives them the target topic of another new
-// topic, or of one of the holders. Their records would be mixed, and no failback could separate them again.
-func (d *Discovery) collisions(added, holders []string) map[string]string {
-	reasons := map[string]string{}
-	if d.Merged == nil || len(added) == 0 {
-		return reasons
-	}
-	byTarget := map[string][]string{}
-	for _, name := range slices.Concat(holders, added) {
-		target := d.TargetName(name)
-		byTarget[target] = append(byTarget[target], name)
-	}
-
-	for _, name := range added {
-		target := d.TargetName(name)
-		rivals := byTarget[target]
-		i := slices.IndexFunc(rivals, func(other string) bool { return other != name && !d.Merged(name, other) })
-		if target != "" && i >= 0 {
-			reasons[name] = selection.CollisionReason(rivals[i], target) + "; " + selection.CollisionHint
-		}
-	}
-	return reasons
-}
-
 // stopReason returns why a mirrored topic must be stopped, or "". origin records how the topic was added. An exclude
 // pattern stops any topic that it matches. A topic may also stop matching the include patterns. It is then stopped only
 // if discovery added it. A topic of unknown origin keeps running, because an operator may have added it.

@@ -124,27 +124,15 @@ func (c *TopicCommands) checkStateAllows(ctx context.Context, name string) error
 	if err := c.guard.rejectPromoted(ctx, name); err != nil {
 		return err
 	}
-	if err := c.rejectCollision(ctx, name); err != nil {
+
+	collisions, err := c.owners.collisions(ctx, c.cluster.State(), []string{name})
+	if err != nil {
 		return err
 	}
-	return c.owners.rejectTaken(ctx, name)
-}
-
-// rejectCollision returns an error if the target topic of a topic belongs to a mirrored or promoted topic.
-func (c *TopicCommands) rejectCollision(ctx context.Context, name string) error {
-	cfg := c.config.Load()
-	state := c.cluster.State()
-	holders := state.TopicNames()
-	for stopped := range state.Excluded {
-		collides := len(cfg.collisions([]string{name}, []string{stopped})) > 0
-		if collides && c.guard.rejectPromoted(ctx, stopped) != nil {
-			holders = append(holders, stopped)
-		}
-	}
-	if reason := cfg.collisions([]string{name}, holders)[name]; reason != "" {
+	if reason := collisions[name]; reason != "" {
 		return &route.InvalidError{Key: "topic", Value: name, Reason: "cannot be added: " + reason}
 	}
-	return nil
+	return c.owners.rejectTaken(ctx, name)
 }
 
 // AddFromSource is like Add, but uses the partition count of the source and returns it. Additional errors:

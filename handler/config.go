@@ -48,12 +48,11 @@ type Config struct {
 // Several source names can lead to one target name: a rule that removes the prefix "prod." turns both "prod.orders" and
 // "orders" into "orders". The fields decide between them.
 type Reverse struct {
-	// Originals maps topics of the route's target to the source topics that they were copied from. An entry has no effect
+	// OriginalNames maps topics of the route's target to the source topics that they were copied from. An entry has no effect
 	// unless the configuration maps that source topic to that target topic.
-	Originals map[string]string
-	// Include holds the patterns that select the route's source topics. They decide for a topic that was created on the
-	// target.
-	Include []string
+	OriginalNames map[string]string
+	// Include and Exclude are the patterns that select the route's source topics. They decide for the other topics.
+	Include, Exclude []string
 }
 
 // Limits are the rate limits of one topic on one worker.
@@ -104,6 +103,11 @@ type TransformConfig struct {
 // DefaultConfig keeps topic names unchanged and rejects a target topic with too few partitions.
 func DefaultConfig() Config {
 	return Config{Rename: "{topic}", PartitionMismatch: Halt}
+}
+
+// RulesRename reports whether a rule has a rename.
+func (c Config) RulesRename() bool {
+	return slices.ContainsFunc(c.Rules, func(r Rule) bool { return r.Rename != "" })
 }
 
 // ConfigError describes one invalid config value.

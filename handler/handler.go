@@ -52,7 +52,7 @@ type Topic struct {
 // New returns the handler of a direction between the named clusters. It reads the mapping file, and reports all
 // configuration errors at once, as *ConfigError or *MappingError.
 func New(cfg Config, source, target string) (*Handler, error) {
-	if cfg.Reverse != nil {
+	if cfg.Reverse != nil { // {source} and {target} always name the clusters of the forward direction
 		source, target = target, source
 	}
 	clusters := strings.NewReplacer("{source}", source, "{target}", target)
@@ -68,7 +68,10 @@ func New(cfg Config, source, target string) (*Handler, error) {
 	}
 	h := &Handler{}
 	h.current.Store(compiled)
-	return h, h.validateMerged()
+	if err := h.validateMerged(); err != nil {
+		return nil, err
+	}
+	return h, nil
 }
 
 // validateMerged rejects rules that ask for different settings on one target topic. A shorter retention for one source
@@ -120,7 +123,7 @@ func (h *Handler) Merged(topic, other string) bool {
 
 // Sources returns the source topic names that map to a target topic, whether or not those topics exist or are mirrored.
 // The first result lists the topics for which the configuration has the target name literally. The second lists those
-// that get it from a template.
+// that get it from a template. A reverse direction has at most one source topic, in the second result.
 func (h *Handler) Sources(target string) (named, derived []string) {
 	r := h.current.Load()
 	if r.reversal == nil {
@@ -133,13 +136,13 @@ func (h *Handler) Sources(target string) (named, derived []string) {
 }
 
 // Listed returns the sorted source topics that a rule or the mapping file lists by name, or that are merged with such a
-// topic. They need not exist.
+// topic. They need not exist. For a reverse direction, it returns the fixed names that those topics get.
 func (h *Handler) Listed() []string {
 	r := h.current.Load()
-	listed := r.names.listedTopics()
 	if r.reversal != nil {
 		return slices.Sorted(maps.Keys(r.names.named))
 	}
+	listed := r.names.listedTopics()
 	for target, inFile := range r.names.inFile {
 		if inFile {
 			listed = slices.AppendSeq(listed, r.names.derived(target))

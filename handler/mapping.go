@@ -182,18 +182,17 @@ func (m *mapping) merges(topic, target string) bool {
 type reversal struct {
 	*mapping
 
-	originals map[string]string // see Reverse
-	include   []*selection.Pattern
+	originals        map[string]string // see Reverse
+	include, exclude selection.Patterns
 }
 
 func newReversal(m *mapping, cfg *Reverse) *reversal {
-	r := &reversal{mapping: m, originals: cfg.Originals}
-	for _, text := range cfg.Include {
-		if pattern, err := selection.Compile(text); err == nil { // package config reports the error
-			r.include = append(r.include, pattern)
-		}
+	return &reversal{
+		mapping:   m,
+		originals: cfg.OriginalNames,
+		include:   selection.CompileAll(cfg.Include),
+		exclude:   selection.CompileAll(cfg.Exclude),
 	}
-	return r
 }
 
 // originalOf returns the source topic of a target topic. It returns "" if the route gives that name to no topic, or to
@@ -210,14 +209,19 @@ func (r *reversal) originalOf(target string) string {
 		return named[0]
 	}
 
-	first := ""
+	var first, included string
 	for source := range r.derived(target) {
-		if slices.ContainsFunc(r.include, func(p *selection.Pattern) bool { return p.MatchString(source) }) {
+		first = cmp.Or(first, source)
+		if !r.include.Match(source) {
+			continue
+		}
+		// The target topic may be an old copy of an excluded topic, which must not return under another name.
+		if len(r.exclude) == 0 || r.exclude.Match(source) {
 			return source
 		}
-		first = cmp.Or(first, source)
+		included = cmp.Or(included, source)
 	}
-	return first
+	return cmp.Or(included, first)
 }
 
 // readMapping reads a mapping file in uReplicator's format: Java properties in ISO 8859-1, without ${…} expansion. If a

@@ -144,6 +144,9 @@ func sourceTemplate(tree *syntax.Regexp, kept []int) (template, error) {
 	if tree.Op == syntax.OpCapture && slices.Contains(kept, tree.Cap) {
 		return template{{group: tree.Cap}}, nil
 	}
+	if tree.Op == syntax.OpQuest && tree.Sub[0].Op == syntax.OpCapture && slices.Contains(kept, tree.Sub[0].Cap) {
+		return sourceTemplate(tree.Sub[0], kept) // a group that does not match is empty
+	}
 	if tree.Op == syntax.OpConcat || tree.Op == syntax.OpCapture {
 		var joined template
 		for _, sub := range tree.Sub {

@@ -36,6 +36,7 @@ func TestRulesRenameAndReverse(t *testing.T) {
 		{`(prod)\.(.*)`, "$2", "prod.orders", "orders"},
 		{`logs-.*`, "{source}.{topic}", "logs-app", "sjc1.logs-app"},
 		{`logs-.*`, "$0.copy", "logs-app", "logs-app.copy"},
+		{`prod\.(.*?)(-v2)?`, "x.$1$2", "prod.orders", "x.orders"},
 		{`a.b`, "c", "a.b", "c"},
 	} {
 		cfg := renames(row.match, row.rename)
@@ -86,7 +87,7 @@ func TestAmbiguousNamesAreReversedByTheirOriginals(t *testing.T) {
 	cfg.Rules = append(cfg.Rules, Rule{Match: `prod\..*`, Configs: map[string]string{"retention.ms": "5"}})
 	originals := map[string]string{"orders": "prod.orders", "forged": "payroll", "sales": "east"}
 
-	back := reversed(t, cfg, Reverse{Include: []string{".*"}, Originals: originals})
+	back := reversed(t, cfg, Reverse{Include: []string{".*"}, OriginalNames: originals})
 	require.Equal(t, "prod.orders", back.TargetName("orders"))
 	require.Equal(t, "5", back.Configs("orders")["retention.ms"], "the rules still match the original name")
 	require.Equal(t, "logs", back.TargetName("logs"), "a new topic keeps its name if the patterns select that name")
@@ -95,14 +96,24 @@ func TestAmbiguousNamesAreReversedByTheirOriginals(t *testing.T) {
 
 	back = reversed(t, cfg, Reverse{Include: []string{`prod\..*`}})
 	require.Equal(t, "prod.logs", back.TargetName("logs"))
+
+	back = reversed(t, cfg, Reverse{Include: []string{".*"}, Exclude: []string{`prod\.old`}})
+	require.Equal(t, "prod.old", back.TargetName("old"), "the copy of an excluded topic does not return under another name")
 }
 
 // For any rules, Sources must list every topic that has a target name, and the reverse direction must restore its name.
 func TestReversalModel(t *testing.T) {
 	t.Parallel()
 	available := [][2]string{
-		{`p\.(.*)`, "$1"}, {`p\.(.*)`, "q.$1"}, {`(.*)\.a`, "$1"}, {`(.*)\.(.*)`, "$2.$1"}, {`(.*)\.(.*)`, "$1$2"},
-		{`q\..*`, "{topic}.a"}, {"a", "b"}, {`p\.a|b`, "q"}, {"q.a", "{topic}"},
+		{`p\.(.*)`, "$1"},
+		{`p\.(.*)`, "q.$1"},
+		{`(.*)\.a`, "$1"},
+		{`(.*)\.(.*)`, "$2.$1"},
+		{`(.*)\.(.*)`, "$1$2"},
+		{`q\..*`, "{topic}.a"},
+		{"a", "b"},
+		{`p\.a|b`, "q"},
+		{"q.a", "{topic}"},
 	}
 	name := rapid.StringMatching(`[abpq](\.[abpq]){0,2}`)
 	rapid.Check(t, func(t *rapid.T) {
@@ -121,7 +132,7 @@ func TestReversalModel(t *testing.T) {
 			require.Equal(t, topic.Target, forward.TargetName(source))
 		}
 
-		back := reversed(t, cfg, Reverse{Originals: map[string]string{topic.Target: topic.Source}})
+		back := reversed(t, cfg, Reverse{OriginalNames: map[string]string{topic.Target: topic.Source}})
 		if len(named) > 1 {
 			require.Empty(t, back.TargetName(topic.Target))
 		} else {

@@ -35,7 +35,7 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 	merged := Groups{}
 	var names, needed []string
 	for target, local := range groups {
-		merged[target] = m.mergedSources(target, local)
+		merged[target] = m.mergedSources(local)
 		names = append(names, merged[target]...)
 		if m.cfg.Policy.For(merged[target]...).NeedsSource() {
 			needed = append(needed, merged[target]...)
@@ -89,8 +89,9 @@ func (m *Manager) assumeUnknownConfigs(target string, set sourceSet) sourceSet {
 	return sourceSet{policy: set.policy, topics: set.topics}
 }
 
-// mergedSources returns all source topics that the route mirrors into a target topic, including those on other workers.
-func (m *Manager) mergedSources(target string, local []string) []string {
+// mergedSources returns all source topics that the route mirrors into the target topic of the local
+// ones, including those on other workers.
+func (m *Manager) mergedSources(local []string) []string {
 	sources := slices.Clone(local)
 	named, derived := m.mergedWith(local[0])
 	for _, name := range append(named, derived...) {

@@ -105,6 +105,15 @@ func (t *Topics) Excluded() []status.Excluded {
 	return out
 }
 
+// Stopped lists the topics that a cutover, a rebuild or an operator has stopped. The target may still have their copies.
+func (t *Topics) Stopped() []string {
+	term, err := t.deps.Term()
+	if err != nil {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(term.State().Excluded))
+}
+
 // Copied lists the mirrored topics. It omits the topics that the workers do not copy, for example because of a
 // replication loop.
 func (t *Topics) Copied() (topics []metasync.Topic) {

@@ -29,8 +29,8 @@ type Catalog interface {
 	Remove(ctx context.Context, id route.ID) error
 	// SetShare changes the Share of a reverse direction.
 	SetShare(ctx context.Context, reverse route.ID, share route.Share) error
-	// SetOriginals changes the Originals of a reverse direction. The direction then restarts in every process.
-	SetOriginals(ctx context.Context, reverse route.ID, originals map[string]string) error
+	// SetOriginalNames changes the OriginalNames of a reverse direction. The direction then restarts in every process.
+	SetOriginalNames(ctx context.Context, reverse route.ID, originals map[string]string) error
 	// Reverse describes the reverse direction of a route. It does no I/O.
 	Reverse(name string) route.ReverseState
 	// ReadPromotions reads the promotions of a direction that a catalog has, without starting that direction.

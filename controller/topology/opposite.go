@@ -71,21 +71,21 @@ func (o *Opposite) rules(topics map[string]observe.Topic) (Rules, error) {
 	if err != nil {
 		return Rules{}, err
 	}
-	if spec.Originals, err = o.originals(spec, topics); err != nil {
+	if spec.OriginalNames, err = o.originalNames(spec, topics); err != nil {
 		return Rules{}, err
 	}
 	return o.resolve(spec)
 }
 
-// originals returns the route.Spec.Originals with which the opposite direction copies the given topics, and the other
-// mirrored and promoted topics, back to where they came from. The rules alone may not show that. After the prefix "prod."
+// originalNames returns the route.Spec.OriginalNames with which the opposite direction copies the given topics, and the other
+// mirrored, promoted and stopped topics, back to where they came from. The rules alone may not show that. After the prefix "prod."
 // was removed, "orders" can be the copy of "prod.orders" or of "orders".
-func (o *Opposite) originals(spec route.Spec, topics map[string]observe.Topic) (map[string]string, error) {
+func (o *Opposite) originalNames(spec route.Spec, topics map[string]observe.Topic) (map[string]string, error) {
 	own := o.routes.Own
 	if own.Name.Direction == route.Reverse {
 		return nil, nil //nolint:nilnil // a forward direction has none
 	}
-	var names []string
+	names := own.Topics.Stopped() // of two topics with one target topic, the later one counts
 	for _, topic := range own.Topics.Copied() {
 		names = append(names, topic.Source)
 	}
@@ -107,11 +107,28 @@ func (o *Opposite) originals(spec route.Spec, topics map[string]observe.Topic) (
 		return reversed == name || reversed == "" // no entry could separate merged topics
 	})
 	if len(sources) == 0 {
-		return spec.Originals, nil
+		return spec.OriginalNames, nil
 	}
-	originals := maps.Collect(maps.All(spec.Originals))
+	originals := maps.Collect(maps.All(spec.OriginalNames))
 	maps.Copy(originals, sources)
-	return originals, nil
+	return originals, checkSize(originals)
+}
+
+// maxOriginalNamesBytes keeps the record of the run-time routes below the size limit of a znode, which is 1 MiB.
+const maxOriginalNamesBytes = 768 << 10
+
+func checkSize(originals map[string]string) error {
+	size := 0
+	for target, source := range originals {
+		size += len(target) + len(source) + len(`"":"",`)
+	}
+	if size <= maxOriginalNamesBytes {
+		return nil
+	}
+	target := slices.Min(slices.Collect(maps.Keys(originals)))
+	return fmt.Errorf("the reverse direction cannot store the original names of %d topics, such as %s for %s; "+
+		"change route.topics.include so that it selects only the original names, and not those of the copies",
+		len(originals), originals[target], target)
 }
 
 // Others implements cutover.Opposite.
@@ -262,17 +279,17 @@ func (o *Opposite) Prepare(ctx context.Context, topics map[string]observe.Topic)
 	if err != nil {
 		return err
 	}
-	originals, err := o.originals(spec, topics)
+	originals, err := o.originalNames(spec, topics)
 	if err != nil {
 		return err
 	}
 
 	switch running, _ := o.Manager(); {
 	case !exists:
-		spec.Originals = originals
+		spec.OriginalNames = originals
 		return o.routes.Catalog.Add(ctx, spec)
-	case !maps.Equal(originals, spec.Originals):
-		return o.routes.Catalog.SetOriginals(ctx, spec.ID(), originals)
+	case !maps.Equal(originals, spec.OriginalNames):
+		return o.routes.Catalog.SetOriginalNames(ctx, spec.ID(), originals)
 	case running == nil:
 		return o.routes.Catalog.CreateState(ctx, spec.Target)
 	}

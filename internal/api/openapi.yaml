@@ -1399,7 +1399,7 @@ components:
         preserve_offsets: {type: boolean, nullable: true}
         like: {type: string, nullable: true, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
         offsets_group: {type: string, nullable: true, description: The group under which ZooKeeper stores the checkpoints.}
-        originals: {type: object, nullable: true, description: 'Only in the backup of a reverse direction: the source topics of the target topics whose names the rules alone do not reverse.', additionalProperties: {type: string, nullable: true}}
+        original_names: {type: object, nullable: true, description: 'Only in the backup of a reverse direction: the source topics of the target topics whose names the rules alone do not reverse.', additionalProperties: {type: string, nullable: true}}
         share: {type: string, nullable: true, enum: ['', some, all, null], description: 'Only in the backup of a reverse direction, which has some or all topics of the route.'}
     RouteInfo:
       type: object
@@ -1419,7 +1419,7 @@ components:
         preserve_offsets: {type: boolean}
         like: {type: string, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
         offsets_group: {type: string, description: The group under which ZooKeeper stores the checkpoints.}
-        originals: {type: object, description: 'In a reverse direction: the source topics of the target topics whose names the rules alone do not reverse.', additionalProperties: {type: string}}
+        original_names: {type: object, description: 'In a reverse direction: the source topics of the target topics whose names the rules alone do not reverse.', additionalProperties: {type: string}}
         origin: {type: string, enum: [file, api]}
         listed: {type: boolean, description: False for a direction that has no topics. The list of routes omits such a direction.}
         has_opposite: {type: boolean, description: 'True if the other direction exists, with or without topics.'}

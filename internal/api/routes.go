@@ -243,8 +243,8 @@ func checkDirection(spec *route.Spec, restore bool) error {
 			Value:  spec.Direction.String(),
 			Reason: "must be forward, because only a failback adds a reverse direction",
 		}
-	case len(spec.Originals) > 0:
-		return &route.InvalidError{Key: "originals", Value: spec.Originals, Reason: "must be omitted, because only a failback sets it"}
+	case len(spec.OriginalNames) > 0:
+		return &route.InvalidError{Key: "original_names", Value: spec.OriginalNames, Reason: "must be omitted, because only a failback sets it"}
 	case spec.Share != route.ShareNone:
 		return &route.InvalidError{
 			Key:    "share",

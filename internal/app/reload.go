@@ -206,7 +206,8 @@ func (p *Process) readMapping(f *config.Route) (*handler.Handler, error) {
 }
 
 // checkStarts returns an error if a new configuration describes another route, or gives another target topic to a
-// mirrored or promoted topic. A restart cannot apply such a change either. mapping may be nil.
+// mirrored topic. A restart cannot apply such a change either. The leader also protects the names of promoted topics.
+// mapping may be nil.
 func (r *Route) checkStarts(next *config.Route, mapping *handler.Handler) error {
 	if err := agreement.CheckIdentity(r.initial, next); err != nil {
 		return err
@@ -217,7 +218,8 @@ func (r *Route) checkStarts(next *config.Route, mapping *handler.Handler) error 
 
 	for _, current := range r.runningTopics() {
 		if changed, _ := mapping.Topic(current.Source); changed.Target != current.Target {
-			return renamedError(next.RouteName().ID(), current, changed.Target)
+			return fmt.Errorf("route.topics: the running topic %s is copied to %s, and cannot continue in %q; %s",
+				current.Source, current.Target, changed.Target, route.RenameRemedy(next.RouteName().ID(), current.Source, current.Target))
 		}
 	}
 	for _, name := range r.promotedTopics() {
@@ -228,17 +230,6 @@ func (r *Route) checkStarts(next *config.Route, mapping *handler.Handler) error 
 		}
 	}
 	return nil
-}
-
-// renamedError explains why a direction cannot copy a running topic to another target topic, which may be "".
-func renamedError(id route.ID, topic handler.Topic, target string) error {
-	if id.Direction == route.Reverse {
-		return fmt.Errorf("route.topics: topic %s is mirrored back to %s, and the change gives it another name; "+
-			"to keep the name, put %s first in %s", topic.Source, topic.Target,
-			route.KeepNameRule(topic.Target, topic.Source), route.KeyRules)
-	}
-	return fmt.Errorf("%s: the running topic %s is copied to %s, and cannot continue in %q; %s",
-		route.KeyRules, topic.Source, topic.Target, target, route.RenameRemedy(id.Name, topic.Source, topic.Target))
 }
 
 // checkReload compares a new configuration of the route with the one that the route started with. It changes nothing.

@@ -141,9 +141,9 @@ func (e *routeEditor) SetShare(ctx context.Context, reverse route.ID, share rout
 	return e.changeSpec(ctx, reverse, func(spec *route.Spec) { spec.Share = share })
 }
 
-// SetOriginals implements controlplane.Routes.
-func (e *routeEditor) SetOriginals(ctx context.Context, reverse route.ID, originals map[string]string) error {
-	return e.changeSpec(ctx, reverse, func(spec *route.Spec) { spec.Originals = originals })
+// SetOriginalNames implements controlplane.Routes.
+func (e *routeEditor) SetOriginalNames(ctx context.Context, reverse route.ID, originals map[string]string) error {
+	return e.changeSpec(ctx, reverse, func(spec *route.Spec) { spec.OriginalNames = originals })
 }
 
 // changeSpec changes the definition of a stored direction.

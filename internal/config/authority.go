@@ -98,7 +98,7 @@ func (a Authority) restrict(one *Route, spec *route.Spec) error {
 
 	// Discovery skips the forbidden topics that a pattern matches. A topic that the route names is an error instead.
 	filter, _ := one.Filter() // ForRoute has already reported any error
-	rules := one.Rules()
+	rules := one.HandlerWithoutFile()
 	for _, topic := range slices.Concat(selection.Literals(spec.Topics), sortedKeys(spec.Mapping)) {
 		if err := filter.Permit(topic, rules.TargetName(topic)); err != nil {
 			return err
@@ -164,8 +164,8 @@ func (a Authority) SameFor(spec *route.Spec, next Authority) bool {
 		return false
 	}
 	sameGrants := reflect.DeepEqual(before.granted, after.granted)
-	sameRules := reflect.DeepEqual(before.Topics.Config, after.Topics.Config)
-	return sameGrants && sameRules && reflect.DeepEqual(before.Sync, after.Sync)
+	sameTopics := reflect.DeepEqual(before.Topics, after.Topics)
+	return sameGrants && sameTopics && reflect.DeepEqual(before.Sync, after.Sync)
 }
 
 // AddRoute adds a run-time route to the catalog. The error wraps route.ErrInvalid if the route is invalid with this

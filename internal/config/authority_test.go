@@ -141,7 +141,7 @@ func TestStoredRouteKeepsTheFiltersAndExcludesOfTheFile(t *testing.T) {
 	f := loadText(t, guardedRoutes+"runtime_routes: {allow: [{source: alias, target: b, sync_acls: true}]}")
 	one, err = f.ForRoute(&route.Spec{Name: "x", Source: "alias", Target: "b", Like: "a-c"})
 	require.NoError(t, err)
-	orders, err := one.Rules().Topic("orders")
+	orders, err := one.HandlerWithoutFile().Topic("orders")
 	require.NoError(t, err)
 	require.Contains(t, orders.Rules, "filter")
 	require.False(t, one.Sync.Configs.ExistingTopics)

@@ -50,8 +50,8 @@ func commonTopic(own, other *Route) string {
 	otherFilter, _ := other.Filter()
 	sameExcludes := slices.Equal(own.Topics.Exclude, other.Topics.Exclude)
 	sameMappingFile := own.Topics.MappingFile == other.Topics.MappingFile
-	ownRules := own.Rules()
-	otherRules := other.Rules()
+	ownRules := own.HandlerWithoutFile()
+	otherRules := other.HandlerWithoutFile()
 	for _, text := range own.Topics.Include {
 		samePattern := sameExcludes && slices.Contains(other.Topics.Include, text)
 		namedByOwn := plainName.MatchString(text) && ownFilter.SkipReason(text, false) == ""

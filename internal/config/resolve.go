@@ -255,7 +255,7 @@ func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 	}
 	s := r.RouteSettings
 	// The copies have passed the filters and the transforms already, and the other settings concern only the source.
-	s.Topics.Reverse = &handler.Reverse{Originals: spec.Originals, Include: s.Topics.Include}
+	s.Topics.Reverse = &handler.Reverse{OriginalNames: spec.OriginalNames, Include: s.Topics.Include, Exclude: s.Topics.Exclude}
 	s.Topics.Rules = withOnly(s.Topics.Rules, reverseSettings)
 	s.Start = "earliest"
 	s.ProgressGroup = ""

@@ -69,8 +69,7 @@ func (r *Route) Codecs() ([]batch.Codec, error) {
 // if no single template applies to all topics, for example because a rule has a rename.
 func (r *Route) UniformRenamePattern() string {
 	t := &r.Topics
-	renames := slices.ContainsFunc(t.Rules, func(rule handler.Rule) bool { return rule.Rename != "" })
-	if renames || t.MappingFile != "" || t.Reversed() && r.RenamePattern() != "{topic}" {
+	if t.RulesRename() || t.MappingFile != "" || t.Reversed() && r.RenamePattern() != "{topic}" {
 		return ""
 	}
 	return r.RenamePattern()
@@ -92,8 +91,8 @@ func (r *Route) Handler() (*handler.Handler, error) {
 	return h, TopicErrors(err)
 }
 
-// Rules is like Handler, but ignores the mapping file, and is never nil. It has no rules if the route is invalid.
-func (r *Route) Rules() *handler.Handler {
+// HandlerWithoutFile is like Handler, but ignores the mapping file, and is never nil. It has no rules if the route is invalid.
+func (r *Route) HandlerWithoutFile() *handler.Handler {
 	cfg := r.Topics.Config
 	cfg.MappingFile = ""
 	rules, err := handler.New(cfg, r.Source.Name, r.Target.Name)

@@ -92,8 +92,12 @@ func (r Readiness) Ignored() ([]status.Ignore, error) {
 	var errs []error
 	for i, text := range r.Ignore {
 		entry, err := status.ParseIgnore(text)
-		if _, pattern, limited := strings.Cut(text, ":"); err == nil && limited {
-			_, err = selection.GroupNames.Compile(pattern) // the name of a subject can have any character
+		if code, pattern, limited := strings.Cut(text, ":"); err == nil && limited {
+			names := selection.GroupNames // like those of principals, they can have any character
+			if status.Code(code).Entry().OfTopics {
+				names = selection.TopicNames
+			}
+			_, err = names.Compile(pattern)
 		}
 		if err != nil {
 			errs = append(errs, InvalidValue(fmt.Sprintf("route.readiness.ignore[%d]", i), text, err.Error()))

@@ -55,7 +55,7 @@ func validateTargetNames(cfg *Route) error {
 	}
 
 	var errs []error
-	rules := cfg.Rules()
+	rules := cfg.HandlerWithoutFile()
 	for _, topic := range selection.Literals(topics.Include) {
 		_, err := rules.Topic(topic)
 		invalid, found := errors.AsType[*handler.MappingError](err)

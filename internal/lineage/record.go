@@ -17,7 +17,7 @@ import (
 const GroupPrefix = "__causeway."
 
 // Group returns the name of the consumer group that holds the lineage records of a route.
-func Group(route string) string { return GroupPrefix + route }
+func Group(routeName string) string { return GroupPrefix + routeName }
 
 // MaxBytes is the maximum size of a lineage record. It is the default of the broker config offset.metadata.max.bytes.
 const MaxBytes = 4096

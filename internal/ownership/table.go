@@ -69,7 +69,7 @@ type Table struct {
 	Store       Store
 	Checkpoints offsets.Store // the checkpoints of this route; only a worker needs them
 	Scope       func(context.Context) (Scope, error)
-	// Source and Target look up topic IDs. Only Conflict and ClaimReturned need them.
+	// Source and Target look up topic IDs. Only the leader needs them.
 	Source, Target Cluster
 	// InFile reports whether the configuration file of this process has a route.
 	InFile func(route string) bool
@@ -193,18 +193,21 @@ func (t *Table) topics(ctx context.Context, match func(topic string) bool) ([]st
 // checkTarget returns an error if this route copies a topic to another target topic, and must not change that.
 func (t *Table) checkTarget(s Scope, topic string, r record, target string) error {
 	if was := r.current(t.Route); was.Route != "" && was.Target != target && was.Record == s.Record {
-		return status.RouteConflict.Halt(&RemappedError{Route: nameOf(t.Route), Topic: topic, Recorded: was.Target, Own: target})
+		return status.RouteConflict.Halt(&RemappedError{Route: route.ParseStorageKey(t.Route), Topic: topic, Recorded: was.Target, Own: target})
 	}
 	return nil
 }
 
 // RemappedError means that the configuration has another target topic for a topic that the route is mirroring.
-type RemappedError struct{ Route, Topic, Recorded, Own string }
+type RemappedError struct {
+	Route                route.ID
+	Topic, Recorded, Own string
+}
 
 // Error names both target topics and what to do.
 func (e *RemappedError) Error() string {
 	return fmt.Sprintf("the target of topic %s is %q in this process, but route %s copies the topic to %q; %s",
-		e.Topic, e.Own, e.Route, e.Recorded, route.RenameRemedy(e.Route, e.Topic, e.Recorded))
+		e.Topic, e.Own, e.Route.Name, e.Recorded, route.RenameRemedy(e.Route, e.Topic, e.Recorded))
 }
 
 // CheckTargets returns the topics that Claim would reject with a *RemappedError, or because their record is unreadable.
@@ -223,6 +226,48 @@ func (t *Table) Targets(ctx context.Context, targetOf func(topic string) string)
 		targets[topic] = targetOf(topic)
 	}
 	return targets, err
+}
+
+// Predecessors returns the other source topics that this route has copied to target topics, sorted and by target topic.
+// targets maps source topics to target topics. A target topic that was deleted since has no predecessor, unless the target
+// is unreachable.
+func (t *Table) Predecessors(ctx context.Context, targets map[string]string) (map[string][]string, error) {
+	wanted := map[string]bool{}
+	for _, target := range targets {
+		wanted[target] = true
+	}
+	topics, err := t.topics(ctx, func(string) bool { return true })
+	if err != nil {
+		return nil, err
+	}
+	copies := map[string]map[string]route.TopicID{} // by target topic and source topic
+	_, err = t.update(ctx, topics, func(_ Scope, topic string, r *record) error {
+		for _, o := range *r {
+			if o.Route != t.Route || !wanted[o.Target] || targets[topic] == o.Target {
+				continue
+			}
+			if copies[o.Target] == nil {
+				copies[o.Target] = map[string]route.TopicID{}
+			}
+			copies[o.Target][topic] = o.TargetID
+		}
+		return nil
+	})
+	if err != nil || len(copies) == 0 {
+		return nil, err
+	}
+
+	ids, unreachable := t.Target(ctx, slices.Collect(maps.Keys(copies)))
+	found := map[string][]string{}
+	for target, sources := range copies {
+		id, exists := ids[target]
+		for _, source := range slices.Sorted(maps.Keys(sources)) {
+			if unreachable != nil || exists && !id.Differs(sources[source]) {
+				found[target] = append(found[target], source)
+			}
+		}
+	}
+	return found, nil
 }
 
 // Release records that topics are leaving this route. The route stays their owner until another route claims them. A

@@ -46,7 +46,11 @@ func KeepNameRule(topic, target string) string {
 }
 
 // RenameRemedy tells an operator what to do about a configuration that gives a mirrored topic another target topic.
-func RenameRemedy(routeName, topic, target string) string {
+func RenameRemedy(id ID, topic, target string) string {
+	if id.Direction == Reverse { // the rules name the topics of the forward direction
+		return "restore the previous patterns and rules, or put " + KeepNameRule(target, topic) + " first in route.topics.rules"
+	}
+	routeName := id.Name
 	return "to keep the target topic, put " + KeepNameRule(topic, target) + " first in route.topics.rules; " +
 		"to copy the topic again under the new name, run " + RemoveTopicCommand(routeName, topic) +
 		" with the previous rules in effect, reload the new rules, and run " + CommandLine(routeName, "topics add "+topic) +

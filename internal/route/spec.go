@@ -46,9 +46,9 @@ type Spec struct {
 	OffsetsGroup string `json:"offsets_group,omitempty"`
 	// Share is set only in a reverse direction.
 	Share Share `json:"share,omitempty"`
-	// Originals is set only in a reverse direction. It maps topics of the route's target to the source topics that they
+	// OriginalNames is set only in a reverse direction. It maps topics of the route's target to the source topics that they
 	// were copied from, if the rules alone would reverse their names differently.
-	Originals map[string]string `json:"originals,omitempty"`
+	OriginalNames map[string]string `json:"original_names,omitempty"`
 	// FoundOn is set only if the route was read from a cluster other than its target, and names that cluster. Such a
 	// route never runs, because write access to one cluster must not give write access to another.
 	FoundOn string `json:"-"`

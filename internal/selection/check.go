@@ -54,8 +54,10 @@ func CollisionReason(other, target string) string {
 	return "topic " + other + " has the same target topic " + target
 }
 
-// CollisionHint is the remedy for CollisionReason.
-const CollisionHint = "give one of the topics another name in route.topics.rules, or add it to route.topics.exclude"
+// CollisionHint is the remedy for a topic that cannot start because of a collision.
+func CollisionHint(topic string) string {
+	return "give topic " + topic + " another name with a first rule in route.topics.rules, or add it to route.topics.exclude"
+}
 
 // Problem describes a configured topic name or pattern that is probably a mistake.
 type Problem struct {

@@ -26,27 +26,18 @@ func OwnGroup(name string) bool {
 // Groups selects consumer groups by name. The zero value selects none.
 type Groups struct {
 	patterns         []string // the include patterns, split into their alternatives
-	include, exclude []*Pattern
+	include, exclude Patterns
 	outputs          map[string][]string // the topic patterns for each group pattern
 }
 
 // NewGroups compiles RE2 patterns that must match a whole name. It ignores invalid patterns, which the validation of
 // the configuration reports. outputs is route.sync.groups.outputs.
 func NewGroups(include, exclude []string, outputs map[string][]string) Groups {
-	g := Groups{include: compileAll(include), exclude: compileAll(exclude), outputs: outputs}
+	g := Groups{include: CompileAll(include), exclude: CompileAll(exclude), outputs: outputs}
 	for _, pattern := range include {
 		g.patterns = append(g.patterns, alternatives(pattern)...)
 	}
 	return g
-}
-
-func compileAll(patterns []string) (compiled []*Pattern) {
-	for _, pattern := range patterns {
-		if re, err := Compile(pattern); err == nil {
-			compiled = append(compiled, re)
-		}
-	}
-	return compiled
 }
 
 // Enabled reports whether there is an include pattern.
@@ -57,8 +48,7 @@ func (g Groups) Selects(group string) bool {
 	if g.TooLong(group) {
 		return false
 	}
-	matches := func(re *Pattern) bool { return re.MatchString(group) }
-	return !OwnGroup(group) && slices.ContainsFunc(g.include, matches) && !slices.ContainsFunc(g.exclude, matches)
+	return !OwnGroup(group) && g.include.Match(group) && !g.exclude.Match(group)
 }
 
 // TooLong reports whether the name of a group exceeds MaxGroupBytes, and no include pattern names the group literally.

@@ -120,6 +120,24 @@ func (p *Pattern) MatchString(name string) bool {
 // Syntax returns the simplified syntax tree of the pattern. The caller must not change it.
 func (p *Pattern) Syntax() *syntax.Regexp { return p.tree }
 
+// Patterns is a list of patterns.
+type Patterns []*Pattern
+
+// CompileAll compiles a list. It ignores invalid patterns, which the validation of the configuration reports.
+func CompileAll(texts []string) (compiled Patterns) {
+	for _, text := range texts {
+		if pattern, err := Compile(text); err == nil {
+			compiled = append(compiled, pattern)
+		}
+	}
+	return compiled
+}
+
+// Match reports whether one of the patterns matches a name.
+func (all Patterns) Match(name string) bool {
+	return slices.ContainsFunc(all, func(p *Pattern) bool { return p.MatchString(name) })
+}
+
 // requiredText returns the longest literal that is part of every match, or "".
 func requiredText(tree *syntax.Regexp) (longest string) {
 	if tree.Op == syntax.OpLiteral && tree.Flags&syntax.FoldCase == 0 {

@@ -52,6 +52,8 @@ type Entry struct {
 	PromoteWarns bool `json:"-" yaml:"promote_warns"`
 	// Ignorable is true for an item of the inventory, which route.readiness.ignore may name.
 	Ignorable bool `json:"ignorable,omitempty" yaml:"ignorable"`
+	// OfTopics is true for an ignorable code whose subjects are topics or partitions.
+	OfTopics bool `json:"-" yaml:"of_topics"`
 	// Explains lists the codes that are only consequences while this condition holds for the whole route. An entry
 	// that lists its own code hides the conditions with that code that have a narrower scope.
 	Explains []Code `json:"explains,omitempty" yaml:"explains"`

@@ -294,6 +294,7 @@
   failover: not ready
   promote_warns: true # check.Gaps decides for each gap
   ignorable: true
+  of_topics: true
   cases:
     exported: The command saves them to {file} first.
 - code: partition_counts_differ
@@ -309,6 +310,7 @@
     but moves the keys at once.
   failover: ready with limits
   ignorable: true
+  of_topics: true
   in:
     failover:
       remedy: >-
@@ -322,6 +324,7 @@
     topic with `retention.bytes`. If {target} cannot allow that, add `log_starts_not_compared` to `route.readiness.ignore`.
   failover: ready with limits
   ignorable: true
+  of_topics: true
 - code: keys_differ
   severity: info
   summary: keys of a compacted topic have other latest values on {target} than on {source}
@@ -333,6 +336,7 @@
     of the keys. A later comparison notices the keys that were written or deleted again on the source.
   failover: not ready
   ignorable: true
+  of_topics: true
   in:
     failover:
       remedy: >-
@@ -348,6 +352,7 @@
     The leader reads the partition on both clusters, within a rate limit, as soon as the mirror has caught up.
   failover: not ready
   ignorable: true
+  of_topics: true
   in:
     failover:
       remedy: >-
@@ -1152,6 +1157,7 @@
   failover: not ready
   promote_warns: true
   ignorable: true
+  of_topics: true
   in:
     retire:
       summary: the retirement gives up the only copy of topics that neither direction mirrors
@@ -1223,6 +1229,7 @@
     gateways. A failover can accept the code; stop the consumers first.
   failover: not ready
   ignorable: true
+  of_topics: true
   in:
     cutover:
       summary: the offsets of records differ between {source} and {target}
@@ -1371,6 +1378,7 @@
     `causeway sync plan` shows why a cutover cannot set them.
   failover: ready with limits
   ignorable: true
+  of_topics: true
   in:
     cutover:
       summary: topic configs or ACLs are not applied on {target}
@@ -1406,6 +1414,7 @@
     mirror `Read` and `Delete` on the repartition topics of the target. Then wait for the next round of group sync. A purge
     stops at a record of another producer; delete it with `kafka-delete-records.sh` if it is not needed.
   ignorable: true
+  of_topics: true
 
 # Blockers and warnings that only the plan of a cutover has. A plan also uses some of the codes above.
 - code: source_still_written
@@ -1614,6 +1623,7 @@
     it, which the status shows as `failover_blocked`.
   failover: not ready
   ignorable: true
+  of_topics: true
 - code: protocol_unsupported
   severity: info
   summary: the standby lacks request versions or SASL mechanisms that clients of gateways use

@@ -25,6 +25,12 @@ func withRules(rules string) string { return `include: [".*"], rules: [` + rules
 func (w *world) reload(p *process, rules string, result events.Type) {
 	w.t.Helper()
 	w.topics = withRules(rules)
+	w.reloadFile(p, result)
+}
+
+// reloadFile gives a process the present configuration of the world, and waits for the result.
+func (w *world) reloadFile(p *process, result events.Type) {
+	w.t.Helper()
 	text, err := os.ReadFile(w.configFile(p.serverSection))
 	require.NoError(w.t, err)
 	require.NoError(w.t, os.WriteFile(p.file, text, 0o600))
@@ -57,6 +63,8 @@ func TestTopicsWithOneTargetNameAreNotMixed(t *testing.T) {
 		w.a.create("orders", 1)
 		w.a.produce("orders", 2)
 		require.Error(t, m.command("topics", "add", "orders").Err())
+		verified := m.command("verify", "--config", w.configFile(), "--topics", ".*orders")
+		require.Contains(t, verified.String(), "equal", "the mirrored one of the two topics is compared")
 		m.complete(request{Kind: cutover.Promote, Topics: []string{`prod\.orders`}, Accept: []status.Code{status.TopicMissing}})
 		require.Error(t, m.command("topics", "add", "orders").Err(), "a promoted topic keeps its target topic")
 
@@ -64,6 +72,51 @@ func TestTopicsWithOneTargetNameAreNotMixed(t *testing.T) {
 		w.b.AwaitValues("plain.orders", w.a.Values("orders"))
 		w.b.AwaitValues("both", w.a.Values("prod.both"))
 		require.Equal(t, w.a.Values("prod.orders"), w.b.Values("orders"))
+	})
+}
+
+func TestNewTopicIsNotAppendedToTheOldCopyOfAnotherTopic(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = withRules(removePrefix)
+		w.a.create("prod.orders", 1)
+		old := w.a.produce("prod.orders", 2)
+		m := w.run()
+		m.caughtUp()
+
+		w.topics += `, exclude: ['prod\.orders']`
+		w.reloadFile(m, events.ConfigReloaded)
+		m.awaitEvent(events.TopicDeselected)
+		w.a.create("orders", 1)
+		fresh := w.a.produce("orders", 2)
+		m.awaitCondition(status.TopicMissing, true)
+		require.Error(t, m.command("topics", "add", "orders").Err())
+		require.Equal(t, old, w.b.Values("orders"))
+
+		_, err := w.b.Admin.DeleteTopic(t.Context(), "orders")
+		require.NoError(t, err)
+		w.b.AwaitValues("orders", fresh)
+	})
+}
+
+func TestOldCopyOfAStoppedTopicDoesNotReturnUnderAnotherName(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = withRules(removePrefix)
+		for _, name := range []string{"prod.orders", "prod.removed", "prod.excluded"} {
+			w.a.create(name, 1)
+			w.a.produce(name, 1)
+		}
+		m := w.run()
+		m.caughtUp()
+		m.succeed("topics", "remove", "prod.removed", "--yes")
+		w.topics += `, exclude: ['prod\.excluded']`
+		w.reloadFile(m, events.ConfigReloaded)
+		m.awaitEvent(events.TopicDeselected)
+
+		m.failOverEarly()
+		m.do(cutover.Failback)
+		w.b.create("new", 1)
+		w.a.AwaitValues("new", w.b.produce("new", 1))
+		require.ElementsMatch(t, []string{"prod.orders", "prod.removed", "prod.excluded", "new"}, w.a.topics())
 	})
 }
 
@@ -118,6 +171,13 @@ func TestReloadKeepsTheNamesOfMovedTopics(t *testing.T) {
 		w.a.AwaitValues("new", w.b.produce("new", 1))
 		w.reload(m, `{match: new, rename: other}, `+removePrefix, events.ConfigReloadFailed)
 		w.a.AwaitValues("prod.orders", w.b.produce("orders", 2))
+
+		w.topics = withRules(removePrefix) + ", exclude: [local]"
+		w.reloadFile(m, events.ConfigReloaded)
+		w.b.create("local", 1)
+		w.b.create("later", 1)
+		w.a.AwaitValues("later", w.b.produce("later", 1))
+		require.NotContains(t, w.a.topics(), "local", "the reverse direction applies a new exclusion")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -47,7 +48,7 @@ func startTiered(t *testing.T, version string) *kafkatest.Cluster {
 		"remote.log.manager.task.interval.ms":                      "500",
 		"log.retention.check.interval.ms":                          "500",
 		"log.initial.task.delay.ms":                                "500",
-		"log.segment.bytes":                                        fmt.Sprint(segmentBytes),
+		"log.segment.bytes":                                        strconv.Itoa(segmentBytes),
 	}})
 }
 

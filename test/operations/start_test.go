@@ -162,7 +162,7 @@ func TestStartAtGroupHaltsWithoutAUsableOffset(t *testing.T) {
 }
 
 func TestStartAtGroupCopiesWhatTheOldMirrorHasNotRead(t *testing.T) {
-	simulate(t, func(t *testing.T, d *deployment) {
+	simulate(t, func(_ *testing.T, d *deployment) {
 		d.a.create("orders", "orders-unread", "orders-empty")
 		d.b.create("orders")
 		d.a.Produce("orders", "old")
@@ -264,7 +264,7 @@ func TestStartAtGroupInsideATransaction(t *testing.T) {
 }
 
 func TestStartAtGroupDoesNotRepeatTheCopyAfterTheStateIsLost(t *testing.T) {
-	simulate(t, func(t *testing.T, d *deployment) {
+	simulate(t, func(_ *testing.T, d *deployment) {
 		d.mirroredBefore("orders", 0, 1)
 		d.a.write("orders")
 		d.useStateDir()

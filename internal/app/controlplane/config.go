@@ -61,11 +61,13 @@ func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Dis
 	discovery.Lists = filter.Lists()
 	discovery.Exclusion = filter.Exclusion
 	discovery.Permit = filter.Permit
-	targetName := cfg.Rules().TargetName
+	targetName := cfg.HandlerWithoutFile().TargetName
 	if mapping != nil {
 		discovery.TargetName = mapping.TargetName
-		discovery.Merged = mapping.Merged
 		targetName = mapping.TargetName
+	}
+	if mapping != nil && topics.RulesRename() && !topics.Reversed() { // a reverse direction has one source for each target
+		discovery.Merged = mapping.Merged
 	}
 	if len(topics.Include) > 0 {
 		discovery.SkipReason = func(topic string) string {

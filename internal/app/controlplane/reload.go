@@ -19,7 +19,7 @@ type reloadedKeys struct {
 // setTopics stores the section route.topics. mapping is nil if the process lacks the mapping file.
 func (k *reloadedKeys) setTopics(f *config.Route, mapping *handler.Handler) {
 	if mapping == nil {
-		mapping = f.Rules()
+		mapping = f.HandlerWithoutFile()
 	}
 	k.topics.Store(&f.Topics)
 	k.rules.Store(mapping)

@@ -33,8 +33,8 @@ func (p *checker) withoutCollisions(pairs []*topicPair) []*topicPair {
 			Severity: Error,
 			Key:      route.KeyRules,
 			Value:    pair.Target,
-			Reason:   "the topic would not start, because " + selection.CollisionReason(pair.merged[i].Source, pair.Target),
-			Fix:      selection.CollisionHint,
+			Reason:   selection.CollisionReason(pair.merged[i].Source, pair.Target) + ", so the topic does not start unless it is mirrored already",
+			Fix:      "if it is not, " + selection.CollisionHint(pair.Source),
 		}, pair.Source)
 		return true
 	})
@@ -141,7 +141,7 @@ func (p *checker) checkReverseSelection(ctx context.Context, target *clusterInfo
 		return
 	}
 	cfg := p.file.Topics.Config
-	cfg.Reverse = &handler.Reverse{Include: p.file.Topics.Include}
+	cfg.Reverse = &handler.Reverse{Include: p.file.Topics.Include, Exclude: p.file.Topics.Exclude}
 	reverse, err := handler.New(cfg, p.file.Target.Name, p.file.Source.Name)
 	if err != nil { // Run has built the handler of the same rules
 		return

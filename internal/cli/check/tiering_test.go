@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,7 +19,7 @@ const firstRuleTiering = "route.topics.rules[0].configs.remote.storage.enable"
 // newTieredFixture has the tiered source topic "old.orders", whose 200 records have 1.1 MB.
 func newTieredFixture(t *testing.T, targetHasTiers bool) *fixture {
 	t.Helper()
-	l := newFixture(t, nil, []kfake.Opt{kfake.BrokerConfigs(map[string]string{tieredStorageKey: fmt.Sprint(targetHasTiers)})})
+	l := newFixture(t, nil, []kfake.Opt{kfake.BrokerConfigs(map[string]string{tieredStorageKey: strconv.FormatBool(targetHasTiers)})})
 	l.reads = []string{"Fetch", "Produce", "GetTelemetrySubscriptions", "PushTelemetry"} // all but Fetch are the producer's
 	tiered := map[string]string{"remote.storage.enable": "true", "local.retention.ms": "60000", "retention.ms": "-1"}
 	require.NoError(t, l.source.CreateTopic("old.orders", 2, tiered))

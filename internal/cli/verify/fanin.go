@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // lineageTimeout limits the wait for a group coordinator, which a comparison does not otherwise need.
@@ -72,8 +73,28 @@ func (v *verification) mergedPartitions(t handler.Topic, sourceCount, targetCoun
 	return merged
 }
 
-// possibleFanIns returns the warnings for a difference that a fan-in may have caused, although nothing proves one.
-func (v *verification) possibleFanIns(target *side) (warnings []string) {
+// withoutRivals returns the source topics of one target topic. If rules give that name to several topics by accident, the
+// mirror copies only one of them, which the lineage records name. The others are removed from topics, and reported.
+func withoutRivals(sources []string, hops []lineage.Hop, topics map[string]handler.Topic, found *Result) []string {
+	copied := slices.DeleteFunc(slices.Clone(sources), func(name string) bool {
+		return !slices.ContainsFunc(hops, func(hop lineage.Hop) bool { return hop.Topic == name })
+	})
+	if len(sources) < 2 || len(copied) != 1 || topics[copied[0]].Merged {
+		return sources
+	}
+	for _, name := range sources {
+		if name != copied[0] {
+			reason := selection.CollisionReason(copied[0], topics[name].Target)
+			found.NotCompared = append(found.NotCompared, "topic "+name+" is not mirrored, because "+reason)
+			delete(topics, name)
+		}
+	}
+	return copied
+}
+
+// possibleCauses returns the warnings for a difference that a fan-in or an earlier mirror may have caused, although
+// nothing proves that.
+func (v *verification) possibleCauses(target *side) (warnings []string) {
 	if target.hopsErr != nil {
 		warnings = append(warnings, fmt.Sprintf("the difference may be a fan-in of several routes, "+
 			"but the lineage records on the target were not read: %v", target.hopsErr))
@@ -81,6 +102,10 @@ func (v *verification) possibleFanIns(target *side) (warnings []string) {
 	if v.Route.Topics.PartitionMismatch == handler.Modulo {
 		warnings = append(warnings, "the difference may be a fan-in of several partitions, if the target topic has had "+
 			"fewer partitions than the source topic (route.topics.partition_mismatch is modulo)")
+	}
+	if _, atGroup := route.StartGroup(v.Route.Start); atGroup && v.Since.IsZero() {
+		warnings = append(warnings, "another mirror has copied the records before route.start, and may have "+
+			"written them to other partitions; to compare only the later records, set --from to a time after that mirror stopped")
 	}
 	return warnings
 }

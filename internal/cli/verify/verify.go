@@ -240,11 +240,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 		return found, err
 	}
 	if found.Difference != "" {
-		found.Warnings = append(found.Warnings, v.possibleFanIns(target)...)
-	}
-	if _, atGroup := route.StartGroup(v.Route.Start); atGroup && found.Difference != "" && v.Since.IsZero() {
-		found.Warnings = append(found.Warnings, "another mirror has copied the records before route.start, and may have "+
-			"written them to other partitions; to compare only the later records, set --from to a time after that mirror stopped")
+		found.Warnings = append(found.Warnings, v.possibleCauses(target)...)
 	}
 	if found.Difference == "" && len(found.absent) > 0 {
 		found.Difference = fmt.Sprintf("topic %s does not exist on the target", strings.Join(found.absent, ", "))
@@ -410,7 +406,7 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 	v.checkSelection(ctx, source, &found)
 	target.readLineage(ctx)
 	for _, shared := range slices.Sorted(maps.Keys(sharing)) {
-		sources := sharing[shared]
+		sources := withoutRivals(sharing[shared], target.hops[shared], topics, &found)
 		_, exists := target.partitions[shared]
 		fanIn := target.fanIn(shared)
 		switch {

@@ -67,7 +67,7 @@ func topicDigests(t handler.Topic) route.Digests {
 // if the process lacks the mapping file.
 func TopicFingerprints(cfg *config.Route, mapping *handler.Handler) func(topic string) route.Digests {
 	if mapping == nil {
-		mapping = cfg.Rules()
+		mapping = cfg.HandlerWithoutFile()
 	}
 	return func(name string) route.Digests {
 		topic, _ := mapping.Topic(name) // the worker halts a topic that cannot be mapped
@@ -122,7 +122,7 @@ func Fingerprints(cfg *config.Route, mapping *handler.Handler) route.Fingerprint
 
 	known := mapping
 	if known == nil {
-		known = cfg.Rules()
+		known = cfg.HandlerWithoutFile()
 	}
 	delete(own, route.KeyRules)
 	maps.Copy(own, ruleDigests(cfg.Topics.Rules, known.MappingFile()))

@@ -146,13 +146,13 @@ func (s proxyServer) requestHTTP(conn net.Conn, broker string) (ProxyProblem, er
 	}
 
 	err = errors.New(strings.TrimSpace(fmt.Sprintf("HTTP %d %s", code, http.StatusText(code))))
-	switch {
-	case code == http.StatusProxyAuthRequired, code == http.StatusUnauthorized: // Tinyproxy sends 401 for a wrong password
+	switch code {
+	case http.StatusProxyAuthRequired, http.StatusUnauthorized: // Tinyproxy sends 401 for a wrong password
 		return ProxyAuthenticationFailed, err
-	case code == http.StatusForbidden:
+	case http.StatusForbidden:
 		return ProxyDenied, err
-	case code == http.StatusInternalServerError, code == http.StatusBadGateway, code == http.StatusServiceUnavailable,
-		code == http.StatusGatewayTimeout:
+	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable,
+		http.StatusGatewayTimeout:
 		return ProxyCannotReachBroker, err
 	}
 	return ProxyInvalidResponse, err

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -401,7 +400,7 @@ func readDiscovery(v *values) (config.AutoWhitelist, error) {
 		return whitelist, invalid("patternToExcludeTopics", text, "not a regular expression (RE2): "+err.Error())
 	}
 	if _, err = selection.TopicNames.Compile(text); err != nil { // uReplicator starts with such a pattern
-		v.warn("-patternToExcludeTopics " + strconv.Quote(text) + " " + err.Error())
+		v.warn("-patternToExcludeTopics %q %v", text, err)
 	}
 	whitelist.Lists.Exclude = selection.Entries("-patternToExcludeTopics", text)
 	whitelist.SkipReason = func(topic string) string {
