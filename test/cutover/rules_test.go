@@ -173,7 +173,7 @@ func TestReloadKeepsTheNamesOfMovedTopics(t *testing.T) {
 		w.a.AwaitValues("prod.orders", w.b.produce("orders", 2))
 
 		w.topics = withRules(removePrefix) + ", exclude: [local]"
-		w.reloadFile(m, events.ConfigReloaded)
+		w.reloadFile(m.in(route.Forward), events.ConfigReloaded) // the reverse direction restarts, and forgets its events
 		w.b.create("local", 1)
 		w.b.create("later", 1)
 		w.a.AwaitValues("later", w.b.produce("later", 1))
