@@ -213,13 +213,25 @@ func (d *Discoverer) addFound(
 	if err != nil {
 		return err
 	}
+	// This precedes the next step, because a topic that counts as promoted holds its target topic, and an undo starts it.
 	if found, err = d.withoutCollisions(ctx, state, found, report); err != nil {
+		return err
+	}
+	if found, err = d.unlessEnded(ctx, found, report); err != nil {
 		return err
 	}
 	if err := d.starts.saveFirstDiscovery(ctx, state, report.listed, found); err != nil {
 		return err
 	}
 	if len(found) == 0 {
+		return nil
+	}
+
+	// The other process may have the newer file, and a name cannot change once the topic has started.
+	if d.agreement.differs(route.KeyRenames) {
+		for _, topic := range found {
+			report.excluded[topic.Name] = "it waits until all processes have the same " + route.KeyRenames
+		}
 		return nil
 	}
 	return d.assigner.adopt(ctx, found)
@@ -316,8 +328,7 @@ func (d *Discoverer) newReport(
 	return report
 }
 
-// withoutPromoted removes the promoted topics from the discovered ones, and records all promoted topics in the report. A
-// cutover of the whole route covers all discovered topics.
+// withoutPromoted removes the promoted topics from the discovered ones, and records all promoted topics in the report.
 func (d *Discoverer) withoutPromoted(
 	ctx context.Context, found []coordination.Topic, report *discoveryReport,
 ) ([]coordination.Topic, error) {
@@ -343,8 +354,13 @@ func (d *Discoverer) withoutPromoted(
 	for name := range promoted {
 		delete(report.excluded, name)
 	}
-	found = slices.DeleteFunc(found, func(topic coordination.Topic) bool { return promoted[topic.Name] })
+	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return promoted[topic.Name] }), nil
+}
 
+// unlessEnded returns the discovered topics, or records them in the report if a cutover of the whole route covers them.
+func (d *Discoverer) unlessEnded(
+	ctx context.Context, found []coordination.Topic, report *discoveryReport,
+) ([]coordination.Topic, error) {
 	discovers, _, err := d.cutoverState(ctx)
 	if err != nil || discovers {
 		return found, err

@@ -186,8 +186,13 @@ func previewRebuild(ctx context.Context, env *environment, try *attempt) error {
 	if try.found.Has(status.RebuildImpossible) {
 		return nil
 	}
+	topics := try.topics()
 	for _, name := range try.Names() {
-		try.data.Decisions = append(try.data.Decisions, check.Requested(name))
+		decision := check.Requested(name)
+		if target := topics[name].Target; target != name {
+			decision.Reason += "; its copy is named " + target
+		}
+		try.data.Decisions = append(try.data.Decisions, decision)
 	}
 	try.note(check.Decided(try.data.Decisions, true))
 

@@ -216,7 +216,11 @@ func (r *Route) checkStarts(next *config.Route, mapping *handler.Handler) error 
 		return nil
 	}
 
+	deselected := agreement.Deselected(next)
 	for _, current := range r.runningTopics() {
+		if next.Topics.Reversed() && deselected(current.Target) { // the direction restarts without the topic
+			continue
+		}
 		if changed, _ := mapping.Topic(current.Source); changed.Target != current.Target {
 			return fmt.Errorf("route.topics: the running topic %s is copied to %s, and cannot continue in %q; %s",
 				current.Source, current.Target, changed.Target, route.RenameRemedy(next.RouteName().ID(), current.Source, current.Target))

@@ -85,6 +85,12 @@ func compilePatterns(key string, names selection.Names, texts []string) ([]patte
 // IncludeKey is how messages refer to the setting that selects the topics to mirror.
 const IncludeKey = "route.topics.include (--topics)"
 
+// Forward returns the filter for the names on the route's source. That is f itself in a forward direction.
+func (f Filter) Forward() Filter {
+	f.original = nil
+	return f
+}
+
 // Lists returns the topic lists that were in the configuration file when this filter was compiled.
 func (f Filter) Lists() selection.Lists { return f.lists }
 

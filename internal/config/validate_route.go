@@ -196,8 +196,8 @@ func validateStart(text string) error {
 		return nil
 	}
 	if group, found := route.StartGroup(text); found {
-		if strings.TrimSpace(group) == "" {
-			return InvalidValue("route.start", text, "must have the name of a consumer group after the colon")
+		if group == "" || group != strings.TrimSpace(group) {
+			return InvalidValue("route.start", text, "must have the name of a consumer group after the colon, without spaces around it")
 		}
 		return nil
 	}

@@ -53,6 +53,9 @@ type RouteCheck struct {
 	// TargetTopic returns the target topic for a source topic, or "" if the process does not know the mapping or does
 	// not select the topic. The function may be nil.
 	TargetTopic func(topic string) string
+	// Deselected reports whether the configuration no longer selects the topic with a recorded target topic, which may then
+	// differ from the result of TargetTopic. It may be nil.
+	Deselected func(recorded string) bool
 	// Source and Target read the IDs of the two Kafka clusters. Each is nil if the process has no configuration for
 	// that cluster.
 	Source, Target Probe
@@ -224,7 +227,8 @@ func (c *RouteCheck) checkMapping(ctx context.Context) error {
 	var differences []Difference
 	var remedy string
 	for _, topic := range slices.Sorted(maps.Keys(rejected)) {
-		if e, remapped := errors.AsType[*ownership.RemappedError](rejected[topic]); remapped {
+		e, remapped := errors.AsType[*ownership.RemappedError](rejected[topic])
+		if remapped && (c.Deselected == nil || !c.Deselected(e.Recorded)) {
 			differences = append(differences, Difference{Key: "the target of topic " + topic, Recorded: e.Recorded, Own: e.Own})
 			remedy = cmp.Or(remedy, route.RenameRemedy(e.Route, topic, e.Recorded))
 		}

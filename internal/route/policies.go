@@ -54,7 +54,8 @@ func RenameRemedy(id ID, topic, target string) string {
 	return "to keep the target topic, put " + KeepNameRule(topic, target) + " first in route.topics.rules; " +
 		"to copy the topic again under the new name, run " + RemoveTopicCommand(routeName, topic) +
 		" with the previous rules in effect, reload the new rules, and run " + CommandLine(routeName, "topics add "+topic) +
-		" and " + CommandLine(routeName, "partitions reset --topic "+topic+" --to target")
+		" and " + CommandLine(routeName, "partitions reset --topic "+topic+" --to target") +
+		"; then delete the old copy, which a failback would take for a new topic"
 }
 
 // CommandLine returns a command in backquotes, for a message. It names the route unless the name is empty, because a

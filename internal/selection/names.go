@@ -70,7 +70,7 @@ func (n Names) unmatchable(text string) string {
 	case n == GroupNames:
 		return "a pattern must match the whole name, and no name fits this one"
 	case !found && illegal == ',':
-		return `a topic name cannot contain ","; did you mean the list ` + asList(text) + "?"
+		return `a topic name cannot contain ","; did you mean "` + asAlternatives(text) + `"?`
 	case !found && illegal != 0:
 		return fmt.Sprintf("a topic name cannot contain %q", string(illegal))
 	case !found:
@@ -83,13 +83,13 @@ func (n Names) unmatchable(text string) string {
 	return ""
 }
 
-// asList returns comma-separated patterns as a YAML list.
-func asList(text string) string {
-	var items []string
-	for _, item := range yamlconf.Split(text, ',') {
-		items = append(items, "'"+strings.TrimSpace(item)+"'")
+// asAlternatives returns comma-separated patterns as one pattern.
+func asAlternatives(text string) string {
+	items := yamlconf.Split(text, ',')
+	for i := range items {
+		items[i] = strings.TrimSpace(items[i])
 	}
-	return "[" + strings.Join(items, ", ") + "]"
+	return strings.Join(items, "|")
 }
 
 // illegalLiteral returns a character that a branch of an expression needs and that no topic name has, or 0.

@@ -162,6 +162,9 @@ func (c *checker) expandScalar(node *yaml.Node) {
 			} else if !closed || name == "" {
 				reason = "incomplete ${NAME} placeholder; write $${ for a literal ${"
 			}
+			if len(name) == 1 && '1' <= name[0] && name[0] <= '9' {
+				reason += "; a rename refers to a group without the braces"
+			}
 			c.addError(node, "", "%s", reason)
 			c.unset[node] = append(c.unset[node], c.lastError())
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,13 +32,18 @@ func (w *world) reload(p *process, rules string, result events.Type) {
 // reloadFile gives a process the present configuration of the world, and waits for the result.
 func (w *world) reloadFile(p *process, result events.Type) {
 	w.t.Helper()
-	text, err := os.ReadFile(w.configFile(p.serverSection))
-	require.NoError(w.t, err)
-	require.NoError(w.t, os.WriteFile(p.file, text, 0o600))
-
 	before := p.count(result)
-	p.stoppable.(simulatedProcess).process.Hangup()
+	p.rewrite(w)
 	testkit.AwaitTrue(w.t, func() bool { return p.count(result) > before }, "no event %s", result)
+}
+
+// rewrite replaces the file of a process with the present configuration of the world, and sends SIGHUP.
+func (p *process) rewrite(w *world) {
+	p.t.Helper()
+	text, err := os.ReadFile(w.configFile(p.serverSection))
+	require.NoError(p.t, err)
+	require.NoError(p.t, os.WriteFile(p.file, text, 0o600))
+	p.stoppable.(simulatedProcess).process.Hangup()
 }
 
 func (s *site) topics() []string {
@@ -72,6 +78,88 @@ func TestTopicsWithOneTargetNameAreNotMixed(t *testing.T) {
 		w.b.AwaitValues("plain.orders", w.a.Values("orders"))
 		w.b.AwaitValues("both", w.a.Values("prod.both"))
 		require.Equal(t, w.a.Values("prod.orders"), w.b.Values("orders"))
+	})
+}
+
+func TestWaitingTopicIsNotPromotedWithTheRoute(t *testing.T) {
+	for _, kind := range []cutover.Kind{cutover.Undo, cutover.Failback} {
+		t.Run(string(kind), func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.topics = withRules(removePrefix)
+				w.a.create("prod.orders", 1)
+				w.a.produce("prod.orders", 2)
+				m := w.run()
+				m.failOverEarly()
+				before := m.count(events.PatternMatchesNothing)
+				w.a.create("orders", 1)
+				other := w.a.produce("orders", 2)
+				testkit.AwaitTrue(t, func() bool { return m.count(events.PatternMatchesNothing) > before }, "no event about the topic")
+
+				m.do(kind)
+				if kind == cutover.Undo {
+					w.a.produce("prod.orders", 1)
+					w.b.AwaitValues("orders", w.a.Values("prod.orders"))
+					m.awaitCondition(status.TopicMissing, true)
+				} else {
+					w.b.produce("orders", 1)
+					w.a.AwaitValues("prod.orders", w.b.Values("orders"))
+				}
+				require.Equal(t, other, w.a.Values("orders"))
+			})
+		})
+	}
+}
+
+func TestReverseDirectionDoesNotDropATopicWhoseRuleIsGone(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		const include = `include: ['prod\..*']`
+		w.topics = include + ", rules: [" + removePrefix + "]"
+		w.a.create("prod.x", 1)
+		w.a.create("prod.prod.x", 1)
+		m := w.run()
+		m.caughtUp()
+		m.promoteAndReverse()
+		m.caughtUp()
+
+		// Both clusters have a topic prod.x, and --topics means that of the route's source.
+		planned, err := m.request(request{Kind: cutover.Promote, Reverse: true, DryRun: true, Topics: []string{`prod\.x`}})
+		require.NoError(t, err)
+		require.Equal(t, []string{"x"}, planned.Topics)
+
+		require.Contains(t, string(m.succeed("topics", "rebuild", "prod.x", "--dry-run")), "its copy is named prod.x")
+
+		m.Stop()
+		w.topics = include
+		m = w.run()
+		testkit.AwaitTrue(t, func() bool {
+			return strings.Contains(m.command("routes", "list").String(), route.KeepNameRule("prod.prod.x", "prod.x"))
+		}, "the reverse direction has not failed")
+
+		m.Stop()
+		w.topics = include + ", rules: [" + route.KeepNameRule("prod.prod.x", "prod.x") + ", " + route.KeepNameRule("prod.x", "x") + "]"
+		w.run()
+		w.a.AwaitValues("prod.x", w.b.produce("x", 2))
+	})
+}
+
+func TestNewTopicWaitsUntilTheProcessesAgreeOnItsName(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
+		w.a.create("orders", 1)
+		leader := w.run()
+		leader.caughtUp()
+		follower := w.run()
+		follower.awaitProbe("/startupz")
+		w.topics = withRules(removePrefix)
+		follower.rewrite(w)
+		leader.awaitCondition(status.ConfigurationDiffers, true)
+
+		w.a.create("prod.late", 1)
+		values := w.a.produce("prod.late", 2)
+		leader.awaitCondition(status.TopicMissing, true)
+		leader.rewrite(w)
+		w.b.AwaitValues("late", values)
+		require.NotContains(t, w.b.topics(), "prod.late")
 	})
 }
 
@@ -128,6 +216,7 @@ func TestReloadAppliesRulesOrRefusesThem(t *testing.T) {
 		m.caughtUp()
 
 		w.reload(m, removePrefix, events.ConfigReloadFailed)
+		require.Contains(t, w.causeway("check", "--config", m.file).String(), route.KeepNameRule("prod.orders", "prod.orders"))
 		w.reload(m, `{match: 'prod.*', filter: {tombstones: drop}}`, events.ConfigReloadFailed)
 		w.reload(m, `{match: 'prod.*', replication_factor: 1}`, events.ConfigReloadFailed)
 

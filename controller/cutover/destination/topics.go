@@ -91,8 +91,8 @@ type match struct {
 //
 // A route can rename its topics, and a command must select the same topics before and after they have moved. A pattern
 // that matches no name on the source of the direction is therefore applied to the names on its target. In the
-// reverse direction, so is a pattern that selects fewer topics by those names. With the names copy.{topic}, the pattern
-// c.* would otherwise move one topic to the target, and all topics back.
+// reverse direction, so is a pattern that selects fewer topics by those names, or as many other ones. With the names
+// copy.{topic}, the pattern c.* would otherwise move one topic to the target, and all topics back.
 func (l patternList) in(direction side) (match, error) {
 	all, err := direction.topics()
 	if len(l) == 0 {
@@ -103,7 +103,8 @@ func (l patternList) in(direction side) (match, error) {
 	for _, one := range l {
 		bySource := all.where(func(t placed) bool { return one.regexp.MatchString(t.Topic) })
 		byTarget := all.where(func(t placed) bool { return one.regexp.MatchString(t.TargetTopic) })
-		matchesOtherCopies := direction.id == route.Reverse && len(byTarget) > 0 && len(byTarget) < len(bySource)
+		otherTopics := len(byTarget) <= len(bySource) && !slices.Equal(byTarget.names(), bySource.names())
+		matchesOtherCopies := direction.id == route.Reverse && len(byTarget) > 0 && otherTopics
 		if len(bySource) > 0 && !matchesOtherCopies {
 			result.topics = append(result.topics, bySource...)
 			result.patterns = append(result.patterns, one.text)

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
@@ -163,5 +164,34 @@ func (p *checker) checkReverseSelection(ctx context.Context, target *clusterInfo
 			Reason:   "the target topic is not a copy, but the rule can produce its name, so a failback would copy it to the source",
 			Fix:      "unless that is intended, add the name that it would get on the source to route.topics.exclude",
 		}, name)
+	}
+}
+
+// checkChangedNames warns about topics that the route has copied to another target topic. The checks do not read the
+// stored state, so they cannot tell whether an operator has removed such a topic since.
+func (p *checker) checkChangedNames(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
+	name := p.file.RouteName()
+	texts, _ := target.Groups.GroupMetadata(ctx, lineage.Group(name.String())) // checkLoops reports the error
+	copies := map[string][]string{}                                            // the target topics, by source topic
+	for _, topic := range slices.Sorted(maps.Keys(texts)) {
+		record, _ := lineage.Parse(texts[topic]) // an invalid record has no hops
+		for i := range record.Hops {
+			if hop := &record.Hops[i]; hop.Cluster == source.id && !hop.Stale() {
+				copies[hop.Topic] = append(copies[hop.Topic], topic)
+			}
+		}
+	}
+
+	for _, pair := range pairs {
+		if earlier := copies[pair.Source]; len(earlier) > 0 && !slices.Contains(earlier, pair.Target) {
+			p.add(result{
+				Severity: Warning,
+				Key:      targetNameKey,
+				Value:    pair.Target,
+				Reason: "the topic has been copied to " + earlier[0] + "; if this route still mirrors it, " +
+					"a process with this configuration does not start",
+				Fix: route.RenameRemedy(name.ID(), pair.Source, earlier[0]),
+			}, pair.Source)
+		}
 	}
 }

@@ -56,6 +56,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 	if p.describePairs(ctx, source, target, pairs) {
 		groupByTarget(pairs)
 		p.showRules(pairs)
+		p.checkChangedNames(ctx, source, target, pairs)
 		p.checkReverseSelection(ctx, target, pairs)
 		p.readWriters(ctx, target, pairs)
 		for _, t := range pairs {

@@ -1,6 +1,7 @@
 package agreement
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/causeway-mirror/causeway/handler"
@@ -23,16 +24,35 @@ func RouteCheck(cfg *config.Route, mapping *handler.Handler) *coordination.Route
 		check.Hint = mismatchHint(cfg)
 	}
 
-	filter, _ := cfg.Filter() // ValidateRoute has already reported any error
+	if mapping == nil {
+		return check
+	}
+
+	// A topic that the configuration does not select is skipped, because an operator may remove its rule together with its
+	// include pattern. The worker checks the topics that were added by hand.
+	deselected := Deselected(cfg)
+	if cfg.Topics.Reversed() { // the patterns match the recorded name, which the new rules may no longer produce
+		check.Deselected = deselected
+		check.TargetTopic = func(topic string) string { return cmp.Or(mapping.TargetName(topic), "(none)") }
+		return check
+	}
 	check.TargetTopic = func(topic string) string {
-		// Skip topics that the configuration does not select, because an operator may remove a topic's mapping together
-		// with its include pattern. The worker checks the topics that were added by hand.
-		if mapping == nil || filter.Exclusion(topic) != "" || len(cfg.Topics.Include) > 0 && filter.SkipReason(topic, false) != "" {
+		if deselected(topic) {
 			return ""
 		}
 		return mapping.TargetName(topic)
 	}
 	return check
+}
+
+// Deselected returns a function that reports whether the patterns of a validated route omit a topic of its source. In a
+// reverse direction, it takes the name of a target topic.
+func Deselected(cfg *config.Route) func(topic string) bool {
+	filter, _ := cfg.Filter()
+	filter = filter.Forward()
+	return func(topic string) bool {
+		return filter.Exclusion(topic) != "" || len(cfg.Topics.Include) > 0 && filter.SkipReason(topic, false) != ""
+	}
 }
 
 // identity returns the part of the route record that comes from the configuration.
