@@ -170,9 +170,8 @@ func (p *checker) checkReverseSelection(ctx context.Context, target *clusterInfo
 // checkChangedNames warns about topics that the route has copied to another target topic. The checks do not read the
 // stored state, so they cannot tell whether an operator has removed such a topic since.
 func (p *checker) checkChangedNames(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
-	name := p.file.RouteName()
-	texts, _ := target.Groups.GroupMetadata(ctx, lineage.Group(name.String())) // checkLoops reports the error
-	copies := map[string][]string{}                                            // the target topics, by source topic
+	texts := p.ownLineage(ctx, target)
+	copies := map[string][]string{} // the target topics, by source topic
 	for _, topic := range slices.Sorted(maps.Keys(texts)) {
 		record, _ := lineage.Parse(texts[topic]) // an invalid record has no hops
 		for i := range record.Hops {
@@ -190,7 +189,7 @@ func (p *checker) checkChangedNames(ctx context.Context, source, target *cluster
 				Value:    pair.Target,
 				Reason: "the topic has been copied to " + earlier[0] + "; if this route still mirrors it, " +
 					"a process with this configuration does not start",
-				Fix: route.RenameRemedy(name.ID(), pair.Source, earlier[0]),
+				Fix: route.RenameRemedy(p.file.RouteName().ID(), pair.Source, earlier[0]),
 			}, pair.Source)
 		}
 	}

@@ -106,8 +106,8 @@ func (p *checker) newTopics(ctx context.Context, target *clusterInfo, pairs []*t
 // withoutStarted omits the topics that the route has written recently, and those for which the running mirror reports its
 // halts itself. A lineage record alone does not prove a start, because it also lists a topic that waits or has halted.
 func (p *checker) withoutStarted(ctx context.Context, target *clusterInfo, pairs []*topicPair) (topics []newTopic) {
-	records, _ := target.Groups.GroupMetadata(ctx, lineage.Group(p.file.RouteName().String())) // checkLoops reports the error
-	recent, _ := target.Groups.Producers(ctx, slices.Collect(maps.Keys(records)))              // an error only adds warnings
+	records := p.ownLineage(ctx, target)
+	recent, _ := target.Groups.Producers(ctx, slices.Collect(maps.Keys(records))) // an error only adds warnings
 	for _, pair := range pairs {
 		topic := newTopic{topicPair: pair, earlier: logscan.EarlierRecords{
 			Client:  target.Control,

@@ -150,6 +150,17 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	}
 }
 
+// ownLineage returns the route's lineage records, by target topic. It ignores errors, which checkLoops reports. It lists the
+// groups first, because FindCoordinator would create __consumer_offsets on a new cluster.
+func (p *checker) ownLineage(ctx context.Context, target *clusterInfo) map[string]string {
+	group := lineage.Group(p.file.RouteName().String())
+	if listed, _ := target.Groups.Groups(ctx, group); !slices.Contains(listed, group) {
+		return nil
+	}
+	records, _ := target.Groups.GroupMetadata(ctx, group)
+	return records
+}
+
 // selected returns the topics that would be mirrored. It reports the selected topics that have no valid target.
 func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[string]wire.TopicMetadata) []*topicPair {
 	names := slices.Sorted(maps.Keys(topics))
