@@ -148,7 +148,8 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 			s.connectStep(t, "connect-address", f.connector)
 			config := s.connect.Get("/connectors/" + f.connector + "/config").Body
 			require.Contains(t, config, `"`+historyAddress+`":"`+s.dca1.address+`"`)
-			require.Contains(t, s.connect.Get("/connectors/"+f.connector+"/status").Body, "STOPPED")
+			// A worker applies a new config by assigning the connector again, and shows UNASSIGNED meanwhile.
+			s.connect.AwaitBody("/connectors/"+f.connector+"/status", http.StatusOK, "STOPPED")
 		}
 		s.guide.WriteFile("offsets.json", offsets[f.connector])
 		s.connectStep(t, "connect-rewind", f.connector)
