@@ -49,6 +49,12 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 			program.Failure,
 			[]string{"-helixClusterName:", "-zookeeper:", `-port "many"`, "-patternToExcludeTopics", "-srcKafkaZkPath"},
 		},
+		{
+			"exclude pattern that can never match",
+			minimalArgs("-enableAutoWhitelist", "true", "-patternToExcludeTopics", "a,b"),
+			program.Failure,
+			[]string{`-patternToExcludeTopics "a,b"`, `"a|b"`},
+		},
 		{"negative delay", minimalArgs("-autoRebalanceDelayInSeconds", "-5"), program.Failure, []string{"rebalance.delay: -5s"}},
 		{"missing file", minimalArgs("-config", filepath.Join(dir, "no.properties")), program.Failure, []string{"-config"}},
 		{"configuration file with an unknown key", []string{"--config", file("bad.yaml", "controler: {}\n")}, program.Failure, []string{"controller"}},

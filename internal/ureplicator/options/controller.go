@@ -392,15 +392,17 @@ func readDiscovery(v *values) (config.AutoWhitelist, error) {
 		return whitelist, nil
 	}
 	text := v.text("patternToExcludeTopics")
+	if text != "" {
+		if _, err := selection.TopicNames.Compile(text); err != nil {
+			return whitelist, invalid("patternToExcludeTopics", text, err.Error())
+		}
+	}
 	if !strings.Contains(text, offsetsTopic) {
 		text += "|" + offsetsTopic
 	}
 	exclude, err := regexp.Compile("^(?:" + text + ")$")
 	if err != nil {
 		return whitelist, invalid("patternToExcludeTopics", text, "not a regular expression (RE2): "+err.Error())
-	}
-	if _, err = selection.TopicNames.Compile(text); err != nil { // uReplicator starts with such a pattern
-		v.warn("-patternToExcludeTopics %q %v", text, err)
 	}
 	whitelist.Lists.Exclude = selection.Entries("-patternToExcludeTopics", text)
 	whitelist.SkipReason = func(topic string) string {
