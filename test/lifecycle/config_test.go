@@ -65,6 +65,7 @@ func (w *world) configKeys(patterns []string) []configKey {
 
 		{"start-target", "route.start", "target"},
 		{"start-time", "route.start", "24h"},
+		{"start-group", "route.start", "group:" + previousMirror},
 		{"start-latest", "route.start", "latest"},
 		{"size-limit", "route.on.oversized", "skip"},
 		{"dead-letter", "route.on.oversized", "dead-letter"},

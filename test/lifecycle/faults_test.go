@@ -220,7 +220,7 @@ func (w *world) replace(s *site) {
 	if slices.ContainsFunc(w.topics, hidesMessages) { // the oracle has yet to see which messages are in the reported gap
 		return
 	}
-	if s == w.sites[1] && w.has("start-latest") { // the route would lose its state, and start at an unknown offset
+	if s == w.sites[1] && w.hasAny("start-latest", "start-group") { // the route would lose its state and its start offsets
 		return
 	}
 	w.endTransaction("abort")

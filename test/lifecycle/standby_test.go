@@ -4,6 +4,7 @@ package lifecycle
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,8 @@ const (
 	secondRetention = "11000"
 	// historyAge is more than the brokers' default retention.
 	historyAge = 10 * 24 * time.Hour
+	// previousMirror is the group of the option "start-group".
+	previousMirror = "mirror-maker"
 )
 
 // shortfall is one way in which a standby holds less than its source.
@@ -39,6 +42,7 @@ type shortfall struct {
 var shortfalls = []shortfall{
 	{"start-latest", ""},
 	{"start-time", ""}, // between the old and the recent records that exist at the start
+	{"start-group", ""}, // the same position, as the committed offsets of the previousMirror
 	{"key-filter", ""},
 	{"header-filter", ""},
 	{"drop-tombstones", ""},
@@ -128,7 +132,7 @@ func (s scenario) keepsOwnConfigs() bool {
 
 // hasHistory reports whether the topics have records before the mirror starts.
 func (s scenario) hasHistory() bool {
-	return s.hasAny("start-latest", "start-time", "exclude-retention")
+	return s.hasAny("start-latest", "start-time", "start-group", "exclude-retention")
 }
 
 func (s scenario) hasFilter() bool { return s.hasAny("key-filter", "header-filter", "drop-tombstones") }
@@ -236,10 +240,13 @@ func (w *world) prepareTopic(t *topic) {
 	source := w.sites[0]
 	if w.hasHistory() {
 		old := w.produceAs(t, source, 3, func(r *record) { r.age = historyAge })
+		if w.has("start-group") {
+			w.commitAsPreviousMirror(t)
+		}
 		recent := w.produce(t, source, 2)
 		for _, r := range old {
 			// With LogAppendTime, the broker has replaced the old timestamp.
-			r.beforeStart = w.has("start-latest") || w.has("start-time") && !w.has("own-append-time")
+			r.beforeStart = w.hasAny("start-latest", "start-group") || w.has("start-time") && !w.has("own-append-time")
 		}
 		for _, r := range recent {
 			r.beforeStart = w.has("start-latest")
@@ -264,6 +271,26 @@ func (w *world) prepareTopic(t *topic) {
 		d.configs[cleanupPolicy] = "compact"
 	}
 	w.createAs(t, source.other, d)
+}
+
+// commitAsPreviousMirror commits the log end offsets of a topic on the cluster a.
+func (w *world) commitAsPreviousMirror(t *topic) {
+	source := w.sites[0]
+	w.retry(func(ctx context.Context) error {
+		ends, err := source.admin.ListEndOffsets(ctx, w.nameOn(source, t))
+		if err != nil {
+			return err
+		}
+		return source.admin.CommitAllOffsets(ctx, previousMirror, ends.Offsets())
+	})
+}
+
+// deletePreviousMirror deletes the group at whose offsets the topics have started, as the migration guide says.
+func (w *world) deletePreviousMirror() {
+	w.retry(func(ctx context.Context) error {
+		_, err := w.sites[0].admin.DeleteGroup(ctx, previousMirror)
+		return err
+	})
 }
 
 // startSecondDeployment lets another deployment mirror a topic with a short retention into the copy of t1.

@@ -212,6 +212,9 @@ func (w *world) open() {
 	time.Sleep(time.Second)
 	started := w.caughtUp(time.Minute) || w.startsWithConflict()
 	require.True(w.t, started, "the mirror has not started:\n%s", strings.Join(w.trace, "\n"))
+	if w.has("start-group") {
+		w.deletePreviousMirror()
+	}
 	if w.has("second-deployment") {
 		w.startSecondDeployment()
 	}
