@@ -143,10 +143,10 @@ func (s *site) startClusters(source, target kafkatest.Options) {
 }
 
 // startSecureGateway returns the gateway's address and CA. Each cluster has another CA.
-func (s *site) startSecureGateway() (bootstrap, caFile string) {
+func (s *site) startSecureGateway(flags ...string) (bootstrap, caFile string) {
 	authority := testkit.NewAuthority(s.t)
 	cert, key := authority.Files(s.t, "gateway")
-	flags := []string{"--tls-cert", cert, "--tls-key", key}
+	flags = append(flags, "--tls-cert", cert, "--tls-key", key)
 	for flag, c := range map[string]*cluster{"--upstream": s.active, "--target-upstream": s.standby} {
 		file := filepath.Join(s.t.TempDir(), "client.properties")
 		require.NoError(s.t, os.WriteFile(file, kafkad.Render(map[string]string{
