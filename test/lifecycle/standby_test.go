@@ -41,7 +41,7 @@ type shortfall struct {
 
 var shortfalls = []shortfall{
 	{"start-latest", ""},
-	{"start-time", ""}, // between the old and the recent records that exist at the start
+	{"start-time", ""},  // between the old and the recent records that exist at the start
 	{"start-group", ""}, // the same position, as the committed offsets of the previousMirror
 	{"key-filter", ""},
 	{"header-filter", ""},
