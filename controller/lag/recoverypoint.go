@@ -83,6 +83,20 @@ func (m *Monitor) Age(p Progress) time.Duration {
 	return newHistory().age(p)
 }
 
+// CompleteUntil returns the latest time at which the source had no record that the target still lacks, or the zero time
+// if that is unknown. Age is an estimate, and can be too low by seconds. This time is proven by a ListOffsets response,
+// so it can be too early by one interval, but is never too late. It does no I/O.
+func (m *Monitor) CompleteUntil(p Progress) time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h := m.histories[p.Partition]
+	if h == nil || p.Halted { // the offset of a halted partition may refer to a deleted topic
+		return time.Time{}
+	}
+	absent, _ := h.bounds(h.position(p))
+	return absent
+}
+
 // Run measures the route at the given interval, which must not exceed MaxInterval, until ctx ends.
 func (m *Monitor) Run(ctx context.Context, interval time.Duration, r Route, source Source, log hclog.Logger) {
 	var due time.Time

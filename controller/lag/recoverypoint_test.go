@@ -129,6 +129,38 @@ func TestTimestamps(t *testing.T) {
 	}
 }
 
+func TestCompleteUntilIsNeverAfterAMissingRecord(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		progress func() Progress // 3 s after the record
+		known    bool
+	}{
+		"the worker has not noticed it": {func() Progress { return Progress{} }, true},
+		"the worker seems caught up":    {func() Progress { return Progress{CaughtUp: true} }, true},
+		"the worker notices it late":    {func() Progress { return Progress{End: 1, LaggingSince: time.Now()} }, true},
+		"its timestamp is too late":     {func() Progress { return Progress{End: 1, Oldest: time.Now()} }, true},
+		"the offset is of another log":  {func() Progress { return Progress{Acked: 5, Halted: true} }, false},
+	} {
+		simulate(t, name, func(w *world) {
+			w.after(12 * s)
+			appended := time.Now()
+			w.append(appended)
+			w.after(3 * s)
+			w.report(c.progress())
+
+			for range 30 {
+				until := w.monitor.CompleteUntil(w.Progress(context.Background())[0])
+				if c.known {
+					require.WithinRange(w.t, until, appended.Add(-MaxInterval), appended)
+				} else {
+					require.Zero(w.t, until)
+				}
+				w.after(s)
+			}
+		})
+	}
+}
+
 func TestZeroMeansThatNoRecordIsMissing(t *testing.T) {
 	t.Parallel()
 	simulate(t, "only markers remain", func(w *world) {

@@ -217,7 +217,7 @@ func (c *Collector) addOwnFacts(facts *status.Facts, known *reports.Snapshot, no
 	facts.Expected = own.Expected(facts.Self)
 	for i := range facts.Expected {
 		p := &facts.Expected[i]
-		p.RecoveryPointSeconds = c.deps.Progress.recoveryPointSeconds(known.Progress(p.Source(), facts.Self, now))
+		c.deps.Progress.setRecoveryPoint(p, known.Progress(p.Source(), facts.Self, now))
 	}
 }
 
@@ -255,7 +255,7 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 			id := route.Partition{Topic: name, Partition: n}
 			p := assigned(state, id, known.Partition(topic.Owner(n), id) != nil)
 			p.TargetTopic = target
-			p.RecoveryPointSeconds = c.deps.Progress.recoveryPointSeconds(known.Progress(id, p.Worker, now))
+			c.deps.Progress.setRecoveryPoint(&p, known.Progress(id, p.Worker, now))
 			sample, measured := term.Lag.Table().Latest(id)
 			if measured && len(facts.Source.Conditions) == 0 { // during an outage, the measurement is old
 				addMeasuredLag(sample, &p)

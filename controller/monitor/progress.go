@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // ProgressConfig configures a Progress.
@@ -71,12 +72,13 @@ func (r *Progress) run(ctx context.Context) {
 	}
 }
 
-// recoveryPointSeconds returns the recovery point of a partition, or -1 if it is unknown.
-func (r *Progress) recoveryPointSeconds(p lag.Progress) float64 {
-	if age := r.recovery.Age(p); age != lag.Unknown {
-		return age.Round(time.Millisecond).Seconds()
+// setRecoveryPoint sets RecoveryPointSeconds and CompleteUntil of a partition.
+func (r *Progress) setRecoveryPoint(p *status.Partition, progress lag.Progress) {
+	p.CompleteUntil = r.recovery.CompleteUntil(progress)
+	p.RecoveryPointSeconds = -1
+	if age := r.recovery.Age(progress); age != lag.Unknown {
+		p.RecoveryPointSeconds = age.Round(time.Millisecond).Seconds()
 	}
-	return -1
 }
 
 // PartitionCount implements lag.Route.

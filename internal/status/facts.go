@@ -138,6 +138,9 @@ type Partition struct {
 	// RecoveryPointSeconds is the age of the oldest source record that is not yet on the target, or 0 if there is none. A
 	// worker reports the age of the first record in its queue, and the controller completes that value (see package lag).
 	RecoveryPointSeconds float64 `json:"recovery_point_seconds"`
+	// CompleteUntil is a time before which all source records are proven to be on the target; see
+	// lag.Monitor.CompleteUntil. It is valid only if it is not zero and the recovery point is known.
+	CompleteUntil time.Time `json:"-"`
 
 	RecordsPerSecond float64 `json:"records_per_second"`
 	BytesPerSecond   float64 `json:"bytes_per_second"`

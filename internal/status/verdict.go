@@ -295,6 +295,7 @@ func (f *Facts) partition(expected *Partition, now time.Time) Partition {
 		partition.TargetTopic = cmp.Or(partition.TargetTopic, expected.TargetTopic)
 		partition.TopicOrigin = expected.TopicOrigin
 		partition.RecoveryPointSeconds = expected.RecoveryPointSeconds
+		partition.CompleteUntil = expected.CompleteUntil
 	}
 	partition.Copying = reported != nil && reported.Copying
 	partition.Conditions = slices.Clone(partition.Conditions)

@@ -116,6 +116,9 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 	s.createConnector(t, s.name+"-sink", "Sink", map[string]string{"file": sinkFile, "topics": orders.topic})
 	orders.copyLines(t, s.sjc1, 100)
 	s.awaitMirrored(t)
+	testkit.AwaitTrue(t, func() bool {
+		return !strings.Contains(s.api.CLI("failover", "--dry-run", "-o", "json").Stdout, `"connector_ahead"`)
+	}, "waiting for the leader to measure that the first lines are mirrored")
 	for _, f := range sources {
 		s.pause(t, f.topic)
 		f.copyLines(t, s.sjc1, 100)
@@ -141,6 +144,9 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 		offsets[f.connector] = s.rewindOffsets(t, f.connector)
 		s.connectStep(t, "connect-stop", f.connector)
 	}
+	require.Contains(t, offsets[audit.connector], `"offset":null`)
+	require.NotContains(t, offsets[orders.connector], `"offset":null`)
+
 	worker = s.startWorker(t, s.dca1)
 	for _, f := range sources {
 		s.connectStep(t, "connect-stopped", f.connector)

@@ -159,12 +159,13 @@ func (o *Observation) Selects(topic string) bool {
 // Reported returns the status of a partition.
 func (o *Observation) Reported(p route.Partition) *status.Partition { return StatusOf(o.Status, p) }
 
-// CompleteUntil returns the recovery points that are known, as times.
+// CompleteUntil returns, for each partition for which it is known, a time before which all records are mirrored.
 func (o *Observation) CompleteUntil() map[route.Partition]time.Time {
 	times := map[route.Partition]time.Time{}
 	for _, p := range o.Partitions {
-		if seconds := o.Reported(p).RecoveryPointSeconds; seconds >= 0 {
-			times[p] = o.StatusAt.Add(-time.Duration(seconds * float64(time.Second)))
+		reported := o.Reported(p)
+		if reported.RecoveryPointSeconds >= 0 && !reported.CompleteUntil.IsZero() {
+			times[p] = reported.CompleteUntil
 		}
 	}
 	return times
