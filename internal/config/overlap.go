@@ -2,12 +2,12 @@ package config
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // checkOverlap returns a *ValueError if a route has the name or the checkpoints of another route, or if the patterns show
@@ -69,11 +69,7 @@ func example(pattern string) string {
 	if plainName.MatchString(pattern) {
 		return pattern
 	}
-	prefix := ""
-	if re, err := regexp.Compile(strings.TrimPrefix(pattern, "^")); err == nil {
-		prefix, _ = re.LiteralPrefix()
-	}
-	return prefix + "example"
+	return selection.LiteralPrefix(pattern) + "example"
 }
 
 // sameClusters reports whether the bootstrap servers show that two routes have the same source and the same target.

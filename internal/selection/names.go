@@ -131,8 +131,7 @@ func (n Names) shortestMatch(program *syntax.Prog) (length int, found bool) {
 	for ; len(current) > 0; length++ {
 		var next []position
 		for _, at := range current {
-			isMatch := func(inst *syntax.Inst) bool { return inst.Op == syntax.InstMatch }
-			if length > 0 && slices.ContainsFunc(reachable(program, at, edge), isMatch) {
+			if length > 0 && slices.ContainsFunc(reachable(program, at, edge), IsMatch) {
 				return length, true
 			}
 			for _, after := range successors(program, at, characters) {
@@ -165,7 +164,7 @@ func successors(program *syntax.Prog, at position, characters []rune) (all []pos
 	for _, kind := range []rune{'a', '-'} {
 		for _, inst := range reachable(program, at, kind) {
 			consumes := func(c rune) bool { return syntax.IsWordChar(c) == syntax.IsWordChar(kind) && inst.MatchRune(c) }
-			if inst.Op != syntax.InstMatch && slices.ContainsFunc(characters, consumes) {
+			if !IsMatch(inst) && slices.ContainsFunc(characters, consumes) {
 				all = append(all, position{inst.Out, kind})
 			}
 		}
@@ -175,7 +174,16 @@ func successors(program *syntax.Prog, at position, characters []rune) (all []pos
 
 // reachable returns the instructions that consume a character or end the match, and that follow a position without a
 // character in between. next is the character after the position.
-func reachable(program *syntax.Prog, at position, next rune) (found []*syntax.Inst) {
+func reachable(program *syntax.Prog, at position, next rune) []*syntax.Inst {
+	return Follow(program, []uint32{at.instruction}, syntax.EmptyOpContext(at.previous, next))
+}
+
+// IsMatch reports whether an instruction ends a match.
+func IsMatch(inst *syntax.Inst) bool { return inst.Op == syntax.InstMatch }
+
+// Follow returns the instructions at which threads consume a character or match, in the order of preference. A thread is
+// the index of an instruction. context has the assertions, such as ^, that hold at the current position.
+func Follow(program *syntax.Prog, threads []uint32, context syntax.EmptyOp) (found []*syntax.Inst) {
 	visited := map[uint32]bool{}
 	var visit func(index uint32)
 	visit = func(index uint32) {
@@ -192,13 +200,15 @@ func reachable(program *syntax.Prog, at position, next rune) (found []*syntax.In
 		case syntax.InstCapture, syntax.InstNop:
 			visit(inst.Out)
 		case syntax.InstEmptyWidth:
-			if inst.MatchEmptyWidth(at.previous, next) {
+			if syntax.EmptyOp(inst.Arg)&^context == 0 {
 				visit(inst.Out)
 			}
 		default:
 			found = append(found, inst)
 		}
 	}
-	visit(at.instruction)
+	for _, index := range threads {
+		visit(index)
+	}
 	return found
 }

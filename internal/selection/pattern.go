@@ -87,6 +87,16 @@ func Exact(pattern string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(pattern, `\.`, "."), ".", `\.`)
 }
 
+// LiteralPrefix returns a text with which all names start that a pattern matches. It is empty for an invalid pattern.
+func LiteralPrefix(pattern string) string {
+	re, err := regexp.Compile(strings.TrimPrefix(pattern, "^"))
+	if err != nil {
+		return ""
+	}
+	prefix, _ := re.LiteralPrefix()
+	return prefix
+}
+
 // Pattern is an RE2 expression that must match a whole name. It is safe for concurrent use.
 type Pattern struct {
 	*regexp.Regexp
@@ -187,11 +197,7 @@ func MayMatch(include, exclude []string, rename func(topic string) string, prefi
 	}
 
 	return slices.ContainsFunc(allAlternatives(include), func(text string) bool {
-		start := ""
-		if re, err := regexp.Compile(strings.TrimPrefix(text, "^")); err == nil {
-			start, _ = re.LiteralPrefix()
-		}
-		start, _ = renameStart(start)
+		start, _ := renameStart(LiteralPrefix(text))
 		if _, isName := literal(text); isName {
 			return false
 		}

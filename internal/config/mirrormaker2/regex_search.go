@@ -32,14 +32,15 @@ func partlyReplaced(tree *syntax.Regexp, prefix string) (string, error) {
 			context = syntax.EmptyBeginText | syntax.EmptyBeginLine
 		}
 		atEnd := context | syntax.EmptyEndText | syntax.EmptyEndLine
-		matchesWhole := slices.ContainsFunc(follow(program, at.whole, atEnd), isMatch)
-		if len(at.name) > len(prefix) && matchesWhole && !slices.ContainsFunc(follow(program, at.first, atEnd), isMatch) {
+		matchesWhole := slices.ContainsFunc(selection.Follow(program, at.whole, atEnd), selection.IsMatch)
+		findsWhole := slices.ContainsFunc(selection.Follow(program, at.first, atEnd), selection.IsMatch)
+		if len(at.name) > len(prefix) && matchesWhole && !findsWhole {
 			return at.name, nil
 		}
 
-		whole := follow(program, at.whole, context)
-		first := follow(program, at.first, context)
-		if i := slices.IndexFunc(first, isMatch); i >= 0 { // a search never tries the threads after a match
+		whole := selection.Follow(program, at.whole, context)
+		first := selection.Follow(program, at.first, context)
+		if i := slices.IndexFunc(first, selection.IsMatch); i >= 0 { // a search never tries the threads after a match
 			first = first[:i]
 		}
 		characters := selection.TopicCharacters
@@ -61,43 +62,10 @@ func partlyReplaced(tree *syntax.Regexp, prefix string) (string, error) {
 	return "", nil
 }
 
-func isMatch(inst *syntax.Inst) bool { return inst.Op == syntax.InstMatch }
-
-// follow returns the instructions at which threads consume a character or match, in the order of preference.
-func follow(program *syntax.Prog, threads []uint32, context syntax.EmptyOp) (found []*syntax.Inst) {
-	visited := map[uint32]bool{}
-	var visit func(index uint32)
-	visit = func(index uint32) {
-		if visited[index] {
-			return
-		}
-		visited[index] = true
-
-		switch inst := &program.Inst[index]; inst.Op {
-		case syntax.InstFail:
-		case syntax.InstAlt, syntax.InstAltMatch:
-			visit(inst.Out)
-			visit(inst.Arg)
-		case syntax.InstCapture, syntax.InstNop:
-			visit(inst.Out)
-		case syntax.InstEmptyWidth:
-			if syntax.EmptyOp(inst.Arg)&^context == 0 {
-				visit(inst.Out)
-			}
-		default:
-			found = append(found, inst)
-		}
-	}
-	for _, index := range threads {
-		visit(index)
-	}
-	return found
-}
-
 // step returns the threads after a character.
 func step(instructions []*syntax.Inst, c rune) (threads []uint32) {
 	for _, inst := range instructions {
-		if !isMatch(inst) && inst.MatchRune(c) {
+		if !selection.IsMatch(inst) && inst.MatchRune(c) {
 			threads = append(threads, inst.Out)
 		}
 	}

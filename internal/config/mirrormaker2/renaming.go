@@ -39,10 +39,7 @@ func selectedNames(include []string, prefix string) (renamings []renaming, exact
 			continue
 		}
 
-		start := ""
-		if re, err := regexp.Compile(strings.TrimPrefix(pattern, "^")); err == nil {
-			start, _ = re.LiteralPrefix()
-		}
+		start := selection.LiteralPrefix(pattern)
 		renamings = append(renamings, renaming{start: start, rest: anything, name: prefix + start + "$1"})
 	}
 	return renamings, exact
