@@ -67,6 +67,19 @@ func (s *targetSearcher) earlierRecords() (logscan.EarlierRecords, error) {
 	return earlier, err
 }
 
+// needsEarlierSearch reports whether the target topic has earlier records. A search must ignore this route's producers, so
+// it returns errLineageUnread until they are known.
+func (a *attempt) needsEarlierSearch() (bool, error) {
+	earlier, err := a.earlier()
+	if err != nil || len(earlier.Ends) == 0 {
+		return false, err
+	}
+	if _, known := a.deps.LineageProducers(a.pair.Mapping.Source); !known {
+		return false, errLineageUnread
+	}
+	return true, nil
+}
+
 // startEarlierSearch starts the search for an earlier mirror's copies of the records at which a new partition would start.
 func (a *attempt) startEarlierSearch(ctx context.Context, p *newPartition) *search {
 	if p.committed {
@@ -142,12 +155,9 @@ func (a *attempt) withoutAdded(ctx context.Context, parts []*newPartition) ([]*n
 // findRepartitioned marks the partitions that `start: target` must not treat as new although their target partitions are
 // empty. It returns errSearching until all searches have finished.
 func (a *attempt) findRepartitioned(ctx context.Context, parts []*newPartition) error {
-	earlier, err := a.earlier()
-	if err != nil || len(earlier.Ends) == 0 {
+	needed, err := a.needsEarlierSearch()
+	if err != nil || !needed {
 		return err
-	}
-	if _, known := a.deps.LineageProducers(a.pair.Mapping.Source); !known {
-		return errLineageUnread
 	}
 	if parts, err = a.withoutAdded(ctx, parts); err != nil {
 		return err

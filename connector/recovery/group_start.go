@@ -149,12 +149,9 @@ func (a *attempt) useCommitted(p *newPartition, all groups.Offsets, log wire.Log
 // A consumer commits only the partitions from which it has received records, so a missing offset is normal for a partition
 // that was empty. But the offset may also have expired.
 func (a *attempt) compareWithEarlier(ctx context.Context, parts []*newPartition) error {
-	earlier, err := a.earlier()
-	if err != nil || len(earlier.Ends) == 0 {
+	needed, err := a.needsEarlierSearch()
+	if err != nil || !needed {
 		return err
-	}
-	if _, known := a.deps.LineageProducers(a.pair.Mapping.Source); !known {
-		return errLineageUnread
 	}
 	searches := make([]*search, len(parts))
 	for i, p := range parts { // start all log searches first, so that they run concurrently
