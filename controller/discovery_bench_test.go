@@ -104,6 +104,6 @@ func discoveryOf(b *testing.B, rules []handler.Rule) Discovery {
 		TargetName:       mapping.TargetName,
 		Merged:           mapping.Merged,
 		Fingerprints:     fingerprints.Fingerprints(settings, mapping),
-		TopicFingerprint: fingerprints.TopicFingerprints(settings, mapping),
+		TopicFingerprint: fingerprints.TopicFingerprints(mapping),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -26,6 +27,15 @@ func validateRuleConfigs(r *Route) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// RulesByKey splits the settings of the rules among the keys of a fingerprint.
+func (t Topics) RulesByKey() map[string][]handler.Rule {
+	return map[string][]handler.Rule{
+		route.KeyRenames: withOnly(t.Rules, func(r *handler.Rule) handler.Rule { return handler.Rule{Rename: r.Rename} }),
+		route.KeyFilters: withOnly(t.Rules, recordSettings),
+		route.KeyRules:   withOnly(t.Rules, topicSettings),
+	}
 }
 
 // withOnly returns the rules with some of their settings, and without the rules that have none of those.

@@ -61,21 +61,22 @@ func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Dis
 	discovery.Lists = filter.Lists()
 	discovery.Exclusion = filter.Exclusion
 	discovery.Permit = filter.Permit
-	targetName := cfg.HandlerWithoutFile().TargetName
+	known := mapping
 	if mapping != nil {
 		discovery.TargetName = mapping.TargetName
-		targetName = mapping.TargetName
+	} else {
+		known = cfg.HandlerWithoutFile()
 	}
 	if mapping != nil && topics.RulesRename() && !topics.Reversed() { // a reverse direction has one source for each target
 		discovery.Merged = mapping.Merged
 	}
 	if len(topics.Include) > 0 {
 		discovery.SkipReason = func(topic string) string {
-			return filter.DiscoverySkipReason(topic, targetName)
+			return filter.DiscoverySkipReason(topic, known.TargetName)
 		}
 	}
 	discovery.Fingerprints = agreement.Fingerprints(cfg, mapping)
-	discovery.TopicFingerprint = agreement.TopicFingerprints(cfg, mapping)
+	discovery.TopicFingerprint = agreement.TopicFingerprints(known)
 	discovery.Decisive = agreement.DecisiveKeys()
 	return discovery
 }

@@ -63,12 +63,8 @@ func topicDigests(t handler.Topic) route.Digests {
 	return d
 }
 
-// TopicFingerprints returns the function that computes the fingerprint of any topic of a validated route. mapping is nil
-// if the process lacks the mapping file.
-func TopicFingerprints(cfg *config.Route, mapping *handler.Handler) func(topic string) route.Digests {
-	if mapping == nil {
-		mapping = cfg.HandlerWithoutFile()
-	}
+// TopicFingerprints returns the function that computes the fingerprint of any topic of a route.
+func TopicFingerprints(mapping *handler.Handler) func(topic string) route.Digests {
 	return func(name string) route.Digests {
 		topic, _ := mapping.Topic(name) // the worker halts a topic that cannot be mapped
 		return topicDigests(topic)
@@ -77,19 +73,11 @@ func TopicFingerprints(cfg *config.Route, mapping *handler.Handler) func(topic s
 
 // ruleDigests returns the digests of the rules. Renames and filters have their own keys, because they decide which
 // records a worker may copy. It omits a key without any rule.
-func ruleDigests(rules []handler.Rule, mappingFile map[string]string) route.Digests {
+func ruleDigests(topics *config.Topics, mappingFile map[string]string) route.Digests {
 	parts := map[string][]any{}
-	for i := range rules {
-		rule := &rules[i]
-		for key, part := range map[string]handler.Rule{
-			route.KeyRenames: {Rename: rule.Rename},
-			route.KeyFilters: {Filter: rule.Filter, Transform: rule.Transform},
-			route.KeyRules:   {Configs: rule.Configs, ReplicationFactor: rule.ReplicationFactor, Limits: rule.Limits},
-		} {
-			part.Match = rule.Match
-			if len(part.Settings()) > 0 {
-				parts[key] = append(parts[key], part)
-			}
+	for key, rules := range topics.RulesByKey() {
+		for i := range rules {
+			parts[key] = append(parts[key], rules[i])
 		}
 	}
 	if len(mappingFile) > 0 {
@@ -125,13 +113,13 @@ func Fingerprints(cfg *config.Route, mapping *handler.Handler) route.Fingerprint
 		known = cfg.HandlerWithoutFile()
 	}
 	delete(own, route.KeyRules)
-	maps.Copy(own, ruleDigests(cfg.Topics.Rules, known.MappingFile()))
+	maps.Copy(own, ruleDigests(&cfg.Topics, known.MappingFile()))
 	if mapping == nil {
 		own[route.KeyRenames] = route.UnknownDigest
 	}
 
 	all := route.Fingerprints{route.AllTopics: own}
-	ofTopic := TopicFingerprints(cfg, known)
+	ofTopic := TopicFingerprints(known)
 	for _, name := range known.Listed() {
 		if digests := ofTopic(name); len(digests) > 0 {
 			all[name] = digests
