@@ -36,6 +36,7 @@ type FeatureJobs struct {
 	LineageRenewal Job
 	GroupSync      Job
 	ConfigSync     Job
+	SchemaSync     Job
 }
 
 // namedJob is an entry of the list of jobs.
@@ -64,6 +65,7 @@ func (t *Term) jobs(cfg *Config, deps *Deps) []namedJob {
 		{"markers", deps.Jobs.LineageRenewal},
 		{"groups", deps.Jobs.GroupSync},
 		{"sync", deps.Jobs.ConfigSync},
+		{"schemas", deps.Jobs.SchemaSync},
 	}
 }
 

@@ -99,8 +99,8 @@ gateway:
   initContainers: []
   sidecars: []
 
-# Secrets with certificates, keys and passwords for Kafka and ZooKeeper, mounted as files. Updates take effect without
-# a restart, except for the ZooKeeper password.
+# Secrets with certificates, keys and passwords for Kafka, schema registries and ZooKeeper, mounted as files. Updates take
+# effect without a restart, except for the ZooKeeper password.
 secretMounts: []
 #  - {secret: kafka-target, mountPath: /etc/causeway/target}
 

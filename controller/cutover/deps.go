@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
@@ -196,13 +197,16 @@ type Others struct {
 	ReadFromTarget map[string]bool
 	// SameSource lists the routes that mirror topics from the same source.
 	SameSource []route.Route
+	// Parallel lists those of them that also have the same target.
+	Parallel []route.Route
 	// Gateways has an entry for each direction that uses one of the two clusters.
 	Gateways []*gateways.Service
 	// Unknown is why Conflicts and Writers may be incomplete, or nil.
 	Unknown error
 }
 
-// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs, Inventory and Keys may be nil.
+// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs, Inventory, Keys and Companion
+// may be nil.
 type Deps struct {
 	Log            hclog.Logger
 	Registerer     prometheus.Registerer
@@ -218,7 +222,11 @@ type Deps struct {
 	Configs        ConfigSyncer
 	Inventory      Inventory
 	Keys           *keys.Job
+	Companion      companion.Companion
 	Opposite       Opposite
+	// MovedByOthers returns the topics that the other routes between the two clusters have on the target, by their names on
+	// the source. It does no I/O, and may be nil.
+	MovedByOthers func() map[string]string
 	// Secret is gateways.Deps.Secret.
 	Secret func() (string, error)
 	// TargetName returns the name of a source topic on the target.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
@@ -49,6 +50,7 @@ type direction interface {
 	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets) error
 	reclaim(ctx context.Context, topics []string, rebuilt map[string]*history.Rebuild) ([]metasync.Change, error)
 	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild) error
+	followTopics(ctx context.Context) companion.Outcome
 	excludeUnmoved(ctx context.Context, opposite direction) error
 	setPatterns(ctx context.Context, next history.Patterns, condition func() bool) error
 	refreshVerdict(ctx context.Context, resumed map[string]int32)
@@ -262,6 +264,13 @@ func (d *localDirection) resume(
 	return d.listTopics(ctx)
 }
 
+// followTopics limits the wait for the companion, because the clients of gateways may be paused.
+func (d *localDirection) followTopics(ctx context.Context) companion.Outcome {
+	ctx, cancel := context.WithTimeout(ctx, d.env.cfg.ReadTimeout)
+	defer cancel()
+	return d.env.Companion.Follow(ctx)
+}
+
 // excludeUnmoved keeps the opposite direction from discovering the topics of unpromoted.others.
 func (d *localDirection) excludeUnmoved(ctx context.Context, opposite direction) error {
 	found, err := targetTopics(ctx, d.env, d.env.promotions.State())
@@ -328,6 +337,7 @@ func (d *localDirection) refreshVerdict(ctx context.Context, resumed map[string]
 		_ = d.env.Inventory.Refresh(ctx)
 	}
 	d.env.comparer.Refresh(ctx)
+	d.env.Companion.CatchUp(ctx, false)
 }
 
 // awaitStarted waits at most Config.ReadTimeout until the workers have started some topics. `causeway status` would otherwise

@@ -1,9 +1,11 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/controller/cutover/copyscan"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
@@ -36,9 +38,11 @@ type environment struct {
 	Groups                   GroupSyncer
 	Configs                  ConfigSyncer
 	Inventory                Inventory
+	Companion                companion.Companion // never nil
 	Topology                 Topology
 	TargetName               func(topic string) string
 	PurgedOnTarget           func(context.Context, map[route.Partition]route.Offset) (map[route.Partition]bool, error)
+	MovedByOthers            func() map[string]string
 	Ignored                  func() []status.Ignore
 
 	own direction
@@ -80,9 +84,11 @@ func newEnvironment(cfg Config, deps Deps) *environment {
 		Groups:         deps.Groups,
 		Configs:        deps.Configs,
 		Inventory:      deps.Inventory,
+		Companion:      cmp.Or[companion.Companion](deps.Companion, noCompanion{}),
 		Topology:       deps.Opposite,
 		TargetName:     deps.TargetName,
 		PurgedOnTarget: deps.PurgedOnTarget,
+		MovedByOthers:  deps.MovedByOthers,
 		Ignored:        deps.Ignored,
 		opposite:       deps.loadedOpposite,
 		awaitOpposite:  deps.awaitOpposite,

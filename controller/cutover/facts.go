@@ -21,7 +21,7 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 	}
 	conditions = slices.Concat(conditions, gapConditions(current, own, assigned), env.inspector.Conditions())
 	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.State), rebuildConditions(both, assigned))
-	conditions = append(conditions, env.consumers.conditions(own)...)
+	conditions = slices.Concat(conditions, env.consumers.conditions(own), env.Companion.Problems())
 
 	onSource, onTarget := unmirroredConditions(env)
 	conditions = slices.Concat(conditions, onSource, onTarget)

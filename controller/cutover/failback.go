@@ -429,7 +429,11 @@ func startMirroring(
 	if err != nil {
 		try.found.Add(finding.Warns.On(status.TimestampsNotKept), err.Error())
 	}
-	return in.resume(ctx, counts, rebuilt)
+	if err := in.resume(ctx, counts, rebuilt); err != nil {
+		return err
+	}
+	followTopics(ctx, in, try)
+	return nil
 }
 
 // updateShare makes the route's name select the direction that has work to do, and hides the other one. A direction

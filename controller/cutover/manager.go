@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/gaps"
@@ -433,6 +434,26 @@ func (m *Manager) Activity(ctx context.Context) (Activity, error) {
 	}
 	now := current.env.own.snapshot()
 	return Activity{Discovers: now.Patterns == history.PatternsHere, Ended: now.ended(), Idle: now.idle()}, nil
+}
+
+// Usage lists the topics again, and returns where their applications are, for Deps.Companion.
+func (m *Manager) Usage(ctx context.Context) (companion.Usage, error) {
+	current, err := m.leading(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err = current.env.own.listTopics(ctx); err != nil {
+		return nil, err
+	}
+	return currentUsage(current.env), nil
+}
+
+// ActiveOnTarget maps the source topics whose applications have moved to the target to their target topics. It does no I/O.
+func (m *Manager) ActiveOnTarget() map[string]string {
+	if current := m.loaded(); current != nil {
+		return current.env.directions().activeOnTarget()
+	}
+	return nil
 }
 
 // Resuming returns the topics that may be unassigned only because a rebuild or a failback has not finished. Facts

@@ -198,7 +198,7 @@ func groupsStep() step {
 		IfStopped:   NothingChanged,
 		Observe:     syncAndObserve,
 		Rechecks:    []stepFunc{pure(check.Drained), checkQuiet}, // a producer may have started again
-		Checks:      []stepFunc{checkDiscovered, checkUnmirrored, checkGroups, recheckLimits},
+		Checks:      []stepFunc{checkDiscovered, checkUnmirrored, checkGroups, checkCompanion, recheckLimits},
 		Do:          reportGroups,
 		Preview:     reportGroups,
 	}
@@ -526,12 +526,13 @@ func releaseStep() step {
 // outside the plan.
 const releaseAttempts = 5
 
-// release applies the topic configs and ACLs that were withheld, and emits a topic_promoted event for each topic. It
-// follows the fence, so that the records of applications come after all mirrored records.
+// release applies the topic configs and ACLs that were withheld, lets the companion follow, and emits a topic_promoted
+// event for each topic. It follows the fence, so that the records of applications come after all mirrored records.
 func release(ctx context.Context, env *environment, try *attempt) error {
 	if err := attemptRelease(ctx, env, try); err != nil {
 		return err
 	}
+	followTopics(ctx, env.own, try)
 	if err := moveWithoutGateways(ctx, env, try); err != nil {
 		return err
 	}

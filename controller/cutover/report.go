@@ -325,7 +325,7 @@ type GroupPartition struct {
 
 // Difference is a topic config or an ACL that differs between the source and the target, or that a cutover changes.
 type Difference struct {
-	Kind        string `json:"kind"`   // configs or acls
+	Kind        string `json:"kind"`   // configs, acls or schemas
 	Status      string `json:"status"` // as in the sync plan; withheld means that a cutover applies it
 	Description string `json:"description"`
 	Reason      string `json:"reason"`

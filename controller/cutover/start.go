@@ -231,6 +231,9 @@ func (d *draft) dryRun(ctx context.Context) (*storedPlan, error) {
 	if len(planned.Topics) > 0 && try.procedure.CheckRoutes != nil {
 		try.procedure.CheckRoutes(ctx, env, try)
 	}
+	if len(planned.Topics) > 0 {
+		previewCompanion(ctx, env, try)
+	}
 
 	d.notes = try.notes
 	all := slices.Concat(try.notes, try.found)

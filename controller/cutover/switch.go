@@ -188,7 +188,7 @@ func readyStep() step {
 		IfStopped:   withoutDrain,
 		Observe:     observeRunning,
 		Checks: []stepFunc{
-			pure(check.Drained), checkRunningGroups, checkDiscovered, checkUnmirrored,
+			pure(check.Drained), checkCompanion, checkRunningGroups, checkDiscovered, checkUnmirrored,
 			checkClientsAndBypass, recheckBlockingLimits, recheckTransactions,
 		},
 		Do: awaitReady,
@@ -511,6 +511,9 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	try.observed = try.observed.WithGroups(synced)
 	try.add(check.ReleasedGroups(try.observed, leavesPending))
 	if err := reportGroups(ctx, env, try); err != nil {
+		return err
+	}
+	if err := checkCompanion(ctx, env, try); err != nil {
 		return err
 	}
 	checkSequences(env, try, input.Producers)

@@ -36,6 +36,8 @@ type Config struct {
 	Groups      selection.Groups
 	Configs     topicconfig.Policy
 	AtLeastOnce bool
+	// Uncovered lists the items that the configuration alone shows.
+	Uncovered []status.Condition
 }
 
 // Deps are the dependencies of a Job. The caller closes them.
@@ -95,7 +97,7 @@ func (j *Job) Observation() status.Observation {
 	topics, _ := j.deps.Topics()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	conditions := slices.Concat(j.sourceOffline, j.targetOffline, j.latest.Conditions)
+	conditions := slices.Concat(j.sourceOffline, j.targetOffline, j.latest.Conditions, j.cfg.Uncovered)
 	unread := namesOf(slices.DeleteFunc(slices.Clone(topics), func(t metasync.Topic) bool {
 		_, known := find(j.topics, t.Source)
 		return known

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/controller/reports"
+	"github.com/causeway-mirror/causeway/controller/schemasync"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -66,6 +67,7 @@ type Deps struct {
 	Cutovers       *cutover.Manager
 	Groups         *groupsync.Syncer
 	Configs        *metasync.Syncer
+	Schemas        *schemasync.Syncer
 	Inventory      *inventory.Job
 	Keys           *keys.Job
 }
@@ -233,6 +235,9 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 	}
 
 	state := term.State()
+	if c.deps.Schemas != nil {
+		facts.Schemas = new(c.deps.Schemas.Observation(state.TopicNames()))
+	}
 	for id, r := range known.ByWorker {
 		if state.Workers[id].Live {
 			facts.Reports[id] = &r.Report

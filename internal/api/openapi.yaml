@@ -580,6 +580,31 @@ paths:
         '409': {$ref: '#/components/responses/Conflict'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/NoLeader'}
+  /api/v1/schemas:
+    get:
+      operationId: listSubjects
+      summary: List the subjects of the source schema registry, and the state of each on the standby. The response has the leader's latest comparison, so the request reads no registry.
+      tags: [read]
+      x-roles: [controller]
+      x-access: read
+      parameters:
+        - {name: topic, in: query, description: Return only the subjects that are named after this source topic., allowEmptyValue: true, schema: {type: string}}
+        - {name: state, in: query, description: Return only the subjects in this state., allowEmptyValue: true, schema: {$ref: '#/components/schemas/SubjectState'}}
+        - {$ref: '#/components/parameters/limit'}
+        - {$ref: '#/components/parameters/after'}
+        - name: sort
+          in: query
+          description: The field to sort by. Prefix it with - for descending order. States are sorted from best to worst.
+          allowEmptyValue: true
+          schema:
+            type: string
+            enum:
+              [subject, -subject, topic, -topic, state, -state, versions, -versions]
+        - {$ref: '#/components/parameters/filter'}
+      responses:
+        '200': {description: 'A page of subjects. If the route does not sync schemas, enabled is false and the page is empty.', content: {application/json: {schema: {$ref: '#/components/schemas/SubjectList'}}}}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/NoLeader'}
   /api/v1/dead-letters/{topic}:
     parameters: [{$ref: '#/components/parameters/topic'}]
     get:
@@ -1336,6 +1361,52 @@ components:
         desired: {type: string, description: The value that the config should have.}
         status: {type: string, enum: [pending, waiting, withheld, skipped, blocked], description: The next round applies a pending change if sync is enabled. A blocked change needs an operator.}
         reason: {type: string, description: Why the change is not pending.}
+    SubjectList:
+      type: object
+      required: [items, next, enabled, ended, age_seconds, states]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Subject'}}
+        next: {$ref: '#/components/schemas/Next'}
+        enabled: {type: boolean, description: False if the route does not sync schemas. The fields source and target are then absent.}
+        ended: {type: boolean, description: True if a cutover has made the target registry the active one. This direction then reads neither registry.}
+        source: {$ref: '#/components/schemas/SchemaRegistry'}
+        target: {$ref: '#/components/schemas/SchemaRegistry'}
+        compared_at: {type: string, format: date-time, description: When both registries were last read. Absent if the current leader has not read both.}
+        age_seconds: {type: number, description: 'The time since compared_at, or -1 if that field is absent.'}
+        states: {type: object, additionalProperties: {type: integer}, description: The number of subjects in each state. The filters do not affect it.}
+    SchemaRegistry:
+      type: object
+      required: [cluster, url]
+      properties:
+        cluster: {type: string}
+        url: {type: string, description: The URL without credentials.}
+        mode: {type: string, description: 'The mode of the registry, such as READWRITE or IMPORT. Absent if it is unknown.'}
+        error: {type: string, description: Why the latest read has failed. Absent if it has succeeded.}
+    Subject:
+      type: object
+      required: [subject, state, versions, copied, only_on_target]
+      properties:
+        subject: {type: string, description: The name in the source registry.}
+        target_subject: {type: string, description: The name in the target registry. Absent if the subject is not selected.}
+        topic: {type: string, description: The source topic after which the subject is named. Absent if the route has no such topic.}
+        state: {$ref: '#/components/schemas/SubjectState'}
+        reason: {type: string, description: Why the subject is not synced.}
+        versions: {type: integer, description: 'The number of versions on the source, including the soft-deleted ones.'}
+        copied: {type: integer, description: The number of those versions that the target has with the same ID.}
+        only_on_target: {type: integer, description: The number of versions that the source does not have. The sync keeps them.}
+    SubjectState:
+      type: string
+      enum: [synced, differs, relocated, not_selected, pending, failed, changed, conflict]
+      description: |
+        The worst state of the versions and settings of a subject. From best to worst:
+        - synced: the target has every version with the same ID.
+        - differs: the target has every ID, but other settings, metadata, rules or deletions.
+        - relocated: the target has every ID, but one of them under another version or subject.
+        - not_selected: the subject is named after no topic and is not synced, although records of any topic may use it.
+        - pending: the sync has not imported a version yet.
+        - failed: the target cannot import a version, or has rejected it.
+        - changed: the target has accepted an import, but has stored something else.
+        - conflict: the target has another schema under the same ID or version.
     DeadLetterList:
       type: object
       required: [items, next]
@@ -1655,7 +1726,8 @@ components:
         [topic_discovered, partitions_added, topic_deleted, route_degraded, route_recovered, disk_full, source_truncated, range_skipped,
          topic_recreated, source_diverged, checkpoint_missing, partition_halted, partition_recovered, target_changed, foreign_writer,
          duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, offsets_diverged, lease_lost, worker_joined, worker_lost,
-         rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, acl_sync_failed, group_sync_failed,
+         rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, registry_mode_changed,
+         acl_sync_failed, group_sync_failed,
          topic_promoted, clients_switched, transactions_aborted, topic_retired, source_written_after_cutover,
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
@@ -2152,7 +2224,7 @@ components:
       type: object
       required: [kind, status, description, reason]
       properties:
-        kind: {type: string, enum: [configs, acls]}
+        kind: {type: string, enum: [configs, acls, schemas]}
         status: {type: string, description: 'As in the sync plan, or applied if a cutover has made the change.'}
         description: {type: string}
         reason: {type: string}

@@ -196,6 +196,7 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	}
 	deps.Translator = fakeTranslator{}
 	deps.Groups = fakeGroups{}
+	deps.Schemas = sampleSchemas()
 	s := newServer(t, cfg, deps)
 	switch l := lead.(type) { // changes of the routes fail in the same way as the other commands
 	case standby:
@@ -460,7 +461,7 @@ func TestSortKeysMatchOpenAPI(t *testing.T) {
 		"/api/v1/excluded-topics": excludedLister().sortNames(), "/api/v1/workers": workerLister().sortNames(),
 		"/api/v1/sync/plan":            changeLister().sortNames(),
 		"/api/v1/dead-letters/{topic}": deadLetterLister().sortNames(), "/api/v1/offsets/translate": translationLister().sortNames(),
-		"/api/v1/groups": groupLister().sortNames(),
+		"/api/v1/groups": groupLister().sortNames(), "/api/v1/schemas": subjectLister().sortNames(),
 	} {
 		at := slices.IndexFunc(operations, func(o documentedOperation) bool { return o.path == path && o.method == http.MethodGet })
 		var documented []string

@@ -76,6 +76,7 @@ func allOperations() []operation {
 		groupOperations(),
 		deadLetterOperations(),
 		syncPlanOperations(),
+		schemaOperations(),
 		cutoverOperations(),
 		gapOperations(),
 		gatewayOperations(),

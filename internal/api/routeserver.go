@@ -40,6 +40,8 @@ type RouteDeps struct {
 	Groups GroupSyncer
 	// SyncPlanner is nil if the controller has no configuration file.
 	SyncPlanner SyncPlanner
+	// Schemas is nil if the route does not sync schemas.
+	Schemas SchemaReporter
 	// Cutovers, Gaps and Gateways are all nil if the controller lacks the address of a cluster or of the checkpoint
 	// store.
 	Cutovers Cutovers

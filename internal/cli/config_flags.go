@@ -53,6 +53,7 @@ func (f *settingFlags) clusterFlags(cmd *cobra.Command) {
 		f.set.String(role, "", "bootstrap servers of the "+role+" cluster, as `HOST:PORT,...`")
 		f.set.String(role+"-config", "", "Kafka client properties `FILE` for the "+role+" (TLS, SASL)")
 		f.set.String(role+"-proxy", "", "`URL` of the http://, https:// or socks5:// proxy through which the "+role+" is reached")
+		f.set.String(role+"-registry", "", "`URL` of the "+role+"'s schema registry; schemas are synced if both clusters have one")
 		f.set.String(role+"-name", role, "`NAME` of the "+role+" cluster, used in metrics, logs and the {"+role+"} placeholder")
 	}
 }
@@ -225,8 +226,8 @@ func (f *settingFlags) isSet(name string) bool { return f.set.Changed(name) }
 // text returns the value of a flag that has been registered.
 func (f *settingFlags) text(name string) string { return f.set.Lookup(name).Value.String() }
 
-// applyCluster applies the flags --ROLE, --ROLE-name, --ROLE-proxy and --ROLE-config. The bootstrap flag overrides the
-// properties file.
+// applyCluster applies the flags --ROLE, --ROLE-name, --ROLE-proxy, --ROLE-registry and --ROLE-config. The bootstrap
+// flag overrides the properties file.
 func (f *settingFlags) applyCluster(c *cluster.Config, role string) error {
 	if f.isSet(role) {
 		c.Bootstrap = splitList(f.text(role))
@@ -236,6 +237,9 @@ func (f *settingFlags) applyCluster(c *cluster.Config, role string) error {
 	}
 	if f.isSet(role + "-proxy") {
 		c.Proxy = cluster.Proxy(f.text(role + "-proxy"))
+	}
+	if f.isSet(role + "-registry") {
+		c.SchemaRegistry.URL = cluster.RegistryURL(f.text(role + "-registry"))
 	}
 	if !f.isSet(role + "-config") {
 		return nil
@@ -248,8 +252,8 @@ func (f *settingFlags) applyCluster(c *cluster.Config, role string) error {
 }
 
 // applyProperties replaces the settings of a cluster with those in the Kafka client properties file of a flag. The
-// cluster keeps its bootstrap servers if keepServers is true, or if the file has none. It always keeps its proxy, for
-// which Kafka has no property.
+// cluster keeps its bootstrap servers if keepServers is true, or if the file has none. It always keeps its proxy and
+// its schema registry, for which Kafka has no properties.
 func applyProperties(c *cluster.Config, flag, file string, keepServers bool) (unreadable bool, _ error) {
 	properties, err := javaprops.Load(file)
 	if err != nil {
@@ -264,6 +268,7 @@ func applyProperties(c *cluster.Config, flag, file string, keepServers bool) (un
 		return false, config.PrefixEach(err, "--"+flag+" "+file+": ")
 	}
 	read.Proxy = c.Proxy
+	read.SchemaRegistry = c.SchemaRegistry
 	*c = read
 	return false, nil
 }

@@ -163,7 +163,7 @@ func (b *supportBundle) addRoute(ctx context.Context, mirror *client.Client) {
 	b.addJSON(ctx, mirror, dir+"events.json", "/api/v1/events?sort=-id&limit=10000")
 	// Dead letters and stranded records are omitted, because they describe or contain the users' records.
 	for _, list := range []string{
-		"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions", "gaps",
+		"topics", "partitions", "excluded-topics", "workers", "groups", "schemas", "cutovers", "promotions", "gaps",
 	} {
 		b.addJSON(ctx, mirror, dir+list+".json", "/api/v1/"+list+wholeList)
 	}

@@ -56,6 +56,21 @@ causeway status:
     The exit code is 0 if every selected route is healthy. Lag and failover readiness do not affect health. The code is 1
     if a route is not healthy or the view is partial, and 2 if the API gives no verdict.
   examples: causeway status --watch
+causeway schemas list:
+  text: |
+    The command shows the leader's latest comparison of the two schema registries. The states do not affect the exit code.
+
+    - `synced`: the target has every version with the same ID.
+    - `differs`: the target has every ID, but other settings, metadata, rules or deletions.
+    - `relocated`: the target has every ID, but one of them under another version or subject.
+    - `not_selected`: the subject is named after no topic. If records use it, add it to `route.sync.schemas.include`.
+    - `pending`: a version is not imported yet.
+    - `failed`: the target cannot import a version, or has rejected it.
+    - `changed`: the target has accepted an import, but has stored something else.
+    - `conflict`: the target has another schema under the same ID or version.
+  examples: |
+    causeway schemas list
+    causeway schemas list --state conflict
 causeway sync plan:
   text: The command changes nothing, and also works if sync is disabled.
   examples: causeway sync plan

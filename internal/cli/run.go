@@ -130,7 +130,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		root.AddCommand(commands...)
 	}
 	section("Start a mirror", newDemo(stdout, stderr), newCheck(stdout, stderr), newConfig(stdout), newRun(stdout, stderr))
-	section("Inspect a mirror", newStatus(), newEvents(), newWait(), newVerify(stdout, stderr), newSync())
+	section("Inspect a mirror", newStatus(), newEvents(), newWait(), newVerify(stdout, stderr), newSync(), newSchemas())
 	section("Choose what is mirrored", newRoutes(), newTopics(stdout, stderr), newPartitions(), newGroups(stderr))
 	section("Move clients to the other cluster",
 		newCutover(cutover.Promote, stdout, stderr), newCutover(cutover.Failover, stdout, stderr),

@@ -61,6 +61,8 @@ func TestCompletion(t *testing.T) {
 		"topics pause API orders ''":        "",
 		"dead-letters list API a":           "audit",
 		"wait API --topics audit,o":         "audit,orders",
+		"schemas list API --topic a":        "audit",
+		"schemas list --state c":            "changed conflict",
 		"groups describe API b":             "billing",
 		"partitions move API --worker ''":   "w1",
 		"topics pause --api 127.0.0.1:1 ''": "",

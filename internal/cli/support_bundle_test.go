@@ -75,7 +75,8 @@ server: {listen: "127.0.0.1:0", pprof: true, auth: {token_file: %[4]q}}
 	for name, want := range map[string]string{
 		"routes.json": "broken", "log-level.json": "debug", "metrics.txt": "causeway_", "route-healthy/partitions.json": "orders",
 		"route-healthy/config.yaml": "username: me", "route-broken/config.yaml": "username: me", "route-broken/status.json": `"state"`,
-		"route-broken/events.json": `"items"`, "profiles/goroutines.txt": "goroutine ", "profiles/heap.pprof": "inuse_space", "profiles/cpu.pprof": "cpu",
+		"route-healthy/schemas.json": `"enabled": false`,
+		"route-broken/events.json":   `"items"`, "profiles/goroutines.txt": "goroutine ", "profiles/heap.pprof": "inuse_space", "profiles/cpu.pprof": "cpu",
 	} {
 		require.Contains(t, files[name], want, name)
 	}

@@ -55,7 +55,7 @@ func (a Authority) Targets() (names []string) {
 }
 
 // restrict applies the file to one, which is the configuration of the run-time route spec. The route gets its grants,
-// and the filters, transforms and group excludes of the file's routes in its direction. An error wraps
+// and the filters, transforms, group excludes and subject excludes of the file's routes in its direction. An error wraps
 // route.ErrNotAllowed.
 func (a Authority) restrict(one *Route, spec *route.Spec) error {
 	if a.file.Compat.Unrestricted {
@@ -123,12 +123,13 @@ func (a Authority) grantFailback(one *Route, excluded []string) {
 	if inFile && (syncsACLs || !forward.Sync.ACLs.Enabled) {
 		one.granted = append(one.granted, AllowedRoute{Exclude: excluded, excludeTargets: originals})
 		one.Sync.Groups = forward.Sync.Groups
+		one.Sync.Schemas = forward.Sync.Schemas
 	}
 }
 
-// inherit copies the filters, transforms and group excludes of the file's routes between the same clusters to the run-time
-// route one. It returns the excluded topics of those routes, and whether one of them syncs ACLs. If several have a
-// filter or a transform for a topic, the route called like takes precedence, and then the first one.
+// inherit copies the filters, transforms, group excludes and subject excludes of the file's routes between the same
+// clusters to the run-time route one. It returns the excluded topics of those routes, and whether one of them syncs ACLs.
+// If several have a filter or a transform for a topic, the route called like takes precedence, and then the first one.
 func (a Authority) inherit(one *Route, like string) (excluded []string, syncsACLs bool) {
 	var inherited []handler.Rule
 	_ = a.file.EachRoute(func(other *Route) error {
@@ -144,6 +145,9 @@ func (a Authority) inherit(one *Route, like string) (excluded []string, syncsACL
 		}
 		if groups := &one.Sync.Groups; len(groups.Include) > 0 {
 			groups.Exclude = slices.Concat(groups.Exclude, other.Sync.Groups.Exclude)
+		}
+		if one.SyncsSchemas() {
+			one.Sync.Schemas.Exclude = slices.Concat(one.Sync.Schemas.Exclude, other.Sync.Schemas.Exclude)
 		}
 		excluded = append(excluded, other.Topics.Exclude...)
 		syncsACLs = syncsACLs || other.Sync.ACLs.Enabled

@@ -18,6 +18,9 @@ type Filter struct {
 	lists            selection.Lists
 	// original returns the name by which the patterns know a source topic, or "". It is set only in a reverse direction.
 	original func(topic string) string
+	// overwritesRegistry reports whether copying the topic that the patterns know by a name would write to
+	// RegistryTopic. It is nil unless the route syncs schemas.
+	overwritesRegistry func(name string) bool
 
 	// The remaining fields are for Permit.
 	unrestricted bool // see Compat
@@ -53,6 +56,9 @@ func (r *Route) Filter() (Filter, error) {
 		if h, _ := r.Handler(); h != nil { // only a controller may lack the mapping file, and it cannot fail back then
 			filter.original = h.TargetName
 		}
+	}
+	if r.SyncsSchemas() {
+		filter.overwritesRegistry = r.writesToRegistryTopic()
 	}
 	for i := range r.granted {
 		filter.permits = append(filter.permits, compilePermit(&r.granted[i], r.mapping))
@@ -110,8 +116,13 @@ func (f Filter) SkipReason(topic string, internal bool) string {
 	if reason := f.Exclusion(topic); reason != "" {
 		return reason
 	}
-	if name := f.nameOf(topic); name == "" || !f.included(name) {
+	name := f.nameOf(topic)
+	if name == "" || !f.included(name) {
 		return "matches no include pattern"
+	}
+	// A copy under another name would do no harm, but a failback could not return it to its original name.
+	if f.syncsSchemas() && name == RegistryTopic && !f.named(name) {
+		return "patterns skip the topic of the schema registry, because schema sync copies the schemas"
 	}
 	return ""
 }
@@ -136,6 +147,8 @@ func (f Filter) Permit(topic, target string) error {
 		reason = "it is an internal topic"
 	case f.Exclusion(topic) != "":
 		reason = "it " + f.Exclusion(topic)
+	case f.syncsSchemas() && target == RegistryTopic: // the mapping file may have changed since f was compiled
+		reason = "it " + reasonOverwritesRegistry
 	case f.selectedOnly && f.SkipReason(topic, false) != "":
 		reason = "route.topics.include does not select it, and with server.read_only or in a failback only selected topics are mirrored"
 	case f.stored && !slices.ContainsFunc(f.permits, func(covers permit) bool { return covers(topic, target) }):
@@ -164,6 +177,8 @@ func compilePermit(g *AllowedRoute, mapping map[string]string) permit {
 	}
 }
 
+func (f Filter) syncsSchemas() bool { return f.overwritesRegistry != nil }
+
 func (f Filter) nameOf(topic string) string {
 	if f.original != nil {
 		return f.original(topic)
@@ -175,13 +190,16 @@ func (f Filter) included(topic string) bool {
 	return slices.ContainsFunc(f.include, func(p pattern) bool { return p.re.MatchString(topic) })
 }
 
-// Exclusion returns the reason why a topic is excluded. The reason quotes the first matching exclude pattern. The
-// result is "" if no exclude pattern matches.
+// Exclusion returns the reason why a topic is excluded, or "". The reason quotes the first matching exclude pattern. With
+// schema sync, a topic that would overwrite the target's registry is excluded too.
 func (f Filter) Exclusion(topic string) string {
 	for _, p := range f.exclude {
 		if p.re.MatchString(f.nameOf(topic)) {
 			return "matches the exclude pattern " + p.text
 		}
+	}
+	if f.syncsSchemas() && f.overwritesRegistry(f.nameOf(topic)) {
+		return reasonOverwritesRegistry
 	}
 	return ""
 }

@@ -46,7 +46,7 @@ var sharedBlocks = []struct {
 		"Cluster", reflect.TypeFor[cluster.Config](),
 		"The keys of `route.source`, `route.target` and `clusters.NAME`. `name` defaults to `source` or `target`, and is omitted in `clusters`.",
 	},
-	{"TLS", reflect.TypeFor[cluster.TLS](), "The keys of `tls` in a cluster, in `coordination` and in `offsets`."},
+	{"TLS", reflect.TypeFor[cluster.TLS](), "The keys of `tls` in a cluster, in its `schema_registry`, in `coordination` and in `offsets`."},
 	{"Store", reflect.TypeFor[cluster.Store](), "The keys of `tls.truststore` and `tls.keystore`."},
 	{"Digest", reflect.TypeFor[ZooKeeperAuth](), "The keys of `coordination.auth` and `offsets.auth`."},
 }

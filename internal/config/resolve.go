@@ -214,6 +214,10 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 		if !slices.Contains(ends, spec.Source) || !slices.Contains(ends, spec.Target) {
 			settings.Sync.Configs.ExistingTopics = false
 		}
+		// The file lets that route copy further subjects, but only from its own source to its own target.
+		if spec.Source != like.Source || spec.Target != like.Target {
+			settings.Sync.Schemas.Include = nil
+		}
 	}
 	likeRules := settings.Topics.Rules
 	settings.Topics.Include = spec.Topics

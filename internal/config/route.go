@@ -121,7 +121,8 @@ func (r *Route) NeedsPromotion() bool {
 
 func (r *Route) copiesNothing() bool {
 	hasTopics := len(r.Topics.Include) > 0 || len(r.mapping) > 0 || r.Topics.Reversed()
-	return !hasTopics && len(r.Sync.Groups.Include) == 0 && !r.Sync.ACLs.Enabled
+	syncsMore := len(r.Sync.Groups.Include) > 0 || len(r.Sync.Schemas.Include) > 0 || r.Sync.ACLs.Enabled
+	return !hasTopics && !syncsMore
 }
 
 // Group returns the consumer group name under which checkpoints are stored.

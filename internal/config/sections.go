@@ -77,6 +77,7 @@ type Sync struct {
 	Groups  GroupSync          `yaml:"groups"`
 	Configs topicconfig.Policy `yaml:"configs"` // which [topic configs](../guides/topic-configs.md) are copied, synced and compared
 	ACLs    ACLSync            `yaml:"acls"`
+	Schemas SchemaSync         `yaml:"schemas"`
 }
 
 // Readiness configures the [failover readiness](../guides/disaster-recovery.md#the-inventory).

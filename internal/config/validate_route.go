@@ -15,7 +15,7 @@ import (
 // Validate validates the topics and the policies of the route. File.ValidateRoute validates its clusters.
 func (r *Route) Validate() error {
 	_, codecErr := r.Codecs()
-	_, filterErr := r.Filter()
+	filter, filterErr := r.Filter()
 	_, ignoreErr := r.Readiness.Ignored()
 	errs := []error{
 		TopicErrors(r.Topics.Validate()),
@@ -27,6 +27,8 @@ func (r *Route) Validate() error {
 		filterErr,
 		ignoreErr,
 		r.Sync.Groups.validate(),
+		validateSchemaSync(r),
+		validateRegistryTopic(r, &filter),
 		validateStart(r.Start),
 		validatePolicies(r.On),
 		validateDeadLetter(r.DeadLetter.Topic),

@@ -75,6 +75,7 @@ func unusedByWorker(key string, worker route.Digests) bool {
 	return worker[key] == "" && slices.ContainsFunc([]string{
 		"controller.", route.KeyInclude, route.KeyExclude,
 		"route.sync.groups.", "route.sync.acls.", "route.readiness.", "route.progress_group",
+		"route.sync.schemas.", route.KeySchemaRegistry,
 	}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 

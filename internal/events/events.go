@@ -98,6 +98,8 @@ const (
 	ACLSynced Type = "acl_synced"
 	// ACLs cannot be synced, or an unsafe ACL was skipped. Run `causeway sync plan`.
 	ACLSyncFailed Type = "acl_sync_failed"
+	// Schema sync has changed the mode of the target's schema registry, as `reason` says.
+	RegistryModeChanged Type = "registry_mode_changed"
 	// The offsets of a consumer group are skipped or cannot be synced. Run `causeway groups describe GROUP`.
 	GroupSyncFailed Type = "group_sync_failed"
 	// Commits to `route.progress_group` fail, so Kafka's tools show an outdated lag. Mirroring continues.
@@ -179,7 +181,7 @@ func Types() []Type {
 		DeliveryDegraded, DrainIncomplete,
 		LoopRejected, LoopsUnseen, OffsetsDiverged,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced,
-		ConfigConflict, ACLSynced,
+		ConfigConflict, ACLSynced, RegistryModeChanged,
 		ACLSyncFailed, GroupSyncFailed, TopicPromoted, ClientsSwitched, TransactionsAborted,
 		TopicRetired, SourceWrittenAfterCutover,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,

@@ -22,6 +22,9 @@ const (
 	KeyFilters = "route.topics.rules[].filter" // also the transforms
 )
 
+// KeySchemaRegistry stands for the key of that name in both clusters. It has a digest only if the route syncs schemas.
+const KeySchemaRegistry = "schema_registry"
+
 // The entries of a published fingerprint that are not config keys.
 const (
 	// MarkLoaded is the time (RFC 3339) at which the leader loaded the configuration that the route's fingerprint

@@ -47,9 +47,8 @@ type Entry struct {
 	Records bool `json:"records" yaml:"records"`
 	// Failover is the best readiness that a route with this condition can have. It is empty if the code has no effect.
 	Failover Readiness `json:"failover,omitempty" yaml:"failover"`
-	// PromoteWarns is true if a promote only warns of a condition that makes the route not ready. Either the condition
-	// matters only if the source is lost, or a check of the promote decides about the same risk from newer facts.
-	PromoteWarns bool `json:"-" yaml:"promote_warns"`
+	// OnPromote replaces the effect on a promote that follows from the other fields. It is usually empty.
+	OnPromote PromoteEffect `json:"-" yaml:"on_promote"`
 	// Ignorable is true for an item of the inventory, which route.readiness.ignore may name.
 	Ignorable bool `json:"ignorable,omitempty" yaml:"ignorable"`
 	// OfTopics is true for an ignorable code whose subjects are topics or partitions.
@@ -68,6 +67,17 @@ type Entry struct {
 	rank     int  // the position in the catalogue; a lower rank is more important
 	template Text // Summary and Remedy with their placeholders
 }
+
+// PromoteEffect is what a promote does about a condition that makes the route not ready.
+type PromoteEffect string
+
+const (
+	// PromoteWarns is for a condition that matters only if the source is lost, or whose risk a check of the promote decides
+	// from newer facts.
+	PromoteWarns PromoteEffect = "warns"
+	// PromoteWaits is for a condition that does not change the state of the route, and that usually ends by itself.
+	PromoteWaits PromoteEffect = "waits"
+)
 
 // Procedure is a key of Entry.In.
 type Procedure string

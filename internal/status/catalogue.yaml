@@ -25,7 +25,8 @@
   state: failed
   records: true
   failover: not ready
-  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored,
+  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
+    nothing_mirrored,
     clusters_not_compared]
 - code: route_not_allowed
   severity: error
@@ -38,7 +39,8 @@
   state: failed
   records: true
   failover: not ready
-  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored,
+  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
+    nothing_mirrored,
     clusters_not_compared]
 - code: draining
   severity: warning
@@ -48,7 +50,7 @@
   state: draining
   records: true
   failover: not ready
-  promote_warns: true
+  on_promote: warns
 
 # Outages.
 - code: target_unreachable
@@ -67,6 +69,7 @@
   failover: not ready
   explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
     partition_not_started, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
+    schemas_not_compared,
     nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared]
   in:
     cutover:
@@ -118,6 +121,7 @@
   records: true
   failover: not ready
   explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
+    schemas_not_compared,
     nothing_mirrored, clusters_not_compared]
 - code: state_write_rejected
   severity: error
@@ -173,7 +177,7 @@
     If the source cannot be repaired, run `causeway failover --to TARGET --accept source_reachable --route ROUTE`.
   state: degraded
   failover: not ready
-  promote_warns: true
+  on_promote: warns
 - code: target_broker_unreachable
   severity: error
   summary: a target broker is unreachable or does not respond
@@ -182,7 +186,7 @@
     Mirroring resumes by itself.
   state: degraded
   failover: not ready
-  promote_warns: true
+  on_promote: warns
 - code: worker_suspended
   severity: error
   summary: a worker has lost its ZooKeeper session
@@ -213,7 +217,8 @@
   state: starting
   records: true
   failover: not ready
-  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored, clusters_not_compared]
+  explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
+    clusters_not_compared]
 - code: no_worker
   severity: error
   summary: partitions have no worker
@@ -250,7 +255,7 @@
   state: promoted
   records: true
   failover: not ready
-  promote_warns: true
+  on_promote: warns
 - code: failed_over
   severity: warning
   summary: failed over, not replicated
@@ -292,7 +297,7 @@
   details: >-
     Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
   failover: not ready
-  promote_warns: true # check.Gaps decides for each gap
+  on_promote: warns # check.Gaps decides for each gap
   ignorable: true
   of_topics: true
   cases:
@@ -381,7 +386,7 @@
     Wait until the copy has caught up.
   records: true
   failover: not ready
-  promote_warns: true
+  on_promote: warns
   in:
     failover:
       remedy: >-
@@ -743,7 +748,7 @@
   state: stopped
   records: true
   failover: not ready
-  promote_warns: true
+  on_promote: warns
 - code: route_paused
   severity: warning
   summary: paused by an operator
@@ -752,7 +757,7 @@
   state: paused
   records: true
   failover: not ready
-  promote_warns: true
+  on_promote: warns
   explains: [partition_paused]
   in:
     promote:
@@ -807,7 +812,8 @@
   state: starting
   records: true
   failover: not ready
-  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored, clusters_not_compared]
+  explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
+    clusters_not_compared]
 - code: source_unknown
   severity: warning
   summary: waiting for the source to respond
@@ -833,7 +839,8 @@
   state: degraded
   records: true
   failover: not ready
-  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored, clusters_not_compared]
+  explains: [topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared, nothing_mirrored,
+    clusters_not_compared]
 - code: topics_unknown
   severity: warning
   summary: the topics of the source have not been listed
@@ -865,7 +872,7 @@
   remedy: >-
     Give every process the same routes, or repair the stored state, as the message says.
   failover: not ready
-  promote_warns: true
+  on_promote: warns
   in:
     cutover:
       summary: the topics of another route are unknown
@@ -950,7 +957,7 @@
   details: >-
     See the [remedies](../guides/consumer-groups.md#states).
   failover: not ready
-  promote_warns: true
+  on_promote: warns
 - code: group_on_both_clusters
   severity: warning
   summary: consumer groups run on both clusters, so each mirrored record is processed twice
@@ -1014,7 +1021,7 @@
     `causeway state migrate --from FILE --to FILE`, and start them with the copy. If the target cannot hold a state topic,
     add the code to `route.readiness.ignore`.
   failover: not ready
-  promote_warns: true
+  on_promote: warns
   ignorable: true
 - code: clusters_not_compared
   severity: info
@@ -1043,7 +1050,7 @@
     Repair the gateway's connection to the API, or restart it with the URLs of all processes in `--api`. If it is
     stopped permanently, delete its `--state`, and run `causeway gateways remove ID --route ROUTE`.
   failover: not ready
-  promote_warns: true
+  on_promote: warns
 - code: gateway_unresponsive
   severity: info
   summary: gateways do not report to the leader, so their clients cannot be moved
@@ -1057,7 +1064,7 @@
     does not pause its clients within 0.4 to 1.2 seconds, and names it. Such a gateway forwards writes to the old cluster
     until it reaches the API. If you do not know the gateways, replace their token, and run `causeway gateways remove '*'`.
   failover: not ready
-  promote_warns: true
+  on_promote: warns
   in:
     cutover:
       summary: gateways do not respond to the leader, so their clients cannot be moved
@@ -1069,7 +1076,7 @@
     Otherwise the clients of these gateways fail or stay on the old cluster. To remove a gateway, stop it and run
     `causeway gateways remove ID --route ROUTE`.
   failover: not ready
-  promote_warns: true
+  on_promote: warns
 - code: clients_held
   severity: info
   summary: the gateways hold requests of their clients for a cutover
@@ -1090,6 +1097,132 @@
       summary: the cutover has made changes, so it cannot be canceled
       remedy: >-
         Let it finish. `causeway cutovers undo --route ROUTE` ends a promotion.
+
+# Schema sync.
+- code: target_registry_unreachable
+  severity: warning
+  summary: the schema registry of {target} is unreachable
+  remedy: >-
+    Restore the registry, or correct `schema_registry` of that cluster; `causeway check` tests it. Records are still
+    mirrored, but consumers on {target} cannot read those whose schemas are not copied.
+  failover: not ready
+  on_promote: warns # it waits for schemas_not_compared
+- code: source_registry_unreachable
+  severity: warning
+  summary: the schema registry of {source} is unreachable
+  remedy: >-
+    Restore the registry, or correct `schema_registry` of that cluster; `causeway check` tests it. Records are still
+    mirrored, but new schemas are not. A failover does not need this registry.
+  failover: ready with limits
+- code: registry_not_switched
+  severity: warning
+  summary: the mode of a schema registry has not followed the cutover
+  remedy: >-
+    Correct the error; the leader retries. Do not make a standby registry writable yourself before you have reserved IDs,
+    because consumers could then decode records with a wrong schema.
+  details: >-
+    See [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually). If the registry has no IMPORT mode, remove
+    `schema_registry` from both clusters afterwards.
+  failover: not ready
+  on_promote: warns
+- code: registry_not_in_import_mode
+  severity: info
+  summary: the schema registry of {target} is not in IMPORT mode, so no schema is copied
+  remedy: >-
+    If no application registers schemas there, send `PUT /mode?force=true` with `{"mode":"IMPORT"}` to that registry. If
+    applications use both clusters, move all topics to one of them. If the registry has no IMPORT mode, remove
+    `schema_registry` from both clusters, and mirror the topic `_schemas` instead.
+  details: >-
+    Causeway sets the mode itself only for an empty registry, and after a failback or an undo. Without `force=true`, Confluent
+    Schema Registry can delete soft-deleted versions permanently. It also needs `mode.mutability=true`. See
+    [Schema registries](../guides/schema-registry.md).
+  failover: not ready
+  on_promote: warns # schema_import_failed decides for each subject
+  ignorable: true
+- code: schema_conflict
+  severity: info
+  summary: the schema registry of {target} has another schema under the same ID or version
+  remedy: >-
+    If no record uses the schema on {target}, delete that version there permanently; the sync then imports the right one.
+    Otherwise use an empty registry for {target}. Until then, consumers there can fail, or decode records with a wrong schema.
+  details: >-
+    A subject that was deleted permanently on the source and then registered again also causes this, because the sync copies
+    no hard delete.
+  failover: not ready
+  ignorable: true
+- code: schema_import_changed
+  severity: info
+  summary: the schema registry of {target} has accepted an import, but has stored something else
+  remedy: >-
+    Use a registry that keeps the IDs, the versions and the schemas of imports. If the message names a version with a wrong ID,
+    delete it permanently, because consumers could decode records with it. No schema is imported while it exists.
+  failover: not ready
+  ignorable: true
+- code: schema_import_failed
+  severity: info
+  summary: schemas cannot be imported into the schema registry of {target}
+  remedy: >-
+    Correct the cause that `causeway schemas list` shows. The sync retries a rejected import every 5 minutes, and before a
+    promote. If no record needs the subject, add it to `route.sync.schemas.exclude`.
+  failover: not ready
+  ignorable: true
+- code: schemas_not_compared
+  severity: info
+  summary: the schema registries have not been compared recently, so {target} may lack schemas
+  remedy: >-
+    The leader compares them every few seconds. If that fails, `causeway schemas list` shows the error.
+  failover: not ready
+  on_promote: waits
+  ignorable: true
+- code: schema_not_on_target
+  severity: info
+  summary: schemas are not copied to the schema registry of {target} yet
+  remedy: >-
+    Wait. `causeway schemas list` shows the progress.
+  failover: not ready
+  on_promote: waits
+  ignorable: true
+  in:
+    failover:
+      remedy: >-
+        Consumers on {target} get an error for the records that use these schemas.
+- code: schemas_not_synced
+  severity: info
+  summary: "{source} has a schema registry, but {target} has none"
+  remedy: >-
+    Set `schema_registry` for both clusters (`--source-registry`, `--target-registry`). If the schemas are copied in
+    another way, add the code to `route.readiness.ignore`.
+  failover: not ready
+  ignorable: true
+- code: schema_not_selected
+  severity: info
+  summary: subjects are not synced, although records of any topic may use them
+  remedy: >-
+    Add the subjects that the mirrored topics use to `route.sync.schemas.include`, and the others to
+    `route.sync.schemas.exclude`. Only the default context can be synced.
+  details: >-
+    These subjects are named after no topic, as with `RecordNameStrategy`, or they are in another context.
+  failover: ready with limits
+  ignorable: true
+- code: schema_relocated
+  severity: info
+  summary: schemas have their ID on {target}, but another version or subject
+  remedy: >-
+    Consumers can read the records. If no application depends on the version numbers of these subjects, add the code to
+    `route.readiness.ignore`.
+  details: >-
+    Both registries have assigned the version number, usually because a failover has lost a schema. The sync keeps both
+    schemas.
+  failover: ready with limits
+  ignorable: true
+- code: schema_differs
+  severity: info
+  summary: settings, metadata, rules or deletions of subjects differ on {target}
+  remedy: >-
+    `causeway schemas list` shows the difference. Correct it on {target}, or add the subject to `route.readiness.ignore`.
+    Applications that need the rules of a schema, for example to encrypt fields, need a registry that keeps them.
+  failover: ready with limits
+  ignorable: true
 
 # Items of the inventory that a failover would not cover. They do not make a route unhealthy.
 - code: inventory_incomplete
@@ -1115,7 +1248,7 @@
   details: >-
     See the [remedies](../guides/consumer-groups.md#states).
   failover: not ready
-  promote_warns: true
+  on_promote: warns
   ignorable: true
   in:
     cutover:
@@ -1135,7 +1268,7 @@
     routes, or [set the offsets yourself](../guides/two-way.md#offsets-that-are-not-synced) at a failover, and add the group to
     `route.readiness.ignore`.
   failover: not ready
-  promote_warns: true
+  on_promote: warns
   ignorable: true
   cases:
     members: >-
@@ -1155,7 +1288,7 @@
   details: >-
     A route discovers topics on only one cluster. These topics were created on the other cluster after a cutover.
   failover: not ready
-  promote_warns: true
+  on_promote: warns
   ignorable: true
   of_topics: true
   in:
@@ -1905,6 +2038,32 @@
       remedy: >-
         Stop them, and run `causeway topics rebuild TOPIC --route ROUTE`.
 
+# Warnings of a cutover about the schema registries.
+- code: registry_shared
+  severity: warning
+  summary: applications on both clusters will share the schemas, and only one registry can assign their IDs
+  remedy: >-
+    The registry moves with the last topic. Until then, let the producers on both clusters use the registry that the message
+    names as writable. A registry in IMPORT mode serves consumers, but rejects new schemas.
+- code: registry_clients_not_moved
+  severity: warning
+  summary: gateways do not move the clients of the schema registry
+  remedy: >-
+    Point `schema.registry.url` or its DNS name to the registry that the message names. A schema that a client still
+    registers in the other registry is rejected, or is not copied.
+- code: registry_has_other_subjects
+  severity: warning
+  summary: the schema registry of {source} becomes a standby, and will also reject new schemas for subjects of other topics
+  remedy: >-
+    If applications still register these subjects there, mirror their topics too, or first remove `schema_registry` from the
+    configuration.
+- code: schemas_only_on_source
+  severity: warning
+  summary: the schema registry of {source} has schemas that the registry of {target} lacks
+  remedy: >-
+    They stay where they are. Consumers on {target} get an error for the records that use them, and can read those records
+    with the registry of {source}.
+
 # Findings about the clients of gateways.
 - code: group_bypasses_gateway
   severity: warning
@@ -2013,7 +2172,7 @@
     Start the worker with `-worker_port`. Until then, a halted partition is noticed only when its checkpoint has not
     advanced for two minutes.
   failover: not ready
-  promote_warns: true
+  on_promote: warns
 - code: topic_pattern_unmatched
   severity: info
   summary: a topic pattern matches nothing

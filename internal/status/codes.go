@@ -210,6 +210,27 @@ const (
 	CutoverInProgress   Code = "cutover_in_progress"
 )
 
+// Schema sync. The last four codes are warnings of cutovers.
+const (
+	TargetRegistryUnreachable Code = "target_registry_unreachable"
+	SourceRegistryUnreachable Code = "source_registry_unreachable"
+	RegistryNotSwitched       Code = "registry_not_switched"
+	RegistryNotInImportMode   Code = "registry_not_in_import_mode"
+	SchemaConflict            Code = "schema_conflict"
+	SchemaImportChanged       Code = "schema_import_changed"
+	SchemaImportFailed        Code = "schema_import_failed"
+	SchemasNotCompared        Code = "schemas_not_compared"
+	SchemaNotOnTarget         Code = "schema_not_on_target"
+	SchemasNotSynced          Code = "schemas_not_synced"
+	SchemaNotSelected         Code = "schema_not_selected"
+	SchemaRelocated           Code = "schema_relocated"
+	SchemaDiffers             Code = "schema_differs"
+	RegistryShared            Code = "registry_shared"
+	RegistryClientsNotMoved   Code = "registry_clients_not_moved"
+	RegistryHasOtherSubjects  Code = "registry_has_other_subjects"
+	SchemasOnlyOnSource       Code = "schemas_only_on_source"
+)
+
 // Gateways and their clients. The last two codes are blockers of cutovers.
 const (
 	ClientsHeld          Code = "clients_held"

@@ -24,6 +24,9 @@ type Facts struct {
 	Groups Observation
 	// Inventory is the latest comparison of the source's inventory with the target.
 	Inventory Observation
+	// Schemas is the part of the inventory that comes from the schema registries. It expires by itself, because a registry can
+	// fail while its cluster works. It is nil if the route does not sync schemas.
+	Schemas *Observation
 	// Comparison is the latest comparison of the logs, with the blockers of a failover.
 	Comparison Comparison
 	// Ignore is route.readiness.ignore. The conditions that it matches are not part of the route's verdict.

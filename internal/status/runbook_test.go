@@ -103,7 +103,8 @@ func readinessSection() string {
 		codes("**Ready with limits:**", func(e Entry) bool { return e.Failover == ReadyWithLimits }) +
 		codes("**No effect:**", func(e Entry) bool { return e.Failover == "" }) +
 		codes("**No effect if listed in `route.readiness.ignore`:**", func(e Entry) bool { return e.Ignorable }) +
-		codes("**Left to the own checks of a promote, which otherwise warns:**", func(e Entry) bool { return e.PromoteWarns })
+		codes("**Left to the own checks of a promote, which otherwise warns:**",
+			func(e Entry) bool { return e.OnPromote == PromoteWarns })
 }
 
 // paragraph wraps text at 120 columns, but not inside a code span or a link.

@@ -255,6 +255,9 @@ func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Con
 	}
 	dataPath = slices.Concat(dataPath, source, f.Topics.Current(sourceReadAt, TopicsUnknown))
 	sync = slices.Concat(f.Groups.Current(sourceReadAt, GroupsUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
+	if f.Schemas != nil {
+		sync = append(sync, f.Schemas.Current(sourceReadAt, SchemasNotCompared)...)
+	}
 	return dataPath, sync, sourceReadAt
 }
 

@@ -119,7 +119,7 @@ func (c *checker) pairs(node *yaml.Node, key string, value func(name, value *yam
 
 func (c *checker) fields(n *yaml.Node, t reflect.Type, key string) bool {
 	known := fieldsOf(t)
-	hasCredentials := sensitive(key) || hasProxy(n)
+	hasCredentials := sensitive(key) || hasURL(n)
 	return c.pairs(n, key, func(name, value *yaml.Node) bool {
 		if name.ShortTag() == "!!merge" {
 			return c.merge(value, t, key)

@@ -179,7 +179,7 @@ func (c *checker) expandScalar(node *yaml.Node) {
 func placeholder() *regexp.Regexp { return regexp.MustCompile(`\$\$\{|\$\{[^}\s]*\}?`) }
 
 var (
-	sensitiveKey = regexp.MustCompile(`(^|\.)(sasl|tls|auth)(\.|$)`)
+	sensitiveKey = regexp.MustCompile(`(^|\.)(sasl|tls|auth|schema_registry)(\.|$)`)
 	variableName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*$`)
 	// quotedByYAML matches the parts of the YAML library's errors that quote the document: the name of an unknown
 	// anchor, and a value that does not match its tag.
@@ -190,10 +190,11 @@ var (
 // section, because a typo can move a secret to any key in it.
 func sensitive(key string) bool { return sensitiveKey.MatchString(key) }
 
-// hasProxy reports whether a mapping has a key for the URL of a proxy, which can contain a password.
-func hasProxy(mapping *yaml.Node) bool {
+// hasURL reports whether a mapping has a key for a proxy or a schema registry, whose URL can contain a password.
+func hasURL(mapping *yaml.Node) bool {
 	for i := 0; i < len(mapping.Content); i += 2 {
-		if strings.Contains(mapping.Content[i].Value, "proxy") {
+		name := mapping.Content[i].Value
+		if strings.Contains(name, "proxy") || strings.Contains(name, "registry") {
 			return true
 		}
 	}

@@ -54,6 +54,11 @@ var metricSections = []metricSection{
 		intro: "The leader exports these metrics. `kind` is `configs` or `acls`.",
 	},
 	{
+		title: "Schema sync", prefixes: "schema_", optional: true,
+		intro: "The leader exports these metrics if both clusters have a `schema_registry`.\n" +
+			"[`causeway schemas list`](commands.md#schemas-list) describes the states.",
+	},
+	{
 		title: "Cutovers", prefixes: "promoted|cutover|stranded|source_written|gateways|keys", optional: true,
 		intro: "The leader exports these metrics.",
 	},

@@ -181,6 +181,30 @@ check("the sync plan shows why a change is blocked, and can be filtered", CLUSTE
   await see(page, "User:shop WRITE");
 });
 
+check("schemas: the worst subject is first, names are escaped, and a state can be selected", CLUSTER, "schemas", async (page) => {
+  await see(page, "mode IMPORT");
+  await page.locator("tbody tr").first().getByText("another schema with ID 107").waitFor();
+  await see(page, "com.example.<b>Address\\u202e");
+  await page.getByRole("combobox", { name: "State" }).selectOption("synced");
+  await page.getByText("another schema with ID 107").waitFor({ state: "hidden" });
+  await see(page, "east.topic-0000-value");
+  assert.equal(await page.locator("tbody tr").count(), 1); // the reason "is not synced" does not match
+});
+
+check("schemas: the view says why it has no subjects", HEALTHY, "schemas", async (page) => {
+  const registry = { cluster: "west", url: "https://registry.west.example" };
+  const empty = { items: [], next: "", enabled: true, ended: false, age_seconds: -1, states: {}, source: registry, target: registry };
+  for (const [fields, ...texts] of [
+    [{ enabled: false }, "--source-registry"],
+    [{ ended: true }, "Schema sync has ended"],
+    [{ target: { ...registry, error: "connection refused" } }, "has not compared the registries yet", "connection refused"],
+  ]) {
+    await page.route(/\/api\/v1\/schemas/, (r) => r.fulfill({ json: { ...empty, ...fields } }));
+    await page.reload();
+    for (const text of texts) await see(page, text);
+  }
+});
+
 check("drain and enable a worker, and list rebalances", CLUSTER, "workers", async (page) => {
   await press(page, "Drain mirror-2");
   await press(page, "Drain");
@@ -532,7 +556,7 @@ for (const [name, pairs] of Object.entries(topologies)) {
   });
 }
 
-for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "topics/topic-0001"], ["groups", "groups"], ["group", "groups/shipping"], ["sync", "sync"], ["workers", "workers"], ["events", "events"]]) {
+for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "topics/topic-0001"], ["groups", "groups"], ["group", "groups/shipping"], ["schemas", "schemas"], ["sync", "sync"], ["workers", "workers"], ["events", "events"]]) {
   check("on a phone, dark: " + name, CLUSTER, hash, async (page) => {
     await page.locator(".panel").first().waitFor();
     await page.locator("tbody tr, .event").first().waitFor();
@@ -564,6 +588,7 @@ async function screenshots(directory) {
     ["groups", UNHEALTHY, "groups", {}],
     ["group", UNHEALTHY, "groups/analytics", {}],
     ["workers", UNHEALTHY, "workers", {}],
+    ["schemas", UNHEALTHY, "schemas", {}],
     ["sync", UNHEALTHY, "sync", {}],
     ["events", UNHEALTHY, "events", {}],
     ["start", DEMO, "", {}],

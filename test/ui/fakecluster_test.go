@@ -290,6 +290,7 @@ func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, acces
 	deps := api.RouteDeps{
 		Log: hclog.NewNullLogger(), Mirror: c, Events: c.log, Registry: reg, Leadership: lead, DeadLetters: c, Groups: &fakeGroups{},
 		SyncPlanner: fakeSyncPlanner{},
+		Schemas:     fakeSchemas{},
 		Identity:    api.Identity{Role: role, Version: "v1", Worker: "mirror-1", Route: r, Started: time.Now()},
 	}
 	if role == "controller" && lead == nil {

@@ -107,8 +107,10 @@ func topicsConcerned(observed *observe.Observation, limit *status.Condition) (to
 // effectOnPromote derives the effect of a condition from the catalogue.
 func effectOnPromote(limit *status.Condition) finding.Effect {
 	switch entry := limit.Code.Entry(); {
-	case entry.Failover == status.ReadyWithLimits || entry.PromoteWarns:
+	case entry.Failover == status.ReadyWithLimits || entry.OnPromote == status.PromoteWarns:
 		return finding.Warns
+	case entry.OnPromote == status.PromoteWaits:
+		return finding.Waits
 	case entry.State == "":
 		// The mirror is running normally, so waiting changes nothing. An example is an ACL that the target lacks.
 		return finding.Refuses

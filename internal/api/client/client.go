@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/gaps"
+	"github.com/causeway-mirror/causeway/controller/schemasync"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -277,6 +278,22 @@ func (c *Client) GapRecords(ctx context.Context, g gaps.Gap, each func(boundary.
 		}
 		g.From = page.Next
 	}
+}
+
+// Subjects returns the state of schema sync, with all subjects that the query selects.
+func (c *Client) Subjects(ctx context.Context, query url.Values) (api.SubjectList, error) {
+	// The leader can finish another comparison between two pages. With the largest page, all states are of one comparison.
+	largestPage := url.Values{"limit": {"100000"}}
+	maps.Copy(largestPage, query)
+
+	var all api.SubjectList
+	all.Items = []schemasync.Subject{}
+	err := Pages(ctx, c, "/api/v1/schemas", largestPage, func(page *api.SubjectList) string {
+		all.SchemaSync = page.SchemaSync
+		all.Items = append(all.Items, page.Items...)
+		return page.Next
+	})
+	return all, err
 }
 
 const gatewaysPath = "/api/v1/gateways"

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/monitor"
 	"github.com/causeway-mirror/causeway/controller/promotioncopy"
 	"github.com/causeway-mirror/causeway/controller/reports"
+	"github.com/causeway-mirror/causeway/controller/schemasync"
 	"github.com/causeway-mirror/causeway/controller/topology"
 	"github.com/causeway-mirror/causeway/controller/translate"
 	"github.com/causeway-mirror/causeway/handler"
@@ -103,6 +104,7 @@ type Controller struct {
 	keys      *keys.Job              // nil if cutovers is nil
 	groups    *groupsync.Syncer      // nil if group sync is off
 	configs   *metasync.Syncer       // nil with config.Compat.ClustersOnly
+	schemas   *schemasync.Syncer     // nil if schema sync is off
 }
 
 // New returns the controller of the route that f describes. The caller must have validated f. New does no network
@@ -288,6 +290,7 @@ func (c *Controller) newMonitor() *monitor.Collector {
 		Cutovers:       c.cutovers,
 		Groups:         c.groups,
 		Configs:        c.configs,
+		Schemas:        c.schemas,
 		Inventory:      c.inventory,
 		Keys:           c.keys,
 	})
@@ -344,6 +347,9 @@ func (c *Controller) API() api.RouteDeps {
 	}
 	if c.configs != nil {
 		deps.SyncPlanner = c.configs
+	}
+	if c.schemas != nil {
+		deps.Schemas = c.schemas
 	}
 	return deps
 }

@@ -42,6 +42,9 @@ func (c *Controller) buildFeatures() {
 	if !c.file.Compat.ClustersOnly {
 		c.configs = c.newConfigSync()
 	}
+	if c.file.SyncsSchemas() {
+		c.schemas = c.newSchemaSync()
+	}
 	c.inventory = c.newInventory()
 	c.keys = c.newKeys()
 
@@ -66,6 +69,9 @@ func (c *Controller) featureJobs() controller.FeatureJobs {
 	}
 	if c.configs != nil {
 		jobs.ConfigSync = configSyncJob{c.configs, c.cutovers}
+	}
+	if c.schemas != nil {
+		jobs.SchemaSync = c.schemas
 	}
 	return jobs
 }
@@ -181,6 +187,7 @@ func (c *Controller) newInventory() *inventory.Job {
 		Groups:      c.file.Sync.Groups.Selection(),
 		Configs:     c.file.ConfigPolicy(c.reloaded.topicConfigs),
 		AtLeastOnce: c.file.AtLeastOnce(),
+		Uncovered:   unsyncedSchemas(c.file),
 	}, deps)
 }
 
@@ -243,6 +250,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		KnownExcluded:  c.knownExcluded,
 		Lineage:        adapter.lineage,
 		Opposite:       c.newOpposite(),
+		MovedByOthers:  c.newOpposite().MovedByOthers,
 		Ignored:        c.reloaded.ignoredItems,
 		TargetName:     c.topics.TargetName,
 		PurgedOnTarget: c.deps.Target.Groups.Purged,
@@ -262,6 +270,9 @@ func (c *Controller) newCutovers() *cutover.Manager {
 	}
 	if c.configs != nil {
 		deps.Configs = c.configs
+	}
+	if c.schemas != nil {
+		deps.Companion = c.schemas
 	}
 	return cutover.New(cfg, deps)
 }

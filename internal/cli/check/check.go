@@ -36,6 +36,11 @@ type checker struct {
 	transactionWait time.Duration
 	running         *Running
 	limits          []status.Condition // of the readiness
+	// selectedTopics maps the selected source topics to their target topics. It is nil if the source's topics were not
+	// listed.
+	selectedTopics map[string]string
+	// skipsRegistryTopic is true if the source has config.RegistryTopic, and the route does not mirror it.
+	skipsRegistryTopic bool
 }
 
 // Run runs all checks, but skips the checks of a cluster that is unreachable. If ctx interrupts a request, that is
@@ -83,6 +88,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		checks.checkTopics(ctx, source, target)
 		checks.checkGroups(ctx, source, target)
 	}
+	checks.checkSchemas(ctx)
 	checks.reportReadiness()
 	return &checks.Report, nil
 }

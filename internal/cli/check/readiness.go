@@ -86,16 +86,22 @@ func (p *checker) syncMayCover(item status.Condition) bool {
 	return isACL && p.file.Sync.ACLs.Enabled || item.Code == status.ConfigDiffers && p.file.Sync.Configs.Enabled
 }
 
+// groupConditions drops the conditions that route.readiness.ignore covers. It combines the others by code, and adds the
+// remedies of the catalogue.
+func (p *checker) groupConditions(conditions []status.Condition) []status.Condition {
+	ignored, _ := p.file.Readiness.Ignored() // the configuration is validated
+	conditions = slices.DeleteFunc(conditions, func(c status.Condition) bool { return status.Ignored(ignored, c) })
+	commands := cmdline.Scope{Route: p.file.RouteName().ID().Name, Source: p.file.Source.Name, Target: p.file.Target.Name}
+	return status.Group(conditions, commands, time.Time{})
+}
+
 // reportReadiness lists what limits the readiness, and what was not compared. These findings are never errors, because
 // the mirror copies all records despite them.
 func (p *checker) reportReadiness() {
 	if p.file.StateOnSource() {
 		p.limits = append(p.limits, status.StateOnSource.OfRoute(""))
 	}
-	ignored, _ := p.file.Readiness.Ignored() // the configuration is validated
-	limits := slices.DeleteFunc(p.limits, func(c status.Condition) bool { return status.Ignored(ignored, c) })
-	commands := cmdline.Scope{Route: p.file.RouteName().ID().Name, Source: p.file.Source.Name, Target: p.file.Target.Name}
-	limits = status.Group(limits, commands, time.Time{})
+	limits := p.groupConditions(p.limits)
 
 	if p.running != nil { // the file may have changes that the mirror has not loaded, so both results count
 		limits = slices.DeleteFunc(limits, func(c status.Condition) bool {
@@ -104,7 +110,7 @@ func (p *checker) reportReadiness() {
 		limits = slices.Concat(p.running.Conditions, limits)
 	}
 	for _, limit := range limits {
-		if limit.Failover != "" {
+		if limit.Failover != "" && !p.reportedForSchemas(limit.Code) {
 			at := result{Warning, readinessKey, string(limit.Failover), limit.String(), strings.TrimSuffix(limit.Remedy, ".")}
 			p.addWithCode(limit.Code, at, slices.Compact(slices.Clone(limit.SourceTopics()))...)
 		}

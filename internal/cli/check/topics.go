@@ -43,6 +43,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 		return
 	}
 	pairs := p.selected(ctx, source, listed.Topics)
+	p.recordSelection(listed.Topics, pairs)
 	if len(pairs) == 0 {
 		p.add(result{
 			Severity: Warning,

@@ -35,7 +35,8 @@ func recordKeys() (names []string) {
 
 // DecisiveKeys returns the keys that decide which topics and records a route copies, and how.
 func DecisiveKeys() []string {
-	return append(recordKeys(), route.KeyInclude, route.KeyExclude, route.KeyRenames, route.KeyFilters, config.AllowKey)
+	return append(recordKeys(), route.KeyInclude, route.KeyExclude, route.KeyRenames, route.KeyFilters, config.AllowKey,
+		route.KeySchemaRegistry) // a leader without schema sync would mirror config.RegistryTopic
 }
 
 // digest hashes the YAML form of a value, in which the keys of maps are sorted. The order of a list of strings does not
@@ -106,6 +107,11 @@ func Fingerprints(cfg *config.Route, mapping *handler.Handler) route.Fingerprint
 	}
 	if cfg.RuntimeRoutes.Allow != nil { // an empty list is not the default
 		own[config.AllowKey] = digest(cfg.RuntimeRoutes.Allow)
+	}
+	// Like the brokers, the registries can have other addresses and credentials in each process. But a leader without
+	// them would stop schema sync, and its failover would reserve no schema IDs.
+	if cfg.SyncsSchemas() {
+		own[route.KeySchemaRegistry] = digest(true)
 	}
 
 	known := mapping

@@ -92,3 +92,16 @@ func TestDisagreementNamesTheKeysThatConcernATopic(t *testing.T) {
 		require.Equal(t, row.want, strings.Join(Disagreement(worker, h, Fingerprints(leader, leaderHandler))(topic), ","), name)
 	}
 }
+
+func TestProcessesMustAgreeOnSchemaSyncButNotOnTheAddresses(t *testing.T) {
+	t.Parallel()
+	withTarget := func(url cluster.RegistryURL) route.Digests {
+		cfg := new(config.Default()).SectionRoute()
+		cfg.Source.SchemaRegistry.URL = "http://source"
+		cfg.Target.SchemaRegistry.URL = url
+		return Fingerprints(cfg, nil)[route.AllTopics]
+	}
+	syncing := withTarget("http://target")
+	require.Empty(t, syncing.Differences(withTarget("https://me:password@target.example.com")))
+	require.Equal(t, []string{route.KeySchemaRegistry}, syncing.Differences(withTarget("")))
+}

@@ -28,6 +28,9 @@ type Config struct {
 	TLS TLS `json:"tls,omitzero" yaml:"tls,omitempty"`
 	// SASL is disabled unless its mechanism is set.
 	SASL SASL `json:"sasl,omitzero" yaml:"sasl,omitempty"`
+	// SchemaRegistry is the cluster's [schema registry](../guides/schema-registry.md). It is reached through the proxy,
+	// but has its own credentials and certificates.
+	SchemaRegistry SchemaRegistry `json:"schema_registry,omitzero" yaml:"schema_registry,omitempty"`
 	// Lookup finds the brokers if Bootstrap is empty. Only uReplicator's options set it.
 	Lookup BrokerLookup `json:"-" yaml:"-"`
 	// Monitor replaces connections that have died without a reset. If it is nil, only request timeouts detect them.

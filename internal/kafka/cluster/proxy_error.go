@@ -33,6 +33,16 @@ type ProxyError struct {
 	Proxy   string // see Proxy.Name
 	Problem ProxyProblem
 	Err     error
+
+	toRegistry bool // the tunnel was for the schema registry instead of a broker
+}
+
+// server names the other end of the tunnel.
+func (e *ProxyError) server() string {
+	if e.toRegistry {
+		return "schema registry"
+	}
+	return "broker"
 }
 
 // Error returns the reason and the fix.
@@ -54,11 +64,11 @@ func (e *ProxyError) Reason() string {
 	case ProxyAuthenticationFailed:
 		return "authentication with " + proxy + " failed: " + cause
 	case ProxyDenied:
-		return proxy + " does not allow connections to this broker: " + cause
+		return proxy + " does not allow connections to this " + e.server() + ": " + cause
 	case ProxyCannotReachBroker:
-		return proxy + " is reachable, but cannot connect to the broker: " + cause
+		return proxy + " is reachable, but cannot connect to the " + e.server() + ": " + cause
 	case ProxyTimedOut:
-		return proxy + " accepted the connection, but did not open a tunnel to the broker in time"
+		return proxy + " accepted the connection, but did not open a tunnel to the " + e.server() + " in time"
 	default:
 		return proxy + " did not open a tunnel: " + cause
 	}
@@ -75,11 +85,12 @@ func (e *ProxyError) Fix() string {
 	case ProxyAuthenticationFailed:
 		return "set the user name and password in the proxy URL, percent-encoded; NTLM and Negotiate are not supported"
 	case ProxyDenied:
-		return "allow the broker's host and port in the proxy's rules; Squid allows only the ports in SSL_ports"
+		return "allow the " + e.server() + "'s host and port in the proxy's rules; Squid allows only the ports in SSL_ports"
 	case ProxyCannotReachBroker:
-		return "check that the broker is running, and that the proxy can resolve and reach its address"
+		return "check that the " + e.server() + " is running, and that the proxy can resolve and reach its address"
 	case ProxyTimedOut:
-		return "check the firewall between the proxy and the broker, the proxy's log, and the scheme of the proxy URL"
+		return "check the firewall between the proxy and the " + e.server() +
+			", the proxy's log, and the scheme of the proxy URL"
 	default:
 		return "check the scheme and port in the proxy URL, and the proxy's log"
 	}

@@ -73,6 +73,7 @@ func (c Config) ValidateWithoutBrokers() error {
 	v.errs = append(v.errs, c.tlsErrors()...)
 	v.sasl(c.SASL, c.Bootstrap)
 	v.cloudTLS(c)
+	v.registry(c.SchemaRegistry)
 	errs := make([]error, len(v.errs))
 	for i, err := range v.errs {
 		errs[i] = c.withUserKey(err)

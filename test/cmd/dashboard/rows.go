@@ -149,7 +149,7 @@ func dataPath() row {
 }
 
 func sync() row {
-	return row{"Consumer groups, topic configs and ACLs", []panel{
+	return row{"Consumer groups, topic configs, ACLs and schemas", []panel{
 		graph("Sync age", "s", "The time since the last sync without a failure.",
 			query("groups ({{route}}) {{direction}}", "max by (route, direction) (causeway_group_sync_age_seconds"+ofRoute+")"),
 			query("{{kind}} ({{route}}) {{direction}}", "max by (route, direction, kind) (causeway_sync_age_seconds"+ofRoute+")")).NoValue(noneReported),
@@ -157,6 +157,17 @@ func sync() row {
 			query("{{state}}", "sum by (state) (causeway_group_sync_groups"+ofRoute+")")).NoValue(noneReported),
 		graph("Differences in configs and ACLs", "short", "`causeway sync plan` lists them. Blocked changes need an operator.",
 			query("{{kind}}: {{status}}", "sum by (kind, status) (causeway_sync_pending_changes"+ofRoute+")")).NoValue(noneReported),
+		graph("Subjects by state", "short", "`causeway schemas list` shows why a subject is not synced.",
+			query("{{state}}", "sum by (state) (causeway_schema_subjects"+ofRoute+")")).NoValue(noneReported),
+		graph("Schema versions", "short", "After a failover, consumers cannot decode records that use a missing version.",
+			query("missing ({{route}}) {{direction}}", "max by (route, direction) (causeway_schema_versions_missing"+ofRoute+")"),
+			query("imported per second ({{route}}) {{direction}}",
+				rate("route, direction", "causeway_schema_versions_imported_total"+ofRoute))).NoValue(noneReported),
+		// A timestamp of 0 would appear as an age of several decades.
+		graph("Schema comparison age", "s", "The time since both schema registries were last read.",
+			query("{{route}} {{direction}}",
+				"time() - max by (route, direction) (causeway_schema_sync_last_success_timestamp_seconds"+ofRoute+" > 0)"),
+		).NoValue(noneReported),
 	}}
 }
 

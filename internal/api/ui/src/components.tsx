@@ -55,6 +55,12 @@ const symbols: Record<string, string> = {
   may_lose: "✕",
   needs_restart: "✕",
   blocks: "✕",
+  synced: "✓",
+  differs: "!",
+  relocated: "!",
+  not_selected: "?",
+  changed: "✕",
+  conflict: "✕",
   info: "·",
 };
 

@@ -18,6 +18,7 @@ import { Panel } from "./components";
 import { type ViewLocation, selectRoute, useLocation } from "./router";
 import { RouteSelector, RouteTable, RouteToolbar, Routes } from "./routes";
 import { Runbook } from "./runbook";
+import { Subjects } from "./schemas";
 import "./style.css";
 import { Sync } from "./sync";
 import { Topic } from "./topic";
@@ -30,6 +31,7 @@ const views: [string, string][] = [
   ["overview", "Overview"],
   ["topics", "Topics"],
   ["groups", "Groups"],
+  ["schemas", "Schemas"],
   ["sync", "Sync"],
   ["failover", "Failover"],
   ["gateways", "Gateways"],
@@ -162,6 +164,7 @@ function View({ info, loc }: { info: RouteInfo; loc: ViewLocation }): JSX.Elemen
   if (view === "topics") return <Topics status={status} loc={loc} />;
   if (view === "groups" && name !== undefined) return <Group key={name} name={name} />;
   if (view === "groups") return <Groups status={status} loc={loc} />;
+  if (view === "schemas") return <Subjects status={status} loc={loc} />;
   if (view === "sync") return <Sync status={status} loc={loc} />;
   if (view === "gateways") return <Gateways info={info} />;
   if (view === "failover") return <Failover info={info} loc={loc} />;

@@ -1,0 +1,241 @@
+package schemasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// requestTimeout limits one request. Confluent Schema Registry returns a page of 1,000 schemas within a second.
+const requestTimeout = 15 * time.Second
+
+// The modes of a registry.
+const (
+	modeImport    = "IMPORT"
+	modeReadWrite = "READWRITE"
+)
+
+// Registry is the schema registry of a cluster.
+type Registry struct {
+	Cluster string       // the name of the cluster
+	URL     string       // without credentials
+	HTTP    *http.Client // adds the credentials; the caller closes its connections
+}
+
+// client sends single requests to a registry. It is safe for concurrent use. Its errors are of type *requestError.
+//
+// It uses sr.Client.Do with its own types. The types of package sr lack the flag "deleted", and would drop the fields of
+// metadata and rules that they do not know.
+type client struct {
+	Registry
+
+	api *sr.Client
+}
+
+func newClient(registry Registry) *client {
+	// NewClient fails only without a URL or an HTTP client, or with its own TLS options.
+	api, _ := sr.NewClient(sr.URLs(registry.URL), sr.HTTPClient(registry.HTTP), sr.UserAgent("causeway"))
+	return &client{Registry: registry, api: api}
+}
+
+// requestError is the failure of one request.
+type requestError struct {
+	client  *client
+	request string // the method and the path
+	status  int    // the HTTP status, or 0 without a response
+	err     error
+}
+
+// maxErrorBytes limits the text of a response in a message, because a proxy may return a whole page.
+const maxErrorBytes = 200
+
+func (e *requestError) Error() string {
+	reason := e.err.Error()
+	if failed, ok := errors.AsType[*url.Error](e.err); ok { // it repeats the URL
+		reason = failed.Err.Error()
+	}
+	if response, ok := errors.AsType[*sr.ResponseError](e.err); ok {
+		text := strings.ToValidUTF8(reason[:min(len(reason), maxErrorBytes)], "")
+		reason = fmt.Sprintf("HTTP %d: %s", response.StatusCode, strings.Join(strings.Fields(text), " "))
+		if response.ErrorCode != 0 {
+			reason += fmt.Sprintf(" (error code %d)", response.ErrorCode)
+		}
+	}
+	return fmt.Sprintf("%s at %s: %s", e.request, e.client.URL, reason)
+}
+
+func (e *requestError) Unwrap() error { return e.err }
+
+// statusOf returns the HTTP status of an error, or 0.
+func statusOf(err error) int {
+	if failed, ok := errors.AsType[*requestError](err); ok {
+		return failed.status
+	}
+	return 0
+}
+
+// rejected reports whether a registry has rejected one request, so that a repetition would fail too, but other requests
+// may succeed.
+func rejected(err error) bool {
+	switch code := statusOf(err); code {
+	case http.StatusUnauthorized, http.StatusRequestTimeout, http.StatusTooManyRequests:
+		return false
+	default:
+		return code >= http.StatusBadRequest && code < http.StatusInternalServerError
+	}
+}
+
+func notFound(err error) bool { return statusOf(err) == http.StatusNotFound }
+
+func (c *client) do(ctx context.Context, method, path string, query url.Values, body, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	err := c.api.Do(sr.WithParams(ctx, sr.RawParams(query)), method, path, body, into)
+	if err == nil {
+		return nil
+	}
+
+	failed := &requestError{client: c, request: method + " " + path, err: err}
+	if response, ok := errors.AsType[*sr.ResponseError](err); ok {
+		failed.status = response.StatusCode
+	}
+	return failed
+}
+
+func (c *client) get(ctx context.Context, path string, query url.Values, into any) error {
+	return c.do(ctx, http.MethodGet, path, query, nil, into)
+}
+
+// pathOf returns the path of a subject's resource, or of the registry's resource if subject is empty.
+func pathOf(resource, subject string) string {
+	switch subject {
+	case "":
+		return resource
+	case ".", "..": // the cleaned path would name another resource
+		return resource + "/" + strings.Repeat("%2E", len(subject))
+	}
+	return resource + "/" + url.PathEscape(subject)
+}
+
+func versionsPath(subject string) string { return pathOf("/subjects", subject) + "/versions" }
+
+func versionPath(at slot) string { return versionsPath(at.subject) + "/" + strconv.Itoa(at.number) }
+
+// withDeleted returns the query that includes the soft-deleted versions, or omits them.
+func withDeleted(deleted bool) url.Values {
+	if deleted {
+		return url.Values{"deleted": {"true"}}
+	}
+	return url.Values{}
+}
+
+// version returns one version, or nil if the registry does not have it.
+func (c *client) version(ctx context.Context, at slot, deleted bool) (*version, error) {
+	var found version
+	err := c.get(ctx, versionPath(at), withDeleted(deleted), &found)
+	if notFound(err) {
+		return nil, nil //nolint:nilnil // as documented
+	}
+	if err != nil {
+		return nil, err
+	}
+	found.Subject = at.subject
+	found.Number = at.number
+	return &found, nil
+}
+
+// register imports a schema, and returns the ID that the registry reports. A registry may ignore the ID and the version
+// number, and Confluent Schema Registry replaces a version that exists.
+func (c *client) register(ctx context.Context, at slot, id int, content schema) (int, error) {
+	request := struct {
+		schema
+
+		ID      int `json:"id"`
+		Version int `json:"version"`
+	}{content, id, at.number}
+	var response struct {
+		ID int `json:"id"`
+	}
+	err := c.do(ctx, http.MethodPost, versionsPath(at.subject), nil, request, &response)
+	return response.ID, err
+}
+
+// lookup returns the version of a subject that the registry regards as equal to a schema, or nil. It changes nothing.
+func (c *client) lookup(ctx context.Context, subject string, content schema) (*version, error) {
+	var found version
+	err := c.do(ctx, http.MethodPost, pathOf("/subjects", subject), withDeleted(true), content, &found)
+	if rejected(err) {
+		return nil, nil //nolint:nilnil // as documented
+	}
+	return &found, err
+}
+
+func (c *client) softDelete(ctx context.Context, at slot) error {
+	return c.do(ctx, http.MethodDelete, versionPath(at), nil, nil, nil)
+}
+
+type modeBody struct {
+	Mode string `json:"mode"`
+}
+
+// mode returns the mode of the whole registry. A registry without modes is writable.
+func (c *client) mode(ctx context.Context) (string, error) {
+	var response modeBody
+	err := c.get(ctx, "/mode", nil, &response)
+	if unsupported(err) {
+		return modeReadWrite, nil
+	}
+	return response.Mode, err
+}
+
+func unsupported(err error) bool {
+	code := statusOf(err)
+	return code == http.StatusNotFound || code == http.StatusMethodNotAllowed || code == http.StatusNotImplemented
+}
+
+// setMode sets the mode of a subject, or of the whole registry if subject is empty. Without the parameter "force",
+// Confluent Schema Registry would permanently delete the soft-deleted versions when it enters IMPORT mode.
+func (c *client) setMode(ctx context.Context, subject, mode string) error {
+	return c.do(ctx, http.MethodPut, pathOf("/mode", subject), url.Values{"force": {"true"}}, modeBody{mode}, nil)
+}
+
+// config returns the settings of a subject, or of the whole registry if subject is empty. It returns nil if a subject has
+// none of its own.
+func (c *client) config(ctx context.Context, subject string) (settings, error) {
+	var found settings
+	err := c.get(ctx, pathOf("/config", subject), nil, &found)
+	if notFound(err) {
+		return nil, nil //nolint:nilnil // as documented
+	}
+	return found, err
+}
+
+// setLevel sets a compatibility level. An empty level removes the settings of a subject.
+func (c *client) setLevel(ctx context.Context, subject, level string) error {
+	if level == "" {
+		return c.do(ctx, http.MethodDelete, pathOf("/config", subject), nil, nil, nil)
+	}
+	return c.do(ctx, http.MethodPut, pathOf("/config", subject), nil, map[string]string{"compatibility": level}, nil)
+}
+
+// otherContexts returns the contexts beside the default one, each as the prefix of its subjects.
+func (c *client) otherContexts(ctx context.Context) (prefixes []string, err error) {
+	var names []string
+	err = c.get(ctx, "/contexts", nil, &names)
+	if unsupported(err) || rejected(err) {
+		return nil, nil
+	}
+	for _, name := range names {
+		if name != "." && name != "default" {
+			prefixes = append(prefixes, ":"+name+":")
+		}
+	}
+	return prefixes, err
+}

@@ -1,0 +1,161 @@
+package schemasync
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// This file implements companion.Companion.
+
+// changeKind is companion.Outcome.Kind.
+const changeKind = "schemas"
+
+// CatchUp waits for a round that starts after the call. A thorough one reads the settings of all subjects, and repeats the
+// writes that the target has rejected.
+func (s *Syncer) CatchUp(ctx context.Context, thorough bool) []status.Condition {
+	s.mu.Lock()
+	asked := s.next
+	asked.thorough = asked.thorough || thorough
+	s.mu.Unlock()
+	backoff.Wake(s.wake)
+
+	finished := false
+	select {
+	case <-asked.done:
+		finished = true
+	case <-ctx.Done():
+	}
+
+	last := s.result()
+	conditions := slices.Clone(last.report.Conditions)
+	if !finished || !last.complete {
+		conditions = append(conditions, status.SchemasNotCompared.OfRoute(""))
+	}
+	return conditions
+}
+
+// Follow changes the mode of the target registry if the topics call for that. After an error, the rounds retry.
+func (s *Syncer) Follow(ctx context.Context) companion.Outcome {
+	defer backoff.Wake(s.wake)
+	s.roles.retries.retryNow()
+	outcome := companion.Outcome{Kind: changeKind}
+
+	// A round may have made the change a moment ago, so the outcome describes the result.
+	switch now, err := s.roles.follow(ctx); {
+	case now == nil:
+		outcome.Warnings = append(outcome.Warnings, status.RegistryNotSwitched.OfRoute(err.Error()))
+	case now.wanted != "" && now.record.Role != now.wanted:
+		outcome.Warnings = s.Problems()
+	case now.wanted == active && now.record.ReservedID > 0:
+		outcome.Changes = append(outcome.Changes, makeWritable(s.target, human.Count(now.record.ReservedID)))
+	case now.wanted == standby && now.record.Reclaimed:
+		outcome.Changes = append(outcome.Changes, makeStandby(s.target))
+	}
+	return outcome
+}
+
+// Problems returns why the mode of the target registry has not followed the topics.
+func (s *Syncer) Problems() []status.Condition {
+	if problem := s.roles.problem.Load(); problem != nil {
+		return []status.Condition{*problem}
+	}
+	return nil
+}
+
+func makeWritable(registry *client, firstID string) string {
+	return fmt.Sprintf("make the schema registry of %s writable, with new IDs above %s", registry.Cluster, firstID)
+}
+
+func makeStandby(registry *client) string {
+	return fmt.Sprintf("put the schema registry of %s into IMPORT mode", registry.Cluster)
+}
+
+// Preview says which registry the applications must use after a cutover.
+func (s *Syncer) Preview(ctx context.Context, move companion.Move) companion.Outcome {
+	outcome := companion.Outcome{Kind: changeKind}
+	warn := func(code status.Code, message string) {
+		outcome.Warnings = append(outcome.Warnings, code.OfRoute(message))
+	}
+	stored, err := s.roles.load(ctx)
+	if err != nil {
+		warn(status.SchemasNotCompared, err.Error())
+		return outcome
+	}
+
+	onSource := move.After.UsingSource()
+	onTarget := move.After.UsingTarget()
+	writable := s.target
+	switch {
+	case onSource != "" && onTarget != "":
+		warn(status.RegistryShared, fmt.Sprintf("cluster %s has %s, and cluster %s has %s; %s",
+			s.source.Cluster, onSource, s.target.Cluster, onTarget, s.describeModes(ctx, move.Forced)))
+		return outcome
+	case onSource != "":
+		writable = s.source
+		if stored.Role != standby {
+			outcome.Changes = append(outcome.Changes, makeStandby(s.target))
+		}
+	case stored.Role != active:
+		outcome.Changes = append(outcome.Changes, makeWritable(s.target, "a reserved range"))
+	}
+
+	if move.Switches {
+		warn(status.RegistryClientsNotMoved, "they must use "+writable.URL)
+	}
+	if move.Reverses {
+		outcome.Changes = append(outcome.Changes, makeStandby(s.source))
+		outcome.Warnings = append(outcome.Warnings, s.previewReversal(ctx, move)...)
+	}
+	return outcome
+}
+
+// describeModes says which registry accepts new schemas.
+func (s *Syncer) describeModes(ctx context.Context, withoutSource bool) string {
+	var modes []string
+	for _, registry := range []*client{s.source, s.target} {
+		if registry == s.source && withoutSource {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, sourceModeTimeout)
+		mode, err := registry.mode(limited)
+		cancel()
+
+		state := "stays in " + mode + " mode"
+		if err != nil {
+			state = "does not respond"
+		} else if mode == modeReadWrite {
+			state = "stays writable"
+		}
+		modes = append(modes, fmt.Sprintf("the registry of %s (%s) %s", registry.Cluster, registry.URL, state))
+	}
+	return strings.Join(modes, ", and ")
+}
+
+// previewReversal lists what the source registry has beyond the target, before it becomes the standby.
+func (s *Syncer) previewReversal(ctx context.Context, move companion.Move) (warnings []status.Condition) {
+	registries := newPair(s.cfg, s.source, s.target)
+	found := inspect(ctx, registries, allTopics(move.After))
+	if found == nil {
+		return registries.conditions()
+	}
+
+	for _, name := range found.selected.others {
+		warnings = append(warnings, status.RegistryHasOtherSubjects.Of(status.ScopeResource, name, ""))
+	}
+	if !s.result().report.Ended { // the sync is still running, and a promote waits for it
+		return warnings
+	}
+	for _, subject := range found.subjects {
+		if missing := subject.Versions - subject.Copied; missing > 0 && subject.State != NotSelected {
+			warnings = append(warnings, status.SchemasOnlyOnSource.Of(status.ScopeResource, subject.Name, human.Plural(missing, "version")))
+		}
+	}
+	return warnings
+}

@@ -1,0 +1,204 @@
+package schemasync
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// parallelReads limits the requests that one round sends to a registry at the same time.
+const parallelReads = 8
+
+// lister reads all versions of a registry. One goroutine at a time may use it.
+//
+// The products differ in what GET /schemas returns. Only Confluent Schema Registry flags the soft-deleted versions, and
+// includes the metadata and the rules. For the others, the list is only an index, and the lister reads each version once.
+type lister struct {
+	client *client
+
+	mu sync.Mutex // guards known
+	// known has the versions that were read singly. It outlasts a failed read, so that a large registry is read in the end.
+	known map[slot]*version
+}
+
+func newLister(c *client) *lister { return &lister{client: c, known: map[slot]*version{}} }
+
+// entry is what a list says about a version.
+type entry struct {
+	id           int  // 0 if the list has no IDs
+	seemsDeleted bool // also true for a version that was registered between two requests
+}
+
+// read returns the content of the registry.
+func (l *lister) read(ctx context.Context) (*snapshot, error) { return l.readWith(ctx, l.readSingly) }
+
+// readIDs is like read, but the versions may have only their places and IDs. It needs only a few requests, so that a failover
+// does not wait for a large registry.
+func (l *lister) readIDs(ctx context.Context) (*snapshot, error) {
+	return l.readWith(ctx, func(_ context.Context, index map[slot]entry) (map[slot]*version, error) {
+		versions := map[slot]*version{}
+		for at, listed := range index {
+			versions[at] = &version{Subject: at.subject, Number: at.number, ID: listed.id}
+		}
+		return versions, nil
+	})
+}
+
+// resolver turns an index with IDs into versions.
+type resolver func(context.Context, map[slot]entry) (map[slot]*version, error)
+
+func (l *lister) readWith(ctx context.Context, resolve resolver) (*snapshot, error) {
+	mode, err := l.client.mode(ctx)
+	if err != nil {
+		return nil, err
+	}
+	versions, err := l.readVersions(ctx, resolve)
+	if err != nil {
+		return nil, err
+	}
+
+	read := newSnapshot(mode)
+	for _, v := range versions {
+		read.put(v)
+	}
+	return read, nil
+}
+
+func (l *lister) readVersions(ctx context.Context, resolve resolver) (map[slot]*version, error) {
+	all, err := l.client.list(ctx, true)
+	if unsupported(err) {
+		return l.readBySubject(ctx)
+	}
+	if err != nil || flagsDeletions(all) {
+		return all, err
+	}
+
+	// A soft-deleted version is in only one of the two lists. AxonOps lists it with the parameter, and Karapace without.
+	others, err := l.client.list(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	index := map[slot]entry{}
+	for at, v := range all {
+		index[at] = entry{id: v.ID, seemsDeleted: others[at] == nil}
+	}
+	for at, v := range others {
+		index[at] = entry{id: v.ID, seemsDeleted: all[at] == nil}
+	}
+	return resolve(ctx, index)
+}
+
+func flagsDeletions(listed map[slot]*version) bool {
+	for _, v := range listed {
+		if v.Deleted == nil {
+			return false
+		}
+	}
+	return len(listed) > 0
+}
+
+// list returns the result of GET /schemas.
+//
+// A short page does not end the list, because Confluent Schema Registry silently limits a page. The requests have no
+// limit of their own, because the order of AxonOps changes between two requests, so that its pages would omit versions.
+// Karapace ignores the offset, and repeats its only page.
+func (c *client) list(ctx context.Context, deleted bool) (map[slot]*version, error) {
+	all := map[slot]*version{}
+	query := withDeleted(deleted)
+	for offset := 0; ; {
+		var page []version
+		if err := c.get(ctx, "/schemas", query, &page); err != nil {
+			return nil, err
+		}
+
+		before := len(all)
+		for i := range page {
+			all[page[i].slot()] = &page[i]
+		}
+		if len(all) == before {
+			return all, nil
+		}
+		offset += len(page)
+		query.Set("offset", strconv.Itoa(offset))
+	}
+}
+
+// readBySubject reads a registry that cannot list its schemas. Nothing shows that a version is unchanged, so it reads all
+// of them.
+func (l *lister) readBySubject(ctx context.Context) (map[slot]*version, error) {
+	var subjects []string
+	if err := l.client.get(ctx, "/subjects", withDeleted(true), &subjects); err != nil {
+		return nil, err
+	}
+
+	numbers := make([][]int, len(subjects))
+	err := inParallel(ctx, len(subjects), func(ctx context.Context, i int) error {
+		err := l.client.get(ctx, versionsPath(subjects[i]), withDeleted(true), &numbers[i])
+		if notFound(err) { // it was deleted in the meantime
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	index := map[slot]entry{}
+	for i, subject := range subjects {
+		for _, number := range numbers[i] {
+			index[slot{subject, number}] = entry{}
+		}
+	}
+	return l.readSingly(ctx, index)
+}
+
+// readSingly returns the versions of an index. It reads those that are new, or whose entries have changed.
+func (l *lister) readSingly(ctx context.Context, index map[slot]entry) (map[slot]*version, error) {
+	maps.DeleteFunc(l.known, func(at slot, v *version) bool {
+		return index[at] != entry{id: v.ID, seemsDeleted: v.deleted()}
+	})
+	unknown := slices.DeleteFunc(slices.Collect(maps.Keys(index)), func(at slot) bool { return l.known[at] != nil })
+
+	err := inParallel(ctx, len(unknown), func(ctx context.Context, i int) error {
+		v, err := l.client.versionWithFlag(ctx, unknown[i])
+		if v != nil {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.known[unknown[i]] = v
+		}
+		return err
+	})
+	return l.known, err
+}
+
+// versionWithFlag returns a version with Deleted set, or nil if the registry does not have it.
+func (c *client) versionWithFlag(ctx context.Context, at slot) (*version, error) {
+	for _, deleted := range []bool{false, true} {
+		v, err := c.version(ctx, at, deleted)
+		if err != nil {
+			return nil, err
+		}
+		if v != nil {
+			v.Deleted = &deleted
+			return v, nil
+		}
+	}
+	return nil, nil //nolint:nilnil // as documented
+}
+
+// inParallel calls do for 0 to n-1, and stops at the first error.
+func inParallel(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
+	group, limited := errgroup.WithContext(ctx)
+	group.SetLimit(parallelReads)
+	for i := 0; i < n && limited.Err() == nil; i++ {
+		group.Go(func() error { return do(limited, i) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,115 @@
+package schemasync
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// side is one registry, with its content as of the latest read that has succeeded.
+type side struct {
+	*lister
+
+	content *snapshot // nil before the first such read
+	err     error     // of the current round
+}
+
+func (s *side) refresh(ctx context.Context) {
+	content, err := s.read(ctx)
+	s.err = err
+	if err == nil {
+		s.content = content
+	}
+}
+
+func (s *side) state() RegistryState {
+	state := RegistryState{Cluster: s.client.Cluster, URL: s.client.URL}
+	if s.err != nil {
+		state.Error = s.err.Error()
+	} else if s.content != nil {
+		state.Mode = s.content.mode
+	}
+	return state
+}
+
+// pair is what the rounds remember about the two registries. One goroutine at a time may use it.
+type pair struct {
+	cfg            Config
+	source, target side
+	equality       equality
+	failures       failures
+	settings       settingsSync
+}
+
+func newPair(cfg Config, source, target *client) *pair {
+	created := &pair{}
+	created.reset(cfg, source, target)
+	return created
+}
+
+func (p *pair) reset(cfg Config, source, target *client) {
+	*p = pair{
+		cfg:      cfg,
+		source:   side{lister: newLister(source)},
+		target:   side{lister: newLister(target)},
+		equality: equality{source: source, target: target},
+		settings: settingsSync{source: source, target: target, failures: &p.failures, results: map[string]settingsResult{}},
+	}
+}
+
+// forget drops all contents, which will be outdated when the direction syncs again.
+func (p *pair) forget() { p.reset(p.cfg, p.source.client, p.target.client) }
+
+// read reads both registries. If one fails, its earlier content stays in use: the target can still get what the source had,
+// and the report can still list what the target lacks.
+func (p *pair) read(ctx context.Context) {
+	var reading sync.WaitGroup
+	reading.Go(func() { p.source.refresh(ctx) })
+	p.target.refresh(ctx)
+	reading.Wait()
+}
+
+// reachable reports whether both registries have responded to all requests of the round.
+func (p *pair) reachable() bool { return p.source.err == nil && p.target.err == nil }
+
+// noteError attributes the error of a request to its registry. It returns any other error.
+func (p *pair) noteError(err error) error {
+	failed, ofRequest := errors.AsType[*requestError](err)
+	switch {
+	case !ofRequest:
+		return err
+	case failed.client == p.source.client:
+		p.source.err = err
+	default:
+		p.target.err = err
+	}
+	return nil
+}
+
+// compare returns the comparison for some topics, or nil if a registry has never been read. topics maps source topics to
+// target topics.
+func (p *pair) compare(topics map[string]string) *comparison {
+	if p.source.content == nil || p.target.content == nil {
+		return nil
+	}
+	p.equality.nextRound()
+	return &comparison{
+		source:   p.source.content,
+		target:   p.target.content,
+		selected: selectSubjects(p.cfg, p.source.content, topics),
+		equality: &p.equality,
+	}
+}
+
+// conditions returns the outages.
+func (p *pair) conditions() (all []status.Condition) {
+	if p.target.err != nil {
+		all = append(all, status.TargetRegistryUnreachable.OfRoute(p.target.err.Error()))
+	}
+	if p.source.err != nil {
+		all = append(all, status.SourceRegistryUnreachable.OfRoute(p.source.err.Error()))
+	}
+	return all
+}

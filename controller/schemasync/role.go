@@ -1,0 +1,281 @@
+package schemasync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// role is what a direction has last made of its target registry.
+type role string
+
+const (
+	standby role = "standby" // the default of a forward direction
+	active  role = "active"  // the default of a reverse direction
+	// changing is stored before a change begins. A leader that dies in the middle leaves a registry that has neither role.
+	changing role = "changing"
+)
+
+// record is the stored state of a direction. It must be on the target, because a failover needs it.
+type record struct {
+	Role role `json:"role,omitempty"`
+	// ReservedID is the ID after which an active target assigns IDs, or 0 if this direction has not made it active.
+	ReservedID int `json:"reserved_id,omitempty"`
+	// Reclaimed is true if a failback or an undo has made the target a standby.
+	Reclaimed bool `json:"reclaimed,omitempty"`
+	// HighestSourceID is the highest ID that a round has seen on the source, in any subject.
+	HighestSourceID int `json:"highest_source_id,omitempty"`
+	// Misplaced stops all imports while the target has that version.
+	Misplaced *misplacedVersion `json:"misplaced,omitempty"`
+}
+
+const recordKey = "registry"
+
+// roleKeeper changes the mode of the target registry. It is safe for concurrent use, and never waits for a round.
+type roleKeeper struct {
+	reverse        bool
+	source, target *client
+	table          offsets.Table[record]
+	events         *events.Log
+	usage          func(context.Context) (companion.Usage, error)
+
+	lock    backoff.Mutex // held while the mode or the role may change
+	changes atomic.Int64  // counts the changes of the role that have begun
+	problem atomic.Pointer[status.Condition]
+	retries failures // of a change that the target has rejected, by wanted role
+}
+
+// situation is the result of roleKeeper.follow.
+type situation struct {
+	usage  companion.Usage
+	record record
+	wanted role  // the result of wantedRole
+	epoch  int64 // the value of roleKeeper.changes
+}
+
+// hasMoved reports whether the applications have left the source, which then has no more influence on the target.
+func (s *situation) hasMoved() bool {
+	return s.wanted == active || s.record.Role == active && len(s.usage.Mirrored()) == 0
+}
+
+// isIdle reports whether the direction has no reason to read the registries.
+func (s *situation) isIdle() bool {
+	hasTopics := len(s.usage.Mirrored()) > 0 || s.usage.HasPromoted()
+	return !hasTopics || s.hasMoved()
+}
+
+// wantedRole returns the role that the target needs, or "". While applications use both clusters, the registries keep their
+// roles. If both assigned IDs, an import would move the next ID of one into the range of the other.
+func wantedRole(usage companion.Usage, current role) role {
+	mirrors := len(usage.Mirrored()) > 0
+	switch {
+	case !mirrors && usage.HasPromoted() && (current == active || usage.UsingSource() == ""):
+		return active
+	case mirrors && (current == standby || usage.UsingTarget() == ""):
+		return standby
+	}
+	return ""
+}
+
+func (k *roleKeeper) load(ctx context.Context) (record, error) {
+	rows, err := k.table.Get(ctx, []string{recordKey})
+	if err != nil {
+		return record{}, fmt.Errorf("read the state of schema sync: %w", err)
+	}
+	stored := rows[recordKey]
+	if k.reverse {
+		stored.Role = cmp.Or(stored.Role, active)
+	}
+	stored.Role = cmp.Or(stored.Role, standby)
+	return stored, nil
+}
+
+func (k *roleKeeper) update(ctx context.Context, change func(*record)) error {
+	err := k.table.Update(ctx, []string{recordKey}, func(_ string, stored record, _ bool) (record, bool) {
+		change(&stored)
+		return stored, true
+	})
+	if err != nil {
+		return fmt.Errorf("store the state of schema sync: %w", err)
+	}
+	return nil
+}
+
+// follow gives the target the role that it needs. The situation is nil if it is unknown.
+func (k *roleKeeper) follow(ctx context.Context) (*situation, error) {
+	if err := k.lock.Lock(ctx); err != nil {
+		return nil, err
+	}
+	defer k.lock.Unlock()
+	usage, err := k.usage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := k.load(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	now := &situation{usage: usage, record: stored, wanted: wantedRole(usage, stored.Role)}
+	switch {
+	case now.wanted == "" || now.wanted == stored.Role:
+		k.problem.Store(nil)
+	case k.retries.due(now.wanted):
+		err = k.change(ctx, now)
+	}
+	now.epoch = k.changes.Load()
+	return now, err
+}
+
+// change gives the target the wanted role, and updates the situation.
+func (k *roleKeeper) change(ctx context.Context, now *situation) (err error) {
+	k.changes.Add(1)
+	defer func() { k.noteResult(now.wanted, err) }()
+	now.record.Role = changing
+	if err = k.update(ctx, func(r *record) { r.Role = changing }); err != nil {
+		return err
+	}
+
+	reserved := 0
+	if now.wanted == active {
+		reserved, err = k.activate(ctx, now.record.HighestSourceID)
+	} else {
+		err = k.enterImportMode(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	finish := func(r *record) {
+		r.Role = now.wanted
+		r.ReservedID = reserved
+		r.Reclaimed = now.wanted == standby
+	}
+	if err = k.update(ctx, finish); err != nil {
+		return err
+	}
+	finish(&now.record)
+	return nil
+}
+
+func (k *roleKeeper) noteResult(wanted role, err error) {
+	if err == nil {
+		k.problem.Store(nil)
+		k.retries.forget(wanted)
+		return
+	}
+	k.problem.Store(new(k.notSwitched(wanted, err)))
+	if rejected(err) || errors.Is(err, errUnsuitable) { // any other error is retried in the next round
+		k.retries.add(wanted, Pending, err.Error())
+	}
+}
+
+func (k *roleKeeper) notSwitched(wanted role, err error) status.Condition {
+	goal := "cannot be put into IMPORT mode"
+	if wanted == active {
+		goal = "has not reserved IDs and become writable"
+	}
+	return status.RegistryNotSwitched.OfRoute(fmt.Sprintf("the registry of cluster %s %s: %v", k.target.Cluster, goal, err))
+}
+
+// activate reserves a range of IDs, and then makes the target writable. It needs only the target.
+func (k *roleKeeper) activate(ctx context.Context, highestSourceID int) (reserved int, err error) {
+	target, err := newLister(k.target).readIDs(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if reserved, err = reserve(ctx, k.target, target, highestSourceID, k.reverse); err != nil {
+		return 0, err
+	}
+	if target.mode == modeReadWrite {
+		return reserved, nil
+	}
+
+	if err = k.setMode(ctx, modeReadWrite); err != nil {
+		return 0, err
+	}
+	k.announce(fmt.Sprintf("%s, with IDs after %d", modeReadWrite, reserved))
+	return reserved, nil
+}
+
+// errUnsuitable marks a change of the mode that has failed although the registry has accepted all requests.
+var errUnsuitable = errors.New("the registry is unsuitable")
+
+// enterImportMode makes the target a standby. Two URLs can lead to one registry, which must stay writable.
+func (k *roleKeeper) enterImportMode(ctx context.Context) error {
+	before, err := k.target.mode(ctx)
+	if err != nil || before == modeImport {
+		return err
+	}
+	ofSource := k.sourceMode(ctx)
+	if err = k.setMode(ctx, modeImport); err != nil {
+		return err
+	}
+
+	// One registry would have reported the same mode under both URLs.
+	if ofSource == before && k.sourceMode(ctx) == modeImport {
+		if err = k.setMode(ctx, before); err != nil {
+			return err
+		}
+		return fmt.Errorf("%w: both URLs lead to it; remove `schema_registry` from both clusters", errUnsuitable)
+	}
+	k.announce(modeImport)
+	return nil
+}
+
+// sourceModeTimeout is short, because a failover may be waiting for the lock.
+const sourceModeTimeout = 2 * time.Second
+
+// sourceMode returns the mode of the source, or "" if it does not respond.
+func (k *roleKeeper) sourceMode(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, sourceModeTimeout)
+	defer cancel()
+	mode, _ := k.source.mode(ctx)
+	return mode
+}
+
+// setMode sets the mode of the target, and reads it back.
+func (k *roleKeeper) setMode(ctx context.Context, mode string) error {
+	if err := k.target.setMode(ctx, wholeRegistry, mode); err != nil {
+		return err
+	}
+	actual, err := k.target.mode(ctx)
+	if err == nil && actual != mode {
+		return fmt.Errorf("%w: it has accepted the mode %s, but reports %s", errUnsuitable, mode, actual)
+	}
+	return err
+}
+
+func (k *roleKeeper) announce(mode string) {
+	k.events.EmitStored(events.Event{
+		Type:     events.RegistryModeChanged,
+		Severity: events.Info,
+		Message:  "the schema registry of cluster " + k.target.Cluster + " has a new mode",
+		Reason:   mode,
+	})
+}
+
+// ifUnchanged calls do with the lock held, unless the role has begun to change since a situation.
+func (k *roleKeeper) ifUnchanged(ctx context.Context, since *situation, do func() error) error {
+	if err := k.lock.Lock(ctx); err != nil {
+		return err
+	}
+	defer k.lock.Unlock()
+	if !k.unchanged(since) {
+		return errRoleChanged
+	}
+	return do()
+}
+
+var errRoleChanged = errors.New("a cutover has changed the role of the registry")
+
+func (k *roleKeeper) unchanged(since *situation) bool { return k.changes.Load() == since.epoch }

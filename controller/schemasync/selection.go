@@ -1,0 +1,127 @@
+package schemasync
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/selection"
+)
+
+// Config selects the subjects, in addition to those of the topics.
+type Config struct {
+	// Include and Exclude are valid patterns (RE2) for the whole name of a subject on the route's configured source. A
+	// subject that a selected one references is always selected.
+	Include, Exclude []string
+	// Reverse is true if the direction leads to the route's configured source.
+	Reverse bool
+}
+
+// selected is the result of selectSubjects. All subjects have their names on the source.
+type selected struct {
+	targets map[string]string // the names of the selected subjects on the target
+	topics  map[string]string // the source topics of those that are named after one of the route's topics
+	// unclear lists the subjects that are neither selected nor excluded, and that are named after no topic.
+	unclear []string
+	// others lists all subjects that are not selected.
+	others []string
+	// excludes reports whether Config.Exclude matches a name.
+	excludes func(name string) bool
+}
+
+// subjects returns the sorted names of the selected subjects.
+func (s *selected) subjects() []string { return slices.Sorted(maps.Keys(s.targets)) }
+
+// sideSuffix matches the end of the names that sideSubject returns.
+var sideSuffix = regexp.MustCompile(`\.causeway\.id\d+$`)
+
+// sideSubject returns the subject that holds a schema for which its own subject has no place. The suffix has no hyphen, so
+// both subjects belong to the same topic.
+func sideSubject(subject string, id int) string {
+	return mainSubject(subject) + ".causeway.id" + strconv.Itoa(id)
+}
+
+// mainSubject reverses sideSubject, and returns any other name as it is.
+func mainSubject(subject string) string { return sideSuffix.ReplaceAllString(subject, "") }
+
+// splitSubject returns the topic after which a subject may be named, and the rest with its hyphen. TopicNameStrategy
+// appends "-key" or "-value", and TopicRecordNameStrategy appends "-" and a record name. Neither adds a second hyphen.
+func splitSubject(subject string) (topic, suffix string) {
+	at := max(0, strings.LastIndexByte(subject, '-'))
+	return subject[:at], subject[at:]
+}
+
+// namedAfterTopic reports whether one of those two strategies has probably named a subject.
+func namedAfterTopic(subject string) bool {
+	topic, suffix := splitSubject(subject)
+	return topic != "" && (suffix == "-key" || suffix == "-value" || strings.Contains(suffix, "."))
+}
+
+// selectSubjects decides which subjects of the source are copied, and under which names. topics maps the source topics of the
+// direction to their target topics.
+func selectSubjects(cfg Config, source *snapshot, topics map[string]string) *selected {
+	include := selection.CompileAll(cfg.Include)
+	exclude := selection.CompileAll(cfg.Exclude)
+	rename := subjectRenamer(topics)
+	configuredName := func(subject string) string {
+		if cfg.Reverse {
+			subject = rename(subject)
+		}
+		return mainSubject(subject)
+	}
+
+	chosen := &selected{targets: map[string]string{}, topics: map[string]string{}, excludes: exclude.Match}
+	var add func(subject string)
+	add = func(subject string) {
+		if _, added := chosen.targets[subject]; added || source.numbers[subject] == nil {
+			return
+		}
+		chosen.targets[subject] = rename(subject)
+		if topic, _ := splitSubject(subject); topics[topic] != "" {
+			chosen.topics[subject] = topic
+		}
+		for _, v := range source.of(subject) {
+			for _, used := range v.References {
+				add(used.Subject)
+			}
+		}
+	}
+
+	candidates := slices.DeleteFunc(source.subjects(), func(subject string) bool { return subject == reservationSubject })
+	for _, subject := range candidates {
+		topic, _ := splitSubject(subject)
+		name := configuredName(subject)
+		wanted := topics[topic] != "" || include.Match(name)
+		if wanted && !exclude.Match(name) {
+			add(subject)
+		}
+	}
+	for _, subject := range candidates {
+		if _, added := chosen.targets[subject]; added {
+			continue
+		}
+		chosen.others = append(chosen.others, subject)
+		if name := configuredName(subject); !namedAfterTopic(name) && !exclude.Match(name) {
+			chosen.unclear = append(chosen.unclear, subject)
+		}
+	}
+	return chosen
+}
+
+// subjectRenamer returns the function that gives a subject its name on the target. The subjects of topics that share a target
+// topic keep their names, because their version numbers would collide.
+func subjectRenamer(topics map[string]string) func(subject string) string {
+	sources := map[string]int{}
+	for _, target := range topics {
+		sources[target]++
+	}
+	return func(subject string) string {
+		topic, suffix := splitSubject(subject)
+		if target := topics[topic]; target != "" && sources[target] == 1 {
+			return target + suffix
+		}
+		return subject
+	}
+}

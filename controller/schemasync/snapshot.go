@@ -1,0 +1,76 @@
+package schemasync
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// snapshot is the content of a registry's default context, including the soft-deleted versions.
+type snapshot struct {
+	mode     string
+	versions map[slot]*version
+	numbers  map[string][]int // the sorted version numbers of each subject
+	byID     map[int]slot     // one of the versions with each ID
+	// highestID is the highest ID in the snapshot. A registry assigns only higher ones.
+	highestID int
+}
+
+func newSnapshot(mode string) *snapshot {
+	return &snapshot{mode: mode, versions: map[slot]*version{}, numbers: map[string][]int{}, byID: map[int]slot{}}
+}
+
+// put adds or replaces a version.
+func (s *snapshot) put(v *version) {
+	if strings.HasPrefix(v.Subject, ":.") { // another context has its own IDs
+		return
+	}
+	if at, known := slices.BinarySearch(s.numbers[v.Subject], v.Number); !known {
+		s.numbers[v.Subject] = slices.Insert(s.numbers[v.Subject], at, v.Number)
+	}
+	s.versions[v.slot()] = v
+	if other, known := s.byID[v.ID]; !known || v.Subject < other.subject { // so that a message always names the same one
+		s.byID[v.ID] = v.slot()
+	}
+	s.highestID = max(s.highestID, v.ID)
+}
+
+// subjects returns the sorted names of the subjects.
+func (s *snapshot) subjects() []string { return slices.Sorted(maps.Keys(s.numbers)) }
+
+// of returns the versions of a subject in ascending order.
+func (s *snapshot) of(subject string) []*version {
+	all := make([]*version, len(s.numbers[subject]))
+	for i, number := range s.numbers[subject] {
+		all[i] = s.versions[slot{subject, number}]
+	}
+	return all
+}
+
+// withID returns one of the versions that have an ID, or nil.
+func (s *snapshot) withID(id int) *version {
+	at, known := s.byID[id]
+	if !known {
+		return nil
+	}
+	return s.versions[at]
+}
+
+// find returns the highest version of a subject that has an ID, or nil.
+func (s *snapshot) find(subject string, id int) *version {
+	for _, number := range slices.Backward(s.numbers[subject]) {
+		if v := s.versions[slot{subject, number}]; v.ID == id {
+			return v
+		}
+	}
+	return nil
+}
+
+// nextNumber returns the number after the highest version of a subject.
+func (s *snapshot) nextNumber(subject string) int {
+	numbers := s.numbers[subject]
+	if len(numbers) == 0 {
+		return 1
+	}
+	return numbers[len(numbers)-1] + 1
+}

@@ -1,0 +1,50 @@
+package controlplane
+
+import (
+	"context"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
+	"github.com/causeway-mirror/causeway/controller/schemasync"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+func (c *Controller) newSchemaSync() *schemasync.Syncer {
+	return schemasync.New(schemaSyncConfig(c.file), schemasync.Deps{
+		Events:     c.deps.Events,
+		Registerer: c.deps.Registry,
+		Route:      c.file.RouteName(),
+		Source:     registryOf(&c.file.Source),
+		Target:     registryOf(&c.file.Target),
+		Store:      c.deps.Store,
+		Usage:      func(ctx context.Context) (companion.Usage, error) { return c.cutovers.Usage(ctx) },
+	})
+}
+
+func schemaSyncConfig(f *config.Route) schemasync.Config {
+	return schemasync.Config{
+		Include: f.Sync.Schemas.Include,
+		Exclude: f.Sync.Schemas.Exclude,
+		Reverse: f.RouteName().Direction == route.Reverse,
+	}
+}
+
+func registryOf(c *cluster.Config) schemasync.Registry {
+	return schemasync.Registry{Cluster: c.Name, URL: c.SchemaRegistry.Address(), HTTP: c.RegistryClient()}
+}
+
+// unsyncedSchemas returns the item of the inventory for a registry that has no counterpart on the target.
+func unsyncedSchemas(f *config.Route) []status.Condition {
+	if !f.Source.SchemaRegistry.Configured() || f.Target.SchemaRegistry.Configured() {
+		return nil
+	}
+	return []status.Condition{status.SchemasNotSynced.OfRoute("")}
+}
+
+// CheckSchemas compares the registries of a route that may not have run yet, and changes nothing. topics maps the selected
+// source topics to their target topics. The caller must have validated cfg.
+func CheckSchemas(ctx context.Context, cfg *config.Route, topics map[string]string) schemasync.Report {
+	return schemasync.Check(ctx, schemaSyncConfig(cfg), registryOf(&cfg.Source), registryOf(&cfg.Target), topics)
+}
