@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/cmdline"
@@ -57,7 +58,7 @@ func adviceFor(env *environment, data *planData) string {
 		slices.Sort(copies)
 		next.scope.Patterns = copies
 	}
-	return used.Next(next)
+	return strings.TrimSpace(used.Next(next) + " " + data.CompanionAdvice)
 }
 
 // clients returns the sentence about the cluster that the clients use.

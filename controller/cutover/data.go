@@ -49,6 +49,8 @@ type planData struct {
 	// GroupCount is the length of Report.Groups, or -1 if the groups were not checked. It is stored apart from that list,
 	// so that a list that cannot be read does not count as empty.
 	GroupCount int `json:"group_count,omitempty"`
+	// CompanionAdvice is the last sentence of Next.
+	CompanionAdvice string `json:"companion_advice,omitempty"`
 	// Topics has an entry for each topic of the plan, by its name on the source.
 	Topics map[string]observe.Topic `json:"topics,omitempty"`
 

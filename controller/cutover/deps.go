@@ -197,8 +197,6 @@ type Others struct {
 	ReadFromTarget map[string]bool
 	// SameSource lists the routes that mirror topics from the same source.
 	SameSource []route.Route
-	// Parallel lists those of them that also have the same target.
-	Parallel []route.Route
 	// Gateways has an entry for each direction that uses one of the two clusters.
 	Gateways []*gateways.Service
 	// Unknown is why Conflicts and Writers may be incomplete, or nil.
@@ -224,9 +222,9 @@ type Deps struct {
 	Keys           *keys.Job
 	Companion      companion.Companion
 	Opposite       Opposite
-	// MovedByOthers returns the topics that the other routes between the two clusters have on the target, by their names on
-	// the source. It does no I/O, and may be nil.
-	MovedByOthers func() map[string]string
+	// Neighbors returns the directions of the other routes that share the system of Companion. It does no I/O, and may be
+	// nil.
+	Neighbors func() []Neighbor
 	// Secret is gateways.Deps.Secret.
 	Secret func() (string, error)
 	// TargetName returns the name of a source topic on the target.

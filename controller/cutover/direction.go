@@ -50,9 +50,9 @@ type direction interface {
 	storeCheckpoints(ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets) error
 	reclaim(ctx context.Context, topics []string, rebuilt map[string]*history.Rebuild) ([]metasync.Change, error)
 	resume(ctx context.Context, partitionCounts map[string]int32, rebuilt map[string]*history.Rebuild) error
-	followTopics(ctx context.Context) companion.Outcome
 	excludeUnmoved(ctx context.Context, opposite direction) error
 	setPatterns(ctx context.Context, next history.Patterns, condition func() bool) error
+	followTopics(ctx context.Context) companion.Outcome
 	refreshVerdict(ctx context.Context, resumed map[string]int32)
 	importPlans(ctx context.Context, plans []*storedPlan) error
 

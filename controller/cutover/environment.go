@@ -42,7 +42,7 @@ type environment struct {
 	Topology                 Topology
 	TargetName               func(topic string) string
 	PurgedOnTarget           func(context.Context, map[route.Partition]route.Offset) (map[route.Partition]bool, error)
-	MovedByOthers            func() map[string]string
+	Neighbors                func() []Neighbor
 	Ignored                  func() []status.Ignore
 
 	own direction
@@ -88,7 +88,7 @@ func newEnvironment(cfg Config, deps Deps) *environment {
 		Topology:       deps.Opposite,
 		TargetName:     deps.TargetName,
 		PurgedOnTarget: deps.PurgedOnTarget,
-		MovedByOthers:  deps.MovedByOthers,
+		Neighbors:      deps.Neighbors,
 		Ignored:        deps.Ignored,
 		opposite:       deps.loadedOpposite,
 		awaitOpposite:  deps.awaitOpposite,

@@ -369,6 +369,7 @@ func startOpposite(ctx context.Context, env *environment, try *attempt) error {
 		if err = reconcileDiscovery(ctx, env, true); err != nil {
 			return err
 		}
+		followTopics(ctx, opposite, try)
 		opposite.refreshVerdict(ctx, counts)
 	}
 	return updateShare(ctx, env, opposite)
@@ -429,11 +430,7 @@ func startMirroring(
 	if err != nil {
 		try.found.Add(finding.Warns.On(status.TimestampsNotKept), err.Error())
 	}
-	if err := in.resume(ctx, counts, rebuilt); err != nil {
-		return err
-	}
-	followTopics(ctx, in, try)
-	return nil
+	return in.resume(ctx, counts, rebuilt)
 }
 
 // updateShare makes the route's name select the direction that has work to do, and hides the other one. A direction

@@ -399,6 +399,9 @@ func (l *leader) tidyDirections(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if outcome := reverse.followTopics(ctx); len(outcome.Warnings) > 0 { // only that direction can finish the change
+		keep = true
+	}
 
 	// The writes below wait for the source, so a failover of this direction may start in the meantime, except during
 	// takeGateways. No other plan may start in either direction.

@@ -440,18 +440,18 @@ func (m *Manager) Activity(ctx context.Context) (Activity, error) {
 func (m *Manager) Usage(ctx context.Context) (companion.Usage, error) {
 	current, err := m.leading(ctx)
 	if err != nil {
-		return nil, err
+		return companion.Usage{}, err
 	}
 	if err = current.env.own.listTopics(ctx); err != nil {
-		return nil, err
+		return companion.Usage{}, err
 	}
 	return currentUsage(current.env), nil
 }
 
-// ActiveOnTarget maps the source topics whose applications have moved to the target to their target topics. It does no I/O.
-func (m *Manager) ActiveOnTarget() map[string]string {
+// Sides returns Neighbor.Sides for the other routes. It does no I/O.
+func (m *Manager) Sides() *Sides {
 	if current := m.loaded(); current != nil {
-		return current.env.directions().activeOnTarget()
+		return current.env.directions().sides()
 	}
 	return nil
 }

@@ -217,25 +217,6 @@ func (d directions) movedBack(record *history.Promotion) bool {
 	return d.opposite != nil && d.opposite.Supersedes(record)
 }
 
-// activeOnTarget maps the source topics whose applications use the target to their target topics.
-func (d directions) activeOnTarget() map[string]string {
-	active := map[string]string{}
-	for name, record := range d.own.Promoted {
-		if !d.movedBack(record) {
-			active[name] = record.Target
-		}
-	}
-	if d.opposite == nil {
-		return active
-	}
-	for target, topic := range d.opposite.mirrored {
-		if d.mirrorsBack(target) {
-			active[topic.Target] = target
-		}
-	}
-	return active
-}
-
 // retiredWith reports whether the route has only retired topics, once some further topics are retired.
 func (d directions) retiredWith(retiring func(name string) bool) bool {
 	for name, record := range d.own.Promoted {

@@ -197,6 +197,7 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 	if err = env.own.setPatterns(ctx, history.PatternsHere, hadDiscovery); err != nil {
 		return err
 	}
+	followTopics(ctx, env.own, try)
 	if err = moveWithoutGateways(ctx, env, try); err != nil {
 		return err
 	}

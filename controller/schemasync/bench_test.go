@@ -286,7 +286,7 @@ func (p *benchPair) startSync() (stop func()) {
 		Source: schemasync.Registry{Cluster: "a", URL: p.source, HTTP: client},
 		Target: schemasync.Registry{Cluster: "b", URL: p.target, HTTP: client},
 		Store:  &storetest.Documents{},
-		Usage:  func(context.Context) (companion.Usage, error) { return usage{mirrored: mirrored}, nil },
+		Usage:  func(context.Context) (companion.Usage, error) { return usage{mirrored: mirrored}.full(), nil },
 	})
 
 	ctx, cancel := context.WithCancel(p.b.Context())

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // requestTimeout limits one request. Confluent Schema Registry returns a page of 1,000 schemas within a second.
@@ -62,13 +65,29 @@ func (e *requestError) Error() string {
 		reason = failed.Err.Error()
 	}
 	if response, ok := errors.AsType[*sr.ResponseError](e.err); ok {
-		text := strings.ToValidUTF8(reason[:min(len(reason), maxErrorBytes)], "")
-		reason = fmt.Sprintf("HTTP %d: %s", response.StatusCode, strings.Join(strings.Fields(text), " "))
-		if response.ErrorCode != 0 {
-			reason += fmt.Sprintf(" (error code %d)", response.ErrorCode)
-		}
+		reason = fmt.Sprintf("HTTP %d: %s", response.StatusCode, describeResponse(response))
 	}
 	return fmt.Sprintf("%s at %s: %s", e.request, e.client.URL, reason)
+}
+
+// echoedCredentials matches the value of an Authorization header, which a proxy may repeat in its response.
+var echoedCredentials = regexp.MustCompile(`(?i)\b(basic|bearer)\s+\S+`)
+
+func describeResponse(response *sr.ResponseError) string {
+	if response.StatusCode == http.StatusUnauthorized { // the text can have the credentials in any form
+		return "the credentials are missing or wrong"
+	}
+	if response.StatusCode < http.StatusBadRequest {
+		return "redirects are not followed, so configure the final URL"
+	}
+
+	text := echoedCredentials.ReplaceAllString(response.Error(), "$1 "+redact.Mask)
+	text = strings.Join(strings.Fields(text), " ")
+	text = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
+	if response.ErrorCode != 0 {
+		text += fmt.Sprintf(" (error code %d)", response.ErrorCode)
+	}
+	return text
 }
 
 func (e *requestError) Unwrap() error { return e.err }
@@ -195,6 +214,25 @@ func (c *client) mode(ctx context.Context) (string, error) {
 	return response.Mode, err
 }
 
+// ownMode returns the mode that overrides the global one for a subject, or "".
+func (c *client) ownMode(ctx context.Context, subject string) (string, error) {
+	var own modeBody
+	err := c.get(ctx, pathOf("/mode", subject), nil, &own)
+	if unsupported(err) {
+		return "", nil
+	}
+	if err != nil || own.Mode != modeImport {
+		return own.Mode, err
+	}
+
+	// Some registries return the global mode instead of an error. They also do that for a subject that does not exist.
+	err = c.get(ctx, pathOf("/mode", probeSubject), nil, nil)
+	if unsupported(err) {
+		return own.Mode, nil
+	}
+	return "", err
+}
+
 func unsupported(err error) bool {
 	code := statusOf(err)
 	return code == http.StatusNotFound || code == http.StatusMethodNotAllowed || code == http.StatusNotImplemented
@@ -204,6 +242,10 @@ func unsupported(err error) bool {
 // Confluent Schema Registry would permanently delete the soft-deleted versions when it enters IMPORT mode.
 func (c *client) setMode(ctx context.Context, subject, mode string) error {
 	return c.do(ctx, http.MethodPut, pathOf("/mode", subject), url.Values{"force": {"true"}}, modeBody{mode}, nil)
+}
+
+func (c *client) removeMode(ctx context.Context, subject string) error {
+	return c.do(ctx, http.MethodDelete, pathOf("/mode", subject), nil, nil, nil)
 }
 
 // config returns the settings of a subject, or of the whole registry if subject is empty. It returns nil if a subject has

@@ -11,10 +11,12 @@ type comparison struct {
 	source, target *snapshot
 	selected       *selected
 	equality       *equality
+	// targetInUse is true if applications may use the target cluster, so that its registry may be the active one.
+	targetInUse bool
 }
 
-// verdict is the state of one version of the source.
-type verdict struct {
+// assessment is the state of one version of the source.
+type assessment struct {
 	state  State
 	reason string
 	copied *version // the version on the target, if the target has the ID for the subject
@@ -34,40 +36,53 @@ func (c *comparison) targetIsActive() bool {
 
 // syncedBackwards reports whether the source is the standby of the target. That is the case for a direction that mirrors
 // some topics back, while the applications still use the old registry. The other direction then copies the changes.
-func (c *comparison) syncedBackwards() bool {
+func (c *comparison) syncedBackwards() bool { return c.targetInUse && c.modesReversed() }
+
+// modesReversed reports whether the source has the mode of a standby, and the target looks like the active registry.
+func (c *comparison) modesReversed() bool {
 	return c.source.mode == modeImport && c.target.mode != modeImport && len(c.target.versions) > 0
 }
 
 // judge returns the state of a version. Its errors are those of a registry that it had to ask.
-func (c *comparison) judge(ctx context.Context, original *version) (verdict, error) {
-	if holder := c.target.withID(original.ID); holder != nil {
-		same, err := c.sameSchema(ctx, original, holder)
-		if err != nil {
-			return verdict{}, err
-		}
-		if !same {
-			reason := fmt.Sprintf("version %d has ID %d, but the target uses that ID for another schema, in %s",
-				original.Number, original.ID, holder.slot())
-			return verdict{state: Conflict, reason: reason}, nil
-		}
+func (c *comparison) judge(ctx context.Context, original *version) (assessment, error) {
+	conflict, err := c.idConflict(ctx, original)
+	if conflict != "" || err != nil {
+		return assessment{state: Conflict, reason: conflict}, err
 	}
 
+	holder := c.target.withID(original.ID)
 	own := slot{c.selected.targets[original.Subject], original.Number}
 	occupant := c.target.versions[own]
 	switch {
+	case holder != nil && c.syncedBackwards(): // the other direction compares the rest
+		return assessment{state: Synced, copied: holder}, nil
 	case occupant != nil && occupant.ID == original.ID:
 		return c.judgeCopy(original, occupant), nil
-	case c.afterCutover():
+	case c.afterCutover() || c.selected.aliases[own.subject]: // an alias has the same name on both sides
 		return c.judgeAfterCutover(original, own), nil
 	case occupant != nil:
 		reason := fmt.Sprintf("version %d has ID %d, but ID %d on the target", original.Number, original.ID, occupant.ID)
-		return verdict{state: Conflict, reason: reason}, nil
+		return assessment{state: Conflict, reason: reason}, nil
 	}
 	return pending(original, own), nil
 }
 
-func pending(original *version, free slot) verdict {
-	return verdict{state: Pending, reason: fmt.Sprintf("version %d (ID %d) is not copied yet", original.Number, original.ID), free: free}
+// idConflict describes the other schema that the target has under the ID of a version. It returns "" if there is none.
+func (c *comparison) idConflict(ctx context.Context, original *version) (string, error) {
+	holder := c.target.withID(original.ID)
+	if holder == nil {
+		return "", nil
+	}
+	same, err := c.sameSchema(ctx, original, holder)
+	if same || err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("version %d has ID %d, but the target uses that ID for another schema, in %s",
+		original.Number, original.ID, holder.slot()), nil
+}
+
+func pending(original *version, free slot) assessment {
+	return assessment{state: Pending, reason: fmt.Sprintf("version %d (ID %d) is not copied yet", original.Number, original.ID), free: free}
 }
 
 // sameSchema reports whether two versions decode records in the same way. References are compared by the IDs that they lead
@@ -95,11 +110,10 @@ func (c *comparison) sameReferent(onSource, onTarget reference) bool {
 }
 
 // judgeCopy compares what does not affect the decoding of a record.
-func (c *comparison) judgeCopy(original, copied *version) verdict {
+func (c *comparison) judgeCopy(original, copied *version) assessment {
 	renamesReference := !slices.Equal(original.References, copied.References)
 	difference := ""
 	switch {
-	case c.syncedBackwards():
 	case !equalJSON(original.RuleSet, copied.RuleSet):
 		difference = "has other rules on the target, or none"
 	case !equalJSON(original.Metadata, copied.Metadata):
@@ -112,28 +126,30 @@ func (c *comparison) judgeCopy(original, copied *version) verdict {
 		difference = "is soft-deleted only on the target"
 	}
 	if difference == "" {
-		return verdict{state: Synced, copied: copied}
+		return assessment{state: Synced, copied: copied}
 	}
-	return verdict{state: Differs, reason: fmt.Sprintf("version %d %s", original.Number, difference), copied: copied}
+	return assessment{state: Differs, reason: fmt.Sprintf("version %d %s", original.Number, difference), copied: copied}
 }
 
 // judgeAfterCutover finds a place for a version whose own place may be taken by a schema that a failover has lost. The ID
 // matters more than the version number, because the records have only the ID.
-func (c *comparison) judgeAfterCutover(original *version, own slot) verdict {
+func (c *comparison) judgeAfterCutover(original *version, own slot) assessment {
 	if copied := c.relocatedCopy(original, own.subject); copied != nil {
 		reason := fmt.Sprintf("version %d (ID %d) is %s on the target", original.Number, original.ID, copied.slot())
-		return verdict{state: Relocated, reason: reason, copied: copied}
+		return assessment{state: Relocated, reason: reason, copied: copied}
 	}
 
+	side := sideSubject(own.subject, original.ID)
+	aside := pending(original, slot{side, c.target.nextNumber(side)})
 	switch {
 	case c.hasLostTwin(original, own.subject): // AxonOps would return the ID of the twin
+		return aside
 	case c.target.versions[own] == nil:
 		return pending(original, own)
-	case !c.hasLaterCopy(original, own.subject): // otherwise the import would make an old schema the latest one
-		return pending(original, slot{own.subject, c.target.nextNumber(own.subject)})
+	case c.hasLaterCopy(original, own.subject): // the import would make an old schema the latest one
+		return aside
 	}
-	side := sideSubject(own.subject, original.ID)
-	return pending(original, slot{side, c.target.nextNumber(side)})
+	return pending(original, slot{own.subject, c.target.nextNumber(own.subject)})
 }
 
 // relocatedCopy returns the version under which the target has the ID for a subject, or nil. It skips a version that is the
@@ -175,30 +191,39 @@ func (c *comparison) hasLaterCopy(original *version, subject string) bool {
 	})
 }
 
-// inImportOrder returns the selected versions. Each follows the versions that it references, and the lower versions of its
-// subject.
-func (c *comparison) inImportOrder() (ordered []*version) {
-	visited := map[slot]bool{}
-	var visit func(v *version)
-	visit = func(v *version) {
-		if v == nil || visited[v.slot()] {
-			return
+// inImportOrder returns the selected versions in stages. The versions that one references, and the lower versions of its
+// subject, are in earlier stages.
+func (c *comparison) inImportOrder() (stages [][]*version) {
+	following := map[slot]int{} // the number of the stage after that of each version
+	var place func(at slot) int
+	place = func(at slot) int {
+		v := c.source.versions[at]
+		if next, placed := following[at]; placed || v == nil {
+			return next
 		}
-		visited[v.slot()] = true
+		following[at] = 0 // it ends a cycle of references
+
+		stage := 0
 		numbers := c.source.numbers[v.Subject]
-		if at, _ := slices.BinarySearch(numbers, v.Number); at > 0 {
-			visit(c.source.versions[slot{v.Subject, numbers[at-1]}])
+		if i, _ := slices.BinarySearch(numbers, v.Number); i > 0 {
+			stage = place(slot{v.Subject, numbers[i-1]})
 		}
 		for _, used := range v.References {
-			visit(c.source.versions[used.slot()])
+			stage = max(stage, place(used.slot()))
 		}
-		ordered = append(ordered, v)
+
+		if stage == len(stages) {
+			stages = append(stages, nil)
+		}
+		stages[stage] = append(stages[stage], v)
+		following[at] = stage + 1
+		return stage + 1
 	}
 
 	for _, subject := range c.selected.subjects() {
 		for _, v := range c.source.of(subject) {
-			visit(v)
+			place(v.slot())
 		}
 	}
-	return ordered
+	return stages
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -14,8 +15,8 @@ import (
 
 // This file implements companion.Companion.
 
-// changeKind is companion.Outcome.Kind.
-const changeKind = "schemas"
+// ChangeKind is companion.Outcome.Kind.
+const ChangeKind = "schemas"
 
 // CatchUp waits for a round that starts after the call. A thorough one reads the settings of all subjects, and repeats the
 // writes that the target has rejected.
@@ -35,7 +36,7 @@ func (s *Syncer) CatchUp(ctx context.Context, thorough bool) []status.Condition 
 
 	last := s.result()
 	conditions := slices.Clone(last.report.Conditions)
-	if !finished || !last.complete {
+	if !finished || !last.complete || last.unfinished {
 		conditions = append(conditions, status.SchemasNotCompared.OfRoute(""))
 	}
 	return conditions
@@ -45,20 +46,50 @@ func (s *Syncer) CatchUp(ctx context.Context, thorough bool) []status.Condition 
 func (s *Syncer) Follow(ctx context.Context) companion.Outcome {
 	defer backoff.Wake(s.wake)
 	s.roles.retries.retryNow()
-	outcome := companion.Outcome{Kind: changeKind}
+	outcome := companion.Outcome{Kind: ChangeKind}
 
 	// A round may have made the change a moment ago, so the outcome describes the result.
-	switch now, err := s.roles.follow(ctx); {
+	now, err := s.followWhenDecided(ctx)
+	switch {
 	case now == nil:
 		outcome.Warnings = append(outcome.Warnings, status.RegistryNotSwitched.OfRoute(err.Error()))
-	case now.wanted != "" && now.record.Role != now.wanted:
+	case now.undecided():
+		message := fmt.Sprintf("the registry of cluster %s keeps its mode until the other routes and directions have been read", s.target.Cluster)
+		outcome.Warnings = append(outcome.Warnings, status.RegistryNotSwitched.OfRoute(message))
+	case now.wanted != "" && now.stored.Role != now.wanted:
 		outcome.Warnings = s.Problems()
-	case now.wanted == active && now.record.ReservedID > 0:
-		outcome.Changes = append(outcome.Changes, makeWritable(s.target, human.Count(now.record.ReservedID)))
-	case now.wanted == standby && now.record.Reclaimed:
+	case now.wanted == active && now.stored.ReservedID > 0:
+		outcome.Changes = append(outcome.Changes, makeWritable(s.target, "the IDs up to "+human.Count(now.stored.ReservedID)))
+	case now.wanted == standby && now.stored.Reclaimed:
 		outcome.Changes = append(outcome.Changes, makeStandby(s.target))
 	}
+	if now != nil && now.wanted != "" {
+		outcome.Advice = s.advice(now)
+	}
 	return outcome
+}
+
+// advice names the registry that the applications need.
+func (s *Syncer) advice(now *situation) string {
+	switch {
+	case now.wanted == standby:
+		return "The clients must use the schema registry " + s.source.URL + "."
+	case now.stored.Role == active:
+		return "The clients must use the schema registry " + s.target.URL + "."
+	}
+	return fmt.Sprintf("Producers must wait for the schema registry %s until the status no longer has %s.",
+		s.target.URL, status.RegistryNotSwitched)
+}
+
+// followWhenDecided gives a new leader time to read the other directions.
+func (s *Syncer) followWhenDecided(ctx context.Context) (*situation, error) {
+	const poll = 100 * time.Millisecond
+	for {
+		now, err := s.roles.follow(ctx)
+		if now == nil || !now.undecided() || !backoff.Sleep(ctx, poll) {
+			return now, err
+		}
+	}
 }
 
 // Problems returns why the mode of the target registry has not followed the topics.
@@ -69,8 +100,8 @@ func (s *Syncer) Problems() []status.Condition {
 	return nil
 }
 
-func makeWritable(registry *client, firstID string) string {
-	return fmt.Sprintf("make the schema registry of %s writable, with new IDs above %s", registry.Cluster, firstID)
+func makeWritable(registry *client, reserved string) string {
+	return fmt.Sprintf("reserve %s in the schema registry of %s, and make it writable", reserved, registry.Cluster)
 }
 
 func makeStandby(registry *client) string {
@@ -79,7 +110,7 @@ func makeStandby(registry *client) string {
 
 // Preview says which registry the applications must use after a cutover.
 func (s *Syncer) Preview(ctx context.Context, move companion.Move) companion.Outcome {
-	outcome := companion.Outcome{Kind: changeKind}
+	outcome := companion.Outcome{Kind: ChangeKind}
 	warn := func(code status.Code, message string) {
 		outcome.Warnings = append(outcome.Warnings, code.OfRoute(message))
 	}
@@ -89,21 +120,21 @@ func (s *Syncer) Preview(ctx context.Context, move companion.Move) companion.Out
 		return outcome
 	}
 
-	onSource := move.After.UsingSource()
-	onTarget := move.After.UsingTarget()
+	onSource := move.After.OnSource
+	onTarget := move.After.OnTarget
 	writable := s.target
 	switch {
-	case onSource != "" && onTarget != "":
+	case onSource.Any() && onTarget.Any():
 		warn(status.RegistryShared, fmt.Sprintf("cluster %s has %s, and cluster %s has %s; %s",
 			s.source.Cluster, onSource, s.target.Cluster, onTarget, s.describeModes(ctx, move.Forced)))
 		return outcome
-	case onSource != "":
+	case onSource.Any():
 		writable = s.source
 		if stored.Role != standby {
 			outcome.Changes = append(outcome.Changes, makeStandby(s.target))
 		}
 	case stored.Role != active:
-		outcome.Changes = append(outcome.Changes, makeWritable(s.target, "a reserved range"))
+		outcome.Changes = append(outcome.Changes, makeWritable(s.target, "a range of IDs"))
 	}
 
 	if move.Switches {
@@ -141,7 +172,7 @@ func (s *Syncer) describeModes(ctx context.Context, withoutSource bool) string {
 // previewReversal lists what the source registry has beyond the target, before it becomes the standby.
 func (s *Syncer) previewReversal(ctx context.Context, move companion.Move) (warnings []status.Condition) {
 	registries := newPair(s.cfg, s.source, s.target)
-	found := inspect(ctx, registries, allTopics(move.After))
+	found := inspect(ctx, registries, &move.After)
 	if found == nil {
 		return registries.conditions()
 	}
@@ -153,7 +184,7 @@ func (s *Syncer) previewReversal(ctx context.Context, move companion.Move) (warn
 		return warnings
 	}
 	for _, subject := range found.subjects {
-		if missing := subject.Versions - subject.Copied; missing > 0 && subject.State != NotSelected {
+		if missing := subject.Versions - subject.Copied; missing > 0 && subject.TargetName != "" {
 			warnings = append(warnings, status.SchemasOnlyOnSource.Of(status.ScopeResource, subject.Name, human.Plural(missing, "version")))
 		}
 	}

@@ -5,15 +5,15 @@ import "context"
 // equality decides whether two registries mean the same schema by an ID. One goroutine at a time may use it.
 type equality struct {
 	source, target *client
-	// verdicts has the results for texts that differ. earlier has those of the round before, so that a verdict is
+	// results has the results for texts that differ. earlier has those of the round before, so that a result is
 	// forgotten when its texts are gone.
-	verdicts, earlier map[[2]string]bool
+	results, earlier map[[2]string]bool
 }
 
-// nextRound forgets the verdicts that the latest round has not used.
+// nextRound forgets the results that the latest round has not used.
 func (e *equality) nextRound() {
-	e.earlier = e.verdicts
-	e.verdicts = map[[2]string]bool{}
+	e.earlier = e.results
+	e.results = map[[2]string]bool{}
 }
 
 // sameText reports whether a version of the source and a version of the target have equivalent texts.
@@ -26,7 +26,7 @@ func (e *equality) sameText(ctx context.Context, original, copied *version) (sam
 	}
 
 	texts := [2]string{original.Text, copied.Text}
-	same, known := e.verdicts[texts]
+	same, known := e.results[texts]
 	if !known {
 		same, known = e.earlier[texts]
 	}
@@ -34,7 +34,7 @@ func (e *equality) sameText(ctx context.Context, original, copied *version) (sam
 		same, err = e.decide(ctx, original, copied)
 	}
 	if err == nil {
-		e.verdicts[texts] = same
+		e.results[texts] = same
 	}
 	return same, err
 }

@@ -11,7 +11,7 @@ const rejectionDelay = 5 * time.Minute
 
 // failure is a write that has not had its effect.
 type failure struct {
-	state   State // Pending if the error is probably temporary
+	state   State // of the version that the write concerns
 	reason  string
 	delay   time.Duration
 	retryAt time.Time
@@ -36,29 +36,36 @@ func (f *failures) due(key any) bool {
 	return !time.Now().Before(last.retryAt)
 }
 
-// add stores a failure. A temporary one is retried in the next round, and then with exponential backoff.
+// add stores a failure that a repetition would probably not change.
 func (f *failures) add(key any, state State, reason string) {
+	f.store(key, failure{state: state, reason: reason, delay: rejectionDelay})
+}
+
+// addTemporary stores a failure that is retried in the next round, and then with exponential backoff.
+func (f *failures) addTemporary(key any, reason string) {
+	last, _ := f.get(key)
+	f.store(key, failure{state: Pending, reason: reason, delay: min(max(time.Second, 2*last.delay), rejectionDelay)})
+}
+
+func (f *failures) store(key any, next failure) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delay := rejectionDelay
-	if state == Pending {
-		delay = min(max(time.Second, 2*f.byKey[key].delay), rejectionDelay)
-	}
 	if f.byKey == nil {
 		f.byKey = map[any]failure{}
 	}
-	f.byKey[key] = failure{state: state, reason: reason, delay: delay, retryAt: time.Now().Add(delay)}
+	next.retryAt = time.Now().Add(next.delay)
+	f.byKey[key] = next
 }
 
-// record stores the result of a write. It returns an error that concerns the whole registry, and not only that write.
-func (f *failures) record(key any, err error) error {
+// note stores the result of a write. It returns an error that concerns the whole registry, and not only that write.
+func (f *failures) note(key any, err error) error {
 	switch {
 	case err == nil:
 		f.forget(key)
 	case rejected(err):
 		f.add(key, Failed, err.Error())
 	case statusOf(err) == http.StatusInternalServerError: // some registries reject single schemas in this way
-		f.add(key, Pending, err.Error())
+		f.addTemporary(key, err.Error())
 	default:
 		return err
 	}

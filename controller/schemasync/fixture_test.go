@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -76,7 +77,10 @@ func (r *registry) RoundTrip(request *http.Request) (*http.Response, error) {
 	if intercept == nil || !intercept(response, request) {
 		r.ServeHTTP(response, request)
 	}
-	return response.Result(), request.Context().Err()
+	if err := request.Context().Err(); err != nil {
+		return nil, err
+	}
+	return response.Result(), nil
 }
 
 func (r *registry) address() schemasync.Registry {
@@ -118,23 +122,20 @@ func (r *registry) requireRecord(id int, record string) {
 	require.Contains(r.t, schema.Text, `"`+record+`"`)
 }
 
-// usage implements companion.Usage.
+// usage is a short form of companion.Usage.
 type usage struct {
 	mirrored, promoted map[string]string
 	onTarget           bool // the opposite direction has a topic
 }
 
-func (u usage) Mirrored() map[string]string { return u.mirrored }
-func (u usage) Moved() map[string]string    { return u.promoted }
-func (u usage) HasPromoted() bool           { return len(u.promoted) > 0 }
-func (u usage) UsingSource() string         { return describeIf(len(u.mirrored) > 0) }
-func (u usage) UsingTarget() string         { return describeIf(u.onTarget || len(u.promoted) > 0) }
-
-func describeIf(used bool) string {
-	if used {
-		return "some topics"
+func (u usage) full() companion.Usage {
+	all := companion.Usage{Mirrored: u.mirrored, Moved: u.promoted, HasPromoted: len(u.promoted) > 0}
+	all.OnSource.Topics = slices.Collect(maps.Keys(u.mirrored))
+	all.OnTarget.Topics = slices.Collect(maps.Values(u.promoted))
+	if u.onTarget {
+		all.OnTarget.Topics = append(all.OnTarget.Topics, "other")
 	}
-	return ""
+	return all
 }
 
 // topics returns topics that keep their names.
@@ -187,7 +188,7 @@ func (d *direction) lead() {
 		Usage: func(context.Context) (companion.Usage, error) {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			return d.usage, nil
+			return d.usage.full(), nil
 		},
 	})
 

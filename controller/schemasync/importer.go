@@ -1,9 +1,11 @@
 package schemasync
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 )
 
 // The keys of the writes in failures.
@@ -39,18 +41,16 @@ type misplacedVersion struct {
 // run imports the missing versions, and then soft-deletes those that are soft-deleted on the source. Old records still use
 // their IDs, and most registries reject a reference to a deleted version.
 func (i *importer) run(ctx context.Context) error {
-	ordered := i.inImportOrder()
-	for _, original := range ordered {
-		if !i.mayWrite() || i.misplaced != nil {
-			return nil
-		}
-		if err := i.importIfMissing(ctx, original); err != nil {
+	stages := i.inImportOrder()
+	for _, stage := range stages {
+		if err := i.importStage(ctx, stage); err != nil {
 			return err
 		}
 	}
 
-	for _, original := range slices.Backward(ordered) { // a registry does not delete a version that a live one references
-		if !i.mayWrite() {
+	// A registry does not delete a version that a live one references.
+	for _, original := range slices.Backward(slices.Concat(stages...)) {
+		if i.stopped() {
 			return nil
 		}
 		if err := i.deleteIfDeleted(ctx, original); err != nil {
@@ -60,36 +60,100 @@ func (i *importer) run(ctx context.Context) error {
 	return nil
 }
 
-func (i *importer) importIfMissing(ctx context.Context, original *version) error {
-	key := importOf(original)
+func (i *importer) stopped() bool { return !i.mayWrite() || i.misplaced != nil }
+
+// transfer is the import of one version.
+type transfer struct {
+	original *version
+	at       slot
+	content  schema
+
+	// The results of send.
+	occupant *version // the version that had the place, so that nothing was written
+	id       int      // as the target has returned it
+	stored   *version // as read back, or nil
+	err      error
+}
+
+// importStage imports the missing ones of some independent versions. Only the requests run in parallel, so the snapshots need
+// no lock.
+func (i *importer) importStage(ctx context.Context, queue []*version) error {
+	for len(queue) > 0 && !i.stopped() {
+		batch, rest, err := i.nextBatch(ctx, queue)
+		if err != nil {
+			return err
+		}
+		var sending sync.WaitGroup
+		for _, next := range batch {
+			sending.Go(func() { next.send(ctx, i.client) })
+		}
+		sending.Wait()
+
+		queue = rest
+		var errs []error
+		for _, sent := range batch {
+			if sent.occupant != nil { // the version may have another place
+				i.target.put(sent.occupant)
+				queue = append(queue, sent.original)
+			} else {
+				errs = append(errs, i.noteResult(ctx, sent))
+			}
+		}
+		if err := cmp.Or(errs...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextBatch takes the next missing versions from a queue. No two of them have the same target subject or the same ID.
+func (i *importer) nextBatch(ctx context.Context, queue []*version) (batch []*transfer, rest []*version, err error) {
+	// A target that ignores IDs must get as few imports as possible, so it first has to keep some.
+	size := min(1+i.imported/parallelRequests, parallelRequests)
+	for ; len(queue) > 0 && len(batch) < size; queue = queue[1:] {
+		next, err := i.prepare(ctx, queue[0])
+		if err != nil {
+			return nil, nil, err
+		}
+		if next == nil {
+			continue
+		}
+		collides := func(other *transfer) bool {
+			return other.at.subject == next.at.subject || other.original.ID == next.original.ID
+		}
+		if slices.ContainsFunc(batch, collides) {
+			break
+		}
+		batch = append(batch, next)
+	}
+	return batch, queue, nil
+}
+
+// prepare returns the import of a version, or nil if it is not needed or not possible now.
+func (i *importer) prepare(ctx context.Context, original *version) (*transfer, error) {
 	found, err := i.judge(ctx, original)
-	if err != nil || found.state != Pending || !i.failures.due(key) {
-		return err
+	if err != nil || found.state != Pending || !i.failures.due(importOf(original)) {
+		return nil, err
 	}
 	content, missing, err := i.contentOf(ctx, original)
 	if err != nil || missing != nil {
-		return err
+		return nil, err
 	}
+	return &transfer{original: original, at: found.free, content: content}, nil
+}
 
+// send reads the place, writes the version, and reads it back.
+func (t *transfer) send(ctx context.Context, target *client) {
 	// The list may be outdated, and Confluent Schema Registry would replace a version that exists.
-	occupant, err := i.client.version(ctx, found.free, true)
-	if err != nil {
-		return i.failures.record(key, err)
+	t.occupant, t.err = target.version(ctx, t.at, true)
+	if t.occupant != nil || t.err != nil {
+		return
 	}
-	if occupant != nil {
-		i.target.put(occupant)
-		return nil
+	t.id, t.err = target.register(ctx, t.at, t.original.ID, t.content)
+	if t.err != nil {
+		return
 	}
-
-	id, err := i.client.register(ctx, found.free, original.ID, content)
-	if err != nil {
-		return i.failures.record(key, err)
-	}
-	if id != original.ID {
-		i.noteOtherID(original, found.free.subject, id)
-		return nil
-	}
-	return i.readBack(ctx, original, found.free)
+	t.stored, t.err = target.version(ctx, t.at, true)
 }
 
 // contentOf returns a schema as the target needs it. missing is a reference that the target cannot resolve, or nil.
@@ -134,23 +198,28 @@ func (i *importer) noteOtherID(original *version, subject string, id int) {
 	}
 }
 
-func (i *importer) readBack(ctx context.Context, original *version, at slot) error {
+// noteResult checks what the target has made of an import.
+func (i *importer) noteResult(ctx context.Context, sent *transfer) error {
+	original := sent.original
 	key := importOf(original)
-	stored, err := i.client.version(ctx, at, true)
-	if err != nil {
-		return i.failures.record(key, err)
+	if sent.id != 0 && sent.id != original.ID {
+		i.noteOtherID(original, sent.at.subject, sent.id)
+		return nil
 	}
-	if stored == nil {
-		// Another instance of the registry may have responded, and may lag. The next round then finds the version.
-		state := Pending
+	if sent.err != nil {
+		return i.failures.note(key, sent.err)
+	}
+	if sent.stored == nil {
+		reason := fmt.Sprintf("the target has accepted version %d, but does not return it", original.Number)
 		if _, repeated := i.failures.get(key); repeated {
-			state = Changed
+			i.failures.add(key, Changed, reason)
+		} else { // another instance of the registry may have responded, and may lag
+			i.failures.addTemporary(key, reason)
 		}
-		i.failures.add(key, state, fmt.Sprintf("the target has accepted version %d, but does not return it", original.Number))
 		return nil
 	}
 
-	i.target.put(stored)
+	i.target.put(sent.stored)
 	found, err := i.judge(ctx, original)
 	if err != nil {
 		return err
@@ -160,7 +229,7 @@ func (i *importer) readBack(ctx context.Context, original *version, at slot) err
 		return nil
 	}
 	i.imported++
-	return i.failures.record(key, nil)
+	return i.failures.note(key, nil)
 }
 
 func (i *importer) deleteIfDeleted(ctx context.Context, original *version) error {
@@ -182,5 +251,5 @@ func (i *importer) deleteIfDeleted(ctx context.Context, original *version) error
 		deleted.Deleted = new(true)
 		i.target.put(&deleted)
 	}
-	return i.failures.record(key, err)
+	return i.failures.note(key, err)
 }

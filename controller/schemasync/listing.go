@@ -2,6 +2,7 @@ package schemasync
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -10,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// parallelReads limits the requests that one round sends to a registry at the same time.
-const parallelReads = 8
+// parallelRequests limits the requests that one round sends to a registry at the same time.
+const parallelRequests = 8
 
 // lister reads all versions of a registry. One goroutine at a time may use it.
 //
@@ -22,16 +23,20 @@ type lister struct {
 
 	mu sync.Mutex // guards known
 	// known has the versions that were read singly. It outlasts a failed read, so that a large registry is read in the end.
-	known map[slot]*version
+	known map[slot]readVersion
 }
 
-func newLister(c *client) *lister { return &lister{client: c, known: map[slot]*version{}} }
-
-// entry is what a list says about a version.
-type entry struct {
-	id           int  // 0 if the list has no IDs
-	seemsDeleted bool // also true for a version that was registered between two requests
+// readVersion is a version, with the entry that the list had for it when it was read.
+type readVersion struct {
+	version *version
+	listed  *version
 }
+
+func newLister(c *client) *lister { return &lister{client: c, known: map[slot]readVersion{}} }
+
+// index has what the lists say about each version. If the registry cannot list its schemas, an entry has only its place.
+// Deleted is also true for a version that was registered between two requests.
+type index map[slot]*version
 
 // read returns the content of the registry.
 func (l *lister) read(ctx context.Context) (*snapshot, error) { return l.readWith(ctx, l.readSingly) }
@@ -39,17 +44,11 @@ func (l *lister) read(ctx context.Context) (*snapshot, error) { return l.readWit
 // readIDs is like read, but the versions may have only their places and IDs. It needs only a few requests, so that a failover
 // does not wait for a large registry.
 func (l *lister) readIDs(ctx context.Context) (*snapshot, error) {
-	return l.readWith(ctx, func(_ context.Context, index map[slot]entry) (map[slot]*version, error) {
-		versions := map[slot]*version{}
-		for at, listed := range index {
-			versions[at] = &version{Subject: at.subject, Number: at.number, ID: listed.id}
-		}
-		return versions, nil
-	})
+	return l.readWith(ctx, func(_ context.Context, listed index) (map[slot]*version, error) { return listed, nil })
 }
 
 // resolver turns an index with IDs into versions.
-type resolver func(context.Context, map[slot]entry) (map[slot]*version, error)
+type resolver func(context.Context, index) (map[slot]*version, error)
 
 func (l *lister) readWith(ctx context.Context, resolve resolver) (*snapshot, error) {
 	mode, err := l.client.mode(ctx)
@@ -82,14 +81,12 @@ func (l *lister) readVersions(ctx context.Context, resolve resolver) (map[slot]*
 	if err != nil {
 		return nil, err
 	}
-	index := map[slot]entry{}
-	for at, v := range all {
-		index[at] = entry{id: v.ID, seemsDeleted: others[at] == nil}
+	listed := index(maps.Clone(all))
+	maps.Copy(listed, others)
+	for at, v := range listed {
+		v.Deleted = new(all[at] == nil || others[at] == nil)
 	}
-	for at, v := range others {
-		index[at] = entry{id: v.ID, seemsDeleted: all[at] == nil}
-	}
-	return resolve(ctx, index)
+	return resolve(ctx, listed)
 }
 
 func flagsDeletions(listed map[slot]*version) bool {
@@ -147,38 +144,48 @@ func (l *lister) readBySubject(ctx context.Context) (map[slot]*version, error) {
 		return nil, err
 	}
 
-	index := map[slot]entry{}
+	listed := index{}
 	for i, subject := range subjects {
 		for _, number := range numbers[i] {
-			index[slot{subject, number}] = entry{}
+			listed[slot{subject, number}] = &version{Subject: subject, Number: number}
 		}
 	}
-	return l.readSingly(ctx, index)
+	return l.readSingly(ctx, listed)
 }
 
 // readSingly returns the versions of an index. It reads those that are new, or whose entries have changed.
-func (l *lister) readSingly(ctx context.Context, index map[slot]entry) (map[slot]*version, error) {
-	maps.DeleteFunc(l.known, func(at slot, v *version) bool {
-		return index[at] != entry{id: v.ID, seemsDeleted: v.deleted()}
-	})
-	unknown := slices.DeleteFunc(slices.Collect(maps.Keys(index)), func(at slot) bool { return l.known[at] != nil })
+func (l *lister) readSingly(ctx context.Context, listed index) (map[slot]*version, error) {
+	maps.DeleteFunc(l.known, func(at slot, last readVersion) bool { return !last.matches(listed[at]) })
+	unknown := slices.DeleteFunc(slices.Collect(maps.Keys(listed)), func(at slot) bool { return l.known[at].version != nil })
 
 	err := inParallel(ctx, len(unknown), func(ctx context.Context, i int) error {
-		v, err := l.client.versionWithFlag(ctx, unknown[i])
-		if v != nil {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			l.known[unknown[i]] = v
+		entry := listed[unknown[i]]
+		v, err := l.client.completeVersion(ctx, entry)
+		if err != nil {
+			return err
 		}
-		return err
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.known[entry.slot()] = readVersion{v, entry}
+		return nil
 	})
-	return l.known, err
+
+	versions := make(map[slot]*version, len(l.known))
+	for at, last := range l.known {
+		versions[at] = last.version
+	}
+	return versions, err
 }
 
-// versionWithFlag returns a version with Deleted set, or nil if the registry does not have it.
-func (c *client) versionWithFlag(ctx context.Context, at slot) (*version, error) {
+// matches reports whether a new entry of the list shows that the version has not changed.
+func (r readVersion) matches(entry *version) bool {
+	return entry != nil && entry.ID == r.version.ID && entry.deleted() == r.version.deleted() && entry.Text == r.listed.Text
+}
+
+// completeVersion reads the version for an entry of a list, and sets Deleted.
+func (c *client) completeVersion(ctx context.Context, entry *version) (*version, error) {
 	for _, deleted := range []bool{false, true} {
-		v, err := c.version(ctx, at, deleted)
+		v, err := c.version(ctx, entry.slot(), deleted)
 		if err != nil {
 			return nil, err
 		}
@@ -187,13 +194,18 @@ func (c *client) versionWithFlag(ctx context.Context, at slot) (*version, error)
 			return v, nil
 		}
 	}
-	return nil, nil //nolint:nilnil // as documented
+
+	// AxonOps does not find a subject whose name needs escaping. Records may still use the ID, so it must not be omitted.
+	if entry.ID != 0 {
+		return entry, nil
+	}
+	return nil, &requestError{client: c, request: "GET " + versionPath(entry.slot()), err: errors.New("the listed version was not found")}
 }
 
 // inParallel calls do for 0 to n-1, and stops at the first error.
 func inParallel(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
 	group, limited := errgroup.WithContext(ctx)
-	group.SetLimit(parallelReads)
+	group.SetLimit(parallelRequests)
 	for i := 0; i < n && limited.Err() == nil; i++ {
 		group.Go(func() error { return do(limited, i) })
 	}

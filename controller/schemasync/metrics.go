@@ -50,7 +50,7 @@ func (g *gauges) Collect(to chan<- prometheus.Metric) {
 	for i := range report.Subjects {
 		subject := &report.Subjects[i]
 		counts[subject.State]++
-		if subject.State != NotSelected {
+		if subject.TargetName != "" {
 			missing += subject.Versions - subject.Copied
 		}
 	}

@@ -4,27 +4,31 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// side is one registry, with its content as of the latest read that has succeeded.
-type side struct {
+// registryView is one registry, with its content as of the latest read that has succeeded.
+type registryView struct {
 	*lister
 
 	content *snapshot // nil before the first such read
-	err     error     // of the current round
+	readAt  time.Time
+	err     error // of the current round
 }
 
-func (s *side) refresh(ctx context.Context) {
+func (s *registryView) refresh(ctx context.Context) {
 	content, err := s.read(ctx)
 	s.err = err
 	if err == nil {
 		s.content = content
+		s.readAt = time.Now()
 	}
 }
 
-func (s *side) state() RegistryState {
+func (s *registryView) state() RegistryState {
 	state := RegistryState{Cluster: s.client.Cluster, URL: s.client.URL}
 	if s.err != nil {
 		state.Error = s.err.Error()
@@ -34,10 +38,18 @@ func (s *side) state() RegistryState {
 	return state
 }
 
+// outage describes the error, and says from when on the content is unknown.
+func (s *registryView) outage() string {
+	if s.readAt.IsZero() {
+		return s.err.Error()
+	}
+	return s.err.Error() + "; last read at " + s.readAt.UTC().Format(time.RFC3339)
+}
+
 // pair is what the rounds remember about the two registries. One goroutine at a time may use it.
 type pair struct {
 	cfg            Config
-	source, target side
+	source, target registryView
 	equality       equality
 	failures       failures
 	settings       settingsSync
@@ -52,8 +64,8 @@ func newPair(cfg Config, source, target *client) *pair {
 func (p *pair) reset(cfg Config, source, target *client) {
 	*p = pair{
 		cfg:      cfg,
-		source:   side{lister: newLister(source)},
-		target:   side{lister: newLister(target)},
+		source:   registryView{lister: newLister(source)},
+		target:   registryView{lister: newLister(target)},
 		equality: equality{source: source, target: target},
 		settings: settingsSync{source: source, target: target, failures: &p.failures, results: map[string]settingsResult{}},
 	}
@@ -88,28 +100,28 @@ func (p *pair) noteError(err error) error {
 	return nil
 }
 
-// compare returns the comparison for some topics, or nil if a registry has never been read. topics maps source topics to
-// target topics.
-func (p *pair) compare(topics map[string]string) *comparison {
+// compare returns the comparison for some topics, or nil if a registry has never been read.
+func (p *pair) compare(usage *companion.Usage) *comparison {
 	if p.source.content == nil || p.target.content == nil {
 		return nil
 	}
 	p.equality.nextRound()
 	return &comparison{
-		source:   p.source.content,
-		target:   p.target.content,
-		selected: selectSubjects(p.cfg, p.source.content, topics),
-		equality: &p.equality,
+		source:      p.source.content,
+		target:      p.target.content,
+		selected:    selectSubjects(p.cfg, p.source.content, usage),
+		equality:    &p.equality,
+		targetInUse: usage.OnTarget.Any(),
 	}
 }
 
 // conditions returns the outages.
 func (p *pair) conditions() (all []status.Condition) {
 	if p.target.err != nil {
-		all = append(all, status.TargetRegistryUnreachable.OfRoute(p.target.err.Error()))
+		all = append(all, status.TargetRegistryUnreachable.OfRoute(p.target.outage()))
 	}
 	if p.source.err != nil {
-		all = append(all, status.SourceRegistryUnreachable.OfRoute(p.source.err.Error()))
+		all = append(all, status.SourceRegistryUnreachable.OfRoute(p.source.outage()))
 	}
 	return all
 }

@@ -25,26 +25,29 @@ const (
 	changing role = "changing"
 )
 
-// record is the stored state of a direction. It must be on the target, because a failover needs it.
-type record struct {
+// storedState is the stored state of a direction. It must be on the target, because a failover needs it.
+type storedState struct {
 	Role role `json:"role,omitempty"`
-	// ReservedID is the ID after which an active target assigns IDs, or 0 if this direction has not made it active.
+	// ReservedID is the ID of the latest placeholder that this direction has chosen, or 0.
 	ReservedID int `json:"reserved_id,omitempty"`
+	// Reserving is true until the target has become writable with that placeholder. A retry then uses up no further range.
+	Reserving bool `json:"reserving,omitempty"`
 	// Reclaimed is true if a failback or an undo has made the target a standby.
 	Reclaimed bool `json:"reclaimed,omitempty"`
-	// HighestSourceID is the highest ID that a round has seen on the source, in any subject.
-	HighestSourceID int `json:"highest_source_id,omitempty"`
+	// HighestSourceID is the highest ID that a round has seen on the source, in any subject. It is nil if no round has read
+	// the source.
+	HighestSourceID *int `json:"highest_source_id,omitempty"`
 	// Misplaced stops all imports while the target has that version.
 	Misplaced *misplacedVersion `json:"misplaced,omitempty"`
 }
 
-const recordKey = "registry"
+const stateKey = "registry"
 
 // roleKeeper changes the mode of the target registry. It is safe for concurrent use, and never waits for a round.
 type roleKeeper struct {
 	reverse        bool
 	source, target *client
-	table          offsets.Table[record]
+	table          offsets.Table[storedState]
 	events         *events.Log
 	usage          func(context.Context) (companion.Usage, error)
 
@@ -56,42 +59,54 @@ type roleKeeper struct {
 
 // situation is the result of roleKeeper.follow.
 type situation struct {
-	usage  companion.Usage
-	record record
-	wanted role  // the result of wantedRole
-	epoch  int64 // the value of roleKeeper.changes
+	usage   companion.Usage
+	stored  storedState
+	wanted  role  // the result of wantedRole
+	changes int64 // the value of roleKeeper.changes
 }
 
 // hasMoved reports whether the applications have left the source, which then has no more influence on the target.
 func (s *situation) hasMoved() bool {
-	return s.wanted == active || s.record.Role == active && len(s.usage.Mirrored()) == 0
+	return s.wanted == active || s.stored.Role == active && len(s.usage.Mirrored) == 0
+}
+
+// undecided reports whether only a direction that has not been read yet keeps the target from getting another role.
+func (s *situation) undecided() bool {
+	allPromoted := s.usage.HasPromoted && len(s.usage.OnSource.Topics) == 0 && s.stored.Role != active
+	allMirrored := len(s.usage.Mirrored) > 0 && len(s.usage.OnTarget.Topics) == 0 && s.stored.Role != standby
+	return s.wanted == "" && (allPromoted || allMirrored)
 }
 
 // isIdle reports whether the direction has no reason to read the registries.
 func (s *situation) isIdle() bool {
-	hasTopics := len(s.usage.Mirrored()) > 0 || s.usage.HasPromoted()
+	hasTopics := len(s.usage.Mirrored) > 0 || s.usage.HasPromoted
 	return !hasTopics || s.hasMoved()
 }
 
-// wantedRole returns the role that the target needs, or "". While applications use both clusters, the registries keep their
-// roles. If both assigned IDs, an import would move the next ID of one into the range of the other.
-func wantedRole(usage companion.Usage, current role) role {
-	mirrors := len(usage.Mirrored()) > 0
+// wantedRole returns the role that the target needs, or "" if it keeps the one that it has:
+//
+//	the direction                     and nothing uses   role
+//	has promoted all its topics       the source         active
+//	mirrors a topic                   the target         standby
+//
+// While applications use both clusters, the registries keep their roles. If both assigned IDs, an import would move the next
+// ID of one into the range of the other.
+func wantedRole(usage *companion.Usage) role {
 	switch {
-	case !mirrors && usage.HasPromoted() && (current == active || usage.UsingSource() == ""):
+	case usage.HasPromoted && !usage.OnSource.Any():
 		return active
-	case mirrors && (current == standby || usage.UsingTarget() == ""):
+	case len(usage.Mirrored) > 0 && !usage.OnTarget.Any():
 		return standby
 	}
 	return ""
 }
 
-func (k *roleKeeper) load(ctx context.Context) (record, error) {
-	rows, err := k.table.Get(ctx, []string{recordKey})
+func (k *roleKeeper) load(ctx context.Context) (storedState, error) {
+	rows, err := k.table.Get(ctx, []string{stateKey})
 	if err != nil {
-		return record{}, fmt.Errorf("read the state of schema sync: %w", err)
+		return storedState{}, fmt.Errorf("read the state of schema sync: %w", err)
 	}
-	stored := rows[recordKey]
+	stored := rows[stateKey]
 	if k.reverse {
 		stored.Role = cmp.Or(stored.Role, active)
 	}
@@ -99,8 +114,8 @@ func (k *roleKeeper) load(ctx context.Context) (record, error) {
 	return stored, nil
 }
 
-func (k *roleKeeper) update(ctx context.Context, change func(*record)) error {
-	err := k.table.Update(ctx, []string{recordKey}, func(_ string, stored record, _ bool) (record, bool) {
+func (k *roleKeeper) update(ctx context.Context, change func(*storedState)) error {
+	err := k.table.Update(ctx, []string{stateKey}, func(_ string, stored storedState, _ bool) (storedState, bool) {
 		change(&stored)
 		return stored, true
 	})
@@ -125,14 +140,14 @@ func (k *roleKeeper) follow(ctx context.Context) (*situation, error) {
 		return nil, err
 	}
 
-	now := &situation{usage: usage, record: stored, wanted: wantedRole(usage, stored.Role)}
+	now := &situation{usage: usage, stored: stored, wanted: wantedRole(&usage)}
 	switch {
 	case now.wanted == "" || now.wanted == stored.Role:
 		k.problem.Store(nil)
 	case k.retries.due(now.wanted):
 		err = k.change(ctx, now)
 	}
-	now.epoch = k.changes.Load()
+	now.changes = k.changes.Load()
 	return now, err
 }
 
@@ -140,14 +155,12 @@ func (k *roleKeeper) follow(ctx context.Context) (*situation, error) {
 func (k *roleKeeper) change(ctx context.Context, now *situation) (err error) {
 	k.changes.Add(1)
 	defer func() { k.noteResult(now.wanted, err) }()
-	now.record.Role = changing
-	if err = k.update(ctx, func(r *record) { r.Role = changing }); err != nil {
+	if err = k.store(ctx, now, func(r *storedState) { r.Role = changing }); err != nil {
 		return err
 	}
 
-	reserved := 0
 	if now.wanted == active {
-		reserved, err = k.activate(ctx, now.record.HighestSourceID)
+		err = k.activate(ctx, now)
 	} else {
 		err = k.enterImportMode(ctx)
 	}
@@ -155,15 +168,19 @@ func (k *roleKeeper) change(ctx context.Context, now *situation) (err error) {
 		return err
 	}
 
-	finish := func(r *record) {
+	return k.store(ctx, now, func(r *storedState) {
 		r.Role = now.wanted
-		r.ReservedID = reserved
+		r.Reserving = false
 		r.Reclaimed = now.wanted == standby
-	}
-	if err = k.update(ctx, finish); err != nil {
+	})
+}
+
+// store is like update, but also changes the state in a situation.
+func (k *roleKeeper) store(ctx context.Context, now *situation, change func(*storedState)) error {
+	if err := k.update(ctx, change); err != nil {
 		return err
 	}
-	finish(&now.record)
+	change(&now.stored)
 	return nil
 }
 
@@ -175,7 +192,7 @@ func (k *roleKeeper) noteResult(wanted role, err error) {
 	}
 	k.problem.Store(new(k.notSwitched(wanted, err)))
 	if rejected(err) || errors.Is(err, errUnsuitable) { // any other error is retried in the next round
-		k.retries.add(wanted, Pending, err.Error())
+		k.retries.addTemporary(wanted, err.Error())
 	}
 }
 
@@ -188,23 +205,28 @@ func (k *roleKeeper) notSwitched(wanted role, err error) status.Condition {
 }
 
 // activate reserves a range of IDs, and then makes the target writable. It needs only the target.
-func (k *roleKeeper) activate(ctx context.Context, highestSourceID int) (reserved int, err error) {
+func (k *roleKeeper) activate(ctx context.Context, now *situation) error {
 	target, err := newLister(k.target).readIDs(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	if reserved, err = reserve(ctx, k.target, target, highestSourceID, k.reverse); err != nil {
-		return 0, err
+	id := chooseReservation(target, &now.stored, k.reverse)
+	err = k.store(ctx, now, func(r *storedState) {
+		r.ReservedID = id
+		r.Reserving = true
+	})
+	if err != nil {
+		return err
 	}
-	if target.mode == modeReadWrite {
-		return reserved, nil
+	if err = reserve(ctx, k.target, target, id); err != nil || target.mode == modeReadWrite {
+		return err
 	}
 
 	if err = k.setMode(ctx, modeReadWrite); err != nil {
-		return 0, err
+		return err
 	}
-	k.announce(fmt.Sprintf("%s, with IDs after %d", modeReadWrite, reserved))
-	return reserved, nil
+	k.announce(fmt.Sprintf("%s, with IDs after %d", modeReadWrite, id))
+	return nil
 }
 
 // errUnsuitable marks a change of the mode that has failed although the registry has accepted all requests.
@@ -278,4 +300,4 @@ func (k *roleKeeper) ifUnchanged(ctx context.Context, since *situation, do func(
 
 var errRoleChanged = errors.New("a cutover has changed the role of the registry")
 
-func (k *roleKeeper) unchanged(since *situation) bool { return k.changes.Load() == since.epoch }
+func (k *roleKeeper) unchanged(since *situation) bool { return k.changes.Load() == since.changes }

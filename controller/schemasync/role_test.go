@@ -2,6 +2,8 @@ package schemasync_test
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -61,7 +63,8 @@ func TestReservationIsAboveTheIDsOfSubjectsThatAreNotCopied(t *testing.T) {
 	a := newRegistry(t, "a", registrytest.Confluent)
 	b := newRegistry(t, "b", registrytest.Confluent)
 	a.add("orders-value", "Order")
-	earlier := start(t, schemasync.Config{}, newRegistry(t, "z", registrytest.Confluent), a, nil)
+	earlier := mirror(t, newRegistry(t, "z", registrytest.Confluent), a)
+	earlier.round()
 	require.Empty(t, earlier.promote().Warnings) // another route has failed over to a
 	d := mirror(t, a, b)
 
@@ -109,7 +112,7 @@ func TestFailbackKeepsLostSchemasAndCopiesEveryID(t *testing.T) {
 				add(b, next)
 				add(b, "Newest")
 
-				preview := forward.Preview(t.Context(), companion.Move{After: usage{promoted: topics("orders")}, Reverses: true})
+				preview := forward.Preview(t.Context(), companion.Move{After: usage{promoted: topics("orders")}.full(), Reverses: true})
 				require.Equal(t, codes(status.SchemasOnlyOnSource, status.RegistryHasOtherSubjects), codesOf(preview.Warnings))
 				before := a.places()
 				reverse := mirrorBack(t, forward)
@@ -142,6 +145,27 @@ func latest(r *registry, subject string) (text string) {
 	return text
 }
 
+func TestVersionIsRelocatedPastVersionsThatTheListOmits(t *testing.T) {
+	t.Parallel()
+	a := newRegistry(t, "a", registrytest.Confluent)
+	b := newRegistry(t, "b", registrytest.Confluent)
+	a.add("orders-value", "Order")
+	forward := mirror(t, a, b)
+	failOverAndLose(t, forward, "Lost")
+	next := b.add("orders-value", "Next")
+	a.setIntercept(func(w http.ResponseWriter, r *http.Request) bool { // AxonOps lists a name with a slash in its escaped form
+		if r.URL.Path == "/schemas" {
+			_, _ = io.WriteString(w, "[]")
+		}
+		return r.URL.Path == "/schemas"
+	})
+
+	reverse := mirrorBack(t, forward)
+	require.Equal(t, codes(status.SchemaRelocated), reverse.round())
+	a.requireRecord(next, "Next")
+	reverse.requireIdle()
+}
+
 func TestRegistryMovesWithTheLastTopic(t *testing.T) {
 	t.Parallel()
 	a := newRegistry(t, "a", registrytest.Confluent)
@@ -151,7 +175,7 @@ func TestRegistryMovesWithTheLastTopic(t *testing.T) {
 	forward.round()
 
 	partly := usage{mirrored: topics("users"), promoted: topics("orders")}
-	preview := forward.Preview(t.Context(), companion.Move{After: partly, Reverses: true})
+	preview := forward.Preview(t.Context(), companion.Move{After: partly.full(), Reverses: true})
 	require.Equal(t, codes(status.RegistryShared), codesOf(preview.Warnings))
 	require.Empty(t, preview.Changes)
 	forward.move(partly)
@@ -171,6 +195,53 @@ func TestRegistryMovesWithTheLastTopic(t *testing.T) {
 	require.Empty(t, reverse.round())
 	a.requireRecord(third, "Third")
 	require.True(t, a.isReadOnly())
+}
+
+func TestSchemasThatAMovedTopicRegistersUnderItsNewNameAreCopied(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
+		a.add("orders-value", "First")
+		a.add("orders-value", "Second")
+		a.SetCompatibility("orders-value", "FULL")
+		renamed := map[string]string{"orders": "a.orders"}
+		forward := start(t, schemasync.Config{}, a, b, renamed)
+		forward.round()
+		forward.move(usage{mirrored: topics("users"), promoted: renamed})
+		reverse := start(t, schemasync.Config{Reverse: true}, b, a, nil)
+		reverse.move(usage{mirrored: map[string]string{"a.orders": "orders"}, onTarget: true})
+
+		a.add("a.orders-value", "Second")
+		third := a.add("a.orders-value", "Third")
+		require.Equal(t, codes(status.SchemaRelocated), forward.thoroughRound())
+		b.requireRecord(third, "Third")
+		require.Contains(t, latest(b, "a.orders-value"), "Third")
+		require.Equal(t, "FULL", b.Compatibility("a.orders-value"))
+		require.Empty(t, reverse.round())
+		forward.requireIdle()
+	})
+}
+
+// Two subjects of the source then have one subject on the target, and their imports must not get the same place.
+func TestParallelImportsDoNotReplaceEachOther(t *testing.T) {
+	t.Parallel()
+	a := newRegistry(t, "a", registrytest.Confluent)
+	b := newRegistry(t, "b", registrytest.Confluent)
+	records := map[int]string{}
+	for n := range 100 { // after these, the imports run in parallel
+		a.add(fmt.Sprint("audit-com.example.R", n), fmt.Sprint("Audit", n))
+	}
+	for _, subject := range []string{"orders-value", "orders2-value"} {
+		record := "Of" + strings.TrimSuffix(subject, "-value")
+		records[a.add(subject, record)] = record
+	}
+	d := start(t, schemasync.Config{}, a, b, nil)
+	d.move(usage{mirrored: topics("audit"), promoted: map[string]string{"orders": "orders2"}})
+
+	require.Equal(t, codes(status.SchemaRelocated), d.round())
+	for id, record := range records {
+		b.requireRecord(id, record)
+	}
+	require.Len(t, b.places(), 102)
 }
 
 func TestRegistryStaysReadOnlyUntilIDsAreReserved(t *testing.T) {
@@ -196,6 +267,27 @@ func TestRegistryStaysReadOnlyUntilIDsAreReserved(t *testing.T) {
 	b.setIntercept(nil)
 	d.round()
 	require.Empty(t, d.Problems())
+	require.Equal(t, 1_000_001, b.add("users-value", "User"))
+}
+
+func TestRetriesUseUpNoRange(t *testing.T) {
+	t.Parallel()
+	a := newRegistry(t, "a", registrytest.Confluent)
+	b := newRegistry(t, "b", registrytest.Confluent)
+	d := mirror(t, a, b)
+	require.Empty(t, d.round())
+
+	b.setIntercept(func(w http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodPut {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		return r.Method == http.MethodPut
+	})
+	require.NotEmpty(t, d.promote().Warnings)
+	d.changeLeader()
+	d.round()
+	b.setIntercept(nil)
+	d.round()
 	require.Equal(t, 1_000_001, b.add("users-value", "User"))
 }
 

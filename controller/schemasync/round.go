@@ -3,10 +3,7 @@ package schemasync
 import (
 	"context"
 	"errors"
-	"maps"
 	"time"
-
-	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 )
 
 // workSlice limits the writes of one round. A long first copy then reports its progress, and the comparison does not expire.
@@ -29,14 +26,6 @@ type round struct {
 	unfinished bool
 }
 
-// allTopics returns the topics whose subjects are synced. The producers of a moved topic register their schemas on the
-// source until the last topic has moved.
-func allTopics(usage companion.Usage) map[string]string {
-	topics := maps.Collect(maps.All(usage.Moved()))
-	maps.Copy(topics, usage.Mirrored())
-	return topics
-}
-
 // run leaves the errors of the registries in the pair, and returns any other error.
 func (r *round) run(ctx context.Context) error {
 	r.read(ctx)
@@ -44,39 +33,41 @@ func (r *round) run(ctx context.Context) error {
 	if err := r.storeHighestID(ctx); err != nil {
 		return err
 	}
-	r.comparison = r.compare(allTopics(r.now.usage))
-	if r.comparison == nil || r.target.err != nil {
-		return nil
-	}
-
-	r.settings.forgetMissing(r.comparison.target)
-	for _, step := range []func(context.Context) error{r.prepareTarget, r.importVersions, r.syncSettings} {
-		if err := step(ctx); err != nil {
+	if r.target.err == nil {
+		if err := r.prepareTarget(ctx); err != nil {
 			return r.noteError(err)
 		}
 	}
-	return nil
+
+	r.comparison = r.compare(&r.now.usage)
+	if r.comparison == nil || r.target.err != nil {
+		return nil
+	}
+	r.settings.forgetMissing(r.comparison.target)
+	if err := r.importVersions(ctx); err != nil {
+		return r.noteError(err)
+	}
+	return r.noteError(r.syncSettings(ctx))
 }
 
 // storeHighestID keeps what a failover needs to know about the source, also after a change of the leader.
 func (r *round) storeHighestID(ctx context.Context) error {
-	if r.source.content == nil || r.source.content.highestID <= r.now.record.HighestSourceID {
+	source := r.source.content
+	known := r.now.stored.HighestSourceID
+	if source == nil || known != nil && *known >= source.highestID {
 		return nil
 	}
-	return r.roles.update(ctx, func(stored *record) {
-		stored.HighestSourceID = max(stored.HighestSourceID, r.source.content.highestID)
-	})
+	return r.roles.update(ctx, func(stored *storedState) { stored.HighestSourceID = new(source.highestID) })
 }
 
 // prepareTarget puts an empty target into IMPORT mode. A registry with schemas may have clients, whose registrations would
 // fail in that mode.
 func (r *round) prepareTarget(ctx context.Context) error {
-	target := r.comparison.target
+	target := r.target.content
 	if target.mode == modeImport {
 		return r.adoptStandby(ctx)
 	}
-	needed := len(target.versions) == 0 && len(r.comparison.selected.targets) > 0
-	if !needed || !r.failures.due(modeKey{}) {
+	if len(target.versions) > 0 || r.targetMayBeActive() || !r.failures.due(modeKey{}) {
 		return nil
 	}
 
@@ -91,20 +82,28 @@ func (r *round) prepareTarget(ctx context.Context) error {
 		r.failures.add(modeKey{}, Failed, err.Error())
 		return nil
 	}
-	return r.failures.record(modeKey{}, err)
+	return r.failures.note(modeKey{}, err)
+}
+
+// targetMayBeActive reports whether an empty target may be the registry that another direction copies from. Two directions
+// must not put both registries into IMPORT mode.
+func (r *round) targetMayBeActive() bool {
+	source := r.source.content
+	if source != nil && len(source.versions) > 0 {
+		return false
+	}
+	usedByOthers := r.now.usage.OnTarget.Any() && !r.now.usage.HasPromoted
+	return usedByOthers || source != nil && source.mode == modeImport
 }
 
 // adoptStandby stores that the target is a standby, also if an operator has set its mode. The next cutover must make it
 // writable again.
 func (r *round) adoptStandby(ctx context.Context) error {
-	if r.now.record.Role != active {
+	if r.now.stored.Role != active {
 		return nil
 	}
 	return r.roles.ifUnchanged(ctx, r.now, func() error {
-		return r.roles.update(ctx, func(stored *record) {
-			stored.Role = standby
-			stored.ReservedID = 0
-		})
+		return r.roles.update(ctx, func(stored *storedState) { stored.Role = standby })
 	})
 }
 
@@ -113,7 +112,7 @@ func (r *round) proceed() bool { return time.Now().Before(r.deadline) && r.roles
 
 // misplaced returns the version that stops all imports, or nil.
 func (r *round) misplaced() *misplacedVersion {
-	stored := r.now.record.Misplaced
+	stored := r.now.stored.Misplaced
 	if stored == nil || r.comparison.target.find(stored.Subject, stored.ID) == nil {
 		return nil
 	}
@@ -133,7 +132,7 @@ func (r *round) importVersions(ctx context.Context) error {
 	}
 
 	r.unfinished = true // the next round finds that version, and reports it
-	return r.roles.update(ctx, func(stored *record) { stored.Misplaced = imports.misplaced })
+	return r.roles.update(ctx, func(stored *storedState) { stored.Misplaced = imports.misplaced })
 }
 
 func (r *round) syncSettings(ctx context.Context) error {
@@ -147,7 +146,7 @@ func (r *round) syncSettings(ctx context.Context) error {
 
 // summarize returns the state of each subject after the round.
 func (r *round) summarize(ctx context.Context) (*summary, error) {
-	result := &summary{comparison: r.comparison, failures: &r.failures, mirrored: r.now.usage.Mirrored()}
+	result := &summary{comparison: r.comparison, failures: &r.failures, mirrored: r.now.usage.Mirrored}
 	result.misplaced = r.misplaced()
 	if r.comparison.target.mode != modeImport {
 		result.modeProblem = "its mode is " + r.comparison.target.mode

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -23,7 +24,11 @@ type Config struct {
 type selected struct {
 	targets map[string]string // the names of the selected subjects on the target
 	topics  map[string]string // the source topics of those that are named after one of the route's topics
-	// unclear lists the subjects that are neither selected nor excluded, and that are named after no topic.
+	// aliases has the subjects that are named after the target topic of a renamed topic that has moved. Its producers register
+	// them on the source until the last topic has moved. They share their target subject with that of the source topic.
+	aliases map[string]bool
+	// unclear lists the subjects that are neither selected nor excluded, and that are named after no topic. It omits
+	// the shared types of other subjects.
 	unclear []string
 	// others lists all subjects that are not selected.
 	others []string
@@ -59,9 +64,21 @@ func namedAfterTopic(subject string) bool {
 	return topic != "" && (suffix == "-key" || suffix == "-value" || strings.Contains(suffix, "."))
 }
 
-// selectSubjects decides which subjects of the source are copied, and under which names. topics maps the source topics of the
-// direction to their target topics.
-func selectSubjects(cfg Config, source *snapshot, topics map[string]string) *selected {
+// allTopics returns the topics whose subjects are synced. The producers of a moved topic register their schemas on the source
+// until the last topic has moved.
+func allTopics(usage *companion.Usage) map[string]string {
+	topics := maps.Collect(maps.All(usage.Moved))
+	maps.Copy(topics, usage.Mirrored)
+	return topics
+}
+
+// selectSubjects decides which subjects of the source are copied, and under which names.
+func selectSubjects(cfg Config, source *snapshot, usage *companion.Usage) *selected {
+	topics := allTopics(usage)
+	movedTo := map[string]bool{}
+	for _, target := range usage.Moved {
+		movedTo[target] = target != "" && topics[target] == ""
+	}
 	include := selection.CompileAll(cfg.Include)
 	exclude := selection.CompileAll(cfg.Exclude)
 	rename := subjectRenamer(topics)
@@ -72,18 +89,25 @@ func selectSubjects(cfg Config, source *snapshot, topics map[string]string) *sel
 		return mainSubject(subject)
 	}
 
-	chosen := &selected{targets: map[string]string{}, topics: map[string]string{}, excludes: exclude.Match}
+	sides, referenced := relations(source)
+	chosen := &selected{targets: map[string]string{}, topics: map[string]string{}, aliases: map[string]bool{}, excludes: exclude.Match}
 	var add func(subject string)
 	add = func(subject string) {
 		if _, added := chosen.targets[subject]; added || source.numbers[subject] == nil {
 			return
 		}
 		chosen.targets[subject] = rename(subject)
-		if topic, _ := splitSubject(subject); topics[topic] != "" {
+		topic, _ := splitSubject(subject)
+		if topics[topic] != "" {
 			chosen.topics[subject] = topic
+		}
+		chosen.aliases[subject] = movedTo[topic]
+		for _, side := range sides[subject] {
+			add(side)
 		}
 		for _, v := range source.of(subject) {
 			for _, used := range v.References {
+				add(mainSubject(used.Subject))
 				add(used.Subject)
 			}
 		}
@@ -93,7 +117,7 @@ func selectSubjects(cfg Config, source *snapshot, topics map[string]string) *sel
 	for _, subject := range candidates {
 		topic, _ := splitSubject(subject)
 		name := configuredName(subject)
-		wanted := topics[topic] != "" || include.Match(name)
+		wanted := topics[topic] != "" || movedTo[topic] || include.Match(name)
 		if wanted && !exclude.Match(name) {
 			add(subject)
 		}
@@ -103,11 +127,28 @@ func selectSubjects(cfg Config, source *snapshot, topics map[string]string) *sel
 			continue
 		}
 		chosen.others = append(chosen.others, subject)
-		if name := configuredName(subject); !namedAfterTopic(name) && !exclude.Match(name) {
+		if name := configuredName(subject); !namedAfterTopic(name) && !referenced[mainSubject(subject)] && !exclude.Match(name) {
 			chosen.unclear = append(chosen.unclear, subject)
 		}
 	}
 	return chosen
+}
+
+// relations returns the side subjects of each subject, and the subjects that a schema references.
+func relations(source *snapshot) (sides map[string][]string, referenced map[string]bool) {
+	sides = map[string][]string{}
+	for subject := range source.numbers {
+		if main := mainSubject(subject); main != subject {
+			sides[main] = append(sides[main], subject)
+		}
+	}
+	referenced = map[string]bool{}
+	for _, v := range source.versions {
+		for _, used := range v.References {
+			referenced[mainSubject(used.Subject)] = true
+		}
+	}
+	return sides, referenced
 }
 
 // subjectRenamer returns the function that gives a subject its name on the target. The subjects of topics that share a target

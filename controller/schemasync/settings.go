@@ -36,7 +36,7 @@ type settingsSync struct {
 	failures       *failures
 
 	results map[string]settingsResult // by source subject
-	// since is the time before which a result does not count.
+	// since makes the results that are older due.
 	since time.Time
 	// contexts is client.otherContexts of the source. It is read together with the global settings.
 	contexts []string
@@ -56,7 +56,7 @@ func settingsPerRound(versions int) int { return max(2, versions/200-5) }
 // result returns the difference for a subject, and whether its settings have been compared.
 func (s *settingsSync) result(subject string) (difference string, compared bool) {
 	last, known := s.results[subject]
-	return last.difference, known && !last.at.Before(s.since)
+	return last.difference, known
 }
 
 // forgetMissing drops the results for the subjects that the target has lost, together with their settings.
@@ -69,11 +69,16 @@ func (s *settingsSync) forgetMissing(target *snapshot) {
 	})
 }
 
+// hasOwnSettings reports whether the settings of a selected subject are synced.
+func (c *comparison) hasOwnSettings(subject string) bool {
+	return c.target.numbers[c.selected.targets[subject]] != nil && !c.selected.aliases[subject]
+}
+
 // run syncs the settings that are due. writable is true if it may change the target. It stops when proceed returns false.
 func (s *settingsSync) run(ctx context.Context, c *comparison, writable bool, proceed func() bool) error {
 	targets := map[string]string{wholeRegistry: wholeRegistry}
 	for subject, target := range c.selected.targets {
-		if c.target.numbers[target] != nil {
+		if c.hasOwnSettings(subject) {
 			targets[subject] = target
 		}
 	}
@@ -106,14 +111,14 @@ func (s *settingsSync) run(ctx context.Context, c *comparison, writable bool, pr
 	return err
 }
 
-// due returns the subjects without a result, followed by those with the oldest results.
+// due returns the subjects without a recent enough result, followed by those with the oldest results.
 func (s *settingsSync) due(targets map[string]string, repeated int) []string {
 	subjects := slices.SortedFunc(maps.Keys(targets), func(a, b string) int {
 		return cmp.Or(s.results[a].at.Compare(s.results[b].at), strings.Compare(a, b))
 	})
 	unknown := 0
 	for _, subject := range subjects {
-		if _, compared := s.result(subject); !compared {
+		if last, known := s.results[subject]; !known || last.at.Before(s.since) {
 			unknown++
 		}
 	}
@@ -123,6 +128,9 @@ func (s *settingsSync) due(targets map[string]string, repeated int) []string {
 func (s *settingsSync) syncSubject(ctx context.Context, subject, target string, writable bool) (*settingsResult, error) {
 	result := &settingsResult{target: target, at: time.Now(), writable: writable}
 	difference, err := s.copyLevel(ctx, subject, target, writable)
+	if err == nil && difference == "" && writable && subject != wholeRegistry {
+		difference, err = s.modeDifference(ctx, target)
+	}
 	if rejected(err) { // the credentials may allow the schemas of a subject, but not its settings
 		difference = "the settings cannot be read: " + err.Error()
 	} else if err != nil {
@@ -130,6 +138,16 @@ func (s *settingsSync) syncSubject(ctx context.Context, subject, target string, 
 	}
 	result.difference = difference
 	return result, nil
+}
+
+// modeDifference reports a subject of a standby that a cutover would leave read-only, or that can assign IDs already.
+func (s *settingsSync) modeDifference(ctx context.Context, target string) (string, error) {
+	mode, err := s.target.ownMode(ctx, target)
+	if mode == "" || err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("it has its own mode %s on the target, which no cutover changes; remove that with DELETE %s",
+		mode, pathOf("/mode", target)), nil
 }
 
 // copyLevel gives a target subject the level of its source subject, and returns the difference that remains.
@@ -146,14 +164,14 @@ func (s *settingsSync) copyLevel(ctx context.Context, subject, target string, wr
 	key := levelKey{target, wanted.level()}
 	hasLevel := wanted.level() != "" || subject != wholeRegistry // the global level cannot be removed
 	if wanted.level() != actual.level() && writable && hasLevel && s.failures.due(key) {
-		if err = s.failures.record(key, s.target.setLevel(ctx, target, wanted.level())); err != nil {
+		if err = s.failures.note(key, s.target.setLevel(ctx, target, wanted.level())); err != nil {
 			return "", err
 		}
 		if actual, err = s.target.config(ctx, target); err != nil {
 			return "", err
 		}
 		if _, failed := s.failures.get(key); !failed && wanted.level() != actual.level() {
-			s.failures.add(key, Pending, "the target has not kept the level")
+			s.failures.addTemporary(key, "the target has not kept the level")
 		}
 	}
 

@@ -59,8 +59,9 @@ func (s *summary) build(ctx context.Context) error {
 	}
 
 	for _, name := range s.selected.unclear {
-		subject := Subject{Name: name, Versions: len(s.source.numbers[name])}
-		s.add(subject, reasons{NotSelected: "it is named after no topic"})
+		if err := s.addUnclear(ctx, name); err != nil {
+			return err
+		}
 	}
 	if s.settings != nil {
 		for _, prefix := range s.settings.contexts {
@@ -75,8 +76,14 @@ func (s *summary) build(ctx context.Context) error {
 
 // addRegistry adds the conditions of the whole target.
 func (s *summary) addRegistry() {
-	unused := len(s.target.versions) == 0 && len(s.selected.targets) == 0 // the first schema makes it a standby
-	if s.modeProblem != "" && !unused && !s.syncedBackwards() {
+	// Nothing shows which of two empty registries is the active one; see round.targetMayBeActive.
+	unused := len(s.target.versions) == 0 && len(s.source.versions) == 0 && (s.targetInUse || s.source.mode == modeImport)
+	switch {
+	case s.modesReversed() && !s.targetInUse: // IMPORT mode would then be the wrong advice for the target
+		s.conditions = append(s.conditions, status.RegistriesSwapped.OfRoute(""))
+	case s.source.mode == modeImport && s.target.mode == modeImport:
+		s.conditions = append(s.conditions, status.SourceRegistryInImportMode.OfRoute(""))
+	case s.modeProblem != "" && !unused && !s.syncedBackwards():
 		s.conditions = append(s.conditions, status.RegistryNotInImportMode.OfRoute(s.modeProblem))
 	}
 	if s.misplaced != nil {
@@ -114,8 +121,9 @@ func (s *summary) addSelected(ctx context.Context, name string) error {
 		}
 	}
 
-	if s.settings != nil && s.target.numbers[subject.TargetName] != nil {
-		switch difference, compared := s.settings.result(name); {
+	if s.settings != nil && s.hasOwnSettings(name) {
+		difference, compared := s.settings.result(name)
+		switch {
 		case !compared:
 			found.add(Pending, "its settings are not compared yet")
 		case difference != "":
@@ -126,8 +134,25 @@ func (s *summary) addSelected(ctx context.Context, name string) error {
 	return nil
 }
 
+// addUnclear adds a subject that is not copied, although records may use it. They would be decoded with a wrong schema if the
+// target has one of its IDs.
+func (s *summary) addUnclear(ctx context.Context, name string) error {
+	found := reasons{NotSelected: "it is named after no topic"}
+	for _, original := range s.source.of(name) {
+		conflict, err := s.idConflict(ctx, original)
+		if err != nil {
+			return err
+		}
+		if conflict != "" {
+			found.add(Conflict, conflict)
+		}
+	}
+	s.add(Subject{Name: name, Versions: len(s.source.numbers[name])}, found)
+	return nil
+}
+
 // stateOf is like judge, but also says why a version is not being imported.
-func (s *summary) stateOf(ctx context.Context, original *version) (verdict, error) {
+func (s *summary) stateOf(ctx context.Context, original *version) (assessment, error) {
 	result, err := s.judge(ctx, original)
 	if err != nil {
 		return result, err
@@ -142,7 +167,7 @@ func (s *summary) stateOf(ctx context.Context, original *version) (verdict, erro
 		}
 		return result, nil
 	case failed && last.state == Changed:
-		return verdict{state: Changed, reason: last.reason}, nil
+		return assessment{state: Changed, reason: last.reason}, nil
 	case result.state == Conflict:
 		return result, nil
 	case s.modeProblem != "":
@@ -150,17 +175,17 @@ func (s *summary) stateOf(ctx context.Context, original *version) (verdict, erro
 	case s.misplaced != nil:
 		return blocked(original, "the target ignores the IDs of imports"), nil
 	case failed:
-		return verdict{state: last.state, reason: fmt.Sprintf("version %d (ID %d): %s", original.Number, original.ID, last.reason)}, nil
+		return assessment{state: last.state, reason: fmt.Sprintf("version %d (ID %d): %s", original.Number, original.ID, last.reason)}, nil
 	}
 	return s.withReferences(ctx, original, result)
 }
 
-func blocked(original *version, reason string) verdict {
-	return verdict{state: Failed, reason: fmt.Sprintf("version %d (ID %d) is not copied: %s", original.Number, original.ID, reason)}
+func blocked(original *version, reason string) assessment {
+	return assessment{state: Failed, reason: fmt.Sprintf("version %d (ID %d) is not copied: %s", original.Number, original.ID, reason)}
 }
 
-// withReferences returns the verdict on a pending version, unless it needs a version that will not be imported.
-func (s *summary) withReferences(ctx context.Context, original *version, own verdict) (verdict, error) {
+// withReferences returns the state of a pending version, unless it needs a version that will not be imported.
+func (s *summary) withReferences(ctx context.Context, original *version, own assessment) (assessment, error) {
 	_, missing, err := s.contentOf(ctx, original)
 	if err != nil || missing == nil {
 		return own, err

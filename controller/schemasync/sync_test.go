@@ -195,7 +195,8 @@ func TestCheckChangesNothing(t *testing.T) {
 		require.Empty(t, report.Conditions)
 		require.Len(t, report.Subjects, 5)
 		require.Empty(t, b.places())
-		require.Equal(t, "READWRITE", b.Mode(""))
+		require.NotContains(t, b.Writes(), "PUT /mode", "a running mirror may be changing that mode")
+		require.Equal(t, "READWRITE", b.Mode("causeway-check"))
 	})
 }
 
@@ -471,4 +472,90 @@ func TestEmptiedTargetIsFilledAgain(t *testing.T) {
 	require.Equal(t, a.places(), replacement.places())
 	require.Equal(t, "FULL", replacement.Compatibility("orders-value"))
 	require.Equal(t, "FORWARD", replacement.Compatibility(""))
+}
+
+func TestReplacedSourceIsComparedAgain(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, registrytest.Products, func(t *testing.T, a, b *registry) {
+		a.add("orders-value", "Old")
+		d := mirror(t, a, b)
+		require.Empty(t, d.round())
+
+		replacement := newRegistry(t, "a", registrytest.AxonOps)
+		replacement.add("orders-value", "New")
+		a.setIntercept(func(w http.ResponseWriter, r *http.Request) bool {
+			replacement.ServeHTTP(w, r)
+			return true
+		})
+		require.Equal(t, codes(status.SchemaConflict), d.round())
+	})
+}
+
+func TestSwappedRegistriesAreReported(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
+		a.add("orders-value", "Order")
+		d := mirror(t, a, b)
+		require.Empty(t, d.round())
+		d.stop()
+
+		require.Equal(t, codes(status.RegistriesSwapped), mirror(t, b, a).round())
+		report := schemasync.Check(t.Context(), schemasync.Config{}, b.address(), a.address(), topics("orders"))
+		require.Equal(t, codes(status.RegistriesSwapped), codesOf(report.Conditions))
+		require.Equal(t, codes(status.SourceRegistryInImportMode), mirror(t, b, b).round())
+	})
+}
+
+func TestListedVersionThatCannotBeReadIsCopied(t *testing.T) {
+	t.Parallel()
+	a := newRegistry(t, "a", registrytest.AxonOps)
+	b := newRegistry(t, "b", registrytest.Confluent)
+	id := a.add("orders-a;b", "Order")
+	a.setIntercept(func(w http.ResponseWriter, r *http.Request) bool {
+		single := strings.HasPrefix(r.URL.Path, "/subjects/")
+		if single {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		return single
+	})
+
+	require.Empty(t, mirror(t, a, b).round())
+	b.requireRecord(id, "Order")
+}
+
+func TestIDOfASubjectThatRecordsMayUseConflicts(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, registrytest.Products, func(t *testing.T, a, b *registry) {
+		a.add("com.example.Payment", "Payment")
+		b.add("people-value", "Person")
+		b.SetMode("", "IMPORT")
+		require.Equal(t, codes(status.SchemaNotSelected, status.SchemaConflict), mirror(t, a, b).round())
+	})
+}
+
+func TestOwnModeOfATargetSubjectIsReported(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
+		a.add("orders-value", "Order")
+		d := mirror(t, a, b)
+		require.Empty(t, d.round())
+		for _, mode := range []string{"IMPORT", "READWRITE", "READONLY"} {
+			b.SetMode("orders-value", mode)
+			require.Equal(t, codes(status.SchemaDiffers), d.thoroughRound(), mode)
+		}
+	})
+}
+
+func TestCredentialsInAResponseAreNotReported(t *testing.T) {
+	t.Parallel()
+	for _, code := range []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusBadGateway} {
+		a := newRegistry(t, "a", registrytest.Confluent)
+		a.setIntercept(func(w http.ResponseWriter, _ *http.Request) bool {
+			http.Error(w, "rejected the header Bearer s3cret", code)
+			return true
+		})
+		d := mirror(t, a, newRegistry(t, "b", registrytest.Confluent))
+		require.Contains(t, d.round(), status.SourceRegistryUnreachable)
+		require.NotContains(t, fmt.Sprint(d.Report()), "s3cret")
+	}
 }

@@ -60,9 +60,11 @@ type result struct {
 	topics     map[string]string // those that the round has covered
 	// complete is true if the round has read both registries, or had nothing to sync.
 	complete bool
+	// unfinished is true if the round has left work to the next one.
+	unfinished bool
 }
 
-// request is the wish of CatchUp for a round.
+// request is what the callers of CatchUp need from a round.
 type request struct {
 	thorough bool
 	done     chan struct{} // closed when the round has published its result
@@ -84,7 +86,7 @@ func New(cfg Config, deps Deps) *Syncer {
 		reverse: cfg.Reverse,
 		source:  s.source,
 		target:  s.target,
-		table:   offsets.Table[record]{Store: deps.Store, Name: "schemas"},
+		table:   offsets.Table[storedState]{Store: deps.Store, Name: "schemas"},
 		events:  deps.Events,
 		usage:   deps.Usage,
 	}
@@ -147,11 +149,11 @@ func (s *Syncer) runRound(ctx context.Context, registries *pair, thorough bool) 
 	if now == nil {
 		return roleErr
 	}
-	next.topics = allTopics(now.usage)
+	next.topics = allTopics(&now.usage)
 	if now.isIdle() {
 		registries.forget()
 		next = result{report: s.emptyReport(), topics: next.topics, complete: true}
-		next.report.Ended = now.hasMoved() && now.record.Role == active
+		next.report.Ended = now.hasMoved() && now.stored.Role == active
 		return roleErr
 	}
 
@@ -162,6 +164,7 @@ func (s *Syncer) runRound(ctx context.Context, registries *pair, thorough bool) 
 	current := &round{pair: registries, roles: s.roles, now: now}
 	err := current.run(ctx)
 	s.imported.Add(float64(current.imported))
+	next.unfinished = current.unfinished
 	if current.unfinished {
 		backoff.Wake(s.wake)
 	}

@@ -153,12 +153,8 @@ func (o *Opposite) Others() cutover.Others {
 		}
 
 		topics := other.Topics.Copied()
-		fromSource := len(topics) > 0 && o.routes.SameCluster(other.Source, own.Source)
-		if fromSource {
+		if len(topics) > 0 && o.routes.SameCluster(other.Source, own.Source) {
 			found.SameSource = append(found.SameSource, other.Name)
-		}
-		if fromSource && toTarget {
-			found.Parallel = append(found.Parallel, other.Name)
 		}
 		o.addConflicts(&found, id, other, topics)
 	}
@@ -188,27 +184,6 @@ func (o *Opposite) addConflicts(found *cutover.Others, id route.ID, other *Direc
 			conflict(own.Topics.TargetName(topic.Target))
 		}
 	}
-}
-
-// MovedByOthers implements cutover.Deps.MovedByOthers.
-func (o *Opposite) MovedByOthers() map[string]string {
-	own := o.routes.Own
-	same := o.routes.SameCluster
-	moved := map[string]string{}
-	entries := o.routes.Catalog.Entries()
-	for i := range entries {
-		other, running := o.routes.Running(entries[i].ID())
-		switch {
-		case !running || entries[i].Name == o.id().Name:
-		case same(other.Source, own.Source) && same(other.Target, own.Target):
-			maps.Copy(moved, other.Cutovers.ActiveOnTarget())
-		case same(other.Source, own.Target) && same(other.Target, own.Source):
-			for _, topic := range other.Topics.Copied() {
-				moved[topic.Target] = topic.Source
-			}
-		}
-	}
-	return moved
 }
 
 // readFromTarget returns cutover.Others.ReadFromTarget.

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/schemasync"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -111,7 +112,7 @@ func (r *cutoverReport) rows(out *table) {
 		uniqueRows(out, &r.Plan)
 		decisionRows(out, &r.Plan)
 		groupOffsets(out, &r.Plan)
-		differenceRows(out, "CHANGE ON "+r.Target, r.Changes)
+		changeRows(out, &r.Plan)
 		moveRows(out, r.Clients)
 	}
 
@@ -338,6 +339,20 @@ func groupOffsets(out *table, plan *cutover.Plan) {
 }
 
 func effectText(e groupsync.Effect) string { return cmp.Or(e.Describe(), "-") }
+
+// changeRows lists the changes of the schema registries separately, because they can concern either cluster.
+func changeRows(out *table, plan *cutover.Plan) {
+	var onTarget, ofRegistries []cutover.Difference
+	for _, change := range plan.Changes {
+		if change.Kind == schemasync.ChangeKind {
+			ofRegistries = append(ofRegistries, change)
+		} else {
+			onTarget = append(onTarget, change)
+		}
+	}
+	differenceRows(out, "CHANGE ON "+plan.Target, onTarget)
+	differenceRows(out, "CHANGE", ofRegistries)
+}
 
 func differenceRows(t *table, heading string, differences []cutover.Difference) {
 	if len(differences) == 0 {

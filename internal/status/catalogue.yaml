@@ -26,8 +26,7 @@
   records: true
   failover: not ready
   explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
-    nothing_mirrored,
-    clusters_not_compared]
+    nothing_mirrored, clusters_not_compared]
 - code: route_not_allowed
   severity: error
   summary: the configuration does not allow this stored route
@@ -40,8 +39,7 @@
   records: true
   failover: not ready
   explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, schemas_not_compared,
-    nothing_mirrored,
-    clusters_not_compared]
+    nothing_mirrored, clusters_not_compared]
 - code: draining
   severity: warning
   summary: a process is shutting down
@@ -69,8 +67,7 @@
   failover: not ready
   explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
     partition_not_started, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
-    schemas_not_compared,
-    nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared]
+    schemas_not_compared, nothing_mirrored, group_sync_failed, group_not_synced, sync_failed, clusters_not_compared]
   in:
     cutover:
       summary: "{target} is unreachable"
@@ -121,8 +118,7 @@
   records: true
   failover: not ready
   explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
-    schemas_not_compared,
-    nothing_mirrored, clusters_not_compared]
+    schemas_not_compared, nothing_mirrored, clusters_not_compared]
 - code: state_write_rejected
   severity: error
   summary: a part of the route's state cannot be stored
@@ -1112,26 +1108,47 @@
   summary: the schema registry of {source} is unreachable
   remedy: >-
     Restore the registry, or correct `schema_registry` of that cluster; `causeway check` tests it. Records are still
-    mirrored, but new schemas are not. A failover does not need this registry.
+    mirrored, but new schemas are not. A failover does not need this registry, but consumers then get errors for the schemas
+    that were not copied.
   failover: ready with limits
 - code: registry_not_switched
   severity: warning
   summary: the mode of a schema registry has not followed the cutover
   remedy: >-
-    Correct the error; the leader retries. Do not make a standby registry writable yourself before you have reserved IDs,
-    because consumers could then decode records with a wrong schema.
+    Correct the error; the leader retries. Until IDs are reserved in a former standby registry, do not make it writable, and do
+    not let producers use it. Consumers could otherwise decode records with a wrong schema.
   details: >-
     See [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually). If the registry has no IMPORT mode, remove
     `schema_registry` from both clusters afterwards.
   failover: not ready
   on_promote: warns
+- code: registries_swapped
+  severity: info
+  summary: the schema registry of {source} is in IMPORT mode like a standby, and that of {target} is not
+  remedy: >-
+    Check that `schema_registry.url` of each cluster names that cluster's registry. If another deployment syncs the schemas
+    from {target} to {source}, add the code to `route.readiness.ignore`.
+  failover: not ready
+  ignorable: true
+- code: source_registry_in_import_mode
+  severity: info
+  summary: both schema registries are in IMPORT mode, so producers on {source} cannot register schemas
+  remedy: >-
+    If {source} is itself a standby, add the code to `route.readiness.ignore`. If both URLs lead to one registry, remove
+    `schema_registry` from both clusters, and set the mode READWRITE. Otherwise reserve IDs in the registry of {source}, and
+    then make it writable.
+  details: >-
+    See [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually).
+  failover: ready with limits
+  ignorable: true
 - code: registry_not_in_import_mode
   severity: info
   summary: the schema registry of {target} is not in IMPORT mode, so no schema is copied
   remedy: >-
-    If no application registers schemas there, send `PUT /mode?force=true` with `{"mode":"IMPORT"}` to that registry. If
-    applications use both clusters, move all topics to one of them. If the registry has no IMPORT mode, remove
-    `schema_registry` from both clusters, and mirror the topic `_schemas` instead.
+    Check that its URL leads to another registry than that of {source}, and that no application registers schemas there.
+    Then send `PUT /mode?force=true` with `{"mode":"IMPORT"}` to it. If applications use both clusters, move all topics to
+    one of them. If the registry has no IMPORT mode, remove `schema_registry` from both clusters, and mirror the topic
+    `_schemas` instead.
   details: >-
     Causeway sets the mode itself only for an empty registry, and after a failback or an undo. Without `force=true`, Confluent
     Schema Registry can delete soft-deleted versions permanently. It also needs `mode.mutability=true`. See
@@ -1143,8 +1160,9 @@
   severity: info
   summary: the schema registry of {target} has another schema under the same ID or version
   remedy: >-
-    If no record uses the schema on {target}, delete that version there permanently; the sync then imports the right one.
-    Otherwise use an empty registry for {target}. Until then, consumers there can fail, or decode records with a wrong schema.
+    Delete the version on {target} permanently; the sync then imports the right one. If only the version number conflicts, and
+    records still use the old schema, first import it with its ID under another subject. If records use both schemas of one
+    ID, give {target} a separate registry. Until then, consumers there can fail, or decode records with a wrong schema.
   details: >-
     A subject that was deleted permanently on the source and then registered again also causes this, because the sync copies
     no hard delete.
@@ -1186,7 +1204,7 @@
     failover:
       remedy: >-
         Consumers on {target} get an error for the records that use these schemas.
-- code: schemas_not_synced
+- code: target_registry_missing
   severity: info
   summary: "{source} has a schema registry, but {target} has none"
   remedy: >-
@@ -2045,6 +2063,11 @@
   remedy: >-
     The registry moves with the last topic. Until then, let the producers on both clusters use the registry that the message
     names as writable. A registry in IMPORT mode serves consumers, but rejects new schemas.
+  in:
+    failover:
+      remedy: >-
+        The registry of {target} rejects new schemas until the last topic has moved. If the registry of {source} is lost too,
+        fail over the other topics and routes, with `causeway failover --to TARGET --route ROUTE` for each route.
 - code: registry_clients_not_moved
   severity: warning
   summary: gateways do not move the clients of the schema registry

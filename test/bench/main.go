@@ -63,6 +63,7 @@ func parts() []part {
 		{"switch-cost", (*testEnv).switchCost},
 		{"spill", (*testEnv).spill},
 		{"purgatory", (*testEnv).purgatory},
+		{"schemas", (*testEnv).schemas},
 		{"routes", (*testEnv).routes},
 		{"pauses", (*testEnv).pauses},
 		{"assignment", (*testEnv).assignment},

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/registrytest"
 	"github.com/causeway-mirror/causeway/test/simulation"
@@ -85,7 +86,9 @@ func TestPromoteWaitsForTheSchemas(t *testing.T) {
 		p.awaitBlocker(plan, status.SchemaNotOnTarget)
 
 		b.SetUnavailable(false)
-		require.True(t, changesSchemas(p.requireDone(plan)))
+		plan = p.requireDone(plan)
+		require.True(t, changesSchemas(plan))
+		require.Contains(t, plan.Next, "http://", "the advice names the registry")
 		requireID(t, b, late)
 		require.Equal(t, "READWRITE", b.Mode(""))
 
@@ -173,5 +176,41 @@ func TestSwitchCopiesASchemaThatIsRegisteredJustBeforeTheHold(t *testing.T) {
 		require.Contains(t, codes(plan.Warnings), status.RegistryClientsNotMoved)
 		gateway.stop()
 		requireID(t, b, late)
+	})
+}
+
+func TestRestartDoesNotMoveTheRegistryBeforeTheLastRoute(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		_, b := w.registries([2]string{"default", "orders"}, [2]string{"second", "payments"})
+		p := w.run()
+		p.awaitProblems()
+		p.do(cutover.Promote)
+
+		for range 3 {
+			p.Stop()
+			p = w.run()
+			p.on("second").awaitProblems()
+			require.Equal(t, "IMPORT", b.Mode(""))
+		}
+	})
+}
+
+func TestRegistryStaysWithATopicThatIsNotFailedBack(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		a, _ := w.registries(oneRoute)
+		p := w.run()
+		p.awaitProblems()
+		p.do(cutover.Promote)
+		p.do(cutover.Failback, "orders")
+
+		reverse := p.in(route.Reverse)
+		reverse.caughtUp()
+		require.Contains(t, codes(reverse.do(cutover.Promote, "orders").Warnings), status.RegistryShared)
+		require.Equal(t, "IMPORT", a.Mode(""))
+
+		p.in(route.Forward).do(cutover.Failback, "payments")
+		reverse.caughtUp()
+		reverse.do(cutover.Promote, "payments")
+		require.Equal(t, "READWRITE", a.Mode(""))
 	})
 }

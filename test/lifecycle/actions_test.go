@@ -33,9 +33,13 @@ type action struct {
 // After routine actions, a route that was ready still owes a flawless cutover. A promote must also be flawless if a
 // harmless fault interrupts it, because such a fault changes no record, offset or ACL.
 var (
-	routine  = strings.Fields("produce consume transact lag outage cut-leader wait verify during at promote reverse failover undo repeat")
+	routine = strings.Fields(`produce consume transact lag outage cut-leader wait verify during at promote reverse failover undo
+		repeat register set-compatibility registry-outage`)
 	harmless = strings.Fields("kill kill-leader restart fail")
 )
+
+// keepsACLs lists the actions of applications and the faults after which synced ACLs are still synced.
+var keepsACLs = strings.Fields("produce consume transact lag outage register delete-version set-compatibility registry-outage")
 
 // canInterrupt reports whether the action can happen within a cutover command.
 func (a *action) canInterrupt() bool {
@@ -117,7 +121,7 @@ func actions() []action {
 		return func(w *world, a arguments) { w.cutOver(kind, a.selection(), a.is("accept")) }
 	}
 	consumer := with(groups, []string{"all", "all", "p0", "p1"}, amounts)
-	return slices.Concat(gatewayActions(), standbyActions(), variationActions(), journeyActions(), []action{
+	return slices.Concat(gatewayActions(), standbyActions(), variationActions(), journeyActions(), schemaActions(), []action{
 		{"promote", operator, 1, with(some, accept), cutOver(promote)},
 		{"reverse", operator, 1, with(some, accept), cutOver(reverse)},
 		{"failover", operator, 1, with(some, accept), cutOver(failover)},

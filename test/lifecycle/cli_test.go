@@ -108,6 +108,9 @@ func startOf(phase string) *regexp.Regexp {
 	if name, ok := strings.CutPrefix(phase, "after-"); ok {
 		return regexp.MustCompile(`cutover step finished.* step=` + name + ` `)
 	}
+	if phase == reservationPhase { // see registryHandler
+		return regexp.MustCompile(`^POST /subjects/causeway-reserved-ids/versions$`)
+	}
 	if phase == "switch" {
 		return regexp.MustCompile(`"switch":`)
 	}

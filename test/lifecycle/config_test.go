@@ -56,6 +56,9 @@ func (w *world) configKeys(patterns []string) []configKey {
 		{"no-create", "route.topics.create", false},
 		{"standby-replicas", "route.topics.replication_factor", w.sites[1].cluster.replicas(standbyReplicas)},
 
+		{"schemas", "route.source.schema_registry.url", "http://" + w.sites[0].registryAddress()},
+		{"schemas", "route.target.schema_registry.url", "http://" + w.sites[1].registryAddress()},
+
 		{"acls", "route.sync.acls.enabled", true},
 		{"sync-existing", "route.sync.configs.existing_topics", true},
 		// A franz-go member stores its ID as the metadata of its offsets, and does not need it again.

@@ -37,6 +37,11 @@
 //     codes. The plan names everything that limits the readiness. A run that never compares them fails.
 //  13. Every journey can be finished. New topics have a copy after a migration, a standby can be retired while it is off, and
 //     a replaced source needs no restart. A stranded tail, a planned promote and another deployment raise no alarm.
+//  14. A schema ID that an application has used never resolves to another schema, on either registry. The mirror removes and
+//     replaces no version. A ready route, and a promote that has accepted no schema code, mean that the standby has every ID
+//     and compatibility level of the topics. A registry outage delays no record, and blocks no failover. When the faults end
+//     and all topics are on one cluster, its registry is writable, and a standby has all IDs and the mode IMPORT. Every
+//     condition of schema sync has a cause.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`. If a
 // route was ready then, and applications have only used it normally since, no report excuses a flaw: a promote has no blocker,
@@ -102,6 +107,15 @@
 // In every tenth seed, several sources write to one target partition: two topics of the route, two deployments, or two
 // partitions with `modulo`. Such a topic has no failback, so the scenario has at most one cutover.
 //
+// A third of all scenarios has the option `schemas`, with a fake registry for each cluster (package registrytest).
+// Applications register schemas, soft-delete versions and change compatibility levels. They use the registry of their own
+// cluster if it is writable, and otherwise the other one, with the topic's name on that registry's cluster. The records
+// contain no IDs: an ID counts as used once it is registered. With `lost`, an application registers a schema again that its
+// registry does not have. A `registry-outage` excuses nothing under the other properties, except a refused promote. The step
+// `at reservation` counts from the import of the placeholder that reserves a range of IDs.
+//
+//	schemas axonops-b; register t1 avro; registry-outage t1 active hang; outage t1 active hang; failover all accept; register t1 lost
+//
 // A rejection by `verify` is not checked if a filter, added headers or LogAppendTime apply to records that came from b.
 //
 // # Configuration that is not drawn
@@ -123,6 +137,7 @@
 //   - route.start with a point in time, which a duration also yields; `target` with the records of another mirror; and
 //     `latest` with a replaced cluster b. In the last two cases, the oracle cannot know where the route starts.
 //   - route.readiness.ignore, apart from two codes. It turns off the verdicts that the test checks.
+//   - route.sync.schemas. Every subject belongs to a topic of the route, or is referenced by such a subject.
 //   - worker.spill. A killed process shares the test's file system, so it would still change its files.
 //   - route.limits, the limits of a topic, worker.max_request_size and worker.memory. The scenarios write too little to reach
 //     them. The step `lag` stands for a slow mirror.
@@ -170,6 +185,7 @@
 //	equivalence_test.go  the property 11, for variation_test.go, compaction_test.go and sharing_test.go
 //	agreement_test.go  the property 12
 //	outcomes_test.go  the property 13, for journeys_test.go and members_test.go
+//	registries_test.go  the property 14, for the registries, actions and scenarios of schemas_test.go
 //	rebuild_test.go   `topics rebuild`, and the decisions of a failback
 //	config_test.go, rules_test.go  the configuration file
 //	world_test.go     one run, with its processes

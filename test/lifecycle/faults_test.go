@@ -311,6 +311,7 @@ func (w *world) settleOnce() status {
 	w.checkAlarms(status)
 	w.checkGaps(status)
 	w.checkUnlistedGaps(status)
+	w.checkSchemaStatus(status)
 	w.aclsSynced = w.aclsSynced || w.settled
 	for _, t := range w.topics {
 		route := status.routes[t.route]

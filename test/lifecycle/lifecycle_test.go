@@ -104,6 +104,7 @@ func generateAll(first, last uint64) (all []namedScenario) {
 		s := withRules(withDataOptions(generate(seed), seed), seed)
 		s = withMistakes(s, seed)
 		s = withRepetitions(s, seed)
+		s = withSchemas(s, seed)
 		all = append(all, namedScenario{s, fmt.Sprint("seed-", seed)})
 	}
 	return all

@@ -170,7 +170,7 @@ func (w *world) expectBlockers(kind string, s selection) func(cutoverResult) {
 	known := len(topics) > 0 && w.clients == nil && w.transaction == nil && w.offsets == nil && len(w.members) == 0 &&
 		!slices.ContainsFunc(topics, func(t *topic) bool { return !t.ready })
 	splitsApplication := w.has("processor") && !s.whole
-	owesPromote := (kind == promote || kind == reverse) && len(w.faults) == 0 && !splitsApplication
+	owesPromote := (kind == promote || kind == reverse) && len(w.faults) == 0 && !splitsApplication && !w.registryFails()
 	reachesSource := len(w.faults) == 0 || w.onlyFaults("leader-link") && len(w.faults) < len(w.processes)
 	source := s.topic.active
 
@@ -385,6 +385,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	w.settled, result.disturbed = false, w.pending.disturbed
 	w.aclsSynced = w.aclsSynced && !result.done
+	w.checkSchemaBlockers(kind, s, result)
 	for t, on := range before {
 		if kind == failback && t.phase == mirroring && !t.stopped { // it is already done, and changes and exports nothing
 			continue

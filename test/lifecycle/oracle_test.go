@@ -41,6 +41,7 @@ func (w *world) observe() {
 	w.learnLosses()
 	w.createMissingTopics()
 	w.checkGateways()
+	w.checkRegistries()
 }
 
 // read reads both clusters. If an application has just acted, changes of the active cluster are expected.
@@ -269,6 +270,7 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 	w.checkFlawless(t, c)
 	w.checkPendingOffsets(t, c)
 	w.checkUnsyncedAccess(t, c)
+	w.checkSchemaCutover(t, c)
 	t.planned = c.kind != failover
 	t.raced = t.raced || c.changed
 	if tx := w.transaction; tx != nil && tx.topic == t && tx.site == t.active {
@@ -886,6 +888,7 @@ func (w *world) checkCorrectSetup() {
 		}
 	}
 	w.read(true)
+	w.useRegistries()
 	status := w.settle()
 	w.checkSecondSource()
 	w.checkCompared(status)
@@ -913,6 +916,7 @@ func (w *world) checkCorrectSetup() {
 			w.checkLastCutover(t)
 		}
 	}
+	w.useRegistries()
 }
 
 // explainsLimit reports whether the operator's choices cause a limit of the direction with this source.
@@ -931,7 +935,7 @@ func (w *world) explainsLimit(code string, source *site) bool {
 				slices.ContainsFunc(read, func(t *topic) bool { return t.phase == retired })
 		})
 	}
-	return false
+	return schemaCodes.MatchString(code) && w.explainsSchemaCode(code, source)
 }
 
 // lastCutovers has the cutovers that end a run, by topic. Each is hard in another way, and a run takes one for each topic.

@@ -10,7 +10,8 @@ import (
 // keepsRepetition lists the actions after which the latest cutover command still has nothing to do. The other actions
 // can add or remove topics, or replace the state.
 var keepsRepetition = strings.Fields(`repeat produce consume produce-wrong consume-wrong transact rewind traffic wait verify
-	settle heal restart kill kill-leader freeze freeze-leader outage cut lag grant revoke configure backup sync-group`)
+	settle heal restart kill kill-leader freeze freeze-leader outage cut lag grant revoke configure backup sync-group
+	register delete-version set-compatibility`)
 
 var cutoverActions = strings.Fields("promote reverse failover failback rebuild undo retire")
 

@@ -49,6 +49,9 @@ func withRules(s scenario, seed uint64) scenario {
 	if g.sharesTarget() || len(g.overrides()) == 0 { // merged topics need the same configs
 		g.exclude("configs-of-t1")
 	}
+	if g.has("existing-compacts") && g.has("standby-compacts") { // without the override, the mirror refuses the existing t2
+		g.exclude("configs-of-t1")
+	}
 	slices.Sort(g.options)
 	return g.scenario
 }

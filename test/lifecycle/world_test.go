@@ -35,6 +35,7 @@ type site struct {
 	down          bool      // no application can use the cluster; the oracle can still read it
 	unreadable    []*period // when a fault may have kept the leader from reading the groups
 	listing       topicListing
+	registry      *registry // nil without the option "schemas"
 }
 
 // process is a `causeway run`.
@@ -56,6 +57,7 @@ type world struct {
 	scenario
 	model
 	switchModel
+	schemaModel
 
 	t            *testing.T
 	dir          string
@@ -161,7 +163,7 @@ func (w *world) perform(st step) {
 	a.do(w, arguments{w, st[1:]})
 	if a.actor != operator {
 		w.settled = false
-		w.aclsSynced = w.aclsSynced && slices.Contains([]string{"produce", "consume", "transact", "lag", "outage"}, a.name)
+		w.aclsSynced = w.aclsSynced && slices.Contains(keepsACLs, a.name)
 		if !w.clientPathWorks() {
 			w.disturbClients()
 		}
@@ -201,6 +203,7 @@ func (w *world) open() {
 	}
 	w.read(true)
 	a.listing = topicListing{} // no process has seen cluster a without topics
+	w.registerFirstSchemas()
 	w.writeTokens()
 	w.writeConfig()
 	for i := range 3 {
@@ -239,6 +242,7 @@ func (w *world) close() {
 		w.stopSecond()
 	}
 	w.running.Wait()
+	w.closeRegistries()
 	for _, s := range w.sites {
 		if s.client != nil {
 			s.client.Close()
@@ -255,6 +259,7 @@ func (w *world) startSite(s *site) {
 	s.cluster = w.startCluster(w.t, w.net, s, s.id)
 	s.client = w.newClient(s)
 	s.admin = kadm.NewClient(s.client)
+	w.startRegistry(s)
 }
 
 func (w *world) host(name string) simulation.Host {

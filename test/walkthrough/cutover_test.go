@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
@@ -149,37 +148,6 @@ func TestDisasterRecoveryGuide(t *testing.T) {
 	s.step("repair")
 	s.Run(wait)
 	s.requireEqualTopics(t)
-	require.Empty(t, s.Unused(), "commands that no test runs")
-}
-
-// TestSchemaRegistryGuide runs no registry. It writes the kinds of records that a registry writes.
-func TestSchemaRegistryGuide(t *testing.T) {
-	t.Parallel()
-	s := newTwoSites(t, "guides/schema-registry.md", "_schemas")
-	s.sjc1.CreateTopic(t, s.topic, 1, map[string]string{"cleanup.policy": "compact"})
-	write := func(on *kafkatest.Cluster, key string, value []byte) {
-		require.NoError(t, on.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: s.topic, Key: []byte(key), Value: value}).FirstErr())
-	}
-	const noop = `{"keytype":"NOOP","magic":0}`
-	register := func(id int) {
-		write(s.sjc1, fmt.Sprintf(`{"keytype":"SCHEMA","subject":"orders-value","version":%d,"magic":1}`, id), fmt.Appendf(nil, `{"id":%d}`, id))
-	}
-	write(s.sjc1, noop, nil)
-	register(1)
-	s.start("mirror", s.Block("start")[0])
-	s.step("verify")
-	require.Equal(t, "compact", s.dca1.TopicConfig(t, s.topic, "cleanup.policy"))
-
-	write(s.dca1, noop, nil) // the standby registry starts
-	register(2)
-	s.step("promote")
-	var schemas []string
-	for _, r := range kafkatest.Records(t, s.dca1.Bootstrap(), s.topic)[0] {
-		if r.Value != nil {
-			schemas = append(schemas, string(r.Value))
-		}
-	}
-	require.Equal(t, []string{`{"id":1}`, `{"id":2}`}, schemas)
 	require.Empty(t, s.Unused(), "commands that no test runs")
 }
 

@@ -43,7 +43,7 @@ func TestReferenceExamples(t *testing.T) {
 	s.Run(wait...)
 	s.requireOutput(s.Block("status")[0], "4 mirroring")
 	runExamples("routes-list", "routes-describe", "topics-list", "topics-describe", "partitions-list", "workers-list", "cutovers-list",
-		"gaps-list", "gateways-list", "log-level-get", "verify")
+		"gaps-list", "gateways-list", "schemas-list", "log-level-get", "verify")
 	reads := s.Block("events")
 	s.Run(reads[0])
 

@@ -7,7 +7,9 @@ package companion
 
 import (
 	"context"
+	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -27,20 +29,43 @@ type Companion interface {
 	Problems() []status.Condition
 }
 
-// Usage tells which cluster the applications of a direction's topics use. Its methods do no I/O.
-type Usage interface {
-	// Mirrored maps the mirrored topics to their target topics. The target is empty if the configuration does not allow the
-	// topic. The caller must not change the result.
-	Mirrored() map[string]string
-	// Moved is like Mirrored, for the topics that this direction has promoted, and those that other routes between the two
-	// clusters have on the target. Their applications depend on the companion of whichever route moves last.
-	Moved() map[string]string
-	// HasPromoted reports whether the direction itself has a promoted topic.
-	HasPromoted() bool
-	// UsingSource and UsingTarget describe what is active on a cluster, such as "topics a and b". That includes the other
-	// routes between the two clusters. They return "" if nothing is.
-	UsingSource() string
-	UsingTarget() string
+// Usage tells which cluster the applications use, as seen from one direction. It includes the other directions and routes
+// that share the companion's system.
+type Usage struct {
+	// Mirrored maps the direction's mirrored topics to their target topics. The target is empty if the configuration does not
+	// allow the topic.
+	Mirrored map[string]string
+	// Moved is like Mirrored, for the topics that the direction has promoted, and those that other routes have on the target.
+	// Their applications depend on the companion of whichever route moves last.
+	Moved map[string]string
+	// HasPromoted is true if the direction itself has a promoted topic.
+	HasPromoted bool
+
+	OnSource, OnTarget Users
+}
+
+// Users lists what is active on a cluster.
+type Users struct {
+	Topics []string
+	// Routes may have topics there that are not listed: this process has not read them, or they still discover topics.
+	Routes []string
+}
+
+// Any reports whether the cluster may be in use.
+func (u Users) Any() bool { return len(u.Topics)+len(u.Routes) > 0 }
+
+// String returns a phrase such as "topics a and b".
+func (u Users) String() string {
+	topics := slices.Compact(slices.Sorted(slices.Values(u.Topics)))
+	switch {
+	case len(topics) == 1:
+		return "topic " + topics[0]
+	case len(topics) > 1:
+		return "topics " + human.FirstNames(topics)
+	case len(u.Routes) > 0:
+		return "any further topics of route " + u.Routes[0]
+	}
+	return "no topics"
 }
 
 // Move describes a cutover that has not started.
@@ -56,4 +81,6 @@ type Outcome struct {
 	Kind     string   // of the changes, such as "schemas"
 	Changes  []string // each is a phrase that starts with a verb
 	Warnings []status.Condition
+	// Advice is a sentence for the operator who starts the applications. It may be empty.
+	Advice string
 }

@@ -250,7 +250,6 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		KnownExcluded:  c.knownExcluded,
 		Lineage:        adapter.lineage,
 		Opposite:       c.newOpposite(),
-		MovedByOthers:  c.newOpposite().MovedByOthers,
 		Ignored:        c.reloaded.ignoredItems,
 		TargetName:     c.topics.TargetName,
 		PurgedOnTarget: c.deps.Target.Groups.Purged,
@@ -273,6 +272,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 	}
 	if c.schemas != nil {
 		deps.Companion = c.schemas
+		deps.Neighbors = func() []cutover.Neighbor { return c.neighbors.Sharing(sameRegistry) }
 	}
 	return cutover.New(cfg, deps)
 }

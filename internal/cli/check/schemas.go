@@ -43,7 +43,7 @@ func (p *checker) checkSchemas(ctx context.Context) {
 		reason := "both clusters use the schema registry " + source.Address() + ", so nothing is synced"
 		p.add(result{OK, schemasKey, "shared", reason, ""})
 	case source.Configured():
-		for _, condition := range p.groupConditions([]status.Condition{status.SchemasNotSynced.OfRoute("")}) {
+		for _, condition := range p.groupConditions([]status.Condition{status.TargetRegistryMissing.OfRoute("")}) {
 			p.addSchemaCondition(Warning, &condition)
 		}
 	case target.Configured():
@@ -107,7 +107,7 @@ func describeSubjects(report *schemasync.Report) string {
 	var subjects, versions, copied int
 	for i := range report.Subjects {
 		subject := &report.Subjects[i]
-		if subject.State == schemasync.NotSelected {
+		if subject.TargetName == "" { // it is not selected
 			continue
 		}
 		subjects++

@@ -116,8 +116,10 @@ func TestCheckFailsOnlyForSchemaConditionsThatAreNotReady(t *testing.T) {
 			require.NotContains(t, problemsOf(report), "{target}")
 			require.Equal(t, before, r.targetRegistry.Versions())
 
-			r.route.Readiness.Ignore = []string{string(row.code)}
-			require.NotContains(t, schemaFindings(r.check(t, r.route)), string(row.code))
+			if row.code.Entry().Ignorable {
+				r.route.Readiness.Ignore = []string{string(row.code)}
+				require.NotContains(t, schemaFindings(r.check(t, r.route)), string(row.code))
+			}
 		})
 	}
 }
@@ -156,7 +158,7 @@ func TestCheckSaysWhenSchemasAreNotCopied(t *testing.T) {
 		"no registry":     {withoutTopic, "orders", "", "", map[string]Severity{}},
 		"topic mirrored":  {withTopic, ".*", "", "", map[string]Severity{}},
 		"topic skipped":   {withTopic, "orders", "", "", map[string]Severity{"not synced": Warning}},
-		"only the source": {withTopic, "orders", registry, "", map[string]Severity{string(status.SchemasNotSynced): Warning}},
+		"only the source": {withTopic, "orders", registry, "", map[string]Severity{string(status.TargetRegistryMissing): Warning}},
 		"only the target": {withTopic, "orders", "", registry, map[string]Severity{"not synced": Warning}},
 		"one registry":    {withTopic, "orders", registry, registry + "/", map[string]Severity{"shared": OK}},
 	} {

@@ -1,0 +1,184 @@
+package cutover
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/companion"
+	"github.com/causeway-mirror/causeway/controller/cutover/history"
+)
+
+// Sides says on which cluster the applications of a direction's topics are. The maps lead from source to target topics.
+type Sides struct {
+	Mirrored map[string]string // on the source
+	Promoted map[string]string // on the target, because the opposite direction has not moved them back
+	// Unsettled lists the target topics of those promoted topics that are neither failed back nor retired.
+	Unsettled []string
+}
+
+// Neighbor is another direction that shares the system of Deps.Companion.
+type Neighbor struct {
+	Route   string
+	Opposed bool   // it leads from the target to the source
+	Sides   *Sides // nil unless this process leads the direction, and has listed its topics
+}
+
+// sides returns the Sides of the own direction, or nil if its topics have not been listed.
+func (d directions) sides() *Sides {
+	if !d.own.mirroredKnown {
+		return nil
+	}
+	found := &Sides{Mirrored: map[string]string{}, Promoted: map[string]string{}}
+	for name, topic := range d.own.mirrored {
+		if d.own.Promoted[name] == nil {
+			found.Mirrored[name] = topic.Target
+		}
+	}
+	for name, record := range d.own.Promoted {
+		if !d.movedBack(record) {
+			found.Promoted[name] = record.Target
+		}
+		if !record.Settled() {
+			found.Unsettled = append(found.Unsettled, record.Target)
+		}
+	}
+	return found
+}
+
+// ownUsage is what a direction itself contributes to a companion.Usage.
+type ownUsage struct {
+	*Sides
+
+	// promotions has all promoted topics, also those that have moved back.
+	promotions map[string]string
+	discovers  bool // the direction may still add topics of the source
+	failedOver bool // the source may be lost
+}
+
+func ownUsageOf(both directions) *ownUsage {
+	own := &ownUsage{Sides: both.sides(), promotions: map[string]string{}, discovers: both.own.Patterns == history.PatternsHere}
+	if own.Sides == nil {
+		own.Sides = &Sides{Mirrored: map[string]string{}, Promoted: map[string]string{}}
+		own.discovers = true
+	}
+	for name, record := range both.own.Promoted {
+		own.promotions[name] = record.Target
+		own.failedOver = own.failedOver || record.Kind == string(Failover)
+	}
+	return own
+}
+
+// currentUsage returns the usage as of the latest listing of the topics.
+func currentUsage(env *environment) companion.Usage {
+	both := env.directions()
+	return combineUsage(env, both, ownUsageOf(both))
+}
+
+// usageAfter returns the usage that a plan would leave.
+func usageAfter(env *environment, data *planData) companion.Usage {
+	both := env.directions()
+	own := ownUsageOf(both)
+	move := data.procedure().Move
+	for name, topic := range data.Topics {
+		if move.Back {
+			own.Mirrored[name] = topic.Target
+			delete(own.Promoted, name)
+			delete(own.promotions, name)
+		} else {
+			delete(own.Mirrored, name)
+			own.Promoted[name] = topic.Target
+			own.promotions[name] = topic.Target
+		}
+	}
+	own.discovers = own.discovers && len(own.Mirrored) > 0 // see endDiscoveryAfterLast
+	own.failedOver = own.failedOver || move.Forced
+	return combineUsage(env, both, own)
+}
+
+func combineUsage(env *environment, both directions, own *ownUsage) companion.Usage {
+	usage := companion.Usage{
+		Mirrored:    permittedOnly(env, own.Mirrored),
+		Moved:       permittedOnly(env, own.promotions),
+		HasPromoted: len(own.promotions) > 0,
+		OnSource:    companion.Users{Topics: slices.Collect(maps.Keys(own.Mirrored))},
+		OnTarget:    companion.Users{Topics: slices.Collect(maps.Values(own.Promoted))},
+	}
+	if own.discovers {
+		usage.OnSource.Routes = append(usage.OnSource.Routes, env.Route.ID().Name)
+	}
+
+	for _, other := range neighborsOf(env, both) {
+		if other.Opposed {
+			addOpposed(&usage, other, own.failedOver)
+		} else {
+			addParallel(&usage, other)
+		}
+	}
+	return usage
+}
+
+// permittedOnly returns a copy of topics without the target names that only stored state claims.
+func permittedOnly(env *environment, topics map[string]string) map[string]string {
+	permitted := maps.Clone(topics)
+	for name, target := range topics {
+		if env.Selection.Permit(name, target) != nil {
+			permitted[name] = ""
+		}
+	}
+	return permitted
+}
+
+// neighborsOf returns the directions of the other routes, and the opposite direction.
+func neighborsOf(env *environment, both directions) (all []Neighbor) {
+	if env.Neighbors != nil {
+		all = env.Neighbors()
+	}
+	if !both.oppositeExists {
+		return all
+	}
+	opposite := Neighbor{Route: env.Route.ID().Name, Opposed: true}
+	if both.opposite != nil {
+		opposite.Sides = both.swapped().sides()
+	}
+	return append(all, opposite)
+}
+
+func addParallel(usage *companion.Usage, other Neighbor) {
+	if other.Sides == nil {
+		usage.OnSource.Routes = append(usage.OnSource.Routes, other.Route)
+		usage.OnTarget.Routes = append(usage.OnTarget.Routes, other.Route)
+		return
+	}
+	usage.OnSource.Topics = slices.AppendSeq(usage.OnSource.Topics, maps.Keys(other.Sides.Mirrored))
+	for name, target := range other.Sides.Promoted {
+		addMoved(usage, name, target)
+	}
+}
+
+// addOpposed adds a direction whose target is the source. After a failover, its topics there do not count. They have no
+// copy, so no cutover could move them, and the state of that direction is lost with the source.
+func addOpposed(usage *companion.Usage, other Neighbor, failedOver bool) {
+	var onSource companion.Users
+	if other.Sides == nil {
+		onSource.Routes = []string{other.Route}
+		usage.OnTarget.Routes = append(usage.OnTarget.Routes, other.Route)
+	} else {
+		onSource.Topics = other.Sides.Unsettled
+		for target, name := range other.Sides.Mirrored {
+			addMoved(usage, name, target)
+		}
+	}
+
+	if !failedOver {
+		usage.OnSource.Topics = append(usage.OnSource.Topics, onSource.Topics...)
+		usage.OnSource.Routes = append(usage.OnSource.Routes, onSource.Routes...)
+	}
+}
+
+// addMoved adds a topic that another direction has on the target.
+func addMoved(usage *companion.Usage, name, target string) {
+	usage.OnTarget.Topics = append(usage.OnTarget.Topics, target)
+	if _, own := usage.Moved[name]; !own {
+		usage.Moved[name] = target
+	}
+}

@@ -1,0 +1,191 @@
+package walkthrough_test
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/registrytest"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+const (
+	schemaGuide = "guides/schema-registry.md"
+	// topicCopyPrefix starts the tags of the guide's section about the topic _schemas, which has its own test.
+	topicCopyPrefix = "topic-"
+	registrySecret  = "registry-secret"
+)
+
+// guideRegistry is a fake registry with two addresses. The mirror uses the one with TLS and authentication.
+type guideRegistry struct {
+	*registrytest.Registry
+
+	open, secure *httptest.Server
+	// cutOff makes the registry unavailable only for the mirror.
+	cutOff atomic.Bool
+}
+
+func newGuideRegistry(t *testing.T, authenticated func(*http.Request) bool) *guideRegistry {
+	t.Helper()
+	r := &guideRegistry{Registry: registrytest.New(registrytest.Confluent)}
+	r.open = httptest.NewServer(r.Registry)
+	t.Cleanup(r.open.Close)
+
+	r.secure = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		switch {
+		case r.cutOff.Load():
+			w.WriteHeader(http.StatusServiceUnavailable)
+		case !authenticated(request):
+			w.WriteHeader(http.StatusUnauthorized)
+		default:
+			r.ServeHTTP(w, request)
+		}
+	}))
+	t.Cleanup(r.secure.Close)
+	return r
+}
+
+// add registers an Avro record, and returns its ID.
+func (r *guideRegistry) add(t *testing.T, subject, record string) int {
+	t.Helper()
+	id, err := r.Register(subject, registrytest.Avro(record, "f"))
+	require.NoError(t, err)
+	return id
+}
+
+func (r *guideRegistry) has(id int) bool {
+	_, found := r.SchemaByID(id)
+	return found
+}
+
+// newRegistrySites returns the sites of the guide, with the registries of sjc1 and dca1.
+func newRegistrySites(t *testing.T) (s *twoSites, source, target *guideRegistry) {
+	t.Helper()
+	source = newGuideRegistry(t, func(request *http.Request) bool {
+		user, password, _ := request.BasicAuth()
+		return user == "causeway" && password == registrySecret
+	})
+	target = newGuideRegistry(t, func(request *http.Request) bool {
+		return request.Header.Get("Authorization") == "Bearer "+registrySecret
+	})
+
+	s = newTwoSites(t, schemaGuide, "orders",
+		"http://registry-a:8081", source.open.URL, "https://registry-a:8443", source.secure.URL,
+		"http://registry-b:8081", target.open.URL, "https://registry-b:8443", target.secure.URL)
+	s.Replace("/etc/causeway", s.Dir)
+	s.WriteFile("password", registrySecret)
+	s.WriteFile("jwt", registrySecret)
+	// All servers of package httptest have the same certificate.
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: source.secure.Certificate().Raw})
+	require.NoError(t, os.WriteFile(filepath.Join(s.Dir, "ca.pem"), certificate, 0o600))
+	s.Env = append(s.Env, "SSL_CERT_FILE="+filepath.Join(s.Dir, "ca.pem")) // the source's registry uses the system's CAs
+	return s, source, target
+}
+
+// TestSchemaRegistryGuide runs real brokers and fake registries. It takes the cutovers from the guide for disaster recovery.
+func TestSchemaRegistryGuide(t *testing.T) {
+	t.Parallel()
+	s, source, target := newRegistrySites(t)
+	recovery := openDocument(t, "guides/disaster-recovery.md")
+	subject := s.topic + "-value"
+	s.sjc1.CreateTopic(t, s.topic, 1, nil)
+	s.produce(t, s.sjc1, 10)
+	first := source.add(t, subject, "Order")
+	included := source.add(t, "com.example.Refund", "Refund")
+
+	s.step("check")
+	s.start("mirror", s.Block("start")[0])
+	s.awaitAPI("/api/v1/schemas", `"state":"synced"`)
+	require.Contains(t, s.Run(s.Block("list")...), subject)
+	require.True(t, target.has(first))
+	require.True(t, target.has(included))
+	require.Equal(t, "IMPORT", target.Mode(""))
+
+	// The failover loses a schema, and cannot reach the standby registry.
+	source.cutOff.Store(true)
+	target.cutOff.Store(true)
+	lost := source.add(t, subject, "Payment")
+	s.Run(command("causeway wait"))
+	require.Contains(t, s.Run(recovery.Block("accept")...), string(status.RegistryNotSwitched))
+	require.Equal(t, fmt.Sprintf("200 %d\n", included), s.Run(s.Block("highest")...))
+	s.step("reserve")
+	s.step("writable")
+	reserved := target.add(t, subject, "User")
+	require.Equal(t, 1_000_001, reserved)
+	require.False(t, target.has(lost))
+
+	source.cutOff.Store(false)
+	target.cutOff.Store(false)
+	s.Run(recovery.Block("failback")...)
+	testkit.AwaitTrue(t, func() bool { return source.has(reserved) })
+	require.Equal(t, "IMPORT", source.Mode(""))
+	require.True(t, source.has(lost))
+
+	s.Run(recovery.Block("home")...)
+	require.Equal(t, 2_000_001, source.add(t, subject, "Invoice"))
+	testkit.AwaitTrue(t, func() bool { return target.has(lost) && target.has(2_000_001) })
+	require.Equal(t, "IMPORT", target.Mode(""))
+	require.Empty(t, slices.DeleteFunc(s.Unused(), isTopicCopy), "commands that no test runs")
+}
+
+func isTopicCopy(tag string) bool { return strings.HasPrefix(tag, topicCopyPrefix) }
+
+// TestSchemasTopicGuide runs no registry. It writes the kinds of records that a registry writes.
+func TestSchemasTopicGuide(t *testing.T) {
+	t.Parallel()
+	s := newTwoSites(t, schemaGuide, "_schemas")
+	s.sjc1.CreateTopic(t, s.topic, 1, map[string]string{"cleanup.policy": "compact"})
+	write := func(on *kafkatest.Cluster, key string, value []byte) {
+		require.NoError(t, on.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: s.topic, Key: []byte(key), Value: value}).FirstErr())
+	}
+	const noop = `{"keytype":"NOOP","magic":0}`
+	register := func(id int) {
+		write(s.sjc1, fmt.Sprintf(`{"keytype":"SCHEMA","subject":"orders-value","version":%d,"magic":1}`, id), fmt.Appendf(nil, `{"id":%d}`, id))
+	}
+	write(s.sjc1, noop, nil)
+	register(1)
+	s.start("mirror", s.Block("topic-start")[0])
+	s.step("topic-verify")
+	require.Equal(t, "compact", s.dca1.TopicConfig(t, s.topic, "cleanup.policy"))
+
+	write(s.dca1, noop, nil) // the standby registry starts
+	register(2)
+	s.step("topic-promote")
+	s.Replace("kafka-console-producer.sh", consoleProducer(t))
+	s.step("topic-reserve")
+
+	var ids []int
+	for _, r := range kafkatest.Records(t, s.dca1.Bootstrap(), s.topic)[0] {
+		require.True(t, json.Valid(r.Key), "key %s", r.Key)
+		if r.Value != nil {
+			var schema struct{ ID int }
+			require.NoError(t, json.Unmarshal(r.Value, &schema))
+			ids = append(ids, schema.ID)
+		}
+	}
+	require.Equal(t, []int{1, 2, 1_000_000}, ids)
+	require.False(t, slices.ContainsFunc(s.Unused(), isTopicCopy), "commands that no test runs: %v", s.Unused())
+}
+
+// consoleProducer returns the shell command for which Kafka's script kafka-console-producer.sh stands.
+func consoleProducer(t *testing.T) string {
+	t.Helper()
+	java, err := kafkatest.JDK("java")
+	require.NoError(t, err)
+	libs, err := kafkatest.Libs(kafkatest.Kafka4)
+	require.NoError(t, err)
+	return fmt.Sprintf("'%s' -Xmx128m -XX:TieredStopAtLevel=1 -cp '%s/*' org.apache.kafka.tools.ConsoleProducer", java, libs)
+}
