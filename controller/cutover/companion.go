@@ -20,13 +20,19 @@ import (
 // noCompanion is the companion of a route that has none.
 type noCompanion struct{}
 
+// CatchUp implements companion.Companion.
 func (noCompanion) CatchUp(context.Context, bool) []status.Condition { return nil }
-func (noCompanion) Follow(context.Context) companion.Outcome         { return companion.Outcome{} }
-func (noCompanion) Problems() []status.Condition                     { return nil }
 
+// Follow implements companion.Companion.
+func (noCompanion) Follow(context.Context) companion.Outcome { return companion.Outcome{} }
+
+// Preview implements companion.Companion.
 func (noCompanion) Preview(context.Context, companion.Move) companion.Outcome {
 	return companion.Outcome{}
 }
+
+// Problems implements companion.Companion.
+func (noCompanion) Problems() []status.Condition { return nil }
 
 // checkCompanion makes a promote wait until the companion has everything that the observed records need. It must
 // follow the observation of the logs, because a producer registers a schema before it writes the record.

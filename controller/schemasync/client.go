@@ -113,10 +113,15 @@ func rejected(err error) bool {
 
 func notFound(err error) bool { return statusOf(err) == http.StatusNotFound }
 
-func (c *client) do(ctx context.Context, method, path string, query url.Values, body, into any) error {
+// withQuery returns a context whose request has a query string.
+func withQuery(ctx context.Context, query url.Values) context.Context {
+	return sr.WithParams(ctx, sr.RawParams(query))
+}
+
+func (c *client) do(ctx context.Context, method, path string, body, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	err := c.api.Do(sr.WithParams(ctx, sr.RawParams(query)), method, path, body, into)
+	err := c.api.Do(ctx, method, path, body, into)
 	if err == nil {
 		return nil
 	}
@@ -129,7 +134,7 @@ func (c *client) do(ctx context.Context, method, path string, query url.Values, 
 }
 
 func (c *client) get(ctx context.Context, path string, query url.Values, into any) error {
-	return c.do(ctx, http.MethodGet, path, query, nil, into)
+	return c.do(withQuery(ctx, query), http.MethodGet, path, nil, into)
 }
 
 // pathOf returns the path of a subject's resource, or of the registry's resource if subject is empty.
@@ -182,14 +187,14 @@ func (c *client) register(ctx context.Context, at slot, id int, content schema) 
 	var response struct {
 		ID int `json:"id"`
 	}
-	err := c.do(ctx, http.MethodPost, versionsPath(at.subject), nil, request, &response)
+	err := c.do(ctx, http.MethodPost, versionsPath(at.subject), request, &response)
 	return response.ID, err
 }
 
 // lookup returns the version of a subject that the registry regards as equal to a schema, or nil. It changes nothing.
 func (c *client) lookup(ctx context.Context, subject string, content schema) (*version, error) {
 	var found version
-	err := c.do(ctx, http.MethodPost, pathOf("/subjects", subject), withDeleted(true), content, &found)
+	err := c.do(withQuery(ctx, withDeleted(true)), http.MethodPost, pathOf("/subjects", subject), content, &found)
 	if rejected(err) {
 		return nil, nil //nolint:nilnil // as documented
 	}
@@ -197,7 +202,7 @@ func (c *client) lookup(ctx context.Context, subject string, content schema) (*v
 }
 
 func (c *client) softDelete(ctx context.Context, at slot) error {
-	return c.do(ctx, http.MethodDelete, versionPath(at), nil, nil, nil)
+	return c.do(ctx, http.MethodDelete, versionPath(at), nil, nil)
 }
 
 type modeBody struct {
@@ -241,11 +246,12 @@ func unsupported(err error) bool {
 // setMode sets the mode of a subject, or of the whole registry if subject is empty. Without the parameter "force",
 // Confluent Schema Registry would permanently delete the soft-deleted versions when it enters IMPORT mode.
 func (c *client) setMode(ctx context.Context, subject, mode string) error {
-	return c.do(ctx, http.MethodPut, pathOf("/mode", subject), url.Values{"force": {"true"}}, modeBody{mode}, nil)
+	ctx = withQuery(ctx, url.Values{"force": {"true"}})
+	return c.do(ctx, http.MethodPut, pathOf("/mode", subject), modeBody{mode}, nil)
 }
 
 func (c *client) removeMode(ctx context.Context, subject string) error {
-	return c.do(ctx, http.MethodDelete, pathOf("/mode", subject), nil, nil, nil)
+	return c.do(ctx, http.MethodDelete, pathOf("/mode", subject), nil, nil)
 }
 
 // config returns the settings of a subject, or of the whole registry if subject is empty. It returns nil if a subject has
@@ -262,9 +268,9 @@ func (c *client) config(ctx context.Context, subject string) (settings, error) {
 // setLevel sets a compatibility level. An empty level removes the settings of a subject.
 func (c *client) setLevel(ctx context.Context, subject, level string) error {
 	if level == "" {
-		return c.do(ctx, http.MethodDelete, pathOf("/config", subject), nil, nil, nil)
+		return c.do(ctx, http.MethodDelete, pathOf("/config", subject), nil, nil)
 	}
-	return c.do(ctx, http.MethodPut, pathOf("/config", subject), nil, map[string]string{"compatibility": level}, nil)
+	return c.do(ctx, http.MethodPut, pathOf("/config", subject), map[string]string{"compatibility": level}, nil)
 }
 
 // otherContexts returns the contexts beside the default one, each as the prefix of its subjects.

@@ -57,7 +57,7 @@ func (c *comparison) judge(ctx context.Context, original *version) (assessment, 
 	case holder != nil && c.syncedBackwards(): // the other direction compares the rest
 		return assessment{state: Synced, copied: holder}, nil
 	case occupant != nil && occupant.ID == original.ID:
-		return c.judgeCopy(original, occupant), nil
+		return judgeCopy(original, occupant), nil
 	case c.afterCutover() || c.selected.aliases[own.subject]: // an alias has the same name on both sides
 		return c.judgeAfterCutover(original, own), nil
 	case occupant != nil:
@@ -110,7 +110,7 @@ func (c *comparison) sameReferent(onSource, onTarget reference) bool {
 }
 
 // judgeCopy compares what does not affect the decoding of a record.
-func (c *comparison) judgeCopy(original, copied *version) assessment {
+func judgeCopy(original, copied *version) assessment {
 	renamesReference := !slices.Equal(original.References, copied.References)
 	difference := ""
 	switch {

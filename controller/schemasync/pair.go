@@ -28,6 +28,8 @@ func (s *registryView) refresh(ctx context.Context) {
 	}
 }
 
+func (s *registryView) responds() bool { return s.err == nil }
+
 func (s *registryView) state() RegistryState {
 	state := RegistryState{Cluster: s.client.Cluster, URL: s.client.URL}
 	if s.err != nil {
@@ -84,7 +86,7 @@ func (p *pair) read(ctx context.Context) {
 }
 
 // reachable reports whether both registries have responded to all requests of the round.
-func (p *pair) reachable() bool { return p.source.err == nil && p.target.err == nil }
+func (p *pair) reachable() bool { return p.source.responds() && p.target.responds() }
 
 // noteError attributes the error of a request to its registry. It returns any other error.
 func (p *pair) noteError(err error) error {

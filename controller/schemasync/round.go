@@ -33,14 +33,14 @@ func (r *round) run(ctx context.Context) error {
 	if err := r.storeHighestID(ctx); err != nil {
 		return err
 	}
-	if r.target.err == nil {
+	if r.target.responds() {
 		if err := r.prepareTarget(ctx); err != nil {
 			return r.noteError(err)
 		}
 	}
 
 	r.comparison = r.compare(&r.now.usage)
-	if r.comparison == nil || r.target.err != nil {
+	if r.comparison == nil || !r.target.responds() {
 		return nil
 	}
 	r.settings.forgetMissing(r.comparison.target)
@@ -136,7 +136,7 @@ func (r *round) importVersions(ctx context.Context) error {
 }
 
 func (r *round) syncSettings(ctx context.Context) error {
-	if r.source.err != nil || r.comparison.syncedBackwards() {
+	if !r.source.responds() || r.comparison.syncedBackwards() {
 		return nil
 	}
 	err := r.settings.run(ctx, r.comparison, r.comparison.target.mode == modeImport, r.proceed)
@@ -160,5 +160,6 @@ func (r *round) summarize(ctx context.Context) (*summary, error) {
 	if !r.comparison.syncedBackwards() {
 		result.settings = &r.settings
 	}
-	return result, result.build(ctx)
+	err := result.build(ctx)
+	return result, err
 }

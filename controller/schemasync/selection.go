@@ -72,66 +72,80 @@ func allTopics(usage *companion.Usage) map[string]string {
 	return topics
 }
 
+// selector builds the result of selectSubjects.
+type selector struct {
+	selected
+
+	source  *snapshot
+	known   map[string]string // the result of allTopics
+	movedTo map[string]bool   // the target names of the renamed topics that have moved
+	sides   map[string][]string
+	rename  func(subject string) string
+}
+
 // selectSubjects decides which subjects of the source are copied, and under which names.
 func selectSubjects(cfg Config, source *snapshot, usage *companion.Usage) *selected {
-	topics := allTopics(usage)
-	movedTo := map[string]bool{}
-	for _, target := range usage.Moved {
-		movedTo[target] = target != "" && topics[target] == ""
-	}
 	include := selection.CompileAll(cfg.Include)
 	exclude := selection.CompileAll(cfg.Exclude)
-	rename := subjectRenamer(topics)
+	sides, referenced := relations(source)
+	s := &selector{source: source, known: allTopics(usage), movedTo: map[string]bool{}, sides: sides}
+	s.selected = selected{targets: map[string]string{}, topics: map[string]string{}, aliases: map[string]bool{}, excludes: exclude.Match}
+	s.rename = subjectRenamer(s.known)
+	for _, target := range usage.Moved {
+		s.movedTo[target] = target != "" && s.known[target] == ""
+	}
 	configuredName := func(subject string) string {
 		if cfg.Reverse {
-			subject = rename(subject)
+			subject = s.rename(subject)
 		}
 		return mainSubject(subject)
-	}
-
-	sides, referenced := relations(source)
-	chosen := &selected{targets: map[string]string{}, topics: map[string]string{}, aliases: map[string]bool{}, excludes: exclude.Match}
-	var add func(subject string)
-	add = func(subject string) {
-		if _, added := chosen.targets[subject]; added || source.numbers[subject] == nil {
-			return
-		}
-		chosen.targets[subject] = rename(subject)
-		topic, _ := splitSubject(subject)
-		if topics[topic] != "" {
-			chosen.topics[subject] = topic
-		}
-		chosen.aliases[subject] = movedTo[topic]
-		for _, side := range sides[subject] {
-			add(side)
-		}
-		for _, v := range source.of(subject) {
-			for _, used := range v.References {
-				add(mainSubject(used.Subject))
-				add(used.Subject)
-			}
-		}
 	}
 
 	candidates := slices.DeleteFunc(source.subjects(), func(subject string) bool { return subject == reservationSubject })
 	for _, subject := range candidates {
 		topic, _ := splitSubject(subject)
 		name := configuredName(subject)
-		wanted := topics[topic] != "" || movedTo[topic] || include.Match(name)
+		wanted := s.known[topic] != "" || s.movedTo[topic] || include.Match(name)
 		if wanted && !exclude.Match(name) {
-			add(subject)
+			s.add(subject)
 		}
 	}
+
 	for _, subject := range candidates {
-		if _, added := chosen.targets[subject]; added {
+		if _, added := s.targets[subject]; added {
 			continue
 		}
-		chosen.others = append(chosen.others, subject)
-		if name := configuredName(subject); !namedAfterTopic(name) && !referenced[mainSubject(subject)] && !exclude.Match(name) {
-			chosen.unclear = append(chosen.unclear, subject)
+		s.others = append(s.others, subject)
+		name := configuredName(subject)
+		explained := namedAfterTopic(name) || referenced[mainSubject(subject)] || exclude.Match(name)
+		if !explained {
+			s.unclear = append(s.unclear, subject)
 		}
 	}
-	return chosen
+	return &s.selected
+}
+
+// add selects a subject, together with its side subjects and those that it references.
+func (s *selector) add(subject string) {
+	if _, added := s.targets[subject]; added || s.source.numbers[subject] == nil {
+		return
+	}
+	s.targets[subject] = s.rename(subject)
+	topic, _ := splitSubject(subject)
+	if s.known[topic] != "" {
+		s.topics[subject] = topic
+	}
+	s.aliases[subject] = s.movedTo[topic]
+
+	for _, side := range s.sides[subject] {
+		s.add(side)
+	}
+	for _, v := range s.source.of(subject) {
+		for _, used := range v.References {
+			s.add(mainSubject(used.Subject))
+			s.add(used.Subject)
+		}
+	}
 }
 
 // relations returns the side subjects of each subject, and the subjects that a schema references.

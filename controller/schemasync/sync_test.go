@@ -401,7 +401,7 @@ func TestVersionRegisteredBetweenTwoListsIsNotDeleted(t *testing.T) {
 	a := newRegistry(t, "a", registrytest.AxonOps)
 	b := newRegistry(t, "b", registrytest.Confluent)
 	a.add("orders-value", "First")
-	a.setIntercept(func(w http.ResponseWriter, r *http.Request) bool {
+	a.setIntercept(func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Path == "/schemas" && r.URL.RawQuery == "" {
 			_, _ = a.Register("orders-value", registrytest.Avro("Second", "f"))
 		}

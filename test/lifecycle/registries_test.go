@@ -30,12 +30,12 @@ func (r *registry) meaningOf(schema registrytest.Schema) string {
 		text = string(sorted)
 	}
 
-	meaning := schema.Type + " " + text
+	meanings := []string{schema.Type + " " + text}
 	for _, reference := range schema.References {
 		referenced, _ := findVersion(r.fake.Load().Versions(), reference.Subject, reference.Version)
-		meaning += " with (" + r.meaningOf(referenced.Schema) + ")"
+		meanings = append(meanings, "("+r.meaningOf(referenced.Schema)+")")
 	}
-	return meaning
+	return strings.Join(meanings, " with ")
 }
 
 func findVersion(versions []registrytest.Version, subject string, number int) (registrytest.Version, bool) {

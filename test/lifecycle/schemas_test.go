@@ -346,7 +346,7 @@ func (w *world) changeRegistry(t *topic, change func(s *site, fake *registrytest
 // register registers a schema as a serializer does. With "reused", it is the latest schema of another topic. With "lost",
 // it is the latest schema of the topic whose ID the registry does not have.
 func (w *world) register(t *topic, kind string) {
-	w.changeRegistry(t, func(s *site, fake *registrytest.Registry) {
+	w.changeRegistry(t, func(s *site, _ *registrytest.Registry) {
 		schema, found := w.chooseSchema(t, kind, s)
 		if found {
 			w.forked = w.forked || w.lacksVersions(s)

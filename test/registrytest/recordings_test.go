@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/registrytest"
@@ -51,8 +50,8 @@ func TestFakeReproducesRecordings(t *testing.T) {
 
 				removeIrreproducible(recorded.Response)
 				removeIrreproducible(response)
-				assert.Equal(t, recorded.Status, status, "line %d: %s", i+1, recorded.Note)
-				assert.Equal(t, recorded.Response, response, "line %d: %s", i+1, recorded.Note)
+				require.Equal(t, recorded.Status, status, "line %d: %s", i+1, recorded.Note)
+				require.Equal(t, recorded.Response, response, "line %d: %s", i+1, recorded.Note)
 			}
 		})
 	}

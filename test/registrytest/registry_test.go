@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"sync"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/test/registrytest"
 )
@@ -43,9 +42,9 @@ func TestListOfManyVersionsStopsAtTheLimit(t *testing.T) {
 	for offset := 0; offset < 20_000; offset += 1000 {
 		require.Len(t, listSchemas(t, registry, fmt.Sprint("limit=5000&offset=", offset)), 1000)
 	}
-	assert.Len(t, listSchemas(t, registry, ""), 1000)
-	assert.Empty(t, listSchemas(t, registry, "offset=20000"))
-	assert.Len(t, listSchemas(t, registry, "subjectPrefix=s4999"), 4)
+	require.Len(t, listSchemas(t, registry, ""), 1000)
+	require.Empty(t, listSchemas(t, registry, "offset=20000"))
+	require.Len(t, listSchemas(t, registry, "subjectPrefix=s4999"), 4)
 }
 
 func TestUnstableOrderRepeatsAVersionOnTheNextPage(t *testing.T) {
@@ -54,7 +53,7 @@ func TestUnstableOrderRepeatsAVersionOnTheNextPage(t *testing.T) {
 	mustRegister(t, registry, "b", "Shared")
 	first := listSchemas(t, registry, "limit=1")
 	second := listSchemas(t, registry, "limit=1&offset=1")
-	assert.Equal(t, first, second)
+	require.Equal(t, first, second)
 }
 
 func TestSubjectNamesAreDecodedOnce(t *testing.T) {
@@ -65,11 +64,11 @@ func TestSubjectNamesAreDecodedOnce(t *testing.T) {
 	mustSend(t, registry, "POST", path, `{"schema":"\"int\""}`)
 	mustSend(t, registry, "GET", path+"/versions/latest", "")
 
-	assert.Equal(t, subject, registry.Versions()[0].Subject)
-	assert.Equal(t, []string{"POST " + path + "/versions"}, registry.Writes())
+	require.Equal(t, subject, registry.Versions()[0].Subject)
+	require.Equal(t, []string{"POST " + path + "/versions"}, registry.Writes())
 	reads, writes := registry.Requests()
-	assert.Equal(t, 2, reads)
-	assert.Equal(t, 1, writes)
+	require.Equal(t, 2, reads)
+	require.Equal(t, 1, writes)
 }
 
 func TestDeletedVersions(t *testing.T) {
@@ -81,16 +80,16 @@ func TestDeletedVersions(t *testing.T) {
 			require.Error(t, registry.HardDelete("s", 2))
 			require.NoError(t, registry.SoftDelete("s", 2))
 
-			assert.JSONEq(t, `[1]`, mustSend(t, registry, "GET", "/subjects/s/versions", ""))
-			assert.JSONEq(t, `[1,2]`, mustSend(t, registry, "GET", "/subjects/s/versions?deleted=true", ""))
-			assert.JSONEq(t, `[]`, mustSend(t, registry, "GET", "/schemas/ids/2/versions", ""))
+			require.JSONEq(t, `[1]`, mustSend(t, registry, "GET", "/subjects/s/versions", ""))
+			require.JSONEq(t, `[1,2]`, mustSend(t, registry, "GET", "/subjects/s/versions?deleted=true", ""))
+			require.JSONEq(t, `[]`, mustSend(t, registry, "GET", "/schemas/ids/2/versions", ""))
 			withDeleted := mustSend(t, registry, "GET", "/schemas/ids/2/versions?deleted=true", "")
-			assert.JSONEq(t, `[{"subject":"s","version":2}]`, withDeleted)
+			require.JSONEq(t, `[{"subject":"s","version":2}]`, withDeleted)
 
 			require.NoError(t, registry.HardDelete("s", 2))
 			_, found := registry.SchemaByID(id)
-			assert.Equal(t, product.HardDeleteKeepsID, found)
-			assert.Equal(t, id+1, mustRegister(t, registry, "s", "C"))
+			require.Equal(t, product.HardDeleteKeepsID, found)
+			require.Equal(t, id+1, mustRegister(t, registry, "s", "C"))
 		})
 	}
 }
@@ -100,11 +99,11 @@ func TestConfluentPurgesSoftDeletedVersions(t *testing.T) {
 	mustRegister(t, registry, "s", "A")
 	require.NoError(t, registry.SoftDelete("s", 1))
 	mustRegister(t, registry, "s", "A")
-	assert.JSONEq(t, `[2]`, mustSend(t, registry, "GET", "/subjects/s/versions?deleted=true", ""))
+	require.JSONEq(t, `[2]`, mustSend(t, registry, "GET", "/subjects/s/versions?deleted=true", ""))
 
 	require.NoError(t, registry.SoftDelete("s", 2))
 	mustSend(t, registry, "PUT", "/mode", `{"mode":"IMPORT"}`)
-	assert.Empty(t, registry.Versions())
+	require.Empty(t, registry.Versions())
 }
 
 func TestConfigUpdates(t *testing.T) {
@@ -119,9 +118,9 @@ func TestConfigUpdates(t *testing.T) {
 			mustSend(t, registry, "PUT", "/config", `{"compatibility":"FORWARD"}`)
 			mustSend(t, registry, "PUT", "/config/s", `{"compatibility":"FULL","alias":"other"}`)
 			mustSend(t, registry, "PUT", "/config/s", `{"compatibility":"NONE","normalize":true}`)
-			assert.JSONEq(t, expected[product.Name], mustSend(t, registry, "GET", "/config/s", ""))
+			require.JSONEq(t, expected[product.Name], mustSend(t, registry, "GET", "/config/s", ""))
 			mustSend(t, registry, "DELETE", "/config/s", "")
-			assert.Equal(t, "FORWARD", registry.Compatibility("s"))
+			require.Equal(t, "FORWARD", registry.Compatibility("s"))
 		})
 	}
 }
@@ -135,39 +134,40 @@ func TestSubjectModeOverridesGlobalMode(t *testing.T) {
 	_, err := registry.Register("closed", registrytest.Avro("A"))
 	var rejected *registrytest.Error
 	require.ErrorAs(t, err, &rejected)
-	assert.Equal(t, 42205, rejected.Code)
+	require.Equal(t, 42205, rejected.Code)
 }
 
 func TestApicurioIgnoresTheRequestedID(t *testing.T) {
 	registry := registrytest.New(registrytest.Apicurio)
 	mustSend(t, registry, "PUT", "/mode", `{"mode":"IMPORT"}`)
 	response := mustSend(t, registry, "POST", "/subjects/s/versions", `{"schema":"\"int\"","id":7,"version":3}`)
-	assert.Equal(t, "IMPORT", registry.Mode(""))
-	assert.JSONEq(t, `{"id":1}`, response)
-	assert.Equal(t, 1, registry.Versions()[0].Version)
+	require.Equal(t, "IMPORT", registry.Mode(""))
+	require.JSONEq(t, `{"id":1}`, response)
+	require.Equal(t, 1, registry.Versions()[0].Version)
 }
 
 func TestUnavailableRegistryRejectsRequests(t *testing.T) {
 	registry := registrytest.New(registrytest.Confluent)
 	registry.SetUnavailable(true)
 	status, _ := send(registry, "GET", "/mode", "")
-	assert.Equal(t, http.StatusServiceUnavailable, status)
+	require.Equal(t, http.StatusServiceUnavailable, status)
 	registry.SetUnavailable(false)
 	mustSend(t, registry, "GET", "/mode", "")
 }
 
 func TestConcurrentUse(t *testing.T) {
 	registry := registrytest.New(registrytest.Confluent)
-	var group sync.WaitGroup
+	var group errgroup.Group
 	for i := range 50 {
-		group.Go(func() {
+		group.Go(func() error {
 			subject := fmt.Sprint("s", i)
-			_, err := registry.Register(subject, registrytest.Avro(subject))
-			assert.NoError(t, err)
+			if _, err := registry.Register(subject, registrytest.Avro(subject)); err != nil {
+				return err
+			}
 			send(registry, "GET", "/schemas", "")
-			assert.NoError(t, registry.SoftDelete(subject, 1))
+			return registry.SoftDelete(subject, 1)
 		})
 	}
-	group.Wait()
-	assert.Len(t, registry.Versions(), 50)
+	require.NoError(t, group.Wait())
+	require.Len(t, registry.Versions(), 50)
 }
