@@ -234,6 +234,8 @@ func (s *Syncer) Observation(assigned []string) status.Observation {
 		return !covered
 	}
 	switch {
+	case len(assigned) == 0: // the direction mirrors nothing, so it has no readiness to limit
+		return status.Observed(time.Now().Add(validity), last.report.Conditions...)
 	case slices.ContainsFunc(assigned, isNew):
 		backoff.Wake(s.wake)
 		return status.Observation{Conditions: last.report.Conditions}

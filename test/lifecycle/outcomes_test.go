@@ -75,7 +75,8 @@ func (w *world) checkAlarms(verdict status) {
 
 	existing := w.existingTopics()
 	needsStandby := func(t *topic) bool { return t.phase != retired || !w.onlyFaults("outage-"+t.active.other.name) }
-	if len(existing) >= 2 && w.topics[2].phase == retired && !slices.ContainsFunc(existing, needsStandby) && !verdict.healthy {
+	finished := len(existing) >= 2 && w.topics[2].phase == retired && !slices.ContainsFunc(existing, needsStandby)
+	if finished && !verdict.healthy && !w.activeRegistryFails() {
 		w.violate(13, "retired-but-unhealthy/"+strings.Join(verdict.problems(), "+"), existing[0], "%s", verdict)
 	}
 }

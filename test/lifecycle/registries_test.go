@@ -71,6 +71,12 @@ func (w *world) registryFails() bool {
 	return w.has("schemas") && (w.sites[0].registry.failing || w.sites[1].registry.failing)
 }
 
+// activeRegistryFails reports whether a fault may keep the mirror from making the registry of the active cluster writable.
+func (w *world) activeRegistryFails() bool {
+	active := w.onlyActiveSite()
+	return w.has("schemas") && active != nil && active.registry.failedSince(time.Now().Add(-statusAge))
+}
+
 // registryFailedRecently is like registryFails, but includes the faults that the mirror may still report.
 func (w *world) registryFailedRecently() bool {
 	start := time.Now().Add(-statusAge)
@@ -187,7 +193,8 @@ func (w *world) checkSchemasCopied(claim string, t *topic, to *site, until time.
 	level := from.registry.fake.Load().Compatibility(subject)
 	copiedLevel := to.registry.fake.Load().Compatibility(copiedSubject)
 	hasSubject := len(from.registry.liveVersions(subject)) > 0
-	if level != copiedLevel && hasSubject && w.levelChanged[t].Before(until) {
+	stillActive := to.registry.mode() == readWrite && from.registry.mode() == importMode // it then has the newer level
+	if level != copiedLevel && hasSubject && !stillActive && w.levelChanged[t].Before(until) {
 		w.violate(14, claim+"-but-compatibility-differs", t, "the level is %s on %s, and %s on %s", level, from.name, copiedLevel, to.name)
 	}
 }
@@ -262,7 +269,8 @@ func (w *world) checkModes(verdict status) {
 	standby := active.other
 	for _, t := range w.topics {
 		route := verdict.routes[t.route]
-		awaitsOperator := t.stopped || t.paused || route != nil && slices.Contains(codesOf(route.conditions), "route_failed")
+		stopsRoute := func(c condition) bool { return c.Code == "route_failed" || c.Code == "state_unavailable" }
+		awaitsOperator := t.stopped || t.paused || route != nil && slices.ContainsFunc(route.conditions, stopsRoute)
 		if !t.replicated() || awaitsOperator {
 			continue
 		}

@@ -240,7 +240,11 @@ func (w *world) forgetUnknowableIDs(lost *site) {
 // outOfReach reports whether a fault may have kept the mirror from both putting a standby into IMPORT mode and reserving IDs in
 // it. The remedy of registry_not_switched then keeps the producers away.
 func (r *registry) outOfReach() bool {
-	return !r.standbySince.IsZero() && r.failedSince(r.standbySince) && len(r.versions(reservationSubject)) == 0
+	return r.neverActive() && r.failedSince(r.standbySince)
+}
+
+func (r *registry) neverActive() bool {
+	return !r.standbySince.IsZero() && len(r.versions(reservationSubject)) == 0
 }
 
 // registryHandler delays each response, so that a fault can happen between two requests of the mirror.
@@ -323,6 +327,9 @@ func (w *world) writableRegistry(t *topic) *site {
 	for _, s := range []*site{t.active, t.active.other} {
 		if s.registry.fake.Load().Mode(w.subjectOn(s, t)) != readWrite {
 			continue
+		}
+		if s != t.active && s.registry.neverActive() { // no plan has named it as the registry to use
+			return nil
 		}
 		if s.registry.down || s.registry.outOfReach() { // an outage is no reason to write to the other registry
 			return nil
