@@ -9,7 +9,7 @@
 // moved (role.go), which package companion describes for the cutovers.
 //
 // The package guarantees the following:
-//   - It never replaces a version, and never deletes one permanently. It writes nothing to the source.
+//   - It never replaces a version, and never deletes one permanently. It writes nothing to the direction's source.
 //   - A version counts as copied only if the target has returned it with the same ID and the same schema.
 //   - It reserves a range of IDs before it makes a registry writable (reserve.go). An ID that was not copied then gives
 //     an error, and never another schema.

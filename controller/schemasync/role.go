@@ -248,7 +248,13 @@ func (k *roleKeeper) enterImportMode(ctx context.Context) error {
 		if err = k.setMode(ctx, before); err != nil {
 			return err
 		}
-		return fmt.Errorf("%w: both URLs lead to it; remove `schema_registry` from both clusters", errUnsuitable)
+		if k.sourceMode(ctx) != modeImport {
+			return fmt.Errorf("%w: both URLs lead to it; remove `schema_registry` from both clusters", errUnsuitable)
+		}
+		// Another route has just made the source its standby.
+		if err = k.setMode(ctx, modeImport); err != nil {
+			return err
+		}
 	}
 	k.announce(modeImport)
 	return nil

@@ -367,3 +367,18 @@ func TestOneRegistryUnderTwoURLsStaysWritable(t *testing.T) {
 	require.Len(t, problems, 1)
 	require.False(t, shared.isReadOnly(), strings.Join(shared.Writes(), "\n"))
 }
+
+func TestRegistriesOfAChainCanBecomeStandbysAtTheSameTime(t *testing.T) {
+	t.Parallel()
+	b := newRegistry(t, "b", registrytest.Confluent)
+	c := newRegistry(t, "c", registrytest.Confluent)
+	c.setIntercept(func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodPut {
+			b.SetMode("", "IMPORT")
+		}
+		return false
+	})
+
+	require.NotContains(t, mirror(t, b, c).round(), status.RegistryNotInImportMode)
+	require.True(t, c.isReadOnly())
+}
