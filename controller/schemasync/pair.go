@@ -108,13 +108,12 @@ func (p *pair) compare(usage *companion.Usage) *comparison {
 		return nil
 	}
 	p.equality.nextRound()
-	return &comparison{
-		source:      p.source.content,
-		target:      p.target.content,
-		selected:    selectSubjects(p.cfg, p.source.content, usage),
-		equality:    &p.equality,
-		targetInUse: usage.OnTarget.Any(),
+	c := &comparison{source: p.source.content, target: p.target.content, equality: &p.equality, targetInUse: usage.OnTarget.Any()}
+	if c.syncedBackwards() { // the topics on the target use their own registry, and need nothing from a standby
+		usage = &companion.Usage{Mirrored: usage.Mirrored}
 	}
+	c.selected = selectSubjects(p.cfg, c.source, usage)
+	return c
 }
 
 // conditions returns the outages.

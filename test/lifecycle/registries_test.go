@@ -270,7 +270,7 @@ func (w *world) checkModes(verdict status) {
 	for _, t := range w.topics {
 		route := verdict.routes[t.route]
 		stopsRoute := func(c condition) bool { return c.Code == "route_failed" || c.Code == "state_unavailable" }
-		awaitsOperator := t.stopped || t.paused || route != nil && slices.ContainsFunc(route.conditions, stopsRoute)
+		awaitsOperator := t.stopped || t.paused || route == nil || slices.ContainsFunc(route.conditions, stopsRoute)
 		if !t.replicated() || awaitsOperator {
 			continue
 		}
@@ -296,8 +296,14 @@ func (w *world) explainsSchemaCode(code string, source *site) bool {
 		return source.registry.failedSince(recently)
 	case "schemas_not_compared", "schema_not_on_target":
 		return w.registryFailedRecently()
-	case "registry_not_in_import_mode", "schema_import_failed":
-		return bothWritable && w.hasActiveTopic(target)
+	case "registry_not_in_import_mode":
+		return bothWritable && (w.hasActiveTopic(target) || target.registry.failedSince(recently))
+	case "schema_import_failed":
+		staysWritable := w.hasActiveTopic(target) || target.registry.failedSince(recently)
+		needsLostVersion := slices.ContainsFunc(w.topics, func(t *topic) bool {
+			return t.active == source && len(missingVersions(source, w.subjectOn(source, t), target, w.subjectOn(target, t))) > 0
+		})
+		return staysWritable && (bothWritable || needsLostVersion && target.registry.mode() == readWrite)
 	case "registry_shared":
 		return w.onlyActiveSite() == nil
 	case schemaRelocated:
@@ -355,10 +361,12 @@ func (w *world) checkSchemaCutover(t *topic, c *cutover) {
 	}
 	isLast := !slices.ContainsFunc(w.topics, stays)
 
-	// The registry moves with the last topic, so it also needs the schemas of the topics that have moved earlier.
+	// The registry moves with the last topic, so it also needs the schemas of the topics that have moved earlier. A
+	// registry that has stayed active has all of those, except for the ones that a failover has lost.
+	registryMoves := isLast && !target.registry.activeSince(c.started)
 	replacedMeanwhile := c.changed && t.had("replaced")
 	for _, other := range w.topics {
-		concerned := other == t || isLast && other.active == target && other.on[target].exists() && !other.had("removed")
+		concerned := other == t || registryMoves && other.active == target && other.on[target].exists() && !other.had("removed")
 		if concerned && c.kind != failover && !w.hasAccepted(schemaCodes) && !replacedMeanwhile {
 			w.checkSchemasCopied(c.kind, other, target, c.started)
 		}

@@ -154,6 +154,7 @@ type registry struct {
 	down        bool      // applications cannot use it either
 	lastFailure time.Time // when the latest fault has ended
 	seen        []registrytest.Version
+	modeChanged atomic.Pointer[time.Time] // when the mirror last set the global mode
 	// standbySince is when the registry was started as an empty standby. It is zero for the first registry of a.
 	standbySince time.Time
 }
@@ -243,6 +244,12 @@ func (r *registry) outOfReach() bool {
 	return r.neverActive() && r.failedSince(r.standbySince)
 }
 
+// activeSince reports whether the registry has been writable all the time since a moment.
+func (r *registry) activeSince(start time.Time) bool {
+	changed := r.modeChanged.Load()
+	return r.mode() == readWrite && (changed == nil || changed.Before(start))
+}
+
 func (r *registry) neverActive() bool {
 	return !r.standbySince.IsZero() && len(r.versions(reservationSubject)) == 0
 }
@@ -253,6 +260,9 @@ func (w *world) registryHandler(r *registry) http.HandlerFunc {
 		if r.unavailable.Load() {
 			http.Error(response, "no healthy upstream", http.StatusServiceUnavailable)
 			return
+		}
+		if request.Method == http.MethodPut && request.URL.Path == "/mode" {
+			r.modeChanged.Store(new(time.Now()))
 		}
 		r.fake.Load().ServeHTTP(response, request)
 		w.tap.checkTrigger([]byte(request.Method + " " + request.URL.Path))
