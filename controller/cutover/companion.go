@@ -37,11 +37,7 @@ func (noCompanion) Problems() []status.Condition { return nil }
 // checkCompanion makes a promote wait until the companion has everything that the observed records need. It must
 // follow the observation of the logs, because a producer registers a schema before it writes the record.
 func checkCompanion(ctx context.Context, env *environment, try *attempt) error {
-	timeout := env.cfg.ReadTimeout
-	if try.started() && try.held == nil { // a large registry may need longer, but paused clients must not wait for it
-		timeout = max(timeout, min(time.Until(try.Plan.Deadline), plan.AttemptTimeout/2))
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout(env, try))
 	defer cancel()
 
 	conditions := slices.DeleteFunc(env.Companion.CatchUp(ctx, !try.started()), func(c status.Condition) bool {
@@ -49,6 +45,20 @@ func checkCompanion(ctx context.Context, env *environment, try *attempt) error {
 	})
 	try.add(check.Limits(try.undelayed(), conditions, try.data.WholeRoute))
 	return nil
+}
+
+// shortCatchUpTimeout applies if the operator has accepted that the companion may not catch up.
+const shortCatchUpTimeout = time.Second
+
+func catchUpTimeout(env *environment, try *attempt) time.Duration {
+	switch {
+	case try.accepts(status.SchemasNotCompared):
+		return shortCatchUpTimeout
+	case !try.started() || try.held != nil: // paused clients must not wait long
+		return env.cfg.ReadTimeout
+	}
+	// A large registry needs longer, and each attempt starts again. The later steps need some of the plan's time too.
+	return max(env.cfg.ReadTimeout, min(time.Until(try.Plan.Deadline), plan.AttemptTimeout)/2)
 }
 
 // flushCompanion gives the companion a last chance in a failover whose source still responds. The dry run has reported

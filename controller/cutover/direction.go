@@ -337,7 +337,9 @@ func (d *localDirection) refreshVerdict(ctx context.Context, resumed map[string]
 		_ = d.env.Inventory.Refresh(ctx)
 	}
 	d.env.comparer.Refresh(ctx)
-	d.env.Companion.CatchUp(ctx, false)
+	if len(d.env.Companion.Problems()) == 0 { // otherwise the plan has already waited for it without success
+		d.env.Companion.CatchUp(ctx, false)
+	}
 }
 
 // awaitStarted waits at most Config.ReadTimeout until the workers have started some topics. `causeway status` would otherwise
