@@ -51,7 +51,7 @@ type settingsResult struct {
 
 // settingsPerRound returns how many unchanged subjects a round reads. Together with the lists, a large registry then gets
 // fewer than one request for each 100 versions.
-func settingsPerRound(versions int) int { return max(2, versions/200-5) }
+func settingsPerRound(versions int) int { return max(2, versions/400) }
 
 // result returns the difference for a subject, and whether its settings have been compared.
 func (s *settingsSync) result(subject string) (difference string, compared bool) {
