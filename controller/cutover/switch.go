@@ -493,7 +493,7 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	// The offsets of a committed transaction are also pending until its marker arrives, so the switch first waits.
 	leavesPending := try.accepts(status.OpenTransaction) && time.Since(try.memory.heldAt) >= transactionGrace
 
-	var input gateways.SwitchInput
+	input := gateways.SwitchInput{Drained: true}
 	var synced *groupsync.Status
 	var reading errgroup.Group
 	reading.Go(func() (err error) {
@@ -677,13 +677,14 @@ func moveGateways(ctx context.Context, env *environment, try *attempt) error {
 	})
 }
 
-// nextSwitch describes a switch without a drain.
+// nextSwitch describes a switch without sequence numbers.
 func nextSwitch(view *gateways.View, observed *observe.Observation, try *attempt) *gateways.Switch {
 	starts := map[route.Partition]route.Offset{}
 	for _, p := range try.data.Partitions {
 		starts[p.source()] = p.SourceOffset
 	}
-	input := gateways.SwitchInput{Back: try.procedure.Move.Back, CutoverOffsets: starts, Now: time.Now()}
+	move := try.procedure.Move
+	input := gateways.SwitchInput{Back: move.Back, Drained: move.Drained, CutoverOffsets: starts, Now: time.Now()}
 	return gateways.NextSwitch(view, observed, input)
 }
 

@@ -47,6 +47,7 @@ func TestOnlyASealedDirectiveRestoresTheState(t *testing.T) {
 			"generation":  func(d *clientswitch.Directive) { d.Generation += 2 },
 			"revision":    func(d *clientswitch.Directive) { d.Revision = math.MaxInt64 },
 			"epoch shift": func(d *clientswitch.Directive) { d.Switch.EpochShift++ },
+			"drained":     func(d *clientswitch.Directive) { d.Switch.Drained = !d.Switch.Drained },
 			"offset":      func(d *clientswitch.Directive) { d.Switch.Topics["orders"].Offsets[0]++ },
 			"topic":       func(d *clientswitch.Directive) { d.Switch.Topics["other"] = clientswitch.MovedTopic{} },
 			"no switch":   func(d *clientswitch.Directive) { d.Switch = nil },

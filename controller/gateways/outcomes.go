@@ -220,7 +220,7 @@ func absentOnTarget(observed *observe.Observation, name string) bool {
 // membership proves nothing: the Fetch requests may come from another application with the same identity, and the members of
 // several libraries fetch before they rejoin.
 func (o *outcome) checkPositions() {
-	if len(o.Consumes) > 0 && o.all.cutover.Forced && !validatesPosition.MatchString(o.Software) {
+	if len(o.Consumes) > 0 && o.all.cutover.Forced && !clientswitch.ValidatesPosition(o.Software) {
 		o.note(needsRestart, "It is not known to validate its position (KIP-320), so it can skip records or start from the beginning.")
 	}
 }

@@ -58,9 +58,10 @@ type Abort struct {
 	TimedOut bool   `json:"timed_out,omitempty"`
 }
 
-// Switch is the part of a clientswitch.Switch that grows with the topics.
+// Switch is the part of a clientswitch.Switch that describes the topics, and grows with them.
 type Switch struct {
-	Topics map[string]clientswitch.MovedTopic `json:"topics"`
+	Topics  map[string]clientswitch.MovedTopic `json:"topics"`
+	Drained bool                               `json:"drained,omitempty"`
 	// MirrorIDs holds the producer IDs with which the mirror has written to the new cluster.
 	MirrorIDs []int64 `json:"mirror_ids,omitempty"`
 }

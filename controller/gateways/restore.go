@@ -49,7 +49,7 @@ func switchDigest(s *clientswitch.Switch) string {
 		return ""
 	}
 	hash := sha256.New()
-	_, _ = fmt.Fprintln(hash, s.At.Unix(), s.EpochShift)
+	_, _ = fmt.Fprintln(hash, s.At.Unix(), s.EpochShift, s.Drained)
 	for _, name := range slices.Sorted(maps.Keys(s.Topics)) {
 		topic := s.Topics[name]
 		_, _ = fmt.Fprintf(hash, "%q %x %x %d\n", name, topic.PublicID[:], topic.ID[:], topic.Offsets)
@@ -107,7 +107,7 @@ func restore(ctx context.Context, r *Registry, from *contact, d *clientswitch.Di
 		if d.Generation > v.Generation && d.Switch != nil {
 			v.SwitchedAt = d.Switch.At
 			v.EpochShift = d.Switch.EpochShift
-			v.Current, err = r.save(ctx, d.Generation, &Switch{Topics: d.WithoutSequences().Switch.Topics})
+			v.Current, err = r.save(ctx, d.Generation, &Switch{Topics: d.WithoutSequences().Switch.Topics, Drained: d.Switch.Drained})
 		}
 		v.Version = d.Version
 		return err

@@ -3,11 +3,9 @@ package gateways
 import "regexp"
 
 // What is known about client libraries, by the software name and version in their ApiVersions requests (KIP-511). KafkaJS,
-// aiokafka, kafka-go and kafka-python 2.0 send none, so nothing is known about them.
+// aiokafka, kafka-go and kafka-python 2.0 send none, so nothing is known about them. See also
+// clientswitch.ValidatesPosition, which the gateway needs too.
 var (
-	// validatesPosition matches the libraries that implement KIP-320. librdkafka does so from version 2.1.
-	validatesPosition = regexp.MustCompile(
-		`^(apache-kafka-java|kgo) |^kafka-python [3-9]\.|(rdkafka[ -]|^confluent-kafka-(go|dotnet) )v?(2\.[1-9]|[3-9]\.)`)
 	// dropsTransactionRequests matches kafka-python. If version 3.0.13 cannot connect to its transaction coordinator, it
 	// discards the request that it was about to send, and the application waits forever for the result.
 	dropsTransactionRequests = regexp.MustCompile(`^kafka-python `)

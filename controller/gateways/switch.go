@@ -16,7 +16,7 @@ import (
 
 // SwitchInput is what NextSwitch needs apart from the observation.
 type SwitchInput struct {
-	Back bool // see Move
+	Back, Drained bool // see Move
 	// CutoverOffsets holds the source offsets at which the clients continue if they move back. A consumer that has passed
 	// the marker of a fence must not skip a stranded record.
 	CutoverOffsets map[route.Partition]route.Offset
@@ -31,7 +31,7 @@ type SwitchInput struct {
 // show them. An idempotent producer retries a batch whose response was lost. The new cluster has that batch under the
 // mirror's producer ID, and would store it again, so the gateways need the last sequence numbers of the old cluster.
 func NextSwitch(view *View, observed *observe.Observation, input SwitchInput) *Switch {
-	next := &Switch{Topics: map[string]clientswitch.MovedTopic{}}
+	next := &Switch{Topics: map[string]clientswitch.MovedTopic{}, Drained: input.Drained}
 	previous := cmp.Or(view.Switch, &Switch{})
 	listed := producerIDs(view.Clients())
 	complete := input.Now.Sub(view.ObservedSince()) > clientswitch.ClientMemory

@@ -407,5 +407,5 @@ func (v *View) lastSwitch() *clientswitch.Switch {
 	if v.Switch == nil {
 		return nil
 	}
-	return &clientswitch.Switch{At: v.SwitchedAt, EpochShift: v.EpochShift, Topics: v.Switch.Topics}
+	return &clientswitch.Switch{At: v.SwitchedAt, EpochShift: v.EpochShift, Drained: v.Switch.Drained, Topics: v.Switch.Topics}
 }

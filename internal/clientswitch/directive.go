@@ -52,7 +52,7 @@ type Directive struct {
 // batches, so they never come from a report. Without them, a retry from before the switch can be stored twice.
 func (d Directive) WithoutSequences() *Directive {
 	if full := d.Switch; full != nil {
-		d.Switch = &Switch{At: full.At, EpochShift: full.EpochShift, Topics: map[string]MovedTopic{}}
+		d.Switch = &Switch{At: full.At, EpochShift: full.EpochShift, Drained: full.Drained, Topics: map[string]MovedTopic{}}
 		for name, topic := range full.Topics {
 			d.Switch.Topics[name] = MovedTopic{PublicID: topic.PublicID, ID: topic.ID, Offsets: topic.Offsets}
 		}
@@ -100,6 +100,9 @@ type Producer struct {
 // Switch holds what a gateway needs to make the new cluster look like the old cluster after a leader election.
 type Switch struct {
 	At time.Time `json:"at"`
+	// Drained is true if the new cluster got all records of the old one. Otherwise a consumer's position can be beyond
+	// MovedTopic.Offsets.
+	Drained bool `json:"drained,omitempty"`
 	// EpochShift is added to the leader epochs of the active cluster. See NextEpochShift.
 	EpochShift int32                 `json:"epoch_shift"`
 	Topics     map[string]MovedTopic `json:"topics"` // by name
@@ -126,8 +129,8 @@ type Sequence struct {
 	Last      int32 `json:"last"`
 }
 
-// RetryWindow is how long after a switch its sequences apply. Sequence numbers wrap around at 2^31, so an old entry would
-// eventually match a new batch.
+// RetryWindow is how long after a switch a gateway expects batches and offset commits from before it. Sequence numbers
+// wrap around at 2^31, so an old Sequence would eventually match a new batch.
 const RetryWindow = 30 * time.Minute
 
 // epochMargin covers the leader epochs that clients have seen and that no gateway has reported. It allows about 30,000

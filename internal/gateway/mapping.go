@@ -24,6 +24,7 @@ type mapping struct {
 
 	switched           bool
 	toBroker, toClient topicIDs
+	topicNames         map[route.TopicID]string // by the ID on the active cluster
 	producerMask       int64
 	earlierRanges      map[int64]bool // the high bits of the producer IDs that clients got in earlier generations
 	lastSequences      map[producerPartition]int32
@@ -47,6 +48,7 @@ func newMapping(d *clientswitch.Directive) *mapping {
 		switched:      true,
 		toBroker:      topicIDs{},
 		toClient:      topicIDs{},
+		topicNames:    map[route.TopicID]string{},
 		earlierRanges: map[int64]bool{},
 		producerMask:  clientswitch.MapProducerID(0, d.Generation),
 		lastSequences: map[producerPartition]int32{},
@@ -55,6 +57,7 @@ func newMapping(d *clientswitch.Directive) *mapping {
 		ids.earlierRanges[clientswitch.MapProducerID(0, earlier)>>clientswitch.ProducerRangeBits] = true
 	}
 	for name, t := range ids.Topics {
+		ids.topicNames[t.ID] = name
 		if t.PublicID.Differs(t.ID) {
 			ids.toBroker[t.PublicID] = t.ID
 			ids.toClient[t.ID] = t.PublicID
@@ -98,6 +101,15 @@ func (m *mapping) clientEpoch(epoch int32) int32 {
 		return epoch
 	}
 	return epoch + m.EpochShift
+}
+
+// cutoverOffset returns the offset from which the logs of the two clusters can differ.
+func (m *mapping) cutoverOffset(topic string, partition int32) (offset int64, known bool) {
+	offsets := m.Topics[topic].Offsets
+	if partition < 0 || int(partition) >= len(offsets) {
+		return 0, false
+	}
+	return int64(offsets[partition]), offsets[partition] >= 0
 }
 
 // conversionBytes returns the memory that mapping.request allocates for a request with a frame of a size.
@@ -215,7 +227,6 @@ func (m *mapping) endOutdatedEpochs(req *kmsg.OffsetForLeaderEpochRequest) func(
 	return func(resp kmsg.Response) {
 		m.response(resp)
 		for _, t := range resp.(*kmsg.OffsetForLeaderEpochResponse).Topics { //nolint:errcheck,forcetypeassert // it is the response to req
-			offsets := m.Topics[t.Topic].Offsets
 			for i := range t.Partitions {
 				p := &t.Partitions[i]
 				epoch, outdated := asked[route.Partition{Topic: t.Topic, Partition: p.Partition}]
@@ -223,8 +234,8 @@ func (m *mapping) endOutdatedEpochs(req *kmsg.OffsetForLeaderEpochRequest) func(
 					continue
 				}
 				p.LeaderEpoch = epoch
-				if uint(p.Partition) < uint(len(offsets)) && offsets[p.Partition] >= 0 {
-					p.EndOffset = int64(offsets[p.Partition])
+				if cutover, known := m.cutoverOffset(t.Topic, p.Partition); known {
+					p.EndOffset = cutover
 				}
 			}
 		}

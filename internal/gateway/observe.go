@@ -41,7 +41,7 @@ func (o *observer) handshake(stream *fields, pending *pendingRequest) {
 		if pending.version >= 3 { // of ApiVersions
 			stream.flexible = true
 			stream.tags(nil)
-			o.Software(usage.Clip(stream.string()) + " " + usage.Clip(stream.string()))
+			o.SetSoftware(usage.Clip(stream.string()) + " " + usage.Clip(stream.string()))
 		}
 	}
 }
@@ -58,7 +58,7 @@ func (o *observer) tooNewAPIVersions(client io.Reader, head []byte, left int) (i
 	headerTags := reader.Uvarint()
 	software := reader.CompactString() + " " + reader.CompactString()
 	if headerTags == 0 && reader.Ok() {
-		o.Software(software)
+		o.SetSoftware(software)
 	}
 	return len(start), nil
 }

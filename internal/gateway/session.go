@@ -306,6 +306,7 @@ func (s *session) forwardDecoded(
 	if err != nil {
 		return err
 	}
+	s.mapping.limitCommit(req, s.usage.Software(), admission.received)
 	convertResponse := s.mapping.request(req)
 	admission.transaction = handoff.TransactionOf(req)
 	s.usage.Request(clientswitch.Request{Key: pending.key, Version: pending.version}, header[requestHead:][:clientIDLength(head)], true)

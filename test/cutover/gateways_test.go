@@ -171,6 +171,7 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 			require.EqualValues(t, to.fake.TopicInfo("orders").TopicID, topic.ID)
 			require.Equal(t, []route.Offset{3}, topic.Offsets)
 			require.Contains(t, topic.Sequences, last)
+			require.True(t, s.Drained)
 			require.Greater(t, s.EpochShift, shift)
 			require.EqualValues(t, 2, to.committed("orders"))
 			shift = s.EpochShift
@@ -183,6 +184,7 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 		testkit.Await(t, func() error { _, err := m.request(request{Kind: cutover.Failover}); return err })
 		require.Equal(t, []string{"one", "two"}, m.do(cutover.Failover).Gateways)
 		s := g.forwardsTo("a", 4)
+		require.False(t, s.Drained)
 		require.Empty(t, s.Topics["orders"].Sequences)
 		require.Equal(t, s, other.forwardsTo("a", 4))
 		require.Equal(t, s, m.gateway("three").forwardsTo("a", 4))

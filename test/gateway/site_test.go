@@ -182,7 +182,10 @@ func (s *site) newClient(library, kind, suffix string) *st.Client {
 // startApplications starts two franz-go producers and the clients that match the pattern, and waits until all of them work.
 func (s *site) startApplications(pattern string) {
 	secure, caFile := s.startSecureGateway()
-	all := []*st.Client{s.newClient(st.Java4, st.Manual, "-lagging")}
+	committing := s.newClient(st.Java4, st.KIP848, "-commits-lost")
+	committing.CommitsLost = true
+	committing.Members = 1 // the coordinator accepts that commit only while the group is empty
+	all := []*st.Client{s.newClient(st.Java4, st.Manual, "-lagging"), committing}
 	for library, more := range map[string][]string{
 		st.Java3: {st.Streams}, st.Java4: {st.Streams, st.KIP848}, st.Librdkafka: {st.KIP848}, st.Franz: {st.KIP848}, st.Sarama: nil,
 	} {

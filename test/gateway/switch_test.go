@@ -31,7 +31,7 @@ var (
 
 // sampleClients has every library and every kind of client, but not every combination.
 const sampleClients = "(idempotent|java3-eager|java4-(transactional|cooperative|kip848|manual-lagging|streams|eager-sasl)|" +
-	"librdkafka-(transactional|manual|static|idempotent-sasl)|franz-(cooperative|manual)|sarama-eager)$"
+	"librdkafka-(transactional|manual|static|idempotent-sasl)|franz-(cooperative|manual)|sarama-eager|commits-lost)$"
 
 const (
 	actSwitch   = "switch"

@@ -57,6 +57,9 @@ type Client struct {
 	// Uncompressed turns off the default compression of franz-go. KafkaJS and the pure Python libraries need a plugin to
 	// read Snappy.
 	Uncompressed bool
+	// CommitsLost makes a Java member commit the offsets of its records, without leader epochs, when it has lost its
+	// partitions. Many applications do that, because onPartitionsLost calls onPartitionsRevoked by default.
+	CommitsLost bool
 	// MayFail records the event "failed" in the history. Otherwise that event ends every wait with an error.
 	MayFail bool
 
@@ -87,6 +90,7 @@ func (c *Client) settings() []string {
 		"linger_ms=" + strconv.FormatInt(c.Linger.Milliseconds(), 10), "uncompressed=" + strconv.FormatBool(c.Uncompressed),
 		"fetch_min_bytes=65536", "fetch_wait_ms=" + strconv.FormatInt(c.FetchWait.Milliseconds(), 10),
 		"mechanism=" + mechanism, "ca=" + c.CAFile, "user=" + c.User, "password=" + c.Password,
+		"commits_lost=" + strconv.FormatBool(c.CommitsLost),
 	}
 }
 

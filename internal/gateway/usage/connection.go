@@ -66,8 +66,8 @@ func (c *Connection) Request(request clientswitch.Request, clientID []byte, auth
 	}
 }
 
-// Software records the name and the version from an ApiVersions request.
-func (c *Connection) Software(software string) {
+// SetSoftware records the name and the version from an ApiVersions request.
+func (c *Connection) SetSoftware(software string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.number == 0 {
@@ -133,6 +133,13 @@ func (c *Connection) ClientID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.id.ClientID
+}
+
+// Software returns the name and the version of the client's library, or "" if the client has not sent them.
+func (c *Connection) Software() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.id.Software
 }
 
 // Lacks reports whether Record would add a fact. Only then does the gateway need to inspect a Produce or Fetch response.

@@ -2,6 +2,7 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
@@ -10,6 +11,7 @@ import java.util.stream.IntStream;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
@@ -165,6 +167,7 @@ public class Clients extends Thread {
       case "static" -> config.put("group.instance.id", getName());
       case "kip848" -> config.put("group.protocol", "consumer");
     }
+    Map<TopicPartition, OffsetAndMetadata> processed = new HashMap<>();
     try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
       if (settings.get("kind").equals("manual")) {
         consumer.assign(topics.stream().flatMap(t -> IntStream.range(0, partitions).mapToObj(p -> new TopicPartition(t, p))).toList());
@@ -174,24 +177,36 @@ public class Clients extends Thread {
 
           public void onPartitionsLost(Collection<TopicPartition> lost) {
             emit("error partitions lost");
+            if (Boolean.parseBoolean(settings.get("commits_lost"))) {
+              commit(() -> consumer.commitSync(processed));
+            }
+            processed.clear();
           }
 
           public void onPartitionsRevoked(Collection<TopicPartition> revoked) {
-            try {
-              consumer.commitSync();
-            } catch (KafkaException e) {
-              emit("error", e);
-            }
+            commit(consumer::commitSync);
+            processed.keySet().removeAll(revoked);
           }
         });
       }
       while (!stopped) {
         if (suspended) {
           sleep(100);
-        } else {
-          consumer.poll(Duration.ofMillis(500)).forEach(r -> emit("record " + r.partition() + " " + r.value()));
+          continue;
+        }
+        for (var record : consumer.poll(Duration.ofMillis(500))) {
+          emit("record " + record.partition() + " " + record.value());
+          processed.put(new TopicPartition(record.topic(), record.partition()), new OffsetAndMetadata(record.offset() + 1));
         }
       }
+    }
+  }
+
+  void commit(Runnable request) {
+    try {
+      request.run();
+    } catch (KafkaException e) {
+      emit("error", e);
     }
   }
 
