@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -28,6 +30,7 @@ func TestLateCommitSkipsNoRecordAfterAFailover(t *testing.T) {
 
 	member := s.client(t, kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"))
 	require.EqualValues(t, 3, s.poll(member, 1)[0].Offset)
+	require.Equal(t, 1, int(testutil.ToFloat64(s.follower.metrics.loweredOffsets)))
 }
 
 func TestOnlyOldPositionsAreLimitedToTheCutoverOffset(t *testing.T) {
@@ -46,14 +49,15 @@ func TestOnlyOldPositionsAreLimitedToTheCutoverOffset(t *testing.T) {
 		partition                int32
 		leaderEpoch, memberEpoch int32
 		member, software         string
-		drained                  bool
+		drained, joined          bool
 		age                      time.Duration
 		want                     int64
 	}{
 		"fenced member":                       {leaderEpoch: oldEpoch, member: "m", memberEpoch: -1, want: 100},
 		"fenced member without leader epoch":  {leaderEpoch: -1, member: "m", memberEpoch: -1, want: 100},
 		"fenced member with a new position":   {leaderEpoch: newEpoch, member: "m", memberEpoch: -1, want: position},
-		"retry after joining again":           {leaderEpoch: oldEpoch, member: "m", memberEpoch: 2, want: 100},
+		"retry after joining again":           {leaderEpoch: oldEpoch, member: "m", memberEpoch: 2, joined: true, want: 100},
+		"member that has left the new group":  {leaderEpoch: -1, member: "m", memberEpoch: -1, joined: true, want: position},
 		"member without leader epoch":         {leaderEpoch: -1, member: "m", memberEpoch: 2, want: position},
 		"consumer outside a group":            {leaderEpoch: oldEpoch, memberEpoch: -1, want: 100},
 		"reset by an operator":                {leaderEpoch: -1, memberEpoch: -1, want: position},
@@ -68,13 +72,17 @@ func TestOnlyOldPositionsAreLimitedToTheCutoverOffset(t *testing.T) {
 		"long after the failover":             {leaderEpoch: oldEpoch, age: clientswitch.RetryWindow, want: position},
 	} {
 		last := &clientswitch.Switch{At: time.Now(), EpochShift: newEpoch, Drained: tc.drained, Topics: moved}
-		switched := newMapping(&clientswitch.Directive{Switch: last})
+		limiter := commitLimiter{mapping: newMapping(&clientswitch.Directive{Switch: last})}
+		limiter.observe(&kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: kerr.UnknownMemberID.Code})
+		if tc.joined {
+			limiter.observe(&kmsg.ConsumerGroupHeartbeatResponse{MemberEpoch: 2})
+		}
 		topic := cmp.Or(tc.topic, topicRef{name: "t"})
 		software := cmp.Or(tc.software, "apache-kafka-java 4.3.1")
 		now := last.At.Add(tc.age)
 
 		plain := []kmsg.OffsetCommitRequestTopicPartition{{Partition: tc.partition, Offset: position, LeaderEpoch: tc.leaderEpoch}}
-		switched.limitCommit(&kmsg.OffsetCommitRequest{
+		limiter.limit(&kmsg.OffsetCommitRequest{
 			MemberID:   tc.member,
 			Generation: tc.memberEpoch,
 			Topics:     []kmsg.OffsetCommitRequestTopic{{Topic: topic.name, TopicID: topic.id, Partitions: plain}},
@@ -82,7 +90,7 @@ func TestOnlyOldPositionsAreLimitedToTheCutoverOffset(t *testing.T) {
 		require.Equal(t, tc.want, plain[0].Offset, name)
 
 		inTransaction := []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: tc.partition, Offset: position, LeaderEpoch: tc.leaderEpoch}}
-		switched.limitCommit(&kmsg.TxnOffsetCommitRequest{
+		limiter.limit(&kmsg.TxnOffsetCommitRequest{
 			MemberID:   tc.member,
 			Generation: tc.memberEpoch,
 			Topics:     []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic.name, TopicID: topic.id, Partitions: inTransaction}},

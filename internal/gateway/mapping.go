@@ -103,6 +103,15 @@ func (m *mapping) clientEpoch(epoch int32) int32 {
 	return epoch + m.EpochShift
 }
 
+// topicName returns the name of a topic in a client's request, or "" for the ID of a topic that has not moved.
+func (m *mapping) topicName(topic topicRef) string {
+	if topic.name != "" {
+		return topic.name
+	}
+	m.toBroker.replace((*[16]byte)(&topic.id))
+	return m.topicNames[topic.id]
+}
+
 // cutoverOffset returns the offset from which the logs of the two clusters can differ.
 func (m *mapping) cutoverOffset(topic string, partition int32) (offset int64, known bool) {
 	offsets := m.Topics[topic].Offsets

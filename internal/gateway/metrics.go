@@ -54,7 +54,7 @@ func (m *metrics) countRequest(key int16) { m.requests.WithLabelValues(kmsg.Name
 type followerMetrics struct {
 	generation, holding, contact prometheus.Gauge
 	active                       *prometheus.GaugeVec
-	duplicates                   prometheus.Counter
+	duplicates, loweredOffsets   prometheus.Counter
 }
 
 func newFollowerMetrics(route string, reg prometheus.Registerer) *followerMetrics {
@@ -81,6 +81,11 @@ func newFollowerMetrics(route string, reg prometheus.Registerer) *followerMetric
 			Help:        "1 for the cluster to which the gateway forwards, and 0 for the standby.",
 			ConstLabels: labels,
 		}, []string{"cluster"}),
+		loweredOffsets: auto.NewCounter(prometheus.CounterOpts{
+			Name:        "causeway_gateway_lowered_offsets_total",
+			Help:        "Offsets in commits that were lowered to the cutover offset, because they refer to the old cluster's log.",
+			ConstLabels: labels,
+		}),
 		duplicates: auto.NewCounter(prometheus.CounterOpts{
 			Name:        "causeway_gateway_duplicate_batches_total",
 			Help:        "Retried batches that were acknowledged because the mirror had copied them.",

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/gateway/decodedsize"
 	"github.com/causeway-mirror/causeway/internal/gateway/handoff"
+	"github.com/causeway-mirror/causeway/internal/gateway/usage"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 )
 
@@ -39,6 +40,7 @@ type session struct {
 	generation *generation
 	mapping    *mapping
 	usage      observer
+	commits    commitLimiter
 
 	firstBatches firstBatches
 	checking     bool // the latest Produce request has batches that firstBatches checks
@@ -62,6 +64,7 @@ func (f *follower) serve(ctx context.Context, connection *pipe) error {
 		follower:     f,
 		generation:   gen,
 		mapping:      gen.mapping,
+		commits:      commitLimiter{mapping: gen.mapping},
 		firstBatches: firstBatches{},
 		groups:       handoff.Groups{},
 		transactions: handoff.Transactions{},
@@ -306,7 +309,11 @@ func (s *session) forwardDecoded(
 	if err != nil {
 		return err
 	}
-	s.mapping.limitCommit(req, s.usage.Software(), admission.received)
+	if group, lowered := s.commits.limit(req, s.usage.Software(), admission.received); lowered > 0 {
+		s.follower.metrics.loweredOffsets.Add(float64(lowered))
+		s.log.Warn("offset commit refers to the old cluster's log; lowered it to the cutover offset",
+			"group", usage.Clip(group), "partitions", lowered)
+	}
 	convertResponse := s.mapping.request(req)
 	admission.transaction = handoff.TransactionOf(req)
 	s.usage.Request(clientswitch.Request{Key: pending.key, Version: pending.version}, header[requestHead:][:clientIDLength(head)], true)
@@ -410,6 +417,7 @@ func (s *session) observe(req kmsg.Request, resp kmsg.Response) {
 		s.generation.learn(metadata)
 	}
 	s.usage.Observe(req, resp)
+	s.commits.observe(resp)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.groups.Observe(req, resp, s.generation.policy.Load().Plan, time.Now())
