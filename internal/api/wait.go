@@ -133,9 +133,8 @@ func (h waiter) wait(w http.ResponseWriter, r *http.Request, input waitInput) er
 	}
 
 	lag, caughtUp, err := h.awaitCaughtUp(ctx, topic, input.maxLag)
-	if caughtUp {
-		current := h.awaitStarted(ctx)
-		respond(w, http.StatusOK, caughtUpResponse(&current.Route, topic, lag))
+	if caughtUp != nil {
+		respond(w, http.StatusOK, caughtUpResponse(&caughtUp.Route, topic, lag))
 		return nil
 	}
 
@@ -174,11 +173,12 @@ func (h waiter) discover(ctx context.Context, topic string, timeout time.Duratio
 }
 
 // awaitCaughtUp waits until the mirror has reached the source's log end offsets, its status has no obstacle, and the target
-// is confirmed to have the records. It returns the latest lag that was measured, or -1.
+// is confirmed to have the records. It returns the latest lag that was measured, or -1. caughtUp is the status that
+// has passed the checks, or nil. A later status could be partial, because the leader can change at any time.
 //
 // Offsets alone do not prove that the target has the data. For example, after the source log is truncated, a partition
 // halts with a checkpoint past the log end offset. That partition shows no lag.
-func (h waiter) awaitCaughtUp(ctx context.Context, topic string, limit int64) (lag int64, ok bool, err error) {
+func (h waiter) awaitCaughtUp(ctx context.Context, topic string, limit int64) (lag int64, caughtUp *status.Status, err error) {
 	lag = -1
 	for pause := minRecheck; ; pause = min(2*pause, maxRecheck) {
 		remaining, reached, err := h.mirror.WaitCaughtUp(ctx, topic, limit)
@@ -186,19 +186,20 @@ func (h waiter) awaitCaughtUp(ctx context.Context, topic string, limit int64) (l
 			lag = remaining
 		}
 		if !reached {
-			return lag, false, err
+			return lag, nil, err
 		}
 		if _, blocked := h.mirror.Status().Obstacle(topic); !blocked {
 			if err = h.mirror.ConfirmTarget(ctx, topic); err != nil {
-				return lag, false, err
+				return lag, nil, err
 			}
 			// ConfirmTarget has compared the clusters, and may have found an obstacle.
-			if _, blocked = h.mirror.Status().Obstacle(topic); !blocked {
-				return lag, true, nil
+			current := h.awaitStarted(ctx)
+			if _, blocked = current.Obstacle(topic); !blocked {
+				return lag, current, nil
 			}
 		}
 		if !backoff.Sleep(ctx, pause) {
-			return lag, false, nil
+			return lag, nil, nil
 		}
 	}
 }

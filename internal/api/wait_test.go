@@ -3,7 +3,9 @@ package api
 import (
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -93,4 +95,28 @@ func TestWaitWarnsIfTheClustersWereNotCompared(t *testing.T) {
 	code, _, body := h.do(t, "GET", "/api/v1/wait?timeout=1ms")
 	require.Equal(t, http.StatusOK, code, body)
 	require.Contains(t, body, status.ClustersNotCompared.Entry().Summary)
+}
+
+// deposedMirror has caught up while its route is starting. It loses the leadership after the first status that follows
+// ConfirmTarget, as when an older process joins.
+type deposedMirror struct{ fakeMirror }
+
+func (m *deposedMirror) Status() *status.Status {
+	current := m.fakeMirror.Status()
+	if m.compared.Load() && !m.partial {
+		current.Route.State = status.StateStarting
+		m.partial = true
+		m.err = errNoLeader
+	}
+	return current
+}
+
+func TestWaitCanBeRetriedIfTheLeaderChangesWhileTheRouteStarts(t *testing.T) {
+	t.Parallel()
+	mirror := &deposedMirror{}
+	mirror.partitions = []status.Partition{partition("orders", 0, 0)}
+	request := httptest.NewRequest(http.MethodGet, "/api/v1/wait", http.NoBody)
+
+	err := waiter{mirror: mirror}.wait(httptest.NewRecorder(), request, waitInput{timeout: time.Minute})
+	require.Equal(t, unavailable(whyNotCaughtUp(mirror.Status(), "", errNoLeader.Error())), err)
 }
