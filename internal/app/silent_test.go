@@ -32,10 +32,10 @@ type proxiedRoute struct {
 	route              *Route
 	records            int
 	pings              *atomic.Int64 // to the target
+	replaced           atomic.Bool   // the monitor has closed silent connections
 
 	mu       sync.Mutex
 	warnings []string
-	replaced bool // the monitor has closed silent connections
 }
 
 // Accept implements hclog.SinkAdapter.
@@ -46,7 +46,7 @@ func (r *proxiedRoute) Accept(_ string, level hclog.Level, message string, args 
 		r.warnings = append(r.warnings, message)
 	}
 	if slices.Contains(args, "connections") {
-		r.replaced = true
+		r.replaced.Store(true)
 	}
 }
 
@@ -142,13 +142,15 @@ func TestSilentConnectionsAreReplacedWithoutAnAlarm(t *testing.T) {
 			for range 3 { // a long poll may still deliver the first record
 				r.copyRecord()
 			}
+			// While the partition moves between the two fetch loops, one of them can copy all these records although the
+			// connection of the other one is silent.
+			testkit.AwaitTrue(t, r.replaced.Load)
+			r.copyRecord()
+
 			_, err := r.route.backend.Store.Load(t.Context(), []route.Partition{{Topic: "orders"}})
 			require.NoError(t, err)
 			r.awaitHealthy()
 			require.Empty(t, r.takeWarnings(), "a request that reaches its timeout causes a warning")
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			require.True(t, r.replaced)
 		})
 	}
 }
