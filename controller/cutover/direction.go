@@ -85,6 +85,7 @@ func (d *localDirection) snapshot() *snapshot {
 		direction: d.env.Route.Direction,
 		excluded:  func(topic string) bool { return d.env.Selection.Excluded(topic) },
 		paused:    func() bool { return d.env.Assignment.Paused() },
+		permit:    func(topic, target string) error { return d.env.Selection.Permit(topic, target) },
 	}
 	// The plans must not change in between. A topic could otherwise appear as neither promoted nor part of a plan.
 	for now.plans != d.plans.List() {

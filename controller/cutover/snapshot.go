@@ -26,6 +26,7 @@ type snapshot struct {
 	// These functions read the current settings, without I/O.
 	excluded func(topic string) bool
 	paused   func() bool
+	permit   func(topic, target string) error // see Selection.Permit
 }
 
 // mirrorsNothing reports whether the direction is known to have only promoted topics, or none. An empty assignment does

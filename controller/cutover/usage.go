@@ -14,6 +14,13 @@ type Sides struct {
 	Promoted map[string]string // on the target, because the opposite direction has not moved them back
 	// Unsettled lists the target topics of those promoted topics that are neither failed back nor retired.
 	Unsettled []string
+
+	// permit returns an error if the direction's configuration does not allow a topic, which then only stored state claims.
+	permit func(topic, target string) error
+}
+
+func newSides(of *snapshot) *Sides {
+	return &Sides{Mirrored: map[string]string{}, Promoted: map[string]string{}, permit: of.permit}
 }
 
 // Neighbor is another direction that shares the system of Deps.Companion.
@@ -28,7 +35,7 @@ func (d directions) sides() *Sides {
 	if !d.own.mirroredKnown {
 		return nil
 	}
-	found := &Sides{Mirrored: map[string]string{}, Promoted: map[string]string{}}
+	found := newSides(d.own)
 	for name, topic := range d.own.mirrored {
 		if d.own.Promoted[name] == nil {
 			found.Mirrored[name] = topic.Target
@@ -58,7 +65,7 @@ type ownUsage struct {
 func ownUsageOf(both directions) *ownUsage {
 	own := &ownUsage{Sides: both.sides(), promotions: map[string]string{}, discovers: both.own.Patterns == history.PatternsHere}
 	if own.Sides == nil {
-		own.Sides = &Sides{Mirrored: map[string]string{}, Promoted: map[string]string{}}
+		own.Sides = newSides(both.own)
 		own.discovers = true
 	}
 	for name, record := range both.own.Promoted {
@@ -97,8 +104,8 @@ func usageAfter(env *environment, data *planData) companion.Usage {
 
 func combineUsage(env *environment, both directions, own *ownUsage) companion.Usage {
 	usage := companion.Usage{
-		Mirrored:    permittedOnly(env, own.Mirrored),
-		Moved:       permittedOnly(env, own.promotions),
+		Mirrored:    own.permittedOnly(own.Mirrored),
+		Moved:       own.permittedOnly(own.promotions),
 		HasPromoted: len(own.promotions) > 0,
 		OnSource:    companion.Users{Topics: slices.Collect(maps.Keys(own.Mirrored))},
 		OnTarget:    companion.Users{Topics: slices.Collect(maps.Values(own.Promoted))},
@@ -118,10 +125,10 @@ func combineUsage(env *environment, both directions, own *ownUsage) companion.Us
 }
 
 // permittedOnly returns a copy of topics without the target names that only stored state claims.
-func permittedOnly(env *environment, topics map[string]string) map[string]string {
+func (s *Sides) permittedOnly(topics map[string]string) map[string]string {
 	permitted := maps.Clone(topics)
 	for name, target := range topics {
-		if env.Selection.Permit(name, target) != nil {
+		if s.permit(name, target) != nil {
 			permitted[name] = ""
 		}
 	}
@@ -151,7 +158,10 @@ func addParallel(usage *companion.Usage, other Neighbor) {
 	}
 	usage.OnSource.Topics = slices.AppendSeq(usage.OnSource.Topics, maps.Keys(other.Sides.Mirrored))
 	for name, target := range other.Sides.Promoted {
-		addMoved(usage, name, target)
+		usage.OnTarget.Topics = append(usage.OnTarget.Topics, target)
+		if other.Sides.permit(name, target) == nil {
+			addMoved(usage, name, target)
+		}
 	}
 }
 
@@ -165,7 +175,10 @@ func addOpposed(usage *companion.Usage, other Neighbor, failedOver bool) {
 	} else {
 		onSource.Topics = other.Sides.Unsettled
 		for target, name := range other.Sides.Mirrored {
-			addMoved(usage, name, target)
+			usage.OnTarget.Topics = append(usage.OnTarget.Topics, target)
+			if other.Sides.permit(target, name) == nil {
+				addMoved(usage, name, target)
+			}
 		}
 	}
 
@@ -175,9 +188,8 @@ func addOpposed(usage *companion.Usage, other Neighbor, failedOver bool) {
 	}
 }
 
-// addMoved adds a topic that another direction has on the target.
+// addMoved adds a topic that another direction has on the target, unless the own direction has promoted it too.
 func addMoved(usage *companion.Usage, name, target string) {
-	usage.OnTarget.Topics = append(usage.OnTarget.Topics, target)
 	if _, own := usage.Moved[name]; !own {
 		usage.Moved[name] = target
 	}
