@@ -219,6 +219,9 @@ func (c *client) mode(ctx context.Context) (string, error) {
 	return response.Mode, err
 }
 
+// unusedSubject has neither a version nor a mode. It differs from probeSubject, whose mode can outlast an interrupted check.
+const unusedSubject = "causeway-unused"
+
 // ownMode returns the mode that overrides the global one for a subject, or "".
 func (c *client) ownMode(ctx context.Context, subject string) (string, error) {
 	var own modeBody
@@ -231,7 +234,7 @@ func (c *client) ownMode(ctx context.Context, subject string) (string, error) {
 	}
 
 	// Some registries return the global mode instead of an error. They also do that for a subject that does not exist.
-	err = c.get(ctx, pathOf("/mode", probeSubject), nil, nil)
+	err = c.get(ctx, pathOf("/mode", unusedSubject), nil, nil)
 	if unsupported(err) {
 		return own.Mode, nil
 	}
@@ -265,12 +268,15 @@ func (c *client) config(ctx context.Context, subject string) (settings, error) {
 	return found, err
 }
 
-// setLevel sets a compatibility level. An empty level removes the settings of a subject.
-func (c *client) setLevel(ctx context.Context, subject, level string) error {
+// setLevel sets a compatibility level. It repeats the other current settings, because AxonOps removes those that a request
+// omits. An empty level removes all settings of a subject.
+func (c *client) setLevel(ctx context.Context, subject, level string, current settings) error {
 	if level == "" {
 		return c.do(ctx, http.MethodDelete, pathOf("/config", subject), nil, nil)
 	}
-	return c.do(ctx, http.MethodPut, pathOf("/config", subject), map[string]string{"compatibility": level}, nil)
+	next := current.others()
+	next["compatibility"] = level
+	return c.do(ctx, http.MethodPut, pathOf("/config", subject), next, nil)
 }
 
 // otherContexts returns the contexts beside the default one, each as the prefix of its subjects.

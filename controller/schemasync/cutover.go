@@ -54,8 +54,7 @@ func (s *Syncer) Follow(ctx context.Context) companion.Outcome {
 	case now == nil:
 		outcome.Warnings = append(outcome.Warnings, status.RegistryNotSwitched.OfRoute(err.Error()))
 	case now.undecided():
-		message := fmt.Sprintf("the registry of cluster %s keeps its mode until the other routes and directions have been read", s.target.Cluster)
-		outcome.Warnings = append(outcome.Warnings, status.RegistryNotSwitched.OfRoute(message))
+		outcome.Warnings = append(outcome.Warnings, s.roles.notDecided(now))
 	case now.wanted != "" && now.stored.Role != now.wanted:
 		outcome.Warnings = s.Problems()
 	case now.wanted == active && now.stored.ReservedID > 0:

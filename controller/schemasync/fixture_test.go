@@ -8,8 +8,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -100,6 +102,17 @@ func (r *registry) addSchema(subject string, schema registrytest.Schema) int {
 	return id
 }
 
+// config sends a request to a path below /config, and returns the response.
+func (r *registry) config(method, path, body string) string {
+	r.t.Helper()
+	request := httptest.NewRequestWithContext(r.t.Context(), method, "/config"+path, strings.NewReader(body))
+	request.Header.Set("Content-Type", "application/json")
+	response := httptest.NewRecorder()
+	r.ServeHTTP(response, request)
+	require.Equal(r.t, http.StatusOK, response.Code, response.Body.String())
+	return response.Body.String()
+}
+
 // places lists the versions as "SUBJECT VERSION ID", without the placeholders.
 func (r *registry) places() (all []string) {
 	for _, v := range r.Versions() {
@@ -125,13 +138,16 @@ func (r *registry) requireRecord(id int, record string) {
 // usage is a short form of companion.Usage.
 type usage struct {
 	mirrored, promoted map[string]string
-	onTarget           bool // the opposite direction has a topic
+	onTarget           bool     // the opposite direction has a topic
+	unread             []string // the other routes that this process has not read
 }
 
 func (u usage) full() companion.Usage {
 	all := companion.Usage{Mirrored: u.mirrored, Moved: u.promoted, HasPromoted: len(u.promoted) > 0}
 	all.OnSource.Topics = slices.Collect(maps.Keys(u.mirrored))
 	all.OnTarget.Topics = slices.Collect(maps.Values(u.promoted))
+	all.OnSource.Routes = u.unread
+	all.OnTarget.Routes = u.unread
 	if u.onTarget {
 		all.OnTarget.Topics = append(all.OnTarget.Topics, "other")
 	}
@@ -236,6 +252,14 @@ func (d *direction) requireIdle() {
 	d.round()
 	d.round()
 	require.Equal(d.t, before, d.target.Writes())
+}
+
+// letTimePass advances the clock of package synctest.
+func letTimePass(t *testing.T, duration time.Duration) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), duration)
+	defer cancel()
+	<-ctx.Done()
 }
 
 func codesOf(conditions []status.Condition) (codes []status.Code) {

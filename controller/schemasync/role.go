@@ -55,6 +55,8 @@ type roleKeeper struct {
 	changes atomic.Int64  // counts the changes of the role that have begun
 	problem atomic.Pointer[status.Condition]
 	retries failures // of a change that the target has rejected, by wanted role
+	// undecidedSince is when the situation became undecided, or nil.
+	undecidedSince atomic.Pointer[time.Time]
 }
 
 // situation is the result of roleKeeper.follow.
@@ -70,12 +72,22 @@ func (s *situation) hasMoved() bool {
 	return s.wanted == active || s.stored.Role == active && len(s.usage.Mirrored) == 0
 }
 
-// undecided reports whether only a direction that has not been read yet keeps the target from getting another role.
-func (s *situation) undecided() bool {
+// awaitedRoutes returns the routes whose unknown topics are all that keeps the target from getting another role.
+func (s *situation) awaitedRoutes() []string {
 	allPromoted := s.usage.HasPromoted && len(s.usage.OnSource.Topics) == 0 && s.stored.Role != active
 	allMirrored := len(s.usage.Mirrored) > 0 && len(s.usage.OnTarget.Topics) == 0 && s.stored.Role != standby
-	return s.wanted == "" && (allPromoted || allMirrored)
+	switch {
+	case s.wanted != "":
+		return nil
+	case allPromoted:
+		return s.usage.OnSource.Routes
+	case allMirrored:
+		return s.usage.OnTarget.Routes
+	}
+	return nil
 }
+
+func (s *situation) undecided() bool { return len(s.awaitedRoutes()) > 0 }
 
 // isIdle reports whether the direction has no reason to read the registries.
 func (s *situation) isIdle() bool {
@@ -141,7 +153,12 @@ func (k *roleKeeper) follow(ctx context.Context) (*situation, error) {
 	}
 
 	now := &situation{usage: usage, stored: stored, wanted: wantedRole(&usage)}
+	if !now.undecided() {
+		k.undecidedSince.Store(nil)
+	}
 	switch {
+	case now.undecided():
+		k.noteUndecided(now)
 	case now.wanted == "" || now.wanted == stored.Role:
 		k.problem.Store(nil)
 	case k.retries.due(now.wanted):
@@ -149,6 +166,34 @@ func (k *roleKeeper) follow(ctx context.Context) (*situation, error) {
 	}
 	now.changes = k.changes.Load()
 	return now, err
+}
+
+// undecidedGracePeriod is the time that a new leader gets to read the other routes.
+const undecidedGracePeriod = 15 * time.Second
+
+// noteUndecided reports a situation that stays undecided. The producers of promoted topics cannot register schemas meanwhile.
+func (k *roleKeeper) noteUndecided(now *situation) {
+	since := k.undecidedSince.Load()
+	if since == nil {
+		k.undecidedSince.Store(new(time.Now()))
+		return
+	}
+	if time.Since(*since) >= undecidedGracePeriod {
+		k.problem.Store(new(k.notDecided(now)))
+	}
+}
+
+func (k *roleKeeper) notDecided(now *situation) status.Condition {
+	return status.RegistryNotSwitched.OfRoute(fmt.Sprintf(
+		"the registry of cluster %s keeps its mode, because route %s may have topics that have not moved; "+
+			"start or remove that route if it does not run, and otherwise repeat the cutover for it",
+		k.target.Cluster, now.awaitedRoutes()[0]))
+}
+
+// forgetProblem discards what an earlier term of leadership has found.
+func (k *roleKeeper) forgetProblem() {
+	k.problem.Store(nil)
+	k.undecidedSince.Store(nil)
 }
 
 // change gives the target the wanted role, and updates the situation.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -381,4 +382,28 @@ func TestRegistriesOfAChainCanBecomeStandbysAtTheSameTime(t *testing.T) {
 
 	require.NotContains(t, mirror(t, b, c).round(), status.RegistryNotInImportMode)
 	require.True(t, c.isReadOnly())
+}
+
+func TestRegistryThatWaitsForAnUnreadRouteIsReported(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newRegistry(t, "b", registrytest.Confluent)
+		d := mirror(t, newRegistry(t, "a", registrytest.Confluent), b)
+		defer d.stop()
+		require.Empty(t, d.round())
+		d.stop()
+		d.usage = usage{promoted: topics("orders"), unread: []string{"second"}}
+		d.lead()
+
+		d.round()
+		require.Empty(t, d.Problems(), "a new leader needs a moment to read the other routes")
+		letTimePass(t, time.Minute)
+		require.Equal(t, codes(status.RegistryNotSwitched), codesOf(d.Problems()))
+		require.Contains(t, d.Problems()[0].Message, "second")
+		require.True(t, b.isReadOnly())
+
+		require.Empty(t, d.promote().Warnings)
+		require.Empty(t, d.Problems())
+		require.False(t, b.isReadOnly())
+	})
 }

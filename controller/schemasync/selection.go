@@ -27,6 +27,8 @@ type selected struct {
 	// aliases has the subjects that are named after the target topic of a renamed topic that has moved. Its producers register
 	// them on the source until the last topic has moved. They share their target subject with that of the source topic.
 	aliases map[string]bool
+	// referenced has the subjects that a schema of any subject references, without the suffix of sideSubject.
+	referenced map[string]bool
 	// unclear lists the subjects that are neither selected nor excluded, and that are named after no topic. It omits
 	// the shared types of other subjects.
 	unclear []string
@@ -89,7 +91,13 @@ func selectSubjects(cfg Config, source *snapshot, usage *companion.Usage) *selec
 	exclude := selection.CompileAll(cfg.Exclude)
 	sides, referenced := relations(source)
 	s := &selector{source: source, known: allTopics(usage), movedTo: map[string]bool{}, sides: sides}
-	s.selected = selected{targets: map[string]string{}, topics: map[string]string{}, aliases: map[string]bool{}, excludes: exclude.Match}
+	s.selected = selected{
+		targets:    map[string]string{},
+		topics:     map[string]string{},
+		aliases:    map[string]bool{},
+		referenced: referenced,
+		excludes:   exclude.Match,
+	}
 	s.rename = subjectRenamer(s.known)
 	for _, target := range usage.Moved {
 		s.movedTo[target] = target != "" && s.known[target] == ""

@@ -21,6 +21,17 @@ func (s settings) level() string {
 	return level
 }
 
+// others returns a copy without the level, and without the empty values that registries add by themselves.
+func (s settings) others() settings {
+	found := settings{}
+	for name, value := range s {
+		if name != levelField && essential(value) != nil {
+			found[name] = value
+		}
+	}
+	return found
+}
+
 // wholeRegistry stands for the global settings in place of a subject.
 const wholeRegistry = ""
 
@@ -161,10 +172,16 @@ func (s *settingsSync) copyLevel(ctx context.Context, subject, target string, wr
 		return "", err
 	}
 
+	removesLevel := wanted.level() == "" && actual.level() != "" && subject != wholeRegistry
+	if removesLevel && len(actual.others()) > 0 {
+		return fmt.Sprintf("the compatibility level is not set, but %s on the target; "+
+			"DELETE %s would remove it, but also the subject's other settings", actual.level(), pathOf("/config", target)), nil
+	}
+
 	key := levelKey{target, wanted.level()}
 	hasLevel := wanted.level() != "" || subject != wholeRegistry // the global level cannot be removed
 	if wanted.level() != actual.level() && writable && hasLevel && s.failures.due(key) {
-		if err = s.failures.note(key, s.target.setLevel(ctx, target, wanted.level())); err != nil {
+		if err = s.failures.note(key, s.target.setLevel(ctx, target, wanted.level(), actual)); err != nil {
 			return "", err
 		}
 		if actual, err = s.target.config(ctx, target); err != nil {
@@ -189,9 +206,8 @@ func (s *settingsSync) copyLevel(ctx context.Context, subject, target string, wr
 // otherDifference names a setting that the target lacks. These settings are not copied, because some of them change imports:
 // "normalize" rewrites a schema, and "alias" redirects a subject.
 func otherDifference(wanted, actual settings) string {
-	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		value := essential(wanted[name])
-		if name != levelField && value != nil && !reflect.DeepEqual(value, essential(actual[name])) {
+	for _, name := range slices.Sorted(maps.Keys(wanted.others())) {
+		if !reflect.DeepEqual(essential(wanted[name]), essential(actual[name])) {
 			return "the setting " + name + " differs, and is not copied"
 		}
 	}

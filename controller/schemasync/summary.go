@@ -204,6 +204,10 @@ func (s *summary) withReferences(ctx context.Context, original *version, own ass
 
 // add adds a subject with its worst state, and its conditions.
 func (s *summary) add(subject Subject, found reasons) {
+	// The records of any topic may need a subject that is referenced, or that belongs to no mirrored topic.
+	_, ofMirroredTopic := s.mirrored[subject.Topic]
+	concernsOneTopic := ofMirroredTopic && !s.selected.referenced[mainSubject(subject.Name)]
+
 	subject.State = Synced
 	for _, state := range States() {
 		reason, has := found[state]
@@ -214,7 +218,7 @@ func (s *summary) add(subject Subject, found reasons) {
 		subject.Reason = reason
 
 		condition := state.code().Of(status.ScopeResource, subject.Name, reason)
-		if _, selectable := s.mirrored[subject.Topic]; selectable { // any other subject concerns every cutover
+		if concernsOneTopic {
 			condition = condition.For(subject.Topic)
 		}
 		s.conditions = append(s.conditions, condition)

@@ -2,7 +2,6 @@ package schemasync_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -424,11 +423,6 @@ func TestOutagesAreReportedAndTheComparisonExpires(t *testing.T) {
 			observed := d.Observation(assigned)
 			return codesOf(observed.Current(time.Now(), status.SchemasNotCompared))
 		}
-		wait := func(duration time.Duration) {
-			ctx, cancel := context.WithTimeout(t.Context(), duration)
-			defer cancel()
-			<-ctx.Done()
-		}
 		require.Empty(t, d.round())
 		require.Empty(t, readiness("orders"))
 		require.Equal(t, codes(status.SchemasNotCompared), readiness("orders", "new"))
@@ -443,14 +437,14 @@ func TestOutagesAreReportedAndTheComparisonExpires(t *testing.T) {
 		// The target still gets what the source had.
 		a.SetUnavailable(true)
 		b.SetUnavailable(false)
-		wait(10 * time.Second)
+		letTimePass(t, 10*time.Second)
 		b.requireRecord(second, "Second")
 		require.Equal(t, codes(status.SourceRegistryUnreachable), readiness("orders"))
-		wait(time.Minute)
+		letTimePass(t, time.Minute)
 		require.Equal(t, codes(status.SourceRegistryUnreachable, status.SchemasNotCompared), readiness("orders"))
 
 		a.SetUnavailable(false)
-		wait(10 * time.Second)
+		letTimePass(t, 10*time.Second)
 		require.Empty(t, readiness("orders"))
 	})
 }
@@ -539,6 +533,7 @@ func TestOwnModeOfATargetSubjectIsReported(t *testing.T) {
 		a.add("orders-value", "Order")
 		d := mirror(t, a, b)
 		require.Empty(t, d.round())
+		b.SetMode("causeway-check", "IMPORT") // an interrupted check leaves it
 		for _, mode := range []string{"IMPORT", "READWRITE", "READONLY"} {
 			b.SetMode("orders-value", mode)
 			require.Equal(t, codes(status.SchemaDiffers), d.thoroughRound(), mode)
@@ -558,4 +553,44 @@ func TestCredentialsInAResponseAreNotReported(t *testing.T) {
 		require.Contains(t, d.round(), status.SourceRegistryUnreachable)
 		require.NotContains(t, fmt.Sprint(d.Report()), "s3cret")
 	}
+}
+
+func TestCopyOfALevelKeepsTheOtherSettingsOfTheTarget(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
+		a.add("orders-value", "Order")
+		d := mirror(t, a, b)
+		require.Empty(t, d.round())
+		paths := []string{"", "/orders-value"}
+		for _, path := range paths {
+			b.config(http.MethodPut, path, `{"compatibility":"NONE","compatibilityGroup":"major"}`)
+			a.config(http.MethodPut, path, `{"compatibility":"FULL"}`)
+		}
+
+		require.Empty(t, d.thoroughRound())
+		for _, path := range paths {
+			require.JSONEq(t, `{"compatibilityLevel":"FULL","compatibilityGroup":"major"}`, b.config(http.MethodGet, path, ""))
+		}
+
+		// Only a request that removes all settings of a subject can remove its level.
+		a.SetCompatibility("orders-value", "")
+		require.Equal(t, codes(status.SchemaDiffers), d.thoroughRound())
+		require.Contains(t, b.config(http.MethodGet, "/orders-value", ""), "major")
+		d.requireIdle()
+	})
+}
+
+func TestConflictOfAReferencedSubjectConcernsEveryTopic(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
+		for r, field := range map[*registry]string{a: "amount", b: "age"} {
+			r.addSchema("prices-value", registrytest.Avro("Money", field))
+			r.addSchema("orders-value", referring("Order", "prices-value"))
+		}
+		b.SetMode("", "IMPORT")
+
+		conditions := start(t, schemasync.Config{}, a, b, topics("orders", "prices")).CatchUp(t.Context(), false)
+		require.Equal(t, codes(status.SchemaConflict), codesOf(conditions))
+		require.Empty(t, conditions[0].Topics, "a promote of orders alone must be refused")
+	})
 }

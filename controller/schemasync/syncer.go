@@ -97,7 +97,7 @@ func New(cfg Config, deps Deps) *Syncer {
 // Start implements controller.Job.
 func (s *Syncer) Start(ctx context.Context, failed func(error)) (run func()) {
 	s.publish(&result{report: s.emptyReport()})
-	s.roles.problem.Store(nil)
+	s.roles.forgetProblem()
 	return func() {
 		defer s.target.HTTP.CloseIdleConnections()
 		defer s.source.HTTP.CloseIdleConnections()
