@@ -1,7 +1,7 @@
 // Package schemasync copies the subjects of a route's topics from the schema registry of the source to that of the target,
 // over Confluent's REST API. The schemas keep their IDs, so the records need no change.
 //
-// A [Syncer] runs on the leading controller. A round (round.go) reads both registries (listing.go), selects the
+// A [Syncer] runs on the leading controller. A round (round.go) reads both registries (listing.go, memory.go), selects the
 // subjects (selection.go), compares them (comparison.go), imports what is missing (importer.go), copies the compatibility levels
 // (settings.go), and publishes a [Report] (summary.go).
 //

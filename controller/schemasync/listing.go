@@ -19,7 +19,8 @@ const parallelRequests = 8
 // The products differ in what GET /schemas returns. Only Confluent Schema Registry flags the soft-deleted versions, and
 // includes the metadata and the rules. For the others, the list is only an index, and the lister reads each version once.
 type lister struct {
-	client *client
+	client   *client
+	maxBytes int64 // limits the memory of the result, unless it is noLimit
 
 	mu sync.Mutex // guards known
 	// known has the versions that were read singly. It outlasts a failed read, so that a large registry is read in the end.
@@ -32,7 +33,11 @@ type readVersion struct {
 	listed  *version
 }
 
-func newLister(c *client) *lister { return &lister{client: c, known: map[slot]readVersion{}} }
+func newLister(c *client, maxBytes int64) *lister {
+	return &lister{client: c, maxBytes: maxBytes, known: map[slot]readVersion{}}
+}
+
+func (l *lister) newReadSize() *readSize { return &readSize{client: l.client, limit: l.maxBytes} }
 
 // index has what the lists say about each version. If the registry cannot list its schemas, an entry has only its place.
 // Deleted is also true for a version that was registered between two requests.
@@ -68,7 +73,7 @@ func (l *lister) readWith(ctx context.Context, resolve resolver) (*snapshot, err
 }
 
 func (l *lister) readVersions(ctx context.Context, resolve resolver) (map[slot]*version, error) {
-	all, err := l.client.list(ctx, true)
+	all, err := l.list(ctx, true)
 	if unsupported(err) {
 		return l.readBySubject(ctx)
 	}
@@ -77,7 +82,7 @@ func (l *lister) readVersions(ctx context.Context, resolve resolver) (map[slot]*
 	}
 
 	// A soft-deleted version is in only one of the two lists. AxonOps lists it with the parameter, and Karapace without.
-	others, err := l.client.list(ctx, false)
+	others, err := l.list(ctx, false)
 	if err != nil {
 		return nil, err
 	}
@@ -103,18 +108,26 @@ func flagsDeletions(listed map[slot]*version) bool {
 // A short page does not end the list, because Confluent Schema Registry silently limits a page. The requests have no
 // limit of their own, because the order of AxonOps changes between two requests, so that its pages would omit versions.
 // Karapace ignores the offset, and repeats its only page.
-func (c *client) list(ctx context.Context, deleted bool) (map[slot]*version, error) {
+func (l *lister) list(ctx context.Context, deleted bool) (map[slot]*version, error) {
 	all := map[slot]*version{}
+	size := l.newReadSize()
 	query := withDeleted(deleted)
 	for offset := 0; ; {
 		var page []version
-		if err := c.get(ctx, "/schemas", query, &page); err != nil {
+		if err := l.client.get(ctx, "/schemas", query, &page); err != nil {
 			return nil, err
 		}
 
 		before := len(all)
 		for i := range page {
-			all[page[i].slot()] = &page[i]
+			listed := &page[i]
+			if all[listed.slot()] != nil {
+				continue
+			}
+			if err := size.keep(listed); err != nil {
+				return nil, err
+			}
+			all[listed.slot()] = listed
 		}
 		if len(all) == before {
 			return all, nil
@@ -158,6 +171,7 @@ func (l *lister) readSingly(ctx context.Context, listed index) (map[slot]*versio
 	maps.DeleteFunc(l.known, func(at slot, last readVersion) bool { return !last.matches(listed[at]) })
 	unknown := slices.DeleteFunc(slices.Collect(maps.Keys(listed)), func(at slot) bool { return l.known[at].version != nil })
 
+	size := l.newReadSize()
 	err := inParallel(ctx, len(unknown), func(ctx context.Context, i int) error {
 		entry := listed[unknown[i]]
 		v, err := l.client.completeVersion(ctx, entry)
@@ -166,6 +180,9 @@ func (l *lister) readSingly(ctx context.Context, listed index) (map[slot]*versio
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
+		if err = size.keep(v); err != nil {
+			return err
+		}
 		l.known[entry.slot()] = readVersion{v, entry}
 		return nil
 	})

@@ -66,8 +66,8 @@ func newPair(cfg Config, source, target *client) *pair {
 func (p *pair) reset(cfg Config, source, target *client) {
 	*p = pair{
 		cfg:      cfg,
-		source:   registryView{lister: newLister(source)},
-		target:   registryView{lister: newLister(target)},
+		source:   registryView{lister: newLister(source, cfg.MaxRegistryBytes)},
+		target:   registryView{lister: newLister(target, cfg.MaxRegistryBytes)},
 		equality: equality{source: source, target: target},
 		settings: settingsSync{source: source, target: target, failures: &p.failures, results: map[string]settingsResult{}},
 	}

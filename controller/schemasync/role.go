@@ -251,7 +251,7 @@ func (k *roleKeeper) notSwitched(wanted role, err error) status.Condition {
 
 // activate reserves a range of IDs, and then makes the target writable. It needs only the target.
 func (k *roleKeeper) activate(ctx context.Context, now *situation) error {
-	target, err := newLister(k.target).readIDs(ctx)
+	target, err := newLister(k.target, noLimit).readIDs(ctx)
 	if err != nil {
 		return err
 	}

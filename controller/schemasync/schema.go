@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unique"
 )
 
 // schema is what an ID stands for, in the form of the REST API.
@@ -46,6 +47,8 @@ type version struct {
 	GUID    string `json:"guid"`
 	// Deleted says whether the version is soft-deleted. It is nil in the responses of most registries.
 	Deleted *bool `json:"deleted"`
+
+	sharedText unique.Handle[string] // other versions can share Text only while a handle exists
 }
 
 func (v *version) slot() slot { return slot{v.Subject, v.Number} }

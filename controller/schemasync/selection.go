@@ -11,13 +11,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// Config selects the subjects, in addition to those of the topics.
+// Config selects the subjects, in addition to those of the topics, and limits the memory.
 type Config struct {
 	// Include and Exclude are valid patterns (RE2) for the whole name of a subject on the route's configured source. A
 	// subject that a selected one references is always selected.
 	Include, Exclude []string
 	// Reverse is true if the direction leads to the route's configured source.
 	Reverse bool
+	// MaxRegistryBytes limits the memory for the versions of one registry. A larger registry counts as unreachable, but a
+	// cutover can still make it writable. 0 means no limit.
+	MaxRegistryBytes int64
 }
 
 // selected is the result of selectSubjects. All subjects have their names on the source.

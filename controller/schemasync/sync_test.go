@@ -375,15 +375,17 @@ func TestSettingsOfAllSubjectsAreReadInTurnAndBeforeAPromote(t *testing.T) {
 	requireAll("NONE")
 }
 
+// withoutList intercepts GET /schemas, like a registry that cannot list its schemas.
+func withoutList(w http.ResponseWriter, r *http.Request) bool {
+	if r.URL.Path == "/schemas" {
+		w.WriteHeader(http.StatusNotFound)
+	}
+	return r.URL.Path == "/schemas"
+}
+
 func TestRegistryWithoutAListIsReadBySubject(t *testing.T) {
 	t.Parallel()
 	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
-		withoutList := func(w http.ResponseWriter, r *http.Request) bool {
-			if r.URL.Path == "/schemas" {
-				w.WriteHeader(http.StatusNotFound)
-			}
-			return r.URL.Path == "/schemas"
-		}
 		a.setIntercept(withoutList)
 		b.setIntercept(withoutList)
 		fill(t, a)
@@ -593,4 +595,33 @@ func TestConflictOfAReferencedSubjectConcernsEveryTopic(t *testing.T) {
 		require.Equal(t, codes(status.SchemaConflict), codesOf(conditions))
 		require.Empty(t, conditions[0].Topics, "a promote of orders alone must be refused")
 	})
+}
+
+func TestRegistryThatExceedsTheMemoryLimitIsReportedAndCanBeActivated(t *testing.T) {
+	t.Parallel()
+	for name, listsSchemas := range map[string]bool{"list": true, "by subject": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			forEachPair(t, registrytest.Products, func(t *testing.T, a, b *registry) {
+				if !listsSchemas {
+					a.setIntercept(withoutList)
+				}
+				a.add("orders-value", "Order")
+				d := start(t, schemasync.Config{MaxRegistryBytes: 10_000}, a, b, topics("orders"))
+				require.Empty(t, d.round())
+
+				b.SetMode("other-value", "READWRITE")
+				for n := range 100 {
+					a.add("other-value", fmt.Sprint("Other", n))
+					b.add("other-value", fmt.Sprint("Other", n))
+				}
+				want := codes(status.SourceRegistryUnreachable, status.TargetRegistryUnreachable, status.SchemasNotCompared)
+				require.Equal(t, want, d.round())
+				require.Contains(t, d.Report().Source.Error, "worker.memory")
+
+				require.Empty(t, d.promote().Warnings)
+				require.Equal(t, 1_000_001, b.add("users-value", "User"))
+			})
+		})
+	}
 }

@@ -23,11 +23,16 @@ func (c *Controller) newSchemaSync() *schemasync.Syncer {
 	})
 }
 
+// registryShareOfMemory is the divisor of worker.memory that gives the limit for one schema registry.
+const registryShareOfMemory = 4
+
 func schemaSyncConfig(f *config.Route) schemasync.Config {
 	return schemasync.Config{
 		Include: f.Sync.Schemas.Include,
 		Exclude: f.Sync.Schemas.Exclude,
 		Reverse: f.RouteName().Direction == route.Reverse,
+
+		MaxRegistryBytes: int64(f.Worker.Memory) / registryShareOfMemory,
 	}
 }
 
