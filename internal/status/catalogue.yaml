@@ -1097,7 +1097,7 @@
 # Schema sync.
 - code: target_registry_unreachable
   severity: warning
-  summary: the schema registry of {target} is unreachable
+  summary: the schema registry of {target} cannot be read
   remedy: >-
     Restore the registry, or correct `schema_registry` of that cluster; `causeway check` tests it. Records are still
     mirrored, but consumers on {target} cannot read those whose schemas are not copied.
@@ -1105,7 +1105,7 @@
   on_promote: warns # it waits for schemas_not_compared
 - code: source_registry_unreachable
   severity: warning
-  summary: the schema registry of {source} is unreachable
+  summary: the schema registry of {source} cannot be read
   remedy: >-
     Restore the registry, or correct `schema_registry` of that cluster; `causeway check` tests it. Records are still
     mirrored, but new schemas are not. A failover does not need this registry, but consumers then get errors for the schemas
@@ -1160,9 +1160,10 @@
   severity: info
   summary: the schema registry of {target} has another schema under the same ID or version
   remedy: >-
-    Delete the version on {target} permanently; the sync then imports the right one. If only the version number conflicts, and
-    records still use the old schema, first import it with its ID under another subject. If records use both schemas of one
-    ID, give {target} a separate registry. Until then, consumers there can fail, or decode records with a wrong schema.
+    Consumers on {target} can fail, or decode records with a wrong schema. First find out whether records use the schema that
+    {target} has. If none does, delete that version permanently; the sync then imports the right one. If records use it, and
+    only the version number conflicts, import it with its ID under another subject before you delete it. If records use both
+    schemas of one ID, give {target} a separate registry.
   details: >-
     A subject that was deleted permanently on the source and then registered again also causes this, because the sync copies
     no hard delete.
