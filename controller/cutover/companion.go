@@ -34,6 +34,16 @@ func (noCompanion) Preview(context.Context, companion.Move) companion.Outcome {
 // Problems implements companion.Companion.
 func (noCompanion) Problems() []status.Condition { return nil }
 
+// companionProblems includes the problems of an opposite direction that has handed over all its topics. The status omits
+// that direction, but the applications depend on the system that it has made active.
+func companionProblems(both directions) []status.Condition {
+	problems := both.own.companionProblems()
+	if both.opposite != nil && !both.swapped().needsListing() {
+		problems = append(problems, both.opposite.companionProblems()...)
+	}
+	return problems
+}
+
 // checkCompanion makes a promote wait until the companion has everything that the observed records need. It must
 // follow the observation of the logs, because a producer registers a schema before it writes the record.
 func checkCompanion(ctx context.Context, env *environment, try *attempt) error {

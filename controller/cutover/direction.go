@@ -86,6 +86,8 @@ func (d *localDirection) snapshot() *snapshot {
 		excluded:  func(topic string) bool { return d.env.Selection.Excluded(topic) },
 		paused:    func() bool { return d.env.Assignment.Paused() },
 		permit:    func(topic, target string) error { return d.env.Selection.Permit(topic, target) },
+
+		companionProblems: func() []status.Condition { return d.env.Companion.Problems() },
 	}
 	// The plans must not change in between. A topic could otherwise appear as neither promoted nor part of a plan.
 	for now.plans != d.plans.List() {

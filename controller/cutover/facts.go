@@ -21,7 +21,7 @@ func facts(current *leader, assigned []string) (promoted []status.Partition, con
 	}
 	conditions = slices.Concat(conditions, gapConditions(current, own, assigned), env.inspector.Conditions())
 	conditions = slices.Concat(conditions, env.watcher.HangingTransactions(own.State), rebuildConditions(both, assigned))
-	conditions = slices.Concat(conditions, env.consumers.conditions(own), env.Companion.Problems())
+	conditions = slices.Concat(conditions, env.consumers.conditions(own), companionProblems(both))
 
 	onSource, onTarget := unmirroredConditions(env)
 	conditions = slices.Concat(conditions, onSource, onTarget)

@@ -27,6 +27,8 @@ type snapshot struct {
 	excluded func(topic string) bool
 	paused   func() bool
 	permit   func(topic, target string) error // see Selection.Permit
+	// companionProblems is companion.Companion.Problems.
+	companionProblems func() []status.Condition
 }
 
 // mirrorsNothing reports whether the direction is known to have only promoted topics, or none. An empty assignment does

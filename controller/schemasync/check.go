@@ -33,7 +33,7 @@ func Check(ctx context.Context, cfg Config, source, target Registry, topics map[
 			return c.Code == status.SchemaNotOnTarget
 		})
 		problem := predictModeProblem(ctx, &registries.target)
-		if problem != "" && !found.modesReversed() {
+		if problem != "" && !found.swapped() {
 			report.Conditions = append(report.Conditions, status.RegistryNotInImportMode.OfRoute(problem))
 		}
 	}

@@ -175,6 +175,18 @@ func (c *client) version(ctx context.Context, at slot, deleted bool) (*version, 
 	return &found, nil
 }
 
+// schemaNotFound is the error code for an unknown ID. The status 404 alone can also come from a load balancer.
+const schemaNotFound = 40403
+
+// hasID reports whether the registry resolves an ID.
+func (c *client) hasID(ctx context.Context, id int) (bool, error) {
+	err := c.get(ctx, "/schemas/ids/"+strconv.Itoa(id), nil, nil)
+	if response, ok := errors.AsType[*sr.ResponseError](err); ok && response.ErrorCode == schemaNotFound {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // register imports a schema, and returns the ID that the registry reports. A registry may ignore the ID and the version
 // number, and Confluent Schema Registry replaces a version that exists.
 func (c *client) register(ctx context.Context, at slot, id int, content schema) (int, error) {

@@ -59,6 +59,8 @@ func (s *Syncer) Follow(ctx context.Context) companion.Outcome {
 		outcome.Warnings = s.Problems()
 	case now.wanted == active && now.stored.ReservedID > 0:
 		outcome.Changes = append(outcome.Changes, makeWritable(s.target, "the IDs up to "+human.Count(now.stored.ReservedID)))
+		_ = s.active.check(ctx, now) // the next round repeats it, and reports an error
+		outcome.Warnings = s.Problems()
 	case now.wanted == standby && now.stored.Reclaimed:
 		outcome.Changes = append(outcome.Changes, makeStandby(s.target))
 	}
@@ -91,12 +93,14 @@ func (s *Syncer) followWhenDecided(ctx context.Context) (*situation, error) {
 	}
 }
 
-// Problems returns why the mode of the target registry has not followed the topics.
-func (s *Syncer) Problems() []status.Condition {
-	if problem := s.roles.problem.Load(); problem != nil {
-		return []status.Condition{*problem}
+// Problems returns why the mode of the target registry has not followed the topics, and what the active target lacks.
+func (s *Syncer) Problems() (all []status.Condition) {
+	for _, problem := range []*status.Condition{s.roles.problem.Load(), s.active.problem.Load()} {
+		if problem != nil {
+			all = append(all, *problem)
+		}
 	}
-	return nil
+	return all
 }
 
 func makeWritable(registry *client, reserved string) string {

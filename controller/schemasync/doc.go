@@ -6,7 +6,8 @@
 // (settings.go), and publishes a [Report] (summary.go).
 //
 // Only one of the two registries assigns IDs. The other one is in IMPORT mode. They change roles when the last topic has
-// moved (role.go), which package companion describes for the cutovers.
+// moved (role.go), which package companion describes for the cutovers. The direction then only checks that the active
+// registry keeps its data (active.go).
 //
 // The package guarantees the following:
 //   - It never replaces a version, and never deletes one permanently. It writes nothing to the direction's source.

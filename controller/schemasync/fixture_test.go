@@ -85,6 +85,16 @@ func (r *registry) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response.Result(), nil
 }
 
+// replace sends all further requests to an empty registry, and returns that one.
+func (r *registry) replace(product registrytest.Product) *registry {
+	replacement := newRegistry(r.t, r.name, product)
+	r.setIntercept(func(w http.ResponseWriter, request *http.Request) bool {
+		replacement.ServeHTTP(w, request)
+		return true
+	})
+	return replacement
+}
+
 func (r *registry) address() schemasync.Registry {
 	return schemasync.Registry{Cluster: r.name, URL: "http://" + r.name, HTTP: &http.Client{Transport: r}}
 }

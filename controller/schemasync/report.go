@@ -14,7 +14,7 @@ type Report struct {
 	Target  RegistryState `json:"target"`
 	// ComparedAt is when both registries were last read. It is zero if this leader has not done that yet.
 	ComparedAt time.Time `json:"compared_at,omitzero"`
-	// Ended is true if a cutover has made the target registry the active one. The direction then reads neither registry.
+	// Ended is true if a cutover has made the target registry the active one. The direction then copies nothing.
 	Ended bool `json:"ended"`
 	// Subjects lists the source subjects that are synced, and those that the route may need but does not select. It is
 	// sorted by name, and is never nil.

@@ -36,7 +36,7 @@ func reservedID(highest int, reverse bool) int {
 
 // latestReservation returns the ID of a registry's latest placeholder, or 0.
 func latestReservation(content *snapshot) int {
-	latest := content.versions[slot{reservationSubject, content.nextNumber(reservationSubject) - 1}]
+	latest := content.latest(reservationSubject)
 	if latest == nil {
 		return 0
 	}
@@ -57,7 +57,9 @@ func chooseReservation(target *snapshot, stored *storedState, reverse bool) int 
 		return id >= highestOfSource+margin && inOwnRange
 	}
 
-	if latest := latestReservation(target); target.mode == modeReadWrite && usable(latest) {
+	latest := latestReservation(target)
+	outdated := latest < stored.ReservedID && !stored.Reserving // the target was restored from a backup
+	if target.mode == modeReadWrite && usable(latest) && !outdated {
 		return latest // another route has made the target writable
 	}
 	if stored.Reserving && usable(stored.ReservedID) {

@@ -37,6 +37,9 @@ type storedState struct {
 	// HighestSourceID is the highest ID that a round has seen on the source, in any subject. It is nil if no round has read
 	// the source.
 	HighestSourceID *int `json:"highest_source_id,omitempty"`
+	// ExpectedID is an ID that shows whether the target has kept its data, or 0. It is the highest ID after the latest complete
+	// round, until the active target is known to have that ID. It then becomes the ID of the placeholder.
+	ExpectedID int `json:"expected_id,omitempty"`
 	// Misplaced stops all imports while the target has that version.
 	Misplaced *misplacedVersion `json:"misplaced,omitempty"`
 }
@@ -259,6 +262,7 @@ func (k *roleKeeper) activate(ctx context.Context, now *situation) error {
 	err = k.store(ctx, now, func(r *storedState) {
 		r.ReservedID = id
 		r.Reserving = true
+		r.ExpectedID = cmp.Or(r.ExpectedID, target.highestID)
 	})
 	if err != nil {
 		return err
@@ -347,6 +351,11 @@ func (k *roleKeeper) ifUnchanged(ctx context.Context, since *situation, do func(
 		return errRoleChanged
 	}
 	return do()
+}
+
+// updateIfUnchanged is update within ifUnchanged.
+func (k *roleKeeper) updateIfUnchanged(ctx context.Context, since *situation, change func(*storedState)) error {
+	return k.ifUnchanged(ctx, since, func() error { return k.update(ctx, change) })
 }
 
 var errRoleChanged = errors.New("a cutover has changed the role of the registry")

@@ -47,7 +47,19 @@ func (r *round) run(ctx context.Context) error {
 	if err := r.importVersions(ctx); err != nil {
 		return r.noteError(err)
 	}
+	if err := r.storeExpectedID(ctx); err != nil {
+		return err
+	}
 	return r.noteError(r.syncSettings(ctx))
+}
+
+// storeExpectedID lets a cutover notice that the standby has lost its data since this round; see activeWatch.
+func (r *round) storeExpectedID(ctx context.Context) error {
+	highest := r.comparison.target.highestID
+	if r.unfinished || r.now.stored.Role != standby || highest == r.now.stored.ExpectedID {
+		return nil
+	}
+	return r.roles.updateIfUnchanged(ctx, r.now, func(stored *storedState) { stored.ExpectedID = highest })
 }
 
 // storeHighestID keeps what a failover needs to know about the source, also after a change of the leader.
@@ -102,9 +114,7 @@ func (r *round) adoptStandby(ctx context.Context) error {
 	if r.now.stored.Role != active {
 		return nil
 	}
-	return r.roles.ifUnchanged(ctx, r.now, func() error {
-		return r.roles.update(ctx, func(stored *storedState) { stored.Role = standby })
-	})
+	return r.roles.updateIfUnchanged(ctx, r.now, func(stored *storedState) { stored.Role = standby })
 }
 
 // proceed reports whether the round may start more work.

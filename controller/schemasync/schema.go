@@ -57,6 +57,17 @@ func (v *version) deleted() bool { return v.Deleted != nil && *v.Deleted }
 
 func (s *schema) format() string { return cmp.Or(s.Type, "AVRO") }
 
+// title returns the title of a JSON schema, which serializers use as its record name. It returns "" for any other schema.
+func (s *schema) title() string {
+	var parsed struct {
+		Title string `json:"title"`
+	}
+	if s.format() != "JSON" || json.Unmarshal([]byte(s.Text), &parsed) != nil {
+		return ""
+	}
+	return parsed.Title
+}
+
 // protobufTokens matches a comment, a string, a word, or any other character of a Protobuf schema.
 var protobufTokens = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\w+|\S`)
 

@@ -33,7 +33,7 @@ type selected struct {
 	// referenced has the subjects that a schema of any subject references, without the suffix of sideSubject.
 	referenced map[string]bool
 	// unclear lists the subjects that are neither selected nor excluded, and that are named after no topic. It omits
-	// the shared types of other subjects.
+	// the shared types of other subjects, unless their names suggest that records use them directly.
 	unclear []string
 	// others lists all subjects that are not selected.
 	others []string
@@ -56,17 +56,39 @@ func sideSubject(subject string, id int) string {
 // mainSubject reverses sideSubject, and returns any other name as it is.
 func mainSubject(subject string) string { return sideSuffix.ReplaceAllString(subject, "") }
 
-// splitSubject returns the topic after which a subject may be named, and the rest with its hyphen. TopicNameStrategy
-// appends "-key" or "-value", and TopicRecordNameStrategy appends "-" and a record name. Neither adds a second hyphen.
-func splitSubject(subject string) (topic, suffix string) {
-	at := max(0, strings.LastIndexByte(subject, '-'))
+// splitSubject returns the topic after which a subject of a registry may be named, and the rest with its hyphen.
+// TopicNameStrategy appends "-key" or "-value" to the topic. TopicRecordNameStrategy appends "-" and a record name, and
+// RecordNameStrategy uses only that name. The only record name that can have a hyphen is the title of a JSON schema.
+func splitSubject(registry *snapshot, subject string) (topic, suffix string) {
+	name := mainSubject(subject)
+	at := max(0, strings.LastIndexByte(name, '-'))
+	if isTopicNameSuffix(name[at:]) {
+		return subject[:at], subject[at:]
+	}
+
+	title := registry.latest(subject).title()
+	if title != "" && strings.HasSuffix("-"+name, "-"+title) {
+		at = max(0, len(name)-len("-"+title))
+	}
 	return subject[:at], subject[at:]
 }
 
-// namedAfterTopic reports whether one of those two strategies has probably named a subject.
-func namedAfterTopic(subject string) bool {
-	topic, suffix := splitSubject(subject)
-	return topic != "" && (suffix == "-key" || suffix == "-value" || strings.Contains(suffix, "."))
+func isTopicNameSuffix(suffix string) bool { return suffix == "-key" || suffix == "-value" }
+
+// namedAfterTopic reports whether one of the first two strategies has probably named a subject.
+func namedAfterTopic(registry *snapshot, subject string) bool {
+	topic, suffix := splitSubject(registry, subject)
+	suffix = mainSubject(suffix)
+	hasRecordName := strings.Contains(suffix, ".") || suffix == "-"+registry.latest(subject).title()
+	return topic != "" && (isTopicNameSuffix(suffix) || hasRecordName)
+}
+
+// namedAfterRecord reports whether RecordNameStrategy may have named a subject.
+func namedAfterRecord(registry *snapshot, subject string) bool {
+	name := mainSubject(subject)
+	record := name[strings.LastIndexByte(name, '.')+1:]
+	text := registry.latest(subject).Text
+	return strings.Contains(text, record+`"`) && record != "proto" || strings.Contains(text, "message "+record)
 }
 
 // allTopics returns the topics whose subjects are synced. The producers of a moved topic register their schemas on the source
@@ -101,7 +123,7 @@ func selectSubjects(cfg Config, source *snapshot, usage *companion.Usage) *selec
 		referenced: referenced,
 		excludes:   exclude.Match,
 	}
-	s.rename = subjectRenamer(s.known)
+	s.rename = subjectRenamer(source, s.known)
 	for _, target := range usage.Moved {
 		s.movedTo[target] = target != "" && s.known[target] == ""
 	}
@@ -114,7 +136,7 @@ func selectSubjects(cfg Config, source *snapshot, usage *companion.Usage) *selec
 
 	candidates := slices.DeleteFunc(source.subjects(), func(subject string) bool { return subject == reservationSubject })
 	for _, subject := range candidates {
-		topic, _ := splitSubject(subject)
+		topic, _ := splitSubject(source, subject)
 		name := configuredName(subject)
 		wanted := s.known[topic] != "" || s.movedTo[topic] || include.Match(name)
 		if wanted && !exclude.Match(name) {
@@ -127,8 +149,8 @@ func selectSubjects(cfg Config, source *snapshot, usage *companion.Usage) *selec
 			continue
 		}
 		s.others = append(s.others, subject)
-		name := configuredName(subject)
-		explained := namedAfterTopic(name) || referenced[mainSubject(subject)] || exclude.Match(name)
+		onlyShared := referenced[mainSubject(subject)] && !namedAfterRecord(source, subject)
+		explained := namedAfterTopic(source, subject) || onlyShared || exclude.Match(configuredName(subject))
 		if !explained {
 			s.unclear = append(s.unclear, subject)
 		}
@@ -142,7 +164,7 @@ func (s *selector) add(subject string) {
 		return
 	}
 	s.targets[subject] = s.rename(subject)
-	topic, _ := splitSubject(subject)
+	topic, _ := splitSubject(s.source, subject)
 	if s.known[topic] != "" {
 		s.topics[subject] = topic
 	}
@@ -178,13 +200,13 @@ func relations(source *snapshot) (sides map[string][]string, referenced map[stri
 
 // subjectRenamer returns the function that gives a subject its name on the target. The subjects of topics that share a target
 // topic keep their names, because their version numbers would collide.
-func subjectRenamer(topics map[string]string) func(subject string) string {
+func subjectRenamer(source *snapshot, topics map[string]string) func(subject string) string {
 	sources := map[string]int{}
 	for _, target := range topics {
 		sources[target]++
 	}
 	return func(subject string) string {
-		topic, suffix := splitSubject(subject)
+		topic, suffix := splitSubject(source, subject)
 		if target := topics[topic]; target != "" && sources[target] == 1 {
 			return target + suffix
 		}

@@ -47,6 +47,11 @@ func (s *snapshot) of(subject string) []*version {
 	return all
 }
 
+// latest returns the highest version of a subject, or nil.
+func (s *snapshot) latest(subject string) *version {
+	return s.versions[slot{subject, s.nextNumber(subject) - 1}]
+}
+
 // withID returns one of the versions that have an ID, or nil.
 func (s *snapshot) withID(id int) *version {
 	at, known := s.byID[id]

@@ -74,12 +74,27 @@ func (s *summary) build(ctx context.Context) error {
 	return nil
 }
 
+// swapped reports whether each URL probably leads to the registry of the other cluster. Before the first sync, only the
+// subjects show that. A promote would otherwise find nothing to copy, and would reserve IDs in the wrong registry.
+func (s *summary) swapped() bool {
+	if s.targetInUse {
+		return false
+	}
+	ofMirroredTopic := func(subject string) bool {
+		topic, _ := splitSubject(s.target, subject)
+		_, mirrored := s.mirrored[topic]
+		return mirrored
+	}
+	onlyTargetIsUsed := len(s.source.versions) == 0 && s.target.mode != modeImport
+	return s.modesReversed() || onlyTargetIsUsed && slices.ContainsFunc(s.target.subjects(), ofMirroredTopic)
+}
+
 // addRegistry adds the conditions of the whole target.
 func (s *summary) addRegistry() {
 	// Nothing shows which of two empty registries is the active one; see round.targetMayBeActive.
 	unused := len(s.target.versions) == 0 && len(s.source.versions) == 0 && (s.targetInUse || s.source.mode == modeImport)
 	switch {
-	case s.modesReversed() && !s.targetInUse: // IMPORT mode would then be the wrong advice for the target
+	case s.swapped(): // IMPORT mode would then be the wrong advice for the target
 		s.conditions = append(s.conditions, status.RegistriesSwapped.OfRoute(""))
 	case s.source.mode == modeImport && s.target.mode == modeImport:
 		s.conditions = append(s.conditions, status.SourceRegistryInImportMode.OfRoute(""))

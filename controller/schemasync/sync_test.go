@@ -459,11 +459,7 @@ func TestEmptiedTargetIsFilledAgain(t *testing.T) {
 	d := mirror(t, a, b)
 	require.Empty(t, d.round())
 
-	replacement := newRegistry(t, "b", registrytest.AxonOps)
-	b.setIntercept(func(w http.ResponseWriter, r *http.Request) bool {
-		replacement.ServeHTTP(w, r)
-		return true
-	})
+	replacement := b.replace(registrytest.AxonOps)
 	require.Empty(t, d.round())
 	require.Equal(t, a.places(), replacement.places())
 	require.Equal(t, "FULL", replacement.Compatibility("orders-value"))
@@ -477,12 +473,7 @@ func TestReplacedSourceIsComparedAgain(t *testing.T) {
 		d := mirror(t, a, b)
 		require.Empty(t, d.round())
 
-		replacement := newRegistry(t, "a", registrytest.AxonOps)
-		replacement.add("orders-value", "New")
-		a.setIntercept(func(w http.ResponseWriter, r *http.Request) bool {
-			replacement.ServeHTTP(w, r)
-			return true
-		})
+		a.replace(registrytest.AxonOps).add("orders-value", "New")
 		require.Equal(t, codes(status.SchemaConflict), d.round())
 	})
 }
@@ -490,14 +481,20 @@ func TestReplacedSourceIsComparedAgain(t *testing.T) {
 func TestSwappedRegistriesAreReported(t *testing.T) {
 	t.Parallel()
 	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
+		requireSwapped := func() {
+			swapped := mirror(t, b, a)
+			defer swapped.stop()
+			require.Equal(t, codes(status.RegistriesSwapped), swapped.round())
+			report := schemasync.Check(t.Context(), schemasync.Config{}, b.address(), a.address(), topics("orders"))
+			require.Equal(t, codes(status.RegistriesSwapped), codesOf(report.Conditions))
+		}
 		a.add("orders-value", "Order")
+		requireSwapped()
+
 		d := mirror(t, a, b)
 		require.Empty(t, d.round())
 		d.stop()
-
-		require.Equal(t, codes(status.RegistriesSwapped), mirror(t, b, a).round())
-		report := schemasync.Check(t.Context(), schemasync.Config{}, b.address(), a.address(), topics("orders"))
-		require.Equal(t, codes(status.RegistriesSwapped), codesOf(report.Conditions))
+		requireSwapped()
 		require.Equal(t, codes(status.SourceRegistryInImportMode), mirror(t, b, b).round())
 	})
 }
@@ -624,4 +621,36 @@ func TestRegistryThatExceedsTheMemoryLimitIsReportedAndCanBeActivated(t *testing
 			})
 		})
 	}
+}
+
+func TestSubjectsThatAreNamedAfterRecordsAreSyncedOrReported(t *testing.T) {
+	t.Parallel()
+	titled := func(title string) registrytest.Schema {
+		return registrytest.Schema{Type: "JSON", Text: fmt.Sprintf(`{"type":"object","title":%q}`, title)}
+	}
+	forEachPair(t, registrytest.Products, func(t *testing.T, a, b *registry) {
+		a.addSchema("orders-order-created.v1", titled("order-created.v1"))
+		a.addSchema("orders-eu-Created", titled("Created"))
+		a.addSchema("audit-entry-added", titled("entry-added"))
+		a.addSchema("com.my-shop.Order", titled("com.my-shop.Order"))
+		a.addSchema("orders-placed", titled("orders-placed"))
+		for _, shared := range []string{"com.example.Money", "types"} {
+			a.add(shared, "Money")
+			a.addSchema("audit-value", referring("Audit", shared))
+		}
+		d := start(t, schemasync.Config{}, a, b, map[string]string{"orders": "dr.orders"})
+
+		require.Equal(t, codes(status.SchemaNotSelected), d.round())
+		require.Equal(t, []string{"dr.orders-order-created.v1 1 1"}, b.places())
+		states := map[string]schemasync.State{}
+		for _, subject := range d.Report().Subjects {
+			states[subject.Name] = subject.State
+		}
+		require.Equal(t, map[string]schemasync.State{
+			"orders-order-created.v1": schemasync.Synced,
+			"com.my-shop.Order":       schemasync.NotSelected,
+			"orders-placed":           schemasync.NotSelected,
+			"com.example.Money":       schemasync.NotSelected,
+		}, states)
+	})
 }

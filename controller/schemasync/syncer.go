@@ -44,6 +44,7 @@ type Syncer struct {
 	deps           Deps
 	source, target *client
 	roles          *roleKeeper
+	active         *activeWatch
 	imported       prometheus.Counter
 	wake           chan struct{}
 
@@ -90,6 +91,7 @@ func New(cfg Config, deps Deps) *Syncer {
 		events:  deps.Events,
 		usage:   deps.Usage,
 	}
+	s.active = &activeWatch{roles: s.roles, target: s.target}
 	s.registerMetrics()
 	return s
 }
@@ -98,6 +100,7 @@ func New(cfg Config, deps Deps) *Syncer {
 func (s *Syncer) Start(ctx context.Context, failed func(error)) (run func()) {
 	s.publish(&result{report: s.emptyReport()})
 	s.roles.forgetProblem()
+	s.active.problem.Store(nil)
 	return func() {
 		defer s.target.HTTP.CloseIdleConnections()
 		defer s.source.HTTP.CloseIdleConnections()
@@ -149,6 +152,7 @@ func (s *Syncer) runRound(ctx context.Context, registries *pair, thorough bool) 
 	if now == nil {
 		return roleErr
 	}
+	roleErr = errors.Join(roleErr, s.active.check(ctx, now))
 	next.topics = allTopics(&now.usage)
 	if now.isIdle() {
 		registries.forget()

@@ -1368,7 +1368,7 @@ components:
         items: {type: array, items: {$ref: '#/components/schemas/Subject'}}
         next: {$ref: '#/components/schemas/Next'}
         enabled: {type: boolean, description: False if the route does not sync schemas. The fields source and target are then absent.}
-        ended: {type: boolean, description: True if a cutover has made the target registry the active one. This direction then reads neither registry.}
+        ended: {type: boolean, description: True if a cutover has made the target registry the active one. This direction then copies nothing.}
         source: {$ref: '#/components/schemas/SchemaRegistry'}
         target: {$ref: '#/components/schemas/SchemaRegistry'}
         compared_at: {type: string, format: date-time, description: When both registries were last read. Absent if the current leader has not read both.}

@@ -1122,9 +1122,22 @@
     `schema_registry` from both clusters afterwards.
   failover: not ready
   on_promote: warns
+- code: registry_lacks_schemas
+  severity: warning
+  summary: the active schema registry lacks schemas from before the cutover, so consumers cannot read older records
+  remedy: >-
+    Check the URL in the message. If the registry has lost its data, restore it, or move the clients back to the other cluster,
+    so that the sync copies the schemas again. If you have imported them yourself, or no record needs them, add the code to
+    `route.readiness.ignore`.
+  details: >-
+    The leader reserves a new range of IDs in such a registry within seconds. A schema that was registered before that can have
+    the ID of an older schema. Deleting the subject `causeway-reserved-ids` permanently also causes this condition.
+  failover: not ready
+  on_promote: warns
+  ignorable: true
 - code: registries_swapped
   severity: info
-  summary: the schema registry of {source} is in IMPORT mode like a standby, and that of {target} is not
+  summary: the schema registry of {source} looks like the standby, and that of {target} looks like the active one
   remedy: >-
     Check that `schema_registry.url` of each cluster names that cluster's registry. If another deployment syncs the schemas
     from {target} to {source}, add the code to `route.readiness.ignore`.
@@ -2068,7 +2081,7 @@
     failover:
       remedy: >-
         The registry of {target} rejects new schemas until the last topic has moved. If the registry of {source} is lost too,
-        fail over the other topics and routes, with `causeway failover --to TARGET --route ROUTE` for each route.
+        repeat the failover without `--topics`, and then for each other route that uses the registry.
 - code: registry_clients_not_moved
   severity: warning
   summary: gateways do not move the clients of the schema registry

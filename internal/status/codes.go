@@ -215,6 +215,7 @@ const (
 	TargetRegistryUnreachable  Code = "target_registry_unreachable"
 	SourceRegistryUnreachable  Code = "source_registry_unreachable"
 	RegistryNotSwitched        Code = "registry_not_switched"
+	RegistryLacksSchemas       Code = "registry_lacks_schemas"
 	RegistryNotInImportMode    Code = "registry_not_in_import_mode"
 	RegistriesSwapped          Code = "registries_swapped"
 	SourceRegistryInImportMode Code = "source_registry_in_import_mode"

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/registrytest"
 	"github.com/causeway-mirror/causeway/test/simulation"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // registries gives both clusters a schema registry, and configures some routes from a to b, each with its name and topics.
@@ -212,5 +214,26 @@ func TestRegistryStaysWithATopicThatIsNotFailedBack(t *testing.T) {
 		reverse.caughtUp()
 		reverse.do(cutover.Promote, "payments")
 		require.Equal(t, "READWRITE", a.Mode(""))
+	})
+}
+
+func TestStatusReportsAnActiveRegistryThatHasLostItsPlaceholder(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		_, b := w.registries(oneRoute)
+		p := w.run()
+		p.awaitProblems()
+		p.promoteAndReverse()
+		p.awaitProblems()
+
+		require.NoError(t, b.SoftDelete("causeway-reserved-ids", 1))
+		require.NoError(t, b.HardDelete("causeway-reserved-ids", 1))
+		testkit.AwaitTrue(t, func() bool {
+			result := p.command("status")
+			return result.Code != 0 && strings.Contains(result.Stdout, string(status.RegistryLacksSchemas))
+		})
+		testkit.AwaitTrue(t, func() bool {
+			_, reserved := b.SchemaByID(3_000_000)
+			return reserved
+		})
 	})
 }

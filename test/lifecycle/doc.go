@@ -112,7 +112,8 @@
 // cluster if it is writable, and otherwise the other one, with the topic's name on that registry's cluster. The records
 // contain no IDs: an ID counts as used once it is registered. With `lost`, an application registers a schema again that its
 // registry does not have. A `registry-outage` excuses nothing under the other properties, except a refused promote. The step
-// `at reservation` counts from the import of the placeholder that reserves a range of IDs.
+// `at reservation` counts from the import of the placeholder that reserves a range of IDs. With `loses-registry`, the
+// active registry is emptied at the end. The status must report that, and no ID may be repeated.
 //
 //	schemas axonops-b; register t1 avro; registry-outage t1 active hang; outage t1 active hang; failover all accept; register t1 lost
 //

@@ -917,6 +917,7 @@ func (w *world) checkCorrectSetup() {
 		}
 	}
 	w.useRegistries()
+	w.checkLostRegistry()
 }
 
 // explainsLimit reports whether the operator's choices cause a limit of the direction with this source.

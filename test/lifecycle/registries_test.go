@@ -16,9 +16,10 @@ import (
 var schemaCodes = regexp.MustCompile(`schema|registry`)
 
 const (
-	schemaRelocated     = "schema_relocated"
-	schemaDiffers       = "schema_differs"
-	registryNotSwitched = "registry_not_switched"
+	schemaRelocated      = "schema_relocated"
+	schemaDiffers        = "schema_differs"
+	registryNotSwitched  = "registry_not_switched"
+	registryLacksSchemas = "registry_lacks_schemas"
 )
 
 // meaningOf returns what a deserializer reads with a schema: its text and those of its references, in any formatting.
@@ -290,8 +291,10 @@ func (w *world) explainsSchemaCode(code string, source *site) bool {
 	switch code {
 	case "source_registry_unreachable":
 		return source.registry.failedSince(recently)
-	case "target_registry_unreachable", registryNotSwitched:
+	case "target_registry_unreachable":
 		return target.registry.failedSince(recently)
+	case registryNotSwitched: // a direction also reports it for an opposite direction that is not listed
+		return target.registry.failedSince(recently) || source.registry.failedSince(recently) && source.registry.mode() != readWrite
 	case "source_registry_in_import_mode": // its own switch is overdue
 		return source.registry.failedSince(recently)
 	case "schemas_not_compared", "schema_not_on_target":
@@ -390,4 +393,30 @@ func (w *world) useRegistries() {
 		w.register(t, "avro")
 	}
 	w.checkRegistries()
+}
+
+// checkLostRegistry empties the registry that the last cutover has made the active one. The status must report that, and the
+// registry must not repeat an ID. The other checks do not allow for that loss, so the run must end afterwards.
+func (w *world) checkLostRegistry() {
+	if !w.has("loses-registry") || w.over() {
+		return
+	}
+	w.settle()
+	active := w.onlyActiveSite()
+	if w.over() || active == nil || len(active.registry.versions(reservationSubject)) == 0 {
+		return
+	}
+
+	active.registry.fake.Store(registrytest.New(w.productOf(active)))
+	active.registry.seen = nil
+	time.Sleep(settleTime)
+	verdict := w.status()
+	reported := false
+	for _, route := range verdict.routes {
+		reported = reported || slices.ContainsFunc(route.conditions, func(c condition) bool { return c.Code == registryLacksSchemas })
+	}
+	if !reported {
+		w.violate(14, "lost-registry-not-reported", nil, "%s", verdict)
+	}
+	w.useRegistries()
 }

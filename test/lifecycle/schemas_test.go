@@ -24,6 +24,7 @@ var schemaOptions = []option{
 	{"axonops-b", 40},
 	{"karapace-a", 50},       // it replaces axonops-a, if the cluster a never becomes a standby
 	{"empty-registries", 15}, // otherwise t1 and t2 start with a schema
+	{"loses-registry", 30},   // the active registry loses its data after the last cutover
 }
 
 // The modes of a registry.

@@ -1,0 +1,122 @@
+package schemasync_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/schemasync"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/registrytest"
+)
+
+// promoted returns a direction whose target has become the active registry, and has assigned one ID.
+func promoted(t *testing.T, a, b *registry) (d *direction, highest int) {
+	t.Helper()
+	a.add("orders-value", "Order")
+	d = mirror(t, a, b)
+	require.Empty(t, d.round())
+	require.Empty(t, d.promote().Warnings)
+	return d, b.add("orders-value", "OnB")
+}
+
+func TestEmptiedActiveRegistryIsReportedAndRepeatsNoID(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
+		d, highest := promoted(t, a, b)
+		d.requireIdle()
+
+		for _, product := range importers {
+			empty := b.replace(product)
+			d.changeLeader()
+			d.round()
+			require.Equal(t, codes(status.RegistryLacksSchemas), codesOf(d.Problems()))
+			next := empty.add("users-value", "User")
+			require.Greater(t, next, highest)
+			highest = next
+
+			d.round()
+			require.Equal(t, codes(status.RegistryLacksSchemas), codesOf(d.Problems()), "a new range restores no schema")
+		}
+
+		b.setIntercept(nil) // a backup is restored
+		d.round()
+		require.Empty(t, d.Problems())
+		require.Greater(t, b.add("users-value", "AfterTheRestore"), highest)
+	})
+}
+
+func TestStandbyThatIsEmptiedDuringAPromoteIsReported(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
+		id := a.add("orders-value", "Order")
+		d := mirror(t, a, b)
+		require.Empty(t, d.round())
+		d.stop()
+		empty := b.replace(registrytest.AxonOps)
+		d.usage = usage{promoted: topics("orders")}
+		d.lead()
+
+		require.Equal(t, codes(status.RegistryLacksSchemas), codesOf(d.promote().Warnings))
+		require.Equal(t, codes(status.RegistryLacksSchemas), codesOf(d.Problems()))
+
+		require.Empty(t, d.move(usage{mirrored: topics("orders")}).Warnings) // an undo
+		require.Empty(t, d.round())
+		require.Empty(t, d.promote().Warnings)
+		empty.requireRecord(id, "Order")
+	})
+}
+
+func TestEmptyRegistryThatIsAddedAfterACutoverIsReported(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string][]status.Code{"empty": codes(status.RegistryLacksSchemas), "filled": nil} {
+		a := newRegistry(t, "a", registrytest.Confluent)
+		b := newRegistry(t, "b", registrytest.Confluent)
+		a.add("orders-value", "Order")
+		if name == "filled" {
+			b.add("orders-value", "Order")
+		}
+		d := start(t, schemasync.Config{}, a, b, nil)
+
+		require.Equal(t, want, codesOf(d.promote().Warnings), name)
+		d.round()
+		require.Equal(t, want, codesOf(d.Problems()), name)
+	}
+}
+
+func TestActiveRegistryMayDeleteSchemasAndMayBeDown(t *testing.T) {
+	t.Parallel()
+	forEachPair(t, importers, func(t *testing.T, a, b *registry) {
+		d, _ := promoted(t, a, b)
+		require.NoError(t, b.SoftDelete("orders-value", 1))
+		require.NoError(t, b.HardDelete("orders-value", 1))
+		d.requireIdle()
+		require.Empty(t, d.Problems())
+
+		b.setIntercept(func(w http.ResponseWriter, r *http.Request) bool { // a load balancer without a backend
+			http.NotFound(w, r)
+			return true
+		})
+		d.round()
+		require.Empty(t, d.Problems())
+	})
+}
+
+func TestEmptiedRegistryStaysInImportModeForARestore(t *testing.T) {
+	t.Parallel()
+	b := newRegistry(t, "b", registrytest.Confluent)
+	d, highest := promoted(t, newRegistry(t, "a", registrytest.Confluent), b)
+	d.stop()
+	empty := b.replace(registrytest.Confluent)
+	empty.SetMode("", "IMPORT")
+	d.lead()
+
+	d.round()
+	require.Equal(t, codes(status.RegistryLacksSchemas), codesOf(d.Problems()))
+	require.Empty(t, empty.Writes())
+
+	empty.SetMode("", "READWRITE")
+	d.round()
+	require.Greater(t, empty.add("users-value", "User"), highest)
+}
