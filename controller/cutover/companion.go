@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// This file has all that the procedures do with Deps.Companion. usage.go tells the companion where the topics are.
+// This file has all that the procedures do with Deps.Companion. usage.go reports to the companion where the topics are.
 
 // noCompanion is the companion of a route that has none.
 type noCompanion struct{}

@@ -43,47 +43,40 @@ func (w *activeWatch) compare(ctx context.Context, now *situation) error {
 	if err != nil {
 		return err
 	}
-	loss, err := w.describeLoss(ctx, &now.stored, hasPlaceholder)
+	problem, err := w.findProblem(ctx, &now.stored, hasPlaceholder)
 	if err != nil {
 		return err
 	}
-
-	if loss == "" {
-		w.problem.Store(nil)
-	} else {
-		message := fmt.Sprintf("the registry of cluster %s (%s) %s", w.target.Cluster, w.target.URL, loss)
-		w.problem.Store(new(status.RegistryLacksSchemas.OfRoute(message)))
-	}
+	w.problem.Store(problem)
 
 	switch {
 	case !hasPlaceholder:
 		return w.reserveAgain(ctx, now)
-	case loss == "" && now.stored.ExpectedID != reservedID: // applications may delete their own schemas from now on
+	case problem == nil && now.stored.ExpectedID != reservedID: // applications may delete their own schemas from now on
 		return w.roles.updateIfUnchanged(ctx, now, func(stored *storedState) { stored.ExpectedID = reservedID })
 	}
 	return nil
 }
 
-// describeLoss returns why the target probably lacks schemas, or "".
-func (w *activeWatch) describeLoss(ctx context.Context, stored *storedState, hasPlaceholder bool) (string, error) {
+// findProblem returns why the target may lack schemas, or nil.
+func (w *activeWatch) findProblem(ctx context.Context, stored *storedState, hasPlaceholder bool) (problem *status.Condition, err error) {
+	registry := fmt.Sprintf("the registry of cluster %s (%s)", w.target.Cluster, w.target.URL)
 	if stored.ExpectedID == 0 {
 		if stored.HighestSourceID == nil {
-			return "was empty, and schema sync had not run before the cutover", nil
+			problem = new(status.SchemasNeverSynced.OfRoute(registry))
 		}
-		return "", nil
+		return problem, nil
 	}
 
 	found := hasPlaceholder
 	if stored.ExpectedID != stored.ReservedID {
-		var err error
-		if found, err = w.target.hasID(ctx, stored.ExpectedID); err != nil {
-			return "", err
-		}
+		found, err = w.target.hasID(ctx, stored.ExpectedID)
 	}
-	if found {
-		return "", nil
+	if err == nil && !found {
+		message := fmt.Sprintf("%s no longer has ID %d, so it has lost its data or is another registry", registry, stored.ExpectedID)
+		problem = new(status.RegistryLacksSchemas.OfRoute(message))
 	}
-	return fmt.Sprintf("no longer has ID %d, so it has lost its data or is another registry", stored.ExpectedID), nil
+	return problem, err
 }
 
 // reserveAgain repeats the activation. It leaves a target in any other mode than READWRITE alone, because that assigns no

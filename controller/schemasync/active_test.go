@@ -70,7 +70,7 @@ func TestStandbyThatIsEmptiedDuringAPromoteIsReported(t *testing.T) {
 
 func TestEmptyRegistryThatIsAddedAfterACutoverIsReported(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string][]status.Code{"empty": codes(status.RegistryLacksSchemas), "filled": nil} {
+	for name, want := range map[string][]status.Code{"empty": codes(status.SchemasNeverSynced), "filled": nil} {
 		a := newRegistry(t, "a", registrytest.Confluent)
 		b := newRegistry(t, "b", registrytest.Confluent)
 		a.add("orders-value", "Order")
@@ -119,4 +119,11 @@ func TestEmptiedRegistryStaysInImportModeForARestore(t *testing.T) {
 	empty.SetMode("", "READWRITE")
 	d.round()
 	require.Greater(t, empty.add("users-value", "User"), highest)
+
+	// The operator gives up the lost schemas, as the remedy describes.
+	empty.SetMode("given-up", "IMPORT")
+	placeholder := `{"id":1000000,"version":1,"schema":"{\"type\":\"fixed\",\"name\":\"Lost\",\"size\":16777216}"}`
+	empty.send(http.MethodPost, "/subjects/given-up/versions", placeholder)
+	d.round()
+	require.Empty(t, d.Problems())
 }

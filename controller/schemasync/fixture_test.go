@@ -112,10 +112,10 @@ func (r *registry) addSchema(subject string, schema registrytest.Schema) int {
 	return id
 }
 
-// config sends a request to a path below /config, and returns the response.
-func (r *registry) config(method, path, body string) string {
+// send sends a request that must succeed, and returns the response.
+func (r *registry) send(method, path, body string) string {
 	r.t.Helper()
-	request := httptest.NewRequestWithContext(r.t.Context(), method, "/config"+path, strings.NewReader(body))
+	request := httptest.NewRequestWithContext(r.t.Context(), method, path, strings.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
 	response := httptest.NewRecorder()
 	r.ServeHTTP(response, request)

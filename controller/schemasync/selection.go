@@ -87,8 +87,11 @@ func namedAfterTopic(registry *snapshot, subject string) bool {
 func namedAfterRecord(registry *snapshot, subject string) bool {
 	name := mainSubject(subject)
 	record := name[strings.LastIndexByte(name, '.')+1:]
-	text := registry.latest(subject).Text
-	return strings.Contains(text, record+`"`) && record != "proto" || strings.Contains(text, "message "+record)
+	latest := registry.latest(subject)
+	if latest.format() == "PROTOBUF" {
+		return strings.Contains(latest.Text, "message "+record)
+	}
+	return strings.Contains(latest.Text, record+`"`) // the end of the name or the title
 }
 
 // allTopics returns the topics whose subjects are synced. The producers of a moved topic register their schemas on the source

@@ -560,21 +560,21 @@ func TestCopyOfALevelKeepsTheOtherSettingsOfTheTarget(t *testing.T) {
 		a.add("orders-value", "Order")
 		d := mirror(t, a, b)
 		require.Empty(t, d.round())
-		paths := []string{"", "/orders-value"}
+		paths := []string{"/config", "/config/orders-value"}
 		for _, path := range paths {
-			b.config(http.MethodPut, path, `{"compatibility":"NONE","compatibilityGroup":"major"}`)
-			a.config(http.MethodPut, path, `{"compatibility":"FULL"}`)
+			b.send(http.MethodPut, path, `{"compatibility":"NONE","compatibilityGroup":"major"}`)
+			a.send(http.MethodPut, path, `{"compatibility":"FULL"}`)
 		}
 
 		require.Empty(t, d.thoroughRound())
 		for _, path := range paths {
-			require.JSONEq(t, `{"compatibilityLevel":"FULL","compatibilityGroup":"major"}`, b.config(http.MethodGet, path, ""))
+			require.JSONEq(t, `{"compatibilityLevel":"FULL","compatibilityGroup":"major"}`, b.send(http.MethodGet, path, ""))
 		}
 
 		// Only a request that removes all settings of a subject can remove its level.
 		a.SetCompatibility("orders-value", "")
 		require.Equal(t, codes(status.SchemaDiffers), d.thoroughRound())
-		require.Contains(t, b.config(http.MethodGet, "/orders-value", ""), "major")
+		require.Contains(t, b.send(http.MethodGet, "/config/orders-value", ""), "major")
 		d.requireIdle()
 	})
 }

@@ -152,7 +152,8 @@ func (s *Syncer) runRound(ctx context.Context, registries *pair, thorough bool) 
 	if now == nil {
 		return roleErr
 	}
-	roleErr = errors.Join(roleErr, s.active.check(ctx, now))
+	activeErr := s.active.check(ctx, now)
+	roleErr = errors.Join(roleErr, activeErr)
 	next.topics = allTopics(&now.usage)
 	if now.isIdle() {
 		registries.forget()

@@ -1124,16 +1124,24 @@
   on_promote: warns
 - code: registry_lacks_schemas
   severity: warning
-  summary: the active schema registry lacks schemas from before the cutover, so consumers cannot read older records
+  summary: the active schema registry lacks the schemas of older records
   remedy: >-
     Check the URL in the message. If the registry has lost its data, restore it, or move the clients back to the other cluster,
-    so that the sync copies the schemas again. If you have imported them yourself, or no record needs them, add the code to
-    `route.readiness.ignore`.
+    so that the sync copies the schemas again. If you import the schemas yourself, include the ID in the message. If no record
+    needs them, import a placeholder with that ID under a new subject.
   details: >-
     The leader reserves a new range of IDs in such a registry within seconds. A schema that was registered before that can have
-    the ID of an older schema. Deleting the subject `causeway-reserved-ids` permanently also causes this condition.
+    the ID of an older schema. Deleting the subject `causeway-reserved-ids` permanently also causes this condition. See
+    [Reserve IDs manually](../guides/schema-registry.md#reserve-ids-manually) for the import of a placeholder.
   failover: not ready
   on_promote: warns
+- code: schemas_never_synced
+  severity: info
+  summary: a schema registry has become the active one while it was empty, and before any schema sync
+  remedy: >-
+    If older records need schemas, move the clients back to the other cluster, so that the sync copies them. If you import them
+    yourself, or no record needs them, add the code to `route.readiness.ignore`.
+  failover: ready with limits
   ignorable: true
 - code: registries_swapped
   severity: info

@@ -219,6 +219,7 @@ const (
 	RegistryNotInImportMode    Code = "registry_not_in_import_mode"
 	RegistriesSwapped          Code = "registries_swapped"
 	SourceRegistryInImportMode Code = "source_registry_in_import_mode"
+	SchemasNeverSynced         Code = "schemas_never_synced"
 	SchemaConflict             Code = "schema_conflict"
 	SchemaImportChanged        Code = "schema_import_changed"
 	SchemaImportFailed         Code = "schema_import_failed"

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -227,10 +226,7 @@ func TestStatusReportsAnActiveRegistryThatHasLostItsPlaceholder(t *testing.T) {
 
 		require.NoError(t, b.SoftDelete("causeway-reserved-ids", 1))
 		require.NoError(t, b.HardDelete("causeway-reserved-ids", 1))
-		testkit.AwaitTrue(t, func() bool {
-			result := p.command("status")
-			return result.Code != 0 && strings.Contains(result.Stdout, string(status.RegistryLacksSchemas))
-		})
+		p.awaitProblems(status.RegistryLacksSchemas)
 		testkit.AwaitTrue(t, func() bool {
 			_, reserved := b.SchemaByID(3_000_000)
 			return reserved

@@ -307,6 +307,8 @@ func (w *world) explainsSchemaCode(code string, source *site) bool {
 			return t.active == source && len(missingVersions(source, w.subjectOn(source, t), target, w.subjectOn(target, t))) > 0
 		})
 		return staysWritable && (bothWritable || needsLostVersion && target.registry.mode() == readWrite)
+	case "schemas_never_synced":
+		return !source.registry.lastFailure.IsZero() || !target.registry.lastFailure.IsZero() || w.registryFails()
 	case "registry_shared":
 		return w.onlyActiveSite() == nil
 	case schemaRelocated:

@@ -24,12 +24,12 @@ type Companion interface {
 	Follow(ctx context.Context) Outcome
 	// Preview returns what a cutover would do. It changes nothing.
 	Preview(ctx context.Context, move Move) Outcome
-	// Problems returns why the companion has not followed a cutover. Unlike the readiness, they still matter after all
-	// topics have moved. It does no I/O.
+	// Problems returns why the companion has not followed a cutover, or why its system cannot serve the applications that
+	// have moved. Unlike the readiness, they still matter after all topics have moved. It does no I/O.
 	Problems() []status.Condition
 }
 
-// Usage tells which cluster the applications use, as seen from one direction. It includes the other directions and routes
+// Usage describes which cluster the applications use, as seen from one direction. It includes the other directions and routes
 // that share the companion's system.
 type Usage struct {
 	// Mirrored maps the direction's mirrored topics to their target topics. The target is empty if the configuration does not
