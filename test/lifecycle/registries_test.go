@@ -294,7 +294,7 @@ func (w *world) explainsSchemaCode(code string, source *site) bool {
 	case "target_registry_unreachable":
 		return target.registry.failedSince(recently)
 	case registryNotSwitched: // a direction also reports it for an opposite direction that is not listed
-		return target.registry.failedSince(recently) || source.registry.failedSince(recently) && source.registry.mode() != readWrite
+		return w.registryFailedRecently()
 	case "source_registry_in_import_mode": // its own switch is overdue
 		return source.registry.failedSince(recently)
 	case "schemas_not_compared", "schema_not_on_target":
@@ -377,9 +377,9 @@ func (w *world) checkSchemaCutover(t *topic, c *cutover) {
 		}
 	}
 
-	// `promote --reverse` also changes the mode of the source's registry.
+	// `promote --reverse` also changes the mode of the source's registry, and an earlier cutover may still be waiting for it.
 	warned := c.warnings[registryNotSwitched] != nil
-	explained := target.registry.failedSince(c.started) || c.kind == reverse && source.registry.failedSince(c.started)
+	explained := target.registry.failedSince(c.started) || source.registry.failedSince(c.started)
 	if warned && !explained && !c.disturbed {
 		w.violate(14, "false-alarm/"+registryNotSwitched, t, "%v", c.warnings[registryNotSwitched])
 	}
