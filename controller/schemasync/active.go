@@ -1,6 +1,7 @@
 package schemasync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,23 +61,23 @@ func (w *activeWatch) compare(ctx context.Context, now *situation) error {
 
 // findProblem returns why the target may lack schemas, or nil.
 func (w *activeWatch) findProblem(ctx context.Context, stored *storedState, hasPlaceholder bool) (problem *status.Condition, err error) {
-	registry := fmt.Sprintf("the registry of cluster %s (%s)", w.target.Cluster, w.target.URL)
-	if stored.ExpectedID == 0 {
-		if stored.HighestSourceID == nil {
-			problem = new(status.SchemasNeverSynced.OfRoute(registry))
+	expected := cmp.Or(stored.ExpectedID, stored.ReservedID)
+	found := hasPlaceholder
+	if expected != stored.ReservedID {
+		if found, err = w.target.hasID(ctx, expected); err != nil {
+			return nil, err
 		}
-		return problem, nil
 	}
 
-	found := hasPlaceholder
-	if stored.ExpectedID != stored.ReservedID {
-		found, err = w.target.hasID(ctx, stored.ExpectedID)
-	}
-	if err == nil && !found {
-		message := fmt.Sprintf("%s no longer has ID %d, so it has lost its data or is another registry", registry, stored.ExpectedID)
+	registry := fmt.Sprintf("the registry of cluster %s (%s)", w.target.Cluster, w.target.URL)
+	switch {
+	case !found:
+		message := fmt.Sprintf("%s no longer has ID %d, so it has lost its data or is another registry", registry, expected)
 		problem = new(status.RegistryLacksSchemas.OfRoute(message))
+	case stored.ExpectedID == 0 && stored.HighestSourceID == nil:
+		problem = new(status.SchemasNeverSynced.OfRoute(registry))
 	}
-	return problem, err
+	return problem, nil
 }
 
 // reserveAgain repeats the activation. It leaves a target in any other mode than READWRITE alone, because that assigns no
@@ -86,7 +87,11 @@ func (w *activeWatch) reserveAgain(ctx context.Context, now *situation) error {
 	if err != nil || mode != modeReadWrite {
 		return err
 	}
-	if err = w.roles.updateIfUnchanged(ctx, now, func(stored *storedState) { stored.Role = changing }); err != nil {
+	err = w.roles.updateIfUnchanged(ctx, now, func(stored *storedState) {
+		stored.ExpectedID = cmp.Or(stored.ExpectedID, stored.ReservedID) // the new placeholder must not hide the loss
+		stored.beginChange(active)
+	})
+	if err != nil {
 		return err
 	}
 	_, err = w.roles.follow(ctx)

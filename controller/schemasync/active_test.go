@@ -82,6 +82,11 @@ func TestEmptyRegistryThatIsAddedAfterACutoverIsReported(t *testing.T) {
 		require.Equal(t, want, codesOf(d.promote().Warnings), name)
 		d.round()
 		require.Equal(t, want, codesOf(d.Problems()), name)
+
+		b.replace(registrytest.Confluent)
+		d.round()
+		d.round()
+		require.Equal(t, codes(status.RegistryLacksSchemas), codesOf(d.Problems()), name)
 	}
 }
 

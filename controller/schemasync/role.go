@@ -28,6 +28,8 @@ const (
 // storedState is the stored state of a direction. It must be on the target, because a failover needs it.
 type storedState struct {
 	Role role `json:"role,omitempty"`
+	// NextRole is the goal of a change. It is empty unless Role is changing.
+	NextRole role `json:"next_role,omitempty"`
 	// ReservedID is the ID of the latest placeholder that this direction has chosen, or 0.
 	ReservedID int `json:"reserved_id,omitempty"`
 	// Reserving is true until the target has become writable with that placeholder. A retry then uses up no further range.
@@ -42,6 +44,11 @@ type storedState struct {
 	ExpectedID int `json:"expected_id,omitempty"`
 	// Misplaced stops all imports while the target has that version.
 	Misplaced *misplacedVersion `json:"misplaced,omitempty"`
+}
+
+func (s *storedState) beginChange(goal role) {
+	s.Role = changing
+	s.NextRole = goal
 }
 
 const stateKey = "registry"
@@ -159,13 +166,16 @@ func (k *roleKeeper) follow(ctx context.Context) (*situation, error) {
 	if !now.undecided() {
 		k.undecidedSince.Store(nil)
 	}
+	// A change that has begun is finished even if applications use both clusters by now, because the opposite direction has
+	// already changed the other registry.
+	goal := cmp.Or(now.wanted, stored.NextRole)
 	switch {
 	case now.undecided():
 		k.noteUndecided(now)
-	case now.wanted == "" || now.wanted == stored.Role:
+	case goal == "" || goal == stored.Role:
 		k.problem.Store(nil)
-	case k.retries.due(now.wanted):
-		err = k.change(ctx, now)
+	case k.retries.due(goal):
+		err = k.change(ctx, now, goal)
 	}
 	now.changes = k.changes.Load()
 	return now, err
@@ -199,15 +209,15 @@ func (k *roleKeeper) forgetProblem() {
 	k.undecidedSince.Store(nil)
 }
 
-// change gives the target the wanted role, and updates the situation.
-func (k *roleKeeper) change(ctx context.Context, now *situation) (err error) {
+// change gives the target a role, and updates the situation.
+func (k *roleKeeper) change(ctx context.Context, now *situation, goal role) (err error) {
 	k.changes.Add(1)
-	defer func() { k.noteResult(now.wanted, err) }()
-	if err = k.store(ctx, now, func(r *storedState) { r.Role = changing }); err != nil {
+	defer func() { k.noteResult(goal, err) }()
+	if err = k.store(ctx, now, func(r *storedState) { r.beginChange(goal) }); err != nil {
 		return err
 	}
 
-	if now.wanted == active {
+	if goal == active {
 		err = k.activate(ctx, now)
 	} else {
 		err = k.enterImportMode(ctx)
@@ -217,9 +227,10 @@ func (k *roleKeeper) change(ctx context.Context, now *situation) (err error) {
 	}
 
 	return k.store(ctx, now, func(r *storedState) {
-		r.Role = now.wanted
+		r.Role = goal
+		r.NextRole = ""
 		r.Reserving = false
-		r.Reclaimed = now.wanted == standby
+		r.Reclaimed = goal == standby
 	})
 }
 

@@ -407,3 +407,23 @@ func TestRegistryThatWaitsForAnUnreadRouteIsReported(t *testing.T) {
 		require.False(t, b.isReadOnly())
 	})
 }
+
+// The opposite direction has put the source into IMPORT mode meanwhile, so no registry would accept a schema.
+func TestPostponedChangeIsFinishedAfterATopicHasMovedBack(t *testing.T) {
+	t.Parallel()
+	b := newRegistry(t, "b", registrytest.Confluent)
+	d := mirror(t, newRegistry(t, "a", registrytest.Confluent), b)
+	require.Empty(t, d.round())
+	b.SetUnavailable(true)
+	require.NotEmpty(t, d.promote().Warnings)
+
+	d.move(usage{mirrored: topics("users"), promoted: topics("orders")})
+	d.changeLeader()
+	require.Contains(t, d.round(), status.SchemasNotCompared)
+	require.Equal(t, codes(status.RegistryNotSwitched), codesOf(d.Problems()))
+
+	b.SetUnavailable(false)
+	d.round()
+	require.Empty(t, d.Problems())
+	require.Equal(t, 1_000_001, b.add("orders-value", "Order"))
+}

@@ -400,7 +400,7 @@ func (w *world) useRegistries() {
 // checkLostRegistry empties the registry that the last cutover has made the active one. The status must report that, and the
 // registry must not repeat an ID. The other checks do not allow for that loss, so the run must end afterwards.
 func (w *world) checkLostRegistry() {
-	if !w.has("loses-registry") || w.over() {
+	if !w.has("schemas") || !w.has("loses-registry") || w.over() {
 		return
 	}
 	w.settle()
