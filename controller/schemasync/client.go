@@ -175,13 +175,11 @@ func (c *client) version(ctx context.Context, at slot, deleted bool) (*version, 
 	return &found, nil
 }
 
-// schemaNotFound is the error code for an unknown ID. The status 404 alone can also come from a load balancer.
-const schemaNotFound = 40403
-
-// hasID reports whether the registry resolves an ID.
+// hasID reports whether the registry resolves an ID. It requires the error code for an unknown ID, because the status 404
+// alone can also come from a load balancer.
 func (c *client) hasID(ctx context.Context, id int) (bool, error) {
 	err := c.get(ctx, "/schemas/ids/"+strconv.Itoa(id), nil, nil)
-	if response, ok := errors.AsType[*sr.ResponseError](err); ok && response.ErrorCode == schemaNotFound {
+	if response, ok := errors.AsType[*sr.ResponseError](err); ok && response.ErrorCode == sr.ErrSchemaNotFound.Code {
 		return false, nil
 	}
 	return err == nil, err
