@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -189,7 +190,7 @@ func readyStep() step {
 		Observe:     observeRunning,
 		Checks: []stepFunc{
 			pure(check.Drained), checkCompanion, checkRunningGroups, checkDiscovered, checkUnmirrored,
-			checkClientsAndBypass, recheckBlockingLimits, recheckTransactions,
+			checkClientsAndBypass, checkTransactionAccess, recheckBlockingLimits, recheckTransactions,
 		},
 		Do: awaitReady,
 	}
@@ -495,7 +496,12 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 
 	input := gateways.SwitchInput{Drained: true}
 	var synced *groupsync.Status
+	var transactions []groups.Transaction
 	var reading errgroup.Group
+	reading.Go(func() (err error) {
+		transactions, err = env.Source.Groups.OpenTransactions(ctx)
+		return err
+	})
 	reading.Go(func() (err error) {
 		input.Producers, err = env.Source.Producers(ctx, try.Names())
 		return err
@@ -508,6 +514,7 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 		return err
 	}
 
+	awaitMarkers(try, transactions)
 	try.observed = try.observed.WithGroups(synced)
 	try.add(check.ReleasedGroups(try.observed, leavesPending))
 	if err := reportGroups(ctx, env, try); err != nil {

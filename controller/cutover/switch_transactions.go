@@ -12,7 +12,9 @@ import (
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -92,8 +94,7 @@ func finishTransactions(ctx context.Context, env *environment, try *attempt) err
 		awaitTransactions(try, known.unfinished) // a timeout must name them, even if each attempt changes the list
 		return err
 	}
-	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
-	producers, err := from.Producers(ctx, try.Names())
+	producers, err := producersInTransaction(ctx, env, try)
 	if err != nil {
 		return err
 	}
@@ -115,6 +116,72 @@ func finishTransactions(ctx context.Context, env *environment, try *attempt) err
 		known.listedAt = time.Now()
 	}
 	return errUnconfirmed
+}
+
+// producersInTransaction returns the producers that have an open transaction in each partition of the plan's topics.
+//
+// A partition knows of a transaction only after its first record. The coordinator knows of it after AddPartitionsToTxn,
+// even if no gateway has seen the response. It does not know of a hanging transaction, so both are needed.
+func producersInTransaction(
+	ctx context.Context, env *environment, try *attempt,
+) (map[route.Partition][]clientswitch.Producer, error) {
+	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
+	active, err := from.Producers(ctx, try.Names())
+	if err != nil {
+		return nil, err
+	}
+	transactions, err := from.Groups.OpenTransactions(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	open := map[route.Partition][]clientswitch.Producer{}
+	for p, producers := range active {
+		for _, producer := range producers {
+			if producer.InTransaction {
+				open[p] = append(open[p], clientswitch.Producer{ID: producer.ID, Epoch: producer.Epoch})
+			}
+		}
+	}
+	topics := try.topics()
+	for _, transaction := range transactions {
+		producer := clientswitch.Producer{ID: transaction.ProducerID, Epoch: transaction.Epoch}
+		for _, p := range transaction.Partitions {
+			_, moves := topics[p.Topic]
+			if moves && transaction.Ongoing && !slices.Contains(open[p], producer) {
+				open[p] = append(open[p], producer)
+			}
+		}
+	}
+	return open, nil
+}
+
+// awaitMarkers blocks the step while a coordinator has yet to write a marker to a partition that moves. A slow
+// coordinator can open a transaction after the phase HoldTransactions. Its marker would arrive after the switch, when the
+// source is the standby, and would shift the offsets of the reverse direction.
+func awaitMarkers(try *attempt, transactions []groups.Transaction) {
+	var found finding.Set
+	for _, transaction := range transactions {
+		detail := fmt.Sprintf("transactional ID %.255s", transaction.TransactionalID)
+		for _, p := range transaction.Partitions {
+			if log, moves := try.memory.held[p]; moves && !log.bypassed {
+				found.AddPartition(finding.Waits.On(status.OpenTransaction), p, detail)
+			}
+		}
+	}
+	awaitTransactions(try, found)
+}
+
+// checkTransactionAccess warns if the coordinators would hide the transactions of the clients. It needs Report.Clients.
+func checkTransactionAccess(ctx context.Context, env *environment, try *attempt) error {
+	var ids []string
+	for _, client := range try.data.Clients {
+		ids = append(ids, client.TransactionalIDs...)
+	}
+	if err := env.Source.Groups.CheckTransactionAccess(ctx, ids); err != nil {
+		try.found.Add(finding.Warns.On(status.TransactionsUnknown), err.Error())
+	}
+	return nil
 }
 
 // abortStalled aborts the transactions that were already open when the switch was first ready. The mirror can then copy
@@ -147,17 +214,14 @@ func abortHeld(ctx context.Context, env *environment, try *attempt) error {
 // abortOpen aborts the transactions in the topics of the plan. It does not use the reports, with which a gateway could
 // fence any producer of the cluster.
 func abortOpen(ctx context.Context, env *environment, try *attempt) error {
-	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
-	producers, err := from.Producers(ctx, try.Names())
+	producers, err := producersInTransaction(ctx, env, try)
 	if err != nil {
 		return err
 	}
 	var ids []int64
-	for _, active := range producers {
-		for _, producer := range active {
-			if producer.InTransaction {
-				ids = append(ids, producer.ID)
-			}
+	for _, ofPartition := range producers {
+		for _, producer := range ofPartition {
+			ids = append(ids, producer.ID)
 		}
 	}
 	abortTransactions(ctx, env, try, ids)
@@ -165,7 +229,7 @@ func abortOpen(ctx context.Context, env *environment, try *attempt) error {
 	return nil
 }
 
-// reportLeftOpen warns of the reported transactions that have no record in the topics of the plan. They do not block
+// reportLeftOpen warns of the reported transactions that have no partition in the topics of the plan. They do not block
 // the last stable offset there, but the group offsets that they commit later may not be synced.
 func reportLeftOpen(try *attempt, view *gateways.View) {
 	aborted := map[string]bool{}
@@ -178,7 +242,7 @@ func reportLeftOpen(try *attempt, view *gateways.View) {
 	for _, open := range reported {
 		if !aborted[open.TransactionalID] {
 			try.found.Add(finding.Waits.On(status.OpenTransaction).UnlessAccepted(),
-				fmt.Sprintf("the transaction of %.255s has no mirrored record, and was not aborted", open.TransactionalID))
+				fmt.Sprintf("the transaction of %.255s has no mirrored partition, and was not aborted", open.TransactionalID))
 		}
 	}
 }

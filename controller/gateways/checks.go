@@ -12,7 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -214,19 +213,17 @@ func CheckReleased(view *View, described map[string][]groups.Member, err error, 
 }
 
 // CheckTransactions waits for the open transactions of a hold, and returns their producers, sorted. It combines the
-// producer state of the partitions with the reports, because the connections of one producer can use several gateways.
+// producers that the cluster shows in a transaction with the reports, which also cover the topics that are not mirrored.
 func CheckTransactions(
-	view *View, producers map[route.Partition][]wire.ActiveProducer,
+	view *View, producers map[route.Partition][]clientswitch.Producer,
 ) (finding.Set, []clientswitch.Producer) {
 	var found finding.Set
 	unfinished := finding.Waits.On(status.OpenTransaction)
 	open := map[clientswitch.Producer]bool{}
 	for _, p := range slices.SortedFunc(maps.Keys(producers), route.Partition.Compare) {
 		for _, producer := range producers[p] {
-			if producer.InTransaction {
-				open[clientswitch.Producer{ID: producer.ID, Epoch: producer.Epoch}] = true
-				found.AddPartition(unfinished, p, fmt.Sprintf("producer ID %d", producer.ID))
-			}
+			open[producer] = true
+			found.AddPartition(unfinished, p, fmt.Sprintf("producer ID %d", producer.ID))
 		}
 	}
 	_, reported := view.InHold()

@@ -37,7 +37,7 @@ func describeHandOff(report *clientswitch.Report, sessions []*session, now time.
 	})
 	report.Members = mergeMembers(report.Members)
 
-	// The leader finds an omitted transaction in the producer state, as soon as the transaction has a record.
+	// The leader finds an omitted transaction on the cluster, if the transaction has a mirrored partition.
 	report.Transactions, _ = smallestFirst(transactions, maxTransactionBytes, func(t clientswitch.Transaction) int {
 		return len(t.TransactionalID)
 	})

@@ -54,6 +54,7 @@ const (
 	SourceStillWritten   Code = "source_still_written"
 	Lagging              Code = "lagging"
 	OpenTransaction      Code = "open_transaction"
+	TransactionsUnknown  Code = "transactions_unknown"
 	SourceReachable      Code = "source_reachable"
 	TopicRecreated       Code = "topic_recreated"
 	LogTruncated         Code = "log_truncated"

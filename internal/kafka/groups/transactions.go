@@ -56,16 +56,13 @@ func (c *Client) abortOn(
 
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.ProducerIDFilters = producerIDs
-	resp, err := call[*kmsg.ListTransactionsResponse](ctx, conn, req)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	transactions, err := listTransactions(ctx, conn, req)
 	if err != nil {
 		return nil, fmt.Errorf("%s, broker %d: list transactions: %w", c.wire.Label(), broker, err)
 	}
 
-	for _, listed := range resp.TransactionStates {
-		if unlisted[listed.ProducerID] && listed.TransactionState == "Ongoing" {
+	for _, listed := range transactions {
+		if unlisted[listed.ProducerID] && listed.TransactionState == stateOngoing {
 			failed := c.fence(ctx, conn, listed.TransactionalID)
 			if failed == nil {
 				aborted = append(aborted, listed.TransactionalID)

@@ -1,0 +1,145 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// stateOngoing is the state of a transaction that its producer can still continue.
+const stateOngoing = "Ongoing"
+
+// Transaction is a transaction whose coordinator has not written all markers yet.
+type Transaction struct {
+	TransactionalID string
+	ProducerID      int64
+	Epoch           int16
+	// Ongoing is false after the decision to commit or abort. Epoch can then be that of the next transaction (KIP-890).
+	Ongoing bool
+	// Partitions lists the partitions that will get a marker, even if the transaction has no record in them.
+	Partitions []route.Partition
+}
+
+// OpenTransactions returns the open transactions of all coordinators (KIP-664), in no particular order. It fails unless
+// every broker responds. It silently omits the transactions for which CheckTransactionAccess returns an error.
+func (c *Client) OpenTransactions(ctx context.Context) ([]Transaction, error) {
+	m, err := c.metadata(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	var (
+		mu      sync.Mutex
+		all     []Transaction
+		brokers errgroup.Group
+	)
+	for broker := range m.Brokers {
+		brokers.Go(func() error {
+			open, err := c.openTransactionsOn(ctx, broker)
+			if err != nil && !errors.Is(err, wire.ErrUnsupported) {
+				return fmt.Errorf("%s, broker %d: list the open transactions: %w", c.wire.Label(), broker, err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all = append(all, open...)
+			return nil
+		})
+	}
+	if err := brokers.Wait(); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+func (c *Client) openTransactionsOn(ctx context.Context, broker int32) ([]Transaction, error) {
+	conn, err := c.acquire(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	defer c.release(broker, conn)
+
+	list := kmsg.NewPtrListTransactionsRequest()
+	list.StateFilters = []string{stateOngoing, "PrepareCommit", "PrepareAbort", "PrepareEpochFence"}
+	listed, err := listTransactions(ctx, conn, list)
+	if err != nil || len(listed) == 0 {
+		return nil, c.observe(ctx, broker, err)
+	}
+
+	describe := kmsg.NewPtrDescribeTransactionsRequest()
+	for _, entry := range listed {
+		describe.TransactionalIDs = append(describe.TransactionalIDs, entry.TransactionalID)
+	}
+	resp, err := call[*kmsg.DescribeTransactionsResponse](ctx, conn, describe)
+	if err != nil {
+		return nil, c.observe(ctx, broker, err)
+	}
+
+	var open []Transaction
+	for i := range resp.TransactionStates {
+		described := &resp.TransactionStates[i]
+		if err := kerr.ErrorForCode(described.ErrorCode); err != nil {
+			return nil, fmt.Errorf("transactional ID %.255s: %w", described.TransactionalID, err)
+		}
+		if len(described.Topics) > 0 { // otherwise the transaction has ended since it was listed
+			open = append(open, newTransaction(described))
+		}
+	}
+	return open, nil
+}
+
+func newTransaction(described *kmsg.DescribeTransactionsResponseTransactionState) Transaction {
+	txn := Transaction{
+		TransactionalID: described.TransactionalID,
+		ProducerID:      described.ProducerID,
+		Epoch:           described.ProducerEpoch,
+		Ongoing:         described.State == stateOngoing,
+	}
+	for _, topic := range described.Topics {
+		for _, n := range topic.Partitions {
+			txn.Partitions = append(txn.Partitions, route.Partition{Topic: topic.Topic, Partition: n})
+		}
+	}
+	return txn
+}
+
+func listTransactions(
+	ctx context.Context, coordinator caller, req *kmsg.ListTransactionsRequest,
+) ([]kmsg.ListTransactionsResponseTransactionState, error) {
+	resp, err := call[*kmsg.ListTransactionsResponse](ctx, coordinator, req)
+	if err != nil {
+		return nil, err
+	}
+	return resp.TransactionStates, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// CheckTransactionAccess returns an error if the principal may not describe one of the transactional IDs, or if the
+// broker is older than Kafka 3.0. Any broker can respond and the IDs need not exist, because brokers check ACLs first.
+func (c *Client) CheckTransactionAccess(ctx context.Context, transactionalIDs []string) error {
+	if len(transactionalIDs) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrDescribeTransactionsRequest()
+	req.TransactionalIDs = transactionalIDs
+	resp, err := call[*kmsg.DescribeTransactionsResponse](ctx, anyBroker{c.wire}, req)
+	if err != nil {
+		return err
+	}
+
+	for i := range resp.TransactionStates {
+		described := &resp.TransactionStates[i]
+		if described.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
+			needed := cluster.TransactionACL("Describe", fmt.Sprintf("%.255s", described.TransactionalID))
+			return c.wire.Denied(needed, kerr.TransactionalIDAuthorizationFailed)
+		}
+	}
+	return nil
+}
