@@ -239,7 +239,7 @@ func TestUnexpectedLogAppendTimeCausesOneTakeover(t *testing.T) {
 	t.Parallel()
 	const appendTime = 5000
 	source := []batchSpec{batchAt(103, 3), batchAt(106, 3)}
-	r := newRig(t, sharedCheckpoint(), Plan{KeepAppendTime: true})
+	r := newRig(t, sharedCheckpoint(), Plan{KeepAppendTime: true, RecheckAfter: time.Minute})
 	r.respond(lastSequence(99))
 	r.feed(109, source...)
 	r.take(100, source[0].numbers...)
@@ -257,6 +257,16 @@ func TestUnexpectedLogAppendTimeCausesOneTakeover(t *testing.T) {
 	r.lane.HandleTimestamp(appendTime)
 	r.ok(106)
 	require.Equal(t, route.Offset(112), r.commit().SourceOffset)
+
+	// The query after an idle period does not read the log, so it does not show the timestamp type.
+	r.after(2 * time.Minute)
+	r.feed(115, batchAt(112, 3))
+	require.Negative(t, r.lane.Next())
+	r.respond(lastSequence(108))
+	r.take(109, 112, 113, 114)
+	r.lane.HandleTimestamp(appendTime)
+	r.ok(109)
+	require.Equal(t, route.Offset(115), r.commit().SourceOffset)
 }
 
 // The checkpoint has passed compacted offsets. An owner that had still counted their records then repeats the records

@@ -143,7 +143,8 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 var errOtherBatch = &route.PartitionError{
 	Class: route.Order,
 	Code:  takeover.CodeOtherBatch,
-	Err:   errors.New("the target has stored the batch's sequence numbers with another timestamp; reading the log"),
+	Err: errors.New("the target has stored the batch's sequence numbers with another timestamp: another worker has " +
+		"written them, or the target topic uses LogAppendTime; reading the log"),
 }
 
 // respondedLocked runs after every response from the target.

@@ -344,7 +344,9 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 		return true
 	case result == takeover.CompareAgain:
 		l.applyLocked(machine.ScheduleLogRead(now))
-	case result == takeover.Unverifiable, intact:
+	case result == takeover.Unverifiable:
+		l.abandonCountLocked(reasonUnmatched)
+	case intact: // the source is unchanged, so another owner has written the records that differ
 		l.abandonCountLocked(reasonUnmatched)
 	case dense: // the source was truncated and has grown again
 		l.sourceDivergedLocked(checkpoint.SourceOffset, fmt.Errorf( //nolint:err113 // only displayed

@@ -92,14 +92,14 @@ func (m *Machine) Recount(now time.Time, queued []Batch) (shift int32, ok bool) 
 
 // timestampIdentifies reports whether the target's last record can be identified by its timestamp. This matters when
 // several records have the same key, value and headers. The result is false if the target topic uses LogAppendTime, or
-// if all records have the same timestamp. It is also false if the last record says nothing about the earlier ones.
+// if all records have the same timestamp. It is also false if another owner's batches may precede the last batch.
 func (m *Machine) timestampIdentifies() bool {
 	return m.KeepsTimestamps() && m.last.result.TimestampsVary && !m.errorState().interleaved
 }
 
 // KeepsTimestamps reports whether the target uses CreateTime. The log takes precedence over the topic's config, which
 // may be unknown or out of date.
-func (m *Machine) KeepsTimestamps() bool { return m.cfg.CreateTime && !m.last.result.LogAppendTime }
+func (m *Machine) KeepsTimestamps() bool { return m.cfg.CreateTime && !m.appendTime }
 
 // wroteLastBatch reports whether the target's last batch is one of the batches that the lane has sent.
 func (m *Machine) wroteLastBatch(sent []Batch) bool {

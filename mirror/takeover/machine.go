@@ -117,6 +117,8 @@ type Machine struct {
 	// out of date.
 	expected int32
 	last     lastBatch // the target's last batch, from the latest query that returned a sequence
+	// appendTime is true if the latest log scan that found the last batch has shown LogAppendTime.
+	appendTime bool
 	// noResend forbids verifying the sequence number by resending the target's last batch. It is set if the broker
 	// would not recognize the resent batch as a duplicate: the broker would reject the batch because its first or last
 	// sequence differs, or would store it twice. The flag is cleared when the target's last sequence changes, and in
@@ -137,8 +139,8 @@ type errorState struct {
 	err      *route.PartitionError // the latest failure; never nil in state Failing
 	logReads int                   // consecutive reads of the target's log that did not find the producer's last batch
 	rejected rejection
-	// interleaved is set if another owner has written while the lane had several batches in flight. The target's last batch
-	// then says nothing about the batches before it.
+	// interleaved is set by an unexpected sequence or offset while the lane could have several batches in flight. Another
+	// owner's batches may then precede the target's last batch, even if that batch is the lane's own.
 	interleaved bool
 
 	lossSince, lossSeen time.Time    // times of the first and the latest sign of data loss; lossSince is zero if there is none

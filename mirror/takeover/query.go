@@ -238,6 +238,9 @@ func (m *Machine) sequenceFound(now time.Time, view *View, result *offsets.Query
 		expired: result.FromLogOnly || result.After > 0 && m.MayExpire(now, result.Timestamp),
 	}
 	m.noResend = m.noResend || m.last.expired
+	if result.First >= 0 { // other queries do not show the timestamp type
+		m.appendTime = result.LogAppendTime
+	}
 	if m.last.visible() {
 		m.errorState().logReads = 0
 	}
