@@ -434,7 +434,7 @@ func (m *Manager) Activity(ctx context.Context) (Activity, error) {
 		return Activity{}, err
 	}
 	both := current.env.directions()
-	discovers := both.own.Patterns == history.PatternsHere && !both.knowsNeither()
+	discovers := both.own.Patterns == history.PatternsHere && !both.stateMayBeLost()
 	return Activity{Discovers: discovers, Ended: both.own.ended(), Idle: both.own.idle()}, nil
 }
 

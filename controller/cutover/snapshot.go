@@ -172,9 +172,9 @@ func (d directions) aboutToReceive(target string) bool {
 	})
 }
 
-// knowsNeither reports whether the forward direction has an empty state, and cannot see the state of the reverse direction
-// yet. A reverse direction exists only after a promotion, so the state was lost with a replaced cluster.
-func (d directions) knowsNeither() bool {
+// stateMayBeLost reports whether the forward direction has an empty state, and cannot see the state of the reverse
+// direction yet. Only a cutover starts a reverse direction, so the state was probably lost with a replaced cluster.
+func (d directions) stateMayBeLost() bool {
 	empty := len(d.own.mirrored)+len(d.own.Promoted)+len(d.own.Returned) == 0
 	return empty && d.own.direction != route.Reverse && d.oppositeExists && d.opposite == nil
 }

@@ -315,7 +315,10 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 // awaitReady waits for everything that would make the hold longer. A broker creates its internal topics at the first
 // FindCoordinator request, which would otherwise come from a client that has just moved.
 func awaitReady(ctx context.Context, env *environment, try *attempt) error {
-	try.memory.transactions.first = cmp.Or(try.memory.transactions.first, try.observed.Source)
+	if known := &try.memory.transactions; known.first == nil {
+		known.first = try.observed.Source
+		known.firstListed = currentTransactions(ctx, env, try)
+	}
 	transactional := ""
 	for _, client := range try.data.Clients {
 		transactional = cmp.Or(transactional, cmp.Or(client.TransactionalIDs...))
@@ -337,6 +340,9 @@ func awaitReady(ctx context.Context, env *environment, try *attempt) error {
 		}
 	}
 	awaitTransactions(try, lagging)
+	if !lagging.Has(status.OpenTransaction) {
+		awaitAbandoned(ctx, env, try)
+	}
 	reportAborted(try)
 
 	// A group member cannot commit in every phase of a rebalance. The wait is shorter if the operator has accepted that
@@ -497,10 +503,11 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 	input := gateways.SwitchInput{Drained: true}
 	var synced *groupsync.Status
 	var transactions []groups.Transaction
+	var incomplete finding.Set
 	var reading errgroup.Group
-	reading.Go(func() (err error) {
-		transactions, err = env.Source.Groups.OpenTransactions(ctx)
-		return err
+	reading.Go(func() error { // a slow coordinator can open a transaction after the phase HoldTransactions
+		transactions, incomplete = listTransactions(ctx, env, try)
+		return nil
 	})
 	reading.Go(func() (err error) {
 		input.Producers, err = env.Source.Producers(ctx, try.Names())
@@ -514,6 +521,7 @@ func commitDrained(ctx context.Context, env *environment, try *attempt) error {
 		return err
 	}
 
+	try.found = append(try.found, incomplete.Except(try.found)...)
 	awaitMarkers(try, transactions)
 	try.observed = try.observed.WithGroups(synced)
 	try.add(check.ReleasedGroups(try.observed, leavesPending))
@@ -570,8 +578,10 @@ func undoHeldStep() step {
 		Name:        "offsets",
 		Description: "Check that no application has written to {target}, and set the checkpoints",
 		Observe:     holdAndObservePromoted,
-		Checks:      []stepFunc{pure(check.Reachable), pure(check.Leaders), checkResumable, checkUnwritten, checkClients},
-		Do:          commitUndo,
+		Checks: []stepFunc{
+			pure(check.Reachable), pure(check.Leaders), checkResumable, checkUnwritten, checkClients, checkTransactionAccess,
+		},
+		Do: commitUndo,
 	}
 }
 
@@ -581,6 +591,12 @@ func holdAndObservePromoted(ctx context.Context, env *environment, try *attempt)
 	}
 	// checkClients must not wait between the observation and the commit.
 	try.data.timeoutPolicy().AwaitSurvey(ctx, env.registry)
+
+	// The transactions are listed first, so that the observation has the markers of those that have ended.
+	if err := abortHeld(ctx, env, try); err != nil {
+		return nil, err
+	}
+	awaitMarkers(try, currentTransactions(ctx, env, try))
 	observed, err := observePromoted(ctx, env, try)
 	if err != nil {
 		return nil, err

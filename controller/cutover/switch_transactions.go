@@ -31,10 +31,11 @@ const (
 
 // openTransactions is what a leader remembers about the transactions of a switch.
 type openTransactions struct {
-	first      *logscan.Snapshot   // the source offsets when the other checks of the step "ready" first passed
-	listedAt   time.Time           // when a directive first listed the transactions that may finish
-	unfinished finding.Set         // the latest result of gateways.CheckTransactions
-	aborted    map[string][]string // the transactional IDs, by step
+	first       *logscan.Snapshot    // the source offsets when the other checks of the step "ready" first passed
+	firstListed []groups.Transaction // the open transactions that the coordinators listed at the same time
+	listedAt    time.Time            // when a directive first listed the transactions that may finish
+	unfinished  finding.Set          // the latest result of gateways.CheckTransactions
+	aborted     map[string][]string  // the transactional IDs, by step
 }
 
 // awaitTransactions adds findings to the attempt. Accepting open_transaction only allows the switch to abort a
@@ -70,6 +71,12 @@ func recheckTransactions(ctx context.Context, env *environment, try *attempt) er
 
 func addStalled(ctx context.Context, env *environment, try *attempt) {
 	stalled := stalledTransactions(ctx, env, try.undelayed(), transactionGrace)
+	if len(stalled) == 0 { // a transaction without records does not stop the last stable offset
+		open := currentTransactions(ctx, env, try)
+		awaitMarkers(try, stalledAmong(ctx, env, try, open))
+		return
+	}
+
 	effect := finding.Waits
 	for p := range stalled {
 		if !try.started() && status.Has(try.observed.Reported(p).Conditions, status.TransactionStalled) {
@@ -120,17 +127,13 @@ func finishTransactions(ctx context.Context, env *environment, try *attempt) err
 
 // producersInTransaction returns the producers that have an open transaction in each partition of the plan's topics.
 //
-// A partition knows of a transaction only after its first record. The coordinator knows of it after AddPartitionsToTxn,
-// even if no gateway has seen the response. It does not know of a hanging transaction, so both are needed.
+// DescribeProducers shows a transaction only after its first record, and ListTransactions omits hanging transactions.
+// The function therefore uses both.
 func producersInTransaction(
 	ctx context.Context, env *environment, try *attempt,
 ) (map[route.Partition][]clientswitch.Producer, error) {
 	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
-	active, err := from.Producers(ctx, try.Names())
-	if err != nil {
-		return nil, err
-	}
-	transactions, err := from.Groups.OpenTransactions(ctx)
+	active, err := from.Producers(ctx, activeTopics(try))
 	if err != nil {
 		return nil, err
 	}
@@ -143,45 +146,15 @@ func producersInTransaction(
 			}
 		}
 	}
-	topics := try.topics()
-	for _, transaction := range transactions {
+	for _, transaction := range currentTransactions(ctx, env, try) {
 		producer := clientswitch.Producer{ID: transaction.ProducerID, Epoch: transaction.Epoch}
 		for _, p := range transaction.Partitions {
-			_, moves := topics[p.Topic]
-			if moves && transaction.Ongoing && !slices.Contains(open[p], producer) {
+			if transaction.Ongoing && !slices.Contains(open[p], producer) {
 				open[p] = append(open[p], producer)
 			}
 		}
 	}
 	return open, nil
-}
-
-// awaitMarkers blocks the step while a coordinator has yet to write a marker to a partition that moves. A slow
-// coordinator can open a transaction after the phase HoldTransactions. Its marker would arrive after the switch, when the
-// source is the standby, and would shift the offsets of the reverse direction.
-func awaitMarkers(try *attempt, transactions []groups.Transaction) {
-	var found finding.Set
-	for _, transaction := range transactions {
-		detail := fmt.Sprintf("transactional ID %.255s", transaction.TransactionalID)
-		for _, p := range transaction.Partitions {
-			if log, moves := try.memory.held[p]; moves && !log.bypassed {
-				found.AddPartition(finding.Waits.On(status.OpenTransaction), p, detail)
-			}
-		}
-	}
-	awaitTransactions(try, found)
-}
-
-// checkTransactionAccess warns if the coordinators would hide the transactions of the clients. It needs Report.Clients.
-func checkTransactionAccess(ctx context.Context, env *environment, try *attempt) error {
-	var ids []string
-	for _, client := range try.data.Clients {
-		ids = append(ids, client.TransactionalIDs...)
-	}
-	if err := env.Source.Groups.CheckTransactionAccess(ctx, ids); err != nil {
-		try.found.Add(finding.Warns.On(status.TransactionsUnknown), err.Error())
-	}
-	return nil
 }
 
 // abortStalled aborts the transactions that were already open when the switch was first ready. The mirror can then copy

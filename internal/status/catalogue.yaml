@@ -1619,16 +1619,17 @@
     hanging, which can happen after a broker failure. End it with `kafka-transactions.sh abort` (KIP-664).
   cases:
     abortable: >-
-      Let its producer commit or abort it. End a hanging transaction with `kafka-transactions.sh abort` (KIP-664). If you
-      accept this code, the switch aborts each transaction that does not end within a second, and fences its producer.
-      The mirror needs the ACL Write on the transactional ID for that. A transaction without a mirrored partition is not
-      aborted, and a group with offsets in it may repeat records.
+      Let its producer commit or abort it, or wait for `transaction.timeout.ms`. End a hanging transaction with
+      `kafka-transactions.sh abort` (KIP-664). If you accept this code, the switch aborts each transaction that does not end
+      within a second, and fences its producer. The mirror needs the ACL Write on the transactional ID for that. A
+      transaction without a mirrored partition is not aborted, and a group with offsets in it may repeat records.
 - code: transactions_unknown
   severity: warning
   summary: the switch can miss an open transaction that has no record yet
   remedy: >-
-    Grant the mirror the ACL Describe on the transactional IDs of the clients. The brokers need Kafka 3.0 or later. The
-    abort markers of a missed transaction arrive after the switch, and shift the offsets of the reverse direction.
+    The switch must list the transactions of all coordinators. For that, every broker must be available and run Kafka 3.0
+    or later, and the mirror needs the ACL Describe on the transactional IDs of the clients. The abort markers of a missed
+    transaction arrive after the switch, and shift the offsets of the reverse direction.
 - code: source_reachable
   severity: warning
   summary: the source is reachable

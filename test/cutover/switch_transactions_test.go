@@ -1,12 +1,14 @@
 package cutover
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
@@ -21,9 +23,9 @@ import (
 func TestSwitchWaitsForATransactionWithoutRecords(t *testing.T) {
 	for _, phase := range []clientswitch.Phase{clientswitch.HoldGroups, clientswitch.HoldAll} {
 		for _, accepted := range [][]status.Code{nil, {status.OpenTransaction}} {
-			t.Run(string(phase), func(t *testing.T) {
+			t.Run(fmt.Sprint(phase, accepted), func(t *testing.T) {
 				simulate(t, func(t *testing.T, w *world) {
-					w.route = "preserve_offsets: true"
+					w.route = preserveOffsets
 					w.topics = "include: [orders]"
 					m, g := w.withGateway()
 					w.a.create("unrelated", 1)
@@ -78,5 +80,77 @@ func TestSwitchWarnsOfTransactionsThatItMayNotDescribe(t *testing.T) {
 		plan = m.finish(m.begin(request{Kind: cutover.Promote}))
 		require.Equal(t, planstate.Done, plan.State)
 		require.Contains(t, codes(plan.Warnings), status.TransactionsUnknown)
+
+		w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeTransactions}, Err: denied, Count: -1})
+		require.Contains(t, codes(m.do(cutover.Undo).Warnings), status.TransactionsUnknown)
+	})
+}
+
+func TestAbandonedTransactionAndFailingCoordinatorPauseNoClient(t *testing.T) {
+	for code, prepare := range map[status.Code]func(*world){
+		status.OpenTransaction: func(w *world) { kafkatest.BeginEmptyTransaction(w.t, w.a.Client, "abandoned", "orders") },
+		status.TransactionsUnknown: func(w *world) {
+			loading := kerr.CoordinatorLoadInProgress
+			w.a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListTransactions}, Err: loading, Count: -1, TopLevel: true})
+		},
+	} {
+		t.Run(string(code), func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.route = preserveOffsets
+				m, g := w.withGateway()
+				prepare(w)
+				plan, err := m.request(request{Kind: cutover.Promote, DryRun: true})
+				require.NoError(t, err)
+				require.Contains(t, codes(plan.Warnings), code)
+
+				plan = m.finish(m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 5}))
+				require.Equal(t, planstate.TimedOut, plan.State)
+				require.Equal(t, []status.Code{code}, codes(plan.Blockers))
+				require.True(t, plan.Blockers[0].Acceptable)
+				require.Zero(t, g.awaits(func(*clientswitch.Directive) bool { return true }).Revision)
+
+				require.Contains(t, codes(m.complete(accepting(cutover.Promote, code)).Warnings), code)
+				require.EqualValues(t, w.a.EndOffsets("orders")[0], g.forwardsTo("b", 1).Topics["orders"].Offsets[0])
+			})
+		})
+	}
+}
+
+// withRenamedTopic mirrors the topic orders to the topic copy, and promotes it.
+func (w *world) withRenamedTopic() (*process, *scripted) {
+	w.topics = "include: [orders], rules: [{match: orders, rename: copy}]"
+	m, g := w.withGateway()
+	m.do(cutover.Promote)
+	return m, g
+}
+
+func TestUndoWaitsForATransactionWithoutRecords(t *testing.T) {
+	for _, phase := range []clientswitch.Phase{clientswitch.HoldGroups, clientswitch.HoldAll} {
+		t.Run(string(phase), func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				m, g := w.withRenamedTopic()
+				g.stalls(phase)
+				plan := m.begin(request{Kind: cutover.Undo})
+				g.holds(phase)
+				kafkatest.BeginEmptyTransaction(t, w.b.Client, "empty", "copy")
+				g.follows(nil)
+
+				plan = m.finish(plan)
+				require.Equal(t, planstate.TimedOut, plan.State)
+				require.Equal(t, []status.Code{status.OpenTransaction}, codes(plan.Blockers))
+				g.forwardsTo("b", 1)
+			})
+		})
+	}
+}
+
+// Regression test: an undo looked for the transactions on the target under the names of the source topics.
+func TestUndoAbortsNoTransactionOfAnUnrelatedTopic(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.b.create("orders", 1)
+		m, _ := w.withRenamedTopic()
+		unrelated := w.b.leaveOpen("unrelated")
+		m.complete(accepting(cutover.Undo, status.OpenTransaction))
+		require.NoError(t, unrelated.EndTransaction(t.Context(), kgo.TryCommit))
 	})
 }

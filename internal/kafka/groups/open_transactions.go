@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,14 +24,19 @@ type Transaction struct {
 	TransactionalID string
 	ProducerID      int64
 	Epoch           int16
+	// Start is by the coordinator's clock. It distinguishes the transactions of one producer.
+	Start time.Time
 	// Ongoing is false after the decision to commit or abort. Epoch can then be that of the next transaction (KIP-890).
 	Ongoing bool
 	// Partitions lists the partitions that will get a marker, even if the transaction has no record in them.
 	Partitions []route.Partition
 }
 
-// OpenTransactions returns the open transactions of all coordinators (KIP-664), in no particular order. It fails unless
-// every broker responds. It silently omits the transactions for which CheckTransactionAccess returns an error.
+// OpenTransactions returns the open transactions of all coordinators (KIP-664), in no particular order. If a broker
+// fails, it returns that error together with the transactions of the other brokers.
+//
+// Brokers silently omit three kinds of transaction: those for which CheckTransactionAccess returns an error, those whose
+// partition of __transaction_state has no leader, and those whose start is not replicated in that partition yet.
 func (c *Client) OpenTransactions(ctx context.Context) ([]Transaction, error) {
 	m, err := c.metadata(ctx, nil)
 	if err != nil {
@@ -54,10 +60,8 @@ func (c *Client) OpenTransactions(ctx context.Context) ([]Transaction, error) {
 			return nil
 		})
 	}
-	if err := brokers.Wait(); err != nil {
-		return nil, err
-	}
-	return all, nil
+	err = brokers.Wait()
+	return all, err
 }
 
 func (c *Client) openTransactionsOn(ctx context.Context, broker int32) ([]Transaction, error) {
@@ -101,6 +105,7 @@ func newTransaction(described *kmsg.DescribeTransactionsResponseTransactionState
 		TransactionalID: described.TransactionalID,
 		ProducerID:      described.ProducerID,
 		Epoch:           described.ProducerEpoch,
+		Start:           time.UnixMilli(described.StartTimestamp),
 		Ongoing:         described.State == stateOngoing,
 	}
 	for _, topic := range described.Topics {

@@ -1,0 +1,123 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/finding"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// A transaction has a partition, but no record, between its AddPartitionsToTxn and Produce requests. Neither the last
+// stable offset nor DescribeProducers shows such a transaction. No gateway reports it if the producer has disconnected,
+// or if the gateway has not seen the response. The transaction still ends with a marker in each of its partitions. After
+// the switch, those markers would shift the offsets of the new standby. A switch therefore also asks the coordinators.
+
+// activeTopics returns the sorted names of the plan's topics on the cluster that the clients leave.
+func activeTopics(try *attempt) []string {
+	if try.procedure.Move.Back {
+		return observe.TargetsOf(try.topics())
+	}
+	return try.Names()
+}
+
+// listTransactions returns the open transactions in the plan's topics, without their other partitions. If a coordinator
+// fails, the list is incomplete, and the second result is a blocker. The function does not change the attempt.
+func listTransactions(ctx context.Context, env *environment, try *attempt) ([]groups.Transaction, finding.Set) {
+	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
+	all, err := from.Groups.OpenTransactions(ctx)
+	var incomplete finding.Set
+	if err != nil {
+		incomplete.Add(finding.Waits.On(status.TransactionsUnknown).UnlessAccepted(), err.Error())
+	}
+
+	topics := activeTopics(try)
+	isUnrelated := func(p route.Partition) bool {
+		_, found := slices.BinarySearch(topics, p.Topic)
+		return !found
+	}
+	var open []groups.Transaction
+	for _, transaction := range all {
+		transaction.Partitions = slices.DeleteFunc(transaction.Partitions, isUnrelated)
+		if len(transaction.Partitions) > 0 {
+			open = append(open, transaction)
+		}
+	}
+	return open, incomplete
+}
+
+// currentTransactions is like listTransactions, but adds the blocker to the attempt.
+func currentTransactions(ctx context.Context, env *environment, try *attempt) []groups.Transaction {
+	open, incomplete := listTransactions(ctx, env, try)
+	try.found = append(try.found, incomplete.Except(try.found)...)
+	return open
+}
+
+// stalledAmong returns those of some transactions that stay open for transactionGrace.
+func stalledAmong(ctx context.Context, env *environment, try *attempt, earlier []groups.Transaction) []groups.Transaction {
+	starts := map[int64]time.Time{} // by producer ID
+	for _, transaction := range earlier {
+		starts[transaction.ProducerID] = transaction.Start
+	}
+	isNewer := func(transaction groups.Transaction) bool {
+		return !transaction.Start.Equal(starts[transaction.ProducerID])
+	}
+
+	deadline := time.Now().Add(transactionGrace)
+	for {
+		stalled := slices.DeleteFunc(currentTransactions(ctx, env, try), isNewer)
+		if len(stalled) == 0 || time.Now().After(deadline) || !backoff.Sleep(ctx, env.cfg.Poll) {
+			return stalled
+		}
+	}
+}
+
+// awaitAbandoned waits for the transactions that were open when the switch was first ready, or aborts them if the
+// operator has accepted that. An abandoned transaction would otherwise pause all clients until the hold times out.
+func awaitAbandoned(ctx context.Context, env *environment, try *attempt) {
+	stalled := stalledAmong(ctx, env, try, try.memory.transactions.firstListed)
+	if !try.accepts(status.OpenTransaction) {
+		awaitMarkers(try, stalled)
+		return
+	}
+	var ids []int64
+	for _, transaction := range stalled {
+		ids = append(ids, transaction.ProducerID)
+	}
+	abortTransactions(ctx, env, try, ids)
+}
+
+// awaitMarkers blocks the step until the transactions have ended. It omits the partitions that a producer without a
+// gateway has written during the hold, because the switch does not wait for that producer.
+func awaitMarkers(try *attempt, transactions []groups.Transaction) {
+	var found finding.Set
+	for _, transaction := range transactions {
+		detail := fmt.Sprintf("transactional ID %.255s", transaction.TransactionalID)
+		for _, p := range transaction.Partitions {
+			if log := try.memory.held[p]; log == nil || !log.bypassed {
+				found.AddPartition(finding.Waits.On(status.OpenTransaction), p, detail)
+			}
+		}
+	}
+	awaitTransactions(try, found)
+}
+
+// checkTransactionAccess warns if ListTransactions omits the transactional IDs of the clients, for example because the
+// mirror lacks the ACL Describe. It needs Report.Clients.
+func checkTransactionAccess(ctx context.Context, env *environment, try *attempt) error {
+	var ids []string
+	for _, client := range try.data.Clients {
+		ids = append(ids, client.TransactionalIDs...)
+	}
+	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
+	if err := from.Groups.CheckTransactionAccess(ctx, ids); err != nil {
+		try.found.AddSubject(finding.Warns.On(status.TransactionsUnknown), status.ScopeResource, "cluster "+from.Name, err.Error())
+	}
+	return nil
+}
