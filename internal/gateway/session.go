@@ -41,6 +41,7 @@ type session struct {
 	mapping    *mapping
 	usage      observer
 	commits    commitLimiter
+	static     staticMember
 
 	firstBatches firstBatches
 	checking     bool // the latest Produce request has batches that firstBatches checks
@@ -65,6 +66,7 @@ func (f *follower) serve(ctx context.Context, connection *pipe) error {
 		generation:   gen,
 		mapping:      gen.mapping,
 		commits:      commitLimiter{mapping: gen.mapping},
+		static:       staticMember{mapping: gen.mapping},
 		firstBatches: firstBatches{},
 		groups:       handoff.Groups{},
 		transactions: handoff.Transactions{},
@@ -418,6 +420,7 @@ func (s *session) observe(req kmsg.Request, resp kmsg.Response) {
 	}
 	s.usage.Observe(req, resp)
 	s.commits.observe(resp)
+	s.static.observe(req, resp, time.Now())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.groups.Observe(req, resp, s.generation.policy.Load().Plan, time.Now())

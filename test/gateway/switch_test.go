@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
@@ -322,6 +324,7 @@ func (s *site) failOver() {
 	}
 	s.awaitProgress()
 	onSource := s.read(s.active)
+	s.leaveStaticSessions()
 	s.begin(actFailover)
 	s.stopSource((*kafkatest.Broker).Kill)
 	var report cutover.Plan
@@ -344,6 +347,26 @@ func (s *site) failOver() {
 		}
 	}
 	require.Positive(s.t, lost, "the consumers must have been ahead of the mirror")
+}
+
+// leaveStaticSessions registers the instance IDs of the static members on the standby, with other member IDs. Such a
+// session remains if a gateway is killed during a switch, because its members then send no LeaveGroup request.
+func (s *site) leaveStaticSessions() {
+	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{eventsTopic, paymentsTopic}}
+	for _, c := range named(s.running, "static") {
+		req := kmsg.NewPtrJoinGroupRequest()
+		req.Group = c.Name
+		req.InstanceID = &c.Name
+		req.SessionTimeoutMillis = int32(testkit.Timeout.Milliseconds())
+		req.RebalanceTimeoutMillis = req.SessionTimeoutMillis
+		req.ProtocolType = "consumer"
+		for _, assignor := range []string{"range", "cooperative-sticky"} {
+			req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: assignor, Metadata: subscription.AppendTo(nil)})
+		}
+		resp, err := req.RequestWith(s.t.Context(), s.standby.client)
+		require.NoError(s.t, err)
+		require.NoError(s.t, kerr.ErrorForCode(resp.ErrorCode))
+	}
 }
 
 // stopSource stops the brokers of the active cluster, and waits until the clients have reported their last records.
