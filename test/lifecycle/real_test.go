@@ -7,10 +7,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -65,7 +67,10 @@ func (r *realCluster) close() {
 // its indexes and producer snapshots, and starts a new leader epoch.
 func (r *realCluster) loseNewest(topic string, batches int) {
 	broker := r.kafka.Broker(0)
+	checkpoint := r.logStartCheckpoint()
 	require.NoError(r.t, broker.Kill())
+	require.NoError(r.t, os.WriteFile(filepath.Join(broker.Dir, "data", "log-start-offset-checkpoint"), checkpoint, 0o600))
+
 	dirs, _ := filepath.Glob(filepath.Join(broker.Dir, "data", topic+"-[0-9]"))
 	for _, dir := range dirs {
 		segments, _ := filepath.Glob(filepath.Join(dir, "*.log"))
@@ -74,6 +79,24 @@ func (r *realCluster) loseNewest(topic string, batches int) {
 		require.NoError(r.t, os.Truncate(segments[len(segments)-1], int64(withoutLastBatches(content, batches))))
 	}
 	require.NoError(r.t, broker.Start(r.t.Context()))
+}
+
+// logStartCheckpoint returns the file in which a broker stores its log start offsets. This broker never writes that file,
+// because log.initial.task.delay.ms also delays the checkpoints. Deleted records would therefore return after a kill.
+func (r *realCluster) logStartCheckpoint() []byte {
+	client := r.kafka.Client(r.t)
+	defer client.Close()
+	starts, err := kadm.NewClient(client).ListStartOffsets(r.t.Context())
+	require.NoError(r.t, err)
+
+	var lines []string
+	starts.Each(func(start kadm.ListedOffset) {
+		if start.Err == nil {
+			lines = append(lines, fmt.Sprintf("%s %d %d\n", start.Topic, start.Partition, start.Offset))
+		}
+	})
+	const version = 0
+	return fmt.Appendf(nil, "%d\n%d\n%s", version, len(lines), strings.Join(lines, ""))
 }
 
 // compact only waits, because the log cleaner runs by itself. The oracle accepts compaction at any time.
