@@ -109,11 +109,11 @@ func (m *member) join(req *kmsg.JoinGroupRequest, plan string) Decision {
 	}
 	var subscribed subscription
 	if req.ProtocolType == "consumer" && len(req.Protocols) > 0 {
-		subscribed = readSubscription(req.Protocols[0].Metadata)
+		subscribed = readSubscription(req.Protocols[0].Name, req.Protocols[0].Metadata)
 	}
 	generation := max(m.generation, subscribed.generation)
-	if !subscribed.ownsPartitions || m.emptied == plan || m.id == "" || generation <= 0 {
-		m.released = true
+	m.released = !subscribed.ownsPartitions || m.emptied == plan || m.id == ""
+	if m.released || generation <= 0 { // without its generation, the member could not commit, so it keeps its partitions
 		return Decision{Leave: &kmsg.LeaveGroupRequest{Version: 1, Group: req.Group, MemberID: m.id}}
 	}
 	m.joined = plan

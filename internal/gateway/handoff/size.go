@@ -1,6 +1,10 @@
 package handoff
 
-import "github.com/twmb/franz-go/pkg/kbin"
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+)
 
 // entryBytes covers the map entry of a member or a transaction, and its copies while a report is built.
 const entryBytes = 640
@@ -33,13 +37,13 @@ type subscription struct {
 
 // readSubscription reads the format of kmsg.ConsumerMemberMetadata, for which kmsg would allocate up to eight times its
 // size. A member with another format is treated as eager.
-func readSubscription(metadata []byte) (result subscription) {
+func readSubscription(assignor string, metadata []byte) (result subscription) {
 	reader := kbin.Reader{Src: metadata}
 	version := reader.Int16()
 	for topics := reader.ArrayLen(); topics > 0 && reader.Ok(); topics-- {
 		reader.Span(int(reader.Int16()))
 	}
-	reader.NullableBytes() // the user data
+	userData := reader.NullableBytes()
 	if version < 1 {
 		return result
 	}
@@ -52,6 +56,8 @@ func readSubscription(metadata []byte) (result subscription) {
 	result.ownsPartitions = owned > 0 && reader.Ok()
 	if version >= 2 {
 		result.generation = reader.Int32()
+	} else if assignor == "cooperative-sticky" && len(userData) == 4 { // its place before KIP-792, which sarama uses by default
+		result.generation = int32(binary.BigEndian.Uint32(userData))
 	}
 	return result
 }
