@@ -23,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/simulation"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -48,7 +49,7 @@ func (p *process) gateway(id string) *scripted {
 	running.Go(func() {
 		for n, instance := int64(1), rand.Text(); ctx.Err() == nil; n++ {
 			g.report(ctx, &clientswitch.Report{ID: id, Instance: instance, Number: n, HighestEpoch: 7})
-			backoff.Sleep(ctx, latency) // the simulated clock would not advance while each report gets a response at once
+			backoff.Sleep(ctx, simulation.Latency) // the simulated clock would not advance while each report gets a response at once
 		}
 	})
 	g.awaits(func(*clientswitch.Directive) bool { return true })

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -69,9 +68,6 @@ func (o operatingSystem) causeway(args ...string) harness.Result {
 	return harness.Run(o.t, append([]string{"causeway"}, args...)...)
 }
 
-// latency is the duration of a request of the mirror. Without it, the steps of a cutover would take no time.
-const latency = 2 * time.Millisecond
-
 // simulated runs the programs in the test's process. Use it only within simulation.Test.
 type simulated struct {
 	t       *testing.T
@@ -102,7 +98,7 @@ func (s *simulated) launch(name string, line ...string) stoppable {
 	host := s.network.Host(name)
 	host.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
 		_, port, _ := net.SplitHostPort(address) // every host name has the one IP address of freeAddress
-		return s.network.Dial(name, "127.0.0.1:"+port, delayResponses)
+		return s.network.Dial(name, "127.0.0.1:"+port, simulation.DelayResponses)
 	}
 	programs := map[string]simulation.Program{
 		"causeway":            cli.Run,
@@ -118,13 +114,6 @@ func (s *simulated) launch(name string, line ...string) stoppable {
 		started.Wait()
 	})
 	return simulatedProcess{on: s, process: started}
-}
-
-func delayResponses(c *simulation.Conn) {
-	c.Peer().BeforeWrite = func([]byte) bool {
-		time.Sleep(latency)
-		return true
-	}
 }
 
 func (s *simulated) causeway(args ...string) harness.Result {

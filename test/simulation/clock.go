@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -30,6 +31,7 @@ func Main(m testkit.Runner) { kafkatest.Main(withClock{m}) }
 // count as idle, and its clock would jump ahead.
 func Test(t *testing.T, test func(*testing.T)) {
 	t.Helper()
+	SkipInUnitTier(t)
 	require.True(t, metrics.UseNilMetrics, "TestMain must call simulation.Main")
 	// A worker creates the global memory budget of package batch, whose channels would be unusable outside its bubble.
 	defer batch.SetMemoryLimit(256 << 20)
@@ -40,6 +42,17 @@ func Test(t *testing.T, test func(*testing.T)) {
 		test(t)
 	})
 }
+
+// SkipInUnitTier skips a test in `go test -short`, as Test does. The race detector uses short mode too, and needs the
+// simulations.
+func SkipInUnitTier(t *testing.T) {
+	t.Helper()
+	if inUnitTier() {
+		t.Skip(testkit.OtherTier + "go test without -short")
+	}
+}
+
+func inUnitTier() bool { return testing.Short() && !testkit.RaceDetector() }
 
 type withClock struct{ m testkit.Runner }
 
@@ -54,6 +67,10 @@ func (c withClock) Run() int {
 }
 
 func (c withClock) run() (code int, err error) {
+	flag.Parse() //nolint:revive // TestMain calls this, and testing.Short needs the flags
+	if inUnitTier() {
+		return c.m.Run(), nil
+	}
 	if err := checkGoVersion(runtime.Version()); err != nil {
 		return 0, err
 	}

@@ -13,6 +13,7 @@ import (
 func TestMain(m *testing.M) { Main(m) }
 
 func TestClockAdvancesWhileAGoroutineWaitsForAMutex(t *testing.T) {
+	SkipInUnitTier(t) // before a watchdog starts
 	var mutex sync.Mutex
 	var shared sync.RWMutex
 	cases := map[string]struct{ held, wanted sync.Locker }{

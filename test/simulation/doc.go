@@ -19,5 +19,6 @@
 //	go test -tags=simulatedclock -ldflags=-checklinkname=0
 //
 // Without these flags, Main builds the tests a second time. That build keeps only -race, -cover and GOFLAGS.
-// So pass the two flags yourself to save time, and with -coverpkg, -overlay or a debugger.
+// So pass the two flags yourself to save time, and with -coverpkg, -overlay or a debugger. `go test -short` skips the
+// simulations, so it needs neither the flags nor the second build.
 package simulation

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -28,6 +29,7 @@ type Network struct {
 	listeners map[string]*listener // by address
 	conns     map[*Conn]bool
 	faults    map[[2]string]LinkState // by pair of hosts; "*" is every host but the applications
+	names     map[string]string       // IP addresses, by host name
 }
 
 // Apps is the host of the applications and of the test's own checks. No fault affects its links.
@@ -35,7 +37,27 @@ const Apps = "apps"
 
 // NewNetwork returns a network without listeners and faults.
 func NewNetwork() *Network {
-	return &Network{listeners: map[string]*listener{}, conns: map[*Conn]bool{}, faults: map[[2]string]LinkState{}}
+	return &Network{
+		listeners: map[string]*listener{},
+		conns:     map[*Conn]bool{},
+		faults:    map[[2]string]LinkState{},
+		names:     map[string]string{"localhost": "127.0.0.1"},
+	}
+}
+
+// AddName lets Dial and Listen take a host name for an IP address.
+func (n *Network) AddName(name, ip string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.names[name] = ip
+}
+
+func (n *Network) resolveLocked(address string) string {
+	name, port, _ := strings.Cut(address, ":")
+	if ip, known := n.names[name]; known {
+		return ip + ":" + port
+	}
+	return address
 }
 
 func (n *Network) stateLocked(a, b string) LinkState {
@@ -70,7 +92,7 @@ func (n *Network) Reset(host string) {
 func (n *Network) Dial(host, address string, prepare func(*Conn)) (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l := n.listeners[address]
+	l := n.listeners[n.resolveLocked(address)]
 	if l == nil || n.stateLocked(host, l.host) == Refused {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	}
@@ -98,10 +120,11 @@ func (n *Network) Balance(addresses []string, turn int) string {
 	return working[turn%len(working)]
 }
 
-// Listen accepts the connections to an address, which is IP:PORT, on a host. It replaces an earlier listener.
+// Listen accepts the connections to an address, which is IP:PORT or NAME:PORT, on a host. It replaces an earlier listener.
 func (n *Network) Listen(host, address string) net.Listener {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	address = n.resolveLocked(address)
 	n.listeners[address] = &listener{n: n, host: host, address: address, changed: sync.NewCond(&n.mu)}
 	return n.listeners[address]
 }
@@ -162,6 +185,17 @@ type Conn struct {
 
 	BeforeWrite func([]byte) bool // optional; false breaks the connection
 	AfterWrite  func([]byte)      // optional; it runs under the lock of the network
+}
+
+// Latency is the duration of a request on a connection with DelayResponses.
+const Latency = 2 * time.Millisecond
+
+// DelayResponses is an argument for Network.Dial. Without it, requests and the steps of a cutover take no simulated time.
+func DelayResponses(c *Conn) {
+	c.peer.BeforeWrite = func([]byte) bool {
+		time.Sleep(Latency)
+		return true
+	}
 }
 
 // Peer returns the other end of the connection.

@@ -17,6 +17,9 @@ const ResultsVariable = "CAUSEWAY_RESULTS"
 // LogHeading starts the end of a log in the output of a failed test. test/cmd/suite searches for it.
 const LogHeading = "--- end of the log of "
 
+// SummaryHeading starts the last message of a test that test/cmd/suite prints even if the test has passed.
+const SummaryHeading = "--- summary: "
+
 const tailLines = 40
 
 // KeepLog calls read at the end of the test if the test has failed. It saves the full log in a file that outlives the

@@ -1,6 +1,16 @@
 package testkit
 
-import "go.uber.org/goleak"
+import (
+	"flag"
+	"runtime"
+	"strconv"
+
+	"go.uber.org/goleak"
+)
+
+// minParallel is the lowest default of the flag -parallel. Most parallel tests wait for a timer or a socket, so a
+// default of one test for each core would leave a small machine idle.
+const minParallel = 8
 
 // Runner is a *testing.M, or a wrapper that cleans up before the goroutine leak check.
 type Runner interface {
@@ -10,6 +20,7 @@ type Runner interface {
 
 // Main runs a package's tests and fails if they leak goroutines. All exceptions must be listed here, with a reason.
 func Main(m Runner) {
+	_ = flag.Set("test.parallel", strconv.Itoa(max(minParallel, runtime.GOMAXPROCS(0)))) // the command line is parsed later
 	goleak.VerifyTestMain(removePrograms{m},
 		// kfake deadlocks in one of these functions if it is closed while a control function sleeps.
 		goleak.IgnoreAnyFunction("github.com/twmb/franz-go/pkg/kfake.(*Cluster).continueSleptControl"),

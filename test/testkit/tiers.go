@@ -21,12 +21,13 @@ const OtherTier = "runs in another tier: "
 // a mount. test/cmd/suite has a short list of packages in which that is no failure.
 const NeedsPrivileges = "needs privileges: "
 
-// NotShort skips a test in `make test-short` and under the race detector, which uses short mode too. Call it in a test
-// that starts a JVM or a program, or that takes more than about a second.
+// NotShort skips a test in `go test -short` and under the race detector, which uses short mode too. Call it in a test
+// that starts a JVM or a program, or that takes more than about a second. In a core package of test/cmd/suite, `make test`
+// runs such a test. In the other packages, `make test-integration` does.
 func NotShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip(OtherTier + "make test")
+		t.Skip(OtherTier + "go test without -short")
 	}
 }
 
@@ -38,8 +39,8 @@ func LongOnly(t testing.TB) {
 	}
 }
 
-// Integration moves a test from `make test` to `make test-integration`, and skips it in short mode. Call it directly in
-// the body of a top-level test function, because test/cmd/suite finds the call in the source code.
+// Integration moves a test of a core package from `make test` to `make test-integration`, and skips it in short mode. Call
+// it directly in the body of a top-level test function, because test/cmd/suite finds the call in the source code.
 func Integration(t *testing.T) {
 	t.Helper()
 	checkMark(t, "Integration")

@@ -42,7 +42,9 @@ var changingParts = []struct { //nolint:gochecknoglobals // a constant table
 // NewTranscript returns an empty transcript. When the test ends, the transcript is compared with its file (see Golden).
 func NewTranscript(t testing.TB) *Transcript {
 	t.Helper()
-	tr := &Transcript{t: t, path: filepath.Join("testdata", t.Name()+".txt")}
+	path, err := filepath.Abs(filepath.Join("testdata", t.Name()+".txt")) // the test may change its directory
+	require.NoError(t, err)
+	tr := &Transcript{t: t, path: path}
 	t.Cleanup(func() {
 		if !t.Failed() && !t.Skipped() {
 			Golden(t, tr.path, tr.text.String())
