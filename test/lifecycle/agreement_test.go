@@ -23,11 +23,16 @@ type forecast struct {
 // reassignmentTime is how long a reassigned partition may take to start and to appear in its new worker's report.
 const reassignmentTime = 2 * time.Second
 
-// readForecast returns nil if the clusters or the mirror may be changing. A dry run also refreshes what the mirror knows,
-// so a command that directly follows a change must run without one.
-func (w *world) readForecast(kind string, s selection, accept []string) *forecast {
+// mayBeChanging reports whether the clusters or the mirror may change between a dry run and its command.
+func (w *world) mayBeChanging() bool {
 	expiring := slices.ContainsFunc(w.members, func(m *member) bool { return !m.running() })
-	if !w.steady || w.postponed != nil || w.moving() || expiring || time.Now().Before(w.lagEnd) {
+	return !w.steady || w.postponed != nil || w.moving() || expiring || time.Now().Before(w.lagEnd)
+}
+
+// readForecast returns nil if the verdicts cannot be compared. A dry run also refreshes what the mirror knows, so a
+// command that directly follows a change must run without one.
+func (w *world) readForecast(kind string, s selection, accept []string) *forecast {
+	if w.exempt("verdicts-not-compared", flaw{during: period{start: time.Now()}}) {
 		return nil
 	}
 
@@ -104,8 +109,8 @@ func (w *world) checkAgreement(read *forecast, result cutoverResult) {
 		return
 	}
 	// The leader can balance the load at any time. A command runs its checks within its first second.
-	if w.balancedBetween(read.start.Add(-reassignmentTime), read.end.Add(time.Second)) {
-		w.logf("the verdicts are not compared, because the leader has reassigned a partition")
+	during := period{read.start.Add(-reassignmentTime), read.end.Add(time.Second)}
+	if w.exempt("verdicts-outdated", flaw{during: during}) {
 		return
 	}
 	w.checkDryRun(read, result)
@@ -145,7 +150,6 @@ func (w *world) checkDryRun(read *forecast, result cutoverResult) {
 		w.violate(12, "dry-run-differs/"+read.kind+"/"+differing, read.topic, "the dry run has the blockers %v: %s", blockers, result.output)
 	}
 
-	// A dry run cannot know how the running clients and the gateways will respond to a hold.
 	surprises := without(result.codes, slices.Concat(codesOf(read.dryRun.Warnings), changed)...)
 	if slices.Contains(codesOf(read.dryRun.Warnings), keysNotCompared) { // the plan has waited for the comparison
 		surprises = without(surprises, keysDiffer)
@@ -153,7 +157,7 @@ func (w *world) checkDryRun(read *forecast, result cutoverResult) {
 	if result.previewed { // for example after a failed export
 		surprises = without(surprises, read.accept...)
 	}
-	if len(blockers) == 0 && !result.done && len(surprises) > 0 && w.clients == nil {
+	if len(blockers) == 0 && !result.done && len(surprises) > 0 {
 		w.violate(12, "dry-run-misses/"+read.kind+"/"+strings.Join(surprises, "+"), read.topic, "%s", result.output)
 	}
 }

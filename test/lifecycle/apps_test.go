@@ -117,6 +117,7 @@ func (w *world) write(client *kgo.Client, t *topic, s *site, count int, adjust f
 	require.NoError(w.t, client.ProduceSync(w.t.Context(), batch...).FirstErr())
 	for i, r := range written {
 		r.firstOffset = batch[i].Offset
+		r.highestOffset = map[*site]int64{s: r.firstOffset}
 		r.topicID = t.on[s].id
 	}
 	w.lastBypass = time.Now()

@@ -124,9 +124,47 @@ func (w *world) reportedUnmatchedRecords(t *topic) bool {
 	return event.MatchString(w.logs.String())
 }
 
+// duplicateEvent is an event duplicates_possible.
+type duplicateEvent struct {
+	partitionID
+
+	at          time.Time
+	source      *site
+	firstOffset int64
+}
+
+var duplicateLine = regexp.MustCompile(`^(\S+) .* type=duplicates_possible .* topic=(\S+) partition=(\d+) first_offset=(-?\d+) `)
+
+// duplicateEvents returns the events that the workers have logged.
+func (w *world) duplicateEvents() (all []duplicateEvent) {
+	for line := range strings.Lines(w.logs.String()) {
+		if !strings.Contains(line, "type=duplicates_possible") { // much faster than the regular expression
+			continue
+		}
+		match := duplicateLine.FindStringSubmatch(line)
+		require.NotNil(w.t, match, line)
+
+		event := duplicateEvent{at: w.logTime(match[1]), source: w.sites[0]}
+		if strings.Contains(line, " direction="+backward) {
+			event.source = w.sites[1]
+		}
+		event.topic = modelName(match[2])
+		event.partition, _ = strconv.Atoi(match[3]) // the pattern allows only digits
+		event.firstOffset, _ = strconv.ParseInt(match[4], 10, 64)
+		all = append(all, event)
+	}
+	return all
+}
+
 // reportedIncompleteDrain reports whether a worker has logged that it stopped a partition with unacknowledged batches.
 func (w *world) reportedIncompleteDrain(t *topic) bool {
 	return regexp.MustCompile(`type=drain_incomplete .*topic=\S*` + t.name + ` `).MatchString(w.logs.String())
+}
+
+// reportedAbandonedDrain reports whether a worker has logged that it no longer waits for its drain. That event names no
+// partition.
+func (w *world) reportedAbandonedDrain() bool {
+	return regexp.MustCompile(`are still draining.* type=drain_incomplete `).MatchString(w.logs.String())
 }
 
 // awaitsSourceRecords reports whether a takeover has found fewer records on the source than on the target.
@@ -539,9 +577,13 @@ func (w *world) resetTo(t *topic, r remedy) (ok, skipsLaterRecords bool) {
 	return out.ok, bytes.Contains(out.stdout, []byte("records that are produced until then are skipped too"))
 }
 
-// The codes of the blockers and warnings that announce a loss of records, of a group's position, or of access.
+// lossCodes announce that the new active cluster may lack records of a topic or a partition, beyond the listed offsets.
+var lossCodes = strings.Fields(`records_missing target_may_lack_records target_lost_records rebuild_interrupted
+	rebuild_incomplete spill_not_written log_truncated cutover_offsets_rewound topic_recreated source_topic_recreated
+	source_diverged partition_halted`)
+
+// The codes of the blockers that concern gaps, groups and access.
 var (
-	recordBlockers = regexp.MustCompile(`records_missing|may_lack_records|rebuild_in|spill_not_written|producer_without_acks|log_truncated|rewound|recreated|halted|lost|diverged`)
 	gapBlockers    = regexp.MustCompile(`stranded_records|known_gaps|log_truncated|target_deleted_records`)
 	groupBlockers  = regexp.MustCompile(`^group_`)
 	accessBlockers = regexp.MustCompile(`^acl_|^access_`)
@@ -556,6 +598,7 @@ const (
 	failoverBlocked     = "failover_blocked"
 	groupNotSynced      = "group_not_synced"
 	groupsNotChecked    = "groups_not_checked"
+	groupSkips          = "group_skips_records"
 	groupRepeats        = "group_repeats_records"
 	topicNotMirrored    = "topic_not_mirrored"
 	failedOver          = "failed_over"
@@ -581,9 +624,10 @@ type condition struct {
 type groupReport struct {
 	Group      string
 	Partitions []struct {
-		Topic, State string
-		Partition    int
-		SourceOffset int64 `json:"source_offset"`
+		Topic, State, Problem string
+		Partition             int
+		SourceOffset          int64 `json:"source_offset"`
+		Skips                 int64 // negative if the number is unknown
 	}
 }
 
@@ -822,10 +866,11 @@ type cutover struct {
 	missing       map[partitionID]int64 // also counts the known gaps before the cutover offset
 	decisions     decisions
 	sourceUnknown bool // the source could not be read, so it may also have other topics and partitions
-	warnsOfLoss   bool // the report says that the target may lack other records too
 	exact         exactness
-	memberOutcome string              // what the cutover means for the running group member
-	warnings      map[string][]string // the messages, by code
+	skipsNothing  map[string]map[partitionID]bool // by group
+	memberOutcome string                          // what the cutover means for the running group member
+	warnings      map[string][]string             // the messages, by code
+	subjects      map[string][]string             // of the warnings, by code
 
 	id        string // of the plan; it starts with the time
 	direction string // that has run the plan
@@ -836,9 +881,31 @@ func (c *cutover) warnsOf(code string, t *topic) bool {
 	return slices.Contains(topicName.FindAllString(strings.Join(c.warnings[code], " "), -1), t.name)
 }
 
-// warnsOfGroup reports whether the report says that a group may skip records.
-func (c *cutover) warnsOfGroup(name string) bool {
-	return strings.Contains(strings.Join(c.warnings["group_skips_records"], " "), name)
+// warnsOfGroup reports whether a warning with a code names a group, or concerns all groups.
+func (c *cutover) warnsOfGroup(name, code string) bool {
+	subjects, warned := c.subjects[code]
+	return warned && len(subjects) == 0 || slices.Contains(subjects, name)
+}
+
+// warnsOfPartition reports whether a warning with one of the codes names a partition, or its whole topic.
+func (c *cutover) warnsOfPartition(t *topic, partition int, codes ...string) bool {
+	for _, code := range codes {
+		for _, subject := range subjectName.FindAllStringSubmatch(strings.Join(c.subjects[code], " "), -1) {
+			if subject[1] == t.name && (subject[2] == "" || subject[2] == strconv.Itoa(partition)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// addGroup adds what the report says about a group.
+func (c *cutover) addGroup(g groupReport) {
+	c.exact.add(g)
+	c.skipsNothing[g.Group] = map[partitionID]bool{}
+	for _, p := range g.Partitions {
+		c.skipsNothing[g.Group][partitionID{modelName(p.Topic), p.Partition}] = p.Skips == 0 && p.Problem == ""
+	}
 }
 
 // leavesBehind reports whether the cutover has not waited for a gateway.
@@ -894,7 +961,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 			id: p.ID, kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining), patterns: p.WholeRoute,
 			gaps: map[partitionID]offsetRange{}, exact: exactness{}, warnings: map[string][]string{},
 			missing: map[partitionID]int64{}, decisions: p.Decisions, stopped: strings.Contains(p.Reason, stoppedNotice),
-			direction: p.Direction,
+			direction: p.Direction, subjects: map[string][]string{}, skipsNothing: map[string]map[partitionID]bool{},
 		}
 		for _, one := range promotions.Items {
 			if one.Plan == p.ID {
@@ -915,11 +982,11 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 			}
 		}
 		for _, g := range p.Groups {
-			c.exact.add(g)
+			c.addGroup(g)
 		}
-		c.warnsOfLoss = slices.ContainsFunc(p.Warnings, func(c condition) bool { return recordBlockers.MatchString(c.Code) })
 		for _, warning := range p.Warnings {
 			c.warnings[warning.Code] = append(c.warnings[warning.Code], warning.Message)
+			c.subjects[warning.Code] = append(c.subjects[warning.Code], warning.Subjects...)
 		}
 		w.noteRemovedGateways(p.Reason)
 		w.logf("report: %+v", p)

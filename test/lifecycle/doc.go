@@ -117,7 +117,10 @@
 //
 //	schemas axonops-b; register t1 avro; registry-outage t1 active hang; outage t1 active hang; failover all accept; register t1 lost
 //
-// A rejection by `verify` is not checked if a filter, added headers or LogAppendTime apply to records that came from b.
+// # Exemptions
+//
+// A check reports each flaw that it finds. The flaw passes only if a row of the table in exemptions_test.go covers it. A run
+// ends with the number of scenarios and flaws for which each row has applied; pass -v to see that.
 //
 // # Configuration that is not drawn
 //
@@ -146,12 +149,13 @@
 //
 // # Search, replay and shrink
 //
-// Without flags, the test runs the scenarios that once failed (testdata/regressions.txt) and the first seeds.
+// testdata/regressions.txt has the scenarios that once failed, in classes. TestRegressions runs all of them. TestLifecycle runs
+// the first one of each class and three seeds, unless flags select other scenarios. Both start one process for each core.
 //
 //	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
 //	go test ./test/lifecycle -seeds 1-200 -shrink 0 -known 'no-way-out'  # ignore these classes; print scenarios in full
 //	go test ./test/lifecycle -seeds 1-200 -with same-offsets             # only the scenarios with an option
-//	go test ./test/lifecycle -run 'Lifecycle$/regressions.txt:13$'       # the regression in that line
+//	go test ./test/lifecycle -run 'Regressions/regressions.txt:9$'       # the regression in that line
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
 //	go test ./test/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario
 //
@@ -174,6 +178,8 @@
 // # Files
 //
 //	scenario_test.go  the generator and the shrinker
+//	search_test.go    the processes that run the scenarios
+//	exemptions_test.go  the flaws that pass
 //	actions_test.go   the table of actions, which operator_test.go, apps_test.go and faults_test.go implement
 //	repetition_test.go  the step `repeat`
 //	cli_test.go       all command lines, and all parsing of output

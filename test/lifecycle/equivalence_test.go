@@ -26,10 +26,16 @@ type difference struct {
 	code      string // of the finding that reports it
 	cause     string // only tells the classes of violations apart
 	partition int
+	record    *record // that one cluster lacks; nil if the difference is not that of one record
+	site      *site   // that lacks the record
 	detail    string
-	// optional is true if a finding is neither required nor false, because another report or a user's action covers it,
-	// or because the mirror cannot notice the difference.
+	// optional is true if a finding is neither required nor false, because another report or a user's action covers it.
 	optional bool
+}
+
+// in returns the flaw of not reporting the difference. c may be nil.
+func (d difference) in(t *topic, c *cutover) flaw {
+	return flaw{topic: t, partition: d.partition, site: d.site, record: d.record, subject: d.code, cutover: c}
 }
 
 // differences compares the clusters. The gaps are those that a cutover reports.
@@ -77,19 +83,22 @@ func deletedOnStandby(t *topic, i int) (all []difference) {
 			continue
 		}
 
-		// Nothing shows whether a record was deleted early once the retention would have deleted it too. A record that
-		// has expired on the active cluster is no loss either.
-		retains := func(r *replica) bool {
-			return r.configs[retentionBytes] == "-1" && !r.isOlderThanRetention(e.timestamp.Add(-clockSkew))
-		}
-		retained := retains(standby) && retains(t.on[t.active])
 		all = append(all, difference{
-			code: targetDeletedRecords, cause: "purged", partition: i,
+			code: targetDeletedRecords, cause: "purged", partition: i, record: e.record,
 			detail:   fmt.Sprintf("the standby has deleted %v of partition %d", e, i),
-			optional: !retained || removal != early,
+			optional: removal != early,
 		})
 	}
 	return all
+}
+
+// retentionExplains reports whether the retention of either cluster may have deleted a record by now. Nothing then shows
+// whether the standby has deleted it early, and a record that has expired on the active cluster is no loss.
+func (t *topic) retentionExplains(r *record) bool {
+	retains := func(on *replica) bool {
+		return on.configs[retentionBytes] == "-1" && !on.isOlderThanRetention(r.timestamp.Add(-clockSkew))
+	}
+	return !retains(t.on[t.active]) || !retains(t.on[t.active.other])
 }
 
 // hiddenOnStandby returns the copies that a read_committed consumer cannot reach on the standby.
@@ -154,15 +163,22 @@ func (w *world) differentKeys(t *topic, i int, gap offsetRange) (all []differenc
 			continue
 		}
 		history := w.recordsOfKey(either[key])
-		erased := want[key] == nil && t.isErased(got[key], t.active) ||
-			got[key] == nil && t.isErased(want[key], t.active.other)
 		deleted := &record{id: "deleted"}
-		all = append(all, difference{
+		found := difference{
 			code: keysDiffer, cause: whyKeyDiffers(t, history), partition: i,
 			detail: fmt.Sprintf("the key %s of partition %d is %s on the active cluster, and %s on the standby",
 				key, i, cmp.Or(want[key], deleted).id, cmp.Or(got[key], deleted).id),
-			optional: !readable || !isTable || erased || slices.ContainsFunc(history, covered),
-		})
+			optional: !readable || !isTable || slices.ContainsFunc(history, covered),
+		}
+		switch {
+		case want[key] == nil:
+			found.record = got[key]
+			found.site = t.active
+		case got[key] == nil:
+			found.record = want[key]
+			found.site = t.active.other
+		}
+		all = append(all, found)
 	}
 	return all
 }
@@ -191,11 +207,11 @@ func (w *world) checkEquivalence(t *topic, route *routeStatus) {
 	found := w.differences(t, nil)
 	for _, d := range found {
 		if route.failover == ready && !d.optional {
-			w.violate(11, "ready-hides/"+d.code+"/"+d.cause, t, "%s", d.detail)
+			w.violateAt(11, "ready-hides/"+d.code+"/"+d.cause, d.in(t, nil), "%s", d.detail)
 		}
 	}
 
-	if t.had("lost", "deleted", "replaced") || t.paused || w.transaction != nil {
+	if t.paused || w.transaction != nil {
 		return
 	}
 	for _, c := range route.conditions {
@@ -211,10 +227,6 @@ func (w *world) checkEquivalence(t *topic, route *routeStatus) {
 // checkCutoverEquivalence checks that a promote or a failover has a finding for each difference, and that it reports no
 // missing offsets only if the standby lacks no record. The topic has not moved yet.
 func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
-	if c.changed || c.kind == failover && !c.synced { // a failover knows only what the mirror has seen before
-		return
-	}
-
 	found := w.differences(t, c.gaps)
 	if before := c.before[t]; c.kind == reverse && before != nil && before[t.active].exists() && t.on[t.active.other].exists() {
 		// The opposite direction may have added partitions to the old source by now.
@@ -225,14 +237,13 @@ func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
 		if d.optional {
 			continue
 		}
-		reported := c.warnsOf(d.code, t) || d.code == keysDiffer && (c.warnsOf(keysNotCompared, t) || c.warnsOfLoss)
-		reported = reported || d.code == targetTransactionOpen && c.warnsOfLoss // a truncation is reported first
+		reported := c.warnsOf(d.code, t) || d.code == keysDiffer && c.warnsOf(keysNotCompared, t)
 		if !reported {
-			w.violate(11, c.kind+"-hides/"+d.code+"/"+d.cause, t, "%s", d.detail)
+			w.violateAt(11, "cutover-hides/"+c.kind+"/"+d.code+"/"+d.cause, d.in(t, c), "%s", d.detail)
 		}
 		missing, listed := c.missing[partitionID{t.name, d.partition}]
 		if d.code == targetDeletedRecords && listed && missing == 0 {
-			w.violate(11, "missing-0-is-false/"+c.kind, t, "%s", d.detail)
+			w.violateAt(11, "missing-0-is-false/"+c.kind, d.in(t, c), "%s", d.detail)
 		}
 	}
 }
@@ -240,13 +251,13 @@ func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
 // checkForeignGaps checks that the mirror calls neither its own records nor a transaction marker the records of another producer.
 func (w *world) checkForeignGaps(t *topic, gaps []knownGap) {
 	// A producer that writes during `promote --reverse` can reach the cluster after it has become the standby.
-	written := t.had("written", "created", "lost", "deleted", "reset") || t.undone || t.raced
-	if written || w.has("second-deployment") || w.crashed && (w.compacted(t) || t.had("purged")) {
+	if t.had("written") || t.undone || t.raced || w.has("second-deployment") {
 		return
 	}
 	for _, g := range gaps {
 		if g.Kind == "foreign" && modelName(g.Topic) == t.name {
-			w.violate(11, "false-difference/foreign-gap", t, "no producer has written to the standby, but there is the gap %+v", g)
+			w.violateAt(11, "foreign-gap", flaw{topic: t, partition: g.Partition},
+				"no producer has written to the standby, but there is the gap %+v", g)
 		}
 	}
 }
@@ -262,18 +273,23 @@ func (w *world) checkCompared(status status) {
 	}
 }
 
-// learnLosses notes the records that the standby has lost, and that the mirror lists as skipped. A worker halts after such
-// a loss. If it is killed before it has stored that, the next worker continues after the loss, and reports a gap. If
-// another producer or a marker has filled the lost offsets, the worker continues too, and the leader reports the gap.
+// learnLosses notes the records that the standby has lost, and that the mirror has skipped instead of halting.
 func (w *world) learnLosses() {
 	for _, t := range w.topics {
-		mayContinue := w.crashed || t.had("written-standby", "marker-standby")
-		if !mayContinue || !t.had("lost-newest-standby") || len(w.unmirrored(t)) == 0 {
+		if !t.had("lost-newest-standby") || !w.mayContinueAfterLoss(t) || len(w.unmirrored(t)) == 0 {
 			continue
 		}
 		gaps, _ := w.listGaps(t.route)
 		for _, e := range w.unmirrored(t) {
-			e.inGap = slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Kind == "skipped" && g.has(t, t.active, e) })
+			skipped := slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Kind == "skipped" && g.has(t, t.active, e) })
+			e.inGap = skipped && w.exempt("lost-copy-skipped", flaw{topic: t, partition: e.partition}.of(e))
 		}
 	}
+}
+
+// mayContinueAfterLoss reports whether a worker may continue after the standby has lost records. A worker halts after such
+// a loss. If it is killed before it has stored that, the next worker continues after the loss, and reports a gap. If
+// another producer or a marker has filled the lost offsets, the worker continues too, and the leader reports the gap.
+func (w *world) mayContinueAfterLoss(t *topic) bool {
+	return w.crashed || t.had("written-standby", "marker-standby")
 }

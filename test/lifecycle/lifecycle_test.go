@@ -1,10 +1,8 @@
 package lifecycle
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
 	"runtime"
@@ -36,24 +34,39 @@ func TestMain(m *testing.M) { simulation.Main(m) }
 const clientSwitches = "gateway state second-gateway round-robin transactions same-offsets two-partitions " +
 	"hostile-client small-memory hostile-viewer unchecked-groups; reverse all careful; settle; outage t1 active refuse; failover all accept"
 
-// TestLifecycle runs one scenario at a time; see simulation.Test.
+// TestLifecycle runs one scenario of each class, and one seed of each generator. The flags select other scenarios.
 func TestLifecycle(t *testing.T) {
-	if os.Getenv("GOMAXPROCS") == "" { // a simulation has little parallel work, and a second thread costs 30 % more CPU time
-		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	simulation.SkipInUnitTier(t)
+	if *requestFile != "" {
+		serveRequest(t)
+		return
 	}
-	seeds := testkit.Size[uint64](12, 1000) // `make test` has time for that many, beside the regressions
-	scenarios := slices.Concat(readRegressions(t), generateAll(1, seeds))
+
+	var scenarios []namedScenario
+	for _, class := range readRegressions(t) {
+		scenarios = append(scenarios, class[0])
+	}
+	scenarios = append(scenarios, generateAll(1, testkit.Size[uint64](3, 1000))...)
 	if testing.Short() {
 		scenarios = append(generateAll(1, 2), parseNamed(t, "client-switches", clientSwitches))
 	}
 
-	search{execute: simulate}.run(t, scenarios)
+	if *scenarioText != "" { // a debugger and a profiler need the scenario in this process
+		search{execute: simulate, parallel: 1}.run(t, nil)
+		return
+	}
+	search{execute: simulateInChild, parallel: runtime.GOMAXPROCS(0)}.run(t, scenarios)
 }
 
-func simulate(t *testing.T, s scenario, last func(violation) bool) (w *world) {
-	t.Helper()
-	simulation.Test(t, func(t *testing.T) { w = run(t, s, startEmbedded, last) })
-	return w
+// TestRegressions runs every scenario that once failed, and the first seeds.
+func TestRegressions(t *testing.T) {
+	testkit.Integration(t)
+	testkit.Alone(t)
+	if *seedRange != "" || *scenarioText != "" {
+		t.Skip(testkit.OtherTier + "go test without -seeds and -scenario")
+	}
+	scenarios := append(slices.Concat(readRegressions(t)...), generateAll(1, 12)...)
+	search{execute: simulateInChild, parallel: runtime.GOMAXPROCS(0)}.run(t, scenarios)
 }
 
 func TestLifecycleOnRealBrokers(t *testing.T) {
@@ -62,7 +75,7 @@ func TestLifecycleOnRealBrokers(t *testing.T) {
 		*realFor = 30 * time.Minute
 	}
 	first := uint64(time.Now().Unix())
-	search{execute: runOnRealBrokers, deadline: time.Now().Add(*realFor)}.run(t, generateAll(first, first+10_000))
+	search{execute: runOnRealBrokers, parallel: 1, deadline: time.Now().Add(*realFor)}.run(t, generateAll(first, first+10_000))
 }
 
 func TestOnlyValidScenariosAreParsed(t *testing.T) {
@@ -76,14 +89,16 @@ func TestOnlyValidScenariosAreParsed(t *testing.T) {
 	}
 }
 
-// runOnRealBrokers uses a subtest, so that the brokers stop after each run.
-func runOnRealBrokers(t *testing.T, s scenario, last func(violation) bool) (w *world) {
-	t.Helper()
-	t.Run("brokers", func(t *testing.T) { w = run(t, s, startReal, last) })
-	if w == nil {
-		t.SkipNow() // the subtest has failed or was skipped
+// Each exemption must stand for a limit that the documents state.
+func TestExemptionsHaveDocumentedLimits(t *testing.T) {
+	for _, e := range exemptions() {
+		path, anchor, _ := strings.Cut(e.limit, "#")
+		text, err := os.ReadFile("../../docs/" + path)
+		require.NoError(t, err, e.name)
+		heading := `(?im)^#+ ` + strings.ReplaceAll(anchor, "-", " ") + `$`
+		require.True(t, regexp.MustCompile(heading).Match(text), "%s: %s does not exist", e.name, e.limit)
+		require.NotEmpty(t, e.scope, e.name)
 	}
-	return w
 }
 
 type namedScenario struct {
@@ -110,97 +125,19 @@ func generateAll(first, last uint64) (all []namedScenario) {
 	return all
 }
 
-func readRegressions(t *testing.T) (all []namedScenario) {
+// readRegressions returns the scenarios of each class. A line that starts with "## " starts a class.
+func readRegressions(t *testing.T) (classes [][]namedScenario) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/regressions.txt")
 	require.NoError(t, err)
 	for i, line := range strings.Split(string(text), "\n") {
-		if line != "" && line[0] != '#' {
-			all = append(all, parseNamed(t, fmt.Sprint("regressions.txt:", i+1), line))
+		switch {
+		case strings.HasPrefix(line, "## "):
+			classes = append(classes, nil)
+		case line != "" && line[0] != '#':
+			last := &classes[len(classes)-1]
+			*last = append(*last, parseNamed(t, fmt.Sprint("regressions.txt:", i+1), line))
 		}
 	}
-	return all
-}
-
-// search runs scenarios, and shrinks those that violate a property.
-type search struct {
-	execute  func(t *testing.T, s scenario, last func(violation) bool) *world
-	deadline time.Time // zero if there is none
-}
-
-func (s search) expired() bool { return !s.deadline.IsZero() && time.Now().After(s.deadline) }
-
-// run has a subtest for each scenario that the flags select, or else for each of the given scenarios.
-func (s search) run(t *testing.T, scenarios []namedScenario) {
-	t.Helper()
-	if *seedRange != "" {
-		require.Regexp(t, `^[1-9]\d*(-[1-9]\d*)?$`, *seedRange, "-seeds must be a positive number or FIRST-LAST")
-		var first, last uint64
-		_, _ = fmt.Sscanf(*seedRange, "%d-%d", &first, &last) // the second number is optional
-		scenarios = generateAll(first, cmp.Or(last, first))
-	}
-	if *scenarioText != "" {
-		scenarios = []namedScenario{parseNamed(t, "replay", *scenarioText)}
-	}
-
-	started := 0
-	counts := map[string]int{}
-	for _, one := range scenarios {
-		selected := *withOption == "" || one.has(*withOption)
-		if selected && !s.expired() {
-			t.Run(one.name, func(t *testing.T) {
-				started++
-				s.check(t, one.scenario, counts)
-			})
-		}
-	}
-	require.Positive(t, started, "the flags -seeds, -with and -run select no scenario")
-	for _, class := range slices.Sorted(maps.Keys(counts)) {
-		t.Logf("%4d %s", counts[class], class)
-	}
-}
-
-// check runs a scenario, and adds its violations to the counts of their classes.
-func (s search) check(t *testing.T, original scenario, counts map[string]int) {
-	t.Helper()
-	known := regexp.MustCompile(*knownClasses)
-	isNew := func(v violation) bool { return *knownClasses == "" || !known.MatchString(v.class) }
-	w := s.execute(t, original, isNew)
-	w.keepLogs(t)
-	if *scenarioText != "" {
-		t.Log("\n" + strings.Join(w.trace, "\n"))
-	}
-
-	for _, v := range w.violations {
-		counts[v.class]++
-		if !isNew(v) {
-			continue
-		}
-		failing := w.scenario
-		if *scenarioText == "" && counts[v.class] <= *shrinkLimit {
-			failing, v = s.shrink(t, failing, v)
-		}
-		// The other violations usually have the same cause.
-		t.Fatalf("property %d is violated: %s %v\n%s\n-scenario '%s'", v.property, v.class, v.history, v.detail, failing)
-	}
-}
-
-// shrink returns a small scenario that has a violation of the same class, and that violation.
-func (s search) shrink(t *testing.T, failing scenario, v violation) (scenario, violation) {
-	t.Helper()
-	same := func(other violation) bool { return other.class == v.class }
-	small := shrink(failing, func(candidate *scenario) bool {
-		if s.expired() {
-			return false
-		}
-		w := s.execute(t, *candidate, same)
-		i := slices.IndexFunc(w.violations, same)
-		if i < 0 {
-			return false
-		}
-		v = w.violations[i]
-		*candidate = w.scenario
-		return true
-	})
-	return small, v
+	return classes
 }

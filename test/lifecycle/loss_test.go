@@ -96,11 +96,13 @@ func (t *topic) endRace() {
 	}
 }
 
+// racedWithDeletion reports whether the topic was deleted within the raceWindow after a step.
+func (d *definition) racedWithDeletion(now *replica) bool {
+	return d.beforeRace != nil && now.id != d.racedID
+}
+
 // dropLateChanges forgets the changes that a topic has lost because it was deleted within the raceWindow.
 func (d *definition) dropLateChanges(now *replica) {
-	if d.beforeRace == nil || now.id == d.racedID {
-		return
-	}
 	if now.partitionCount == d.beforeRace.partitions {
 		d.partitions = now.partitionCount
 	}
@@ -110,7 +112,6 @@ func (d *definition) dropLateChanges(now *replica) {
 		}
 	}
 	maps.DeleteFunc(d.configs, func(_, value string) bool { return value == "" })
-	d.beforeRace = nil
 }
 
 // storedDefinition is a copy of a definition at the time of a rebuild.
@@ -126,7 +127,7 @@ func (d storedDefinition) replaces(present *definition) bool {
 	return d.origin != present && present.configs != nil && len(present.configs) == 0
 }
 
-func (d storedDefinition) matches(now *replica) bool {
+func (d *definition) matches(now *replica) bool {
 	for key, value := range d.configs {
 		if now.topicConfigs[key] != value {
 			return false
@@ -145,8 +146,18 @@ func (t *topic) noteStoredDefinition(s *site) {
 	t.storedDefinitions[s] = append(t.storedDefinitions[s], storedDefinition{definition: copied, origin: own})
 }
 
+// earlierDefinition returns the definition that a rebuild has used instead of the present one, or nil.
+func (t *topic) earlierDefinition(s *site) *definition {
+	for _, stored := range slices.Backward(t.storedDefinitions[s]) {
+		if stored.replaces(t.definitions[s]) && stored.matches(t.on[s]) {
+			return &stored.definition
+		}
+	}
+	return nil
+}
+
 // followRebuiltDefinition updates the definition of a topic that Causeway has deleted since the last read.
-func (t *topic) followRebuiltDefinition(s *site) {
+func (w *world) followRebuiltDefinition(t *topic, s *site) {
 	own := t.definitions[s]
 	now := t.on[s]
 	if own == nil || own.id == [16]byte{} || own.id == now.id {
@@ -154,12 +165,15 @@ func (t *topic) followRebuiltDefinition(s *site) {
 	}
 
 	if now.exists() {
-		own.dropLateChanges(now)
-		for _, stored := range slices.Backward(t.storedDefinitions[s]) {
-			if stored.replaces(own) && stored.matches(now) {
-				*own = stored.definition
-				break
-			}
+		at := flaw{topic: t, site: s}
+		if !own.matches(now) && w.exempt("setting-destroyed", at) {
+			own.dropLateChanges(now)
+		}
+		if own.racedWithDeletion(now) {
+			own.beforeRace = nil
+		}
+		if w.exempt("settings-replaced", at) {
+			*own = *t.earlierDefinition(s)
 		}
 		delete(t.storedDefinitions, s)
 	}
@@ -234,12 +248,13 @@ func (w *world) checkLosses(t *topic) {
 			r.compactedOn = slices.DeleteFunc(r.compactedOn, now.isOn)
 		}
 		t.holdings[id] = now
+		at := flaw{topic: t, subject: id, during: period{before.since, time.Now()}}
 		switch {
-		case len(destroyed.copies) == 0 || time.Since(before.since) <= raceWindow:
+		case len(destroyed.copies) == 0:
 		case len(now.copies) == 0:
-			w.checkGivenUp(t, id, destroyed.copies, "record-destroyed/"+w.whyUnique(t, id, destroyed.copies[0]))
+			w.checkGivenUp(at, destroyed.copies, "record-destroyed/"+w.whyUnique(t, id, destroyed.copies[0]))
 		case destroyed.hasOriginal() && !now.hasOriginal():
-			w.checkGivenUp(t, id, destroyed.copies, "timestamp-destroyed")
+			w.checkGivenUp(at, destroyed.copies, "timestamp-destroyed")
 		}
 	}
 	t.removedOn = nil
@@ -277,8 +292,10 @@ func (w *world) isIntended(t *topic, s *site, key string) bool {
 	return overridden || t.chosen[setting{key, value}] || slices.Contains(w.excludedConfigs(), key)
 }
 
-// checkGivenUp checks that the operator has accepted the loss of a record, or has it in a file.
-func (w *world) checkGivenUp(t *topic, id string, destroyed []storedCopy, class string) {
+// checkGivenUp checks that the operator has accepted the loss of a record, or has it in a file. The subject of the
+// flaw is the ID of the record.
+func (w *world) checkGivenUp(at flaw, destroyed []storedCopy, class string) {
+	t, id := at.topic, at.subject
 	accepted := slices.Concat(w.givenUp, w.abandoned)
 	for _, c := range destroyed {
 		if slices.ContainsFunc(accepted, func(listed uniqueRange) bool { return listed.has(t, c) }) {
@@ -292,7 +309,7 @@ func (w *world) checkGivenUp(t *topic, id string, destroyed []storedCopy, class 
 	}
 
 	last := destroyed[0]
-	w.violate(10, class, t, "%s was at offset %d of partition %d on %s, and is in no export; the operator has accepted %+v",
+	w.violateAt(10, class, at, "%s was at offset %d of partition %d on %s, and is in no export; the operator has accepted %+v",
 		id, last.offset, last.partition, last.site.name, accepted)
 }
 
@@ -329,16 +346,16 @@ func (w *world) checkListed(listed []uniqueRange) {
 			p := t.on[s].partition(one.Partition)
 			return t.offline[s] || p.stable < p.end
 		}
-		if t.recopied || w.usedByClients(t) || slices.ContainsFunc(w.sites[:], unreadable) {
-			continue
-		}
-		// The log cleaner may remove a copy before the deletion, so a rebuild lists all records of an inexact stranded gap.
-		if one.Code == strandedRecords && w.compacted(t) && w.hasInexactGap(t) {
+		unique := func(h holding) bool { return h.isUniqueIn(t, one) }
+		if w.usedByClients(t) || slices.ContainsFunc(w.sites[:], unreadable) ||
+			slices.ContainsFunc(slices.Collect(maps.Values(t.holdings)), unique) {
 			continue
 		}
 
-		if !slices.ContainsFunc(slices.Collect(maps.Values(t.holdings)), func(h holding) bool { return h.isUniqueIn(t, one) }) {
-			w.violate(10, "listed-although-copied/"+one.Code, t, "both clusters have all records of %+v", one)
+		// The log cleaner may remove a copy before the deletion, so a rebuild lists all records of an inexact stranded gap.
+		at := flaw{topic: t, partition: one.Partition}
+		if one.Code != strandedRecords || !w.compacted(t) || !w.exempt("listed-in-compacted-gap", at) {
+			w.violateAt(10, "listed-although-copied/"+one.Code, at, "both clusters have all records of %+v", one)
 		}
 	}
 }
@@ -365,7 +382,7 @@ func (h holding) isUniqueIn(t *topic, listed uniqueRange) bool {
 
 // checkDefinition checks that a topic has kept its settings on a cluster, also if Causeway has deleted it in between.
 func (w *world) checkDefinition(t *topic, s *site) {
-	t.followRebuiltDefinition(s)
+	w.followRebuiltDefinition(t, s)
 	now := t.on[s]
 	if !now.exists() {
 		return

@@ -342,11 +342,6 @@ func (w *world) checkPendingOffsets(t *topic, c *cutover) {
 	}
 }
 
-// acceptsRepeats reports whether the operator has accepted that a group repeats records, or that its position is unknown.
-func (w *world) acceptsRepeats() bool {
-	return slices.Contains(w.accepted, groupRepeats) || slices.Contains(w.accepted, groupNotSynced)
-}
-
 // usedStandby reports whether a consumer may have kept the mirror from committing a group's offsets on the standby.
 func (w *world) usedStandby(t *topic, group string) bool {
 	return t.had("consumed") || w.memberOn(t.active.other, group) != nil

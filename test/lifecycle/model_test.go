@@ -75,6 +75,8 @@ type record struct {
 	skipped     bool // the operator has moved the mirror past it
 	beforeStart bool // it precedes route.start
 
+	highestOffset map[*site]int64 // at which each cluster has stored it
+
 	results     [][]*record // what the processor has written for it, each time that it has read it
 	unprotected bool        // its results may be lost, because the mirror did not know of them or of the group
 }
@@ -105,7 +107,6 @@ type topic struct {
 	ready           bool // the route was ready when it last settled, and only routine actions have followed
 	removed, paused bool // by the operator
 	stopped         bool // a rebuild has failed, and has said that the topic may not be mirrored until the next one
-	recopied        bool // the operator has asked for records to be copied again
 	inexact         bool // the mirror has reported that a gap may include mirrored records
 	shifted         bool // a cutover has reported different offsets, or the topic was created with a non-empty target
 	undrained       bool // a cutover may have left an aborted transaction on the old source
@@ -127,6 +128,7 @@ type topic struct {
 
 	acceptedGaps bool // the operator has accepted gaps, possibly without an export
 
+	recopied    time.Time // when the operator last asked for records to be copied again
 	standbyLoss time.Time // when the topic was last deleted or truncated on its standby
 }
 

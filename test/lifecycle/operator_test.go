@@ -109,7 +109,8 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		}
 		for _, t := range w.selected(s) {
 			if slices.Contains(result.inexact, t.name) {
-				t.inexact, t.recopied = true, true
+				t.inexact = true
+				t.recopied = time.Now()
 			}
 		}
 		result = w.attempt(kind, s, w.accepted, synced)
@@ -268,6 +269,11 @@ func (w *world) cannotAlignPartitions(result cutoverResult) bool {
 
 func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
 	return slices.ContainsFunc(w.accepted, blockers.MatchString)
+}
+
+// hasAcceptedLoss reports whether the operator has accepted that the new active cluster may lack records.
+func (w *world) hasAcceptedLoss() bool {
+	return slices.ContainsFunc(w.accepted, func(code string) bool { return slices.Contains(lossCodes, code) })
 }
 
 // mustSucceed reports whether nothing stands in the way of a cutover, except blockers that the operator can accept.
@@ -920,7 +926,7 @@ func (w *world) resetPartition(t *topic, r remedy) {
 		return
 	}
 	t.note("reset", t.active)
-	t.recopied = t.recopied || w.copiedPastLoss(t)
+	copiesAgain := w.copiedPastLoss(t)
 	for i, p := range t.on[t.active].partitions { // see "Copying lost records again" in failure-policies.md
 		lost := w.lacking(t, t.active, i)
 		for _, e := range p.entries { // a recreated topic is also filled with the records that it need not have
@@ -929,19 +935,22 @@ func (w *world) resetPartition(t *topic, r remedy) {
 			}
 		}
 		for _, missing := range lost {
-			t.recopied = t.recopied || slices.ContainsFunc(p.entries, func(e entry) bool {
+			copiesAgain = copiesAgain || slices.ContainsFunc(p.entries, func(e entry) bool {
 				return e.offset > missing.offset && t.on[t.active.other].partition(i).has(e.record)
 			})
 		}
 	}
 	if r.position != "target" {
-		t.recopied = true
+		copiesAgain = true
 		for _, e := range w.unmirrored(t) {
 			e.inGap = e.inGap || r.position != "earliest"
 		}
 	}
 
 	ok, skipsLaterRecords := w.resetTo(t, r)
+	if copiesAgain {
+		t.recopied = time.Now()
+	}
 	if ok {
 		w.forgetLostCopies(t)
 	}

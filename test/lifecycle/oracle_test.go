@@ -12,21 +12,31 @@ import (
 
 // violation is a broken property; see the package documentation.
 type violation struct {
-	property int
-	class    string // stays the same while the scenario is shrunk
-	detail   string
-	history  []string // of the topic, which tells different faults of one class apart
+	Property int
+	Class    string // stays the same while the scenario is shrunk
+	Detail   string
+	History  []string // of the topic, which tells different faults of one class apart
 }
 
+// violate is violateAt for a flaw of a whole topic, which may be nil.
 func (w *world) violate(property int, class string, t *topic, format string, args ...any) {
-	v := violation{property: property, class: class, detail: fmt.Sprintf(format, args...)}
-	if t != nil {
-		v.detail, v.history = t.name+": "+v.detail, slices.Compact(slices.Sorted(slices.Values(t.history)))
+	w.violateAt(property, class, flaw{topic: t}, format, args...)
+}
+
+// violateAt records a violation, unless an exemption covers the flaw.
+func (w *world) violateAt(property int, class string, at flaw, format string, args ...any) {
+	known := slices.ContainsFunc(w.violations, func(old violation) bool { return old.Class == class })
+	if w.exempt(class, at) || known {
+		return
 	}
-	if !slices.ContainsFunc(w.violations, func(old violation) bool { return old.class == v.class }) {
-		w.logf("!! property %d, %s: %s", property, v.class, v.detail)
-		w.violations = append(w.violations, v)
+
+	v := violation{Property: property, Class: class, Detail: fmt.Sprintf(format, args...)}
+	if t := at.topic; t != nil {
+		v.Detail = t.name + ": " + v.Detail
+		v.History = slices.Compact(slices.Sorted(slices.Values(t.history)))
 	}
+	w.logf("!! property %d, %s: %s", property, class, v.Detail)
+	w.violations = append(w.violations, v)
 }
 
 // observe updates the model after time has passed, and checks the properties that always hold.
@@ -71,8 +81,7 @@ func (w *world) read(byApplication bool) {
 // checkResults checks that a cluster has the results of all records that are before the processor's committed offsets there.
 func (w *world) checkResults(s *site) {
 	input, output := w.topics[0], w.topics[1]
-	if input.had("consumed", "lost", "deleted", "replaced", "purged", "reset", "rebuilt") || output.had("lost", "deleted", "replaced", "removed", "reset", "rebuilt") ||
-		w.compacted(input) || output.offline[s] || w.transaction != nil {
+	if output.offline[s] || w.transaction != nil {
 		return
 	}
 	if s == input.active.other && w.mayHaveReleasedCommits(input, output) {
@@ -94,7 +103,8 @@ func (w *world) checkResults(s *site) {
 			}
 			complete := slices.ContainsFunc(e.results, func(results []*record) bool { return !slices.ContainsFunc(results, missing) })
 			if e.offset < commit && len(e.results) > 0 && !complete && !e.unprotected {
-				w.violate(3, "progress-ahead-of-results", input, "%s has committed offset %d in partition %d on %s, which lacks the results of %v", processor, commit, i, s.name, e)
+				w.violateAt(3, "progress-ahead-of-results", flaw{topic: input, partition: i}.of(e),
+					"%s has committed offset %d in partition %d on %s, which lacks the results of %v", processor, commit, i, s.name, e)
 			}
 		}
 	}
@@ -118,17 +128,14 @@ func (w *world) mayHaveReleasedCommits(input, output *topic) bool {
 
 // checkLog checks that a cluster stores only committed records, and each of them once.
 func (w *world) checkLog(t *topic, s *site) {
-	unverifiable := w.crashed && (w.compacted(t) || t.had("purged")) // see "Records" in guarantees.md
 	for i, p := range t.on[s].partitions {
 		for _, e := range p.entries {
 			e.copied = e.copied || e.origin != s
 			e.needsReset = e.needsReset && !t.isStandby(s)
-			first, _ := p.find(e.record)
-			// A takeover repeats only copies. A rebuilt topic has copies of its own former records, and gets the
-			// duplicates of its source too.
-			producedHere := e.origin == s && e.topicID == t.on[s].id
-			if first != e && !t.recopied && (producedHere || !unverifiable && !w.repeatedByTakeover(t)) {
-				w.violate(2, "duplicate", t, "partition %d on %s has %v", i, s.name, p.entries)
+			e.highestOffset[s] = max(e.highestOffset[s], e.offset)
+			if first, _ := p.find(e.record); first != e {
+				w.violateAt(2, "duplicate", flaw{topic: t, partition: i, site: s}.of(e),
+					"partition %d on %s has %v twice: %v", i, s.name, e, p.entries)
 			}
 			if e.aborted || e.partition != i {
 				w.violate(2, "wrong-record", t, "partition %d on %s has %v, which was not committed to that partition", i, s.name, e)
@@ -145,11 +152,12 @@ func (w *world) checkActive(t *topic, before *replica, byApplication bool) {
 		for _, e := range p.entries {
 			switch {
 			case e.origin == t.active || old.has(e.record):
-			case t.passedLostFence(i, e): // the stranded gap may already include the record, and a failback may copy it back
-				t.inexact = true
-				t.recopied = true
+			case w.exempt("mirrored-to-active", flaw{topic: t, partition: i}.of(e)):
+				t.inexact = true // the stranded gap may already include the record, and a failback may copy it back
+				t.recopied = time.Now()
 			default:
-				w.violate(2, "mirrored-to-active", t, "%v of partition %d has arrived on the active cluster %s", e, i, t.active.name)
+				w.violateAt(2, "mirrored-to-active", flaw{topic: t, partition: i}.of(e),
+					"%v of partition %d has arrived on the active cluster %s", e, i, t.active.name)
 			}
 		}
 		if !byApplication && !maps.Equal(old.commits, p.commits) && !w.syncedForOtherTopic(t, old, p) {
@@ -218,7 +226,7 @@ func (w *world) unmirrored(t *topic) (missing []entry) {
 }
 
 // resume returns the records that a group would skip and repeat in a partition if it moved to the standby now.
-func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry, committed bool) {
+func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry) {
 	from := t.on[t.active].partition(i)
 	to := t.on[t.active.other].partition(i)
 	g := t.groups[name]
@@ -238,14 +246,14 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 		// Reading a record on the only cluster that has it is no trial. It is the remedy for a stranded tail.
 		_, readOnStandby := g.readOnStandby[e.record]
 		recovered := readOnStandby && !onActive
-		unread := g.unread[e.record] && !recovered && !w.readAfterApparentMove(t, name, e.record)
+		unread := g.unread[e.record] && !recovered
 		if e.offset < position && unread && !passed && !again && !absent && !w.compactable(t, to.entries[at:]) {
 			skipped = append(skipped, e)
 		} else if e.offset >= position && passed && !repeatsAnyway && !e.stray {
 			repeated = append(repeated, e)
 		}
 	}
-	return skipped, repeated, committed
+	return skipped, repeated
 }
 
 // checkCutover compares the report of a promote or a failover with the clusters, and moves the applications.
@@ -279,22 +287,21 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 			t.note("stranded", t.active)
 		}
 	}
-	if from.exists() && !to.exists() && !c.warnsOfLoss && !w.hasAccepted(recordBlockers) && !c.sourceUnknown && !c.changed {
-		w.violate(1, c.kind+"-without-topic", t, "the new active cluster does not have the topic")
+	if from.exists() && !to.exists() {
+		w.violateAt(1, "without-topic/"+c.kind, flaw{topic: t, cutover: c}, "the new active cluster does not have the topic")
 	}
 	for i := range from.partitions {
-		gap, listed := c.gaps[partitionID{t.name, i}]
+		gap := c.gaps[partitionID{t.name, i}]
 		for _, e := range from.partition(i).entries {
 			e.beforeTail = e.inGap && e.offset < gap.from
 		}
 		for _, e := range w.lacking(t, t.active, i) {
-			// The report cannot include a write or a loss that happens during the command.
-			late := !e.at.Before(c.started) || c.changed && t.had("lost", "deleted", "replaced")
-			mayLose := c.kind == failover || w.hasAccepted(recordBlockers) || w.hasAccepted(gapBlockers)
-			reported := mayLose && e.offset >= gap.from && e.offset < gap.to || c.warnsOfLoss ||
-				c.sourceUnknown && (!listed || t.had("deleted-active", "lost-newest-active")) // checkGaps checks them when the source is back
+			late := !e.at.Before(c.started) // the report cannot include a write that happens during the command
+			mayLose := c.kind == failover || w.hasAcceptedLoss() || w.hasAccepted(gapBlockers)
+			reported := mayLose && e.offset >= gap.from && e.offset < gap.to
 			if !reported && !late && !e.inGap && !e.stray {
-				w.violate(1, c.kind+"-lost-record", t, "%v of partition %d is not on the new active cluster; the reported gap is %v", e, i, gap)
+				w.violateAt(1, "lost-record/"+c.kind, flaw{topic: t, partition: i, cutover: c}.of(e),
+					"%v of partition %d is not on the new active cluster; the reported gap is %v", e, i, gap)
 			}
 			e.inGap = true
 		}
@@ -310,12 +317,21 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 			}
 		}
 	}
+	w.checkAccessMove(t, c)
+	t.move(promoted)
+	t.onlyByPattern = !slices.Contains(c.topics, t.name)
+}
+
+// checkAccessMove checks that the applications have the same access on the new active cluster.
+func (w *world) checkAccessMove(t *topic, c *cutover) {
+	from, to := t.on[t.active], t.on[t.active.other]
 	// No client moves with a topic that was created on the destination, even if the old source had an empty topic.
 	adopted := t.had("created-standby") && c.warnsOf("topic_created_on_target", t)
 	for _, access := range w.accesses() {
-		if adopted || !from.exists() || !to.exists() || t.ownACLs[access] || w.hasAccepted(accessBlockers) || c.changed || t.had("deleted", "replaced") ||
-			c.kind == failover && !c.synced {
-			t.ownACLs[access] = t.ownACLs[access] || from.access[access] != to.access[access]
+		differs := from.access[access] != to.access[access]
+		unrelated := adopted || !from.exists() || !to.exists() || t.ownACLs[access]
+		if unrelated || differs && w.exempt("access-differs", flaw{topic: t, subject: access, cutover: c}) {
+			t.ownACLs[access] = t.ownACLs[access] || differs
 			continue
 		}
 		switch {
@@ -329,8 +345,6 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 			w.violate(4, "revoked-access-returns/"+access, t, "%s allows the access after the %s", t.active.other.name, c.kind)
 		}
 	}
-	t.move(promoted)
-	t.onlyByPattern = !slices.Contains(c.topics, t.name)
 }
 
 // noteLateLoss handles a destination that has lost copies after the promotion had compared the logs, but before the model
@@ -364,16 +378,22 @@ func (w *world) checkFlawless(t *topic, c *cutover) {
 		w.violate(1, "ready-but-stranded/"+c.kind, t, "the new active cluster lacks %v", t.stranded)
 	}
 
-	// The mirror treats the records of another producer on the standby as possible copies.
-	if c.kind == failover || t.recopied || t.had("written") || w.sharesTarget() {
+	if c.kind == failover {
 		return
 	}
 	for name := range t.groups {
 		for i := range t.on[t.active].partitions {
-			if _, repeated, _ := w.resume(t, name, i); len(repeated) > 0 {
-				w.violate(3, "ready-but-group-repeats/"+c.kind, t, "%s repeats %v of partition %d", name, repeated, i)
-			}
+			at := flaw{topic: t, partition: i, subject: name, cutover: c}
+			_, repeated := w.resume(t, name, i)
+			w.violateEach(3, "ready-but-group-repeats/"+c.kind, at, repeated)
 		}
+	}
+}
+
+// violateEach reports the records that a group skips or repeats.
+func (w *world) violateEach(property int, class string, at flaw, records []entry) {
+	for _, e := range records {
+		w.violateAt(property, class, at.of(e), "%v for %s in partition %d, among %v", e, at.subject, at.partition, records)
 	}
 }
 
@@ -462,33 +482,31 @@ func (w *world) unreadAndDeleted(t *topic, name string, i int) []entry {
 	})
 }
 
+// checkGroupMove checks where a group resumes in a partition after a promote or a failover.
 func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
-	skipped, repeated, committed := w.resume(t, name, i)
-	reported, exact := c.exact[name][partitionID{t.name, i}]
-	if deleted := w.unreadAndDeleted(t, name, i); len(deleted) > 0 && c.kind != failover && !c.changed && len(w.accepted) == 0 {
-		w.violate(3, "group-skips-deleted/"+c.kind, t, "%s has not read %v of partition %d, which the standby has deleted", name, deleted, i)
+	at := flaw{topic: t, partition: i, subject: name, cutover: c}
+	if c.kind != failover {
+		w.violateEach(3, "group-skips-deleted/"+c.kind, at, w.unreadAndDeleted(t, name, i))
 	}
+
+	skipped, repeated := w.resume(t, name, i)
+	reported, exact := c.exact[name][partitionID{t.name, i}]
 	// After a failover, exact refers to the last commit that the mirror has seen.
 	current := reported == t.on[t.active].partition(i).commits[name] || c.kind != failover && !c.changed
-	// A failover keeps the offsets that a group has left on the standby. The group has processed the records before them.
-	neverRead := func(e entry) bool { return !slices.Contains(t.groups[name].readBeforeMove, e.record) }
 	switch {
-	case c.changed && t.had("consumed"): // the consumer may have moved before the command has ended
-	case len(skipped) > 0 && exact && current:
-		w.violate(3, "exact-group-skips", t, "after the %s, %s skips %v of partition %d", c.kind, name, skipped, i)
-	case len(repeated) > 0 && exact && current && !t.recopied:
-		w.violate(3, "exact-group-repeats", t, "after the %s, %s repeats %v of partition %d", c.kind, name, repeated, i)
-	case len(repeated) > 0 && c.kind != failover && !c.changed && !t.recopied && !w.acceptsRepeats():
-		w.violate(3, "promote-repeats", t, "%s repeats %v of partition %d, and no blocker was accepted", name, repeated, i)
-	case c.kind == failover && w.usedStandby(t, name) && c.warnsOfGroup(name): // a client must not block a failover
-	case c.kind == failover && committed && !slices.ContainsFunc(skipped, neverRead):
-	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.changed || c.kind == failover && !t.groups[name].known:
-	case c.kind == failover && w.unknownToLeader(t, name):
-	case committed && (c.kind != failover || !t.had("rewound")):
-		w.violate(3, "group-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
-	case !committed:
-		w.violate(3, "group-without-commit-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
+	case exact && current:
+		w.violateEach(3, "exact-group-skips/"+c.kind, at, skipped)
+		w.violateEach(3, "exact-group-repeats/"+c.kind, at, repeated)
+		return
+	case c.kind != failover:
+		w.violateEach(3, "promote-repeats", at, repeated)
+	default:
+		// A failover keeps the offsets that a group has left on the standby. The group has processed the records before them.
+		_, committed := t.on[t.active.other].partition(i).commits[name]
+		processed := func(e entry) bool { return committed && slices.Contains(t.groups[name].readBeforeMove, e.record) }
+		skipped = slices.DeleteFunc(skipped, processed)
 	}
+	w.violateEach(3, "group-skips/"+c.kind, at, skipped)
 }
 
 // unknownToLeader reports whether the leader cannot know that a group reads a topic. The scenario has deleted the standby's
@@ -541,8 +559,9 @@ func (w *world) checkExport(t *topic, exported exportedRecords, rebuilds bool) {
 		}
 		for at, e := range p.entries {
 			between := rebuilds && slices.ContainsFunc(p.entries[:at], unique) && slices.ContainsFunc(p.entries[at:], unique)
-			if exported.has(e.id) && !unique(e) && !between && !w.hasInexactGap(t) {
-				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
+			if exported.has(e.id) && !unique(e) && !between {
+				w.violateAt(4, "export-has-mirrored-record", flaw{topic: t, partition: i}.of(e),
+					"the export has %v of partition %d, which both clusters have", e, i)
 			}
 		}
 	}
@@ -583,7 +602,7 @@ func (w *world) checkGaps(status status) {
 		}
 		gaps, known := w.listGaps(route)
 		for _, t := range w.topics {
-			if known && t.route == route && t.phase != retired && !t.moving && !t.removed && !t.had("replaced") {
+			if known && t.route == route && t.phase != retired && !t.moving && !t.removed {
 				t.inexact = t.inexact || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Inexact && modelName(g.Topic) == t.name })
 				w.checkGapsOn(t, t.active, gaps, status)
 				w.checkGapsOn(t, t.active.other, gaps, status)
@@ -609,13 +628,15 @@ func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, status status) {
 			// is paused, they are part of the lag.
 			pending := s == t.active && awaitsCopy && !followed
 			if leftBehind := e.inGap && e.generation < t.generation && !pending || missedCutover; leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
-				w.violate(1, "gap-not-listed", t, "only %s has %v of partition %d, and the gaps are %+v", s.name, e, i, gaps)
+				w.violateAt(1, "gap-not-listed", flaw{topic: t, partition: i}.of(e),
+					"only %s has %v of partition %d, and the gaps are %+v", s.name, e, i, gaps)
 			}
 		}
 		for _, e := range p.entries { // the offsets of a gap refer to the log that the cluster had at that time
 			exact := slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) && !g.Inexact && g.To >= 0 })
-			if exact && t.on[s.other].partition(i).has(e.record) && !t.had("deleted", "rebuilt", "lost", "reset") {
-				w.violate(4, "gap-has-mirrored-record", t, "both clusters have %v of partition %d on %s, and the gaps are %+v", e, i, s.name, gaps)
+			if exact && t.on[s.other].partition(i).has(e.record) {
+				w.violateAt(4, "gap-has-mirrored-record", flaw{topic: t, partition: i}.of(e),
+					"both clusters have %v of partition %d on %s, and the gaps are %+v", e, i, s.name, gaps)
 			}
 		}
 	}
@@ -623,16 +644,16 @@ func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, status status) {
 
 // checkDeletedRecords checks that the gaps include the records that the active cluster has deleted before they were copied.
 func (w *world) checkDeletedRecords(t *topic, gaps []knownGap) {
-	startedAgain := t.had("lost", "deleted", "emptied", "rebuilt", "reset", "grown", "created") // at the log start offset
 	// Only a fetch finds such a gap. The status reports a pause and an interrupted rebuild instead.
-	if !t.replicated() || t.paused || t.stopped || startedAgain {
+	if !t.replicated() || t.paused || t.stopped {
 		return
 	}
 	for _, r := range w.records {
 		own := r.topic == t.name && r.origin == t.active && r.generation == t.generation && !r.stray
 		lost := own && r.purged && !r.copied && !r.inGap && !w.omits(t.active, r)
 		if lost && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, t.active, entry{r, r.firstOffset}) }) {
-			w.violate(1, "deleted-record-not-listed", t, "no cluster has %s of partition %d, and the gaps are %+v", r.id, r.partition, gaps)
+			w.violateAt(1, "deleted-record-not-listed", flaw{topic: t, partition: r.partition, record: r},
+				"no cluster has %s of partition %d, and the gaps are %+v", r.id, r.partition, gaps)
 		}
 	}
 }
@@ -671,7 +692,7 @@ func (w *world) checkVerify(t *topic, caughtUp bool) {
 		if !w.lacksOnlyIdleTombstones(t) {
 			w.checkCopied("equal", t)
 		}
-	} else if complete && !w.mayDiffer(t) && !w.sharesTarget() && !w.differsInReverse(t) && !w.hasUnknownStart(t) {
+	} else if complete {
 		w.violate(4, fmt.Sprint("verify-rejects-correct-copy/", min(t.generation, 3), "-cutovers"), t, "%s", output)
 	}
 }
@@ -730,16 +751,16 @@ const statusAge = 10 * time.Second
 
 func (w *world) checkRoute(t *topic, route *routeStatus) {
 	missing := w.unmirrored(t)
-	tooLow := route.lag != unknownLag && route.lag < int64(len(missing))
-	if t.had("lost", "deleted", "replaced") { // a cluster may have used offsets twice, and a paused partition does not read the logs
-		tooLow = route.lag == 0 && len(missing) > 0 && !t.paused
-	}
-	if tooLow || route.lag < unknownLag {
+	switch {
+	case route.lag < unknownLag, route.lag == 0 && len(missing) > 0 && !t.paused: // a paused partition does not read the logs
+		w.violate(4, "lag-is-false", t, "the lag is %d, and %s lacks %v", route.lag, t.active.other.name, missing)
+	case route.lag != unknownLag && route.lag < int64(len(missing)):
 		w.violate(4, "lag-too-low", t, "the lag is %d, but %s lacks %v", route.lag, t.active.other.name, missing)
 	}
 	for _, e := range missing {
-		if route.recoveryPoint >= 0 && time.Since(e.at) > route.recoveryPoint+statusAge && e.origin == t.active && !t.had("lost", "deleted", "replaced") {
-			w.violate(1, "older-than-recovery-point", t, "%v is not copied, but the recovery point is %v", e, route.recoveryPoint)
+		if route.recoveryPoint >= 0 && time.Since(e.at) > route.recoveryPoint+statusAge && e.origin == t.active {
+			w.violateAt(1, "older-than-recovery-point", flaw{topic: t, partition: e.partition}.of(e),
+				"%v is not copied, but the recovery point is %v", e, route.recoveryPoint)
 		}
 	}
 	if w.has("same-offsets") {
@@ -749,13 +770,14 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 	exact := w.exactGroups(t)
 	for name := range t.groups {
 		for i, p := range t.on[t.active].partitions {
-			skipped, repeated, _ := w.resume(t, name, i)
-			wrong := len(skipped) > 0 || len(repeated) > 0 && !t.recopied && !w.repeatedByLateBatch(t)
-			if at, ok := exact[name][partitionID{t.name, i}]; ok && at == p.commits[name] && wrong {
-				w.violate(3, "exact-status-wrong", t, "%s would skip %v and repeat %v of partition %d", name, skipped, repeated, i)
+			at := flaw{topic: t, partition: i, subject: name}
+			skipped, repeated := w.resume(t, name, i)
+			if offset, ok := exact[name][partitionID{t.name, i}]; ok && offset == p.commits[name] {
+				w.violateEach(3, "exact-status-skips", at, skipped)
+				w.violateEach(3, "exact-status-repeats", at, repeated)
 			}
-			if (route.failover == ready || route.failover == readyWithLimits) && w.settled && len(skipped) > 0 {
-				w.violate(4, "ready-but-group-skips", t, "%s would skip %v of partition %d", name, skipped, i)
+			if (route.failover == ready || route.failover == readyWithLimits) && w.settled {
+				w.violateEach(4, "ready-but-group-skips", at, skipped)
 			}
 		}
 	}
@@ -797,17 +819,19 @@ func (w *world) shifted(t *topic) (all []entry) {
 // checkOffsets compares the offsets of both clusters with the status of the partitions.
 func (w *world) checkOffsets(t *topic) {
 	shifted := w.shifted(t)
-	if len(shifted) > 0 && !w.offsetsMayDiffer(t) {
+	if len(shifted) > 0 {
 		w.violate(6, "offsets-differ-without-cause", t, "%v have other offsets on the standby", shifted)
 	}
 	for _, claim := range w.offsetClaims(t) {
-		if claim.Offsets != "identical" && w.repeatedByLateBatch(t) {
-			continue // the late batch is a known gap, and the standby's cleaner removes the copies at the right offsets
-		}
 		for _, e := range shifted {
+			at := flaw{topic: t, partition: e.partition}.of(e)
 			listed := slices.ContainsFunc(claim.Shifted, func(r struct{ From, To int64 }) bool { return r.From <= e.offset && e.offset < r.To })
-			if e.partition == claim.Partition && (claim.Offsets == "identical" || !listed && e.offset < claim.Acked) {
-				w.violate(6, "shifted-record-not-reported", t, "%v has another offset on the standby, and the status is %+v", e, claim)
+			switch {
+			case e.partition != claim.Partition:
+			case claim.Offsets == "identical":
+				w.violateAt(6, "shifted-record-called-identical", at, "%v has another offset on the standby", e)
+			case !listed && e.offset < claim.Acked:
+				w.violateAt(6, "shifted-record-not-listed", at, "%v has another offset on the standby, and the status is %+v", e, claim)
 			}
 		}
 	}
@@ -815,12 +839,13 @@ func (w *world) checkOffsets(t *topic) {
 
 // checkPromotedOffsets checks that the offsets of the source are valid on the target, unless the report has a warning.
 func (w *world) checkPromotedOffsets(t *topic, c *cutover) {
-	if !w.has("same-offsets") || c.warnsOf("offsets_differ", t) || c.warnsOfLoss || c.disturbed {
+	if !w.has("same-offsets") || c.warnsOf("offsets_differ", t) {
 		return
 	}
 	for _, e := range w.shifted(t) {
 		if e.offset < c.validUpTo(t, e.partition) {
-			w.violate(6, c.kind+"-hides-shifted-record", t, "%v has another offset on the new active cluster", e)
+			w.violateAt(6, "hides-shifted-record/"+c.kind, flaw{topic: t, partition: e.partition, cutover: c}.of(e),
+				"%v has another offset on the new active cluster", e)
 		}
 	}
 	for i, p := range t.on[t.active].partitions {
@@ -830,7 +855,8 @@ func (w *world) checkPromotedOffsets(t *topic, c *cutover) {
 			want = min(want, gap.from)
 		}
 		if end := t.on[t.active.other].partition(i).end; listed && end < want {
-			w.violate(6, c.kind+"-leaves-shorter-log", t, "partition %d ends at offset %d instead of %d", i, end, want)
+			w.violateAt(6, "leaves-shorter-log/"+c.kind, flaw{topic: t, partition: i, cutover: c},
+				"partition %d ends at offset %d instead of %d", i, end, want)
 		}
 	}
 }
@@ -900,7 +926,7 @@ func (w *world) checkCorrectSetup() {
 		w.checkVerify(t, true)
 	}
 	for _, t := range w.topics {
-		if route := status.routes[t.route]; t.replicated() && route != nil && route.failover != ready && !slices.ContainsFunc(w.topics, w.mayLimitReadiness) {
+		if route := status.routes[t.route]; t.replicated() && route != nil && route.failover != ready {
 			unexplained := func(code string) bool { return !w.explainsLimit(code, t.active) }
 			if len(route.limits) > 0 && !slices.ContainsFunc(route.limits, unexplained) {
 				continue
@@ -989,7 +1015,7 @@ func (w *world) mayDiffer(t *topic) bool {
 }
 
 func (w *world) mayLimitReadiness(t *topic) bool {
-	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "configured") ||
+	return w.mayDiffer(t) || t.removed || t.had("consumed", "configured") ||
 		w.repeatedByTakeover(t) ||
 		w.has("processor") && (w.topics[0].route != w.topics[1].route || !w.topics[1].replicated()) ||
 		slices.Contains(slices.Collect(maps.Values(t.ownACLs)), true)
@@ -1017,7 +1043,7 @@ func (w *world) repeatedByTakeover(t *topic) bool {
 // compaction. Such a batch repeats records from before the checkpoint. The next takeover must report that, but it first waits
 // a minute for the source. See "Two owners" in mirror/DESIGN.md.
 func (w *world) repeatedByLateBatch(t *topic) bool {
-	if !w.compacted(t) || w.lagEnd.IsZero() || !strings.Contains(w.logs.String(), "type=drain_incomplete") {
+	if !w.compacted(t) || w.lagEnd.IsZero() || !w.reportedIncompleteDrain(t) && !w.reportedAbandonedDrain() {
 		return false
 	}
 	return w.reportedUnmatchedRecords(t) || time.Since(w.lagEnd) < 90*time.Second

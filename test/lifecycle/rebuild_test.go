@@ -5,6 +5,7 @@ package lifecycle
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // mayRebuild reports whether a kind of command can delete topics.
@@ -39,7 +40,7 @@ func (w *world) acceptRisks(s selection, refused cutoverResult) {
 		w.accepted = append(w.accepted, without(codes, "source_replaced")...)
 		if slices.Contains(codes, offsetsInexact) {
 			t.inexact = true
-			t.recopied = true
+			t.recopied = time.Now()
 		}
 	}
 }
@@ -104,7 +105,7 @@ func (w *world) checkDecision(t *topic, c *cutover) {
 
 // explains reports whether the history of a promoted topic can have caused a risk.
 func (w *world) explains(t *topic, code string) bool {
-	if t.had("lost", "deleted", "replaced", "created", "reset") || t.phase == retired || t.stopped || t.recopied ||
+	if t.had("lost", "deleted", "replaced", "created", "reset") || t.phase == retired || t.stopped || !t.recopied.IsZero() ||
 		w.repeatedByTakeover(t) {
 		return true
 	}

@@ -88,7 +88,7 @@ func (w *world) repeatsForMovedTopic(name string) bool {
 
 	shared := moved.on[target]
 	for i := range mirrored.on[target].partitions {
-		_, repeated, _ := w.resume(mirrored, name, i)
+		_, repeated := w.resume(mirrored, name, i)
 		holdsCommit := func(e entry) bool {
 			samePartition := e.partition%shared.partitionCount == i%shared.partitionCount
 			return samePartition && moved.groups[name].unread[e.record] && e.offset < repeated[0].offset

@@ -205,8 +205,11 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 	if c.kind == failover && slices.Contains(w.accepted, offsetsDiffer) {
 		w.maySkip[assignedClient], w.mayRepeat[assignedClient] = unsettled, unsettled
 	}
-	if w.hasAccepted(groupBlockers) {
-		w.maySkip[memberClient], w.mayRepeat[memberClient] = unsettled, unsettled
+	if w.acceptedForGroup(c, memberGroup, groupSkips, groupNotSynced) {
+		w.maySkip[memberClient] = unsettled
+	}
+	if w.acceptedForGroup(c, memberGroup, groupRepeats, groupNotSynced, "group_keeps_partitions") {
+		w.mayRepeat[memberClient] = unsettled
 	}
 	w.clients.mu.Lock()
 	defer w.clients.mu.Unlock()
@@ -221,9 +224,15 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 			if copied[m.message] || m.stranded || c.kind != failover && !m.sent.Before(c.started) {
 				continue
 			}
-			reported := m.offset >= gap.from && m.offset < gap.to || c.warnsOfLoss
-			if m.acknowledged && (planned && !w.hasAccepted(recordBlockers) || !reported && !w.hasAbandonedGateway()) {
-				w.violate(8, c.kind+"-lost-message", t, "%v at offset %d of partition %d is not on the new active cluster; the reported gap is %v", m, m.offset, i, gap)
+			reported := m.offset >= gap.from && m.offset < gap.to
+			const lost = "%v at offset %d of partition %d is not on the new active cluster; the reported gap is %v"
+			at := flaw{topic: t, partition: i, message: m.message, cutover: c}
+			switch {
+			case !m.acknowledged:
+			case planned && !w.hasAcceptedLoss():
+				w.violateAt(8, "planned-switch-lost-message/"+c.kind, at, lost, m, m.offset, i, gap)
+			case !reported && !w.hasAbandonedGateway():
+				w.violateAt(8, "lost-message/"+c.kind, at, lost, m, m.offset, i, gap)
 			}
 			m.stranded = true
 		}
@@ -291,11 +300,11 @@ func (w *world) checkForwarding() {
 			class = "writes-to-both-clusters"
 		}
 		switch {
-		case write.gateway.abandoned:
-		case write.cluster == active.name:
+		case write.cluster == active.name && !write.gateway.abandoned:
 			w.forwarding = active
-		case w.forwarding == active:
-			w.violate(7, class, nil, "at %.3f, %s has forwarded %s to %s", write.at.Sub(w.start).Seconds(), write.gateway.id, write.key.Name(), write.cluster)
+		case write.cluster != active.name && w.forwarding == active:
+			w.violateAt(7, class, flaw{subject: write.gateway.id},
+				"at %.3f, %s has forwarded %s to %s", write.at.Sub(w.start).Seconds(), write.gateway.id, write.key.Name(), write.cluster)
 		}
 	}
 	w.tap.writes, w.forwarding = nil, active
@@ -344,14 +353,16 @@ func (w *world) checkOrder(t *topic, i int) {
 	seen, last := map[*message]int64{}, map[string]int{}
 	for _, m := range t.on[t.active].partitions[i].messages {
 		first, again := seen[m.message]
-		switch seen[m.message] = m.offset; {
-		case m.aborted && !m.exposed:
-			w.violate(8, "aborted-message-stored", t, "%v is committed at offset %d of partition %d", m, m.offset, i)
-		case m.unplanned || m.stranded || t.recopied:
+		seen[m.message] = m.offset
+		at := flaw{topic: t, partition: i, message: m.message}
+		switch {
+		case m.aborted:
+			w.violateAt(8, "aborted-message-stored", at, "%v is committed at offset %d of partition %d", m, m.offset, i)
+		case m.unplanned || m.stranded:
 		case again:
-			w.violate(8, "message-stored-twice", t, "%v is at the offsets %d and %d of partition %d on %s", m, first, m.offset, i, t.active.name)
+			w.violateAt(8, "message-stored-twice", at, "%v is at the offsets %d and %d of partition %d on %s", m, first, m.offset, i, t.active.name)
 		case m.number < last[m.producer]:
-			w.violate(8, "message-reordered", t, "%v at offset %d of partition %d follows number %d", m, m.offset, i, last[m.producer])
+			w.violateAt(8, "message-reordered", at, "%v at offset %d of partition %d follows number %d", m, m.offset, i, last[m.producer])
 		default:
 			last[m.producer] = m.number
 		}
@@ -426,28 +437,30 @@ func (w *world) checkMessages(before time.Time) {
 	t := w.topics[0]
 	stored := storedOn(t.active, w.clients.topics...)
 	for _, m := range w.clients.messages {
-		if m.ended.IsZero() || !m.ended.Before(before) || m.stranded || m.exposed {
+		if m.ended.IsZero() || !m.ended.Before(before) || m.stranded {
 			continue
 		}
+		at := flaw{topic: t, message: m}
 		sent := m.sent.Sub(w.start).Seconds()
 		if m.acknowledged && !stored[m] {
-			w.violate(8, "message-lost", t, "%v, sent at %.3f, is acknowledged, but is not in %v on %s", m, sent, m.partitionID, t.active.name)
+			w.violateAt(8, "message-lost", at, "%v, sent at %.3f, is acknowledged, but is not in %v on %s", m, sent, m.partitionID, t.active.name)
 		}
 		missing := func(other *message) bool { return !stored[other] && !other.stranded && !other.exposed }
 		if stored[m] && slices.ContainsFunc(m.transaction, missing) {
-			w.violate(8, "transaction-split", t, "%s has only a part of %v", t.active.name, m.transaction)
+			w.violateAt(8, "transaction-split", at, "%s has only a part of %v", t.active.name, m.transaction)
 		}
 		if !w.steadySince.IsZero() && m.sent.After(w.steadySince) && (m.ended.Sub(m.sent) > longestPause || !m.acknowledged && !m.aborted) {
-			w.violate(9, "paused-outside-cutover", t, "%v, sent at %.3f, has taken %v", m, sent, m.ended.Sub(m.sent))
+			w.violateAt(9, "paused-outside-cutover", at, "%v, sent at %.3f, has taken %v", m, sent, m.ended.Sub(m.sent))
 		}
 		for _, name := range w.clients.consumers {
+			at.subject = name
 			switch reads := m.reads[name]; {
 			case reads > 0 && m.aborted:
-				w.violate(8, "reads-aborted/"+name, t, "%v, sent at %.3f to %v", m, sent, m.partitionID)
-			case reads == 0 && m.acknowledged && m.sent.After(w.maySkip[name]):
-				w.violate(8, "skips/"+name, t, "%v, sent at %.3f to %v", m, sent, m.partitionID)
-			case reads > 1 && !m.unplanned && !t.recopied && m.sent.After(w.mayRepeat[name]):
-				w.violate(8, "repeats/"+name, t, "%v, sent at %.3f to %v", m, sent, m.partitionID)
+				w.violateAt(8, "reads-aborted/"+name, at, "%v, sent at %.3f to %v", m, sent, m.partitionID)
+			case reads == 0 && m.acknowledged:
+				w.violateAt(8, "skips/"+name, at, "%v, sent at %.3f to %v", m, sent, m.partitionID)
+			case reads > 1 && !m.unplanned:
+				w.violateAt(8, "repeats/"+name, at, "%v, sent at %.3f to %v", m, sent, m.partitionID)
 			}
 		}
 	}

@@ -82,18 +82,21 @@ type world struct {
 	phase       string        // set by the action `at`; the delay starts with the phase
 	postponed   step          // runs within the next cutover, after the delay
 	violations  []violation
-	last        func(violation) bool
+	exempted    map[exemptFlaw]bool
+	until       stopRule
 	trace       []string
 	logs        processLogs
 }
 
-// run executes a scenario. It stops after a violation that leaves the model in doubt, or one for which last is true.
-func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Network, *site, string) cluster, last func(violation) bool) *world {
+// run executes a scenario. It stops after a violation that leaves the model in doubt, or one that the rule selects.
+func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Network, *site, string) cluster, until stopRule) *world {
 	t.Helper()
 	w := &world{scenario: s, t: t, dir: t.TempDir(), start: time.Now(), net: simulation.NewNetwork(), startCluster: startCluster}
-	w.keepLogs(t)
+	testkit.KeepLog(t, "processes", w.logs.String) // if the test itself fails; a violation fails only the outer test
+	testkit.KeepLog(t, "steps", func() string { return strings.Join(w.trace, "\n") })
 	defer w.close()
-	w.last = last
+	w.until = until
+	w.exempted = map[exemptFlaw]bool{}
 	w.logs.tap = &w.tap
 	w.open()
 	if s.mayEndWithoutStandby() {
@@ -115,16 +118,9 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 	return w
 }
 
-// keepLogs keeps the steps and the logs of the processes if the given test fails. A violation fails only the outer test.
-func (w *world) keepLogs(t *testing.T) {
-	t.Helper()
-	testkit.KeepLog(t, "processes", w.logs.String)
-	testkit.KeepLog(t, "steps", func() string { return strings.Join(w.trace, "\n") })
-}
-
 func (w *world) over() bool {
 	return slices.ContainsFunc(w.violations, func(v violation) bool {
-		return v.property == 2 || v.property == 7 || w.last(v)
+		return v.Property == 2 || v.Property == 7 || w.until.selects(v)
 	})
 }
 

@@ -1,0 +1,548 @@
+package lifecycle
+
+// This file has the table of the oracle's exemptions. A check reports each flaw that it finds. The flaw is a violation
+// unless a row of the table covers it.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+)
+
+// flaw is a place at which a check has found that a property does not hold. A check sets the fields that it knows.
+type flaw struct {
+	topic     *topic
+	partition int
+	site      *site
+	record    *record
+	message   *message // of a running client
+	subject   string   // the name of a group, client, gateway, access or code
+	cutover   *cutover // the cutover whose report is checked
+	during    period
+}
+
+func (f flaw) of(e entry) flaw {
+	f.record = e.record
+	return f
+}
+
+// exemption lets some classes of flaws pass.
+type exemption struct {
+	name    string
+	classes string // of the violations, without the part after the first slash
+	scope   string // the partitions and offsets that applies accepts
+	report  string // what applies requires from the product; empty if it requires nothing
+	limit   string // the section of docs/ that tells users about the limit
+	applies func(w *world, f flaw) bool
+}
+
+// notJudged is the limit of the exemptions that stand for a limit of this test, and not for one of the product.
+const notJudged = "development/guarantee-tests.md#what-the-lifecycle-test-does-not-judge"
+
+// The classes that several exemptions cover.
+const (
+	skipClasses   = "group-skips exact-group-skips exact-status-skips ready-but-group-skips"
+	repeatClasses = "promote-repeats exact-group-repeats exact-status-repeats ready-but-group-repeats"
+	hidingClasses = "ready-hides cutover-hides missing-0-is-false"
+)
+
+// exemptions returns the table. The first row that covers a flaw counts it.
+//
+// Never widen a row to make a seed pass. Fix the product, or document its limit and add a row that covers only that.
+func exemptions() []exemption {
+	return []exemption{
+		// The operator has chosen or accepted the consequence.
+		{
+			name:    "copied-again",
+			classes: "duplicate listed-although-copied message-stored-twice message-reordered repeats " + repeatClasses,
+			scope:   "the records of a topic that are older than its reset, its inexact failback or a write past a lost fence",
+			limit:   "concepts/failure-policies.md#copying-lost-records-again",
+			applies: (*world).precedesRecopy,
+		},
+		{
+			name:    "accepted-skip",
+			classes: "group-skips",
+			scope:   "the partitions in which the report does not say that the group skips nothing",
+			report:  "group_skips_records or group_not_synced names the group, and is accepted",
+			limit:   "concepts/guarantees.md#cutovers",
+			applies: func(w *world, f flaw) bool {
+				promised := f.cutover.skipsNothing[f.subject][partitionID{f.topic.name, f.partition}]
+				return !promised && w.acceptedForGroup(f.cutover, f.subject, groupSkips, groupNotSynced)
+			},
+		},
+		{
+			name:    "accepted-repeat",
+			classes: "promote-repeats",
+			scope:   "the partitions in which the group is not reported as exact",
+			report:  "group_repeats_records or group_not_synced names the group, and is accepted",
+			limit:   "concepts/guarantees.md#cutovers",
+			applies: func(w *world, f flaw) bool {
+				return w.acceptedForGroup(f.cutover, f.subject, groupRepeats, groupNotSynced)
+			},
+		},
+		{
+			name:    "accepted-client-skip",
+			classes: "skips",
+			scope:   "the messages that were sent before the running consumer resumed",
+			report:  "a code for the skips of its group is accepted, or offsets_differ for a consumer without a group",
+			limit:   "concepts/guarantees.md#cutovers",
+			applies: func(w *world, f flaw) bool { return !f.message.sent.After(w.maySkip[f.subject]) },
+		},
+		{
+			name:    "accepted-deletion",
+			classes: "group-skips-deleted",
+			scope:   "the unread records that the standby has deleted",
+			report:  "an accepted target_deleted_records or known_gaps names the partition, or an accepted skip names the group",
+			limit:   "concepts/failure-policies.md#changes-to-a-target-topic",
+			applies: func(w *world, f flaw) bool {
+				listed := w.hasAccepted(gapBlockers) &&
+					f.cutover.warnsOfPartition(f.topic, f.partition, targetDeletedRecords, knownGaps)
+				return listed || w.acceptedForGroup(f.cutover, f.subject, groupSkips, groupNotSynced)
+			},
+		},
+		{
+			name:    "accepted-access",
+			classes: "access-differs",
+			scope:   "the ACLs of the topics of one cutover",
+			report:  "a code for ACLs is accepted",
+			limit:   "guides/disaster-recovery.md#the-inventory",
+			applies: func(w *world, _ flaw) bool { return w.hasAccepted(accessBlockers) },
+		},
+		{
+			name:    "accepted-gateway",
+			classes: "write-to-standby writes-to-both-clusters",
+			scope:   "the writes of one gateway, until its clients have followed the switch",
+			report:  "gateway_unresponsive names the gateway, and is accepted",
+			limit:   "guides/client-switch.md#fail-over",
+			applies: func(w *world, f flaw) bool {
+				return slices.ContainsFunc(w.gateways, func(g *gateway) bool { return g.id == f.subject && g.abandoned })
+			},
+		},
+
+		// The product reports the consequence, but not the exact records.
+		{
+			name:    "duplicate-after-crash",
+			classes: "duplicate foreign-gap",
+			scope:   "in a compacted or purged partition, the copies of the records from the event's first offset to its time",
+			report:  "the event duplicates_possible names the partition",
+			limit:   "concepts/failure-policies.md#duplicates-after-a-crash",
+			applies: func(w *world, f flaw) bool {
+				return !f.isOriginal() && w.takeoverMayLackRecords(f.topic) && w.announcedDuplicate(f)
+			},
+		},
+		{
+			name:    "late-batch",
+			classes: "duplicate exact-status-repeats shifted-record-not-listed",
+			scope:   "the copies in a compacted topic whose former owner has stopped with batches in flight",
+			report:  "the event drain_incomplete, and within 90 s duplicates_possible",
+			limit:   "concepts/failure-policies.md#rare-losses-and-duplicates",
+			applies: func(w *world, f flaw) bool { return !f.isOriginal() && w.repeatedByLateBatch(f.topic) },
+		},
+		{
+			name:    "warned-loss",
+			classes: "lost-record lost-message without-topic cutover-hides",
+			scope:   "the records, keys and hidden copies of the partitions that the warning names",
+			report:  "a warning with one of the lossCodes",
+			limit:   "concepts/guarantees.md#cutovers",
+			applies: func(_ *world, f flaw) bool {
+				hasOwnCode := f.subject == targetDeletedRecords || f.subject == partitionCountsDiffer
+				return !hasOwnCode && f.cutover.warnsOfPartition(f.topic, f.partition, lossCodes...)
+			},
+		},
+		{
+			name:    "source-unreadable",
+			classes: "lost-record without-topic",
+			scope:   "the partitions that the mirror has not seen, or whose source log has changed; see checkGaps",
+			report:  "the missing offsets are unknown",
+			limit:   "guides/disaster-recovery.md#fail-over",
+			applies: func(_ *world, f flaw) bool {
+				_, listed := f.cutover.gaps[partitionID{f.topic.name, f.partition}]
+				changed := f.topic.had("deleted-active", "lost-newest-active")
+				return f.cutover.sourceUnknown && (f.record == nil || !listed || changed)
+			},
+		},
+		{
+			name:    "continued-after-loss",
+			classes: "lost-copy-skipped",
+			scope:   "the copies that the standby has lost before a crash, or whose offsets were filled again",
+			report:  "a gap of the kind skipped has the record",
+			limit:   "concepts/failure-policies.md#changes-to-a-target-topic",
+			applies: func(w *world, f flaw) bool { return w.mayContinueAfterLoss(f.topic) },
+		},
+		{
+			name:    "inexact-gap",
+			classes: "export-has-mirrored-record listed-in-compacted-gap",
+			scope:   "the exported or listed records of a topic",
+			report:  "a gap of the topic is inexact",
+			limit:   "guides/disaster-recovery.md#known-gaps",
+			applies: func(w *world, f flaw) bool { return w.hasInexactGap(f.topic) },
+		},
+		{
+			name:    "group-used-standby",
+			classes: "group-skips",
+			scope:   "in a failover, the partitions of a group that has had a consumer on the standby",
+			report:  "the warning group_skips_records names the group",
+			limit:   "guides/consumer-groups.md#cutovers",
+			applies: func(w *world, f flaw) bool {
+				warned := f.cutover.warnsOfGroup(f.subject, groupSkips)
+				return f.cutover.kind == failover && w.usedStandby(f.topic, f.subject) && warned
+			},
+		},
+
+		// The product reports nothing.
+		{
+			name:    "trial-looks-like-move",
+			classes: skipClasses,
+			scope:   "the records that a group has read on the standby around an outage, or after it had left the active cluster",
+			limit:   "guides/consumer-groups.md#limits",
+			applies: func(w *world, f flaw) bool { return w.readAfterApparentMove(f.topic, f.subject, f.record) },
+		},
+		{
+			name:    "group-newer-than-sync",
+			classes: "group-skips",
+			scope:   "in a failover, the partitions of a group that has started since the mirror last settled",
+			limit:   "guides/consumer-groups.md#limits",
+			applies: func(_ *world, f flaw) bool { return f.cutover.kind == failover && !f.topic.groups[f.subject].known },
+		},
+		{
+			name:    "group-rewound",
+			classes: "group-skips",
+			scope:   "in a failover, the partitions with a synced offset in a topic in which a group was reset",
+			limit:   "guides/consumer-groups.md#limits",
+			applies: func(_ *world, f flaw) bool {
+				_, synced := f.topic.on[f.topic.active.other].partition(f.partition).commits[f.subject]
+				return f.cutover.kind == failover && synced && f.topic.had("rewound")
+			},
+		},
+		{
+			name:    "group-unknown-to-leader",
+			classes: "group-skips",
+			scope:   "in a failover, a topic that the standby has lost, if the leader has never reached the source",
+			limit:   "guides/consumer-groups.md#limits",
+			applies: func(w *world, f flaw) bool {
+				return f.cutover.kind == failover && w.unknownToLeader(f.topic, f.subject)
+			},
+		},
+		{
+			name:    "repeats-in-shared-partition",
+			classes: "ready-but-group-repeats",
+			scope:   "the partitions of a topic that has another writer on the standby",
+			limit:   "guides/consumer-groups.md#limits",
+			applies: func(w *world, f flaw) bool { return f.topic.had("written") || w.sharesTarget() },
+		},
+		{
+			name:    "failover-before-sync",
+			classes: "access-differs cutover-hides missing-0-is-false",
+			scope:   "the topics of a failover that follows a change or a second fault before the mirror has settled",
+			limit:   "guides/disaster-recovery.md#limits",
+			applies: func(_ *world, f flaw) bool { return f.cutover.kind == failover && !f.cutover.synced },
+		},
+		{
+			name:    "lost-fence",
+			classes: "mirrored-to-active",
+			scope:   "the records from before a cutover whose producer ID has lost its fence in that partition",
+			limit:   "guides/disaster-recovery.md#frozen-workers",
+			applies: func(_ *world, f flaw) bool { return f.topic.passedLostFence(f.partition, f.record) },
+		},
+		{
+			name:    "record-just-before-deletion",
+			classes: "record-destroyed timestamp-destroyed",
+			scope:   "a record that became the only copy within the raceWindow before a rebuild deleted it",
+			limit:   "reference/acls.md#irreversible-operations",
+			applies: func(_ *world, f flaw) bool { return f.during.end.Sub(f.during.start) <= raceWindow },
+		},
+		{
+			name:    "setting-just-before-deletion",
+			classes: "setting-destroyed",
+			scope:   "the configs and partitions that a topic got within the raceWindow before a rebuild deleted it",
+			limit:   "reference/acls.md#irreversible-operations",
+			applies: func(_ *world, f flaw) bool { return f.topic.definitions[f.site].racedWithDeletion(f.topic.on[f.site]) },
+		},
+		{
+			name:    "earlier-settings",
+			classes: "settings-replaced",
+			scope:   "a topic that was recreated without configs between an unfinished rebuild and the next one",
+			limit:   "reference/acls.md#irreversible-operations",
+			applies: func(_ *world, f flaw) bool { return f.topic.earlierDefinition(f.site) != nil },
+		},
+		{
+			name:    "deletion-like-retention",
+			classes: hidingClasses,
+			scope:   "the deleted copies under retention.bytes, or within clockSkew of retention.ms or older",
+			limit:   "concepts/failure-policies.md#what-the-offsets-cannot-show",
+			applies: func(_ *world, f flaw) bool {
+				return f.subject == targetDeletedRecords && f.topic.retentionExplains(f.record)
+			},
+		},
+		{
+			name:    "erased-key",
+			classes: hidingClasses,
+			scope:   "a key whose old value a cluster has compacted, and whose new value that cluster has then lost",
+			limit:   "concepts/failure-policies.md#what-the-offsets-cannot-show",
+			applies: func(_ *world, f flaw) bool {
+				return f.subject == keysDiffer && f.record != nil && f.topic.isErased(f.record, f.site)
+			},
+		},
+		{
+			name:    "verify-after-failback",
+			classes: "verify-rejects-correct-copy",
+			scope:   "a topic with records from b to which a filter, added headers or LogAppendTime would apply",
+			limit:   "guides/troubleshooting.md#the-target-differs-from-the-source",
+			applies: func(w *world, f flaw) bool { return w.differsInReverse(f.topic) },
+		},
+
+		// The oracle cannot tell what is correct.
+		{
+			name: "step-within-cutover",
+			classes: "without-topic group-skips group-skips-deleted promote-repeats access-differs cutover-hides " +
+				"missing-0-is-false",
+			scope:   "the topics of a cutover during which an application has acted, or a fault has begun",
+			limit:   notJudged,
+			applies: func(_ *world, f flaw) bool { return f.cutover.changed },
+		},
+		{
+			name:    "consumer-within-cutover",
+			classes: "exact-group-skips exact-group-repeats",
+			scope:   "a topic of such a cutover that a group has read on the standby",
+			limit:   notJudged,
+			applies: func(_ *world, f flaw) bool { return f.cutover.changed && f.topic.had("consumed") },
+		},
+		{
+			name:    "loss-within-cutover",
+			classes: "lost-record",
+			scope:   "a topic of such a cutover that has lost records",
+			limit:   notJudged,
+			applies: func(_ *world, f flaw) bool { return f.cutover.changed && f.topic.had("lost", "deleted", "replaced") },
+		},
+		{
+			name:    "offsets-within-cutover",
+			classes: "hides-shifted-record leaves-shorter-log",
+			scope:   "the topics of a cutover that any step has interrupted",
+			limit:   notJudged,
+			applies: func(_ *world, f flaw) bool { return f.cutover.disturbed },
+		},
+		{
+			name:    "verdicts-during-change",
+			classes: "verdicts-not-compared",
+			scope:   "one cutover command, while the clusters or the mirror may be changing",
+			limit:   notJudged,
+			applies: func(w *world, _ flaw) bool { return w.mayBeChanging() },
+		},
+		{
+			name:    "verdicts-during-reassignment",
+			classes: "verdicts-outdated",
+			scope:   "one cutover command, around which the leader has balanced the load",
+			report:  "a log line for the reassignment",
+			limit:   notJudged,
+			applies: func(w *world, f flaw) bool { return w.balancedBetween(f.during.start, f.during.end) },
+		},
+		{
+			name:    "dry-run-of-running-clients",
+			classes: "dry-run-misses",
+			scope:   "one switch, whose dry run cannot know how the clients and the gateways respond to the pause",
+			limit:   notJudged,
+			applies: func(w *world, _ flaw) bool { return w.clients != nil },
+		},
+		{
+			name:    "repeats-after-fault",
+			classes: "repeats",
+			scope:   "the messages that were sent before the running consumer resumed after a fault or an unplanned switch",
+			limit:   notJudged,
+			applies: func(w *world, f flaw) bool { return !f.message.sent.After(w.mayRepeat[f.subject]) },
+		},
+		{
+			name: "delayed-end-of-transaction",
+			classes: "aborted-message-stored message-lost transaction-split paused-outside-cutover reads-aborted skips " +
+				"repeats",
+			scope:   "before KIP-890, the messages of the transaction that was open when a fault released its requests",
+			limit:   notJudged,
+			applies: func(_ *world, f flaw) bool { return f.message.exposed },
+		},
+		{
+			name:    "offsets-used-twice",
+			classes: "lag-too-low older-than-recovery-point false-difference",
+			scope:   "a topic that has lost records, or was deleted",
+			limit:   notJudged,
+			applies: after("lost", "deleted", "replaced"),
+		},
+		{
+			name:    "gap-of-earlier-log",
+			classes: "gap-has-mirrored-record",
+			scope:   "the gaps of a topic that has lost records, or was deleted, rebuilt or reset",
+			limit:   notJudged,
+			applies: after("lost", "deleted", "rebuilt", "reset"),
+		},
+		{
+			name:    "gaps-of-replaced-cluster",
+			classes: "gap-not-listed gap-has-mirrored-record deleted-record-not-listed foreign-gap",
+			scope:   "the gaps of a topic whose standby was replaced",
+			limit:   notJudged,
+			applies: after("replaced"),
+		},
+		{
+			name:    "copy-started-again",
+			classes: "deleted-record-not-listed",
+			scope:   "the records that a source has deleted, if a partition of the topic may have started at its log start offset",
+			limit:   notJudged,
+			applies: after("lost", "deleted", "emptied", "rebuilt", "reset", "grown", "created"),
+		},
+		{
+			name:    "copies-called-foreign",
+			classes: "foreign-gap",
+			scope:   "the foreign gaps of a topic that has lost records, or was deleted, reset or created later",
+			limit:   notJudged,
+			applies: after("lost", "deleted", "reset", "created"),
+		},
+		{
+			name:    "acls-of-recreated-topic",
+			classes: "access-differs",
+			scope:   "the ACLs of a topic that was deleted",
+			limit:   notJudged,
+			applies: after("deleted", "replaced"),
+		},
+		{
+			name:    "results-in-changed-logs",
+			classes: "progress-ahead-of-results",
+			scope:   "the processor's input, if it is compacted, or if either of its topics has lost or repeated records",
+			limit:   notJudged,
+			applies: func(w *world, f flaw) bool {
+				input := f.topic.had("consumed", "lost", "deleted", "replaced", "purged", "reset", "rebuilt")
+				output := w.topics[1].had("lost", "deleted", "replaced", "removed", "reset", "rebuilt")
+				return input || output || w.compacted(f.topic)
+			},
+		},
+		{
+			name:    "offsets-after-mistake",
+			classes: "offsets-differ-without-cause",
+			scope:   "a topic whose offsets a fault or a mistake may have shifted; the status must still list them",
+			limit:   "guides/preserve-offsets.md#when-offsets-differ",
+			applies: func(w *world, f flaw) bool { return w.offsetsMayDiffer(f.topic) },
+		},
+		{
+			name:    "verify-of-changed-topic",
+			classes: "verify-rejects-correct-copy",
+			scope:   "a topic whose copy is shared, has no first record, or may differ after a fault or a mistake",
+			limit:   notJudged,
+			applies: func(w *world, f flaw) bool {
+				return w.mayDiffer(f.topic) || w.sharesTarget() || w.hasUnknownStart(f.topic)
+			},
+		},
+		{
+			name:    "readiness-of-changed-topic",
+			classes: "correct-but-not-ready",
+			scope:   "the last verdict of a run in which a fault or a mistake may have changed any topic for good",
+			limit:   notJudged,
+			applies: func(w *world, _ flaw) bool { return slices.ContainsFunc(w.topics, w.mayLimitReadiness) },
+		},
+	}
+}
+
+// after covers the whole topic for the rest of the run, once its history has one of the events.
+func after(events ...string) func(*world, flaw) bool {
+	return func(_ *world, f flaw) bool { return f.topic.had(events...) }
+}
+
+// exemptFlaw identifies a flaw that an exemption has covered. The oracle finds the same flaw again after each step.
+type exemptFlaw struct {
+	exemption string
+	flaw
+	plan string // replaces the cutover
+}
+
+// exempt reports whether an exemption covers a flaw, and counts that.
+func (w *world) exempt(class string, f flaw) bool {
+	class, _, _ = strings.Cut(class, "/")
+	for _, e := range exemptions() {
+		if !slices.Contains(strings.Fields(e.classes), class) || !e.applies(w, f) {
+			continue
+		}
+
+		key := exemptFlaw{exemption: e.name, flaw: f}
+		if f.cutover != nil {
+			key.plan = f.cutover.id
+			key.cutover = nil
+		}
+		if !w.exempted[key] {
+			w.logf("the exemption %s covers %s", e.name, class)
+			w.exempted[key] = true
+		}
+		return true
+	}
+	return false
+}
+
+// exemptionCounts has the number of flaws that each exemption has covered in one scenario.
+type exemptionCounts map[string]int
+
+func (w *world) countExemptions() exemptionCounts {
+	counts := exemptionCounts{}
+	for key := range w.exempted {
+		counts[key.exemption]++
+	}
+	return counts
+}
+
+// formatExemptions returns a table of how often each exemption has applied in some scenarios.
+func formatExemptions(scenarios []exemptionCounts) string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "EXEMPTION\tSCENARIOS\tFLAWS\tLIMIT")
+	var unused []string
+	for _, e := range exemptions() {
+		used, flaws := 0, 0
+		for _, counts := range scenarios {
+			used += min(1, counts[e.name])
+			flaws += counts[e.name]
+		}
+		if used == 0 {
+			unused = append(unused, e.name)
+			continue
+		}
+		limit := e.limit
+		if limit == notJudged {
+			limit = "of this test"
+		}
+		fmt.Fprintf(table, "%s\t%d\t%d\t%s\n", e.name, used, flaws, limit)
+	}
+	_ = table.Flush() // a strings.Builder does not fail
+	fmt.Fprintf(&text, "never applied: %s", strings.Join(unused, ", "))
+	return text.String()
+}
+
+// isOriginal reports whether an application has produced the record to the very topic that has the flaw. The mirror
+// repeats only copies. A rebuilt topic has copies of its own former records.
+func (f flaw) isOriginal() bool {
+	return f.record != nil && f.site != nil && f.record.origin == f.site && f.record.topicID == f.topic.on[f.site].id
+}
+
+// precedesRecopy reports whether the mirror may have been told to copy the record or the message of a flaw again.
+func (*world) precedesRecopy(f flaw) bool {
+	var sent time.Time
+	switch {
+	case f.record != nil:
+		sent = f.record.sent
+	case f.message != nil:
+		sent = f.message.sent
+	}
+	return !f.topic.recopied.IsZero() && !sent.After(f.topic.recopied)
+}
+
+// acceptedForGroup reports whether the operator has accepted one of the codes, and the report names the group under it.
+func (w *world) acceptedForGroup(c *cutover, group string, codes ...string) bool {
+	return slices.ContainsFunc(codes, func(code string) bool {
+		return slices.Contains(w.accepted, code) && c.warnsOfGroup(group, code)
+	})
+}
+
+// announcedDuplicate reports whether an event has said that the partition of a flaw may get duplicates, from an offset
+// that includes the record of the flaw.
+func (w *world) announcedDuplicate(f flaw) bool {
+	return slices.ContainsFunc(w.duplicateEvents(), func(event duplicateEvent) bool {
+		if event.partitionID != (partitionID{f.topic.name, f.partition}) {
+			return false
+		}
+		return f.record == nil || !f.record.sent.After(event.at) && f.record.highestOffset[event.source] >= event.firstOffset
+	})
+}
