@@ -9,6 +9,7 @@
 //     Helm chart.
 //   - test/applications runs docs/guides/applications.md with Kafka Streams and Kafka Connect.
 //   - test/kubernetes runs docs/tutorials/kubernetes.md on real pods.
+//   - test/journeys runs the README on the simulated clock, and its mirror and failover on real brokers.
 //   - test/gateway runs common Kafka clients through the gateway.
 //   - internal/cli parses every causeway command in every document.
 //   - The tests of internal/cli and internal/api run a few examples with different arguments:

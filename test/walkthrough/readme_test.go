@@ -24,7 +24,7 @@ func TestReadmeCommands(t *testing.T) {
 	for _, c := range slices.Concat(s.Blocks("kubernetes", 2)...) {
 		require.Contains(t, openDocument(t, "tutorials/kubernetes.md").Text, c.Line+"\n")
 	}
-	s.Block("gateway") // TestReadmeMovesARunningClient runs these two
+	s.Block("gateway") // test/journeys runs these two
 	s.Block("switch")
 
 	mirror := s.Block("run")[0]

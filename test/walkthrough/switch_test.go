@@ -24,28 +24,6 @@ func emptyCluster(t *testing.T, id string) *kfake.Cluster {
 	return c
 }
 
-func TestReadmeMovesARunningClient(t *testing.T) {
-	t.Parallel()
-	source := emptyCluster(t, "a")
-	target := emptyCluster(t, "b")
-	front := harness.FreeAddress(t)
-	s := newSite(t, "../README.md", "kafka-a:9092", source.ListenAddrs()[0], "kafka-b:9092", target.ListenAddrs()[0],
-		"localhost:9099", front, "9100-9119", freePortRange(t), "shipments", "orders")
-	start := s.Block("gateway")
-	s.start("mirror", start[0].With("--listen 127.0.0.1:8080"))
-	s.start("gateway", start[1])
-	producer, err := kgo.NewClient(kgo.SeedBrokers(front), kgo.DefaultProduceTopic("orders"), kgo.RecordDeliveryTimeout(testkit.Timeout))
-	require.NoError(t, err)
-	defer producer.Close()
-
-	s.awaitAPI("/api/v1/gateways", `"state":"forwarding"`)
-	require.NoError(t, producer.ProduceSync(t.Context(), kgo.StringRecord("before")).FirstErr())
-	s.Run(command("causeway wait"))
-	s.step("switch")
-	require.NoError(t, producer.ProduceSync(t.Context(), kgo.StringRecord("after")).FirstErr())
-	require.Len(t, kafkatest.Records(t, target.ListenAddrs(), "orders")[0], 2)
-}
-
 // One producer runs through all steps of the guide.
 func TestClientSwitchGuide(t *testing.T) {
 	t.Parallel()

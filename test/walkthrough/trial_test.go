@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // paste runs a document's tagged code blocks in bash and returns the output. It fails if a command fails or if a
@@ -24,6 +25,7 @@ func (s *site) paste(tag string) string {
 
 // TestTutorials pastes the tutorials that need no Kafka installation into a shell.
 func TestTutorials(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	cluster := filepath.Join(t.TempDir(), "trial-kafka")
 	harness.Run(t, "go", "build", "-o", cluster, "../cmd/trial-kafka").OK(t)

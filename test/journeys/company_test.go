@@ -1,0 +1,240 @@
+package journeys
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/cli"
+	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
+	"github.com/causeway-mirror/causeway/internal/ureplicator"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/registrytest"
+	"github.com/causeway-mirror/causeway/test/simulation"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// site is a Kafka cluster with its schema registry.
+type site struct {
+	*kafkatest.Site
+
+	name     string // the host name of the only broker
+	registry *registrytest.Registry
+}
+
+// company is the state of one journey.
+type company struct {
+	t          *testing.T
+	network    *simulation.Network
+	http       *http.Client
+	a, b       *site
+	prometheus *prometheus
+	otherTeams []string // see describeOtherTeams
+	jobs       []*simulation.Process
+	apps       map[string]*application // by group
+}
+
+func newCompany(t *testing.T) *company {
+	t.Helper()
+	c := &company{t: t, network: simulation.NewNetwork(), apps: map[string]*application{}}
+	t.Cleanup(func() { c.network.Reset("*") })
+	c.http = &http.Client{
+		Timeout:   10 * time.Second,
+		Transport: &http.Transport{DialContext: c.network.Host(simulation.Apps).Dial, DisableKeepAlives: true},
+	}
+	c.a = c.startSite("a", "127.0.1.1")
+	c.b = c.startSite("b", "127.0.1.2")
+	c.addOtherTeams()
+	c.otherTeams = c.describeOtherTeams()
+	c.prometheus = newPrometheus(t, c.http, readFile(t, "../../deploy/prometheus/alerts.yaml"))
+	t.Chdir(t.TempDir())
+	return c
+}
+
+func (c *company) startSite(letter, ip string) *site {
+	s := &site{name: "kafka-" + letter, registry: registrytest.New(registrytest.Confluent)}
+	c.network.AddName(s.name, ip)
+	c.network.AddName("registry-"+letter, ip)
+
+	listen := func(_, _ string) (net.Listener, error) { return c.network.Listen(s.name, ip+":9092"), nil }
+	ctx := c.network.Host(s.name).Context(c.t.Context())
+	cluster, err := embedded.NewCluster(ctx, kfake.NumBrokers(1), kfake.ClusterID(s.name), kfake.ListenFn(listen))
+	require.NoError(c.t, err)
+	c.t.Cleanup(cluster.Close)
+	s.Site = kafkatest.NewSite(c.t, cluster.ListenAddrs(), kgo.Dialer(c.network.Host(simulation.Apps).Dial))
+
+	server := &http.Server{Handler: s.registry}
+	go server.Serve(c.network.Listen(s.name, ip+":8081"))
+	c.t.Cleanup(func() { server.Close() })
+	return s
+}
+
+func (c *company) siteNamed(name string) *site {
+	require.Contains(c.t, []string{c.a.name, c.b.name}, name)
+	if name == c.a.name {
+		return c.a
+	}
+	return c.b
+}
+
+// step runs one line of a journey and the checks that follow it. It returns the output.
+func (c *company) step(line string) string {
+	commands, pages, _ := strings.Cut(line, " # pages ")
+	var output strings.Builder
+	for command := range strings.SplitSeq(commands, " && ") {
+		fmt.Fprintln(&output, c.perform(splitWords(command)))
+	}
+
+	fired := c.prometheus.awaitAlerts()
+	require.Equal(c.t, pages, strings.Join(fired, ", "), "the critical alerts after %s\n%s", line, &output)
+	require.Equal(c.t, c.otherTeams, c.describeOtherTeams(), "what other teams have after %s\n%s", line, &output)
+	return withPlaceholders(output.String())
+}
+
+var word = regexp.MustCompile(`'[^']*'|\S+`)
+
+func splitWords(command string) (words []string) {
+	for _, quoted := range word.FindAllString(command, -1) {
+		words = append(words, strings.Trim(quoted, "'"))
+	}
+	return words
+}
+
+// perform runs one command; see the package documentation.
+func (c *company) perform(words []string) (output string) {
+	is := func(name string, arguments int) bool { return words[0] == name && len(words) == 1+arguments }
+	switch {
+	case words[len(words)-1] == "&":
+		return c.startJob(words[:len(words)-1])
+	case words[0] == "causeway":
+		return c.runCommand(words[1:])
+	case is("kill", 1):
+		job := c.job(words[1])
+		job.Terminate()
+		return fmt.Sprint("exit code ", job.Wait())
+	case is("kill", 2) && words[1] == "-9":
+		c.job(words[2]).Kill()
+	case is("curl", 3) && words[1] == "-d":
+		return c.post(words[3], words[2])
+	case is("write", 2):
+		require.NoError(c.t, os.WriteFile(words[1], []byte(words[2]), 0o600))
+	case is("sleep", 1):
+		duration, err := time.ParseDuration(words[1])
+		require.NoError(c.t, err)
+		time.Sleep(duration)
+	case is("cut-off", 1):
+		c.network.Set(c.siteNamed(words[1]).name, "*", simulation.Refused)
+	case is("reconnect", 1):
+		c.network.Set(c.siteNamed(words[1]).name, "*", simulation.Up)
+	case is("create-topic", 3):
+		_, err := c.siteNamed(words[1]).Admin.CreateTopic(c.t.Context(), int32(c.number(words[3])), 1, nil, words[2])
+		require.NoError(c.t, err)
+	case is("start-app", 3):
+		return c.application(words[1]).start(words[2], words[3])
+	case is("produce", 2):
+		return c.application(words[1]).produce(c.number(words[2]))
+	case is("stop-app", 1):
+		return c.application(words[1]).stop()
+	default:
+		c.t.Fatalf("%q is not a step; see doc.go", words)
+	}
+	return "ok"
+}
+
+func (c *company) number(text string) int {
+	n, err := strconv.Atoi(text)
+	require.NoError(c.t, err)
+	return n
+}
+
+var programs = map[string]simulation.Program{
+	"causeway":            cli.Run,
+	"causeway-controller": ureplicator.RunController,
+	"causeway-worker":     ureplicator.RunWorker,
+}
+
+// startJob starts a program on its own host.
+func (c *company) startJob(words []string) string {
+	if name, value, isVariable := strings.Cut(words[0], "="); isVariable {
+		c.t.Setenv(name, value)
+		words = words[1:]
+	}
+	require.Contains(c.t, programs, words[0])
+
+	name := fmt.Sprint("%", len(c.jobs)+1)
+	logs := &testkit.Buffer{}
+	testkit.KeepLog(c.t, "job "+name, logs.String)
+	host := c.network.Host(name)
+	host.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
+		return c.network.Dial(name, address, simulation.DelayResponses)
+	}
+	job := host.StartProgram(programs[words[0]], logs, words[1:]...)
+	c.jobs = append(c.jobs, job)
+	c.t.Cleanup(func() {
+		job.Kill()
+		job.Wait()
+	})
+
+	select {
+	case <-job.Exited():
+		return fmt.Sprintf("exit code %d\n%s", job.Wait(), logs)
+	case <-time.After(time.Second):
+		return "job " + name
+	}
+}
+
+func (c *company) job(name string) *simulation.Process {
+	return c.jobs[c.number(strings.TrimPrefix(name, "%"))-1]
+}
+
+// commandTimeout ends a command that hangs. It is longer than the default of every --timeout.
+const commandTimeout = time.Hour
+
+// runCommand returns the exit code, and both outputs in the order in which a terminal would show them.
+func (c *company) runCommand(args []string) string {
+	ctx, cancel := context.WithTimeout(c.t.Context(), commandTimeout)
+	defer cancel()
+	terminal := &testkit.Buffer{}
+	code := cli.Run(c.network.Host("operator").Context(ctx), args, terminal, terminal)
+	require.NoError(c.t, ctx.Err(), "%s", terminal)
+	return fmt.Sprintf("exit code %d\n%s", code, terminal)
+}
+
+func (c *company) post(url, body string) string {
+	response, err := c.http.Post(url, "application/x-www-form-urlencoded", strings.NewReader(body)) // as curl does
+	require.NoError(c.t, err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	require.NoError(c.t, err)
+	return fmt.Sprintf("%s\n%s", response.Status, text)
+}
+
+// changingParts of the output depend on the machine, or on the order in which goroutines run.
+var changingParts = []struct{ pattern, replacement string }{
+	{`(?m)^\[\d+/\d+\] .*$`, ""},      // the progress of a cutover
+	{`(?m)^(event|process)  .*$`, ""}, // the end of the status
+	{`\b\d{8}-\d{6}\.\d{3}-\w+`, "ID"},
+	{`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?Z?`, "TIME"},
+	{`, after [\d.]+s`, ", after DURATION"},
+	{`(?m)^(Gateways: +)\S+:`, "${1}HOST:"},
+}
+
+// withPlaceholders removes or replaces the changingParts.
+func withPlaceholders(output string) string {
+	for _, part := range changingParts {
+		output = regexp.MustCompile(part.pattern).ReplaceAllString(output, part.replacement)
+	}
+	return output
+}

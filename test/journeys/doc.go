@@ -1,0 +1,43 @@
+// Package journeys runs what the owner of a mirror does, in order, on clusters that other teams also use. The package
+// contains only tests.
+//
+// A journey is a file in testdata/TestJourneys. It has one step on each line, followed by the output of that step (see
+// testkit.Transcript). To add a journey, write its steps, and then read what the following command has added to the file:
+//
+//	go test ./test/journeys -run Journeys/NAME -update
+//
+// Each journey starts on the simulated clock, with the clusters kafka-a:9092 and kafka-b:9092, and their schema registries
+// http://registry-a:8081 and http://registry-b:8081. Other teams have topics, groups, ACLs and schemas at both sites
+// (other_teams_test.go).
+//
+// # Steps
+//
+//	causeway ARGUMENT...                runs a command to its end
+//	[NAME=VALUE] PROGRAM ARGUMENT... &  starts causeway, causeway-controller or causeway-worker as the job %1, %2, ...
+//	kill [-9] %JOB                      sends SIGTERM or SIGKILL
+//	curl -d BODY URL                    sends a POST request
+//	write FILE TEXT                     creates a file in the journey's directory
+//	sleep DURATION                      lets time pass
+//	cut-off CLUSTER                     blocks all connections between Causeway and a cluster, as a firewall rule does
+//	reconnect CLUSTER                   removes that rule
+//	create-topic CLUSTER TOPIC COUNT    creates a topic with COUNT partitions
+//	start-app GROUP TOPIC BOOTSTRAP     starts an application, which produces to the topic and consumes it in the group
+//	produce GROUP COUNT                 lets that application produce COUNT records
+//	stop-app GROUP                      stops it; a later start-app continues to count what it has read
+//
+// Single quotes keep the spaces of an argument. Commands that are joined with && run without a pause between them.
+//
+// # Checks after each step
+//
+// A pause follows each step, in which Prometheus's query engine evaluates deploy/prometheus/alerts.yaml. The pause lasts
+// 30 s, and then for as long as a critical alert is pending. A step fails, even with -update, in two cases:
+//
+//   - Anything of another team has changed, or has appeared at the other site.
+//
+//   - The critical alerts that have started to fire are not exactly those that the line names:
+//
+//     cut-off kafka-a # pages CausewayRouteError source_unreachable
+//
+// The files omit the progress lines of cutovers and the events of the status, because they vary between runs.
+// Prometheus scrapes each port from 8080 to 8083 of localhost once a process has listened on it.
+package journeys

@@ -1,0 +1,163 @@
+package journeys
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/test/registrytest"
+	"github.com/causeway-mirror/causeway/test/simulation"
+)
+
+// team is another user of a site. Its name is also that of its group and of its principal.
+type team struct {
+	name, topic string
+	onA, onB    bool
+}
+
+var teams = []team{
+	{name: "analytics", topic: "clickstream", onA: true},
+	{name: "archive", topic: "payments-archive", onA: true}, // a careless pattern for payments.* matches it
+	{name: "warehouse", topic: "inventory", onB: true},
+	{name: "logging", topic: "logs", onA: true, onB: true}, // two unrelated topics with one name
+	{name: "schema-registry", topic: "_schemas", onA: true, onB: true},
+}
+
+func (c *company) addOtherTeams() {
+	c.b.registry.SetCompatibility("", "FULL_TRANSITIVE") // so that a copy of the other registry's level shows
+	for _, one := range teams {
+		if one.onA {
+			c.addTeam(c.a, one)
+		}
+		if one.onB {
+			c.addTeam(c.b, one)
+		}
+	}
+}
+
+func (c *company) addTeam(s *site, one team) {
+	_, err := s.Admin.CreateTopic(c.t.Context(), 1, 1, map[string]*string{"retention.ms": new("-1")}, one.topic)
+	require.NoError(c.t, err)
+	s.Produce(one.topic, s.name+"-1", s.name+"-2", s.name+"-3")
+	s.Commit(one.name, one.topic, 0, 2)
+
+	acls := kadm.NewACLs().Allow("User:" + one.name).Topics(one.topic).Groups(one.name).Operations(kadm.OpRead)
+	_, err = s.Admin.CreateACLs(c.t.Context(), acls.ResourcePatternType(kadm.ACLPatternLiteral))
+	require.NoError(c.t, err)
+
+	_, err = s.registry.Register(one.topic+"-value", registrytest.Avro("Event", "id"))
+	require.NoError(c.t, err)
+}
+
+// describeOtherTeams returns one line for each thing of another team. It looks for every team at both sites, so a copy
+// counts as a change too.
+func (c *company) describeOtherTeams() (lines []string) {
+	for _, s := range []*site{c.a, c.b} {
+		lines = append(lines, fmt.Sprintf("%s: registry %s, %s", s.name, s.registry.Mode(""), s.registry.Compatibility("")))
+		for _, one := range teams {
+			things := slices.Concat(c.describeTopic(s, one), c.describeGroup(s, one), c.describeACLs(s, one), describeSchemas(s, one))
+			slices.Sort(things)
+			for _, thing := range things {
+				lines = append(lines, fmt.Sprintf("%s: %s has %s", s.name, one.name, thing))
+			}
+		}
+	}
+	return lines
+}
+
+func (c *company) describeTopic(s *site, one team) (things []string) {
+	ctx := c.t.Context()
+	s.Client.PurgeTopicsFromClient(one.topic) // the client caches metadata
+	topics, err := s.Admin.ListTopics(ctx, one.topic)
+	require.NoError(c.t, err)
+	if !topics.Has(one.topic) {
+		return nil
+	}
+	things = append(things, fmt.Sprintf("the topic %s with the ID %s", one.topic, topics[one.topic].ID))
+
+	starts, err := s.Admin.ListStartOffsets(ctx, one.topic)
+	require.NoError(c.t, errors.Join(err, starts.Error()))
+	ends, err := s.Admin.ListEndOffsets(ctx, one.topic)
+	require.NoError(c.t, errors.Join(err, ends.Error()))
+	for i, end := range ends[one.topic] {
+		things = append(things, fmt.Sprintf("the offsets %d to %d in partition %d", starts[one.topic][i].Offset, end.Offset, i))
+	}
+
+	configs, err := s.Admin.DescribeTopicConfigs(ctx, one.topic)
+	require.NoError(c.t, err)
+	for _, config := range configs[0].Configs {
+		things = append(things, fmt.Sprintf("the config %s=%s", config.Key, config.MaybeValue()))
+	}
+	return things
+}
+
+func (c *company) describeGroup(s *site, one team) (things []string) {
+	offsets, err := s.Admin.FetchOffsets(c.t.Context(), one.name)
+	if !errors.Is(err, kerr.GroupIDNotFound) {
+		require.NoError(c.t, err)
+	}
+	offsets.Each(func(o kadm.OffsetResponse) {
+		things = append(things, fmt.Sprintf("the committed offset %d %q in %s-%d", o.At, o.Metadata, o.Topic, o.Partition))
+	})
+	return things
+}
+
+// describeACLs includes the ACLs that give any principal access to the team's topic or group.
+func (c *company) describeACLs(s *site, one team) (things []string) {
+	filter := kadm.NewACLs().AnyResource().Allow().AllowHosts().Deny().DenyHosts().Operations()
+	results, err := s.Admin.DescribeACLs(c.t.Context(), filter.ResourcePatternType(kadm.ACLPatternAny))
+	require.NoError(c.t, err)
+	for _, result := range results {
+		require.NoError(c.t, result.Err)
+		for _, acl := range result.Described {
+			covers := func(name string) bool {
+				return acl.Name == name || acl.Name == "*" || acl.Pattern == kadm.ACLPatternPrefixed && strings.HasPrefix(name, acl.Name)
+			}
+			if acl.Principal == "User:"+one.name || covers(one.topic) || covers(one.name) {
+				things = append(things, fmt.Sprintf("the ACL %v", acl))
+			}
+		}
+	}
+	return things
+}
+
+func describeSchemas(s *site, one team) (things []string) {
+	for _, version := range s.registry.Versions() {
+		if subject := version.Subject; subject == one.topic+"-value" {
+			things = append(things, fmt.Sprintf("the schema %+v, %s, %s", version, s.registry.Mode(subject), s.registry.Compatibility(subject)))
+		}
+	}
+	return things
+}
+
+func TestHarnessNoticesChangesForOtherTeams(t *testing.T) {
+	simulation.Test(t, func(t *testing.T) {
+		c := newCompany(t)
+		ctx := t.Context()
+		everything := kadm.NewACLs().Allow("User:mirror").Topics("*").Operations(kadm.OpRead)
+		retention := []kadm.AlterConfig{{Name: "retention.ms", Value: new("1000")}}
+		changes := map[string]func(){
+			"record":        func() { c.b.Produce("_schemas", "copy") },
+			"copied topic":  func() { c.b.Admin.CreateTopic(ctx, 1, 1, nil, "clickstream") },
+			"deleted topic": func() { c.a.Admin.DeleteTopic(ctx, "payments-archive") },
+			"config":        func() { c.a.Admin.AlterTopicConfigs(ctx, retention, "logs") },
+			"offset":        func() { c.b.Commit("warehouse", "inventory", 0, 3) },
+			"ACL":           func() { c.b.Admin.CreateACLs(ctx, everything.ResourcePatternType(kadm.ACLPatternLiteral)) },
+			"schema":        func() { c.b.registry.SoftDelete("inventory-value", 1) },
+			"registry mode": func() { c.a.registry.SetMode("", "IMPORT") },
+			"compatibility": func() { c.b.registry.SetCompatibility("", "NONE") },
+		}
+		for name, change := range changes {
+			before := c.describeOtherTeams()
+			require.Equal(t, before, c.describeOtherTeams())
+			change()
+			require.NotEqual(t, before, c.describeOtherTeams(), name)
+		}
+	})
+}
