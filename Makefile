@@ -58,15 +58,15 @@ demo: build ## mirror between two embedded clusters and print the web UI address
 trial: build ## build the programs, and the in-memory cluster that the tutorials use
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -o bin/trial-kafka ./test/cmd/trial-kafka
 
-# Every test belongs to exactly one of test and test-integration; see test/cmd/suite.
-test: kafka-if-possible ## run the short tests, the lifecycle test and the core guarantees on real brokers (needs java, and mvn the first time)
+# Together, test and test-integration run every test; see test/cmd/suite.
+test: kafka-if-possible ## run the unit tests, the journeys, one lifecycle scenario of each class, and the core guarantees on real brokers (needs java, and mvn the first time)
 	$(SUITE) default $(PKG)
 
-test-integration: kafka-if-possible ## run the other tests: broker faults, TLS and SASL, Java Helix, old brokers, browser, documented commands
+test-integration: kafka-if-possible ## run the other tests: all lifecycle regressions, scripted cutovers, broker faults, TLS and SASL, Java Helix, old brokers, browser, documented commands
 	$(SUITE) integration $(PKG)
 
-test-short: ## run the quick tests: no JVM, little randomness
-	$(SUITE) short $(PKG)
+test-short: ## run the unit tests: no JVM, no simulation; Go caches their results
+	$(GO) test -short $(PKG)
 
 test-long: kafka-if-possible ## run the tests of all tiers at full length
 	$(SUITE) long $(PKG)

@@ -24,6 +24,7 @@ type lab struct {
 
 func newLab(t *testing.T) *lab {
 	t.Helper()
+	testkit.NotShort(t)
 	l := &lab{fuzzer: os.Getenv("CAUSEWAY_SCHEMATHESIS")}
 	if l.fuzzer == "" {
 		t.Skip("CAUSEWAY_SCHEMATHESIS is not set; run `make api-fuzzer test-integration`")

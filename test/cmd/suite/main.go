@@ -1,11 +1,11 @@
 // Command suite runs one tier of the tests, or prints the report of a CI run:
 //
-//	suite short|default|integration|race|long|bench|chart [PACKAGE...]
+//	suite default|integration|race|long|bench|chart [PACKAGE...]
 //	suite report
 //
-// Every test belongs to exactly one of the tiers default and integration (see plan.go). For those two, suite builds the
-// programs and starts the shared brokers once, runs several packages at the same time, and then runs the tests marked
-// testkit.Alone one by one.
+// The tier default runs the unit tests and the core packages, and the tier integration runs all other tests (see plan.go).
+// For those two, suite builds the programs and starts the shared brokers once. It runs one `go test` command for each core,
+// and then runs the tests marked testkit.Alone one by one.
 //
 // A tier stores the output of `go test -json` in bin/test-results/TIER.json. Failed tests keep the logs of their
 // processes in bin/test-results/logs. With CI=true, a test that could not run fails the tier (see allowedSkips). Pass
@@ -24,23 +24,23 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
-	usage = "usage: suite short|default|integration|race|long|bench|chart [PACKAGE...], or suite report"
+	usage = "usage: suite default|integration|race|long|bench|chart [PACKAGE...], or suite report"
 
 	// resultsDir is relative to the root of the repository. .ci/run writes to it too.
 	resultsDir = "bin/test-results"
-
-	// concurrentJobs is the number of concurrent `go test` commands. It is chosen for two cores.
-	concurrentJobs = 2
 )
 
 func main() {
@@ -120,17 +120,23 @@ func (r *runner) run(ctx context.Context, t tier) (err error) {
 			return err
 		}
 	}
-	errTogether := r.runJobs(ctx, t.together, concurrentJobs)
+	errTogether := r.runJobs(ctx, t.together, runtime.GOMAXPROCS(0))
 	errAlone := r.runJobs(ctx, t.alone, 1)
 	return errors.Join(errTogether, errAlone)
 }
 
 // prepare builds the programs and starts the shared servers, and adds both to the environment of the tests.
 func (r *runner) prepare(ctx context.Context, programs string) error {
-	for _, name := range []string{"causeway", "worker", "controller", "manager", testkit.ShortTimers} {
-		if err := testkit.Build(ctx, name, filepath.Join(programs, name)); err != nil {
-			return err
-		}
+	// The first build compiles the packages that all programs share. The others only link, which takes one core each.
+	if err := testkit.Build(ctx, "causeway", filepath.Join(programs, "causeway")); err != nil {
+		return err
+	}
+	var builds errgroup.Group
+	for _, name := range []string{"worker", "controller", "manager", testkit.ShortTimers} {
+		builds.Go(func() error { return testkit.Build(ctx, name, filepath.Join(programs, name)) })
+	}
+	if err := builds.Wait(); err != nil {
+		return err
 	}
 	r.env = append(r.env, testkit.ProgramsVariable+"="+programs)
 

@@ -22,19 +22,14 @@ import (
 
 const module = "github.com/causeway-mirror/causeway/"
 
-// integrationPackages lists the packages whose tests are all integration tests. In other packages, an integration test
-// calls testkit.Integration.
-func integrationPackages() []string {
-	return []string{
-		"test/apifuzz", "test/applications", "test/gateway", "test/helix", "test/transcript", "test/ui", "test/versions",
-		"test/walkthrough",
-	}
+// corePackages have the lifecycle test, the journeys and the core guarantees on real brokers. The default tier runs all
+// their tests except those that call testkit.Integration. Of the other packages, it runs only the unit tests.
+func corePackages() []string {
+	return []string{"test/faults", "connector", "test/cluster", "test/lifecycle", "test/journeys"}
 }
 
 // slowPackages start first, in this order, so that no slow package is still running after all others have finished.
-func slowPackages() []string {
-	return []string{"test/lifecycle", "test/faults", "test/cluster", "connector", "test/cutover", "test/walkthrough"}
-}
+func slowPackages() []string { return append(corePackages(), "test/cutover", "test/walkthrough") }
 
 // marks records whether a test is an integration test and whether it must run alone.
 type marks struct{ integration, alone bool }
@@ -72,11 +67,15 @@ type job struct {
 	flags     []string
 	env       []string
 	run, skip []string // names of top-level tests; empty means no restriction
+	cacheable bool     // Go's test cache may supply the results
 }
 
 func (j job) args() []string {
 	// The linter runs vet. The tag and the linker flag are for test/simulation, and change nothing in other packages.
-	args := []string{"test", "-json", "-count=1", "-vet=off", "-shuffle=on", "-tags=simulatedclock", "-ldflags=-checklinkname=0"}
+	args := []string{"test", "-json", "-vet=off", "-tags=simulatedclock", "-ldflags=-checklinkname=0"}
+	if !j.cacheable {
+		args = append(args, "-count=1", "-shuffle=on")
+	}
 	// A selection in GOFLAGS would remove tests from the tier without a message. The job's own flags override these.
 	args = append(args, "-short=false", "-run=", "-skip=")
 	args = append(args, j.flags...)
@@ -106,9 +105,6 @@ func planTier(ctx context.Context, name string, patterns []string) (tier, error)
 	switch name {
 	case "default", "integration":
 		return planShared(packages, name == "integration"), nil
-	case "short":
-		single.packages = pathsOf(packages, func(p testPackage) bool { return !p.base.integration })
-		single.flags = []string{"-short", "-timeout=20m", "-p=4", "-parallel=8"}
 	case "race":
 		single.packages = pathsOf(packages, needsRaceDetector)
 		// In Go 1.26, the timers of a synctest bubble share one context of the race detector, which crashes if two threads
@@ -153,28 +149,28 @@ func pathsOf(packages []testPackage, selected func(testPackage) bool) (paths []s
 }
 
 // planShared returns the jobs of the tier default or integration. Tests that call testkit.Integration or testkit.Alone
-// are selected by name. The job for the remaining tests skips those names. Every test, example and fuzz seed therefore
-// runs in exactly one job of exactly one of the two tiers.
+// are selected by name. The job for the remaining tests of their package skips those names. Every test, example and fuzz
+// seed therefore runs at its full size in exactly one job of exactly one of the two tiers.
 func planShared(packages []testPackage, integration bool) tier {
 	t := tier{shared: true}
+	others := pathsOf(packages, func(p testPackage) bool { return p.base.integration })
+	if !integration && len(others) > 0 {
+		t.together = append(t.together, job{packages: others, flags: []string{"-short", "-timeout=20m"}, cacheable: true})
+	}
+
 	together := marks{integration: integration}
 	alone := marks{integration: integration, alone: true}
-	unmarked := sharedJob(together) // one job for most packages, because each job takes time to start
 	for _, p := range packages {
 		j := sharedJob(together, p.path)
-		for _, names := range p.marked {
-			j.skip = append(j.skip, names...)
-		}
 		switch {
-		case p.base != together && len(p.marked[together]) > 0:
+		case p.base == together:
+			for _, names := range p.marked {
+				j.skip = append(j.skip, names...)
+			}
+			t.together = append(t.together, j)
+		case len(p.marked[together]) > 0:
 			j.run = p.marked[together]
-			j.skip = nil
 			t.together = append(t.together, j)
-		case p.base != together:
-		case len(j.skip) > 0 || integration || slices.Contains(slowPackages(), p.path):
-			t.together = append(t.together, j)
-		default:
-			unmarked.packages = append(unmarked.packages, p.path)
 		}
 
 		if names := p.marked[alone]; len(names) > 0 {
@@ -183,17 +179,14 @@ func planShared(packages []testPackage, integration bool) tier {
 			t.alone = append(t.alone, j)
 		}
 	}
-	if len(unmarked.packages) > 0 {
-		t.together = slices.Insert(t.together, min(len(t.together), len(slowPackages())), unmarked)
-	}
 	return t
 }
 
-func sharedJob(m marks, packages ...string) job {
+func sharedJob(m marks, path string) job {
 	// Most tests that use brokers wait rather than compute, so each job runs three of them at the same time. Many more
 	// would saturate the shared brokers.
 	return job{
-		packages: packages,
+		packages: []string{path},
 		flags:    []string{"-timeout=30m", "-parallel=3"},
 		env:      []string{testkit.MarksVariable + "=" + m.String()},
 	}
@@ -221,7 +214,7 @@ func listPackages(ctx context.Context, patterns []string) ([]testPackage, error)
 		}
 		files := slices.Concat(listed.TestGoFiles, listed.XTestGoFiles)
 		p := testPackage{path: strings.TrimPrefix(listed.ImportPath, module), marked: map[marks][]string{}}
-		p.base.integration = slices.Contains(integrationPackages(), p.path)
+		p.base.integration = !slices.Contains(corePackages(), p.path)
 		for _, name := range files {
 			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(listed.Dir, name), nil, parser.SkipObjectResolution)
 			if err != nil {

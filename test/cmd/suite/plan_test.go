@@ -47,9 +47,19 @@ func TestBoth(t *testing.T)        { testkit.Integration(t); testkit.Alone(t) }`
 		for _, j := range jobs {
 			selected := len(j.run) == 0 || slices.Contains(j.run, c.test)
 			if slices.Contains(j.packages, c.path) && selected && !slices.Contains(j.skip, c.test) {
-				runs = append(runs, j.env...)
+				runs = append(runs, j.env...) // the job for the unit tests has none
 			}
 		}
 		require.Equal(t, []string{testkit.MarksVariable + "=" + c.marks}, runs, "%s.%s", c.path, c.test)
 	}
+}
+
+func TestDefaultTierRunsTheUnitTestsOfTheOtherPackages(t *testing.T) {
+	t.Parallel()
+	jobs := planShared([]testPackage{{path: "core"}, {path: "other", base: marks{integration: true}}}, false).together
+	require.Len(t, jobs, 2)
+	require.Equal(t, []string{"other"}, jobs[0].packages)
+	require.Contains(t, jobs[0].args(), "-short")
+	require.NotContains(t, jobs[0].args(), "-count=1")
+	require.Contains(t, jobs[1].args(), "-count=1")
 }

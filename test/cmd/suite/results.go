@@ -134,10 +134,19 @@ func (r *results) endTest(id testID, e event) {
 	switch {
 	case e.Action == "pass":
 		r.passed++
+		r.printTestSummary(id, output)
 	case e.Action == "fail":
 		r.fail(id.topLevel(), output)
 	case !strings.Contains(output, testkit.OtherTier):
 		r.skips = append(r.skips, skip{id: id, message: skipMessage(output)})
+	}
+}
+
+// printTestSummary prints the message that a test has started with testkit.SummaryHeading, if there is one.
+func (r *results) printTestSummary(id testID, output string) {
+	if _, summary, found := strings.Cut(output, testkit.SummaryHeading); found {
+		summary, _, _ = strings.Cut(summary, "--- PASS")
+		fmt.Fprintf(r.progress, "%s: %s", id, summary)
 	}
 }
 
