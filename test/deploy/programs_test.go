@@ -103,6 +103,7 @@ func programs(t *testing.T) []string {
 
 // .dockerignore is an allow list. It must include every file that the programs compile or embed.
 func TestDockerignoreIncludesAllSources(t *testing.T) {
+	testkit.NotShort(t) // the test cache does not know the inputs of `go list`
 	t.Parallel()
 	list := harness.Run(t, "go", "-C", inRoot("."), "list", "-deps", "-f",
 		"{{$dir := .ImportPath}}{{range .GoFiles}}{{$dir}}/{{.}} {{end}}{{range .EmbedFiles}}{{$dir}}/{{.}} {{end}}", "./cmd/...")

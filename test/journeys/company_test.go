@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -44,12 +45,18 @@ type company struct {
 	otherTeams []string // see describeOtherTeams
 	jobs       []*simulation.Process
 	apps       map[string]*application // by group
+	line       string                  // the latest step
 }
 
 func newCompany(t *testing.T) *company {
 	t.Helper()
 	c := &company{t: t, network: simulation.NewNetwork(), apps: map[string]*application{}}
-	t.Cleanup(func() { c.network.Reset("*") })
+	t.Cleanup(func() {
+		c.network.Reset("*")
+		if t.Failed() {
+			t.Log("The last step was: " + c.line)
+		}
+	})
 	c.http = &http.Client{
 		Timeout:   10 * time.Second,
 		Transport: &http.Transport{DialContext: c.network.Host(simulation.Apps).Dial, DisableKeepAlives: true},
@@ -91,16 +98,37 @@ func (c *company) siteNamed(name string) *site {
 
 // step runs one line of a journey and the checks that follow it. It returns the output.
 func (c *company) step(line string) string {
+	c.line = line
 	commands, pages, _ := strings.Cut(line, " # pages ")
 	var output strings.Builder
 	for command := range strings.SplitSeq(commands, " && ") {
 		fmt.Fprintln(&output, c.perform(splitWords(command)))
 	}
 
-	fired := c.prometheus.awaitAlerts()
-	require.Equal(c.t, pages, strings.Join(fired, ", "), "the critical alerts after %s\n%s", line, &output)
-	require.Equal(c.t, c.otherTeams, c.describeOtherTeams(), "what other teams have after %s\n%s", line, &output)
+	fired := strings.Join(c.prometheus.awaitAlerts(), ", ")
+	if changes := changedLines(c.otherTeams, c.describeOtherTeams()); len(changes) > 0 {
+		c.t.Fatalf("The step has changed what other teams have:\n%s\nIts output was: %s", strings.Join(changes, "\n"), &output)
+	}
+	if fired != pages {
+		c.t.Fatalf("The step has fired the critical alerts %q instead of %q. If a person must act, end the line with "+
+			"\"# pages\" and the alerts.\nIts output was: %s", fired, pages, &output)
+	}
 	return withPlaceholders(output.String())
+}
+
+// changedLines returns the lines that only one of two lists has, as in a diff.
+func changedLines(before, after []string) (changes []string) {
+	for _, line := range before {
+		if !slices.Contains(after, line) {
+			changes = append(changes, "- "+line)
+		}
+	}
+	for _, line := range after {
+		if !slices.Contains(before, line) {
+			changes = append(changes, "+ "+line)
+		}
+	}
+	return changes
 }
 
 var word = regexp.MustCompile(`'[^']*'|\S+`)
@@ -148,7 +176,7 @@ func (c *company) perform(words []string) (output string) {
 	case is("stop-app", 1):
 		return c.application(words[1]).stop()
 	default:
-		c.t.Fatalf("%q is not a step; see doc.go", words)
+		c.t.Fatalf("%q is not a step with its arguments; see doc.go", words)
 	}
 	return "ok"
 }
@@ -196,7 +224,9 @@ func (c *company) startJob(words []string) string {
 }
 
 func (c *company) job(name string) *simulation.Process {
-	return c.jobs[c.number(strings.TrimPrefix(name, "%"))-1]
+	number := c.number(strings.TrimPrefix(name, "%"))
+	require.True(c.t, number >= 1 && number <= len(c.jobs), "there is no job %s", name)
+	return c.jobs[number-1]
 }
 
 // commandTimeout ends a command that hangs. It is longer than the default of every --timeout.
@@ -208,7 +238,7 @@ func (c *company) runCommand(args []string) string {
 	defer cancel()
 	terminal := &testkit.Buffer{}
 	code := cli.Run(c.network.Host("operator").Context(ctx), args, terminal, terminal)
-	require.NoError(c.t, ctx.Err(), "%s", terminal)
+	require.NoError(c.t, ctx.Err(), "the command does not end; & starts it as a job\n%.2000s", terminal)
 	return fmt.Sprintf("exit code %d\n%s", code, terminal)
 }
 
@@ -228,11 +258,15 @@ var changingParts = []struct{ pattern, replacement string }{
 	{`\b\d{8}-\d{6}\.\d{3}-\w+`, "ID"},
 	{`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?Z?`, "TIME"},
 	{`, after [\d.]+s`, ", after DURATION"},
+	{`[\d.]+m?s ago`, "DURATION ago"},
 	{`(?m)^(Gateways: +)\S+:`, "${1}HOST:"},
 }
 
 // withPlaceholders removes or replaces the changingParts.
 func withPlaceholders(output string) string {
+	host, _ := os.Hostname() // the ID of a process starts with it
+	output = regexp.MustCompile(`\b`+regexp.QuoteMeta(host)+`-\w{6}\b`).ReplaceAllString(output, "PROCESS")
+
 	for _, part := range changingParts {
 		output = regexp.MustCompile(part.pattern).ReplaceAllString(output, part.replacement)
 	}

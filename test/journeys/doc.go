@@ -1,14 +1,17 @@
 // Package journeys runs what the owner of a mirror does, in order, on clusters that other teams also use. The package
 // contains only tests.
 //
-// A journey is a file in testdata/TestJourneys. It has one step on each line, followed by the output of that step (see
+// A journey is a file testdata/TestJourneys/NAME.txt. It has one step on each line, followed by the output of that step (see
 // testkit.Transcript). To add a journey, write its steps, and then read what the following command has added to the file:
 //
 //	go test ./test/journeys -run Journeys/NAME -update
 //
 // Each journey starts on the simulated clock, with the clusters kafka-a:9092 and kafka-b:9092, and their schema registries
-// http://registry-a:8081 and http://registry-b:8081. Other teams have topics, groups, ACLs and schemas at both sites
-// (other_teams_test.go).
+// http://registry-a:8081 and http://registry-b:8081. Other teams own the following topics. Each has a group, ACLs and a
+// schema (other_teams_test.go).
+//
+//	kafka-a  clickstream, payments-archive, logs, _schemas
+//	kafka-b  inventory, logs, _schemas
 //
 // # Steps
 //
@@ -18,14 +21,17 @@
 //	curl -d BODY URL                    sends a POST request
 //	write FILE TEXT                     creates a file in the journey's directory
 //	sleep DURATION                      lets time pass
-//	cut-off CLUSTER                     blocks all connections between Causeway and a cluster, as a firewall rule does
-//	reconnect CLUSTER                   removes that rule
+//	cut-off CLUSTER                     blocks all connections from Causeway to a cluster and its registry
+//	reconnect CLUSTER                   ends that
 //	create-topic CLUSTER TOPIC COUNT    creates a topic with COUNT partitions
 //	start-app GROUP TOPIC BOOTSTRAP     starts an application, which produces to the topic and consumes it in the group
 //	produce GROUP COUNT                 lets that application produce COUNT records
 //	stop-app GROUP                      stops it; a later start-app continues to count what it has read
 //
-// Single quotes keep the spaces of an argument. Commands that are joined with && run without a pause between them.
+// Single quotes keep the spaces of an argument. A command that fails does not fail its step; the output has its exit code.
+// Commands that are joined with && run without a pause between them. That is how to restart the only process without a page:
+//
+//	kill %1 && causeway run --config causeway.yaml &
 //
 // # Checks after each step
 //
@@ -34,7 +40,7 @@
 //
 //   - Anything of another team has changed, or has appeared at the other site.
 //
-//   - The critical alerts that have started to fire are not exactly those that the line names:
+//   - The critical alerts that have started to fire are not exactly those that the line names, sorted and with commas:
 //
 //     cut-off kafka-a # pages CausewayRouteError source_unreachable
 //

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/test/registrytest"
 	"github.com/causeway-mirror/causeway/test/simulation"
@@ -86,13 +87,15 @@ func (c *company) describeTopic(s *site, one team) (things []string) {
 	ends, err := s.Admin.ListEndOffsets(ctx, one.topic)
 	require.NoError(c.t, errors.Join(err, ends.Error()))
 	for i, end := range ends[one.topic] {
-		things = append(things, fmt.Sprintf("the offsets %d to %d in partition %d", starts[one.topic][i].Offset, end.Offset, i))
+		things = append(things, fmt.Sprintf("the offsets %d to %d in %s-%d", starts[one.topic][i].Offset, end.Offset, one.topic, i))
 	}
 
 	configs, err := s.Admin.DescribeTopicConfigs(ctx, one.topic)
 	require.NoError(c.t, err)
 	for _, config := range configs[0].Configs {
-		things = append(things, fmt.Sprintf("the config %s=%s", config.Key, config.MaybeValue()))
+		if config.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			things = append(things, fmt.Sprintf("%s=%s on %s", config.Key, config.MaybeValue(), one.topic))
+		}
 	}
 	return things
 }
@@ -157,7 +160,7 @@ func TestHarnessNoticesChangesForOtherTeams(t *testing.T) {
 			before := c.describeOtherTeams()
 			require.Equal(t, before, c.describeOtherTeams())
 			change()
-			require.NotEqual(t, before, c.describeOtherTeams(), name)
+			require.NotEmpty(t, changedLines(before, c.describeOtherTeams()), name)
 		}
 	})
 }

@@ -48,19 +48,19 @@ type prometheus struct {
 	targets map[string]bool // the addresses that have ever responded
 	series  database
 
-	mu      sync.Mutex
-	rounded *sync.Cond // signals the end of a round
-	pending bool       // a critical alert is pending; guarded by mu
-	fired   []string   // the critical alerts that have started to fire since awaitAlerts last returned; guarded by mu
-	err     error      // guarded by mu
-	t       *testing.T
+	mu         sync.Mutex
+	roundEnded *sync.Cond
+	pending    bool     // a critical alert is pending; guarded by mu
+	fired      []string // the critical alerts that have started to fire since awaitAlerts last returned; guarded by mu
+	err        error    // guarded by mu
+	t          *testing.T
 }
 
 func newPrometheus(t *testing.T, client *http.Client, rules string) *prometheus {
 	t.Helper()
 	p := &prometheus{t: t, client: client, text: rules, targets: map[string]bool{}, series: database{}}
 	p.engine = promql.NewEngine(promql.EngineOpts{MaxSamples: math.MaxInt32, Timeout: time.Minute})
-	p.rounded = sync.NewCond(&p.mu)
+	p.roundEnded = sync.NewCond(&p.mu)
 
 	var file struct{ Groups []struct{ Rules []*rule } }
 	require.NoError(t, yaml.Unmarshal([]byte(rules), &file))
@@ -91,7 +91,7 @@ func (p *prometheus) awaitAlerts() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for round := 0; round < 2 || p.pending; round++ {
-		p.rounded.Wait()
+		p.roundEnded.Wait()
 	}
 	require.NoError(p.t, p.err)
 
@@ -107,7 +107,7 @@ func (p *prometheus) round(ctx context.Context, now time.Time) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	defer p.rounded.Broadcast()
+	defer p.roundEnded.Broadcast()
 	p.pending = false
 	if len(p.targets) == 0 { // the owner installs the rules with the mirror
 		return

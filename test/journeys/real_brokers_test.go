@@ -34,10 +34,10 @@ func TestReadmeMirrorAndFailoverOnRealBrokers(t *testing.T) {
 	b.AwaitCommitted(group, topic, 0, 1)
 
 	failover := readme.Block("failover")
-	awaitDryRun := func(line string, blocked bool) { // the processes take a moment to notice a change of the source
+	awaitDryRun := func(line string, refusedAsReachable bool) { // the processes take a moment to notice a change of the source
 		testkit.Await(t, func() error {
 			result := readme.Try(line)
-			if strings.Contains(result.Stdout+result.Stderr, "(source_reachable)") != blocked {
+			if strings.Contains(result.Stdout+result.Stderr, "(source_reachable)") != refusedAsReachable {
 				return errors.New(result.String())
 			}
 			return result.Err()
@@ -56,7 +56,7 @@ func TestReadmeMirrorAndFailoverOnRealBrokers(t *testing.T) {
 	require.NoError(t, link.Heal())
 	_, failback, _ := strings.Cut(readme.Text, "`causeway failback ")
 	failback, _, _ = strings.Cut(failback, "`")
-	awaitDryRun("causeway failback --dry-run --accept stranded_records", false)
+	testkit.Await(t, func() error { return readme.Try("causeway failback --dry-run --accept stranded_records").Err() })
 	readme.Try("causeway failback --yes " + failback).OK(t)
 	a.AwaitValues(topic, []string{"read", "unread", "stranded", "new"})
 	require.Equal(t, 1, strings.Count(readme.ReadFile("stranded.jsonl"), "\n"))

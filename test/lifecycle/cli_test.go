@@ -120,8 +120,7 @@ func startOf(phase string) *regexp.Regexp {
 // reportedUnmatchedRecords reports whether a worker has logged that it copies records of a topic again, because its
 // takeover could not compare them with the target.
 func (w *world) reportedUnmatchedRecords(t *topic) bool {
-	event := regexp.MustCompile(`type=duplicates_possible .*topic=\S*` + t.name + ` .*the target has records after the checkpoint`)
-	return event.MatchString(w.logs.String())
+	return slices.ContainsFunc(w.duplicateEvents(), func(e duplicateEvent) bool { return e.topic == t.name && e.unmatched })
 }
 
 // duplicateEvent is an event duplicates_possible.
@@ -131,23 +130,27 @@ type duplicateEvent struct {
 	at          time.Time
 	source      *site
 	firstOffset int64
+	unmatched   bool // a takeover could not compare the records after the checkpoint
 }
 
 var duplicateLine = regexp.MustCompile(`^(\S+) .* type=duplicates_possible .* topic=(\S+) partition=(\d+) first_offset=(-?\d+) `)
 
-// duplicateEvents returns the events that the workers have logged.
+// duplicateEvents returns the events that the workers have logged for single partitions.
 func (w *world) duplicateEvents() (all []duplicateEvent) {
 	for line := range strings.Lines(w.logs.String()) {
 		if !strings.Contains(line, "type=duplicates_possible") { // much faster than the regular expression
 			continue
 		}
 		match := duplicateLine.FindStringSubmatch(line)
-		require.NotNil(w.t, match, line)
+		if match == nil {
+			continue
+		}
 
 		event := duplicateEvent{at: w.logTime(match[1]), source: w.sites[0]}
 		if strings.Contains(line, " direction="+backward) {
 			event.source = w.sites[1]
 		}
+		event.unmatched = strings.Contains(line, "the target has records after the checkpoint")
 		event.topic = modelName(match[2])
 		event.partition, _ = strconv.Atoi(match[3]) // the pattern allows only digits
 		event.firstOffset, _ = strconv.ParseInt(match[4], 10, 64)
@@ -881,10 +884,12 @@ func (c *cutover) warnsOf(code string, t *topic) bool {
 	return slices.Contains(topicName.FindAllString(strings.Join(c.warnings[code], " "), -1), t.name)
 }
 
-// warnsOfGroup reports whether a warning with a code names a group, or concerns all groups.
+// warnsOfGroup reports whether a warning with a code names a group. If group sync has failed as a whole, group_not_synced
+// names no group, and stands for all.
 func (c *cutover) warnsOfGroup(name, code string) bool {
 	subjects, warned := c.subjects[code]
-	return warned && len(subjects) == 0 || slices.Contains(subjects, name)
+	ofAll := warned && len(subjects) == 0 && code == groupNotSynced
+	return ofAll || slices.Contains(subjects, name)
 }
 
 // warnsOfPartition reports whether a warning with one of the codes names a partition, or its whole topic.

@@ -120,7 +120,7 @@
 // # Exemptions
 //
 // A check reports each flaw that it finds. The flaw passes only if a row of the table in exemptions_test.go covers it. A run
-// ends with the number of scenarios and flaws for which each row has applied; pass -v to see that.
+// ends with the number of scenarios and cases for which each row has applied; pass -v to see that.
 //
 // # Configuration that is not drawn
 //
@@ -155,7 +155,7 @@
 //	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
 //	go test ./test/lifecycle -seeds 1-200 -shrink 0 -known 'no-way-out'  # ignore these classes; print scenarios in full
 //	go test ./test/lifecycle -seeds 1-200 -with same-offsets             # only the scenarios with an option
-//	go test ./test/lifecycle -run 'Regressions/regressions.txt:9$'       # the regression in that line
+//	go test ./test/lifecycle -run 'Regressions/regressions.txt:19$'      # the regression in that line
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
 //	go test ./test/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario
 //
@@ -166,7 +166,7 @@
 //
 // # The simulation
 //
-// All processes run in the test's process, on the network of package simulation. With embedded clusters, a run also uses
+// All processes of a scenario run in one test process, on the network of package simulation. With embedded clusters, a run also uses
 // its simulated clock, so timeouts take no time.
 //
 // A killed process is cut off and then stopped. A frozen process is cut off by links that deliver its bytes later, but its

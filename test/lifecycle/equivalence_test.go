@@ -33,8 +33,8 @@ type difference struct {
 	optional bool
 }
 
-// in returns the flaw of not reporting the difference. c may be nil.
-func (d difference) in(t *topic, c *cutover) flaw {
+// asFlaw returns the flaw of not reporting the difference. c may be nil.
+func (d difference) asFlaw(t *topic, c *cutover) flaw {
 	return flaw{topic: t, partition: d.partition, site: d.site, record: d.record, subject: d.code, cutover: c}
 }
 
@@ -207,7 +207,7 @@ func (w *world) checkEquivalence(t *topic, route *routeStatus) {
 	found := w.differences(t, nil)
 	for _, d := range found {
 		if route.failover == ready && !d.optional {
-			w.violateAt(11, "ready-hides/"+d.code+"/"+d.cause, d.in(t, nil), "%s", d.detail)
+			w.violateAt(11, "ready-hides/"+d.code+"/"+d.cause, d.asFlaw(t, nil), "%s", d.detail)
 		}
 	}
 
@@ -239,19 +239,18 @@ func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
 		}
 		reported := c.warnsOf(d.code, t) || d.code == keysDiffer && c.warnsOf(keysNotCompared, t)
 		if !reported {
-			w.violateAt(11, "cutover-hides/"+c.kind+"/"+d.code+"/"+d.cause, d.in(t, c), "%s", d.detail)
+			w.violateAt(11, "cutover-hides/"+c.kind+"/"+d.code+"/"+d.cause, d.asFlaw(t, c), "%s", d.detail)
 		}
 		missing, listed := c.missing[partitionID{t.name, d.partition}]
 		if d.code == targetDeletedRecords && listed && missing == 0 {
-			w.violateAt(11, "missing-0-is-false/"+c.kind, d.in(t, c), "%s", d.detail)
+			w.violateAt(11, "missing-0-is-false/"+c.kind, d.asFlaw(t, c), "%s", d.detail)
 		}
 	}
 }
 
 // checkForeignGaps checks that the mirror calls neither its own records nor a transaction marker the records of another producer.
 func (w *world) checkForeignGaps(t *topic, gaps []knownGap) {
-	// A producer that writes during `promote --reverse` can reach the cluster after it has become the standby.
-	if t.had("written") || t.undone || t.raced || w.has("second-deployment") {
+	if t.had("written") || w.has("second-deployment") {
 		return
 	}
 	for _, g := range gaps {
@@ -276,7 +275,7 @@ func (w *world) checkCompared(status status) {
 // learnLosses notes the records that the standby has lost, and that the mirror has skipped instead of halting.
 func (w *world) learnLosses() {
 	for _, t := range w.topics {
-		if !t.had("lost-newest-standby") || !w.mayContinueAfterLoss(t) || len(w.unmirrored(t)) == 0 {
+		if !t.had("lost-newest-standby") || len(w.unmirrored(t)) == 0 {
 			continue
 		}
 		gaps, _ := w.listGaps(t.route)
@@ -285,11 +284,4 @@ func (w *world) learnLosses() {
 			e.inGap = skipped && w.exempt("lost-copy-skipped", flaw{topic: t, partition: e.partition}.of(e))
 		}
 	}
-}
-
-// mayContinueAfterLoss reports whether a worker may continue after the standby has lost records. A worker halts after such
-// a loss. If it is killed before it has stored that, the next worker continues after the loss, and reports a gap. If
-// another producer or a marker has filled the lost offsets, the worker continues too, and the leader reports the gap.
-func (w *world) mayContinueAfterLoss(t *topic) bool {
-	return w.crashed || t.had("written-standby", "marker-standby")
 }

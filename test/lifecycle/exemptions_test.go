@@ -17,6 +17,7 @@ type flaw struct {
 	partition int
 	site      *site
 	record    *record
+	offset    int64    // of the record
 	message   *message // of a running client
 	subject   string   // the name of a group, client, gateway, access or code
 	cutover   *cutover // the cutover whose report is checked
@@ -25,13 +26,15 @@ type flaw struct {
 
 func (f flaw) of(e entry) flaw {
 	f.record = e.record
+	f.offset = e.offset
 	return f
 }
 
 // exemption lets some classes of flaws pass.
 type exemption struct {
-	name    string
-	classes string // of the violations, without the part after the first slash
+	name string
+	// classes names the flaws: the class of a violation up to its first slash, or a class that only the model passes to exempt.
+	classes string
 	scope   string // the partitions and offsets that applies accepts
 	report  string // what applies requires from the product; empty if it requires nothing
 	limit   string // the section of docs/ that tells users about the limit
@@ -57,7 +60,8 @@ func exemptions() []exemption {
 		{
 			name:    "copied-again",
 			classes: "duplicate listed-although-copied message-stored-twice message-reordered repeats " + repeatClasses,
-			scope:   "the records of a topic that are older than its reset, its inexact failback or a write past a lost fence",
+			scope: "the records of a topic that are older than its reset, its inexact failback or a write past a lost fence; " +
+				"any range that a later rebuild of that topic lists",
 			limit:   "concepts/failure-policies.md#copying-lost-records-again",
 			applies: (*world).precedesRecopy,
 		},
@@ -97,8 +101,9 @@ func exemptions() []exemption {
 			report:  "an accepted target_deleted_records or known_gaps names the partition, or an accepted skip names the group",
 			limit:   "concepts/failure-policies.md#changes-to-a-target-topic",
 			applies: func(w *world, f flaw) bool {
-				listed := w.hasAccepted(gapBlockers) &&
-					f.cutover.warnsOfPartition(f.topic, f.partition, targetDeletedRecords, knownGaps)
+				listed := slices.ContainsFunc([]string{targetDeletedRecords, knownGaps}, func(code string) bool {
+					return slices.Contains(w.accepted, code) && f.cutover.warnsOfPartition(f.topic, f.partition, code)
+				})
 				return listed || w.acceptedForGroup(f.cutover, f.subject, groupSkips, groupNotSynced)
 			},
 		},
@@ -112,37 +117,49 @@ func exemptions() []exemption {
 		},
 		{
 			name:    "accepted-gateway",
-			classes: "write-to-standby writes-to-both-clusters",
-			scope:   "the writes of one gateway, until its clients have followed the switch",
-			report:  "gateway_unresponsive names the gateway, and is accepted",
+			classes: "write-to-standby writes-to-both-clusters stranded-message",
+			scope:   "the writes of one gateway, and all messages on the old cluster, until the clients have followed the switch",
+			report:  "an accepted gateway_unresponsive names the gateway, or an earlier cutover says that it stays removed",
 			limit:   "guides/client-switch.md#fail-over",
 			applies: func(w *world, f flaw) bool {
-				return slices.ContainsFunc(w.gateways, func(g *gateway) bool { return g.id == f.subject && g.abandoned })
+				return slices.ContainsFunc(w.gateways, func(g *gateway) bool {
+					return g.abandoned && (g.id == f.subject || f.message != nil)
+				})
 			},
 		},
 
 		// The product reports the consequence, but not the exact records.
 		{
 			name:    "duplicate-after-crash",
-			classes: "duplicate foreign-gap",
+			classes: "duplicate",
 			scope:   "in a compacted or purged partition, the copies of the records from the event's first offset to its time",
-			report:  "the event duplicates_possible names the partition",
+			report:  "the event duplicates_possible names the partition; without a kill, its reason is a failed comparison",
 			limit:   "concepts/failure-policies.md#duplicates-after-a-crash",
 			applies: func(w *world, f flaw) bool {
 				return !f.isOriginal() && w.takeoverMayLackRecords(f.topic) && w.announcedDuplicate(f)
 			},
 		},
 		{
+			name:    "duplicates-called-foreign",
+			classes: "foreign-gap",
+			scope:   "the foreign gaps of a compacted or purged partition, after a kill",
+			report:  "the event duplicates_possible names the partition",
+			limit:   "concepts/failure-policies.md#duplicates-after-a-crash",
+			applies: func(w *world, f flaw) bool {
+				return w.crashed && w.takeoverMayLackRecords(f.topic) && w.announcedDuplicate(f)
+			},
+		},
+		{
 			name:    "late-batch",
 			classes: "duplicate exact-status-repeats shifted-record-not-listed",
-			scope:   "the copies in a compacted topic whose former owner has stopped with batches in flight",
-			report:  "the event drain_incomplete, and within 90 s duplicates_possible",
+			scope:   "all copies in a compacted topic whose former owner has stopped with batches in flight",
+			report:  "the event drain_incomplete; from 90 s after the lag, also duplicates_possible for the topic",
 			limit:   "concepts/failure-policies.md#rare-losses-and-duplicates",
 			applies: func(w *world, f flaw) bool { return !f.isOriginal() && w.repeatedByLateBatch(f.topic) },
 		},
 		{
 			name:    "warned-loss",
-			classes: "lost-record lost-message without-topic cutover-hides",
+			classes: "lost-record stranded-message without-topic cutover-hides",
 			scope:   "the records, keys and hidden copies of the partitions that the warning names",
 			report:  "a warning with one of the lossCodes",
 			limit:   "concepts/guarantees.md#cutovers",
@@ -166,10 +183,10 @@ func exemptions() []exemption {
 		{
 			name:    "continued-after-loss",
 			classes: "lost-copy-skipped",
-			scope:   "the copies that the standby has lost before a crash, or whose offsets were filled again",
+			scope:   "the copies that the standby has lost, in a run with a kill or with another writer on the standby",
 			report:  "a gap of the kind skipped has the record",
 			limit:   "concepts/failure-policies.md#changes-to-a-target-topic",
-			applies: func(w *world, f flaw) bool { return w.mayContinueAfterLoss(f.topic) },
+			applies: func(w *world, f flaw) bool { return w.crashed || f.topic.had("written-standby", "marker-standby") },
 		},
 		{
 			name:    "inexact-gap",
@@ -228,9 +245,16 @@ func exemptions() []exemption {
 		{
 			name:    "repeats-in-shared-partition",
 			classes: "ready-but-group-repeats",
-			scope:   "the partitions of a topic that has another writer on the standby",
+			scope:   "a topic to which an application has written on the wrong cluster, or any topic if a target is shared",
 			limit:   "guides/consumer-groups.md#limits",
 			applies: func(w *world, f flaw) bool { return f.topic.had("written") || w.sharesTarget() },
+		},
+		{
+			name:    "in-flight-at-failover",
+			classes: "message-stored-twice message-reordered repeats",
+			scope:   "the messages that were in flight during a failover, or while a gateway was left behind",
+			limit:   "guides/client-switch.md#fail-over",
+			applies: func(_ *world, f flaw) bool { return f.message.unplanned },
 		},
 		{
 			name:    "failover-before-sync",
@@ -244,7 +268,7 @@ func exemptions() []exemption {
 			classes: "mirrored-to-active",
 			scope:   "the records from before a cutover whose producer ID has lost its fence in that partition",
 			limit:   "guides/disaster-recovery.md#frozen-workers",
-			applies: func(_ *world, f flaw) bool { return f.topic.passedLostFence(f.partition, f.record) },
+			applies: func(_ *world, f flaw) bool { return f.topic.passedLostFence(f.partition, entry{f.record, f.offset}) },
 		},
 		{
 			name:    "record-just-before-deletion",
@@ -297,7 +321,9 @@ func exemptions() []exemption {
 		{
 			name: "step-within-cutover",
 			classes: "without-topic group-skips group-skips-deleted promote-repeats access-differs cutover-hides " +
-				"missing-0-is-false",
+				"missing-0-is-false ready-but-stranded ready-but-group-repeats pending-offsets-overlooked " +
+				"unsynced-acl-overlooked failback-despite-group-on-both-clusters failback-hides deletion-unannounced " +
+				"rebuilt-without-cause rebuilt-without-consent",
 			scope:   "the topics of a cutover during which an application has acted, or a fault has begun",
 			limit:   notJudged,
 			applies: func(_ *world, f flaw) bool { return f.cutover.changed },
@@ -348,7 +374,7 @@ func exemptions() []exemption {
 		{
 			name:    "repeats-after-fault",
 			classes: "repeats",
-			scope:   "the messages that were sent before the running consumer resumed after a fault or an unplanned switch",
+			scope:   "the messages that were sent before the running consumer resumed after a fault, a failover or an accepted repeat",
 			limit:   notJudged,
 			applies: func(w *world, f flaw) bool { return !f.message.sent.After(w.mayRepeat[f.subject]) },
 		},
@@ -365,47 +391,59 @@ func exemptions() []exemption {
 			classes: "lag-too-low older-than-recovery-point false-difference",
 			scope:   "a topic that has lost records, or was deleted",
 			limit:   notJudged,
-			applies: after("lost", "deleted", "replaced"),
+			applies: afterEvents("lost", "deleted", "replaced"),
 		},
 		{
 			name:    "gap-of-earlier-log",
 			classes: "gap-has-mirrored-record",
 			scope:   "the gaps of a topic that has lost records, or was deleted, rebuilt or reset",
 			limit:   notJudged,
-			applies: after("lost", "deleted", "rebuilt", "reset"),
+			applies: afterEvents("lost", "deleted", "rebuilt", "reset"),
 		},
 		{
 			name:    "gaps-of-replaced-cluster",
-			classes: "gap-not-listed gap-has-mirrored-record deleted-record-not-listed foreign-gap",
-			scope:   "the gaps of a topic whose standby was replaced",
+			classes: "gap-not-listed gap-has-mirrored-record deleted-record-not-listed foreign-gap status-omits-gap",
+			scope:   "the gaps of all topics, after a cluster was replaced",
 			limit:   notJudged,
-			applies: after("replaced"),
+			applies: afterEvents("replaced"),
 		},
 		{
 			name:    "copy-started-again",
 			classes: "deleted-record-not-listed",
 			scope:   "the records that a source has deleted, if a partition of the topic may have started at its log start offset",
 			limit:   notJudged,
-			applies: after("lost", "deleted", "emptied", "rebuilt", "reset", "grown", "created"),
+			applies: afterEvents("lost", "deleted", "emptied", "rebuilt", "reset", "grown", "created"),
 		},
 		{
 			name:    "copies-called-foreign",
 			classes: "foreign-gap",
-			scope:   "the foreign gaps of a topic that has lost records, or was deleted, reset or created later",
+			scope:   "the foreign gaps of a topic that has changed, or that had an undo or a step within a cutover",
 			limit:   notJudged,
-			applies: after("lost", "deleted", "reset", "created"),
+			applies: func(_ *world, f flaw) bool {
+				return f.topic.had("lost", "deleted", "reset", "created") || f.topic.undone || f.topic.raced
+			},
+		},
+		{
+			name:    "rebuild-of-changed-topic",
+			classes: "rebuilt-without-cause",
+			scope:   "a failback's decision to rebuild a topic that has changed, or whose records were copied again",
+			limit:   notJudged,
+			applies: func(w *world, f flaw) bool {
+				changed := f.topic.had("lost", "deleted", "replaced", "created", "reset")
+				return changed || !f.topic.recopied.IsZero() || w.repeatedByTakeover(f.topic)
+			},
 		},
 		{
 			name:    "acls-of-recreated-topic",
 			classes: "access-differs",
 			scope:   "the ACLs of a topic that was deleted",
 			limit:   notJudged,
-			applies: after("deleted", "replaced"),
+			applies: afterEvents("deleted", "replaced"),
 		},
 		{
 			name:    "results-in-changed-logs",
 			classes: "progress-ahead-of-results",
-			scope:   "the processor's input, if it is compacted, or if either of its topics has lost or repeated records",
+			scope:   "the processor's input, if it is compacted or was read on the standby, or if either topic has changed",
 			limit:   notJudged,
 			applies: func(w *world, f flaw) bool {
 				input := f.topic.had("consumed", "lost", "deleted", "replaced", "purged", "reset", "rebuilt")
@@ -439,8 +477,8 @@ func exemptions() []exemption {
 	}
 }
 
-// after covers the whole topic for the rest of the run, once its history has one of the events.
-func after(events ...string) func(*world, flaw) bool {
+// afterEvents covers the whole topic for the rest of the run, once its history has one of the events.
+func afterEvents(events ...string) func(*world, flaw) bool {
 	return func(_ *world, f flaw) bool { return f.topic.had(events...) }
 }
 
@@ -455,7 +493,7 @@ type exemptFlaw struct {
 func (w *world) exempt(class string, f flaw) bool {
 	class, _, _ = strings.Cut(class, "/")
 	for _, e := range exemptions() {
-		if !slices.Contains(strings.Fields(e.classes), class) || !e.applies(w, f) {
+		if !strings.Contains(" "+e.classes+" ", " "+class+" ") || !e.applies(w, f) {
 			continue
 		}
 
@@ -484,31 +522,37 @@ func (w *world) countExemptions() exemptionCounts {
 	return counts
 }
 
-// formatExemptions returns a table of how often each exemption has applied in some scenarios.
-func formatExemptions(scenarios []exemptionCounts) string {
+// formatExemptions returns a table of how often each exemption has applied in some scenarios, by their names.
+func formatExemptions(scenarios map[string]exemptionCounts) string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "EXEMPTION\tSCENARIOS\tFLAWS\tLIMIT")
+	fmt.Fprintln(table, "EXEMPTION\tSCENARIOS\tCASES\tEXAMPLE\tLIMIT OF\tCOVERS")
 	var unused []string
 	for _, e := range exemptions() {
-		used, flaws := 0, 0
-		for _, counts := range scenarios {
-			used += min(1, counts[e.name])
-			flaws += counts[e.name]
+		var names []string
+		cases := 0
+		for name, counts := range scenarios {
+			cases += counts[e.name]
+			if counts[e.name] > 0 {
+				names = append(names, name)
+			}
 		}
-		if used == 0 {
+		if cases == 0 {
 			unused = append(unused, e.name)
 			continue
 		}
-		limit := e.limit
-		if limit == notJudged {
-			limit = "of this test"
+		owner := "product"
+		if e.limit == notJudged {
+			owner = "test"
 		}
-		fmt.Fprintf(table, "%s\t%d\t%d\t%s\n", e.name, used, flaws, limit)
+		fmt.Fprintf(table, "%s\t%d\t%d\t%s\t%s\t%s\n", e.name, len(names), cases, slices.Min(names), owner, e.scope)
 	}
 	_ = table.Flush() // a strings.Builder does not fail
-	fmt.Fprintf(&text, "never applied: %s", strings.Join(unused, ", "))
-	return text.String()
+
+	for names := range slices.Chunk(unused, 4) {
+		fmt.Fprintln(&text, "never applied:", strings.Join(names, ", "))
+	}
+	return text.String() + "test/lifecycle/exemptions_test.go has the required report and the documented limit of each exemption."
 }
 
 // isOriginal reports whether an application has produced the record to the very topic that has the flaw. The mirror
@@ -540,7 +584,7 @@ func (w *world) acceptedForGroup(c *cutover, group string, codes ...string) bool
 // that includes the record of the flaw.
 func (w *world) announcedDuplicate(f flaw) bool {
 	return slices.ContainsFunc(w.duplicateEvents(), func(event duplicateEvent) bool {
-		if event.partitionID != (partitionID{f.topic.name, f.partition}) {
+		if event.partitionID != (partitionID{f.topic.name, f.partition}) || !w.crashed && !event.unmatched {
 			return false
 		}
 		return f.record == nil || !f.record.sent.After(event.at) && f.record.highestOffset[event.source] >= event.firstOffset

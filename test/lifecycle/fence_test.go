@@ -42,8 +42,7 @@ func (t *topic) noteLostFences(s *site, before *replica) {
 // passedLostFence reports whether a record from before the cutover was written to the active cluster by a producer ID
 // whose fence the scenario has removed. The broker then accepts a Produce request that was still in flight, and the
 // mirror cannot cancel that request. See "Frozen workers" in disaster-recovery.md.
-func (t *topic) passedLostFence(i int, r *record) bool {
-	p := t.on[t.active].partition(i)
-	e, _ := p.find(r)
-	return r.generation < t.generation && slices.Contains(t.lostFences, fence{t.active, i, p.producerIDs[e.offset]})
+func (t *topic) passedLostFence(i int, e entry) bool {
+	producerID := t.on[t.active].partition(i).producerIDs[e.offset]
+	return e.generation < t.generation && slices.Contains(t.lostFences, fence{t.active, i, producerID})
 }

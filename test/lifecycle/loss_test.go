@@ -460,13 +460,14 @@ func (w *world) checkRebuilt(t *topic, c *cutover) {
 			}
 		}
 	}
-	if !selected || c.changed {
+	if !selected {
 		return
 	}
 
 	hadRecords := slices.ContainsFunc(before[standby].partitions, func(p *partition) bool { return len(p.entries) > 0 })
 	if hadRecords && before[standby].id != t.on[standby].id && !c.warnsOf("topic_rebuilt", t) {
-		w.violate(10, "deletion-unannounced", t, "the rebuild does not say that it deletes the topic on %s", standby.name)
+		w.violateAt(10, "deletion-unannounced", flaw{topic: t, cutover: c},
+			"the rebuild does not say that it deletes the topic on %s", standby.name)
 	}
 }
 

@@ -332,13 +332,14 @@ func (w *world) endPendingOffsets() {
 // checkPendingOffsets checks that a planned promote does not overlook the offsets of an open transaction.
 func (w *world) checkPendingOffsets(t *topic, c *cutover) {
 	pending := w.offsets
-	if pending == nil || pending.topic != t || pending.site != t.active || c.kind == failover || c.changed {
+	if pending == nil || pending.topic != t || pending.site != t.active || c.kind == failover {
 		return
 	}
 	overwritten := pending.before.commits[pending.group] != t.on[t.active].partition(0).commits[pending.group]
 	_, exact := c.exact[pending.group][partitionID{t.name, 0}]
 	if !overwritten && (exact || len(w.accepted) == 0) {
-		w.violate(3, "pending-offsets-overlooked", t, "a transaction has offsets of %s; reported as exact: %t", pending.group, exact)
+		w.violateAt(3, "pending-offsets-overlooked", flaw{topic: t, cutover: c},
+			"a transaction has offsets of %s; reported as exact: %t", pending.group, exact)
 	}
 }
 
@@ -401,8 +402,9 @@ func (w *world) checkMembersReported(t *topic, route *routeStatus) {
 // checkMembersAtFailback checks that a failback does not feed the consumers that have started again with their old site.
 func (w *world) checkMembersAtFailback(t *topic, c *cutover) {
 	twice := w.onBothClusters(t)
-	if len(twice) > 0 && !c.changed && !slices.Contains(w.accepted, groupOnBothClusters) {
-		w.violate(3, "failback-despite-group-on-both-clusters", t, "%v now process each record on both clusters", twice)
+	if len(twice) > 0 && !slices.Contains(w.accepted, groupOnBothClusters) {
+		w.violateAt(3, "failback-despite-group-on-both-clusters", flaw{topic: t, cutover: c},
+			"%v now process each record on both clusters", twice)
 	}
 }
 

@@ -371,11 +371,11 @@ func (w *world) checkFlawless(t *topic, c *cutover) {
 	accepted := slices.ContainsFunc(w.accepted, func(code string) bool { return code != sourceReachable })
 	_, simulated := t.active.cluster.(*embedded) // a real broker may need longer than the stepPause for a fetch
 	fetched := c.kind != failover || simulated && w.onlyFaults("outage-"+t.active.name)
-	if !t.ready || c.changed || accepted || !fetched || w.transaction != nil {
+	if !t.ready || accepted || !fetched || w.transaction != nil {
 		return
 	}
 	if len(t.stranded) > 0 {
-		w.violate(1, "ready-but-stranded/"+c.kind, t, "the new active cluster lacks %v", t.stranded)
+		w.violateAt(1, "ready-but-stranded/"+c.kind, flaw{topic: t, cutover: c}, "the new active cluster lacks %v", t.stranded)
 	}
 
 	if c.kind == failover {
@@ -581,7 +581,7 @@ func (w *world) checkUnlistedGaps(status status) {
 		return
 	}
 	for _, t := range w.topics {
-		failedBack := t.phase == mirroring && t.generation > 0 && !t.stopped && !t.had("removed", "replaced")
+		failedBack := t.phase == mirroring && t.generation > 0 && !t.stopped && !t.had("removed")
 		if !failedBack || t.on[t.active].exists() || status.routes[t.route] != nil {
 			continue
 		}

@@ -145,8 +145,9 @@ func locksOut(t *topic) bool {
 
 // checkUnsyncedAccess checks that a planned promote names the ACLs that the standby lacks.
 func (w *world) checkUnsyncedAccess(t *topic, c *cutover) {
-	if locksOut(t) && c.kind != failover && !c.changed && c.warnings[aclNotOnTarget] == nil {
-		w.violate(4, "locked-out/unsynced", t, "the %s does not report that %s lacks an ACL", c.kind, t.active.other.name)
+	if locksOut(t) && c.kind != failover && c.warnings[aclNotOnTarget] == nil {
+		w.violateAt(4, "unsynced-acl-overlooked", flaw{topic: t, cutover: c},
+			"the %s does not report that %s lacks an ACL", c.kind, t.active.other.name)
 	}
 }
 

@@ -77,36 +77,36 @@ func (w *world) canRebuildCopy(s selection) bool {
 // checkDecision checks that a failback rebuilds a topic only for a reason, and that it leaves the other topics alone.
 func (w *world) checkDecision(t *topic, c *cutover) {
 	before, selected := c.before[t]
-	if !selected || c.changed {
+	if !selected {
 		return
 	}
 
+	at := flaw{topic: t, cutover: c}
 	d := c.decisions.about(t)
 	standby := t.active.other
 	if d.rebuilds() {
 		if !slices.ContainsFunc(d.Codes, func(code string) bool { return w.explains(t, code) }) {
-			w.violate(10, "rebuilt-without-cause/"+strings.Join(d.Codes, "+"), t, "%s", d.Reason)
+			w.violateAt(10, "rebuilt-without-cause/"+strings.Join(d.Codes, "+"), at, "%s", d.Reason)
 		}
 		if !slices.Contains(w.accepted, topicRebuilt) {
-			w.violate(10, "rebuilt-without-consent", t, "the operator has accepted only %v", w.accepted)
+			w.violateAt(10, "rebuilt-without-consent", at, "the operator has accepted only %v", w.accepted)
 		}
 		return
 	}
 
 	if before[standby].exists() && before[standby].id != t.on[standby].id {
-		w.violate(10, "deletion-unannounced", t, "the failback has deleted the topic, and its decision is %+v", d)
+		w.violateAt(10, "deletion-unannounced", at, "the failback has deleted the topic, and its decision is %+v", d)
 	}
 	for _, found := range w.differences(t, nil) {
 		if found.cause == strandedTail && !found.optional && !slices.Contains(d.Codes, keysDiffer) {
-			w.violate(11, "failback-hides/"+keysDiffer, t, "%s", found.detail)
+			w.violateAt(11, "failback-hides/"+keysDiffer, at, "%s", found.detail)
 		}
 	}
 }
 
 // explains reports whether the history of a promoted topic can have caused a risk.
 func (w *world) explains(t *topic, code string) bool {
-	if t.had("lost", "deleted", "replaced", "created", "reset") || t.phase == retired || t.stopped || !t.recopied.IsZero() ||
-		w.repeatedByTakeover(t) {
+	if t.phase == retired || t.stopped {
 		return true
 	}
 

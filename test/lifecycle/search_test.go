@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -61,6 +62,9 @@ func (w *world) outcome() outcome {
 
 func simulate(t *testing.T, r request) outcome {
 	t.Helper()
+	if os.Getenv("GOMAXPROCS") == "" { // a simulation has little parallel work, and a second thread costs 30 % more CPU time
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	var w *world
 	s := parseNamed(t, "request", r.Scenario).scenario
 	simulation.Test(t, func(t *testing.T) { w = run(t, s, startEmbedded, r.Until) })
@@ -79,7 +83,9 @@ func runOnRealBrokers(t *testing.T, r request) outcome {
 	return w.outcome()
 }
 
-var requestFile = flag.String("request", "", "internal: run the request in this `file`, and replace it with the outcome")
+var requestFile = flag.String("request", "", "internal: run the request in this `file`, and write the outcome beside it")
+
+const outcomeSuffix = ".outcome"
 
 // simulateInChild is like simulate, in a copy of this test binary. One process cannot run two simulations at the same
 // time; see simulation.Test.
@@ -92,14 +98,14 @@ func simulateInChild(t *testing.T, r request) (result outcome) {
 	require.NoError(t, err)
 	child := exec.CommandContext(t.Context(), binary, "-test.run=^TestLifecycle$", "-test.timeout=20m", "-request", file,
 		fmt.Sprint("-log=", *showLogs))
-	child.Env = append(os.Environ(), "GOMAXPROCS=1") // a simulation has little parallel work, and a second thread costs 30 %
+	child.Env = append(os.Environ(), "GOMAXPROCS=1") // the other cores run other scenarios
 	output, err := child.CombinedOutput()
 	require.NoError(t, err, "-scenario '%s'\n%s", r.Scenario, output)
 	if *showLogs {
 		t.Logf("%s", output)
 	}
 
-	readJSON(t, file, &result)
+	readJSON(t, file+outcomeSuffix, &result)
 	return result
 }
 
@@ -108,7 +114,7 @@ func serveRequest(t *testing.T) {
 	t.Helper()
 	var r request
 	readJSON(t, *requestFile, &r)
-	writeJSON(t, *requestFile, simulate(t, r))
+	writeJSON(t, *requestFile+outcomeSuffix, simulate(t, r))
 }
 
 func writeJSON(t *testing.T, file string, value any) {
@@ -137,15 +143,15 @@ func (s search) expired() bool { return !s.deadline.IsZero() && time.Now().After
 // tally counts what the scenarios of a search have found.
 type tally struct {
 	mu         sync.Mutex
-	violations map[string]int    // by class
-	exemptions []exemptionCounts // of each scenario
+	violations map[string]int             // by class
+	exemptions map[string]exemptionCounts // by the name of the scenario
 }
 
 // add counts an outcome. It returns how often each class has been violated so far.
-func (t *tally) add(result outcome) map[string]int {
+func (t *tally) add(name string, result outcome) map[string]int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.exemptions = append(t.exemptions, result.Exemptions)
+	t.exemptions[name] = result.Exemptions
 	for _, v := range result.Violations {
 		t.violations[v.Class]++
 	}
@@ -166,14 +172,14 @@ func (s search) run(t *testing.T, scenarios []namedScenario) {
 		scenarios = []namedScenario{parseNamed(t, "replay", *scenarioText)}
 	}
 
-	found := &tally{violations: map[string]int{}}
+	found := &tally{violations: map[string]int{}, exemptions: map[string]exemptionCounts{}}
 	var running errgroup.Group
 	running.SetLimit(s.parallel)
 	for _, one := range scenarios {
 		running.Go(func() error {
 			selected := *withOption == "" || one.has(*withOption)
 			if selected && !s.expired() {
-				t.Run(one.name, func(t *testing.T) { s.check(t, one.scenario, found) })
+				t.Run(one.name, func(t *testing.T) { s.check(t, one, found) })
 			}
 			return nil
 		})
@@ -189,7 +195,7 @@ func (s search) run(t *testing.T, scenarios []namedScenario) {
 }
 
 // check runs a scenario, and fails the test at its first violation that is not known.
-func (s search) check(t *testing.T, original scenario, found *tally) {
+func (s search) check(t *testing.T, original namedScenario, found *tally) {
 	t.Helper()
 	rule := stopRule{Known: *knownClasses}
 	result := s.execute(t, request{original.String(), rule})
@@ -199,7 +205,7 @@ func (s search) check(t *testing.T, original scenario, found *tally) {
 		t.Log("\n" + result.Steps)
 	}
 
-	counts := found.add(result)
+	counts := found.add(original.name, result)
 	i := slices.IndexFunc(result.Violations, rule.selects) // the later violations usually have the same cause
 	if i < 0 {
 		return

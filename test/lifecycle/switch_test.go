@@ -230,9 +230,9 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 			switch {
 			case !m.acknowledged:
 			case planned && !w.hasAcceptedLoss():
-				w.violateAt(8, "planned-switch-lost-message/"+c.kind, at, lost, m, m.offset, i, gap)
-			case !reported && !w.hasAbandonedGateway():
-				w.violateAt(8, "lost-message/"+c.kind, at, lost, m, m.offset, i, gap)
+				w.violateAt(8, "planned-switch-strands-message/"+c.kind, at, lost, m, m.offset, i, gap)
+			case !reported:
+				w.violateAt(8, "stranded-message/"+c.kind, at, lost, m, m.offset, i, gap)
 			}
 			m.stranded = true
 		}
@@ -355,15 +355,16 @@ func (w *world) checkOrder(t *topic, i int) {
 		first, again := seen[m.message]
 		seen[m.message] = m.offset
 		at := flaw{topic: t, partition: i, message: m.message}
-		switch {
-		case m.aborted:
+		if m.aborted {
 			w.violateAt(8, "aborted-message-stored", at, "%v is committed at offset %d of partition %d", m, m.offset, i)
-		case m.unplanned || m.stranded:
+		}
+		switch {
+		case m.stranded:
 		case again:
 			w.violateAt(8, "message-stored-twice", at, "%v is at the offsets %d and %d of partition %d on %s", m, first, m.offset, i, t.active.name)
 		case m.number < last[m.producer]:
 			w.violateAt(8, "message-reordered", at, "%v at offset %d of partition %d follows number %d", m, m.offset, i, last[m.producer])
-		default:
+		case !m.unplanned:
 			last[m.producer] = m.number
 		}
 	}
@@ -459,7 +460,7 @@ func (w *world) checkMessages(before time.Time) {
 				w.violateAt(8, "reads-aborted/"+name, at, "%v, sent at %.3f to %v", m, sent, m.partitionID)
 			case reads == 0 && m.acknowledged:
 				w.violateAt(8, "skips/"+name, at, "%v, sent at %.3f to %v", m, sent, m.partitionID)
-			case reads > 1 && !m.unplanned:
+			case reads > 1:
 				w.violateAt(8, "repeats/"+name, at, "%v, sent at %.3f to %v", m, sent, m.partitionID)
 			}
 		}

@@ -46,7 +46,7 @@ func NewTranscript(t testing.TB) *Transcript {
 	require.NoError(t, err)
 	tr := &Transcript{t: t, path: path}
 	t.Cleanup(func() {
-		if !t.Failed() && !t.Skipped() {
+		if !t.Failed() && !t.Skipped() && !panicking() { // otherwise -update would delete the inputs that have not run
 			Golden(t, tr.path, tr.text.String())
 		}
 	})
