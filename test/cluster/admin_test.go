@@ -35,6 +35,8 @@ func newSmallCluster(t *testing.T, topic string) *smallCluster {
 	d.worker.Start()
 	d.worker.API().AwaitReady()
 	addTopic(d.controller, topic)
+	// The controller rejects a command for one partition until it has seen the worker, and has assigned the partition.
+	d.controller.API().AwaitPartitions(topic, 2, func(p harness.Partition) bool { return p.Worker != "" })
 	return d
 }
 

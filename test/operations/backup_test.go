@@ -201,7 +201,12 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 			d.mirror()
 			d.awaitCondition(status.CheckpointMissing, "--route default")
 		}
-		d.run("restore " + d.backup)
+		// The new leader removes the idle reverse direction, possibly while it is being restored. The guide says to repeat a
+		// restore that has failed.
+		if first := d.try("restore " + d.backup); first.Code != exitOK {
+			require.Contains(t, first.Stderr, "not_found")
+			d.run("restore " + d.backup)
+		}
 		// No direction mirrors the topic.
 		require.Contains(t, d.get("/api/v1/status?route=default&direction=forward").Body, `"healthy":false`)
 		if row.lineageDeleted {

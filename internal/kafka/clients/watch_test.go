@@ -5,6 +5,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -85,6 +86,8 @@ func TestOneHangingBrokerIsNotAnOutage(t *testing.T) {
 	t.Parallel()
 	kfaketest.Simulate(t, func(t *kfaketest.T) {
 		fake, s := watched(t, cluster.RoleSource)
+		// The end of the test wakes the control function. kfake deadlocks if it is closed before that function has returned.
+		t.Cleanup(synctest.Wait)
 		hanging := sync.OnceValue(fake.CurrentNode) // the broker that receives the next probe
 		fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 			fake.KeepControl()
