@@ -98,8 +98,9 @@ func TestFileModes(t *testing.T) {
 	require.Len(t, entries, 1, "the state is a single file")
 }
 
+// This test is not parallel, because other tests start child processes. Until its exec, a child shares the lock. Open waits
+// for that, but not on the simulated clock.
 func TestSecondProcessIsRejected(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		s, err := Open(dir)
