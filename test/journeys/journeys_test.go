@@ -27,6 +27,7 @@ func TestJourneys(t *testing.T) {
 				transcript := testkit.NewTranscript(t)
 				c := newCompany(t)
 				transcript.Replay(c.step)
+				require.Empty(t, c.prometheus.firingAlerts(), "these critical alerts are still firing at the end of the journey")
 			})
 		})
 	}

@@ -51,6 +51,7 @@ type prometheus struct {
 	mu         sync.Mutex
 	roundEnded *sync.Cond
 	pending    bool     // a critical alert is pending; guarded by mu
+	firing     []string // the critical alerts of the latest round; guarded by mu
 	fired      []string // the critical alerts that have started to fire since awaitAlerts last returned; guarded by mu
 	err        error    // guarded by mu
 	t          *testing.T
@@ -100,6 +101,13 @@ func (p *prometheus) awaitAlerts() []string {
 	return fired
 }
 
+// firingAlerts returns the critical alerts that are firing now.
+func (p *prometheus) firingAlerts() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.firing)
+}
+
 func (p *prometheus) round(ctx context.Context, now time.Time) {
 	for port := 8080; port <= 8083; port++ {
 		p.scrape(fmt.Sprint("127.0.0.1:", port), now)
@@ -109,6 +117,7 @@ func (p *prometheus) round(ctx context.Context, now time.Time) {
 	defer p.mu.Unlock()
 	defer p.roundEnded.Broadcast()
 	p.pending = false
+	p.firing = nil
 	if len(p.targets) == 0 { // the owner installs the rules with the mirror
 		return
 	}
@@ -194,8 +203,12 @@ func (p *prometheus) evaluateLocked(ctx context.Context, r *rule, now time.Time)
 		case overdue < 0:
 			state = "pending"
 			p.pending = p.pending || critical
-		case overdue < interval && critical:
-			p.fired = append(p.fired, strings.TrimSpace(r.Alert+" "+sample.Metric.Get("code")))
+		case critical:
+			name := strings.TrimSpace(r.Alert + " " + sample.Metric.Get("code"))
+			p.firing = append(p.firing, name)
+			if overdue < interval {
+				p.fired = append(p.fired, name)
+			}
 		}
 		builder := labels.NewBuilder(sample.Metric).Set(labels.MetricName, "ALERTS")
 		builder.Set("alertname", r.Alert).Set("alertstate", state).Set("severity", r.Labels["severity"])
