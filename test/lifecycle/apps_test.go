@@ -265,6 +265,7 @@ func (w *world) rewind(t *topic, name string) {
 				g.unread[e.record] = !e.stray
 			}
 		}
+		g.rewound = true
 		t.note("rewound", t.active)
 	}
 }

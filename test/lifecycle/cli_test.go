@@ -888,8 +888,8 @@ func (c *cutover) warnsOf(code string, t *topic) bool {
 // names no group, and stands for all.
 func (c *cutover) warnsOfGroup(name, code string) bool {
 	subjects, warned := c.subjects[code]
-	ofAll := warned && len(subjects) == 0 && code == groupNotSynced
-	return ofAll || slices.Contains(subjects, name)
+	coversAllGroups := warned && len(subjects) == 0 && code == groupNotSynced
+	return coversAllGroups || slices.Contains(subjects, name)
 }
 
 // warnsOfPartition reports whether a warning with one of the codes names a partition, or its whole topic.

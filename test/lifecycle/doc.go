@@ -150,10 +150,11 @@
 // # Search, replay and shrink
 //
 // testdata/regressions.txt has the scenarios that once failed, in classes. TestRegressions runs all of them. TestLifecycle runs
-// the first one of each class and three seeds, unless flags select other scenarios. Both start one process for each core.
+// the first one of each class and three seeds, unless flags select other scenarios. Each scenario has its own process, and
+// one runs on each core.
 //
-//	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
-//	go test ./test/lifecycle -seeds 1-200 -shrink 0 -known 'no-way-out'  # ignore these classes; print scenarios in full
+//	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink one scenario for each kind of violation
+//	go test ./test/lifecycle -seeds 1-200 -shrink 0 -known 'no-way-out'  # ignore these violations; print scenarios in full
 //	go test ./test/lifecycle -seeds 1-200 -with same-offsets             # only the scenarios with an option
 //	go test ./test/lifecycle -run 'Regressions/regressions.txt:19$'      # the regression in that line
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes

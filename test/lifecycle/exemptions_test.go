@@ -60,7 +60,7 @@ func exemptions() []exemption {
 		{
 			name:    "copied-again",
 			classes: "duplicate listed-although-copied message-stored-twice message-reordered repeats " + repeatClasses,
-			scope: "the records of a topic that are older than its reset, its inexact failback or a write past a lost fence; " +
+			scope: "the records of a topic that are older than its reset, its inexact failback or a frozen worker's write; " +
 				"any range that a later rebuild of that topic lists",
 			limit:   "concepts/failure-policies.md#copying-lost-records-again",
 			applies: (*world).precedesRecopy,
@@ -164,8 +164,8 @@ func exemptions() []exemption {
 			report:  "a warning with one of the lossCodes",
 			limit:   "concepts/guarantees.md#cutovers",
 			applies: func(_ *world, f flaw) bool {
-				hasOwnCode := f.subject == targetDeletedRecords || f.subject == partitionCountsDiffer
-				return !hasOwnCode && f.cutover.warnsOfPartition(f.topic, f.partition, lossCodes...)
+				followsFromLoss := slices.Contains([]string{"", keysDiffer, targetTransactionOpen}, f.subject)
+				return followsFromLoss && f.cutover.warnsOfPartition(f.topic, f.partition, lossCodes...)
 			},
 		},
 		{
@@ -207,6 +207,14 @@ func exemptions() []exemption {
 				return f.cutover.kind == failover && w.usedStandby(f.topic, f.subject) && warned
 			},
 		},
+		{
+			name:    "offsets-after-mistake",
+			classes: "offsets-differ-without-cause",
+			scope:   "a topic whose offsets a fault or a mistake may have shifted",
+			report:  "the status lists the shifted offsets; checkOffsets checks that",
+			limit:   "guides/preserve-offsets.md#when-offsets-differ",
+			applies: func(w *world, f flaw) bool { return w.offsetsMayDiffer(f.topic) },
+		},
 
 		// The product reports nothing.
 		{
@@ -226,11 +234,11 @@ func exemptions() []exemption {
 		{
 			name:    "group-rewound",
 			classes: "group-skips",
-			scope:   "in a failover, the partitions with a synced offset in a topic in which a group was reset",
+			scope:   "in a failover, the partitions with a synced offset of a group that was reset since the mirror last settled",
 			limit:   "guides/consumer-groups.md#limits",
 			applies: func(_ *world, f flaw) bool {
 				_, synced := f.topic.on[f.topic.active.other].partition(f.partition).commits[f.subject]
-				return f.cutover.kind == failover && synced && f.topic.had("rewound")
+				return f.cutover.kind == failover && synced && f.topic.groups[f.subject].rewound
 			},
 		},
 		{
@@ -350,6 +358,30 @@ func exemptions() []exemption {
 			applies: func(_ *world, f flaw) bool { return f.cutover.disturbed },
 		},
 		{
+			name:    "growth-within-cutover",
+			classes: "partitions-added-unannounced",
+			scope:   "a topic of an interrupted cutover that has got more partitions, or was deleted",
+			limit:   notJudged,
+			applies: func(_ *world, f flaw) bool { return f.cutover.disturbed && f.topic.had("grown", "deleted") },
+		},
+		{
+			name:    "registry-within-cutover",
+			classes: "registry-warning-without-cause registry-left-read-only",
+			scope:   "the modes of the registries after an interrupted cutover",
+			report:  "the warning " + registryNotSwitched,
+			limit:   notJudged,
+			applies: func(_ *world, f flaw) bool {
+				return f.cutover.disturbed && f.cutover.warnings[registryNotSwitched] != nil
+			},
+		},
+		{
+			name:    "schemas-of-replaced-cluster",
+			classes: "schemas-not-compared",
+			scope:   "the schemas of a cutover during which a step has run, after a cluster was replaced",
+			limit:   notJudged,
+			applies: func(_ *world, f flaw) bool { return f.cutover.changed && f.topic.had("replaced") },
+		},
+		{
 			name:    "verdicts-during-change",
 			classes: "verdicts-not-compared",
 			scope:   "one cutover command, while the clusters or the mirror may be changing",
@@ -441,6 +473,13 @@ func exemptions() []exemption {
 			applies: afterEvents("deleted", "replaced"),
 		},
 		{
+			name:    "purged-shared-topic",
+			classes: "second-source-differs",
+			scope:   "the records of another deployment in a shared topic that was purged",
+			limit:   notJudged,
+			applies: afterEvents("purged-standby"),
+		},
+		{
 			name:    "results-in-changed-logs",
 			classes: "progress-ahead-of-results",
 			scope:   "the processor's input, if it is compacted or was read on the standby, or if either topic has changed",
@@ -450,13 +489,6 @@ func exemptions() []exemption {
 				output := w.topics[1].had("lost", "deleted", "replaced", "removed", "reset", "rebuilt")
 				return input || output || w.compacted(f.topic)
 			},
-		},
-		{
-			name:    "offsets-after-mistake",
-			classes: "offsets-differ-without-cause",
-			scope:   "a topic whose offsets a fault or a mistake may have shifted; the status must still list them",
-			limit:   "guides/preserve-offsets.md#when-offsets-differ",
-			applies: func(w *world, f flaw) bool { return w.offsetsMayDiffer(f.topic) },
 		},
 		{
 			name:    "verify-of-changed-topic",
@@ -470,7 +502,7 @@ func exemptions() []exemption {
 		{
 			name:    "readiness-of-changed-topic",
 			classes: "correct-but-not-ready",
-			scope:   "the last verdict of a run in which a fault or a mistake may have changed any topic for good",
+			scope:   "the last verdict of a run in which a fault or a mistake may have permanently changed any topic",
 			limit:   notJudged,
 			applies: func(w *world, _ flaw) bool { return slices.ContainsFunc(w.topics, w.mayLimitReadiness) },
 		},

@@ -319,6 +319,7 @@ func (w *world) settleOnce() status {
 		t.ready = w.settled && t.replicated() && route != nil && route.failover == ready
 		for _, g := range t.groups {
 			g.known = g.known || g.started && w.settled
+			g.rewound = g.rewound && !w.settled
 		}
 	}
 	return status

@@ -474,14 +474,14 @@ func (w *world) checkRebuilt(t *topic, c *cutover) {
 // checkAddedPartitions checks that a cutover that reverses the direction says so if the new standby is going to grow.
 func (w *world) checkAddedPartitions(t *topic, c *cutover) {
 	before, selected := c.before[t]
-	if !selected || c.disturbed && t.had("grown", "deleted") {
+	if !selected {
 		return
 	}
 
 	standby := before[t.active.other]
 	grows := standby.exists() && len(standby.partitions) < len(before[t.active].partitions)
 	if grows && !c.warnsOf("partitions_added", t) {
-		w.violate(10, "partitions-added-unannounced", t, "the %s does not say that %s gets more than %d partitions",
-			c.kind, t.active.other.name, len(standby.partitions))
+		w.violateAt(10, "partitions-added-unannounced", flaw{topic: t, cutover: c},
+			"the %s does not say that %s gets more than %d partitions", c.kind, t.active.other.name, len(standby.partitions))
 	}
 }

@@ -136,6 +136,7 @@ type topic struct {
 type group struct {
 	started bool // it has committed an offset
 	known   bool // the mirror had the time to see that
+	rewound bool // it was reset, and the mirror has not had the time to see that
 	unread  map[*record]bool
 	// joinedStandby and readOnStandby hold when a consumer first did so since the latest cutover.
 	joinedStandby time.Time

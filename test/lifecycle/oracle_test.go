@@ -156,8 +156,7 @@ func (w *world) checkActive(t *topic, before *replica, byApplication bool) {
 				t.inexact = true // the stranded gap may already include the record, and a failback may copy it back
 				t.recopied = time.Now()
 			default:
-				w.violateAt(2, "mirrored-to-active", flaw{topic: t, partition: i}.of(e),
-					"%v of partition %d has arrived on the active cluster %s", e, i, t.active.name)
+				w.violate(2, "mirrored-to-active", t, "%v of partition %d has arrived on the active cluster %s", e, i, t.active.name)
 			}
 		}
 		if !byApplication && !maps.Equal(old.commits, p.commits) && !w.syncedForOtherTopic(t, old, p) {

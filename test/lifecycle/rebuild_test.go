@@ -85,7 +85,9 @@ func (w *world) checkDecision(t *topic, c *cutover) {
 	d := c.decisions.about(t)
 	standby := t.active.other
 	if d.rebuilds() {
-		if !slices.ContainsFunc(d.Codes, func(code string) bool { return w.explains(t, code) }) {
+		if len(d.Codes) == 0 {
+			w.violateAt(10, "rebuilt-without-code", at, "%s", d.Reason)
+		} else if !slices.ContainsFunc(d.Codes, func(code string) bool { return w.explains(t, code) }) {
 			w.violateAt(10, "rebuilt-without-cause/"+strings.Join(d.Codes, "+"), at, "%s", d.Reason)
 		}
 		if !slices.Contains(w.accepted, topicRebuilt) {

@@ -371,14 +371,14 @@ func (w *world) checkSchemaCutover(t *topic, c *cutover) {
 		return other.isActiveOn(source) && !moves
 	}
 	isLast := !slices.ContainsFunc(w.topics, stays)
+	at := flaw{topic: t, cutover: c}
 
 	// The registry moves with the last topic, so it also needs the schemas of the topics that have moved earlier. A
 	// registry that has stayed active has all of those, except for the ones that a failover has lost.
 	registryMoves := isLast && !target.registry.activeSince(c.started)
-	replacedMeanwhile := c.changed && t.had("replaced")
 	for _, other := range w.topics {
 		concerned := other == t || registryMoves && other.active == target && other.on[target].exists() && !other.had("removed")
-		if concerned && c.kind != failover && !w.hasAccepted(schemaCodes) && !replacedMeanwhile {
+		if concerned && c.kind != failover && !w.hasAccepted(schemaCodes) && !w.exempt("schemas-not-compared", at) {
 			w.checkSchemasCopied(c.kind, other, target, c.started)
 		}
 	}
@@ -386,12 +386,12 @@ func (w *world) checkSchemaCutover(t *topic, c *cutover) {
 	// `promote --reverse` also changes the mode of the source's registry, and an earlier cutover may still be waiting for it.
 	warned := c.warnings[registryNotSwitched] != nil
 	explained := target.registry.failedSince(c.started) || source.registry.failedSince(c.started)
-	if warned && !explained && !c.disturbed {
-		w.violate(14, "false-alarm/"+registryNotSwitched, t, "%v", c.warnings[registryNotSwitched])
+	if warned && !explained {
+		w.violateAt(14, "registry-warning-without-cause", at, "%v", c.warnings[registryNotSwitched])
 	}
-	postponed := warned && (target.registry.failedSince(c.started) || c.disturbed)
+	postponed := warned && target.registry.failedSince(c.started)
 	if mode := target.registry.mode(); isLast && !postponed && mode != readWrite {
-		w.violate(14, c.kind+"-leaves-registry-read-only", t, "the registry of %s has the mode %s", target.name, mode)
+		w.violateAt(14, "registry-left-read-only/"+c.kind, at, "the registry of %s has the mode %s", target.name, mode)
 	}
 }
 

@@ -121,7 +121,7 @@ func (w *world) checkSecondSource() {
 	t := w.topics[0]
 	stored := t.on[w.sites[1]].partition(0).secondRecords
 	// The promotion of a topic is no concern of another deployment, and neither is a rebuild.
-	if !slices.Equal(stored, w.secondRecords) && !t.had("purged-standby") {
+	if !slices.Equal(stored, w.secondRecords) {
 		w.violate(11, "second-source-differs", t, "the second source has %v, and the shared topic has %v", w.secondRecords, stored)
 	}
 }
