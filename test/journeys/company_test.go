@@ -45,18 +45,12 @@ type company struct {
 	otherTeams []string // see describeOtherTeams
 	jobs       []*simulation.Process
 	apps       map[string]*application // by group
-	line       string                  // the latest step
 }
 
 func newCompany(t *testing.T) *company {
 	t.Helper()
 	c := &company{t: t, network: simulation.NewNetwork(), apps: map[string]*application{}}
-	t.Cleanup(func() {
-		c.network.Reset("*")
-		if t.Failed() {
-			t.Log("The last step was: " + c.line)
-		}
-	})
+	t.Cleanup(func() { c.network.Reset("*") })
 	c.http = &http.Client{
 		Timeout:   10 * time.Second,
 		Transport: &http.Transport{DialContext: c.network.Host(simulation.Apps).Dial, DisableKeepAlives: true},
@@ -98,7 +92,12 @@ func (c *company) siteNamed(name string) *site {
 
 // step runs one line of a journey and the checks that follow it. It returns the output.
 func (c *company) step(line string) string {
-	c.line = line
+	defer func() {
+		if c.t.Failed() {
+			c.t.Log("The step was: " + line)
+		}
+	}()
+
 	commands, pages, _ := strings.Cut(line, " # pages ")
 	var output strings.Builder
 	for command := range strings.SplitSeq(commands, " && ") {
@@ -110,8 +109,8 @@ func (c *company) step(line string) string {
 		c.t.Fatalf("The step has changed what other teams have:\n%s\nIts output was: %s", strings.Join(changes, "\n"), &output)
 	}
 	if fired != pages {
-		c.t.Fatalf("The step has fired the critical alerts %q instead of %q. If a person must act, end the line with "+
-			"\"# pages\" and the alerts.\nIts output was: %s", fired, pages, &output)
+		c.t.Fatalf("The step has fired the critical alerts [%s], and its line names [%s]. If a person must act, end the "+
+			"line with \"# pages\" and the alerts.\nIts output was: %s", fired, pages, &output)
 	}
 	return withPlaceholders(output.String())
 }
@@ -203,7 +202,6 @@ func (c *company) startJob(words []string) string {
 
 	name := fmt.Sprint("%", len(c.jobs)+1)
 	logs := &testkit.Buffer{}
-	testkit.KeepLog(c.t, "job "+name, logs.String)
 	host := c.network.Host(name)
 	host.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
 		return c.network.Dial(name, address, simulation.DelayResponses)
@@ -214,6 +212,7 @@ func (c *company) startJob(words []string) string {
 		job.Kill()
 		job.Wait()
 	})
+	testkit.KeepLog(c.t, "job "+name, logs.String) // its cleanup runs first, so the log has no errors from the kill
 
 	select {
 	case <-job.Exited():

@@ -65,7 +65,7 @@ func (c *company) describeOtherTeams() (lines []string) {
 			things := slices.Concat(c.describeTopic(s, one), c.describeGroup(s, one), c.describeACLs(s, one), describeSchemas(s, one))
 			slices.Sort(things)
 			for _, thing := range things {
-				lines = append(lines, fmt.Sprintf("%s: %s has %s", s.name, one.name, thing))
+				lines = append(lines, fmt.Sprintf("%s: the team %s has %s", s.name, one.name, thing))
 			}
 		}
 	}

@@ -5,6 +5,7 @@ package lifecycle
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -558,7 +559,7 @@ func (w *world) countExemptions() exemptionCounts {
 func formatExemptions(scenarios map[string]exemptionCounts) string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "EXEMPTION\tSCENARIOS\tCASES\tEXAMPLE\tLIMIT OF\tCOVERS")
+	fmt.Fprintln(table, "EXEMPTION\tSCENARIOS\tCASES\tEXAMPLE\tLIMIT\tCOVERS")
 	var unused []string
 	for _, e := range exemptions() {
 		var names []string
@@ -573,18 +574,18 @@ func formatExemptions(scenarios map[string]exemptionCounts) string {
 			unused = append(unused, e.name)
 			continue
 		}
-		owner := "product"
+		limit := path.Base(e.limit)
 		if e.limit == notJudged {
-			owner = "test"
+			limit = "not judged by the test"
 		}
-		fmt.Fprintf(table, "%s\t%d\t%d\t%s\t%s\t%s\n", e.name, len(names), cases, slices.Min(names), owner, e.scope)
+		fmt.Fprintf(table, "%s\t%d\t%d\t%s\t%s\t%s\n", e.name, len(names), cases, slices.Min(names), limit, e.scope)
 	}
 	_ = table.Flush() // a strings.Builder does not fail
 
-	for names := range slices.Chunk(unused, 4) {
+	for names := range slices.Chunk(unused, 6) {
 		fmt.Fprintln(&text, "never applied:", strings.Join(names, ", "))
 	}
-	return text.String() + "test/lifecycle/exemptions_test.go has the required report and the documented limit of each exemption."
+	return text.String() + "test/lifecycle/exemptions_test.go has the flaws that each exemption lets pass, and the report that it requires."
 }
 
 // isOriginal reports whether an application has produced the record to the very topic that has the flaw. The mirror
