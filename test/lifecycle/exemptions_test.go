@@ -141,16 +141,6 @@ func exemptions() []exemption {
 			},
 		},
 		{
-			name:    "duplicates-called-foreign",
-			classes: "foreign-gap",
-			scope:   "the foreign gaps of a compacted or purged partition, after a kill",
-			report:  "the event duplicates_possible names the partition",
-			limit:   "concepts/failure-policies.md#duplicates-after-a-crash",
-			applies: func(w *world, f flaw) bool {
-				return w.crashed && w.takeoverMayLackRecords(f.topic) && w.announcedDuplicate(f)
-			},
-		},
-		{
 			name:    "late-batch",
 			classes: "duplicate exact-status-repeats shifted-record-not-listed",
 			scope:   "all copies in a compacted topic whose former owner has stopped with batches in flight",
@@ -620,6 +610,6 @@ func (w *world) announcedDuplicate(f flaw) bool {
 		if event.partitionID != (partitionID{f.topic.name, f.partition}) || !w.crashed && !event.unmatched {
 			return false
 		}
-		return f.record == nil || !f.record.sent.After(event.at) && f.record.highestOffset[event.source] >= event.firstOffset
+		return !f.record.sent.After(event.at) && f.record.highestOffset[event.source] >= event.firstOffset
 	})
 }
