@@ -32,7 +32,7 @@ var (
 )
 
 // sampleClients has every library and every kind of client, but not every combination.
-const sampleClients = "(idempotent|java3-eager|java4-(transactional|cooperative|kip848|manual-lagging|streams|eager-sasl)|" +
+const sampleClients = "(idempotent|java3-eager|java4-(transactional|cooperative|static|kip848|manual-lagging|streams|eager-sasl)|" +
 	"librdkafka-(transactional|manual|static|idempotent-sasl)|franz-(cooperative|manual)|sarama-eager|commits-lost)$"
 
 const (
@@ -354,6 +354,12 @@ func (s *site) failOver() {
 func (s *site) leaveStaticSessions() {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{eventsTopic, paymentsTopic}}
 	for _, c := range named(s.running, "static") {
+		// UNKNOWN_MEMBER_ID makes librdkafka clear its member ID. If it then sends a commit that it has deferred during the
+		// outage, the earlier session fences it. docs/guides/client-switch.md states that limit.
+		if strings.HasPrefix(c.Name, "librdkafka") {
+			continue
+		}
+
 		req := kmsg.NewPtrJoinGroupRequest()
 		req.Group = c.Name
 		req.InstanceID = &c.Name
