@@ -78,7 +78,7 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 	seed.Opened = false
 	seed.Sequence = 0
 	seed.TargetOffset = 2
-	seed.Fingerprint = offsets.SeedFingerprint
+	seed.Mode.Seed = true
 	seed.ProducerID, _, err = client.InitProducerID(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, store.Begin(t.Context(), &sealed, seed))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strconv"
 	"strings"
 	"time"
 
@@ -43,9 +42,11 @@ type Checkpoint struct {
 	TargetTopicID route.TopicID `json:"target_topic_id"`
 	// LeaderEpoch is the source leader epoch of the last forwarded batch (KIP-320), or -1 if unknown.
 	LeaderEpoch int32 `json:"leader_epoch"`
-	// Fingerprint identifies the record handler that was in use. A different handler may produce different records, so
-	// Sequence is then invalid and the producer epoch must be bumped.
+	// Fingerprint is the digest of the filter and transform that were in use, or empty if batches were forwarded raw. A
+	// different handler may produce different records, so Sequence is then invalid and the producer epoch must be bumped.
 	Fingerprint string `json:"fingerprint"`
+	// Mode has the other settings that were in use. A change of them also starts a new producer epoch.
+	Mode Mode `json:"mode,omitzero"`
 	// Writer is the name of the worker that wrote the checkpoint.
 	Writer string `json:"writer"`
 	// Opened is true once the target has acknowledged a batch with this producer ID and epoch with acks=all. Only then
@@ -141,6 +142,7 @@ func (c Checkpoint) Validate() error {
 	atLeast("sequence", int64(c.Sequence), 0)
 	atLeast("producer_id", c.ProducerID, -1)
 	atLeast("leader_epoch", int64(c.LeaderEpoch), -1)
+	atLeast("mode.target_partition", int64(c.Mode.TargetPartition), 0)
 	if c.SourceMarks != (route.LogMarks{}) {
 		atLeast("source_marks.first.next_offset", int64(c.SourceMarks.First.Next), 1)
 		atLeast("source_marks.last.next_offset", int64(c.SourceMarks.Last.Next), 1)
@@ -153,28 +155,46 @@ func (c Checkpoint) Validate() error {
 	return errors.Join(append(errs, c.validatePadding())...)
 }
 
-// TargetMark precedes the number of the target partition at the end of a Fingerprint.
-const TargetMark = ">"
+// Mode describes how a partition is copied. The zero value means read_committed, exactly-once delivery, and the target
+// partition with the number of the source partition.
+type Mode struct {
+	// Seed is true if the leader has stored the checkpoint at a cutover, and no worker has started from it yet. The mode
+	// of a worker never has it, so the worker starts a new producer epoch with its own configuration.
+	Seed bool `json:"seed,omitzero"`
+	// ReadUncommitted is true if the records of aborted and open transactions are copied too.
+	ReadUncommitted bool `json:"read_uncommitted,omitzero"`
+	// AtLeastOnce is true if the records are produced without a producer ID.
+	AtLeastOnce bool `json:"at_least_once,omitzero"`
+	// DropLoops is true if the route has `loops: drop`.
+	DropLoops bool `json:"drop_loops,omitzero"`
+	// Renumbered is true if the target partition has another number than the source partition. TargetPartition is then
+	// that number, and otherwise 0. Use Checkpoint.TargetPartition and Checkpoint.SetTargetPartition.
+	Renumbered      bool  `json:"renumbered,omitzero"`
+	TargetPartition int32 `json:"target_partition,omitzero"`
+}
 
-// TargetPartition returns the number of the target partition. The Fingerprint has that number if it differs from the
-// number of the source partition.
+// TargetPartition returns the number of the target partition.
 func (c Checkpoint) TargetPartition() int32 {
-	_, number, marked := strings.Cut(c.Fingerprint, TargetMark)
-	if !marked {
-		return c.Partition.Partition
-	}
-	if n, err := strconv.ParseInt(number, 10, 32); err == nil {
-		return int32(n)
+	if c.Mode.Renumbered {
+		return c.Mode.TargetPartition
 	}
 	return c.Partition.Partition
 }
 
-// Rewrites reports whether the records pass through a filter or a transform.
-func (c Checkpoint) Rewrites() bool {
-	handler, _, _ := strings.Cut(c.Fingerprint, TargetMark)
-	handler, _, _ = strings.Cut(handler, "+")
-	return handler != "" && !c.IsSeed()
+// SetTargetPartition sets the number of the target partition. Call it after setting Partition.
+func (c *Checkpoint) SetTargetPartition(number int32) {
+	c.Mode.Renumbered = number != c.Partition.Partition
+	c.Mode.TargetPartition = 0
+	if c.Mode.Renumbered {
+		c.Mode.TargetPartition = number
+	}
 }
+
+// Rewrites reports whether the records pass through a filter or a transform.
+func (c Checkpoint) Rewrites() bool { return c.Fingerprint != "" }
+
+// TwoWay reports whether an opposite route may copy the target's other records to the source.
+func (c Checkpoint) TwoWay() bool { return c.Mode.DropLoops }
 
 // Idempotent reports whether the partition is written with a producer ID. Otherwise delivery is at least once.
 func (c Checkpoint) Idempotent() bool { return c.ProducerID >= 0 }
@@ -312,12 +332,8 @@ func (c Checkpoint) validatePadding() error {
 	return nil
 }
 
-// SeedFingerprint is the Fingerprint of the checkpoint at which a route starts after a cutover. It differs from the
-// fingerprint of every handler, so the worker starts a new producer epoch with the fingerprint of its own configuration.
-const SeedFingerprint = "failback"
-
 // IsSeed reports whether the leader has stored the checkpoint at a cutover, and no worker has started from it yet.
-func (c Checkpoint) IsSeed() bool { return strings.HasPrefix(c.Fingerprint, SeedFingerprint) }
+func (c Checkpoint) IsSeed() bool { return c.Mode.Seed }
 
 // NotStarted returns a checkpoint without offsets and without a producer ID.
 func NotStarted(p route.Partition) Checkpoint {

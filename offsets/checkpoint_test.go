@@ -95,8 +95,13 @@ func anyCheckpoint() *rapid.Generator[Checkpoint] {
 			SourceTopicID: id("source id"), TargetTopicID: id("target id"),
 			LeaderEpoch: rapid.Int32Min(-1).Draw(t, "leader epoch"),
 			Fingerprint: rapid.StringN(0, 30, -1).Draw(t, "fingerprint"),
-			Writer:      rapid.StringN(0, 30, -1).Draw(t, "writer"),
-			Opened:      rapid.Bool().Draw(t, "opened"), Clean: rapid.Bool().Draw(t, "clean"),
+			Mode: Mode{
+				Seed: rapid.Bool().Draw(t, "seed"), ReadUncommitted: rapid.Bool().Draw(t, "uncommitted"),
+				AtLeastOnce: rapid.Bool().Draw(t, "at least once"), Renumbered: rapid.Bool().Draw(t, "renumbered"),
+				TargetPartition: rapid.Int32Min(0).Draw(t, "target partition"),
+			},
+			Writer: rapid.StringN(0, 30, -1).Draw(t, "writer"),
+			Opened: rapid.Bool().Draw(t, "opened"), Clean: rapid.Bool().Draw(t, "clean"),
 			AckedAt: time.Unix(rapid.Int64Range(-62135596800, 253402300799).Draw(t, "s"), rapid.Int64Range(0, 999999999).Draw(t, "ns")),
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"iter"
-	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -302,7 +301,7 @@ func (c Checkpoint) WithMap(b *MapBuilder) Checkpoint {
 // checkpoints refer to different logs.
 func (c Checkpoint) Continuing(previous Checkpoint) Checkpoint {
 	c.Map = Map{}
-	moved := !previous.Foreign && previous.TargetPartition() != c.TargetPartition() // a foreign checkpoint has no fingerprint
+	moved := !previous.Foreign && previous.TargetPartition() != c.TargetPartition() // a foreign checkpoint has no mode
 	if moved || previous.SourceTopicID.Differs(c.SourceTopicID) || previous.TargetTopicID.Differs(c.TargetTopicID) {
 		return c
 	}
@@ -324,12 +323,6 @@ func (c Checkpoint) Continuing(previous Checkpoint) Checkpoint {
 	b.Thin(MaxMapBytes)
 	return c.WithMap(&b)
 }
-
-// DropMark is part of the Fingerprint if the route has `loops: drop`.
-const DropMark = "+drop"
-
-// TwoWay reports whether an opposite route may copy the target's other records to the source.
-func (c Checkpoint) TwoWay() bool { return strings.Contains(c.Fingerprint, DropMark) }
 
 // Span is a range of source offsets and the range of target offsets that holds their mirrored records. The ends are
 // exclusive.

@@ -173,7 +173,7 @@ func TestMapIsNotContinuedInAnotherLog(t *testing.T) {
 	for name, change := range map[string]func(*Checkpoint){
 		"source topic":     func(c *Checkpoint) { c.SourceTopicID = route.TopicID{9} },
 		"target topic":     func(c *Checkpoint) { c.TargetTopicID = route.TopicID{9} },
-		"target partition": func(c *Checkpoint) { c.Fingerprint += TargetMark + "1" },
+		"target partition": func(c *Checkpoint) { c.SetTargetPartition(c.Partition.Partition + 1) },
 	} {
 		next := withHoles()
 		require.Equal(t, next, next.Continuing(withHoles()))

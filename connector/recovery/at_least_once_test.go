@@ -15,7 +15,8 @@ func TestAtLeastOnceFencesAnOwnerThatDidNotStopCleanly(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.AtLeastOnce = true
 	former := f.store(func(c *offsets.Checkpoint) {
-		c.ProducerID, c.ProducerEpoch, c.Fingerprint = noProducerID, math.MaxInt16, f.decision(*c, mirror.EpochBump{}).fingerprint(c.Partition)
+		c.ProducerID, c.ProducerEpoch = noProducerID, math.MaxInt16
+		f.decision(*c, mirror.EpochBump{}).setMode(c)
 	})
 	next, err := f.resume(former, mirror.EpochBump{})
 	require.NoError(t, err)

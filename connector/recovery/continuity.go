@@ -42,7 +42,7 @@ func (d *decision) nextContinuity() route.Continuity {
 	sameFilter := true
 	if next.SourceFilter != d.pair.Mapping.Fingerprint { // the target may lack keys that the present filter keeps
 		next.SourceFilter = route.SeveralFilters
-		sameFilter = d.at.Fingerprint == d.next.Fingerprint
+		sameFilter = sameMode(d.at, d.next)
 	}
 	if sameSource && sameTarget && sameOffsets && sameFilter && !diverged {
 		return next

@@ -41,11 +41,11 @@ func (d *decision) seek(offset route.Offset) {
 	d.next.LeaderEpoch = -1
 }
 
-// rebase updates d.next with the current IDs of the source and target topics, and with the current mapping fingerprint.
+// rebase updates d.next with the current IDs of the source and target topics, and with the current fingerprint and mode.
 func (d *decision) rebase() {
 	d.next.SourceTopicID = d.pair.Source.ID
 	d.next.TargetTopicID = d.pair.Target.ID
-	d.next.Fingerprint = d.fingerprint(d.source)
+	d.setMode(&d.next)
 }
 
 func (d *decision) history() *history {

@@ -63,10 +63,10 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			LeaderEpoch:   -1,
 			SourceTopicID: a.pair.Source.ID,
 			TargetTopicID: a.pair.Target.ID,
-			Fingerprint:   a.fingerprint(part.Source),
 			Continuity:    a.firstContinuity(part),
 			Writer:        a.cfg.Worker, Clean: true, // nothing has been sent yet
 		}
+		a.setMode(&first)
 		if err = a.setFirstProducer(ctx, &first); err != nil {
 			return err
 		}

@@ -114,7 +114,7 @@ func TestStaleBatchDoesNotPassForACopyAfterARebuild(t *testing.T) {
 	start := func(f *fixture) offsets.Checkpoint {
 		seed := f.store(func(c *offsets.Checkpoint) {
 			*c = offsets.NotStarted(c.Partition)
-			c.Fingerprint = offsets.SeedFingerprint
+			c.Mode.Seed = true
 			c.ProducerEpoch = 3
 		})
 		result, err := f.Resolve(t.Context(), f.pair, []*Partition{{Source: seed.Partition}})

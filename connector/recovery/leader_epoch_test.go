@@ -19,7 +19,7 @@ func newChosenStart(t *testing.T) (*fixture, func() Result) {
 	f.store(func(c *offsets.Checkpoint) {
 		c.Opened = false
 		c.Sequence = 0
-		c.Fingerprint = (&attempt{Resolver: f.Resolver, pair: f.pair}).fingerprint(c.Partition)
+		(&attempt{Resolver: f.Resolver, pair: f.pair}).setMode(c)
 	})
 	parts := []*Partition{{Source: f.at.Partition}}
 	return f, func() Result {

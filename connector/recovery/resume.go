@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -35,7 +33,7 @@ func (d *decision) resume(ctx context.Context) error {
 		return d.adoptForeign(ctx)
 	}
 
-	d.next.Fingerprint = d.fingerprint(d.source)
+	d.setMode(&d.next)
 	moved := d.at.TargetPartition() != d.target.Partition
 	var err error
 	switch restart := d.part.restart(); {
@@ -50,7 +48,7 @@ func (d *decision) resume(ctx context.Context) error {
 		d.emitWhenStored(d.event(events.TargetChanged, events.Warning,
 			"new records are copied to another target partition; earlier records stay where they are", reason))
 		d.warnIfUnclean(reason)
-	case processing(d.at.Fingerprint) != processing(d.next.Fingerprint):
+	case !sameMode(d.at, d.next):
 		err = d.filterChanged(ctx)
 	case restart.Cause != 0 && restart.ProducerID == d.at.ProducerID && restart.ProducerEpoch == d.at.ProducerEpoch:
 		if err = d.applyRestart(ctx, restart); errors.Is(err, errKeepCheckpoint) {
@@ -194,38 +192,21 @@ func (d *decision) discardSourceWithoutID(reason string) error {
 	return d.deps.DiscardSource(d.source, reason)
 }
 
-// These strings are parts of the fingerprint that is stored in checkpoints, so they must not change.
-const (
-	uncommittedMark = "+read_uncommitted"
-	dropMark        = offsets.DropMark
-	targetMark      = offsets.TargetMark // precedes the number of the target partition if it differs from the source partition's
-	// atLeastOnceMark makes a change of route.delivery start a new epoch.
-	atLeastOnceMark = "+at-least-once"
-)
-
-// fingerprint identifies everything that decides which records of a partition are forwarded, and to which partition.
-func (a *attempt) fingerprint(p route.Partition) string {
-	text := a.pair.Mapping.Fingerprint
-	if !a.cfg.ReadCommitted {
-		text += uncommittedMark
+// setMode stores in a checkpoint everything that decides which records of its partition are forwarded, and to which
+// partition.
+func (a *attempt) setMode(c *offsets.Checkpoint) {
+	c.Fingerprint = a.pair.Mapping.Fingerprint
+	c.Mode = offsets.Mode{
+		ReadUncommitted: !a.cfg.ReadCommitted,
+		AtLeastOnce:     a.cfg.AtLeastOnce,
+		DropLoops:       a.cfg.DropLoops,
 	}
-	if a.cfg.DropLoops {
-		text += dropMark
-	}
-	if a.cfg.AtLeastOnce {
-		text += atLeastOnceMark
-	}
-	if n := a.pair.TargetOf(p).Partition; n != p.Partition {
-		text += targetMark + strconv.Itoa(int(n))
-	}
-	return text
+	c.SetTargetPartition(a.pair.TargetOf(c.Partition).Partition)
 }
 
-// processing returns the part of a fingerprint that identifies the filter, the transform, the isolation level and the
-// delivery mode.
-func processing(fingerprint string) string {
-	text, _, _ := strings.Cut(fingerprint, targetMark)
-	return text
+// sameMode reports whether two checkpoints agree in everything that setMode stores.
+func sameMode(a, b offsets.Checkpoint) bool {
+	return a.Fingerprint == b.Fingerprint && a.Mode == b.Mode
 }
 
 // filterChanged resumes after a change of the filter, transform or isolation level. The target may have records after
@@ -233,8 +214,7 @@ func processing(fingerprint string) string {
 // longer show where to resume. The contents of the source and target records are compared instead.
 func (d *decision) filterChanged(ctx context.Context) error {
 	const reason = "the filter, transform, isolation or delivery setting was changed"
-	sameIsolation := strings.Contains(d.at.Fingerprint, uncommittedMark) ==
-		strings.Contains(d.next.Fingerprint, uncommittedMark)
+	sameIsolation := d.at.Mode.ReadUncommitted == d.next.Mode.ReadUncommitted
 	if d.at.TargetOffset < 0 || !sameIsolation || !d.at.Idempotent() { // only a producer ID identifies the records to compare
 		d.warnIfUnclean(reason)
 		return nil

@@ -211,20 +211,21 @@ func TestFailedEpochBumpEmitsNothing(t *testing.T) {
 	require.Len(t, f.emitted(), 1)
 }
 
-// The fingerprint names a target partition that has another number. While that number stays the same, the partition
+// The mode names a target partition that has another number. While that number stays the same, the partition
 // resumes in the same producer epoch.
-func TestFingerprintRecordsTheTargetPartition(t *testing.T) {
+func TestModeRecordsTheTargetPartition(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for _, row := range []struct {
 		source, target int32 // partition numbers
-		fingerprint    string
+		mode           offsets.Mode
 	}{
-		{8, 4, "1:ab>1"},
-		{8, 8, "1:ab"},
+		{8, 4, offsets.Mode{Renumbered: true, TargetPartition: 1}},
+		{10, 5, offsets.Mode{Renumbered: true}},
+		{8, 8, offsets.Mode{}},
 	} {
 		f.pair.Mapping.Fingerprint, f.pair.Alignment = "1:ab", align(t, row.source, row.target)
-		at := offsets.Checkpoint{Partition: route.Partition{Topic: "t", Partition: 5}, Fingerprint: row.fingerprint, ProducerID: 7, Sequence: 9}
+		at := offsets.Checkpoint{Partition: route.Partition{Topic: "t", Partition: 5}, Fingerprint: "1:ab", Mode: row.mode, ProducerID: 7, Sequence: 9}
 		next, err := f.resume(at, mirror.EpochBump{})
 		require.NoError(t, err)
 		require.Equal(t, at, next)

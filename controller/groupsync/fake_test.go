@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -229,7 +228,7 @@ func (r *rig) mirrored(partition int32, source, target route.Offset, n int64) {
 	b.Add(source, target, n)
 	r.checkpoints[orders(partition)] = offsets.Checkpoint{
 		Partition: orders(partition), SourceOffset: source + route.Offset(n), TargetOffset: target + route.Offset(n),
-		Fingerprint:   fmt.Sprint(offsets.TargetMark, int(partition)%len(r.target.topics["orders"].Logs)),
+		Mode:          offsets.Mode{Renumbered: true, TargetPartition: partition % int32(len(r.target.topics["orders"].Logs))},
 		SourceTopicID: r.source.topics["orders"].ID, TargetTopicID: r.target.topics["orders"].ID,
 	}.WithMap(&b)
 }

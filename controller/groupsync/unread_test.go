@@ -100,7 +100,7 @@ func TestTwoWayRouteDoesNotSkipRecordsThatWereProducedToTarget(t *testing.T) {
 	// Both clusters have 100 records that were produced to the target, and then 10 that were produced to the source.
 	r.mirrored(0, 100, 100, 10)
 	c := r.checkpoints[orders(0)]
-	c.Fingerprint = offsets.DropMark
+	c.Mode.DropLoops = true
 	r.checkpoints[orders(0)] = c
 	r.source.commit("billing", orders(0), 60)
 	r.expect(0, Earlier)

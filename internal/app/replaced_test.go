@@ -72,7 +72,7 @@ func resumeOrders(t *testing.T, r *Route) {
 		stored, err := store.Load(ctx, []route.Partition{p})
 		require.NoError(t, err)
 		require.NoError(t, store.Begin(ctx, new(stored[p]), offsets.Checkpoint{
-			Partition: p, TargetOffset: log.End, LeaderEpoch: -1, Fingerprint: offsets.SeedFingerprint, Clean: true, ProducerID: id,
+			Partition: p, TargetOffset: log.End, LeaderEpoch: -1, Mode: offsets.Mode{Seed: true}, Clean: true, ProducerID: id,
 			SourceTopicID: source.Topics["orders"].ID, TargetTopicID: target.Topics["orders"].ID,
 		}))
 	}

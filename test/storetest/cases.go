@@ -309,7 +309,7 @@ func testSeal(t *testing.T, open Open) {
 	requireStored(t, s, unstarted)
 	require.Equal(t, c.Translate(10), load(t, s, c.Partition).Translate(10))
 
-	c.Fingerprint = offsets.SeedFingerprint
+	c.Mode.Seed = true
 	require.NoError(t, s.Begin(t.Context(), &sealed, c))
 	requireStored(t, s, c)
 }

@@ -2,7 +2,6 @@ package boundary
 
 import (
 	"context"
-	"strconv"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -25,7 +24,7 @@ func (b *Boundary) ReverseSeed(target route.Partition, targetStart, sourceEnd ro
 		LeaderEpoch:   -1,
 		SourceTopicID: c.TargetTopicID,
 		TargetTopicID: c.SourceTopicID,
-		Fingerprint:   offsets.SeedFingerprint,
+		Mode:          offsets.Mode{Seed: true},
 		Clean:         true,
 	}
 	built.Add(seed.SourceOffset, seed.TargetOffset, 0) // the stranded tail has no mirrored record
@@ -57,13 +56,12 @@ func (b *Boundary) UndoSeed(targetEnd route.Offset) offsets.Checkpoint {
 	seed.TargetOffset = targetEnd
 	seed.ProducerID = -1
 	seed.ProducerEpoch = 0
-	seed.Fingerprint = offsets.SeedFingerprint
+	seed.Fingerprint = ""
+	seed.Mode = offsets.Mode{Seed: true}
+	seed.SetTargetPartition(b.Checkpoint.TargetPartition())
 	seed.Sealed = false
 	seed.Opened = false
 	seed.Clean = true
-	if n := b.Checkpoint.TargetPartition(); n != seed.Partition.Partition {
-		seed.Fingerprint += offsets.TargetMark + strconv.Itoa(int(n))
-	}
 	return seed.WithMap(&built)
 }
 
@@ -95,6 +93,6 @@ func InNextEpoch(seed offsets.Checkpoint, old *offsets.Checkpoint, keepID bool) 
 // FullCopySeed returns the checkpoint with which a partition is copied from its log start offset, like a new partition.
 func FullCopySeed(p route.Partition) offsets.Checkpoint {
 	seed := offsets.NotStarted(p)
-	seed.Fingerprint = offsets.SeedFingerprint
+	seed.Mode.Seed = true
 	return seed
 }

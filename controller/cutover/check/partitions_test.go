@@ -42,7 +42,7 @@ func TestPartitionCountsAreThoseAfterTheMirrorHasAddedPartitions(t *testing.T) {
 			AddsPartitions: test.adds,
 		}
 		if test.merged {
-			observed.Checkpoints = map[route.Partition]*offsets.Checkpoint{last: {Fingerprint: offsets.TargetMark + "1"}}
+			observed.Checkpoints = map[route.Partition]*offsets.Checkpoint{last: {Mode: offsets.Mode{Renumbered: true, TargetPartition: 1}}}
 		}
 		var differing []string
 		for _, item := range SamePartitions(observed) {
