@@ -34,6 +34,9 @@ type Config struct {
 	// empty), the mirror adds the missing partitions if create is true, and otherwise halts the topic. With "modulo", it
 	// never adds partitions, and copies partition p to p modulo the target's partition count.
 	PartitionMismatch string `yaml:"partition_mismatch" fingerprint:"true"`
+	// Shared declares that other routes or producers also write to the target topics. Such topics are
+	// [copy-only](../concepts/how-it-works.md#copy-only-topics). A rule can set it for single topics.
+	Shared bool `yaml:"shared" reload:"route worker controller" flag:"shared-topics" help:"other routes or producers also write to the target topics, so they are only copied and have no cutover"`
 	// Rules is an ordered list of [topic rules](../guides/topic-rules.md). For each setting, the first matching rule that
 	// has it applies.
 	Rules []Rule `yaml:"rules" reload:"route worker controller"`

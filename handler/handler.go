@@ -26,6 +26,11 @@ type Topic struct {
 	Source, Target string
 	// Merged is true if the configuration asks for copying other source topics into the same target topic.
 	Merged bool
+	// Shared is true if the configuration declares that other routes or producers write to the target topic.
+	Shared bool
+	// Irreversible is set if the rename drops a variable part of the name, and then says which. The rename may give other
+	// topics the same name, and Handler.Sources cannot list them.
+	Irreversible string
 	// Mapped identifies the target topic, and whether it is merged. It is empty if Config.Rename alone decides both.
 	Mapped string
 
@@ -49,6 +54,9 @@ type Topic struct {
 	Rules map[string]int
 }
 
+// MayMerge reports whether the configuration allows other source topics to have the same target topic.
+func (t Topic) MayMerge() bool { return t.Merged || t.Irreversible != "" }
+
 // New returns the handler of a direction between the named clusters. It reads the mapping file, and reports all
 // configuration errors at once, as *ConfigError or *MappingError.
 func New(cfg Config, source, target string) (*Handler, error) {
@@ -62,7 +70,12 @@ func New(cfg Config, source, target string) (*Handler, error) {
 		return nil, err
 	}
 
-	compiled := &resolver{names: names, modulo: cfg.PartitionMismatch == Modulo, cache: map[string]*resolved{}}
+	compiled := &resolver{
+		names:  names,
+		modulo: cfg.PartitionMismatch == Modulo,
+		shared: cfg.Shared,
+		cache:  map[string]*resolved{},
+	}
 	if cfg.Reverse != nil {
 		compiled.reversal = newReversal(names, cfg.Reverse)
 	}
@@ -118,7 +131,7 @@ func (h *Handler) Configs(topic string) map[string]string {
 func (h *Handler) Merged(topic, other string) bool {
 	first, _ := h.Topic(topic)
 	second, _ := h.Topic(other)
-	return first.Merged && second.Merged && first.Target == second.Target
+	return first.MayMerge() && second.MayMerge() && first.Target == second.Target
 }
 
 // Sources returns the source topic names that map to a target topic, whether or not those topics exist or are mirrored.
@@ -163,6 +176,7 @@ type resolver struct {
 	names    *mapping
 	reversal *reversal // nil in a forward direction
 	modulo   bool
+	shared   bool // Config.Shared
 
 	// The controller asks for all topics several times a second, and each answer may need every pattern.
 	mu    sync.RWMutex
@@ -197,7 +211,7 @@ func (r *resolver) lookup(topic string) *resolved {
 }
 
 func (r *resolver) resolve(source string) *resolved {
-	topic := Topic{Source: source}
+	topic := Topic{Source: source, Shared: r.shared}
 	original := source // the name on the route's source
 	if r.reversal != nil {
 		original = r.reversal.originalOf(source)
@@ -224,7 +238,9 @@ func (r *resolver) resolve(source string) *resolved {
 	} else if onTarget != r.names.fallback.apply(original) {
 		topic.Mapped = topic.Target
 	}
-	topic.from("rename", given.rule)
+	if topic.from("rename", given.rule) && !given.fixed {
+		topic.Irreversible = given.rule.renaming.irreversible
+	}
 	topic.setTopicSettings(rules)
 	if source != original { // a reverse direction may have inherited the filters of a route that reads its source
 		rules = r.names.rules.matching(source)
@@ -255,6 +271,11 @@ func (t *Topic) setTopicSettings(rules []*rule) {
 			t.Configs[key] = value
 			t.from("configs."+key, r)
 		}
+	}
+
+	sharing := firstWith(rules, func(r *rule) bool { return r.Shared != nil })
+	if t.from("shared", sharing) {
+		t.Shared = *sharing.Shared
 	}
 
 	replicas := firstWith(rules, func(r *rule) bool { return r.ReplicationFactor != 0 })

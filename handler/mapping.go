@@ -116,7 +116,7 @@ func newFallback(pattern string, clusters *strings.Replacer) (*renaming, error) 
 		reason = fmt.Sprintf("expands to %q, which cannot produce a valid topic name: the result %s", filled, reason)
 		return nil, &ConfigError{Key: "rename", Value: pattern, Reason: reason}
 	}
-	return newRenaming("rename", nil, target)
+	return newRenaming("rename", nil, target), nil
 }
 
 // listedTopics returns the sorted source topics that a rule or the mapping file lists by name.

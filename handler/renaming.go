@@ -117,26 +117,31 @@ func (t template) split(name string, visit func(values []string)) {
 	continueAt(t, name)
 }
 
-// renaming derives the name of a target topic from the name of a source topic, and can reverse that.
+// renaming derives the name of a target topic from the name of a source topic.
 type renaming struct {
 	key    string             // the config key, relative to route.topics
 	match  *selection.Pattern // nil matches every name
 	target template
 	source template // the name of the source topic in terms of the groups of target
+	// irreversible says which variable part of the source name the target name lacks. If it is set, source is not.
+	irreversible string
 }
 
-// newRenaming returns an error if the target name lacks a variable part of the source name. match may be nil.
-func newRenaming(key string, match *selection.Pattern, target template) (*renaming, error) {
+// newRenaming returns the renaming of the topics that a pattern matches. match may be nil.
+func newRenaming(key string, match *selection.Pattern, target template) *renaming {
 	r := &renaming{key: key, match: match, target: target}
 	kept := target.groups()
 	if slices.Contains(kept, wholeName) {
 		r.source = template{{group: wholeName}}
-		return r, nil
+		return r
 	}
 
 	var err error
 	r.source, err = sourceTemplate(match.Syntax(), kept)
-	return r, err
+	if err != nil {
+		r.irreversible = err.Error()
+	}
+	return r
 }
 
 // sourceTemplate converts a pattern to a template that consists of its fixed text and of the kept groups.
@@ -190,10 +195,10 @@ func (r *renaming) apply(topic string) string {
 	return r.target.expand(r.match.FindStringSubmatch(topic))
 }
 
-// reverse returns the source names that the renaming turns into a target name.
+// reverse returns the source names that the renaming turns into a target name. An irreversible renaming has none.
 func (r *renaming) reverse(target string) (sources []string) {
 	lacking := func(p piece) bool { return !strings.Contains(target, p.text) }
-	if slices.ContainsFunc(r.target, lacking) {
+	if r.irreversible != "" || slices.ContainsFunc(r.target, lacking) {
 		return nil
 	}
 	r.target.split(target, func(values []string) {

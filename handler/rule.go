@@ -17,9 +17,11 @@ type Rule struct {
 	// Match is a pattern (RE2) that must match the whole name of a source topic. A plain topic name matches only itself.
 	Match string `yaml:"match"`
 	// Rename is the name of the target topic. It can contain $1 to $9 for the groups of the pattern, {topic}, {source} and
-	// {target}. A failback must be able to reverse it, so it must keep every variable part of the name. Topics that
-	// are listed by name may get a fixed name, also the same one.
+	// {target}. If it drops a variable part of the name, or gives several topics one name, those topics are copy-only.
 	Rename string `yaml:"rename,omitempty"`
+	// Whether other routes or producers also write to the target topic, which makes the topic copy-only. It replaces
+	// route.topics.shared.
+	Shared *bool `yaml:"shared,omitempty"`
 	// Topic configs, such as retention.ms, that the target topic gets instead of the source's values. Each
 	// config counts as one setting.
 	Configs map[string]string `yaml:"configs,omitempty"`
@@ -41,6 +43,7 @@ func (r *Rule) Settings() (names []string) {
 		}
 	}
 	add("rename", r.Rename != "")
+	add("shared", r.Shared != nil)
 	add("configs", len(r.Configs) > 0)
 	add("replication_factor", r.ReplicationFactor != 0)
 	add("filter", r.Filter != nil)
@@ -85,7 +88,7 @@ func compileRule(index int, cfg Rule, clusters *strings.Replacer) (*rule, error)
 		errs = append(errs, &ConfigError{
 			Key:    RuleKey(index),
 			Value:  cfg.Match,
-			Reason: "has no effect; set rename, configs, replication_factor, filter, transform or limits",
+			Reason: "has no effect; set rename, shared, configs, replication_factor, filter, transform or limits",
 		})
 	}
 	return compiled, errors.Join(errs...)
@@ -121,19 +124,10 @@ func (r *rule) compileRename(clusters *strings.Replacer) error {
 	case len(groups) > 0 && slices.Max(groups) > r.match.NumSubexp():
 		return invalid(fmt.Sprintf("refers to $%d, but the pattern %q has no such group in parentheses",
 			slices.Max(groups), r.Match))
-	case len(groups) == 0 && r.names == nil:
-		return invalid(fmt.Sprintf("gives one name to all topics that match %q, so it cannot be reversed; "+
-			"use $1 or {topic}, or list the topics to merge, as in \"east|west\"", r.Match))
-	case len(groups) == 0:
+	case len(groups) == 0 && r.names != nil:
 		r.fixedName = name
-		return nil
-	}
-
-	var err error
-	r.renaming, err = newRenaming(r.key("rename"), r.match, target)
-	if err != nil {
-		return invalid(fmt.Sprintf("cannot be reversed and can give two topics the same name, because it %v in %q; "+
-			"keep that part in the name, or write one rule for each value", err, r.Match))
+	default:
+		r.renaming = newRenaming(r.key("rename"), r.match, target)
 	}
 	return nil
 }

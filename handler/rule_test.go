@@ -48,6 +48,42 @@ func TestRulesRenameAndReverse(t *testing.T) {
 	require.Equal(t, "a-b", build(t, renames("a.b", "c")).TargetName("a-b"), "a plain name matches only itself")
 }
 
+func TestRenameThatDropsAPartOfTheNameIsIrreversible(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct{ match, rename, source, other string }{
+		{"orders-.*", "orders", "orders-eu", "orders-us"},
+		{`.*\.(.*)`, "$1", "eu.orders", "us.orders"},
+		{`(east|west)\.(.*)`, "$2", "east.orders", "west.orders"},
+		{`(?:prod\.)?(.*)`, "$1", "prod.orders", "orders"},
+		{`prod.(.*)`, "$1", "prod.orders", "prod-orders"},
+	} {
+		cfg := renames(row.match, row.rename)
+		h := build(t, cfg)
+		topic, err := h.Topic(row.source)
+		require.NoError(t, err)
+		require.Equal(t, "orders", topic.Target, row.match)
+		require.NotEmpty(t, topic.Irreversible, row.match)
+		require.True(t, h.Merged(row.source, row.other), row.match)
+		require.NotEqual(t, row.source, reversed(t, cfg, Reverse{Include: []string{".*"}}).TargetName("orders"), row.match)
+	}
+
+	h := build(t, renames(`.*\.(.*)`, "$1"))
+	require.False(t, h.Merged("eu.orders", "orders"), "a topic that the rule does not match stays a standby")
+}
+
+func TestRuleOverridesWhetherTopicsAreShared(t *testing.T) {
+	t.Parallel()
+	for _, all := range []bool{false, true} {
+		h := build(t, Config{Shared: all, Rules: []Rule{{Match: "logs", Shared: new(!all)}}})
+		logs, err := h.Topic("logs")
+		require.NoError(t, err)
+		require.Equal(t, !all, logs.Shared)
+		orders, err := h.Topic("orders")
+		require.NoError(t, err)
+		require.Equal(t, all, orders.Shared)
+	}
+}
+
 func TestFirstRuleWithASettingApplies(t *testing.T) {
 	t.Parallel()
 	h := build(t, Config{Rename: "x.{topic}", Rules: []Rule{

@@ -340,7 +340,7 @@ func (r *Route) reloadHooks() []config.Hook[config.Route] {
 	return []config.Hook[config.Route]{
 		{Keys: []string{"log.level"}, Apply: func(f *config.Route) { r.Log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
 		{
-			Keys: []string{"route.topics.mapping_file", "route.topics.rules"},
+			Keys: []string{"route.topics.mapping_file", "route.topics.shared", "route.topics.rules"},
 			Apply: func(*config.Route) {
 				if r.handler != nil {
 					// This precedes the worker's reload, which reads the limits of the topics from the handler.

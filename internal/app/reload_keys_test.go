@@ -108,6 +108,13 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 			},
 			renamed,
 		},
+		"route.topics.shared": {
+			func(_ *liveMirror, f *config.File) { f.Route.Topics.Shared = true },
+			func(m *liveMirror) bool {
+				topic, err := m.Route.handler.Topic("orders")
+				return err == nil && topic.Shared
+			},
+		},
 		"route.topics.rules": {
 			func(_ *liveMirror, f *config.File) {
 				f.Route.Topics.Include = []string{"orders", "clicks"}

@@ -53,7 +53,9 @@ func Hooks[T File | Route](c Component, hooks ...Hook[T]) func(next *T) {
 
 // TopicKeys returns the reloadable keys that select topics or refer to them.
 func TopicKeys() []string {
-	return []string{"route.topics.include", "route.topics.exclude", "route.topics.mapping_file", "route.topics.rules"}
+	return []string{
+		"route.topics.include", "route.topics.exclude", "route.topics.mapping_file", "route.topics.shared", "route.topics.rules",
+	}
 }
 
 // restartKeys returns the names of the changed keys that no component reloads. It does not return the values, because

@@ -220,9 +220,11 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 		}
 	}
 	likeRules := settings.Topics.Rules
+	likeShared := settings.Topics.Shared
 	settings.Topics.Include = spec.Topics
 	settings.Topics.Exclude = spec.ExcludeTopics
 	settings.Topics.Config = handler.DefaultConfig()
+	settings.Topics.Shared = likeShared
 	settings.Topics.Rename = cmp.Or(spec.Rename, settings.Topics.Rename)
 	settings.Topics.Rules = append(mappingRules(spec.Mapping), withOnly(likeRules, topicSettings)...)
 	settings.Start = cmp.Or(spec.Start, "earliest")

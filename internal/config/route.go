@@ -51,6 +51,18 @@ func (r *Route) RouteName() route.Route {
 // AtLeastOnce reports whether the route writes without an idempotent producer.
 func (r *Route) AtLeastOnce() bool { return r.Delivery == route.AtLeastOnce }
 
+// Copying returns the facts that decide whether a topic is copy-only. The zero value of counts stands for unknown
+// partition counts.
+func (r *Route) Copying(topic *handler.Topic, counts route.PartitionCounts) route.Copying {
+	return route.Copying{
+		Shared:       topic.Shared,
+		AtLeastOnce:  r.AtLeastOnce(),
+		DropsLoops:   r.Loops == LoopsDrop,
+		Irreversible: topic.Irreversible != "",
+		Merged:       topic.Merged || counts.Target > 0 && counts.MergesAny(),
+	}
+}
+
 // Codecs parses route.target_codecs.
 func (r *Route) Codecs() ([]batch.Codec, error) {
 	known := []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.Lz4, batch.Zstd}

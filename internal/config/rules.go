@@ -52,7 +52,7 @@ func withOnly(rules []handler.Rule, settings func(*handler.Rule) handler.Rule) (
 
 // topicSettings selects the settings that a run-time route takes from the route that it is like.
 func topicSettings(r *handler.Rule) handler.Rule {
-	return handler.Rule{Configs: r.Configs, ReplicationFactor: r.ReplicationFactor, Limits: r.Limits}
+	return handler.Rule{Shared: r.Shared, Configs: r.Configs, ReplicationFactor: r.ReplicationFactor, Limits: r.Limits}
 }
 
 // recordSettings selects the settings that a run-time route must not bypass.
@@ -60,9 +60,9 @@ func recordSettings(r *handler.Rule) handler.Rule {
 	return handler.Rule{Filter: r.Filter, Transform: r.Transform}
 }
 
-// reverseSettings selects the settings that a reverse direction must undo.
+// reverseSettings selects the settings that a reverse direction must know or undo.
 func reverseSettings(r *handler.Rule) handler.Rule {
-	return handler.Rule{Rename: r.Rename, Configs: r.Configs}
+	return handler.Rule{Rename: r.Rename, Shared: r.Shared, Configs: r.Configs}
 }
 
 // validateMapping validates route.Spec.Mapping. A grant covers only the names that it has literally.

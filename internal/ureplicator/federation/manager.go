@@ -85,10 +85,11 @@ func (m *Manager) Open(ctx context.Context, file *config.File, routes Routes, lo
 }
 
 // AdaptRoute implements Process. As with uReplicator's other options, only the workers know the topic mapping of a
-// pipeline, and the configs of its target topics are not changed.
+// pipeline, and its target topics are shared, so their configs are not changed.
 func (*Manager) AdaptRoute(f *config.Route) error {
 	if isPipeline(f) {
 		f.Sync.Configs.Enabled = false
+		f.Topics.Shared = true
 		f.Compat.MappingUnknown = true
 	}
 	return nil

@@ -56,6 +56,7 @@ func Controller() Program {
 func routeOptions() []option {
 	return []option{
 		{name: "helixClusterName", key: "controller.helix.cluster.name", usage: "name of the Helix cluster; required"},
+		sharedTopicsOption(),
 		{name: "srcKafkaZkPath", key: "controller.srckafka.zkStr", usage: "ZooKeeper address of the source cluster"},
 		{name: "destKafkaZkPath", key: "controller.destkafka.zkStr", usage: "ZooKeeper address of the target cluster"},
 		{
@@ -270,6 +271,7 @@ func convertRouteController(v *values, file *config.File) error {
 	file.Compat = config.Compat{NoCatalog: true, MappingUnknown: true, ClustersOnly: true}
 	file.Coordination.ZooKeeper = v.address("zookeeper")
 	file.Coordination.Cluster = v.text("helixClusterName")
+	file.Route.Topics.Shared = v.boolean(sharedTopics)
 	readCheckpoints(v, file)
 	err := errors.Join(v.require("helixClusterName", "zookeeper", "port"), readServer(v, "port", file),
 		readClusters(v, file), readTuning(v, file))

@@ -89,6 +89,19 @@ const (
 	noGitBackup = noEffect + ": Causeway does not push backups to Git; copy them from the directory -localBackupFilePath instead"
 )
 
+// sharedTopics is the option that sets route.topics.shared. It has the name of the flag of `causeway run`.
+const sharedTopics = "shared-topics"
+
+// sharedTopicsOption declares sharedTopics. It is on by default, because uReplicator is mostly used to aggregate the
+// topics of several clusters.
+func sharedTopicsOption() option {
+	return option{
+		name:     sharedTopics,
+		fallback: "true",
+		usage:    "other routes or producers also write to the target topics, so they are only copied and have no cutover",
+	}
+}
+
 // ignored declares an option that is accepted with a warning. key is its name in the properties file, or "".
 func ignored(name, key, warning string) option {
 	return option{name: name, key: key, usage: warning, ignored: true}

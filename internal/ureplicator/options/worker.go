@@ -42,6 +42,7 @@ func Worker() Program {
 			fallback: "false",
 			usage:    "has no effect: partition p is always copied to p modulo the target's partition count",
 		},
+		sharedTopicsOption(),
 		{name: "worker_port", fallback: "0", usage: "port of the REST API; 0 = disabled"},
 		{name: "worker_hostname", usage: "host name that is advertised to other processes; default: the host name"},
 		{name: "allowed_hosts", usage: "comma-separated additional host names under which clients may call the API"},
@@ -119,6 +120,7 @@ func (r *workerReader) read() error {
 	r.Route.Sync.Configs.Enabled = false
 	r.Route.Topics.PartitionMismatch = "modulo"
 	r.Route.Topics.ModuloAsFallback = true
+	r.Route.Topics.Shared = r.v.boolean(sharedTopics)
 	r.Route.Topics.MappingFile = r.v.text("topic_mappings")
 	_, securityErr := readZooKeeperSecurity(r.v, "zookeeper_security_config", r.File)
 	return errors.Join(r.readServer(), r.readHelix(), r.readConsumer(), r.readProducer(), securityErr)
