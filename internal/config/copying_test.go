@@ -21,7 +21,7 @@ func TestWhichTopicsAreCopyOnly(t *testing.T) {
 		{"topics: {shared: true}", 4, route.CopyOnlyShared},
 		{"topics: {rules: [{match: 'eu.*', shared: true}]}", 4, route.CopyOnlyShared},
 		{"topics: {shared: true, rules: [{match: 'eu.*', shared: false}]}", 4, ""},
-		{"delivery: at_least_once", 4, route.CopyOnlyAtLeastOnce},
+		{"delivery: at-least-once", 4, route.CopyOnlyAtLeastOnce},
 		{"loops: drop", 4, route.CopyOnlyDropsLoops},
 		{"topics: {rules: [{match: 'eu-(.*)', rename: $1}]}", 4, ""},
 		{"topics: {rules: [{match: '.*-(.*)', rename: $1}]}", 4, route.CopyOnlyIrreversible},
