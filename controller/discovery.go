@@ -299,7 +299,7 @@ func (d *Discoverer) newReport(
 		grown := target != "" && len(names) > max(1, len(before.sources[target]))
 		if grown && (cfg.Merged == nil || cfg.Merged(names[0], names[1])) {
 			d.log.Warn("several source topics share a target topic: "+
-				"their records are mixed in it, so the copy can be neither verified nor failed back",
+				"their records are mixed in it, so they are copy-only and have no cutover",
 				"topics", strings.Join(names, ","), "target", target)
 		}
 	}

@@ -24,12 +24,13 @@ type Handler struct{ current atomic.Pointer[resolver] }
 // Topic describes how a route copies one source topic. The caller must not change its maps and slices.
 type Topic struct {
 	Source, Target string
-	// Merged is true if the configuration asks for copying other source topics into the same target topic.
+	// Merged is true if the configuration asks for copying other source topics into the same target topic. Those topics
+	// need not exist.
 	Merged bool
 	// Shared is true if the configuration declares that other routes or producers write to the target topic.
 	Shared bool
-	// Irreversible is set if the rename drops a variable part of the name, and then says which. The rename may give other
-	// topics the same name, and Handler.Sources cannot list them.
+	// Irreversible is set if the rename drops a variable part of the name, and then says which. The topic then counts as
+	// Merged, because other topics may get the same name. Handler.Sources cannot list them.
 	Irreversible string
 	// Mapped identifies the target topic, and whether it is merged. It is empty if Config.Rename alone decides both.
 	Mapped string
@@ -53,9 +54,6 @@ type Topic struct {
 	// prefix "configs.".
 	Rules map[string]int
 }
-
-// MayMerge reports whether the configuration allows other source topics to have the same target topic.
-func (t Topic) MayMerge() bool { return t.Merged || t.Irreversible != "" }
 
 // New returns the handler of a direction between the named clusters. It reads the mapping file, and reports all
 // configuration errors at once, as *ConfigError or *MappingError.
@@ -131,7 +129,7 @@ func (h *Handler) Configs(topic string) map[string]string {
 func (h *Handler) Merged(topic, other string) bool {
 	first, _ := h.Topic(topic)
 	second, _ := h.Topic(other)
-	return first.MayMerge() && second.MayMerge() && first.Target == second.Target
+	return first.Merged && second.Merged && first.Target == second.Target
 }
 
 // Sources returns the source topic names that map to a target topic, whether or not those topics exist or are mirrored.
@@ -167,6 +165,11 @@ func (h *Handler) Listed() []string {
 
 // RenamesByPattern reports whether a rule renames topics that it does not list.
 func (h *Handler) RenamesByPattern() bool { return len(h.current.Load().names.renamings) > 1 }
+
+// Reversible reports whether every rename of the rules keeps all variable parts of the name.
+func (h *Handler) Reversible() bool {
+	return !slices.ContainsFunc(h.current.Load().names.renamings, func(r *renaming) bool { return r.irreversible != "" })
+}
 
 // MappingFile returns the entries of the mapping file. The caller must not change them.
 func (h *Handler) MappingFile() map[string]string { return h.current.Load().names.file }
@@ -232,14 +235,14 @@ func (r *resolver) resolve(source string) *resolved {
 		return &resolved{err: &MappingError{Topic: source, Key: given.key, Value: topic.Target, Reason: reason}}
 	}
 
-	topic.Merged = r.reversal == nil && r.names.merges(source, onTarget)
+	if topic.from("rename", given.rule) && !given.fixed {
+		topic.Irreversible = given.rule.renaming.irreversible
+	}
+	topic.Merged = r.reversal == nil && (topic.Irreversible != "" || r.names.merges(source, onTarget))
 	if topic.Merged {
 		topic.Mapped = topic.Target + " (shared)"
 	} else if onTarget != r.names.fallback.apply(original) {
 		topic.Mapped = topic.Target
-	}
-	if topic.from("rename", given.rule) && !given.fixed {
-		topic.Irreversible = given.rule.renaming.irreversible
 	}
 	topic.setTopicSettings(rules)
 	if source != original { // a reverse direction may have inherited the filters of a route that reads its source

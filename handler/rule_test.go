@@ -64,6 +64,10 @@ func TestRenameThatDropsAPartOfTheNameIsIrreversible(t *testing.T) {
 		require.Equal(t, "orders", topic.Target, row.match)
 		require.NotEmpty(t, topic.Irreversible, row.match)
 		require.True(t, h.Merged(row.source, row.other), row.match)
+		alignment, err := h.Align(row.source, 1, 1)
+		require.NoError(t, err)
+		_, ownProducerID := alignment.Target(0)
+		require.True(t, ownProducerID, row.match)
 		require.NotEqual(t, row.source, reversed(t, cfg, Reverse{Include: []string{".*"}}).TargetName("orders"), row.match)
 	}
 

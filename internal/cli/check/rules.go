@@ -19,6 +19,9 @@ import (
 // targetNameKey is the key of the findings that show a topic's target name and its rules.
 const targetNameKey = "target topic name"
 
+// copyOnlyKey is the key of the findings that name the copy-only topics.
+const copyOnlyKey = "copy-only topic"
+
 // withoutCollisions reports the topics that discovery would not add, because another topic has the same target topic. It
 // returns the other pairs.
 func (p *checker) withoutCollisions(pairs []*topicPair) []*topicPair {
@@ -48,7 +51,6 @@ func (p *checker) showRules(pairs []*topicPair) {
 	}
 	for _, pair := range pairs {
 		p.add(result{OK, targetNameKey, pair.Target, describeRules(&pair.Topic), ""}, pair.Source)
-		p.checkMerged(pair)
 		p.checkRuleReplicas(pair)
 	}
 	p.checkUnusedRules(pairs)
@@ -75,17 +77,32 @@ func describeRules(topic *handler.Topic) string {
 	return strings.Join(rules, "; ")
 }
 
-// checkMerged warns about a target topic that gets the records of several source topics.
-func (p *checker) checkMerged(pair *topicPair) {
-	if len(pair.merged) > 1 {
-		p.add(result{
-			Severity: Warning,
-			Key:      route.KeyRules,
-			Value:    pair.Target,
-			Reason:   "the records are merged into one target topic, which can be neither verified nor failed back",
-			Fix:      "unless that is intended, give each topic its own name",
-		}, pair.Source)
+// checkCopyOnly names a topic that will have no readiness and no cutover. It is a warning if a rename is the cause, because
+// the author of the rule may not expect that.
+func (p *checker) checkCopyOnly(pair *topicPair) {
+	counts := route.PartitionCounts{Source: pair.source.partitions}
+	if !p.file.Topics.AddsPartitions() && p.file.Topics.PartitionMismatch == handler.Modulo {
+		counts.Target = pair.target.partitions
 	}
+	reason := p.file.Copying(&pair.Topic, counts).CopyOnly()
+	if reason == "" {
+		return
+	}
+
+	found := result{
+		Severity: OK, Key: copyOnlyKey, Value: pair.Target,
+		Reason: "the topic has no readiness and no cutover, because " + string(reason),
+	}
+	switch {
+	case reason == route.CopyOnlyIrreversible:
+		found.Severity = Warning
+		found.Reason += ": " + handler.RuleKey(pair.Rules["rename"]) + " " + pair.Irreversible
+		found.Fix = "for a standby, keep that part in the name, or write one rule for each value"
+	case reason == route.CopyOnlyMerged && pair.Merged:
+		found.Severity = Warning
+		found.Fix = "for a standby, give each topic its own name"
+	}
+	p.add(found, pair.Source)
 }
 
 // checkRuleReplicas warns if a rule has a replication factor that the existing target topic does not have.

@@ -20,7 +20,7 @@ func TestCheckShowsTheRulesOfEachTopic(t *testing.T) {
 	testkit.NewTranscript(t).Replay(func(topics string) string {
 		var lines []string
 		for _, f := range l.check(t, l.file(t, topics, "", "")).Findings {
-			if f.Key == targetNameKey || strings.HasPrefix(f.Key, "route.topics.rules") {
+			if f.Key == targetNameKey || f.Key == copyOnlyKey || strings.HasPrefix(f.Key, "route.topics.rules") {
 				lines = append(lines, f.String())
 			}
 		}

@@ -231,7 +231,7 @@ func (p tiering) remedy(pair *topicPair) string {
 // ruleFor returns a rule in YAML that gives configs to the target topic of a pair.
 func (p tiering) ruleFor(pair *topicPair, configs map[string]string) string {
 	names := []string{pair.Source}
-	if pair.Merged { // merged topics need the same configs, also those that do not exist
+	if pair.Merged && pair.Irreversible == "" { // merged topics need the same configs, also those that do not exist
 		named, derived := p.handler.Sources(pair.Target)
 		names = slices.Concat(named, derived)
 	}

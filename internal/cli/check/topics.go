@@ -61,6 +61,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 		p.checkReverseSelection(ctx, target, pairs)
 		p.readWriters(ctx, target, pairs)
 		for _, t := range pairs {
+			p.checkCopyOnly(t)
 			p.checkSource(t)
 			p.checkRequestSize(target, t)
 			p.checkTarget(ctx, target, t)

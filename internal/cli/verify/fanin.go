@@ -79,7 +79,7 @@ func withoutRivals(sources []string, hops []lineage.Hop, topics map[string]handl
 	copied := slices.DeleteFunc(slices.Clone(sources), func(name string) bool {
 		return !slices.ContainsFunc(hops, func(hop lineage.Hop) bool { return hop.Topic == name })
 	})
-	if len(sources) < 2 || len(copied) != 1 || topics[copied[0]].MayMerge() {
+	if len(sources) < 2 || len(copied) != 1 || topics[copied[0]].Merged {
 		return sources
 	}
 	for _, name := range sources {

@@ -62,6 +62,9 @@ func (f flow) convertRouters(section *topics, prefix string) {
 	if err := names.validate(); err != nil { // the invalid rule keeps Causeway from starting
 		f.note(Unconverted, key, "Causeway rejects the equivalent "+err.Error()+". You can also remove the rule if it "+
 			"matches none of your topics, or list the topics by name and import the file again")
+	} else if !names.reversible() {
+		f.note(Difference, key, "a rename drops a part of the name, so its topics are copy-only and have no cutover; "+
+			"to avoid that, list the topics by name and import the file again")
 	}
 	policy := prefix + wholeName
 	if names.rename == policy && len(names.rules) == 0 {
@@ -76,20 +79,20 @@ func (f flow) convertRouters(section *topics, prefix string) {
 	f.note(Difference, key, "RegexRouter moved only the records: MirrorMaker 2 created topics, synced their configs and "+
 		"ACLs, and translated offsets under the names "+policy+". Causeway does all that for the topics that have the "+
 		"records, so it may change their configs and add partitions; run `causeway check` first. A topic is not copied if a "+
-		"pattern gives it the name of another topic's copy")
+		"reversible rule gives it the name of another topic's copy")
 }
 
 // names returns the names that the stages produce. It may change the include patterns to the exact names.
 func (f flow) names(section *topics, prefix string, stages []stage) (naming, error) {
 	general, err := applyStages([]renaming{{rest: anything, name: prefix + "$1"}}, prefix, stages)
-	if err == nil && general.validate() == nil {
+	if err == nil && general.reversible() {
 		return general, nil
 	}
 
-	// A router that no rule can express may still have a simple effect on the topics that the flow selects.
+	// A router that no reversible rule can express may still have a simple effect on the topics that the flow selects.
 	selected, include := selectedNames(section.Include, prefix)
 	specific, specificErr := applyStages(selected, prefix, stages)
-	if specificErr != nil || specific.validate() != nil {
+	if specificErr != nil || !specific.reversible() {
 		return general, err
 	}
 	section.Include = include
@@ -203,6 +206,12 @@ func (n naming) validate() error {
 		return fmt.Errorf("topics.%w", first)
 	}
 	return err
+}
+
+// reversible reports whether the names are valid, and whether a failback can restore the names on the source.
+func (n naming) reversible() bool {
+	names, err := handler.New(handler.Config{Rename: n.rename, Rules: n.rules}, "source", "target")
+	return err == nil && names.Reversible()
 }
 
 // applyStages applies the transformations to the names that the replication policy has produced.

@@ -152,15 +152,33 @@ func TestListedNamesWithADotSelectNoTopicThatLacksARule(t *testing.T) {
 	require.NotEmpty(t, selected.SkipReason("x-y", false))
 }
 
+func TestRouterThatDropsAPartOfTheNameGivesCopyOnlyTopics(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ routers, source, target string }{
+		{`.*\.(.*) $1`, "x.y", "y"},
+		{`a.prod.(.*) $1`, "prod-y", "y"},
+		{`a\.(dev|prod)\.(.*) $2`, "dev.y", "y"},
+		{`.* all`, "y", "all"},
+		{`a\.x.y z`, "x-y", "z"},
+	} {
+		result := convertFlow(t, chain(c.routers, ""))
+		require.Empty(t, keys(result, Unconverted), c.routers)
+		loaded, err := load(t, result)
+		require.NoError(t, err, c.routers)
+		names, err := handler.New(loaded.Topics.Config, "a", "b")
+		require.NoError(t, err)
+
+		topic, err := names.Topic(c.source)
+		require.NoError(t, err)
+		require.Equal(t, c.target, topic.Target, c.routers)
+		require.NotEmpty(t, topic.Irreversible, c.routers)
+	}
+}
+
 func TestWhatCannotBeConvertedExactlyIsReportedAndMakesTheFileInvalid(t *testing.T) {
 	t.Parallel()
 	const strip = `a\.(.*) $1`
 	for _, c := range []struct{ routers, more, key string }{
-		{`.*\.(.*) $1`, "", "transforms"}, // turns x.y into y
-		{`a.prod.(.*) $1`, "", "transforms"},
-		{`a\.(dev|prod)\.(.*) $2`, "", "transforms"},
-		{`.* all`, "", "transforms"},
-		{`a\.x.y z`, "", "transforms"},
 		{`a\.(.*?) $1`, "", "transforms.r0.regex"},
 		{`a\.(x|xy) $1z`, "", "transforms.r0.regex"},
 		{`(\w+\.)+(.*) $1$2`, "", "transforms.r0.regex"},
