@@ -58,6 +58,10 @@ type Discovery struct {
 	// Merged reports whether the configuration asks for copying two source topics into one target topic. It is nil if no
 	// rule can give two topics one name by accident.
 	Merged func(topic, other string) bool
+	// CopyOnly reports whether the configuration makes a topic copy-only. It may be nil.
+	CopyOnly func(topic string) bool
+	// Reversed is true in the reverse direction of a route.
+	Reversed bool
 	// SameCluster is true if the source cluster is also the target cluster. Discovery then skips the route's own target
 	// topics.
 	SameCluster bool

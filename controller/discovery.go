@@ -358,18 +358,29 @@ func (d *Discoverer) withoutPromoted(
 }
 
 // unlessEnded returns the discovered topics, or records them in the report if a cutover of the whole route covers them.
+// No cutover covers a copy-only topic, so it always belongs to the forward direction.
 func (d *Discoverer) unlessEnded(
 	ctx context.Context, found []coordination.Topic, report *discoveryReport,
 ) ([]coordination.Topic, error) {
 	discovers, _, err := d.cutoverState(ctx)
-	if err != nil || discovers {
-		return found, err
+	if err != nil {
+		return nil, err
 	}
-	report.ended = true
+	report.ended = !discovers
+
+	cfg := d.config.Load()
+	var added []coordination.Topic
 	for _, topic := range found {
-		report.unmirrored = append(report.unmirrored, topic.Name)
+		copyOnly := cfg.CopyOnly != nil && cfg.CopyOnly(topic.Name)
+		switch {
+		case copyOnly && cfg.Reversed:
+		case copyOnly || discovers:
+			added = append(added, topic)
+		default:
+			report.unmirrored = append(report.unmirrored, topic.Name)
+		}
 	}
-	return nil, nil
+	return added, nil
 }
 
 // cutoverState returns the result of Deps.Discovers. A route with assigned topics is never idle.

@@ -158,6 +158,8 @@ func (*fakeRoute) Rebind(context.Context) error                            { ret
 func (*fakeRoute) SetShare(context.Context, route.Share) error             { return nil }
 func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error   { return nil }
 func (*fakeRoute) Select([]string) (map[string]string, error)              { return map[string]string{}, nil }
+func (*fakeRoute) CopyOnly() map[string]route.CopyOnly                     { return nil }
+func (*fakeRoute) IsCopyOnlyTarget(string) bool                            { return false }
 func (*fakeRoute) Unmirrored() []string                                    { return nil }
 func (r *fakeRoute) Excluded(string) bool                                  { return r.excluded }
 func (r *fakeRoute) Manager() (*Manager, bool)                             { return r.manager, true }

@@ -73,6 +73,11 @@ func DefaultConfig() Config {
 // Selection tells which topics belong to the direction.
 type Selection interface {
 	gaps.Selection
+	// CopyOnly returns the source topics that the direction only copies, each with the reason. They are not among the
+	// mirrored topics, and a cutover only names them. It does no I/O, and the caller must not change the result.
+	CopyOnly() map[string]route.CopyOnly
+	// IsCopyOnlyTarget reports whether one of those topics has a target topic. It does no I/O.
+	IsCopyOnlyTarget(target string) bool
 	// Excluded reports whether an operator or a cutover has excluded a source topic from discovery.
 	Excluded(topic string) bool
 	// LostPromotions returns the stopped topics that have checkpoints, and whose promotion only the lineage records show.
@@ -173,7 +178,7 @@ type Topology interface {
 	// OtherWriters returns only Others.Writers. It is cheap enough for periodic checks.
 	OtherWriters() map[string]route.ID
 	// Select returns the source topic of each of the target topics that the route's patterns select. The name is empty if
-	// another route mirrors the topic.
+	// another route mirrors the topic, or if the topic is copy-only.
 	Select(targets []string) (map[string]string, error)
 	// Prepare starts the direction, so that it can map the given topics back. It adds no topic, and is idempotent.
 	Prepare(ctx context.Context, topics map[string]observe.Topic) error

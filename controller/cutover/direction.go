@@ -87,6 +87,7 @@ func (d *localDirection) snapshot() *snapshot {
 		paused:    func() bool { return d.env.Assignment.Paused() },
 		permit:    func(topic, target string) error { return d.env.Selection.Permit(topic, target) },
 
+		targetName:        d.env.TargetName,
 		companionProblems: func() []status.Condition { return d.env.Companion.Problems() },
 	}
 	// The plans must not change in between. A topic could otherwise appear as neither promoted nor part of a plan.
@@ -96,6 +97,7 @@ func (d *localDirection) snapshot() *snapshot {
 	}
 	now.gaps = d.env.gaps.Known() // after the promotions, because a gap is stored before them
 	now.mirrored, now.mirroredKnown = d.env.observer.LastTopics()
+	now.copyOnly = d.env.Selection.CopyOnly()
 	return now
 }
 

@@ -395,7 +395,7 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 		Settled:    map[string]bool{},
 		FailedBack: map[string]bool{},
 		Resuming:   m.Resuming(),
-		Ended:      now.ended(),
+		Ended:      now.copiesNothing(),
 		Gaps:       now.gaps,
 		Returned: func(source route.Partition, target route.TopicID) route.Offset {
 			return now.Returned[source.Topic].Start(target, source.Partition)
@@ -419,9 +419,9 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 // Activity states what a direction still does with its source.
 type Activity struct {
 	// Discovers is false after a cutover of the whole route, and while it is unknown whether there was one. Discovery must
-	// then add no topic.
+	// then add no standby topic.
 	Discovers bool
-	// Ended is true if the direction also mirrors no topic. The source then has no more influence on the target.
+	// Ended is true if the direction also copies no topic. The source then has no more influence on the target.
 	Ended bool
 	// Idle is true if the direction also has no promoted topic to watch. It then does not contact the source.
 	Idle bool
@@ -435,7 +435,7 @@ func (m *Manager) Activity(ctx context.Context) (Activity, error) {
 	}
 	both := current.env.directions()
 	discovers := both.own.Patterns == history.PatternsHere && !both.stateMayBeLost()
-	return Activity{Discovers: discovers, Ended: both.own.ended(), Idle: both.own.idle()}, nil
+	return Activity{Discovers: discovers, Ended: both.own.copiesNothing(), Idle: both.own.idle()}, nil
 }
 
 // Usage lists the topics again, and returns where their applications are, for Deps.Companion.
@@ -491,6 +491,16 @@ func (m *Manager) OppositeHas(target string) bool {
 	}
 	both := current.env.directions()
 	return both.mirrorsBack(target) || both.promotedBack(target, time.Time{}) || both.aboutToReceive(target)
+}
+
+// OppositeCopiesTo reports whether a source topic is known to be the copy of a copy-only topic of the opposite direction.
+// It does no I/O.
+func (m *Manager) OppositeCopiesTo(topic string) bool {
+	if m == nil {
+		return false
+	}
+	opposite, _ := m.deps.Opposite.Manager()
+	return opposite != nil && opposite.deps.Selection.IsCopyOnlyTarget(topic)
 }
 
 // RestoreDocuments adds the missing documents of a backup to the store, and reloads the cutovers that the term keeps in

@@ -127,7 +127,7 @@ func (r *Readiness) setVerdict(verdict *status.Route) {
 	r.FailoverPossible = verdict.FailoverPossible
 	r.FailoverBlockers = verdict.FailoverBlockers
 	r.Problems = slices.DeleteFunc(slices.Clone(verdict.Conditions), func(c status.Condition) bool {
-		return c.Code.Entry().Failover == ""
+		return c.Failover == ""
 	})
 }
 

@@ -115,6 +115,8 @@ type selected struct {
 	names        []string // the mirrored and promoted topics that match, sorted
 	mirrored     map[string]observe.Topic
 	onTarget     map[string]observe.Topic // see selector.OnTarget
+	copyOnly     []string                 // the copy-only topics that match, sorted
+	named        []string                 // those of copyOnly for which the request has a pattern that selects no other topic
 	both         directions
 	discoveryErr error // why mirrored may lack a new topic
 
@@ -142,9 +144,10 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 		return nil, err
 	}
 	returned := chosen.classify(by)
+	chosen.reportCopyOnly()
 	// Package destination has decided about the returned topics. They never block a failover of other topics.
 	leavesReturned := by.WithoutSource || by.Mirrored && chosen.both.oppositeExists
-	switch nothing := len(chosen.topics)+len(chosen.finished)+len(chosen.found) == 0; {
+	switch nothing := len(chosen.topics)+len(chosen.finished) == 0 && !chosen.found.Blocks(nil); {
 	case len(returned) > 0 && (nothing || len(patterns) > 0 && !leavesReturned):
 		if by.ReadsOpposite && (chosen.both.oppositeUnknown() || env.Topology.Reverse().Unread) {
 			return nil, fmt.Errorf("read the topics of the direction from %s to %s: %w",
@@ -195,10 +198,55 @@ func matchTopics(ctx context.Context, env *environment, patterns []string, by se
 		}
 		names = slices.AppendSeq(names, maps.Keys(onTarget))
 	}
-	if names, err = match(patterns, names); err != nil {
+
+	// A topic that has become copy-only after its promotion still needs a failback, an undo or a retirement.
+	copyOnly := slices.DeleteFunc(slices.Collect(maps.Keys(both.own.copyOnly)), func(name string) bool {
+		return both.own.Promoted[name] != nil
+	})
+	matched, err := match(patterns, slices.Concat(names, copyOnly))
+	if err != nil {
 		return nil, err
 	}
-	return &selected{names: names, mirrored: mirrored, onTarget: onTarget, both: both}, nil
+
+	chosen := &selected{mirrored: mirrored, onTarget: onTarget, both: both}
+	for _, name := range matched {
+		if both.own.copyOnly[name] != "" && both.own.Promoted[name] == nil {
+			chosen.copyOnly = append(chosen.copyOnly, name)
+		} else {
+			chosen.names = append(chosen.names, name)
+		}
+	}
+	for _, pattern := range patterns {
+		if len(chosen.copyOnly) == 0 {
+			break
+		}
+		if _, err := match([]string{pattern}, chosen.names); err != nil {
+			only, _ := match([]string{pattern}, chosen.copyOnly)
+			chosen.named = append(chosen.named, only...)
+		}
+	}
+	return chosen, nil
+}
+
+// reportCopyOnly names the copy-only topics that the request leaves alone. It refuses a request that asks for one of
+// them, and any request if the direction has no other topic.
+func (s *selected) reportCopyOnly() {
+	refused := s.named
+	if len(s.names) == 0 && len(s.mirrored) == 0 {
+		refused = s.copyOnly
+	}
+	if len(refused) == 0 {
+		s.found = append(s.found, s.copyOnlyFindings(finding.Warns, s.copyOnly)...)
+		return
+	}
+	s.found = append(s.found, s.copyOnlyFindings(finding.Refuses, refused)...)
+}
+
+func (s *selected) copyOnlyFindings(effect finding.Effect, topics []string) (found finding.Set) {
+	for _, name := range topics {
+		found.AddTopic(effect.On(status.CopyOnly), name, string(s.both.own.copyOnly[name]))
+	}
+	return found
 }
 
 // match returns the sorted names that the patterns select. A pattern that selects nothing is probably a typo, and the

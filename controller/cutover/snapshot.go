@@ -22,11 +22,13 @@ type snapshot struct {
 	gaps          map[string][]offsets.Gap
 	mirrored      map[string]observe.Topic // as of the latest listing
 	mirroredKnown bool
+	copyOnly      map[string]route.CopyOnly // see Selection.CopyOnly
 
 	// These functions read the current settings, without I/O.
-	excluded func(topic string) bool
-	paused   func() bool
-	permit   func(topic, target string) error // see Selection.Permit
+	excluded   func(topic string) bool
+	paused     func() bool
+	permit     func(topic, target string) error // see Selection.Permit
+	targetName func(topic string) string
 	// companionProblems is companion.Companion.Problems.
 	companionProblems func() []status.Condition
 }
@@ -57,12 +59,12 @@ func (s *snapshot) hasRetiredStandby() bool {
 
 func (s *snapshot) knows(name string) bool {
 	_, mirrored := s.mirrored[name]
-	return mirrored || s.Promoted[name] != nil || s.excluded(name)
+	return mirrored || s.copyOnly[name] != "" || s.Promoted[name] != nil || s.excluded(name)
 }
 
-// removed reports whether a topic is known to be neither mirrored, nor promoted, nor stopped by a plan or a rebuild.
+// removed reports whether a topic is known to be neither copied, nor promoted, nor stopped by a plan or a rebuild.
 func (s *snapshot) removed(name string) bool {
-	if s.Promoted[name] != nil || s.Rebuilds[name] != nil || s.plans.Busy(name) {
+	if s.Promoted[name] != nil || s.Rebuilds[name] != nil || s.plans.Busy(name) || s.copyOnly[name] != "" {
 		return false
 	}
 	_, mirrored := s.mirrored[name]
@@ -101,9 +103,12 @@ func (s *snapshot) acceptedGapsSinceLastPlan(topics []string) bool {
 	})
 }
 
-// ended and idle are the fields of Activity.
+// ended reports whether a cutover of the whole route has left the direction without a standby topic.
 func (s *snapshot) ended() bool { return s.Patterns != history.PatternsHere && s.mirrorsNothing() }
-func (s *snapshot) idle() bool  { return s.ended() && len(s.Unsettled()) == 0 }
+
+// copiesNothing and idle are Activity.Ended and Activity.Idle.
+func (s *snapshot) copiesNothing() bool { return s.ended() && len(s.copyOnly) == 0 }
+func (s *snapshot) idle() bool          { return s.copiesNothing() && len(s.Unsettled()) == 0 }
 
 // directions is the state of both directions of a route, as seen from one of them.
 type directions struct {

@@ -124,7 +124,7 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 	}
 
 	names := slices.Sorted(maps.Keys(d.chosen.finished))
-	warnings := d.req.omissions(d.chosen)
+	warnings := slices.Concat(d.req.omissions(d.chosen), d.chosen.copyOnlyFindings(finding.Warns, d.chosen.copyOnly))
 	if err := d.chosen.discoveryErr; err != nil && d.req.Kind == Promote {
 		warnings.Add(finding.Warns.On(status.TopicsOmitted), "{source} may have new topics: "+err.Error())
 	}
@@ -152,8 +152,9 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 		d.data.Next = adviceFor(env, &d.data)
 		report = describe(plan.NewDone(d.data, names))
 	}
+	// The topics of both directions may have changed, and the other direction may respond now.
 	report.Warnings = slices.DeleteFunc(slices.Clone(report.Warnings), func(f finding.Finding) bool {
-		return f.Code == status.TopicsOmitted // the other direction may have changed, or may respond now
+		return f.Code == status.TopicsOmitted || f.Code == status.CopyOnly
 	})
 	report.Warnings = append(report.Warnings, warnings.List(texts, finding.Warns, finding.Warns)...)
 	report.Unchanged = report.State == planstate.Done && !changes

@@ -41,6 +41,9 @@ func (d directions) sides() *Sides {
 			found.Mirrored[name] = topic.Target
 		}
 	}
+	for name := range d.own.copyOnly { // their applications stay on the source, and their copies need the companion too
+		found.Mirrored[name] = d.own.targetName(name)
+	}
 	for name, record := range d.own.Promoted {
 		if !d.movedBack(record) {
 			found.Promoted[name] = record.Target

@@ -14,10 +14,12 @@ type inputs struct {
 	polled   *reports.Snapshot
 	reloads  uint64
 	excluded map[string]string // the reasons, by topic
+	merging  *map[string]bool  // see Topics.merging
 }
 
 func (a *inputs) equal(b *inputs) bool {
-	return a.state == b.state && a.polled == b.polled && a.reloads == b.reloads && maps.Equal(a.excluded, b.excluded)
+	sameSnapshots := a.state == b.state && a.polled == b.polled && a.merging == b.merging
+	return sameSnapshots && a.reloads == b.reloads && maps.Equal(a.excluded, b.excluded)
 }
 
 // listing keeps a list of topics while its inputs stay the same. Several jobs look for new topics every second, and each

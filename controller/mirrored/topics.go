@@ -7,8 +7,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
@@ -40,8 +42,9 @@ type Patterns struct {
 	Reversed         bool // the patterns match the names on the target
 }
 
-// Store lists the stored checkpoints.
+// Store reads the stored checkpoints.
 type Store interface {
+	boundary.CheckpointStore
 	Inventory(ctx context.Context) (offsets.Inventory, error)
 }
 
@@ -57,7 +60,11 @@ type Deps struct {
 	Patterns func() Patterns
 	// Permit returns an error if the configuration does not allow copying a source topic to a target topic.
 	Permit func(topic, target string) error
-	// Reloads returns a number that grows after each change of Mapping or Permit.
+	// Copying returns the facts about a source topic that follow from the configuration. It also works without Mapping.
+	Copying func(topic string) route.Copying
+	// MayMergePartitions is true if the workers also copy to a target topic that has fewer partitions than its source.
+	MayMergePartitions bool
+	// Reloads returns a number that grows after each change of Mapping, Permit or Copying.
 	Reloads func() uint64
 }
 
@@ -66,6 +73,8 @@ type Topics struct {
 	deps     Deps
 	copied   listing[[]metasync.Topic]
 	assigned listing[map[string]observe.Topic]
+	copyOnly listing[copyOnlyTopics]
+	merging  atomic.Pointer[map[string]bool] // the latest result of readMerging
 }
 
 // New returns the Topics of a direction.
@@ -219,7 +228,7 @@ func (t *Topics) ForGroupSync(names []string, stopped map[string]bool) map[strin
 	return topics
 }
 
-// ForCutover returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
+// ForCutover returns the standby topics. While the source is down, that includes the topics that only have checkpoints.
 func (t *Topics) ForCutover(ctx context.Context) (map[string]observe.Topic, error) {
 	term, err := t.deps.Term()
 	if err != nil {
@@ -228,35 +237,45 @@ func (t *Topics) ForCutover(ctx context.Context) (map[string]observe.Topic, erro
 
 	discovered := term.Selection.Discovered()
 	now := t.inputsOf(term)
-	describe := func(name string, partitions int32) observe.Topic {
-		target := now.polled.TargetName(name)
-		if target == "" {
-			target = t.TargetName(name)
+	topics := maps.Clone(t.describeAssigned(now))
+	if !discovered { // without the source, the assignment may lack topics that have checkpoints
+		stored, err := t.deps.Store.Inventory(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("list the checkpoints: %w", err)
 		}
-		return observe.Topic{Target: target, Partitions: partitions}
-	}
-	topics := maps.Clone(t.assigned.get(now, func() map[string]observe.Topic {
-		assigned := make(map[string]observe.Topic, len(now.state.Topics))
-		for name, topic := range now.state.Topics {
-			assigned[name] = describe(name, topic.Partitions)
+		for _, p := range stored.Partitions {
+			if p.Partition >= topics[p.Topic].Partitions && term.Selection.WouldMirror(p.Topic) {
+				topics[p.Topic] = t.describe(now, p.Topic, p.Partition+1)
+			}
 		}
-		return assigned
-	}))
-	if discovered {
-		return topics, nil
 	}
 
-	// Without the source, the assignment may lack topics that have checkpoints.
-	stored, err := t.deps.Store.Inventory(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list the checkpoints: %w", err)
+	if err := t.readMerging(ctx, topics, now); err != nil {
+		return nil, err
 	}
-	for _, p := range stored.Partitions {
-		if p.Partition >= topics[p.Topic].Partitions && term.Selection.WouldMirror(p.Topic) {
-			topics[p.Topic] = describe(p.Topic, p.Partition+1)
-		}
+	for name := range t.classify(topics, now.polled, t.merging.Load()) {
+		delete(topics, name)
 	}
 	return topics, nil
+}
+
+// describeAssigned returns the topics of the assignment. The caller must not change the result.
+func (t *Topics) describeAssigned(now inputs) map[string]observe.Topic {
+	return t.assigned.get(now, func() map[string]observe.Topic {
+		assigned := make(map[string]observe.Topic, len(now.state.Topics))
+		for name, topic := range now.state.Topics {
+			assigned[name] = t.describe(now, name, topic.Partitions)
+		}
+		return assigned
+	})
+}
+
+func (t *Topics) describe(now inputs, name string, partitions int32) observe.Topic {
+	target := now.polled.TargetName(name)
+	if target == "" {
+		target = t.TargetName(name)
+	}
+	return observe.Topic{Target: target, Partitions: partitions}
 }
 
 // LostPromotions returns the stopped topics that have checkpoints, and whose promotion only the lineage records show.

@@ -52,6 +52,9 @@ type Deps struct {
 	SourceCluster, TargetCluster string
 	// TargetName returns a topic's name on the target, or "" if only the workers know it.
 	TargetName func(topic string) string
+	// CopyOnly returns status.Facts.CopyOnly, and CopiesOnly returns status.Facts.CopiesOnly.
+	CopyOnly   func() map[string]route.CopyOnly
+	CopiesOnly func() bool
 	// Ignored returns the entries of route.readiness.ignore.
 	Ignored func() []status.Ignore
 	// CatalogProblem returns the reason why the list of routes may be incomplete, or nil.
@@ -135,6 +138,7 @@ func (c *Collector) evaluate() *status.Status {
 		SourceName: c.deps.SourceCluster,
 		TargetName: c.deps.TargetCluster,
 		Self:       c.deps.ID,
+		CopiesOnly: c.deps.CopiesOnly(),
 		Process:    status.Observed(now, c.processConditions()...),
 		Reports:    map[string]*status.Report{},
 		Source:     reachability(c.deps.Source, now),
@@ -276,6 +280,7 @@ func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, k
 		facts.Process.Conditions = append(facts.Process.Conditions, status.RoutePaused.OfRoute(""))
 	}
 
+	facts.CopyOnly = c.deps.CopyOnly()
 	c.addAssigned(facts, term, state, known, now)
 	c.addCutovers(facts, state.TopicNames())
 }
@@ -343,7 +348,8 @@ func (c *Collector) addCutovers(facts *status.Facts, assigned []string) {
 	}
 
 	c.deps.Keys.SetReports(facts.Reports, facts.CompleteAt)
-	facts.Comparison = c.deps.Cutovers.Comparison(assigned)
+	standbys := slices.DeleteFunc(slices.Clone(assigned), func(name string) bool { return facts.CopyOnly[name] != "" })
+	facts.Comparison = c.deps.Cutovers.Comparison(standbys)
 	promoted, ofRoute := c.deps.Cutovers.Facts(assigned)
 	if c.deps.StateOnSource && len(assigned) > 0 {
 		ofRoute = append(ofRoute, status.StateOnSource.OfRoute(""))

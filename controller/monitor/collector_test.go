@@ -35,6 +35,8 @@ func withoutFeatures(election Election, workers *reports.Poller, id string) *Col
 		Workers:        workers,
 		Progress:       &Progress{},
 		TargetName:     func(string) string { return "" },
+		CopyOnly:       func() map[string]route.CopyOnly { return nil },
+		CopiesOnly:     func() bool { return false },
 		Ignored:        func() []status.Ignore { return nil },
 		CatalogProblem: func() error { return nil },
 	})

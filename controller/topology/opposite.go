@@ -267,12 +267,17 @@ func (o *Opposite) Select(targets []string) (map[string]string, error) {
 		return nil, err
 	}
 
+	own := o.routes.Own.Topics
 	conflicts := o.Others().Conflicts
 	sources := map[string]string{}
 	for _, target := range targets {
 		name := rules.TargetName(target)
+		if rules.Selects(target) && (own.IsCopyOnlyTarget(target) || name != "" && own.CopyOnlyByConfig(name)) {
+			sources[target] = ""
+			continue
+		}
 		allowed := rules.Selects(target) && rules.Permit(target, name) == nil
-		if !allowed || o.routes.Own.Topics.CheckMapping(name, target) != nil {
+		if !allowed || own.CheckMapping(name, target) != nil {
 			continue
 		}
 		sources[target] = name

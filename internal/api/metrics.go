@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"runtime"
 	"slices"
@@ -246,8 +247,12 @@ func (g routeGauges) verdict(r *status.Route) {
 	g.of("causeway_route_paused", "1 while an operator has paused the route.")(oneIf(r.Paused))
 	if r.Failover != "" {
 		ready := g.of("causeway_route_failover_ready",
-			"1 if the failover readiness is ready, without limits. Absent if the route has ended.")
-		ready(oneIf(r.Failover == status.Ready))
+			"1 if the failover readiness is ready, without limits. NaN if it is not assessed. Absent if the route has ended.")
+		value := oneIf(r.Failover == status.Ready)
+		if r.Failover == status.NotAssessed { // the alerts on the recovery point need the series
+			value = math.NaN()
+		}
+		ready(value)
 	}
 }
 

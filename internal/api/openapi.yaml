@@ -1531,7 +1531,7 @@ components:
         direction: {$ref: '#/components/schemas/Direction'}
         healthy: {type: boolean, description: 'True if everything was checked recently, and no condition is a warning or an error. Lag is not a problem by itself.'}
         caught_up: {type: boolean, description: 'True if the lag is 0, and nothing suggests that the target lacks records.'}
-        failover: {type: string, enum: [ready, ready with limits, not ready, ''], description: The failover readiness. Empty if the route has ended on purpose.}
+        failover: {type: string, enum: [ready, ready with limits, not ready, not assessed, ''], description: 'The failover readiness of the standby topics. It is not assessed if all topics are copy-only, and empty if the route has ended on purpose.'}
         failover_possible: {type: boolean, description: 'True if a failover would succeed if the source were lost now, whatever it would leave behind.'}
         failover_blockers: {type: array, nullable: true, items: {type: string}, description: 'The codes because of which that failover would be refused, or would wait.'}
         partial: {$ref: '#/components/schemas/Partial'}
@@ -2208,7 +2208,7 @@ components:
       type: object
       required: [failover, ready, failover_possible, failover_blockers, at, source_reachable, recovery_point_seconds, recovery_point_records, totals, promoted_topics, group_sync, problems, groups, differences]
       properties:
-        failover: {type: string, enum: ['', ready, ready with limits, not ready], description: 'The verdict on the whole route, as in its status. Empty if the route has ended.'}
+        failover: {type: string, enum: ['', ready, ready with limits, not ready, not assessed], description: 'The verdict on the whole route, as in its status. Empty if the route has ended.'}
         ready: {type: boolean, description: True if failover is ready.}
         failover_possible: {type: boolean, description: 'True if a failover would succeed if the source were lost now, whatever it would leave behind.'}
         failover_blockers: {type: array, nullable: true, items: {type: string}, description: 'The codes because of which that failover would be refused, or would wait.'}

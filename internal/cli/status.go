@@ -195,6 +195,8 @@ func readinessText(verdict *status.Route, target string) string {
 		text += " (" + strings.Join(slices.Compact(limits), ", ") + ")"
 	}
 	switch {
+	case verdict.Failover == status.NotAssessed:
+		text += ": the route has only copy-only topics"
 	case verdict.Unreachable == "":
 	case verdict.FailoverPossible:
 		text += "; " + route.CommandLine(verdict.Name, "failover --to "+target) + " would succeed now"

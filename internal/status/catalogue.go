@@ -23,7 +23,7 @@ const (
 // Readiness states what a failover would do to the applications if the source were lost now.
 type Readiness string
 
-// The three verdicts, from best to worst.
+// The verdicts. The first three are in the order from best to worst.
 const (
 	// Ready means that every item of the source's inventory is covered, or is ignored by the configuration.
 	Ready Readiness = "ready"
@@ -31,6 +31,8 @@ const (
 	ReadyWithLimits Readiness = "ready with limits"
 	// NotReady means that a failover would lose or skip more, or lock applications out, or that the mirror cannot tell.
 	NotReady Readiness = "not ready"
+	// NotAssessed means that all topics of the route are copy-only, so that it has nothing to fail over.
+	NotAssessed Readiness = "not assessed"
 )
 
 // Entry describes a code, and what a condition with that code means for the verdict.

@@ -290,7 +290,8 @@
   summary: one cluster has or had records that the other lacks
   remedy: >-
     `causeway gaps list` shows them. Save those that still exist with `causeway gaps export FILE --route ROUTE`, and
-    then run `causeway gaps accept --route ROUTE`.
+    then run `causeway gaps accept --route ROUTE`. If other routes or producers write to the target topic on purpose,
+    also declare it `shared` in `route.topics`.
   details: >-
     Until a gap on the standby is accepted, a group that moves there starts at its first unread record in the gap.
   failover: not ready
@@ -1705,6 +1706,22 @@
       summary: the state on {source} cannot be read, so the retirement assumes that the clients still use {target}
       remedy: >-
         None, unless a later cutover has moved the clients to {source}. Retire nothing in that case, and repair {source}.
+- code: copy_only
+  severity: info
+  summary: topics are copy-only, so they have no readiness and no cutover
+  remedy: >-
+    None. To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`,
+    `causeway groups sync --route ROUTE` and `causeway topics remove TOPIC --route ROUTE`.
+  details: >-
+    The message has the reason. A copy-only topic keeps its health, its lag and its recovery point. A cutover of the whole
+    route leaves it alone, so it is still copied afterwards.
+  in:
+    cutover:
+      summary: copy-only topics have no cutover, and are still copied to {target}
+      remedy: >-
+        To migrate such a topic, stop its applications, and run `causeway wait --route ROUTE`,
+        `causeway groups sync --route ROUTE` and `causeway topics remove TOPIC --route ROUTE`.
+
 - code: topics_omitted
   severity: warning
   summary: the cutover omits the selected topics that are not mirrored to {target}

@@ -64,6 +64,7 @@ const (
 	DestinationRequired  Code = "destination_required"
 	NotMirroredBack      Code = "not_mirrored_back"
 	TopicsOmitted        Code = "topics_omitted"
+	CopyOnly             Code = "copy_only"
 	AlreadyDone          Code = "already_done"
 	GroupActive          Code = "group_active_on_source"
 	ApplicationSplit     Code = "application_split"

@@ -57,7 +57,8 @@ type Route struct {
 	Healthy bool `json:"healthy"`
 	// CaughtUp is true if the lag is 0, and nothing suggests that the target lacks records.
 	CaughtUp bool `json:"caught_up"`
-	// Failover is empty if the route has ended on purpose, so that it has nothing to fail over.
+	// Failover is empty if the route has ended on purpose, so that it has nothing to fail over. It covers only the standby
+	// topics.
 	Failover Readiness `json:"failover"`
 	// FailoverPossible is true if the failover command would succeed if the source were lost now, whatever it would leave
 	// behind. Otherwise FailoverBlockers has the sorted codes because of which it would be refused, or would wait.
@@ -111,16 +112,23 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 		all = append(all, NothingMirrored.OfRoute(""))
 	}
 	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(facts.Ignore, c) })
-	result.Limits = slices.DeleteFunc(withoutConsequences(all, ofWholeRoute(all)), func(c Condition) bool {
+	assessed := facts.assessed(all)
+	if !assessed {
+		all = slices.DeleteFunc(all, concernsOnlyFailover)
+	}
+	result.Limits = slices.DeleteFunc(withoutConsequences(facts.ofStandbys(all), ofWholeRoute(all)), func(c Condition) bool {
 		return c.Code.Entry().Failover == ""
 	})
-	if !slices.ContainsFunc(dataPath, promotesRoute) {
+	if assessed && !slices.ContainsFunc(dataPath, promotesRoute) {
 		all = result.addComparison(facts, all, sourceReadAt, now)
 	}
+	all = append(all, facts.copyOnlyConditions()...)
 
 	r := &result.Route
 	commands := cmdline.Scope{Route: facts.RouteName, Source: facts.SourceName, Target: facts.TargetName}
-	r.Conditions = Group(withoutConsequences(all, ofWholeRoute(all)), commands, now)
+	causes := withoutConsequences(all, ofWholeRoute(all))
+	r.Conditions = Group(causes, commands, now)
+	facts.clearUnassessed(r.Conditions, causes, assessed)
 	r.Totals = Sum(result.Partitions)
 	result.setVerdict()
 	if now.After(facts.CompleteAt) {
@@ -132,6 +140,10 @@ func Evaluate(facts *Facts, now time.Time) *Status {
 	_, blocked := result.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
 	r.FailoverBlockers = facts.Comparison.blockers(ofRoute, now)
+	if !assessed {
+		r.Failover = result.readinessWithoutStandby()
+		r.FailoverBlockers = []Code{CopyOnly}
+	}
 	r.FailoverPossible = len(r.FailoverBlockers) == 0
 	return result
 }
@@ -197,7 +209,7 @@ func (s *Status) addComparison(facts *Facts, reported []Condition, sourceReadAt,
 		}
 	}
 	all := slices.Concat(reported, differences)
-	return append(all, facts.Comparison.unreported(all)...)
+	return append(all, facts.Comparison.unreported(facts.ofStandbys(all))...)
 }
 
 // outageNoticedWithin is the time after which every worker has noticed an outage of a whole cluster. A worker probes the
@@ -473,9 +485,8 @@ func (s *Status) setVerdict() {
 	verdict.Warnings = []string{}
 	for i := range verdict.Conditions {
 		c := &verdict.Conditions[i]
-		e := verdict.Conditions[i].Code.Entry()
-		if e.Failover != "" && verdict.Failover != NotReady {
-			verdict.Failover = e.Failover
+		if c.Failover != "" && verdict.Failover != NotReady {
+			verdict.Failover = c.Failover
 		}
 		switch {
 		case c.Severity == Info:

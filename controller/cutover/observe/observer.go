@@ -29,7 +29,8 @@ import (
 type Mirror interface {
 	// Discover adds the topics and partitions that the source has gained. The verdict also reports a failure.
 	Discover(ctx context.Context) error
-	// Topics returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
+	// Topics returns the mirrored topics, without the copy-only topics. While the source is down, that includes the topics
+	// that only have checkpoints.
 	Topics(ctx context.Context) (map[string]Topic, error)
 	// Status queries the workers, and returns the verdict.
 	Status(ctx context.Context) (*status.Status, error)

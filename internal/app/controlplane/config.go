@@ -7,6 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/agreement"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // ControllerConfig returns the configuration of the route's controller. cfg must be validated. mapping is nil if the
@@ -70,6 +71,8 @@ func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Dis
 	if mapping != nil && topics.RulesRename() && !topics.Reversed() { // a reverse direction has one source for each target
 		discovery.Merged = mapping.Merged
 	}
+	discovery.CopyOnly = func(topic string) bool { return copyingOf(cfg, known, topic).CopyOnly() != "" }
+	discovery.Reversed = topics.Reversed()
 	if len(topics.Include) > 0 {
 		discovery.SkipReason = func(topic string) string {
 			return filter.DiscoverySkipReason(topic, known.TargetName)
@@ -79,4 +82,28 @@ func discoveryConfig(cfg *config.Route, mapping *handler.Handler) controller.Dis
 	discovery.TopicFingerprint = agreement.TopicFingerprints(known)
 	discovery.Decisive = agreement.DecisiveKeys()
 	return discovery
+}
+
+// copyingOf returns the facts about a source topic that follow from the configuration of its route.
+func copyingOf(cfg *config.Route, rules *handler.Handler, name string) route.Copying {
+	facts := routeCopying(cfg, cfg.Topics.Shared)
+	topic, err := rules.Topic(name)
+	if err != nil {
+		return facts
+	}
+
+	facts.Shared = topic.Shared
+	facts.Irreversible = topic.Irreversible != ""
+	// A single entry of the mapping file also sets topic.Merged, because a source topic with the target's name may exist.
+	// Package mirrored finds out whether it does.
+	if topic.Merged {
+		listed, _ := rules.Sources(topic.Target)
+		facts.Merged = len(listed) > 1
+	}
+	return facts
+}
+
+// routeCopying returns the facts about a topic that no rule matches. shared is route.topics.shared.
+func routeCopying(cfg *config.Route, shared bool) route.Copying {
+	return route.Copying{Shared: shared, AtLeastOnce: cfg.AtLeastOnce(), DropsLoops: cfg.Loops == config.LoopsDrop}
 }

@@ -45,7 +45,7 @@ func (e cutoverEffects) promoted(ctx context.Context, topics []string) (map[stri
 		return nil, err
 	}
 	for _, name := range topics { // this direction may never have had such a topic
-		if e.cutovers.OppositeHas(e.topics.TargetName(name)) {
+		if e.cutovers.OppositeHas(e.topics.TargetName(name)) || e.cutovers.OppositeCopiesTo(name) {
 			promoted.Topics[name] = true
 		}
 	}
@@ -114,6 +114,14 @@ func (m *cutoverMirror) Unmirrored() []string {
 		return term.Selection.Unmirrored()
 	}
 	return nil
+}
+
+// CopyOnly implements cutover.Selection.
+func (m *cutoverMirror) CopyOnly() map[string]route.CopyOnly { return m.topics.CopyOnly() }
+
+// IsCopyOnlyTarget implements cutover.Selection.
+func (m *cutoverMirror) IsCopyOnlyTarget(target string) bool {
+	return m.topics.IsCopyOnlyTarget(target)
 }
 
 // Excluded implements cutover.Selection.

@@ -1,0 +1,139 @@
+package mirrored
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/reports"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// This file separates the standby topics from the copy-only topics. It collects the facts, and route.Copying.CopyOnly
+// decides.
+
+// copyOnlyTopics describes the assigned topics that are only copied.
+type copyOnlyTopics struct {
+	reasons map[string]route.CopyOnly // by source topic
+	targets map[string]bool
+}
+
+// CopyOnly returns the assigned topics that are only copied, each with the reason. It does no I/O. The caller must not
+// change the result.
+func (t *Topics) CopyOnly() map[string]route.CopyOnly { return t.listCopyOnly().reasons }
+
+// IsCopyOnlyTarget reports whether a topic of CopyOnly has a target topic. It does no I/O.
+func (t *Topics) IsCopyOnlyTarget(target string) bool { return t.listCopyOnly().targets[target] }
+
+func (t *Topics) listCopyOnly() copyOnlyTopics {
+	term, err := t.deps.Term()
+	if err != nil {
+		return copyOnlyTopics{}
+	}
+	now := t.inputsOf(term)
+	assigned := t.describeAssigned(now)
+	now.merging = t.merging.Load()
+	return t.copyOnly.get(now, func() copyOnlyTopics {
+		found := copyOnlyTopics{reasons: t.classify(assigned, now.polled, now.merging), targets: map[string]bool{}}
+		for name := range found.reasons {
+			found.targets[assigned[name].Target] = true
+		}
+		return found
+	})
+}
+
+// Standbys is like Copied, without the copy-only topics.
+func (t *Topics) Standbys() []metasync.Topic {
+	copied := t.Copied()
+	copyOnly := t.CopyOnly()
+	return slices.DeleteFunc(copied, func(topic metasync.Topic) bool { return copyOnly[topic.Source] != "" })
+}
+
+// CopyOnlyByConfig reports whether the configuration alone makes a source topic copy-only. The topic need not exist.
+func (t *Topics) CopyOnlyByConfig(topic string) bool { return t.deps.Copying(topic).CopyOnly() != "" }
+
+// classify returns the copy-only topics among all topics of the direction. stored is the result of readMerging, or nil.
+func (t *Topics) classify(
+	topics map[string]observe.Topic, polled *reports.Snapshot, stored *map[string]bool,
+) map[string]route.CopyOnly {
+	sources := make(map[string]int, len(topics)) // by target topic
+	for _, topic := range topics {
+		sources[topic.Target]++
+	}
+	merging := map[string]bool{}
+	if stored != nil {
+		maps.Copy(merging, *stored)
+	}
+	if t.deps.MayMergePartitions {
+		for _, report := range polled.ByWorker {
+			for _, p := range report.Partitions {
+				if p.TargetPartition != p.Partition {
+					merging[p.Topic] = true
+				}
+			}
+		}
+	}
+
+	reasons := map[string]route.CopyOnly{}
+	for name, topic := range topics {
+		facts := t.deps.Copying(name)
+		// Without the mapping file, only the reports of the workers show that two topics have one target topic.
+		sameTarget := topic.Target != "" && sources[topic.Target] > 1
+		facts.Merged = facts.Merged || sameTarget || merging[name]
+		if reason := facts.CopyOnly(); reason != "" {
+			reasons[name] = reason
+		}
+	}
+	return reasons
+}
+
+// readMerging finds the topics of which a partition is copied to a target partition with another number, and keeps the
+// result for CopyOnly. It reads the checkpoints of the partitions that no worker is copying, so a failover gets the same
+// result without the workers and without the source.
+func (t *Topics) readMerging(ctx context.Context, topics map[string]observe.Topic, now inputs) error {
+	if !t.deps.MayMergePartitions {
+		return nil
+	}
+
+	merging := map[string]bool{}
+	var unreported []route.Partition
+	for name, topic := range topics {
+		if t.CopyOnlyByConfig(name) {
+			continue
+		}
+		for n := range topic.Partitions {
+			p := route.Partition{Topic: name, Partition: n}
+			reported := now.polled.Partition(now.state.Topics[name].Owner(n), p)
+			if reported == nil || !reported.Copying {
+				unreported = append(unreported, p)
+			} else if reported.TargetPartition != n {
+				merging[name] = true
+			}
+		}
+	}
+
+	if len(unreported) > 0 {
+		checkpoints, unreadable := boundary.ViewEach(ctx, t.deps.Store, unreported)
+		for _, err := range unreadable {
+			if !errors.Is(err, offsets.ErrCorrupt) { // a corrupt checkpoint must not prevent the failover of other topics
+				return fmt.Errorf("read the checkpoints: %w", err)
+			}
+		}
+		for p, checkpoint := range checkpoints {
+			if checkpoint.SourceOffset >= 0 && checkpoint.TargetPartition() != p.Partition {
+				merging[p.Topic] = true
+			}
+		}
+	}
+
+	if previous := t.merging.Load(); previous == nil || !maps.Equal(*previous, merging) {
+		t.merging.Store(&merging)
+	}
+	return nil
+}
