@@ -62,7 +62,7 @@ type Checkpoint struct {
 	// LostOffsets is how far below TargetOffset the target has stored a later batch, or 0. Further batches can hide that
 	// loss from the next worker, so the partition stays halted until a reset or the policy route.on.target_lost ends it.
 	LostOffsets route.Offset `json:"lost_offsets,omitzero"`
-	// ProducerStart is used to detect copies that the target has lost, if other producers have filled their offsets again.
+	// ProducerStart separates the copies that have ProducerID from the earlier records of the target partition.
 	ProducerStart ProducerStart `json:"producer_start,omitzero"`
 	// Map is the offset map. If it is zero, the map is derived from the other fields. Read it with Translate.
 	Map Map `json:"offset_map,omitzero"`

@@ -47,11 +47,13 @@ type Gap struct {
 	At       time.Time `json:"at"`                // when the gap was found
 	Accepted time.Time `json:"accepted,omitzero"` // when an operator accepted the gap; zero before that
 	// NextLeaderEpoch is the first leader epoch that can have replaced the records of a stranded or foreign gap, or 0 if
-	// that is unknown.
+	// that is unknown. Only a rebuild reads it, so that it never deletes other records than the operator has accepted.
 	NextLeaderEpoch int32 `json:"next_leader_epoch,omitzero"`
-	// ReplacedMs is the Unix time in milliseconds at which other records were last found at these offsets, or 0.
-	ReplacedMs int64 `json:"replaced_ms,omitzero"`
 }
+
+// SeenIn reports whether the gap is known to describe the records that the leader of an epoch has at its offsets.
+// That is assumed for the epoch -1, which a broker without leader epochs has.
+func (g Gap) SeenIn(leaderEpoch int32) bool { return leaderEpoch < g.NextLeaderEpoch }
 
 // Gaps returns the table of a route's known gaps. Its keys are source topics, also for the gaps on the target.
 func Gaps(s DocumentStore) Table[[]Gap] { return Table[[]Gap]{Store: s, Name: "gaps"} }
@@ -220,7 +222,6 @@ func (g Gap) join(next Gap) Gap {
 		g.NextLeaderEpoch = next.NextLeaderEpoch
 	}
 	g.Inexact = g.Inexact || next.Inexact || g.To < next.From
-	g.ReplacedMs = max(g.ReplacedMs, next.ReplacedMs)
 	g.To = max(g.To, next.To)
 	return g
 }

@@ -7,17 +7,6 @@ func (c Checkpoint) OriginalOf(target route.Offset) route.Offset {
 	return max(0, c.Reversed().Translate(target).Offset)
 }
 
-// OriginalsOf returns source offsets that include the originals of all copies in a target range. The result may be empty.
-func (c Checkpoint) OriginalsOf(target route.Range) route.Range {
-	originals := route.Range{From: c.OriginalOf(target.From), To: c.CopiedBefore(target.To).To}
-	for span := range c.Unmapped() {
-		if span.Target < target.To && target.From < span.TargetEnd {
-			originals.To = max(originals.To, span.SourceEnd)
-		}
-	}
-	return originals
-}
-
 // Reversed returns a checkpoint whose Translate maps target offsets to source offsets. It has only the offsets and the map.
 func (c Checkpoint) Reversed() Checkpoint {
 	built := c.ReversedMap(c.SourceOffset, max(0, c.TargetOffset))

@@ -47,7 +47,7 @@ func TestForeignRangesOmitTheCopiesOfAnEarlierMirror(t *testing.T) {
 	t.Parallel()
 	var b MapBuilder
 	b.Add(90, 100, 5)
-	c := Checkpoint{SourceOffset: 95, TargetOffset: 105, ProducerStart: NewProducerStart(100, -1)}.WithMap(&b)
+	c := Checkpoint{SourceOffset: 95, TargetOffset: 105, ProducerStart: NewProducerStart(100)}.WithMap(&b)
 	require.Empty(t, c.ForeignRanges(0))
 }
 
@@ -66,13 +66,13 @@ func TestForeignRangesIncludeWhatAnEarlierMirrorWritesAfterTheStart(t *testing.T
 	var b MapBuilder
 	b.MoveTo(100, 100)
 	b.Add(100, 120, 20)
-	found := Checkpoint{SourceOffset: 120, TargetOffset: 140, ProducerStart: NewProducerStart(100, -1)}.WithMap(&b).ForeignRanges(0)
+	found := Checkpoint{SourceOffset: 120, TargetOffset: 140, ProducerStart: NewProducerStart(100)}.WithMap(&b).ForeignRanges(0)
 	require.Equal(t, []ForeignRange{{From: 100, To: 120}}, found)
 }
 
 func TestForeignRangesIncludeWhatAResetPassesBeforeTheFirstCopy(t *testing.T) {
 	t.Parallel()
-	first := Checkpoint{SourceOffset: 100, TargetOffset: 90, ProducerStart: NewProducerStart(90, -1)}
+	first := Checkpoint{SourceOffset: 100, TargetOffset: 90, ProducerStart: NewProducerStart(90)}
 	require.Empty(t, first.ForeignRanges(0))
 
 	reset := first
@@ -104,7 +104,7 @@ func TestForeignRecordInAnInexactFirstSegmentIsSearched(t *testing.T) {
 		var b MapBuilder
 		b.MoveTo(100, had)
 		b.Cover(110, had+6, 5)
-		c := Checkpoint{SourceOffset: 110, TargetOffset: had + 6, ProducerStart: NewProducerStart(had, -1)}.WithMap(&b)
+		c := Checkpoint{SourceOffset: 110, TargetOffset: had + 6, ProducerStart: NewProducerStart(had)}.WithMap(&b)
 		require.Equal(t, []ForeignRange{{From: had, To: had + 6, Inexact: true, Unproven: true}}, c.ForeignRanges(0))
 	}
 }

@@ -59,7 +59,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			Partition:     part.Source,
 			SourceOffset:  part.start,
 			TargetOffset:  part.targetEnd,
-			ProducerStart: offsets.NewProducerStart(part.targetEnd, -1),
+			ProducerStart: offsets.NewProducerStart(part.targetEnd),
 			LeaderEpoch:   -1,
 			SourceTopicID: a.pair.Source.ID,
 			TargetTopicID: a.pair.Target.ID,

@@ -214,7 +214,6 @@ func afterPadding(checkpoint offsets.Checkpoint, result padding.Result) offsets.
 	checkpoint.SourceOffset = from + result.Copied
 	checkpoint.TargetOffset = result.End
 	checkpoint.ProducerStart.Offset = result.End // the copies have the producer ID of the padding
-	checkpoint.ProducerStart.LeaderEpoch = -1
 	checkpoint.LeaderEpoch = result.LeaderEpoch
 	checkpoint.AckedAt = time.Now() // the partition has held copied records now; see mayPad
 	checkpoint.Continuity = checkpoint.Continuity.Compacted(time.Now())

@@ -156,9 +156,9 @@ func (d *localDirection) seed(
 	for i := range seeds {
 		name := seeds[i].Partition.Topic
 		topics[name] = observe.Topic{Target: d.env.TargetName(name)}
+		seeds[i].ProducerStart = offsets.NewProducerStart(seeds[i].TargetOffset)
 	}
 	listed := d.env.observer.Target(ctx, observe.TargetsOf(topics)...)
-	d.env.Target.SetProducerStarts(ctx, seeds, listed, d.env.TargetName)
 	if err := d.storeCheckpoints(ctx, seeds, replaced); err != nil {
 		return err
 	}

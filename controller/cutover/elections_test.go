@@ -1,7 +1,6 @@
 package cutover
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -56,43 +55,15 @@ func TestExportDoesNotCoverRecordsAfterAnElection(t *testing.T) {
 	require.Equal(t, []status.Code{status.OnlyCopy}, codesOf(standby.dryRun(req).Blockers))
 }
 
-func TestElectionBetweenListingAndAcceptanceIsNoticed(t *testing.T) {
+func TestAcceptedGapDoesNotCoverRecordsAfterAnUncleanElection(t *testing.T) {
 	t.Parallel()
-	a := newPromotedPair(t)
-	a.produce(2)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer a.pair.start(ctx).Wait()
-	defer cancel()
-	service := a.pair.forward.manager.Gaps()
-	require.NoError(t, service.CheckSource(ctx))
-	listed, err := service.Gaps(ctx)
-	require.NoError(t, err)
-
-	a.elect(epochEnd{EndOffset: 6})
-	require.NoError(t, service.CheckSource(ctx))
-	require.NoError(t, service.AcceptGaps(ctx, listed))
-	require.NoError(t, service.CheckSource(ctx))
-
-	listed, err = service.Gaps(ctx)
-	require.NoError(t, err)
-	require.Len(t, listed, 2)
-	require.NotZero(t, listed[0].Accepted)
-	require.Zero(t, listed[1].Accepted)
-}
-
-func TestAcceptedGapWithoutAnEpochDoesNotHideAnElection(t *testing.T) {
-	t.Parallel()
-	for want, end := range map[status.Code]epochEnd{
-		status.KnownGaps:           {EndOffset: 4},
-		status.ClustersNotCompared: {ErrorCode: kerr.TopicAuthorizationFailed.Code},
-	} {
-		standby, _ := newStandby(t)
-		gap := offsets.Gap{Kind: offsets.GapForeign, OnTarget: true, From: 3, To: 5, Accepted: time.Now()}
+	for end, blockers := range map[int64]int{5: 0, 4: 1} {
+		standby, req := newStandby(t)
+		req.Accept = nil
+		gap := offsets.Gap{Kind: offsets.GapForeign, OnTarget: true, From: 3, To: 5, Accepted: time.Now(), NextLeaderEpoch: 1}
 		require.NoError(t, offsets.AddGaps(t.Context(), standby.pair.forward, map[string][]offsets.Gap{"orders": {gap}}))
-		standby.elect(end)
 
-		plan := standby.dryRun(Request{Options: Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}}})
-		require.Empty(t, plan.Blockers)
-		require.Contains(t, codesOf(plan.Warnings), want)
+		standby.elect(epochEnd{EndOffset: end})
+		require.Len(t, standby.dryRun(req).Blockers, blockers, "the earlier leader epoch ends at offset %d", end)
 	}
 }

@@ -86,9 +86,6 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Search:         func(observed *observe.Observation) observe.Search { return env.watcher.Foreign.Search(observed) },
 		SearchRevision: func() uint64 { return env.watcher.Foreign.SearchRevision() },
 		CompareStarts:  starts.Compare,
-		ApplyElections: func(ctx context.Context, observed *observe.Observation) error {
-			return env.finder.ApplyElections(ctx, observed)
-		},
 	})
 
 	env.finder = &gaps.Finder{

@@ -308,10 +308,7 @@ func (m *Manager) Compare(ctx context.Context) {
 		return
 	}
 	env := current.env
-	if observed := env.comparer.Refresh(ctx); observed != nil {
-		// Equal offsets can hide copies that another producer has replaced.
-		env.watcher.Foreign.ExamineElections(ctx, observed)
-	}
+	env.comparer.Refresh(ctx)
 
 	starting := func(group groupsync.Group) bool { return group.Problem == groupsync.NotMirroring }
 	if synced := env.lastSync(); synced != nil && slices.ContainsFunc(synced.Groups, starting) {

@@ -18,7 +18,6 @@ const (
 	differentKeys = "keys that may differ"
 	cleanedKeys   = "any differences that compaction has hidden"
 	unattributed  = "any duplicates or records of other producers on the target"
-	replaced      = "any copies that other producers have replaced after a leader election on the target"
 	outlived      = "any old records that only the target retains"
 	uncompared    = "the last records of idle partitions that could not be compared"
 )
@@ -72,15 +71,14 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	oldest := checkpoint.Translate(observed.Source.Of(p).Start)
 	mayBeDeleted := oldest.Precision == offsets.Earlier && oldest.Offset < targetStart
 	deletedOnSource := observed.Source.Of(p).Start > start.Source && oldest.Offset > max(targetStart, start.Target)
-	// No metadata shows whether a past election was unclean, or whether delete.retention.ms was lower for a while.
-	elected := observed.Source.LeaderEpoch(p) > 0 || observed.Target.LeaderEpoch(observed.TargetOf(p)) > 0
+	// No metadata shows whether a past election on the source was unclean, or whether delete.retention.ms was lower for a while.
+	elected := observed.Source.LeaderEpoch(p) > 0
 	mayBeCleaned := observed.Compacted[p.Topic] && (elected || checkpoint.Continuity.CompactedMs > 0)
 	for text, applies := range map[string]bool{
 		beforeStart:   start.Source > observed.Source.Of(p).Start,
 		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
 		unattributed:  started && (hadRecords || !part.Exclusive()),
 		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0 || mayBeDeleted,
-		replaced:      started && mayBeReplaced(observed, p),
 		outlived:      started && deletedOnSource,
 		acceptedGaps:  hasAcceptedGap,
 		differentKeys: mayDiffer,
@@ -92,14 +90,6 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	}
 	slices.Sort(all)
 	return all
-}
-
-// mayBeReplaced reports whether the target can have lost copies in a leader election without a known gap.
-func mayBeReplaced(observed *observe.Observation, p route.Partition) bool {
-	part := observed.Cut(p)
-	log := observed.Target.Of(part.Target)
-	elected := observed.Target.LeaderEpoch(part.Target) > max(0, part.Checkpoint.ProducerStart.LeaderEpoch)
-	return elected && log.Start < log.End && (observed.Search.Unexamined[p] || !part.ShowsRegrowth(log.Start))
 }
 
 // noteFinding adds a difference to NotCounted that no partition shows.

@@ -167,47 +167,58 @@ func (r *rebuilder) listUniqueRecords(ctx context.Context, expiredBefore map[str
 	discard = slices.DeleteFunc(slices.Clone(discard), func(listed copyscan.UniqueRange) bool {
 		return !try.Plan.Active(listed.Topic) || listed.OnTarget != r.OnTarget
 	})
+	allowed := r.stillDiscarded(ctx, discard)
 	if discard != nil {
-		try.note(check.UnlistedRecords(ranges, r.stillDiscarded(ctx, discard)))
+		try.note(check.UnlistedRecords(ranges, allowed))
 		ranges = discard
+		allowed = check.NewDiscarded(discard, r.Rebuild)
 	}
 	try.data.UniqueRecords = ranges
-	try.note(check.UniqueRecords(ranges, check.NewDiscarded(discard, r.Rebuild)))
+	try.note(check.UniqueRecords(ranges, allowed))
 }
 
-// stillDiscarded is like check.NewDiscarded, but omits the offsets that a leader election has truncated since the ranges
-// were listed. The operator has not seen their present records. If that is unknown, the topic gets a finding that delays it.
+// stillDiscarded is like check.NewDiscarded, but omits the offsets that a leader election has truncated since a range or an
+// accepted gap was listed. The operator has not seen their present records. If that is unknown, the topic gets a finding
+// that delays it.
 func (r *rebuilder) stillDiscarded(ctx context.Context, listed []copyscan.UniqueRange) check.Discarded {
-	onStandby := func(one *copyscan.UniqueRange) route.Partition {
-		return route.Partition{Topic: r.Topics[one.Topic].OnStandby, Partition: one.Partition}
-	}
-	elected := map[route.Partition]offsets.Checkpoint{}
-	for _, one := range listed {
-		p := onStandby(&one)
-		if !r.Deletes(one.Topic) || one.Gap().SeenIn(r.Standby.LeaderEpoch(p)) {
-			continue
-		}
-		epoch := max(1, one.NextLeaderEpoch) - 1
-		if other, exists := elected[p]; !exists || epoch < other.LeaderEpoch {
-			elected[p] = offsets.Checkpoint{Partition: one.Source(), SourceOffset: math.MaxInt64, LeaderEpoch: epoch}
-		}
-	}
-
 	standby, _ := rebuildClusters(r.env, r.OnTarget)
 	ctx, cancel := context.WithTimeout(ctx, standby.timeout)
 	defer cancel()
-	intact, failed := standby.IntactUntil(ctx, elected)
-	for _, p := range slices.SortedFunc(maps.Keys(failed), route.Partition.Compare) {
-		r.try.found.AddPartition(finding.Delays.On(status.LogsNotCompared), elected[p].Partition, failed[p].Error())
+	onStandby := func(p route.Partition) route.Partition {
+		return route.Partition{Topic: r.Topics[p.Topic].OnStandby, Partition: p.Partition}
 	}
 
-	listed = slices.Clone(listed)
-	for i := range listed {
-		if end, read := intact[onStandby(&listed[i])]; read {
-			listed[i].To = min(listed[i].To, end)
+	// A request has one leader epoch for each partition, so the partitions are grouped by the next epoch of their ranges.
+	allowed := check.NewDiscarded(listed, r.Rebuild)
+	elected := map[int32]map[route.Partition]offsets.Checkpoint{}
+	for p, ranges := range allowed {
+		for _, one := range ranges {
+			next := one.NextLeaderEpoch
+			if !r.Deletes(p.Topic) || one.SeenIn(r.Standby.LeaderEpoch(onStandby(p))) {
+				continue
+			}
+			if elected[next] == nil {
+				elected[next] = map[route.Partition]offsets.Checkpoint{}
+			}
+			elected[next][onStandby(p)] = offsets.Checkpoint{Partition: p, SourceOffset: math.MaxInt64, LeaderEpoch: max(1, next) - 1}
 		}
 	}
-	return check.NewDiscarded(listed, r.Rebuild)
+
+	for _, next := range slices.Sorted(maps.Keys(elected)) {
+		intact, failed := standby.IntactUntil(ctx, elected[next])
+		for _, p := range slices.SortedFunc(maps.Keys(failed), route.Partition.Compare) {
+			r.try.found.AddPartition(finding.Delays.On(status.LogsNotCompared), elected[next][p].Partition, failed[p].Error())
+		}
+		for p, end := range intact {
+			ranges := allowed[elected[next][p].Partition]
+			for i := range ranges {
+				if ranges[i].NextLeaderEpoch == next {
+					ranges[i].To = min(ranges[i].To, end)
+				}
+			}
+		}
+	}
+	return allowed
 }
 
 // scan compares the topics to delete with the active cluster. It returns a plan.ProgressError if that takes longer than

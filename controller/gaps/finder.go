@@ -199,3 +199,10 @@ func (f *Finder) FindForeign(
 	}
 	return gaps, failed, nil
 }
+
+func (f *Finder) cluster(onTarget bool) *boundary.Cluster {
+	if onTarget {
+		return f.Target
+	}
+	return f.Source
+}

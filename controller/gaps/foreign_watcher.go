@@ -27,7 +27,6 @@ import (
 // missed the cutover.
 type ForeignWatcher struct {
 	deps     Deps
-	regrowth regrowthDetector
 	progress *progressTable
 
 	mu        revision.Mutex                // Search depends only on the field failures
@@ -37,8 +36,8 @@ type ForeignWatcher struct {
 	failures  map[route.Partition]searchFailure
 	// unfinished has the partitions whose search had not ended at their latest observation.
 	unfinished map[route.Partition]bool
-	// started has the leader epoch of the target at the latest search of CheckStarted, by source partition.
-	started map[route.Partition]int32
+	// started has the source partitions that CheckStarted has searched.
+	started map[route.Partition]bool
 }
 
 // failureTolerance is how long the periodic search of a partition may fail before the status shows it. A single failure is
@@ -56,12 +55,10 @@ type searchFailure struct {
 type candidate struct {
 	topic  route.TopicID
 	ranges []offsets.ForeignRange
-	// leaderEpoch causes another read after an election, because the same ranges can then have other records.
-	leaderEpoch int32
 }
 
 func (c candidate) equal(other candidate) bool {
-	return c.topic == other.topic && c.leaderEpoch == other.leaderEpoch && slices.Equal(c.ranges, other.ranges)
+	return c.topic == other.topic && slices.Equal(c.ranges, other.ranges)
 }
 
 // SharedTargets returns the target topics that receive several source topics: from this direction, from another route of
@@ -184,7 +181,7 @@ func (w *ForeignWatcher) CheckStarted(ctx context.Context, observed *observe.Obs
 	failed := map[route.Partition]error{}
 	for _, p := range due {
 		target := observed.TargetOf(p)
-		w.started[p] = observed.Target.LeaderEpoch(target)
+		w.started[p] = true
 		cause := cmp.Or(w.failures[p].err, err)
 		if searched != nil && searched.Selects(p.Topic) { // the search skips a partition without offsets
 			cause = cmp.Or(cause, searched.Target.Err, searched.Target.Offline(target))
@@ -198,8 +195,7 @@ func (w *ForeignWatcher) CheckStarted(ctx context.Context, observed *observe.Obs
 }
 
 // dueBeforeVerdict returns the partitions that are mirroring for the first time in this term, because the target may have
-// changed while no leader was running. It adds those whose search is incomplete after a new election of the partition
-// leader. Otherwise a rolling restart would limit the readiness.
+// changed while no leader was running.
 func (w *ForeignWatcher) dueBeforeVerdict(observed *observe.Observation) (due []route.Partition) {
 	w.mu.LockKeepingRevision()
 	defer w.mu.Unlock()
@@ -208,8 +204,7 @@ func (w *ForeignWatcher) dueBeforeVerdict(observed *observe.Observation) (due []
 		if observed.Reported(p).State != status.StateMirroring || observed.Target.Of(target).Err != nil {
 			continue
 		}
-		epoch, started := w.started[p]
-		if !started || epoch != observed.Target.LeaderEpoch(target) && observed.Search.Incomplete[p] != "" {
+		if !w.started[p] {
 			due = append(due, p)
 		}
 	}
@@ -228,7 +223,6 @@ func (w *ForeignWatcher) saveProgress(ctx context.Context, observed *observe.Obs
 	var parts []boundary.CutPartition
 	for _, p := range observed.Partitions {
 		if describesTarget(observed, p) {
-			w.regrowth.recordProgress(observed, p)
 			parts = append(parts, observed.Cut(p))
 		}
 	}
@@ -254,7 +248,7 @@ func (w *ForeignWatcher) examineExcept(
 	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { return omitted(p) })
 	searched := slices.Collect(maps.Keys(candidates))
 	unread, err := w.findForeign(ctx, observed, candidates)
-	failed := w.findReplaced(ctx, observed)
+	failed := map[route.Partition]error{}
 	if tolerance > 0 && err == nil { // a promote tolerates no failure, and does not wait for long ranges
 		searched = slices.DeleteFunc(searched, func(p route.Partition) bool { return unread[p] != nil })
 		maps.Copy(failed, w.searchLongRanges(ctx, observed, searched))
@@ -274,31 +268,6 @@ func (w *ForeignWatcher) examineExcept(
 	return err
 }
 
-// ExamineElections is the part of Examine that finds replaced copies. It does no I/O unless a target partition has had a
-// leader election. Search reports its failures at once, and until a complete search of the partition succeeds.
-func (w *ForeignWatcher) ExamineElections(ctx context.Context, observed *observe.Observation) {
-	failed := w.findReplaced(ctx, observed)
-	if errors.Is(ctx.Err(), context.Canceled) {
-		return
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.addFailuresLocked(failed, 0)
-}
-
-// findReplaced stores the gaps of replaced copies, and returns the errors by source partition.
-func (w *ForeignWatcher) findReplaced(ctx context.Context, observed *observe.Observation) map[route.Partition]error {
-	store := func(found map[string][]offsets.Gap) error {
-		_, err := w.store(ctx, observed, found) // a cutover compares the logs of an omitted topic itself
-		return err
-	}
-	failed := w.regrowth.check(ctx, w.deps.Finder.Target, observed, store)
-	for range maxPastElections {
-		w.regrowth.checkSkipped(ctx, w.deps.Finder.Target, observed, store, failed)
-	}
-	return failed
-}
-
 // searchLongRanges continues the search of partitions whose short ranges findForeign has covered. It returns the errors by
 // source partition.
 func (w *ForeignWatcher) searchLongRanges(
@@ -314,11 +283,7 @@ func (w *ForeignWatcher) searchLongRanges(
 		part := observed.Cut(p)
 		end := part.SearchEnd(observed.Target)
 		from[p] = w.progress.of(&part.Checkpoint).Searched
-		var certain boundary.Searched
-		if from[p].LeaderEpoch == end.LeaderEpoch {
-			certain = from[p]
-		}
-		if len(part.Unsearched(observed.Target.Of(part.Target).Start, certain)) > 0 {
+		if len(part.Unsearched(observed.Target.Of(part.Target).Start, from[p])) > 0 {
 			due = append(due, part)
 			continue
 		}
@@ -367,16 +332,13 @@ func (w *ForeignWatcher) remaining(observed *observe.Observation, p route.Partit
 		return ""
 	}
 	part := observed.Cut(p)
-	searched := w.progress.of(&part.Checkpoint).Searched.ValidIn(observed.Target.LeaderEpoch(part.Target))
+	searched := w.progress.of(&part.Checkpoint).Searched
 	var count route.Offset
 	for _, r := range part.Unsearched(observed.Target.Of(part.Target).Start, searched) {
 		count += r.To - r.From
 	}
 	if count > 0 {
 		return fmt.Sprintf("the search for records of other producers is incomplete (offsets left: %d)", count)
-	}
-	if elections := w.regrowth.remaining(observed, p); elections > 0 {
-		return fmt.Sprintf("the search for replaced copies is incomplete (leader elections left: %d)", elections)
 	}
 	return ""
 }
@@ -413,7 +375,7 @@ func (w *ForeignWatcher) addFailuresLocked(failed map[route.Partition]error, tol
 
 // Search returns the parts of an observation that the searches have not covered. It does no I/O.
 func (w *ForeignWatcher) Search(observed *observe.Observation) observe.Search {
-	search := observe.Search{Incomplete: map[route.Partition]string{}, Unexamined: w.regrowth.unexamined(observed)}
+	search := observe.Search{Incomplete: map[route.Partition]string{}}
 	for _, p := range observed.Partitions {
 		if text := w.remaining(observed, p); text != "" {
 			search.Incomplete[p] = text
@@ -426,9 +388,6 @@ func (w *ForeignWatcher) Search(observed *observe.Observation) observe.Search {
 	for p := range search.Incomplete {
 		w.unfinished[p] = true
 	}
-	for _, p := range unexaminedAcceptances(observed) {
-		search.Incomplete[p] = "an accepted gap has not been checked for new records since a partition leader election"
-	}
 	for p, failure := range w.failures {
 		if failure.reported {
 			search.Incomplete[p] = failure.err.Error()
@@ -439,7 +398,7 @@ func (w *ForeignWatcher) Search(observed *observe.Observation) observe.Search {
 
 // SearchRevision returns a number that grows whenever Search may have another result for the same observation.
 func (w *ForeignWatcher) SearchRevision() uint64 {
-	return w.mu.Revision() + w.regrowth.mu.Revision() + w.progress.mu.Revision()
+	return w.mu.Revision() + w.progress.mu.Revision()
 }
 
 // store adds gaps, by source topic. The observation is from before their records were read. It omits the topics whose
@@ -518,6 +477,14 @@ func (w *ForeignWatcher) toRead(
 	return unread, nil
 }
 
+// describesTarget reports whether the checkpoint of a partition describes the observed target log.
+func describesTarget(observed *observe.Observation, p route.Partition) bool {
+	checkpoint, started := observed.Started(p)
+	target := observed.TargetOf(p)
+	intact := started && !observed.TargetLost(p)
+	return intact && target.Partition == checkpoint.TargetPartition() && observed.Target.Of(target).Err == nil
+}
+
 func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
 	candidates := map[route.Partition]candidate{}
 	for _, p := range observed.Partitions {
@@ -537,11 +504,7 @@ func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
 			ranges = append(ranges, offsets.ForeignRange{From: end, To: log.End})
 		}
 		if len(ranges) > 0 {
-			candidates[p] = candidate{
-				topic:       part.Checkpoint.TargetTopicID,
-				ranges:      ranges,
-				leaderEpoch: observed.Target.LeaderEpoch(part.Target),
-			}
+			candidates[p] = candidate{topic: part.Checkpoint.TargetTopicID, ranges: ranges}
 		}
 		if p.Partition == 0 {
 			maps.Copy(candidates, additionalPartitions(observed, p.Topic))
@@ -560,9 +523,8 @@ func additionalPartitions(observed *observe.Observation, name string) map[route.
 		log := observed.Target.Of(p)
 		if p.Partition >= mirrored && log.Err == nil && log.Start < log.End {
 			candidates[route.Partition{Topic: name, Partition: p.Partition}] = candidate{
-				topic:       observed.Target.Topics[topic.Target].ID,
-				ranges:      []offsets.ForeignRange{{From: log.Start, To: log.End}},
-				leaderEpoch: observed.Target.LeaderEpoch(p),
+				topic:  observed.Target.Topics[topic.Target].ID,
+				ranges: []offsets.ForeignRange{{From: log.Start, To: log.End}},
 			}
 		}
 	}

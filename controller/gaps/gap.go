@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/controller/cutover/observe"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -90,4 +92,25 @@ func WithReusedOffsets(gaps []offsets.Gap, seed *offsets.Checkpoint) []offsets.G
 func Contains(stored *offsets.Gap, listed *Gap) bool {
 	return stored.OnTarget == listed.OnTarget && stored.Partition == listed.Partition && stored.TopicID == listed.TopicID &&
 		stored.From <= listed.From && listed.From < listed.To && listed.To <= stored.To
+}
+
+// SetLeaderEpochs sets offsets.Gap.NextLeaderEpoch of new gaps, from an observation that was made before their records were
+// read. found is by source topic.
+func SetLeaderEpochs(observed *observe.Observation, found map[string][]offsets.Gap) {
+	for name, gaps := range found {
+		for i := range gaps {
+			gap := &gaps[i]
+			ofApplications := gap.Kind == offsets.GapStranded || gap.Kind == offsets.GapForeign
+			if !ofApplications || gap.NextLeaderEpoch != 0 {
+				continue
+			}
+			listed := observed.Source
+			p := route.Partition{Topic: name, Partition: gap.Partition}
+			if gap.OnTarget {
+				listed = observed.Target
+				p.Topic = observed.Topics[name].Target
+			}
+			gap.NextLeaderEpoch = listed.LeaderEpoch(p) + 1
+		}
+	}
 }

@@ -17,10 +17,9 @@ import (
 // progress describes how much of a target partition the leaders have searched. It advances only after the gaps of the
 // searched part are stored. A missing or old value only causes another search.
 type progress struct {
-	Copy      copyID            `json:"copy"`
-	Searched  boundary.Searched `json:"searched,omitzero"`
-	Elections electionProgress  `json:"elections,omitzero"`
-	Shared    sharedProgress    `json:"shared,omitzero"`
+	Copy     copyID            `json:"copy"`
+	Searched boundary.Searched `json:"searched,omitzero"`
+	Shared   sharedProgress    `json:"shared,omitzero"`
 }
 
 // copyID identifies the copy for which progress is valid. A reset, a rebuild, a failback, a recreated topic and a
@@ -34,14 +33,6 @@ type copyID struct {
 
 func copyOf(c *offsets.Checkpoint) copyID {
 	return copyID{c.TargetTopicID, c.TargetPartition(), c.ProducerID, c.Continuity.BeganMs}
-}
-
-// electionProgress has the fields of examined that the next leader needs.
-type electionProgress struct {
-	LeaderEpoch  int32        `json:"leader_epoch"`
-	DoneEpoch    int32        `json:"done_epoch"`
-	SkippedEpoch int32        `json:"skipped_epoch,omitzero"`
-	CoveredFrom  route.Offset `json:"covered_from,omitzero"`
 }
 
 // progressTable holds the progress by source partition. It is safe for concurrent use.
@@ -145,10 +136,9 @@ func (t *progressTable) save(
 		now := validFor(t.current, &part.Checkpoint)
 		old := validFor(t.stored, &part.Checkpoint)
 		t.mu.Unlock()
-		valid := old.Searched.ValidIn(now.Searched.LeaderEpoch)
-		searched := now.Searched != old.Searched && len(part.Unsearched(start(part.Target), valid)) > 0
+		searched := now.Searched != old.Searched && len(part.Unsearched(start(part.Target), old.Searched)) > 0
 		counted := now.Shared.Uncounted != old.Shared.Uncounted || now.Shared.Uncounted < 0 && now.Shared != old.Shared
-		if searched || counted || now.Elections != old.Elections {
+		if searched || counted {
 			rows[part.Checkpoint.Partition.String()] = now
 		}
 	}

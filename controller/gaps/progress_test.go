@@ -27,7 +27,7 @@ func TestProgressOfARemovedTopicIsDeleted(t *testing.T) {
 
 func TestNewLeaderRepeatsOnlyTheSearchOfAnotherCopy(t *testing.T) {
 	t.Parallel()
-	const end, epoch = 100_000, 40
+	const end = 100_000
 	var built offsets.MapBuilder
 	built.Cover(2*end, end, 1)
 	p := route.Partition{Topic: "orders"}
@@ -35,15 +35,12 @@ func TestNewLeaderRepeatsOnlyTheSearchOfAnotherCopy(t *testing.T) {
 
 	store := &storetest.Documents{}
 	first := newProgressTable(store)
-	first.change(&copied, func(row *progress) {
-		row.Searched = boundary.Searched{To: end, LeaderEpoch: epoch}
-		row.Elections = electionProgress{LeaderEpoch: epoch, DoneEpoch: epoch}
-	})
+	first.change(&copied, func(row *progress) { row.Searched = boundary.Searched{To: end} })
 	parts := []boundary.CutPartition{{Checkpoint: copied}}
 	require.NoError(t, first.save(t.Context(), parts, func(route.Partition) route.Offset { return 0 }))
 
-	next := regrowthDetector{progress: newProgressTable(store)}
-	require.NoError(t, next.progress.load(t.Context()))
+	next := newProgressTable(store)
+	require.NoError(t, next.load(t.Context()))
 	for name, change := range map[string]func(*offsets.Checkpoint){
 		"same":      func(*offsets.Checkpoint) {},
 		"reset":     func(c *offsets.Checkpoint) { c.Continuity.BeganMs++ },
@@ -52,8 +49,6 @@ func TestNewLeaderRepeatsOnlyTheSearchOfAnotherCopy(t *testing.T) {
 	} {
 		part := parts[0]
 		change(&part.Checkpoint)
-		state := next.initial(&part.Checkpoint, p, epoch)
-		require.Equal(t, name != "same", state.remaining(&part.Checkpoint, 0) > 0, name)
-		require.Equal(t, name != "same", len(part.Unsearched(0, next.progress.of(&part.Checkpoint).Searched)) > 0, name)
+		require.Equal(t, name != "same", len(part.Unsearched(0, next.of(&part.Checkpoint).Searched)) > 0, name)
 	}
 }

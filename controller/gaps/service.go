@@ -98,7 +98,7 @@ func (s *Service) AcceptGaps(ctx context.Context, listed []Gap) error {
 				whole := known[i]
 				known[i].From = gap.From
 				known[i].To = gap.To
-				// The next observation examines the elections since the listing.
+				// The operator has accepted the records that the log had at the listing.
 				known[i].NextLeaderEpoch = min(whole.NextLeaderEpoch, gap.NextLeaderEpoch)
 				known[i].Accepted = time.Now().UTC()
 				known = offsets.WithGaps(known, whole)

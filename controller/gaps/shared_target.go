@@ -36,11 +36,9 @@ type sharedSearch struct {
 	start    route.Offset // earlier records can be copies with unknown producer IDs
 }
 
-// suspect reports whether the log must be read. After a leader election, the uncounted offsets can hold other records.
+// suspect reports whether the log must be read.
 func (s *sharedSearch) suspect() bool {
-	elected := s.from.Searched.LeaderEpoch != s.to.Searched.LeaderEpoch
-	changed := s.to.Uncounted > s.from.Uncounted || s.exact && s.to.Uncounted != s.from.Uncounted
-	return changed || elected && s.from.Uncounted > 0
+	return s.to.Uncounted > s.from.Uncounted || s.exact && s.to.Uncounted != s.from.Uncounted
 }
 
 // searchShared stores the gaps of the shared target partitions, and returns the errors by source partition.
@@ -209,7 +207,7 @@ func (w *ForeignWatcher) planShared(observed *observe.Observation, siblings []bo
 		search.exact = search.exact && exact
 	}
 	search.to = sharedProgress{
-		Searched:  boundary.Searched{To: end, LeaderEpoch: observed.Target.LeaderEpoch(target)},
+		Searched:  boundary.Searched{To: end},
 		Uncounted: max(0, uncounted),
 	}
 	return search

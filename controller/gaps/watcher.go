@@ -72,24 +72,17 @@ type report struct {
 
 // NewWatcher returns a Watcher. poll is the pause before it retries discovery.
 func NewWatcher(poll time.Duration, deps Deps) *Watcher {
-	searches := newProgressTable(deps.Finder.Table.store)
 	return &Watcher{
 		poll:       poll,
 		deps:       deps,
 		table:      deps.Finder.Table,
 		promotions: deps.Finder.Promotions,
 		Foreign: &ForeignWatcher{
-			deps:     deps,
-			progress: searches,
-			regrowth: regrowthDetector{
-				observer:  deps.Observer,
-				originals: deps.Finder.Source,
-				progress:  searches,
-				seen:      map[route.Partition]examined{},
-			},
+			deps:       deps,
+			progress:   newProgressTable(deps.Finder.Table.store),
 			failures:   map[route.Partition]searchFailure{},
 			unfinished: map[route.Partition]bool{},
-			started:    map[route.Partition]int32{},
+			started:    map[route.Partition]bool{},
 		},
 		reported: map[string]report{},
 	}

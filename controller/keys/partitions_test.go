@@ -7,20 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
 )
-
-func TestReplacedRecordsOfAGapNeedAnotherComparison(t *testing.T) {
-	t.Parallel()
-	gap := offsets.Gap{Kind: offsets.GapStranded, From: 10, To: 20, NextLeaderEpoch: 1}
-	compared := resultFor(riskOf(&offsets.Checkpoint{}, []offsets.Gap{gap}), difference{})
-	for kept, covered := range map[route.Offset]bool{20: true, 15: false} {
-		parts := gap.AfterElection(offsets.Election{LeaderEpoch: 1, Kept: kept, End: 20, FoundMs: 1})
-		risk := riskOf(&offsets.Checkpoint{}, offsets.WithGaps(parts))
-		require.Equal(t, covered, compared.covers(risk))
-		require.True(t, resultFor(risk, difference{}).covers(risk))
-	}
-}
 
 // The first copy fetches a compacted range one minute after its start.
 func TestFirstCopyMustBeFasterThanTheLowestTombstoneRetention(t *testing.T) {

@@ -21,7 +21,6 @@ type keyRisk struct {
 	route.Continuity
 
 	gapOffsets int64        // the total length of the known gaps since the copy began
-	replacedMs int64        // the latest offsets.Gap.ReplacedMs of those gaps
 	deletedTo  route.Offset // see evidence.DeletedTo
 	unreadable bool         // the stored evidence could not be read, so deletedTo is unknown
 }
@@ -36,7 +35,6 @@ func riskOf(checkpoint *offsets.Checkpoint, gaps []offsets.Gap) keyRisk {
 		end := max(gap.To, gap.From+1) // the end of a stranded tail can be unknown
 		if inLogsOf(checkpoint, gap) && end > began {
 			risk.gapOffsets += int64(end - gap.From)
-			risk.replacedMs = max(risk.replacedMs, gap.ReplacedMs)
 		}
 	}
 	return risk
@@ -69,12 +67,11 @@ func (risk keyRisk) harmless(tombstoneRetention time.Duration) bool {
 	return risk.none() || risk.Equal && !risk.mayLackRecords() && inFirstCopy && inTime
 }
 
-// result is the stored knowledge about the keys of a partition. Its first five fields are the risk that it covers.
+// result is the stored knowledge about the keys of a partition. Its first four fields are the risk that it covers.
 type result struct {
 	BeganMs     int64        `json:"began_ms"`
 	CompactedMs int64        `json:"compacted_ms,omitzero"`
 	GapOffsets  int64        `json:"gap_offsets,omitzero"`
-	ReplacedMs  int64        `json:"replaced_ms,omitzero"`
 	DeletedTo   route.Offset `json:"deleted_to,omitzero"`
 	difference
 
@@ -121,7 +118,6 @@ func resultFor(risk keyRisk, found difference) result {
 		BeganMs:     risk.BeganMs,
 		CompactedMs: risk.CompactedMs,
 		GapOffsets:  risk.gapOffsets,
-		ReplacedMs:  risk.replacedMs,
 		DeletedTo:   risk.deletedTo,
 		difference:  found,
 	}
@@ -132,7 +128,7 @@ func (r result) covers(risk keyRisk) bool {
 }
 
 func (r result) coversGaps(risk keyRisk) bool {
-	return risk.gapOffsets <= r.GapOffsets && risk.replacedMs <= r.ReplacedMs
+	return risk.gapOffsets <= r.GapOffsets
 }
 
 // cause explains why a result does not cover a risk.

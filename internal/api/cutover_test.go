@@ -117,7 +117,6 @@ func (f fakeCutovers) DescribePromotions(context.Context) ([]cutover.Promotion, 
 func (f fakeCutovers) Gaps(context.Context) ([]gaps.Gap, error) {
 	g := offsets.Gap{Kind: offsets.GapStranded, OnTarget: true, TopicID: route.TopicID{1}, From: 5, To: 9, Inexact: true, At: time.Now(), Accepted: time.Now()}
 	g.NextLeaderEpoch = 1
-	g.ReplacedMs = 1
 	return []gaps.Gap{{Gap: g, Code: status.KnownGaps, Topic: "orders", Cluster: "b", ClusterTopic: "orders"}}, f.err
 }
 

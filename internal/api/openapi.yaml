@@ -2176,7 +2176,6 @@ components:
         at: {type: string, format: date-time, description: 'When the gap was found.'}
         accepted: {type: string, format: date-time, description: 'When an operator accepted the gap. Absent before that.'}
         next_leader_epoch: {type: integer, format: int32, description: 'The first leader epoch that can have replaced the records. Absent if unknown.'}
-        replaced_ms: {type: integer, format: int64, description: 'When other records were last found at these offsets, in Unix milliseconds.'}
     PromotionList:
       type: object
       required: [items, next]

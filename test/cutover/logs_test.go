@@ -584,87 +584,34 @@ func (s *site) elect(times int) {
 	}
 }
 
-func TestUnreadableElectionIsNotShownAsReady(t *testing.T) {
+func TestElectionOnTheTargetCausesNoFetchAndNoCaveat(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.a.create("orders", 1)
 		w.a.produce("orders", 2)
-		m := w.run()
-		m.checkpointed()
-		deny := func() (restore func()) {
-			fault := w.b.fake.Fault(kfake.Fault{
-				Keys: []kmsg.Key{kmsg.OffsetForLeaderEpoch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1,
+		m := w.mirroringUsers("first=1 a=1")
+		m.stayReady(func() {})
+
+		var reads []*kfake.FaultHandle
+		for _, topic := range []string{"orders", users} {
+			reads = append(reads, w.b.fake.Fault(kfake.Fault{
+				Keys: []kmsg.Key{kmsg.Fetch, kmsg.OffsetForLeaderEpoch}, Topic: topic, Err: kerr.KafkaStorageError, Count: -1,
+			}))
+		}
+		for range 4 { // several periodic searches
+			m.stayReady(func() {
+				w.b.elect(3)
+				w.a.produce("orders", 2)
 			})
-			w.b.elect(1)
-			return fault.Remove
+		}
+		for _, fault := range reads {
+			require.Zero(t, fault.Hits())
+			fault.Remove()
 		}
 
-		restore := deny()
-		since := time.Now()
-		m.awaitVerdict(m.Route, func(s *api.Status) bool {
-			require.False(t, status.Has(s.Route.Conditions, status.ClustersNotCompared), "a short failure is normal")
-			return time.Since(since) > 25*time.Second
-		})
-		m.awaitCondition(status.ClustersNotCompared, true)
-		m.agreeOnBlockers()
-		restore()
-		m.awaitProblems()
-
-		deny()
-		require.Contains(t, codes(m.checkpointed().Warnings), status.ClustersNotCompared)
-		require.Equal(t, status.NotReady, m.currentVerdict().Failover)
-		require.Contains(t, codes(m.do(cutover.Promote).Warnings), status.ClustersNotCompared)
-	})
-}
-
-func TestWaitWarnsOfAnUnreadableElection(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		w.a.create("orders", 1)
-		w.a.produce("orders", 2)
-		m := w.run()
-		m.checkpointed()
-		fault := w.b.fake.Fault(kfake.Fault{
-			Keys: []kmsg.Key{kmsg.OffsetForLeaderEpoch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1,
-		})
 		w.b.elect(1)
-
-		var response api.WaitResponse
-		require.NoError(t, m.Get(m.ctx(), "/api/v1/wait", nil, &response))
-		require.Contains(t, fmt.Sprint(response.Warnings), status.ClustersNotCompared.Entry().Summary)
-
-		fault.Remove()
-		m.awaitCondition(status.ClustersNotCompared, false)
+		for _, plan := range []cutover.Plan{m.checkpointed(), m.do(cutover.Promote)} {
+			require.Empty(t, plan.Warnings)
+			require.Empty(t, plan.Totals.NotCounted)
+		}
 	})
-}
-
-func TestReportNamesElectionsThatCanHideALoss(t *testing.T) {
-	for name, test := range map[string]struct {
-		route     string
-		elections int
-		want      bool
-	}{
-		"examined":      {elections: 12},
-		"at least once": {route: "delivery: at-least-once", elections: 1, want: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T, w *world) {
-				w.route = test.route
-				w.a.create("orders", 1)
-				w.a.produce("orders", 2)
-				m := w.run()
-				require.NotContains(t, fmt.Sprint(m.checkpointed().Totals.NotCounted), "election")
-
-				w.b.elect(test.elections)
-				w.a.produce("orders", 2)
-				plan := m.checkpointed()
-				require.Equal(t, test.want, strings.Contains(fmt.Sprint(plan.Totals.NotCounted), "election"))
-
-				m.Stop()
-				m = w.run()
-				m.caughtUp()
-				plan = m.do(cutover.Promote)
-				require.Equal(t, test.want, strings.Contains(fmt.Sprint(plan.Totals.NotCounted), "election"))
-				require.NotContains(t, codes(plan.Warnings), status.ClustersNotCompared)
-			})
-		})
-	}
 }

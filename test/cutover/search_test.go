@@ -39,10 +39,8 @@ func TestFailedRecheckOfDeletedRecordsIsReported(t *testing.T) {
 func TestNewLeaderIsNotReadyAfterAFailedSearch(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.mirroringUsers("first=1").Stop()
-		w.b.elect(1)
-		fault := w.b.fake.Fault(kfake.Fault{
-			Keys: []kmsg.Key{kmsg.OffsetForLeaderEpoch}, Topic: users, Err: kerr.TopicAuthorizationFailed, Count: -1,
-		})
+		w.b.setUsers("foreign=1")
+		fault := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: users, Err: kerr.KafkaStorageError, Count: -1})
 
 		m := w.run()
 		since := time.Now()
@@ -108,20 +106,12 @@ func TestUnfinishedSearchHidesNoForeignRecord(t *testing.T) {
 	})
 }
 
-func TestLongSearchIsNotFinishedAfterAnElection(t *testing.T) {
+func TestLongSearchIsNotRepeatedAfterAnElection(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m := w.withLongRange(0)
 		m.awaitCondition(status.ClustersNotCompared, false)
 
 		w.b.elect(1)
-		since := time.Now()
-		m.awaitVerdict(m.Route, func(s *api.Status) bool {
-			require.False(t, status.Has(s.Route.Conditions, status.ClustersNotCompared), "an election is normal")
-			return time.Since(since) > 7*time.Second
-		})
-
-		w.b.elect(1)
-		require.Contains(t, codes(m.previewPromote().Warnings), status.ClustersNotCompared)
-		m.awaitCondition(status.ClustersNotCompared, false)
+		require.NotContains(t, codes(m.previewPromote().Warnings), status.ClustersNotCompared)
 	})
 }

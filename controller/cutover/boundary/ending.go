@@ -36,9 +36,6 @@ type Ending struct {
 	// Last identifies the record before End, so that it can be compared after compaction or retention has removed it. It
 	// is zero if there is no such record.
 	Last RecordID `json:"last,omitzero"`
-
-	// replacedIn is the leader epoch in which another producer has written to the offset of the last copy, or 0.
-	replacedIn int32
 }
 
 // maxForeignRanges limits the known gaps that one partition adds.
@@ -202,13 +199,6 @@ func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, targ
 	}
 
 	ending, err := readEnding(ctx, log, &part.Checkpoint, target.Filled)
-	if err == nil && ending.replacedIn > 0 {
-		epochs := target.epochEnds(ctx, logs, map[route.Partition]int32{part.Target: ending.replacedIn - 1})
-		// A failed query must not delay a failover. FindBoundaries finds the loss when the source can be read.
-		if epoch, known := epochs[part.Target]; known && epoch.Err == nil {
-			ending, err = target.beforeRegrowth(ctx, log, &part.Checkpoint, ending, epoch.End)
-		}
-	}
 	if expectedDenial(err, part.Checkpoint.Idempotent()) {
 		return ending, nil
 	}
@@ -308,7 +298,6 @@ func withLastRecord(
 		}
 	}
 
-	log.Skipped = func(marker batch.Batch) { ending.replacedIn = markerReplacedIn(c, marker, filled) }
 	err = log.Each(ctx, ending.End-1, ending.End, func(b batch.Batch) (bool, error) {
 		// If the target has lost only markers, it has accepted the next batches at offsets before the checkpoint.
 		after := recordsAfter(c, b)
@@ -316,7 +305,6 @@ func withLastRecord(
 			ending.Checkpoint = max(0, min(ending.Checkpoint, ending.End-route.Offset(after)))
 			ending.Copies = max(ending.Copies, after)
 		}
-		ending.replacedIn = replacedIn(c, b)
 		return false, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset == ending.End-1 {
 				ending.Last = targetRecord(b, r)

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -23,21 +22,6 @@ func TestLongUnprovenRangeNeedsASearchToItsEnd(t *testing.T) {
 	require.Len(t, part.Unsearched(0, Searched{To: end - 1}), 1)
 	require.Empty(t, part.Unsearched(0, Searched{To: end}))
 	require.Empty(t, part.Unsearched(copied+1, Searched{}), "the target retains only as many offsets as are searched")
-}
-
-func TestInexactEntriesAndOtherProducerIDsHideReplacedCopies(t *testing.T) {
-	t.Parallel()
-	var built offsets.MapBuilder
-	built.Add(0, 0, 10)
-	built.MoveTo(30, 20)
-	built.Add(30, 20, 10)
-	part := CutPartition{Checkpoint: offsets.Checkpoint{SourceOffset: 40, TargetOffset: 30}.WithMap(&built)}
-	require.False(t, part.ShowsRegrowth(19))
-	require.True(t, part.ShowsRegrowth(20))
-
-	part.Checkpoint.ProducerStart = offsets.NewProducerStart(25, -1)
-	require.False(t, part.ShowsRegrowth(24))
-	require.True(t, part.ShowsRegrowth(25))
 }
 
 // The source log starts at offset 100, so the offset map alone would allow 100 copies before the first known one.
@@ -57,34 +41,6 @@ func TestBatchFromBeforeARebuildIsAKnownGap(t *testing.T) {
 		endings, failed := FindEndings(t.Context(), target.Cluster, []CutPartition{{Checkpoint: c.WithMap(&built), Target: p}})
 		require.Empty(t, failed)
 		require.Len(t, endings[p].Gaps, want)
-	}
-}
-
-func TestReplacedCopyIsFoundWithoutItsProducerID(t *testing.T) {
-	t.Parallel()
-	p := numbered(0)
-	source := embeddedLogs(t, 1)
-	target := embeddedLogs(t, 1)
-	require.NoError(t, source.send(p, batch.Producer{ID: 7}, testRecord{0, 0}, testRecord{1, 1}, testRecord{2, 2}))
-	require.NoError(t, target.send(p, batch.Producer{ID: 7}, testRecord{1, 9}, testRecord{2, 2}))
-	logs := logscan.OpenAll(t.Context(), target.Client, []route.Partition{p})
-	defer logs.Close()
-	var built offsets.MapBuilder
-	built.Add(1, 0, 2)
-
-	for name, c := range map[string]offsets.Checkpoint{
-		"at-least-once":       {ProducerID: -1},
-		"earlier producer ID": {ProducerID: 8, ProducerStart: offsets.NewProducerStart(2, -1)},
-	} {
-		c.Partition = p
-		c.SourceOffset = 3
-		c.TargetOffset = 2
-		part := CutPartition{Checkpoint: c.WithMap(&built), Target: p}
-		for epochStart, want := range map[route.Offset]route.Range{0: {To: 1}, 1: {}} {
-			replaced, _, err := part.replacedFrom(t.Context(), source.Cluster, logs, epochStart)
-			require.NoError(t, err)
-			require.Equal(t, want, replaced, name)
-		}
 	}
 }
 

@@ -2,7 +2,6 @@ package boundary
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -22,17 +21,6 @@ const (
 type Searched struct {
 	// To is the target offset before which those records are known gaps.
 	To route.Offset `json:"to"`
-	// LeaderEpoch is the leader epoch from before the search. A later leader can have replaced the offsets from the end
-	// offset of that epoch on (KIP-320).
-	LeaderEpoch int32 `json:"leader_epoch"`
-}
-
-// ValidIn returns the position, or no progress if the leader epoch is later than that of the search.
-func (s Searched) ValidIn(leaderEpoch int32) Searched {
-	if s.LeaderEpoch < leaderEpoch {
-		return Searched{}
-	}
-	return s
 }
 
 // Unsearched returns the offsets after a position in the ranges that are too long for ForeignGaps. start is the log
@@ -51,16 +39,17 @@ func (p *CutPartition) Unsearched(start route.Offset, searched Searched) (rest [
 	return rest
 }
 
-// UnreportedForeign returns a function that selects the batches of other producers that ForeignGaps can miss: those that
-// have replaced copies, and those in long ranges. start is the log start offset of the target.
+// UnreportedForeign returns a function that selects the batches of other producers, so that a rebuild does not depend on
+// the result of a search. start is the log start offset of the target.
 func (p *CutPartition) UnreportedForeign(start route.Offset) func(batch.Batch) bool {
 	long := p.Unsearched(start, Searched{})
+	ownFrom := max(p.Checkpoint.ProducerStart.Offset, p.Checkpoint.StartPosition().Target)
 	return func(b batch.Batch) bool {
 		if p.Checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()) {
 			return false
 		}
 		overlaps := func(r route.Range) bool { return r.From < b.NextOffset() && b.BaseOffset() < r.To }
-		return ReplacesCopies(&p.Checkpoint, b) || slices.ContainsFunc(long, overlaps)
+		return b.NextOffset() > ownFrom || slices.ContainsFunc(long, overlaps)
 	}
 }
 
@@ -138,13 +127,6 @@ func (c *Cluster) search(
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, c.Client, targets)
 	defer logs.Close()
-	ended := map[route.Partition]int32{}
-	for i, target := range targets {
-		if earlier := from[parts[i].Checkpoint.Partition]; earlier.To > 0 && earlier.LeaderEpoch != listed.LeaderEpoch(target) {
-			ended[target] = earlier.LeaderEpoch
-		}
-	}
-	ends := c.epochEnds(ctx, logs, ended)
 	deadline := time.Now().Add(searchStepTime)
 
 	return EachPartition(parts, func(part *CutPartition) (SearchStep, error) {
@@ -153,15 +135,9 @@ func (c *Cluster) search(
 		if err != nil || part.Checkpoint.TargetTopicID.Differs(log.TopicID) {
 			return SearchStep{}, err
 		}
-		if _, elected := ended[part.Target]; elected {
-			if err = ends[part.Target].Err; err != nil {
-				return SearchStep{}, fmt.Errorf("examine a leader election of %s on %s: %w", part.Target, c.Name, err)
-			}
-			searched.To = min(searched.To, max(0, ends[part.Target].End))
-		}
 
 		scope := scopeAfter(part, searched)
-		step := SearchStep{Searched: Searched{To: min(scope.end, log.End), LeaderEpoch: listed.LeaderEpoch(part.Target)}}
+		step := SearchStep{Searched: Searched{To: min(scope.end, log.End)}}
 		bytes := searchStepBytes / len(parts)
 		err = step.read(ctx, log, part, scope, func(b batch.Batch) bool {
 			bytes -= len(b)
@@ -176,10 +152,7 @@ func (c *Cluster) search(
 
 // SearchEnd returns the position of a search that has covered all readable offsets before the checkpoint.
 func (p *CutPartition) SearchEnd(listed *logscan.Snapshot) Searched {
-	return Searched{
-		To:          min(p.Checkpoint.TargetOffset, listed.Of(p.Target).LastStable),
-		LeaderEpoch: listed.LeaderEpoch(p.Target),
-	}
+	return Searched{To: min(p.Checkpoint.TargetOffset, listed.Of(p.Target).LastStable)}
 }
 
 // read adds the gaps in the ranges before s.Searched. If it stops early, it lowers that position.

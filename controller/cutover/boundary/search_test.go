@@ -32,7 +32,6 @@ func TestForeignRecordsLateInALongRangeAreFound(t *testing.T) {
 		return records[n-1]
 	}
 	last := send(worker, maxUnprovenOffsets+1)
-	fake.ShufflePartitionLeaders()
 	var want []route.Offset
 	for range maxForeignRanges + 1 { // more than one step finds
 		want = append(want, route.Offset(send(other, 1).Offset))
@@ -65,7 +64,6 @@ func TestForeignRecordsLateInALongRangeAreFound(t *testing.T) {
 		return found
 	}
 	require.Equal(t, want, search(Searched{}))
-	require.Equal(t, want, search(Searched{To: end}), "a later leader has replaced searched offsets")
 	require.Empty(t, search(parts[0].SearchEnd(listed)))
 }
 

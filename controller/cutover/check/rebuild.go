@@ -266,16 +266,14 @@ type Discarded map[route.Partition][]offsets.Gap
 
 // NewDiscarded returns the given ranges, and those stranded gaps that the operator has accepted earlier.
 // An inexact gap does not count, because it can also hold the mirrored records that the active cluster has deleted.
-// Neither does a gap from before a leader election that was not examined, because its offsets can have other records.
 func NewDiscarded(ranges []copyscan.UniqueRange, rebuild *Rebuild) Discarded {
 	all := Discarded{}
 	for _, r := range ranges {
 		all[r.Source()] = append(all[r.Source()], r.Gap())
 	}
-	for name, topic := range rebuild.Topics {
+	for name := range rebuild.Topics {
 		for _, gap := range rebuild.Stranded(name) {
-			epoch := rebuild.Standby.LeaderEpoch(route.Partition{Topic: topic.OnStandby, Partition: gap.Partition})
-			if !gap.Accepted.IsZero() && !gap.Inexact && gap.SeenIn(epoch) {
+			if !gap.Accepted.IsZero() && !gap.Inexact {
 				p := route.Partition{Topic: name, Partition: gap.Partition}
 				all[p] = append(all[p], gap)
 			}

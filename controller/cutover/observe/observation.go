@@ -39,13 +39,11 @@ func TargetsOf(topics map[string]Topic) (targets []string) {
 	return slices.Compact(targets)
 }
 
-// Search describes the limits of the leader's search for foreign records and replaced copies, by source partition.
+// Search describes the limits of the leader's search for foreign records, by source partition.
 type Search struct {
 	// Incomplete has the error or the progress of each search that has failed or has not ended. It can include topics that
 	// are not observed.
 	Incomplete map[route.Partition]string
-	// Unexamined has the partitions whose target may have had a leader election that was not examined.
-	Unexamined map[route.Partition]bool
 }
 
 // Observation is a snapshot of some topics: their status on the workers, their checkpoints, and their log offsets.

@@ -68,8 +68,6 @@ type Deps struct {
 	Search func(*Observation) Search
 	// SearchRevision returns a number that grows whenever Search may have another result for the same observation.
 	SearchRevision func() uint64
-	// ApplyElections updates the known gaps whose records a new partition leader can have replaced.
-	ApplyElections func(context.Context, *Observation) error
 	// CompareStarts updates the known gaps from the log start offsets of an observation that began at the given time. It
 	// returns Observation.StartsNotCompared.
 	CompareStarts func(context.Context, *Observation, time.Time) map[route.Partition]error
@@ -330,7 +328,6 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		}
 	}
 
-	o.applyElections(ctx, observed)
 	if observed.Source.Err == nil && observed.Target.Err == nil {
 		limited, cancel := context.WithTimeout(ctx, o.timeout)
 		defer cancel()
@@ -340,17 +337,6 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 	observed.Search = o.deps.Search(observed)
 	o.readKeys(ctx, observed)
 	return observed, ctx.Err()
-}
-
-// applyElections only logs a failure, which must not prevent a failover. The next observation retries. Until then,
-// Observation.Search reports the partition of an accepted gap, and a rebuild does not rely on that gap.
-func (o *Observer) applyElections(ctx context.Context, observed *Observation) {
-	ctx, cancel := context.WithTimeout(ctx, o.timeout)
-	defer cancel()
-	if err := o.deps.ApplyElections(ctx, observed); err != nil && !errors.Is(err, context.Canceled) {
-		o.deps.Log.Warn("failed to check the known gaps after a partition leader election; retrying", "error", err)
-	}
-	observed.Gaps = o.deps.Gaps.Known()
 }
 
 // Source reads only the offsets of source topics.

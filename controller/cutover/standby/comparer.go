@@ -171,15 +171,11 @@ func (c *Comparer) observe(ctx context.Context) (*observe.Observation, error) {
 	return observed, nil
 }
 
-// Refresh observes the clusters now, and returns the observation. After an error, it returns nil, and the previous
-// observation stays until it expires.
-func (c *Comparer) Refresh(ctx context.Context) *observe.Observation {
-	observed, err := c.observe(ctx)
-	if err != nil {
-		return nil
+// Refresh observes the clusters now. After an error, the previous observation stays until it expires.
+func (c *Comparer) Refresh(ctx context.Context) {
+	if observed, err := c.observe(ctx); err == nil {
+		c.Record(observed)
 	}
-	c.Record(observed)
-	return observed
 }
 
 // Record updates the status with an observation of some or all mirrored topics. It does no I/O.
