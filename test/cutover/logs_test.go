@@ -590,6 +590,7 @@ func TestElectionOnTheTargetCausesNoFetchAndNoCaveat(t *testing.T) {
 		w.a.produce("orders", 2)
 		m := w.mirroringUsers("first=1 a=1")
 		m.stayReady(func() {})
+		before := m.checkpointed()
 
 		var reads []*kfake.FaultHandle
 		for _, topic := range []string{"orders", users} {
@@ -610,7 +611,7 @@ func TestElectionOnTheTargetCausesNoFetchAndNoCaveat(t *testing.T) {
 
 		w.b.elect(1)
 		for _, plan := range []cutover.Plan{m.checkpointed(), m.do(cutover.Promote)} {
-			require.Empty(t, plan.Warnings)
+			require.Equal(t, codes(before.Warnings), codes(plan.Warnings))
 			require.Empty(t, plan.Totals.NotCounted)
 		}
 	})

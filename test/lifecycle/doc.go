@@ -117,6 +117,9 @@
 //
 //	schemas axonops-b; register t1 avro; registry-outage t1 active hang; outage t1 active hang; failover all accept; register t1 lost
 //
+// No scenario lets the standby of a topic both lose records and get the writes of another producer, because Causeway
+// assumes that this does not happen. Some regressions do both, to show that a rebuild still deletes no unlisted record.
+//
 // # Exemptions
 //
 // A check reports each flaw that it finds. The flaw passes only if a row of the table in exemptions_test.go covers it. A run

@@ -174,10 +174,10 @@ func exemptions() []exemption {
 		{
 			name:    "continued-after-loss",
 			classes: "lost-copy-skipped",
-			scope:   "the copies that the standby has lost, in a run with a kill or with another writer on the standby",
+			scope:   "the copies that the standby has lost, in a run with a kill",
 			report:  "a gap of the kind skipped has the record",
 			limit:   "concepts/failure-policies.md#changes-to-a-target-topic",
-			applies: func(w *world, f flaw) bool { return w.crashed || f.topic.had("written-standby", "marker-standby") },
+			applies: func(w *world, _ flaw) bool { return w.crashed },
 		},
 		{
 			name:    "inexact-gap",

@@ -120,6 +120,7 @@ func generateAll(first, last uint64) (all []namedScenario) {
 		s = withMistakes(s, seed)
 		s = withRepetitions(s, seed)
 		s = withSchemas(s, seed)
+		s = withinAssumptions(s, seed)
 		all = append(all, namedScenario{s, fmt.Sprint("seed-", seed)})
 	}
 	return all

@@ -189,6 +189,31 @@ func generate(seed uint64) scenario {
 	return g.scenario
 }
 
+// withinAssumptions keeps either the losses on the standby of a topic, or the writes of other producers there. Causeway can
+// miss a loss whose offsets another producer has filled (docs/concepts/guarantees.md).
+func withinAssumptions(s scenario, seed uint64) scenario {
+	random := rand.New(rand.NewPCG(seed, 9))
+	for _, topic := range []string{"t1", "t2", "t3"} {
+		loses := func(st step) bool { return st[0] == "lose-newest" && st[1] == topic && st[2] == "standby" }
+		writes := func(st step) bool { return (st[0] == "produce-wrong" || st[0] == "late-marker") && st[1] == topic }
+		if !slices.ContainsFunc(s.steps, loses) || !slices.ContainsFunc(s.steps, writes) {
+			continue
+		}
+
+		dropped := loses
+		if random.IntN(2) == 0 {
+			dropped = writes
+		}
+		s.steps = slices.Clone(s.steps)
+		for i, st := range s.steps {
+			if dropped(st) { // the step is replaced, because `during` or `at` may refer to it
+				s.steps[i] = step{"produce", topic, "active", "x1"}
+			}
+		}
+	}
+	return s
+}
+
 func (g *generator) choose(options []option) {
 	for _, o := range options {
 		if g.chance(o.percent) {
