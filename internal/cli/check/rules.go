@@ -20,7 +20,7 @@ import (
 const targetNameKey = "target topic name"
 
 // copyOnlyKey is the key of the findings that name the copy-only topics.
-const copyOnlyKey = "copy-only topic"
+const copyOnlyKey = "kind of copy"
 
 // withoutCollisions reports the topics that discovery would not add, because another topic has the same target topic. It
 // returns the other pairs.
@@ -90,8 +90,10 @@ func (p *checker) checkCopyOnly(pair *topicPair) {
 	}
 
 	found := result{
-		Severity: OK, Key: copyOnlyKey, Value: pair.Target,
-		Reason: "the topic has no readiness and no cutover, because " + string(reason),
+		Severity: OK,
+		Key:      copyOnlyKey,
+		Value:    "copy-only",
+		Reason:   "such a topic has no readiness and no cutover, because " + string(reason),
 	}
 	switch {
 	case reason == route.CopyOnlyIrreversible:
