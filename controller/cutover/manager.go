@@ -24,17 +24,14 @@ import (
 // Manager runs the cutovers of one direction of a route. It is safe for concurrent use. Its methods fail with
 // route.ErrNotLeader unless this controller is the leader.
 type Manager struct {
-	cfg     Config
-	deps    Deps
-	latest  atomic.Pointer[leader] // nil before the first term
-	outages *gateways.OutageService
+	cfg    Config
+	deps   Deps
+	latest atomic.Pointer[leader] // nil before the first term
 }
 
 // New returns a Manager. It does no I/O.
 func New(cfg Config, deps Deps) *Manager {
 	m := &Manager{cfg: cfg, deps: deps}
-	registry := gateways.New(deps.Store, deps.Route, gateways.Deps{Log: deps.Log, Events: deps.Events, Secret: deps.Secret})
-	m.outages = gateways.NewOutageService(&gateways.Direction{Registry: registry, Store: deps.Store}, m.currentGateways)
 	deps.Registerer.MustRegister(newCollector(deps.Route, m.loaded))
 	return m
 }
@@ -368,7 +365,6 @@ func (m *Manager) Gateways() *gateways.Service {
 			return current.env.own.gatewaySide(), nil
 		},
 		Current: m.currentGateways,
-		Outages: m.outages,
 	}
 }
 

@@ -107,7 +107,6 @@ func (all contacts) add(next contact, registered map[string]Registration) error 
 		return nil
 	}
 
-	next.Sponsored = nil // only the registration needs them
 	next.first = last.first
 	next.sharedID = last.sharedID
 	if next.Survey == nil {

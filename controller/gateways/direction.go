@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -125,9 +124,6 @@ func (d *Direction) prepareDirective(ctx context.Context) error {
 	return nil
 }
 
-// lineageTimeout leaves time for the registration before the report times out.
-const lineageTimeout = 2 * time.Second
-
 // checkActiveKnown fails if the lineage records show a promotion that the state lacks. A gateway would then forward to
 // the old source. A state that has never had a gateway may be that of a renamed route, so the records of all routes
 // count for it.
@@ -136,21 +132,7 @@ func (d *Direction) checkActiveKnown(ctx context.Context) error {
 		return nil
 	}
 
-	// The lineage records are on the standby, but the state can be in ZooKeeper or in a file. A gateway that follows the
-	// stored directive has missed no promotion, so a new gateway need not wait for the standby.
-	view := d.Registry.View()
-	followed := slices.ContainsFunc(slices.Collect(maps.Values(view.contacts)), func(c *contact) bool {
-		return view.Used() && view.applied(c) && c.OnTarget == view.OnTarget
-	})
-	if followed {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, lineageTimeout)
-		defer cancel()
-	}
-	lost, err := d.Cutovers.LostPromotions(ctx, !view.Used())
-	if err != nil && followed {
-		return nil
-	}
+	lost, err := d.Cutovers.LostPromotions(ctx, !d.Registry.View().Used())
 	if err != nil {
 		return fmt.Errorf("the active cluster is unknown, because the promotions cannot be read on %s: %w", d.Route.Target, err)
 	}

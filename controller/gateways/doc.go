@@ -4,7 +4,8 @@
 // Each direction of a route stores one Record, and at most one direction owns the gateways. Every change is a
 // compare-and-set of that record, so the following holds even while two controllers consider themselves the leader:
 //
-//   - A gateway gets its first directive from the write that registers it.
+//   - A gateway gets its first directive from the write that registers it. A new gateway therefore waits while the
+//     record is unreachable.
 //   - A hold is either committed or aborted. It is committed only if every registered instance has confirmed it, or is
 //     excluded with the consent of the operator (late.go).
 //
@@ -14,7 +15,4 @@
 // Service serves the API, and Direction decides whether a gateway may register. Registry stores the record, and hold.go
 // has its two-phase commit. Inspector reads the clusters for the checks. The functions in view.go, clients.go,
 // checks.go, outcomes.go and switch.go do no I/O.
-//
-// OutageService is the exception to the first rule. It gives a provisional directive to a gateway that starts while the
-// record is unreachable (docs/adr/050-gateways-without-the-state.md).
 package gateways

@@ -62,7 +62,7 @@ func (g *registrar) register(ctx context.Context, actor string, report *clientsw
 	// A report with a later directive than the view also needs the stored record, which another leader may have changed.
 	v := r.View()
 	stored, found := v.Instances[c.Instance]
-	routine := c.Applied != nil && !c.Leaving && !c.Stopping && len(c.Sponsored) == 0
+	routine := c.Applied != nil && !c.Leaving
 	if found && routine && stored == v.registration(c.Instance) && !v.ahead(report) {
 		return nil
 	}
@@ -124,7 +124,6 @@ func (g *registrar) apply(v *View, batch []*pendingReport) error {
 		case c.Leaving:
 			v.remove(c.Instance)
 			delete(v.Missing, c.Instance)
-			removePlaceholder(v, c)
 		case v.ahead(&c.Report): // the gateway ignores the directive, and returns its own with the next report
 		case len(ahead) > 0:
 			pending.err = fmt.Errorf("gateway %s: %s", ahead[0], lostState)
@@ -136,11 +135,6 @@ func (g *registrar) apply(v *View, batch []*pendingReport) error {
 		case c.Applied == nil: // a gateway that forwards anyway must still learn of a switch; CheckMissing warns of it
 			pending.err = fmt.Errorf("the route has %d gateways; replace the gateways' token if it was stolen, and run %s",
 				maxInstances, route.CommandLine(g.registry.name, "gateways remove '*'"))
-		}
-		if pending.err == nil && !c.Leaving && !v.ahead(&c.Report) {
-			for _, gateway := range pending.Sponsored {
-				addPlaceholder(v, gateway, pending.actor)
-			}
 		}
 	}
 	if !v.Used() { // an empty store must stay empty, so that a backup can still be restored

@@ -60,7 +60,6 @@ func Named(ids []string) []string {
 // The methods below change the record, so only the view of Registry.update may be used.
 
 func (v *View) add(c *contact) {
-	removePlaceholder(v, c)
 	v.Instances[c.Instance] = Registration{ID: c.ID, Address: c.Address, State: c.StateSecret, Since: v.now.UTC(), Actor: c.actor}
 	v.UsedSince = cmp.Or(v.UsedSince, v.now.UTC())
 	for instance, absent := range v.Missing {

@@ -279,7 +279,7 @@ func (r *Registry) Poll(ctx context.Context, report *clientswitch.Report) *clien
 	v := r.View()
 	current := report.Applied != nil && *report.Applied == v.Version && report.SurveyID == v.surveyID.String() && v.Owned()
 	rejected := report.Restore != nil && v.ahead(report) // the gateway has nothing more to send
-	if rejected || current && !report.Leaving && !report.Stopping {
+	if rejected || current && !report.Leaving {
 		backoff.SleepOrWake(ctx, report.Timeout(), v.redirected)
 	}
 	return r.View().directive(r.name, report.Applied)

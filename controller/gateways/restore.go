@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
@@ -35,12 +34,11 @@ func newSealKey(token string) sealKey {
 	return sha256.Sum256([]byte("causeway gateway directives\x00" + token))
 }
 
-// seal returns Directive.Seal. digest is the switchDigest of the generation. The seal begins with the digest, so that
-// an outage report can prove a version without the switch, which can be large.
+// seal returns Directive.Seal. digest is the switchDigest of the generation.
 func (k sealKey) seal(d *clientswitch.Directive, digest string) string {
 	mac := hmac.New(sha256.New, k[:])
 	_, _ = fmt.Fprintf(mac, "%q %d %d %t %q %t %s", d.Route, d.Generation, d.Revision, d.OnTarget, d.Active.ID, holdsAll(d.Hold), digest)
-	return digest + "." + hex.EncodeToString(mac.Sum(nil))
+	return hex.EncodeToString(mac.Sum(nil))
 }
 
 // switchDigest covers everything that is restored from a switch.
@@ -59,24 +57,13 @@ func switchDigest(s *clientswitch.Switch) string {
 
 func holdsAll(hold *clientswitch.Hold) bool { return hold != nil && hold.Phase == clientswitch.HoldAll }
 
-// provesLater reports whether a report has a directive that a leader of this route has sent, and that the view lacks. It
-// does not verify Directive.Switch.
-func provesLater(v *View, routeName string, report *clientswitch.Report) bool {
+// provesLoss reports whether a report has a directive that a leader of this route has sent, and that the state lacks.
+func provesLoss(v *View, routeName string, report *clientswitch.Report) bool {
 	d := report.Restore
 	if d == nil || !v.ahead(report) || d.Route != routeName || d.Version != *report.Applied || d.OnTarget != report.OnTarget {
 		return false
 	}
 	if coordination.IsReplaced(v.cluster(d.OnTarget).ID, d.Active.ID) { // another deployment can have the same token
-		return false
-	}
-	digest, _, _ := strings.Cut(d.Seal, ".")
-	return hmac.Equal([]byte(d.Seal), []byte(v.key.seal(d, digest)))
-}
-
-// provesLoss is like provesLater, and also verifies the switch that the leader would restore.
-func provesLoss(v *View, routeName string, report *clientswitch.Report) bool {
-	d := report.Restore
-	if !provesLater(v, routeName, report) {
 		return false
 	}
 	established := !v.UsedSince.IsZero() && v.now.Sub(v.UsedSince) > restoreWindow

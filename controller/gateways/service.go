@@ -21,8 +21,6 @@ type Service struct {
 	Leading func(context.Context) (*Direction, error)
 	// Current is like Leading, but returns nil instead of waiting or failing.
 	Current func() *Direction
-	// Outages serves the gateways while the state is unreachable.
-	Outages *OutageService
 }
 
 // OwnsGateways reports whether this process leads the direction, and the direction serves the route's gateways. It
@@ -38,7 +36,6 @@ func (s *Service) withOwner(ctx context.Context, do func(*Direction) error) erro
 	if err != nil {
 		return err
 	}
-	s.Outages.remember(own.Registry)
 	deadline := time.Now().Add(2 * clientswitch.PollTimeout)
 	for time.Now().Before(deadline) && ctx.Err() == nil {
 		opposite, _ := own.Cutovers.Opposite()

@@ -47,20 +47,6 @@ func (f fakeCutovers) Start(context.Context, cutover.Request) (cutover.Plan, err
 	return samplePlan(), f.err
 }
 
-type fakeOutages struct {
-	GatewayOutages
-
-	err error
-}
-
-func (fakeOutages) LastKnown() (clientswitch.Version, bool) { return clientswitch.Version{}, false }
-
-func (fakeOutages) CutOff() bool { return false }
-
-func (f fakeOutages) Report(string, *clientswitch.OutageReport) (*clientswitch.OutageResponse, error) {
-	return &clientswitch.OutageResponse{}, f.err
-}
-
 func (fakeCutovers) OwnsGateways() bool { return true }
 
 func (f fakeCutovers) ReportGateway(context.Context, string, *clientswitch.Report) (*clientswitch.Directive, error) {

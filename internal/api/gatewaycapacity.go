@@ -107,7 +107,7 @@ func (c *gatewayCapacity) admit(ex *exchange) error {
 		share = c.unknown
 		ex.atEnd(func() {
 			c.unknownSlots.Release()
-			acceptedByLeader := ex.response.code == http.StatusOK && ex.op.withoutLeader == nil
+			acceptedByLeader := ex.response.code == http.StatusOK
 			if secret != "" && acceptedByLeader {
 				c.remember(instance)
 			}
@@ -219,7 +219,7 @@ func (c *gatewayCapacity) decode(r *http.Request, share *gatewayShare, parse fun
 // The limits of the arrays in a report. The elements of the outer arrays, such as the clients of a survey, are the
 // largest structs.
 const (
-	outerDepth         = 4 // an outage report, its report, the survey and the array
+	outerDepth         = 3 // the report, the survey and the array
 	maxOuterElements   = 50_000
 	minBytesPerOuter   = 8
 	maxInnerElements   = 800_000

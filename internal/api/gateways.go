@@ -19,14 +19,13 @@ func gatewayOperations() []operation {
 			handler:   respondsJSON(http.StatusOK, noInput, newGatewayRegistry, gatewayRegistry.list),
 		},
 		{
-			pattern:       "DELETE /api/v1/gateways/{id}",
-			scope:         scopeAdmin,
-			access:        accessOperator,
-			selection:     selectGatewayOwner,
-			requires:      requireCutovers,
-			timeout:       cutoverTimeout,
-			withoutLeader: gatewaysCutOff,
-			handler:       respondsEmpty(http.StatusNoContent, inPath("id"), newGatewayRegistry, gatewayRegistry.remove),
+			pattern:   "DELETE /api/v1/gateways/{id}",
+			scope:     scopeAdmin,
+			access:    accessOperator,
+			selection: selectGatewayOwner,
+			requires:  requireCutovers,
+			timeout:   cutoverTimeout,
+			handler:   respondsEmpty(http.StatusNoContent, inPath("id"), newGatewayRegistry, gatewayRegistry.remove),
 		},
 		{
 			pattern:   "POST /api/v1/gateway-reports",
@@ -39,17 +38,6 @@ func gatewayOperations() []operation {
 			requires:  requireCutovers,
 			timeout:   cutoverTimeout,
 			handler:   respondsJSON(http.StatusOK, parseReport, newGatewayRegistry, gatewayRegistry.report),
-		},
-		{
-			pattern:       "POST /api/v1/gateway-outage-reports",
-			scope:         scopeAdmin,
-			access:        accessGateway,
-			selection:     selectGatewayOwner,
-			audit:         auditPeriodic,
-			pool:          poolReports,
-			requires:      requireCutovers,
-			withoutLeader: func(*RouteServer) bool { return true },
-			handler:       respondsJSON(http.StatusOK, jsonBody[clientswitch.OutageReport], newGatewayRegistry, gatewayRegistry.reportOutage),
 		},
 	}
 }
@@ -81,18 +69,11 @@ type GatewayList struct {
 // gatewayRegistry serves the gateways of a route.
 type gatewayRegistry struct {
 	gateways Gateways
-	outages  GatewayOutages
-	cutOff   bool
 	actor    string
 }
 
 func newGatewayRegistry(ex *exchange) gatewayRegistry {
-	return gatewayRegistry{
-		gateways: ex.route.deps.Gateways,
-		outages:  ex.route.deps.GatewayOutages,
-		cutOff:   gatewaysCutOff(ex.route),
-		actor:    ex.caller.Name,
-	}
+	return gatewayRegistry{gateways: ex.route.deps.Gateways, actor: ex.caller.Name}
 }
 
 func (h gatewayRegistry) list(ctx context.Context, _ none) (GatewayList, error) {
@@ -101,9 +82,6 @@ func (h gatewayRegistry) list(ctx context.Context, _ none) (GatewayList, error) 
 }
 
 func (h gatewayRegistry) remove(ctx context.Context, id string) error {
-	if h.cutOff {
-		return h.outages.Remove(ctx, id)
-	}
 	return h.gateways.RemoveGateway(ctx, id)
 }
 

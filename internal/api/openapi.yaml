@@ -1081,28 +1081,6 @@ paths:
         '409': {$ref: '#/components/responses/Conflict'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
-  /api/v1/gateway-outage-reports:
-    post:
-      operationId: reportGatewayOutage
-      summary: Admit a new gateway while the route's state is unreachable. Only causeway gateway sends this request.
-      tags: [write]
-      x-roles: [controller]
-      x-forwarded: false
-      x-access: gateway
-      security: [{token: []}]
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema: {$ref: '#/components/schemas/GatewayOutageReport'}
-            example: {report: {id: gateway-1, instance: '1'}}
-      responses:
-        '200': {description: The response of this process., content: {application/json: {schema: {$ref: '#/components/schemas/GatewayOutageResponse'}}}}
-        '401': {$ref: '#/components/responses/Unauthorized'}
-        '403': {$ref: '#/components/responses/Forbidden'}
-        '409': {$ref: '#/components/responses/Conflict'}
-        '422': {$ref: '#/components/responses/Invalid'}
-        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/gaps/accept:
     post:
       operationId: acceptGaps
@@ -2015,9 +1993,7 @@ components:
         number: {type: integer, nullable: true, format: int64}
         address: {type: string, nullable: true}
         leaving: {type: boolean, nullable: true}
-        stopping: {type: boolean, nullable: true}
         in_progress: {type: boolean, nullable: true}
-        sponsored: {type: array, nullable: true, items: {type: object, nullable: true, additionalProperties: true}}
         applied: {type: object, nullable: true, additionalProperties: true}
         on_target: {type: boolean, nullable: true}
         survey_id: {type: string, nullable: true}
@@ -2031,24 +2007,6 @@ components:
         state_error: {type: string, nullable: true}
         restore: {type: object, nullable: true, additionalProperties: true}
         survey: {type: object, nullable: true, additionalProperties: true}
-    GatewayOutageReport:
-      type: object
-      description: An internal message, which package internal/clientswitch describes.
-      required: [report]
-      properties:
-        report: {$ref: '#/components/schemas/GatewayReport'}
-        reaches_source: {type: boolean, nullable: true}
-        reaches_target: {type: boolean, nullable: true}
-        leaving_at: {type: string, nullable: true}
-    GatewayOutageResponse:
-      type: object
-      description: An internal message, which package internal/clientswitch describes.
-      properties:
-        process: {type: string}
-        directive: {$ref: '#/components/schemas/GatewayDirective'}
-        refusal: {type: string}
-        newcomers: {type: array, items: {type: object, additionalProperties: true}}
-        left: {type: array, items: {type: object, additionalProperties: true}}
     GatewayDirective:
       type: object
       description: An internal message, which package internal/clientswitch describes.

@@ -187,7 +187,6 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		deps.Cutovers = fakeCutovers(admin)
 		deps.Gaps = fakeCutovers(admin)
 		deps.Gateways = fakeCutovers(admin)
-		deps.GatewayOutages = fakeOutages{err: admin.err}
 		if admin.err == nil {
 			deps.SyncPlanner = fakeSyncPlanner{}
 		}
@@ -347,9 +346,6 @@ func requestFor(t *testing.T, o documentedOperation, code int) request {
 		r.change = func(_ *Config, m *fakeMirror) { m.lag.Store(42) }
 	case http.StatusServiceUnavailable:
 		r.lead = standby{""}
-		if o.path == "/api/v1/gateway-outage-reports" { // it needs no leader
-			r.lead = leader{fakeAdmin{err: errors.New("the route is not running")}}
-		}
 		r.change = func(_ *Config, m *fakeMirror) { m.partial, m.lost = true, errors.New("lost") }
 	}
 	return r

@@ -31,8 +31,6 @@ type operation struct {
 	ifStopped func(Identity, *HostedRoute) Status
 	// createsState first starts a route whose state was lost with a replaced cluster.
 	createsState bool
-	// withoutLeader reports whether an operation of scopeAdmin runs in the receiving process, without an Admin.
-	withoutLeader func(*RouteServer) bool
 	// requires returns an error if the process lacks the feature. It runs before the input is parsed.
 	requires func(*exchange) error
 
@@ -131,10 +129,6 @@ const (
 )
 
 func (op *operation) bodyLimit() int64 { return cmp.Or(op.maxBody, maxBodyBytes) }
-
-func (op *operation) runsLocally(s *RouteServer) bool {
-	return op.withoutLeader != nil && op.withoutLeader(s)
-}
 
 // untilMaxWait is the value of operation.timeout that stands for Config.MaxWait.
 const untilMaxWait time.Duration = -1

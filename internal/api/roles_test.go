@@ -97,9 +97,7 @@ func checkAccess(t *testing.T, s *Server, o documentedOperation, in request, rej
 			require.Less(t, w.Code, http.StatusBadRequest, "%s, caller %q: %s", at, caller, w.Body)
 		}
 	}
-	if o.method == http.MethodGet || slices.Contains([]string{
-		CommitPath, "/api/v1/gateway-reports", "/api/v1/gateway-outage-reports", "/api/v1/gaps/records",
-	}, o.path) {
+	if o.method == http.MethodGet || slices.Contains([]string{CommitPath, "/api/v1/gateway-reports", "/api/v1/gaps/records"}, o.path) {
 		require.Empty(t, actors(s), at)
 	} else {
 		require.Equal(t, []string{"on-call", "deployment"}, actors(s), at)

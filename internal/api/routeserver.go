@@ -48,8 +48,6 @@ type RouteDeps struct {
 	Cutovers Cutovers
 	Gaps     Gaps
 	Gateways Gateways
-	// GatewayOutages is set together with Gateways.
-	GatewayOutages GatewayOutages
 	// OnLeaderVerdict, if set, gets each complete verdict that this process reads from the leader. The verdict is not
 	// older than the time.
 	OnLeaderVerdict func(status.Route, time.Time)
@@ -146,7 +144,7 @@ func (s *RouteServer) serve(ex *exchange) {
 
 	case scopeLeader, scopeAdmin:
 		admin, leads := s.forwarder.admin()
-		if !leads && !ex.op.runsLocally(s) {
+		if !leads {
 			s.forwarder.forwardOrReject(ex, func() { writeFailure(ex.response, s.view.noLeaderError()) })
 			return
 		}

@@ -98,9 +98,6 @@ func (s routeSelector) running(r *http.Request, op *operation) *RouteServer {
 	switch {
 	case op.includesSingle && hosted.Server != nil && !hosted.Server.router.has(op): // the response is 404
 	case op.selection == selectGatewayOwner:
-		if last := lastGatewayOwner(hosted.Server, opposite.Server); last != nil && op.runsLocally(last) {
-			return last
-		}
 		return gatewayOwner(r.Context(), hosted.Server, opposite.Server)
 	case hasOpposite && concernsOpposite(r, op, wanted, &opposite), ruleForSingle(r, op):
 		return nil

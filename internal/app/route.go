@@ -276,9 +276,6 @@ func (r *Route) jobs() []func(context.Context) {
 	if store != nil {
 		jobs = append(jobs, func(ctx context.Context) { r.events.Follow(ctx, store, eventPollInterval) })
 	}
-	if cutovers := r.Controller.Cutovers(); cutovers != nil {
-		jobs = append(jobs, cutovers.Gateways().Outages.Run)
-	}
 	return append(jobs, r.Controller.Monitor.Run)
 }
 

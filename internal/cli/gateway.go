@@ -12,7 +12,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -93,7 +92,6 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 			return err
 		}
 		deps.Report = mirror.report
-		deps.ReportOutage = mirror.reportOutage
 	}
 
 	if settings.State != "" {
@@ -109,8 +107,7 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 		deps.State = store
 		deps.StateDir = settings.State
 	} else if deps.Report != nil {
-		deps.Log.Warn("without --state, the gateway cannot start while the mirror is down; while the standby is down, " +
-			"a killed or new gateway needs another running gateway or `causeway gateways remove`")
+		deps.Log.Warn("without --state, the gateway cannot start while the mirror or the standby is down")
 	}
 
 	listeners, err := openGatewayListeners(ctx, settings, ports)
@@ -206,8 +203,7 @@ func (c *gatewayCommand) upstream(name string, servers config.Addresses, propert
 
 // apiPool has a client for each URL in --api. Any process of the mirror forwards a report to the leader.
 type apiPool struct {
-	clients  []*client.Client
-	failures int // of consecutive requests
+	clients []*client.Client
 }
 
 // poolDialTimeout allows for one retransmission of the TCP SYN.
@@ -238,41 +234,16 @@ func (p *apiPool) close() {
 func (p *apiPool) report(ctx context.Context, name string, r *clientswitch.Report) (_ *clientswitch.Directive, errs error) {
 	for range p.clients {
 		d, err := p.clients[0].ForRoute(name).ReportGateway(ctx, r)
-		if err == nil {
-			p.failures = 0
-		}
 		if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 			return d, err
 		}
 		p.clients = append(p.clients[1:], p.clients[0])
-		p.failures++
 		errs = errors.Join(errs, err)
 		if ctx.Err() != nil {
 			break
 		}
 	}
 	return nil, errs
-}
-
-// reportOutage implements gateway.Deps.ReportOutage.
-func (p *apiPool) reportOutage(ctx context.Context, name string, r *clientswitch.OutageReport) []*clientswitch.OutageResponse {
-	if p.failures < len(p.clients) && !r.Report.Stopping { // the next URL may have a leader
-		return nil
-	}
-	// A load balancer chooses the process for each connection. A new gateway and its sponsor must reach the same one.
-	if r.LeavingAt == "" {
-		p.close()
-	}
-
-	responses := make([]*clientswitch.OutageResponse, len(p.clients))
-	var requests sync.WaitGroup
-	for i, one := range p.clients {
-		requests.Go(func() {
-			responses[i], _ = one.ForRoute(name).ReportGatewayOutage(ctx, r) // the gateway has logged the error of its report
-		})
-	}
-	requests.Wait()
-	return slices.DeleteFunc(responses, func(response *clientswitch.OutageResponse) bool { return response == nil })
 }
 
 // serveGateway prints the addresses of the listeners with announce, and serves clients until ctx is canceled.
@@ -303,7 +274,7 @@ func serveGateway(
 }
 
 // serveGatewayMetrics serves /metrics, /healthz and /readyz until ctx is canceled.
-func serveGatewayMetrics(ctx context.Context, listener net.Listener, reg *prometheus.Registry, ready func() bool, log hclog.Logger) error {
+func serveGatewayMetrics(ctx context.Context, listener net.Listener, reg *prometheus.Registry, ready func() error, log hclog.Logger) error {
 	const (
 		timeout        = 10 * time.Second
 		maxConnections = 64
@@ -325,9 +296,8 @@ func serveGatewayMetrics(ctx context.Context, listener net.Listener, reg *promet
 	})
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if !ready() {
-			http.Error(w, "the active cluster is not known; the gateway's log has the reason",
-				http.StatusServiceUnavailable)
+		if err := ready(); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
 		_, _ = io.WriteString(w, "ok\n")

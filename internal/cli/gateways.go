@@ -17,8 +17,6 @@ import (
 
 const removeGatewayWarning = `Cutovers no longer wait for a removed gateway. Make sure that its process has stopped, and that it cannot start again
 from its --state directory. Otherwise its clients may write to the old cluster after a cutover.
-While the route's state is unreachable, new gateways then use the last known active cluster. Make sure that no other
-process of the mirror has failed over.
 The argument is an ID, an instance, or '*' for all unresponsive gateways.`
 
 func newGateways() *cobra.Command {

@@ -17,10 +17,6 @@ type Report struct {
 	StateError string `json:"state_error,omitempty"`
 	// Leaving ends the registration. The gateway has closed all connections, and cannot start again without the API.
 	Leaving bool `json:"leaving,omitempty"`
-	// Stopping precedes Leaving. The leader responds as soon as it has reached the stored state.
-	Stopping bool `json:"stopping,omitempty"`
-	// Sponsored lists the gateways that rely on this registration. The leader registers them before it responds.
-	Sponsored []Newcomer `json:"sponsored,omitempty"`
 
 	// Applied is the version that the gateway follows. It is nil until the first directive, and nothing is forwarded until then.
 	Applied  *Version `json:"applied,omitempty"`

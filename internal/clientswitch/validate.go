@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"regexp"
-	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -13,9 +12,8 @@ import (
 // The names are stored in the registry and in plans, and appear in commands. JSON escapes none of these characters, so
 // the limits also hold for the stored size.
 var (
-	validID         = regexp.MustCompile(`^[\w:\[][\w.:\[\]%@-]{0,99}$`)
-	validSecretHash = regexp.MustCompile(`^[0-9a-f]{24}$`)
-	validAddress    = regexp.MustCompile(`^[\w.:\[\]%*-]{0,260}$`)
+	validID      = regexp.MustCompile(`^[\w:\[][\w.:\[\]%@-]{0,99}$`)
+	validAddress = regexp.MustCompile(`^[\w.:\[\]%*-]{0,260}$`)
 )
 
 const maxTokenBytes = 100 // of a secret or a survey ID
@@ -30,15 +28,8 @@ func (r *Report) Validate() error {
 	case r.Instance == "" || max(len(r.Instance), len(r.StateSecret), len(r.SurveyID)) > maxTokenBytes:
 		return fmt.Errorf("%w: instance must not be empty, and instance, state_secret and survey_id must have at most %d bytes",
 			route.ErrInvalid, maxTokenBytes)
-	case len(r.Sponsored) > MaxSponsored || slices.ContainsFunc(r.Sponsored, Newcomer.invalid):
-		return fmt.Errorf("%w: sponsored must list at most %d gateways, each with an id and the hash of one secret",
-			route.ErrInvalid, MaxSponsored)
 	}
 	return nil
-}
-
-func (n Newcomer) invalid() bool {
-	return !validID.MatchString(n.ID) || !validSecretHash.MatchString(n.State+n.Instance)
 }
 
 // SecretHash returns the hash of Report.Instance or Report.StateSecret, or "" for an empty secret. The leader keeps

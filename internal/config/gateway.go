@@ -24,7 +24,7 @@ type Gateway struct {
 	TokenFile            string        `yaml:"token_file" flag:"token-file FILE" help:"FILE that contains the API's bearer token (or CAUSEWAY_TOKEN_FILE)"`
 	APICA                string        `yaml:"api_ca" flag:"api-ca FILE" help:"PEM FILE of the CA certificates that verify the API's certificate (default: the system's CAs)"`
 	Route                string        `yaml:"route" flag:"route NAME" help:"NAME of the route to follow; optional if there is only one route"`
-	State                string        `yaml:"state" flag:"state DIR" help:"DIR in which the gateway stores the active cluster, so that it can restart while the mirror or the standby is down; a new gateway needs the mirror"`
+	State                string        `yaml:"state" flag:"state DIR" help:"DIR in which the gateway stores the active cluster, so that it can restart while the mirror or the standby is down; a new gateway needs both"`
 
 	Listen      string `yaml:"listen" default:":9092" flag:"listen HOST:PORT" help:"HOST:PORT of the bootstrap listener for clients"`
 	Advertise   string `yaml:"advertise" flag:"advertise HOST" help:"HOST name, IPv4 address or IPv6 address that is advertised to clients"`

@@ -41,6 +41,7 @@ type follower struct {
 
 	source, target side
 	current        atomic.Pointer[generation] // nil until the active cluster is known
+	lastError      atomic.Pointer[error]      // of the latest report that has failed
 	held           *purgatory.Purgatory[struct{}]
 
 	survey       atomic.Pointer[clientswitch.Survey] // nil once the leader has received it
@@ -57,8 +58,6 @@ type follower struct {
 	reports    int64
 	surveySent *clientswitch.Survey
 	abandoned  string // a plan that the gateway no longer follows
-	// provisional is true if the directive is not from a leader. The gateway may then be unregistered.
-	provisional bool
 	// awaitsLeader is true while the stored directive must not be applied; see checkStored.
 	awaitsLeader bool
 
@@ -144,12 +143,8 @@ func (f *follower) save(ctx context.Context) error {
 	if f.deps.State == nil {
 		return nil
 	}
-	state := f.state
-	if f.provisional { // a switch could miss the gateway while it is stopped
-		state.Directive = nil
-	}
 	f.savedAt = time.Now()
-	f.saveErr = f.directory.save(ctx, state)
+	f.saveErr = f.directory.save(ctx, f.state)
 	return f.saveErr
 }
 
@@ -159,7 +154,6 @@ func (f *follower) run(ctx context.Context) {
 	var surveys sync.WaitGroup
 	defer surveys.Wait()
 	surveys.Go(func() { f.runSurveys(ctx) })
-	outage := &outageReporter{follower: f}
 	for contact := time.Now(); ctx.Err() == nil; {
 		began := time.Now()
 		before := f.state.Directive
@@ -175,7 +169,6 @@ func (f *follower) run(ctx context.Context) {
 			}
 			contact = time.Now()
 			f.failing = false
-			outage.failures = 0
 			f.metrics.contact.SetToCurrentTime()
 		case ctx.Err() != nil:
 			continue
@@ -187,45 +180,45 @@ func (f *follower) run(ctx context.Context) {
 		interval := min(reportBackoff, report.Timeout())
 		if err != nil {
 			interval = reportBackoff
-			outage.reportFailed(ctx)
-			f.apply(time.Since(contact))
+			f.lastError.Store(&err)
 		}
 		if f.state.Directive == before {
 			backoff.Sleep(ctx, interval-time.Since(began))
 		}
 	}
 	if f.deps.State == nil {
-		f.leave(context.WithoutCancel(ctx), outage)
+		f.leave(context.WithoutCancel(ctx))
 	}
 }
 
-// leave ends the registration. During an outage, the next instance relies on this registration. Report.Leaving can end
-// it even if the response is an error, so the gateway first checks that a leader reaches the state.
-func (f *follower) leave(ctx context.Context, outage *outageReporter) {
-	f.identity.Stopping = true
-	f.identity.Leaving = f.state.Directive == nil
+// leave ends the registration.
+func (f *follower) leave(ctx context.Context) {
+	f.identity.Leaving = true
 	_, err := f.send(ctx, f.report())
-	if err != nil && outage.leave(ctx) {
-		return
-	}
-	if f.identity.Leaving {
-		return
-	}
-	if err == nil {
-		f.identity.Leaving = true
-		_, err = f.send(ctx, f.report())
-	}
-	if err != nil {
+	if err != nil && f.state.Directive != nil {
 		f.log.Warn("failed to end the registration; unless this gateway starts again, run "+
 			cmdline.RemoveGateway(f.routeName(), f.state.ID), "error", err)
 	}
 }
 
+const waitsForLeader = "the gateway forwards nothing until the route's leader has sent the active cluster; " +
+	"that needs the mirror and the standby; check --api, --token-file, --route and `causeway status`"
+
+// ready implements Gateway.Ready.
+func (f *follower) ready() error {
+	if f.current.Load() != nil {
+		return nil
+	}
+	if cause := f.lastError.Load(); cause != nil {
+		return fmt.Errorf("%w; %s", *cause, waitsForLeader)
+	}
+	return errors.New(waitsForLeader)
+}
+
 func (f *follower) logFailure(err error) {
 	switch d := f.state.Directive; {
 	case d == nil || f.awaitsLeader:
-		f.log.Error("failed to get the active cluster, so nothing is forwarded; check --api, --token-file, --route "+
-			"and `causeway status`; retrying", "error", err)
+		f.log.Error(waitsForLeader+"; retrying", "error", err)
 	case f.current.Load() == nil:
 		f.log.Warn("failed to get the active cluster, so the gateway uses the one in --state; stop the gateway if that directory "+
 			"was restored from a backup; retrying", "cluster", d.Active.Name, "error", err)
@@ -237,7 +230,6 @@ func (f *follower) logFailure(err error) {
 // report describes the gateway at this moment.
 func (f *follower) report() clientswitch.Report {
 	r := f.identity
-	r.Sponsored = f.state.Sponsored
 	if f.saveErr != nil {
 		r.StateError = f.saveErr.Error()
 	}
@@ -313,10 +305,6 @@ func (f *follower) accept(ctx context.Context, directive *clientswitch.Directive
 			directive.Active != old.Active || directive.Standby != old.Standby
 	}
 
-	// The leader has registered this gateway, and the gateways that it has sponsored.
-	f.unsaved = f.unsaved || f.provisional || len(f.state.Sponsored) > 0
-	f.provisional = false
-	f.state.Sponsored = nil
 	f.saveIfDue(ctx)
 	return nil
 }

@@ -27,9 +27,6 @@ type Deps struct {
 	// Report sends a report to the leader of a route. The name may be empty, and the calls are not concurrent. If Report is
 	// nil, the gateway follows no route.
 	Report func(ctx context.Context, route string, r *clientswitch.Report) (*clientswitch.Directive, error)
-	// ReportOutage sends an outage report to all processes of the mirror, and returns the responses that arrive. It may
-	// be nil.
-	ReportOutage func(ctx context.Context, route string, r *clientswitch.OutageReport) []*clientswitch.OutageResponse
 	// State lets a gateway that follows a route start without the API. It may be nil.
 	State kv.Store
 	// StateDir is the directory of State, or "".
@@ -81,8 +78,13 @@ func New(cfg Config, deps Deps) *Gateway {
 	return g
 }
 
-// Ready reports whether the gateway knows to which cluster it must forward.
-func (g *Gateway) Ready() bool { return g.follower == nil || g.follower.current.Load() != nil }
+// Ready returns nil if the gateway knows to which cluster it must forward. Otherwise it returns the reason.
+func (g *Gateway) Ready() error {
+	if g.follower == nil {
+		return nil
+	}
+	return g.follower.ready()
+}
 
 // bootstrapIndex is the endpoint index of a connection that is not for a specific broker.
 const bootstrapIndex = -1

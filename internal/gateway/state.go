@@ -26,8 +26,6 @@ type storedState struct {
 	ID        string                  `json:"id"`
 	Secret    string                  `json:"secret"`    // Report.StateSecret
 	Directive *clientswitch.Directive `json:"directive"` // nil before the first directive
-	// Sponsored is Report.Sponsored.
-	Sponsored []clientswitch.Newcomer `json:"sponsored,omitempty"`
 }
 
 // stateRecord is the value of stateKey. Its directive has no Switch.

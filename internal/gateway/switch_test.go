@@ -447,7 +447,7 @@ func TestStartWithoutTheAPI(t *testing.T) {
 		testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number > 1 })
 		s.send(s.connect(t), 1, 2)
 		testkit.AwaitTrue(t, s.holdsRequest)
-		require.Equal(t, with != nil, s.Ready())
+		require.Equal(t, with != nil, s.Ready() == nil)
 	}
 	require.NoError(t, s.finish())
 	require.True(t, s.latest.Load().Leaving)
@@ -527,7 +527,7 @@ func TestStateOfAnotherGatewayIsNotUsed(t *testing.T) {
 	s.down.Store(true)
 	s.start(state, func(f *Follow) { f.ID = "copy" })
 	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number > 1 })
-	require.False(t, s.Ready())
+	require.Error(t, s.Ready())
 	require.Equal(t, "copy", s.latest.Load().ID)
 }
 

@@ -1056,8 +1056,7 @@
   remedy: >-
     Start the gateway, or repair its disk or its connection to the API. Otherwise make sure that it is stopped, delete its
     `--state`, and run `causeway gateways remove ID --route ROUTE`. If you continue without a gateway that still runs,
-    the new cluster lacks the records that the gateway forwards. If gateways have started while the standby was
-    unreachable, check that `causeway gateways list` has them.
+    the new cluster lacks the records that the gateway forwards.
   details: >-
     A cutover that accepts this blocker removes the gateways that do not report. It also excludes each gateway that
     does not pause its clients within 0.4 to 1.2 seconds, and names it. Such a gateway forwards writes to the old cluster
@@ -2206,8 +2205,7 @@
   summary: the cutover does not wait for gateways that may still forward to the old cluster
   remedy: >-
     Make sure that these processes have stopped, and then run `causeway gateways remove ID --route ROUTE`. A gateway
-    with `--state` does not cause this warning when it restarts. If gateways have started while the standby was
-    unreachable, check that `causeway gateways list` has them.
+    with `--state` does not cause this warning when it restarts.
 
 # Facts that need no action.
 - code: promoted

@@ -22,7 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// outageTime is longer than a gateway needs to get a provisional directive, and than a leader needs to notice an outage.
+// outageTime is longer than a leader needs to notice an outage.
 const outageTime = 25 * time.Second
 
 // proxy is `causeway gateway`.
@@ -93,11 +93,12 @@ func (g *proxy) writesToTopic(s *site, topic string) *proxy {
 	return g
 }
 
-func (g *proxy) forwardsNothing() *proxy {
+// waitsFor checks that the gateway is alive, and that it is not ready because of a cluster.
+func (g *proxy) waitsFor(s *site) *proxy {
 	g.t.Helper()
 	testkit.Sleep(g.t.Context(), outageTime)
 	g.awaitProbe("/healthz")
-	require.Error(g.t, g.Send(g.ctx(), http.MethodGet, "/readyz", nil, nil))
+	require.ErrorContains(g.t, g.Send(g.ctx(), http.MethodGet, "/readyz", nil, nil), "cluster "+s.name)
 	return g
 }
 
@@ -123,20 +124,20 @@ func (w *world) runWithStateOnStandby() *process {
 	return m
 }
 
-func TestGatewaysStartWhileTheStandbyIsDown(t *testing.T) {
+func TestOnlyNewGatewaysWaitWhileTheStandbyIsDown(t *testing.T) {
 	for name, tc := range map[string]struct {
 		link     simulation.LinkState
-		after    time.Duration
 		reversed bool
 	}{
-		"no leader":         {link: simulation.Refused, after: outageTime},
-		"first seconds":     {link: simulation.Hanging},
-		"reverse direction": {link: simulation.Refused, after: outageTime, reversed: true},
+		"refused":           {link: simulation.Refused},
+		"hanging":           {link: simulation.Hanging},
+		"reverse direction": {link: simulation.Refused, reversed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, w *world) {
 				m := w.runWithStateOnStandby()
-				only := w.proxy(1, false, m).writesTo(w.a)
+				running := w.proxy(1, false, m).writesTo(w.a)
+				stateful := w.proxy(2, true, m).writesTo(w.a)
 				active, standby := w.a, w.b
 				if tc.reversed {
 					m.promoteAndReverse()
@@ -144,16 +145,13 @@ func TestGatewaysStartWhileTheStandbyIsDown(t *testing.T) {
 				}
 
 				w.network.Set(standby.name, "*", tc.link)
-				testkit.Sleep(w.t.Context(), tc.after)
-				only.Stop()
-				only.start(m).writesTo(active)
-				w.proxy(2, true, m).writesTo(active).kill().start(m).writesTo(active)
-				w.proxy(3, false, m).writesTo(active).Stop()
-				only.Stop()
-				only.start(m).writesTo(active).Stop()
+				added := w.proxy(3, true, m).waitsFor(standby)
+				running.writesTo(active)
+				stateful.kill().start(m).writesTo(active)
 
 				w.network.Set(standby.name, "*", simulation.Up)
-				m.awaitGateways("forwarding")
+				added.writesTo(active)
+				m.awaitGateways("forwarding", "forwarding", "forwarding")
 				plan, err := m.request(request{Kind: cutover.Promote, DryRun: true})
 				require.NoError(t, err)
 				require.NotContains(t, codes(plan.Warnings), status.GatewayMissing)
@@ -162,69 +160,16 @@ func TestGatewaysStartWhileTheStandbyIsDown(t *testing.T) {
 	}
 }
 
-func TestGatewayStartsAfterTheLeaderWasLostWithTheStandby(t *testing.T) {
+func TestKnownGatewaysNeedNeitherTheMirrorNorTheStandby(t *testing.T) {
 	simulate(t, func(_ *testing.T, w *world) {
-		leader := w.runWithStateOnStandby()
-		other := w.run()
-		sponsor := w.proxy(1, true, leader, other).writesTo(w.a)
-		testkit.Sleep(w.t.Context(), 10*time.Second) // the other process reads the registration
-		w.network.Set(leader.host, "*", simulation.Hanging)
-		w.b.lose()
-		sponsor.kill().start(leader, other).writesTo(w.a)
-		added := w.proxy(2, true, leader, other).writesTo(w.a)
-
-		// Neither a new process nor the state directory has the provisional directive.
-		other.Kill()
-		added.kill().start(w.run()).forwardsNothing()
-	})
-}
-
-func TestOperatorReplacesAKilledGatewayWhileTheStandbyIsDown(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
 		m := w.runWithStateOnStandby()
-		only := w.proxy(1, false, m).writesTo(w.a)
-		id := m.awaitGateways("forwarding")[0].ID
+		running := w.proxy(1, false, m).writesTo(w.a)
+		stateful := w.proxy(2, true, m).writesTo(w.a)
+
+		m.Kill()
 		w.b.lose()
 		testkit.Sleep(w.t.Context(), outageTime)
-		require.Equal(t, "conflict", codeOf(m.RemoveGateway(m.ctx(), id)))
-
-		only.kill().start(m).forwardsNothing()
-		m.succeed("gateways", "remove", id, "--route", m.Route, "--yes")
-		only.writesTo(w.a)
-		w.b.restore()
-		m.awaitGateways("forwarding")
-	})
-}
-
-func TestFailoverInAnotherProcessDoesNotMissNewGateway(t *testing.T) {
-	simulate(t, func(_ *testing.T, w *world) {
-		cutOff := w.runWithStateOnStandby()
-		other := w.run()
-		sponsor := w.proxy(1, true, cutOff).writesTo(w.a)
-		stopped := w.proxy(2, false, cutOff).writesTo(w.a)
-		w.network.Set(cutOff.host, w.b.name, simulation.Refused)
-		w.network.Set(cutOff.host, other.host, simulation.Refused)
-		w.proxy(3, false, cutOff).writesTo(w.a)
-		stopped.Stop()
-
-		sponsor.kill().start(other)
-		other.awaitGateways("forwarding", "unresponsive", "unresponsive")
-		other.refuses(status.GatewayUnresponsive, accepting(cutover.Failover, status.SourceReachable))
-		other.complete(accepting(cutover.Failover, status.SourceReachable, status.GatewayUnresponsive))
-
-		w.proxy(4, true, cutOff, other).writesTo(w.b)
-		stopped.start(cutOff).forwardsNothing()
-	})
-}
-
-func TestGatewayStartsWithALocalStateWhileTheStandbyIsDown(t *testing.T) {
-	simulate(t, func(_ *testing.T, w *world) {
-		m, running := w.withGateway()
-		m.Stop()
-		m = w.run()
-		running.change(func() { running.api = m })
-		m.awaitGateways("forwarding")
-		w.network.Set(w.b.name, "*", simulation.Hanging)
-		w.proxy(1, false, m).writesTo(w.a)
+		running.writesTo(w.a)
+		stateful.kill().start(m).writesTo(w.a)
 	})
 }

@@ -64,11 +64,10 @@ func TestGatewaysOfTwoRoutesAreIndependent(t *testing.T) {
 		unchanged := thief.report(clientswitch.Report{ID: "thief", Instance: "thief"}).Version
 
 		// On its own route, a directive for b would keep new gateways out, and a directive for a would be restored.
-		var replays []clientswitch.Report
 		for _, active := range []*site{w.b, w.a, w.b} {
 			require.Len(t, moving.promoteAndReverse().Gateways, 1)
 			orders.writesTo(active)
-			replays = replaysOf(moving.withGatewayToken().currentDirective(), staying.Route)
+			replays := replaysOf(moving.withGatewayToken().currentDirective(), staying.Route)
 			for _, replay := range replays {
 				thief.report(replay)
 				require.Equal(t, unchanged, thief.currentDirective().Version)
@@ -76,18 +75,8 @@ func TestGatewaysOfTwoRoutesAreIndependent(t *testing.T) {
 			payments.writesToTopic(w.a, "payments")
 		}
 
-		w.b.lose()
-		testkit.Sleep(t.Context(), outageTime)
-		for _, replay := range replays {
-			response, err := thief.ReportGatewayOutage(thief.ctx(), &clientswitch.OutageReport{Report: replay})
-			require.NoError(t, err)
-			require.NotEmpty(t, response.Process, "the seal is checked only for a registered gateway")
-		}
-		w.proxy(3, false, staying).writesToTopic(w.a, "payments")
-
-		w.b.restore()
 		testkit.Await(t, func() error { return staying.RemoveGateway(staying.ctx(), "thief") })
-		staying.awaitGateways("forwarding", "forwarding")
+		staying.awaitGateways("forwarding")
 		moving.awaitGateways("forwarding")
 	})
 }

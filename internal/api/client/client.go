@@ -138,11 +138,8 @@ func (c *Client) Get(ctx context.Context, path string, query url.Values, v any) 
 // Send sends body as JSON and decodes the response into v. Both may be nil. An error response wraps an *Error.
 func (c *Client) Send(ctx context.Context, method, path string, body, v any) (err error) {
 	req := request{method: method, path: path}
-	switch report := body.(type) {
-	case *clientswitch.Report:
+	if report, isReport := body.(*clientswitch.Report); isReport {
 		req.instance = report.Instance
-	case *clientswitch.OutageReport:
-		req.instance = report.Report.Instance
 	}
 	if body != nil {
 		if req.body, err = json.Marshal(body); err != nil {
@@ -306,15 +303,6 @@ func (c *Client) ReportGateway(ctx context.Context, report *clientswitch.Report)
 		return nil, err
 	}
 	return directive, nil
-}
-
-// ReportGatewayOutage sends the outage report of a gateway. The receiving process responds itself.
-func (c *Client) ReportGatewayOutage(ctx context.Context, report *clientswitch.OutageReport) (*clientswitch.OutageResponse, error) {
-	response := new(clientswitch.OutageResponse)
-	if err := c.Send(ctx, http.MethodPost, "/api/v1/gateway-outage-reports", report, response); err != nil {
-		return nil, err
-	}
-	return response, nil
 }
 
 // Gateways lists the registered gateways of the route, sorted by ID.

@@ -351,7 +351,6 @@ func (c *Controller) API() api.RouteDeps {
 		deps.Cutovers = c.cutovers
 		deps.Gaps = c.cutovers.Gaps()
 		deps.Gateways = c.cutovers.Gateways()
-		deps.GatewayOutages = c.cutovers.Gateways().Outages
 	}
 	if c.groups != nil {
 		deps.Groups = c.groups
