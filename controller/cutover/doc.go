@@ -9,7 +9,7 @@
 //
 //	promote.go    a planned cutover, also with --reverse
 //	failover.go   a cutover without the source
-//	switch.go     promote, failover and undo for a route with gateways, whose clients keep running
+//	switch.go     promote and failover for a route with gateways, whose clients keep running
 //	failback.go   mirroring promoted topics back; failback_rebuild.go decides which of them are rebuilt
 //	rebuild.go    copying mirrored topics again; rebuilder.go has the code that it shares with a failback
 //	undo.go       the end of a promotion that no application has used

@@ -559,7 +559,8 @@ func (c gatewayCutovers) HasPlans() bool { return len(c.env.own.snapshot().plans
 func (c gatewayCutovers) WithoutGateways() string {
 	for _, running := range c.env.own.snapshot().plans.Running() {
 		used := running.Data.procedure()
-		if used.WithGateways != nil && (used.Move.Back || !c.env.registry.View().Moved()) {
+		skipsSwitch := used.WithGateways != nil && !c.env.registry.View().Moved()
+		if skipsSwitch || used.Move.Back {
 			return running.ID
 		}
 	}

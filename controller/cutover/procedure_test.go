@@ -22,7 +22,6 @@ func TestStepsOfTheProcedures(t *testing.T) {
 		promoteWithSwitch():           "ready handoff drain stop! record! release! switch!",
 		promoteAndReverseWithSwitch(): "prepare ready handoff drain stop! record! release! switch! offsets start!",
 		failoverWithSwitch():          "drain groups hold stop! record! release! switch!",
-		undoWithSwitch():              "handoff offsets start! switch!",
 	} {
 		missing := strings.Fields(want) // an exclamation mark means that the step commits
 		seen := map[string]bool{}
@@ -55,7 +54,6 @@ func TestVariantsHaveTheStepsOfTheirProcedure(t *testing.T) {
 		"promote with a switch":  {base: promote(), variant: promote().WithGateways(), merged: "groups"},
 		"reverse with a switch":  {base: promoteAndReverse(), variant: promoteAndReverse().WithGateways(), merged: "groups"},
 		"failover with a switch": {base: failover(), variant: failover().WithGateways()},
-		"undo with a switch":     {base: undo(), variant: undo().WithGateways()},
 	} {
 		var want, shared []string
 		for _, s := range row.base.Steps {

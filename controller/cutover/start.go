@@ -162,11 +162,12 @@ func (d *draft) repeat(ctx context.Context, earlier *storedPlan) (report Plan, e
 }
 
 // selectGateways decides whether the plan moves the clients. They move if the plan leaves no topic on their cluster.
-// Any other plan must not take a topic away from them.
+// Any other plan must not take a topic away from them. An undo never moves them.
 func (d *draft) selectGateways(ctx context.Context) error {
 	env := d.leader.env
 	plain := d.data.procedure()
-	if plain.WithGateways == nil || len(d.data.Topics) == 0 {
+	movesApplications := plain.WithGateways != nil || plain.Move.Back
+	if !movesApplications || len(d.data.Topics) == 0 {
 		return nil
 	}
 	if err := env.registry.Load(ctx); err != nil {
@@ -191,17 +192,14 @@ func (d *draft) selectGateways(ctx context.Context) error {
 
 	own := d.chosen.both.own
 	staying := d.chosen.stillMirrored()
-	if plain.Move.Back {
-		staying = slices.DeleteFunc(own.Unsettled(), d.chosen.includes)
-	}
 	switch {
+	case plain.Move.Back:
+		d.notes.Add(finding.Refuses.On(status.TopicUsedByGateway), "gateways "+human.FirstNames(view.IDs()))
 	case owner == env.registry && len(staying) == 0:
 		d.data.Gateways = gateways.Named(view.IDs())
 		d.data.Generation = view.Generation
-		if plain.Select.Mirrored { // the topics that the clients create in the meantime must move too
-			d.data.WholeRoute = true
-			d.data.Patterns = nil
-		}
+		d.data.WholeRoute = true // the topics that the clients create in the meantime must move too
+		d.data.Patterns = nil
 	case slices.ContainsFunc(staying, own.plans.Busy): // together, the plans could leave no topic
 		d.notes.Add(finding.Refuses.On(status.CutoverInProgress), "a route with gateways runs one cutover at a time")
 	default:
@@ -210,7 +208,7 @@ func (d *draft) selectGateways(ctx context.Context) error {
 			return err
 		}
 		owner.RequestSurvey()
-		d.notes = append(d.notes, gateways.CheckUnused(d.data.timeoutPolicy().AwaitSurvey(ctx, owner), observed, plain.Move)...)
+		d.notes = append(d.notes, gateways.CheckUnused(d.data.timeoutPolicy().AwaitSurvey(ctx, owner), observed)...)
 	}
 	return nil
 }

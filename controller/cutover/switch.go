@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/check"
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
@@ -26,7 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// A client switch is a promote, a failover or an undo that also moves the running clients of the route's gateways
+// A client switch is a promote or a failover that also moves the running clients of the route's gateways
 // (docs/adr/041-client-switch.md). It is a two-phase commit. The gateways first pause their clients, which is called
 // the hold; gateways.Registry.Hold explains its phases. The commit point is one write to the registry, which is the
 // part of the route's state that lists the gateways and their hold.
@@ -133,29 +132,6 @@ func failoverWithSwitch() *procedure {
 		AfterCommit: addNewTopics,
 		Texts:       []status.Procedure{status.InFailover},
 		Next:        (*advice).afterFailover,
-	}
-}
-
-// undoWithSwitch moves the clients back to the source, if they have written nothing to the target.
-func undoWithSwitch() *procedure {
-	return &procedure{
-		Steps: []step{
-			// As in promoteWithSwitch, on the target.
-			beforeSwitch(handOffStep()),
-			// Holds all requests, does the first step of undo, and COMMITS the switch. If the leader dies before the commit,
-			// the next one repeats the step or aborts. After the commit, it only runs AfterCommit.
-			beforeSwitch(undoHeldStep()),
-			// As in undo. It cannot be canceled even when it is overdue, because the clients wait for the next step.
-			{Name: "start", Description: "Resume mirroring from {source} to {target}", Commits: true, Do: resumeOwn},
-			// The next leader sees the new generation, and does not move the clients again.
-			{Name: "switch", Description: "Move the clients of the gateways to {source}", Commits: true, Do: switchClients},
-		},
-		Observe:     observePromoted,
-		Preflight:   []stepFunc{checkOtherGateways},
-		Move:        gateways.Move{Back: true},
-		AfterCommit: reportCommittedUndo,
-		Texts:       []status.Procedure{status.InUndo},
-		Next:        (*advice).afterUndo,
 	}
 }
 
@@ -285,10 +261,6 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 			crowded[item.Subject] = true
 		}
 	}
-	var boundaries map[route.Partition]boundary.Boundary
-	if try.measured != nil {
-		boundaries = try.measured.Boundaries
-	}
 	try.clients = env.inspector.Clients(ctx, try.undelayed(), gateways.Cutover{
 		Move:             try.procedure.Move,
 		Target:           try.data.Target,
@@ -299,7 +271,6 @@ func inspectClients(ctx context.Context, env *environment, try *attempt) {
 		TooManyProducers: crowded,
 		Started:          try.started(),
 		Predicted:        try.data.Clients,
-		Boundaries:       boundaries,
 	})
 	found, moves := gateways.CheckSwitch(try.clients)
 	if found.Has(status.OffsetsDiffer) { // the remedy for a cutover without gateways does not apply
@@ -405,14 +376,13 @@ func handOff(ctx context.Context, env *environment, try *attempt) error {
 // awaitMembers lists the group members that have not released their partitions. The coordinators know the members that
 // a restarted gateway has not seen yet, and they no longer list the members that have expired.
 func awaitMembers(ctx context.Context, env *environment, try *attempt) finding.Set {
-	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
 	view := env.registry.Await(ctx, env.cfg.Poll, func(v *gateways.View) bool {
 		reported, _ := v.InHold()
 		return len(gateways.Unreleased(reported, nil)) == 0
 	})
 	reported, _ := view.InHold()
 	clients := append(view.Clients(), clientswitch.Client{Members: reported})
-	described, _, err := from.Members(ctx, gateways.GroupsInUse(clients, env.lastSync(), try.Plan.Active))
+	described, _, err := env.Source.Members(ctx, gateways.GroupsInUse(clients, env.lastSync(), try.Plan.Active))
 	return gateways.CheckReleased(view, described, err, time.Since(try.Since))
 }
 
@@ -573,57 +543,6 @@ func disconnect(ctx context.Context, env *environment, try *attempt) error {
 	return env.registry.Commit(ctx, try.held, nil)
 }
 
-func undoHeldStep() step {
-	return step{
-		Name:        "offsets",
-		Description: "Check that no application has written to {target}, and set the checkpoints",
-		Observe:     holdAndObservePromoted,
-		Checks: []stepFunc{
-			pure(check.Reachable), pure(check.Leaders), checkResumable, checkUnwritten, checkClients, checkTransactionAccess,
-		},
-		Do: commitUndo,
-	}
-}
-
-func holdAndObservePromoted(ctx context.Context, env *environment, try *attempt) (*observe.Observation, error) {
-	if err := holdAll(ctx, env.registry, try); err != nil {
-		return nil, err
-	}
-	// checkClients must not wait between the observation and the commit.
-	try.data.timeoutPolicy().AwaitSurvey(ctx, env.registry)
-
-	// The transactions are listed first, so that the observation has the markers of those that have ended.
-	if err := abortHeld(ctx, env, try); err != nil {
-		return nil, err
-	}
-	awaitMarkers(try, currentTransactions(ctx, env, try))
-	observed, err := observePromoted(ctx, env, try)
-	if err != nil {
-		return nil, err
-	}
-
-	// The checks would not see a batch with acks=1 that is acknowledged, but is beyond the high watermark.
-	ends, _ := env.Target.Client.ListOffsets(ctx, observed.Target.Leaders(), wire.AtLogEnd, false) // see each entry
-	for p, end := range ends {
-		if end.Err != nil || end.Offset != observed.Target.Of(p).End {
-			return nil, fmt.Errorf("waiting until partition %s is replicated on %s", p, try.data.Target)
-		}
-	}
-	return observed, nil
-}
-
-func commitUndo(ctx context.Context, env *environment, try *attempt) error {
-	if err := seedOwn(ctx, env, try); err != nil {
-		return err
-	}
-	return env.registry.Commit(ctx, try.held, nextSwitch(try.held, try.observed, try))
-}
-
-func reportCommittedUndo(_ context.Context, env *environment, try *attempt) error {
-	try.data.setPartitions(env.promotions.State().Select(try.Plan.Active), nil)
-	return nil
-}
-
 func switchStep() step {
 	return step{
 		Name:        "switch",
@@ -672,8 +591,8 @@ func switchClients(ctx context.Context, env *environment, try *attempt) error {
 }
 
 func announceSwitch(env *environment, try *attempt) {
-	from, to := try.procedure.Move.Sides(env.Source, env.Target)
-	message := fmt.Sprintf("the gateways %s move their clients from %s to %s", human.FirstNames(try.data.Gateways), from.Name, to.Name)
+	message := fmt.Sprintf("the gateways %s move their clients from %s to %s",
+		human.FirstNames(try.data.Gateways), env.Source.Name, env.Target.Name)
 	if omitted := try.data.omittedGateways(); len(omitted) > 0 {
 		message += "; the cutover has not waited for " + human.FirstNames(omitted)
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -19,25 +18,16 @@ import (
 // or if the gateway has not seen the response. The transaction still ends with a marker in each of its partitions. After
 // the switch, those markers would shift the offsets of the new standby. A switch therefore also asks the coordinators.
 
-// activeTopics returns the sorted names of the plan's topics on the cluster that the clients leave.
-func activeTopics(try *attempt) []string {
-	if try.procedure.Move.Back {
-		return observe.TargetsOf(try.topics())
-	}
-	return try.Names()
-}
-
 // listTransactions returns the open transactions in the plan's topics, without their other partitions. If a coordinator
 // fails, the list is incomplete, and the second result is a blocker. The function does not change the attempt.
 func listTransactions(ctx context.Context, env *environment, try *attempt) ([]groups.Transaction, finding.Set) {
-	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
-	all, err := from.Groups.OpenTransactions(ctx)
+	all, err := env.Source.Groups.OpenTransactions(ctx)
 	var incomplete finding.Set
 	if err != nil {
 		incomplete.Add(finding.Waits.On(status.TransactionsUnknown).UnlessAccepted(), err.Error())
 	}
 
-	topics := activeTopics(try)
+	topics := try.Names()
 	isUnrelated := func(p route.Partition) bool {
 		_, found := slices.BinarySearch(topics, p.Topic)
 		return !found
@@ -115,9 +105,8 @@ func checkTransactionAccess(ctx context.Context, env *environment, try *attempt)
 	for _, client := range try.data.Clients {
 		ids = append(ids, client.TransactionalIDs...)
 	}
-	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
-	if err := from.Groups.CheckTransactionAccess(ctx, ids); err != nil {
-		try.found.AddSubject(finding.Warns.On(status.TransactionsUnknown), status.ScopeResource, "cluster "+from.Name, err.Error())
+	if err := env.Source.Groups.CheckTransactionAccess(ctx, ids); err != nil {
+		try.found.AddSubject(finding.Warns.On(status.TransactionsUnknown), status.ScopeResource, "cluster "+env.Source.Name, err.Error())
 	}
 	return nil
 }

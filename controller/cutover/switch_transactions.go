@@ -132,8 +132,7 @@ func finishTransactions(ctx context.Context, env *environment, try *attempt) err
 func producersInTransaction(
 	ctx context.Context, env *environment, try *attempt,
 ) (map[route.Partition][]clientswitch.Producer, error) {
-	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
-	active, err := from.Producers(ctx, activeTopics(try))
+	active, err := env.Source.Producers(ctx, try.Names())
 	if err != nil {
 		return nil, err
 	}
@@ -222,8 +221,7 @@ func reportLeftOpen(try *attempt, view *gateways.View) {
 
 // abortTransactions adds a blocker if it fails.
 func abortTransactions(ctx context.Context, env *environment, try *attempt, producerIDs []int64) {
-	from, _ := try.procedure.Move.Sides(env.Source, env.Target)
-	aborted, err := from.Groups.AbortTransactions(ctx, producerIDs)
+	aborted, err := env.Source.Groups.AbortTransactions(ctx, producerIDs)
 	if err != nil {
 		try.found.Add(finding.Waits.On(status.OpenTransaction), "the abort has failed: "+err.Error())
 	}
@@ -238,7 +236,7 @@ func abortTransactions(ctx context.Context, env *environment, try *attempt, prod
 		Severity: events.Warning,
 		Reason:   "cutover " + try.Plan.ID,
 		Message: fmt.Sprintf("aborted open transactions on %s (%d in all); transactional IDs: %.1000s",
-			from.Name, len(aborted), strings.Join(aborted, ", ")),
+			env.Source.Name, len(aborted), strings.Join(aborted, ", ")),
 	})
 }
 

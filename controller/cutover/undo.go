@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// undo ends a promotion and resumes mirroring, if no application has written to the target. switch.go has the variant
-// for running clients.
+// undo ends a promotion and resumes mirroring, if no application has written to the target. It does not move
+// the clients of gateways, so draft.selectGateways refuses it while gateways forward to the target.
 //
 // If the leader dies, the next leader repeats the current step. The comments say why that is safe.
 func undo() *procedure {
@@ -50,13 +50,12 @@ func undo() *procedure {
 				Do:                resumeOwn,
 			},
 		},
-		Select:       selector{Promoted: chooseForUndo, BeforeFailback: true, EndsPromotion: true},
-		Observe:      observePromoted,
-		Preflight:    []stepFunc{checkOtherGateways},
-		Move:         gateways.Move{Back: true},
-		WithGateways: undoWithSwitch,
-		Texts:        []status.Procedure{status.InUndo},
-		Next:         (*advice).afterUndo,
+		Select:    selector{Promoted: chooseForUndo, BeforeFailback: true, EndsPromotion: true},
+		Observe:   observePromoted,
+		Preflight: []stepFunc{checkOtherGateways},
+		Move:      gateways.Move{Back: true},
+		Texts:     []status.Procedure{status.InUndo},
+		Next:      (*advice).afterUndo,
 	}
 }
 
@@ -200,9 +199,6 @@ func resumeOwn(ctx context.Context, env *environment, try *attempt) error {
 	followTopics(ctx, env.own, try)
 	if err = moveWithoutGateways(ctx, env, try); err != nil {
 		return err
-	}
-	if try.data.movesClients() { // the gateways still hold their clients, which must not wait for the workers
-		counts = nil
 	}
 	env.own.refreshVerdict(ctx, counts)
 	return nil

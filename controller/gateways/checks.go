@@ -103,9 +103,9 @@ func checkSwitch(clients *Clients) (finding.Set, []clientswitch.Move) {
 }
 
 // CheckUnused checks that no client of a gateway uses the topics of a plan that does not move the clients.
-func CheckUnused(view *View, observed *observe.Observation, move Move) finding.Set {
+func CheckUnused(view *View, observed *observe.Observation) finding.Set {
 	found := slices.Concat(checkUsable(view).Without(status.GatewayMisconfigured), checkSurveyed(view))
-	found = append(found, Users(finding.Refuses.On(status.TopicUsedByGateway).UnlessAccepted(), view, observed, move)...)
+	found = append(found, Users(finding.Refuses.On(status.TopicUsedByGateway).UnlessAccepted(), view, observed, Move{})...)
 	found.AddResources(finding.Refuses.On(status.GatewayClientsUnknown).UnlessAccepted(), view.MayLackClients(), "")
 	return found
 }

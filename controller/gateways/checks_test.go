@@ -123,7 +123,7 @@ func TestConnectedClientCannotPreventTheFailoverOfSomeTopics(t *testing.T) {
 	t.Parallel()
 	view := viewWith(clientswitch.Client{Connections: 1, Consumes: []string{"orders"}})
 	observed := &observe.Observation{Topics: map[string]observe.Topic{"orders": {}}}
-	found := CheckUnused(view, observed, Move{Forced: true})
+	found := CheckUnused(view, observed)
 	require.True(t, found.Blocks(nil))
 	require.False(t, found.Blocks([]status.Code{status.TopicUsedByGateway}))
 }
@@ -144,8 +144,8 @@ func TestTopicsAreNotKnownToBeUnusedDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	view := viewWith()
 	view.contacts["1"].Survey.DroppedIdle = true
-	require.False(t, CheckUnused(view, &observe.Observation{}, Move{}).Blocks(nil))
+	require.False(t, CheckUnused(view, &observe.Observation{}).Blocks(nil))
 
 	view.contacts["1"].Survey.Outage = true
-	require.True(t, CheckUnused(view, &observe.Observation{}, Move{}).Has(status.GatewayClientsUnknown))
+	require.True(t, CheckUnused(view, &observe.Observation{}).Has(status.GatewayClientsUnknown))
 }

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
@@ -21,16 +20,9 @@ type Move struct {
 	Drained bool
 	// Forced is true if the old cluster may be lost. It is not read, and the clients are disconnected without a hand-off.
 	Forced bool
-	// Back is true if the clients move from the direction's target to its source.
+	// Back is true if the applications move from the direction's target to its source. Such a move has no hold, so it is
+	// possible only while no gateway is registered.
 	Back bool
-}
-
-// Sides returns the cluster that the clients leave, and the cluster to which they move.
-func (m Move) Sides(source, target *boundary.Cluster) (from, to *boundary.Cluster) {
-	if m.Back {
-		return target, source
-	}
-	return source, target
 }
 
 // Cutover is what the checks of the clients need to know about a plan.
@@ -43,8 +35,6 @@ type Cutover struct {
 	Moves func(topic string) bool
 	// mayHaveOldCopy is Inspector.MayHaveOldCopy.
 	mayHaveOldCopy func(topic string) bool
-	// Boundaries holds where the copies end. Only an undo sets it.
-	Boundaries map[route.Partition]boundary.Boundary
 	// Effects holds the result of the last round of group sync, by group.
 	Effects map[string]groupsync.Effect
 	// GroupsUnknown is true if Effects may lack groups that are synced.

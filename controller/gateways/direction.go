@@ -22,8 +22,8 @@ type Cutovers interface {
 	Opposite() (other *Direction, exists bool)
 	// HasPlans reports whether the direction has stored any plan.
 	HasPlans() bool
-	// WithoutGateways returns the ID of a running plan that would have moved the clients if a gateway had been
-	// registered at its start, or "".
+	// WithoutGateways returns the ID of a running plan that would have moved the clients, or would have been refused, if a
+	// gateway had been registered at its start. It returns "" if there is no such plan.
 	WithoutGateways() string
 	// LostPromotions returns the topics that are promoted according to the lineage records of this route, or of all
 	// routes, but not according to the stored state.

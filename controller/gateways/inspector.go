@@ -46,7 +46,6 @@ func (in *Inspector) Clients(ctx context.Context, observed *observe.Observation,
 
 	ctx, cancel := context.WithTimeout(ctx, in.ReadTimeout)
 	defer cancel()
-	from, _ := cutover.Sides(in.Source, in.Target)
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	reading.Go(func() { in.readAccess(ctx, clients) })
@@ -54,12 +53,12 @@ func (in *Inspector) Clients(ctx context.Context, observed *observe.Observation,
 		return clients
 	}
 
-	clients.members, clients.Rebalancing, clients.membersErr = from.Members(ctx, clients.Groups)
+	clients.members, clients.Rebalancing, clients.membersErr = in.Source.Members(ctx, clients.Groups)
 	var others []string
 	for i := range clients.list {
 		others = append(others, slices.DeleteFunc(topicsInUse(&clients.list[i]), cutover.Moves)...)
 	}
-	clients.deleted = deletedTopics(ctx, from.Client, others)
+	clients.deleted = deletedTopics(ctx, in.Source.Client, others)
 	return clients
 }
 
@@ -81,9 +80,6 @@ func (in *Inspector) readAccess(ctx context.Context, clients *Clients) {
 	if !clients.cutover.Started || !target.Known() && !clients.cutover.Forced {
 		in.Access.Read(ctx, !clients.cutover.Forced)
 		source, target = in.Access.Latest()
-	}
-	if clients.cutover.Back {
-		source, target = target, source
 	}
 	clients.activeAccess = source
 	clients.standbyAccess = target

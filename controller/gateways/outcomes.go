@@ -263,7 +263,7 @@ func (o *outcome) checkCommits() {
 		}
 
 		_, unsynced := slices.BinarySearch(o.all.unsynced, group)
-		if o.all.cutover.Back || len(o.Consumes)+len(o.Commits) == 0 || !unsynced {
+		if len(o.Consumes)+len(o.Commits) == 0 || !unsynced {
 			continue
 		}
 		o.block(o.needsOldCluster(status.GroupNotSelected), status.ScopeGroup, group, mayLose,

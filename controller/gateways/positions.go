@@ -17,18 +17,12 @@ import (
 // therefore accept different offsets only in a failover, when the old cluster is not available for a rebuild.
 func checkOffsets(clients *Clients) (found finding.Set, shifted map[string]bool) {
 	rule := finding.Fails.On(status.OffsetsDiffer)
-	var shiftsOf func(*Clients, route.Partition) string
-	switch {
-	case clients.cutover.Forced:
+	rule.Case = status.CaseSwitch
+	shiftsOf := shiftsAfterDrain
+	if clients.cutover.Forced {
 		rule.Acceptable = true
 		rule.Case = status.CaseForcedSwitch
 		shiftsOf = shiftsInFailover
-	case clients.cutover.Back:
-		rule.Case = status.CaseUndoneSwitch
-		shiftsOf = shiftsInUndo
-	default:
-		rule.Case = status.CaseSwitch
-		shiftsOf = shiftsAfterDrain
 	}
 
 	shifted = map[string]bool{}
@@ -90,24 +84,6 @@ func shiftsInFailover(clients *Clients, p route.Partition) string {
 	longer := checkpoint.TargetOffset > checkpoint.SourceOffset
 	shorter := checkpoint.TargetOffset < checkpoint.SourceOffset
 	return check.Shifts(&checkpoint, observed.Source.Of(p).Start, longer || shorter && !observed.Filled)
-}
-
-// shiftsInUndo is like shiftsAfterDrain, for consumers that have their positions from the target. They can have passed
-// the markers of a fence, whose offsets hold other records on the source.
-func shiftsInUndo(clients *Clients, p route.Partition) string {
-	observed := clients.observed
-	at, compared := clients.cutover.Boundaries[p]
-	target := observed.Target.Of(observed.TargetOf(p))
-	if !compared || target.Err != nil { // the topic is missing, or check.Boundaries blocks the plan
-		return ""
-	}
-
-	at.Checkpoint.SourceOffset = max(0, at.Checkpoint.SourceOffset)
-	seed := at.UndoSeed(target.End)
-	start := observed.Source.Of(p).Start
-	longer := seed.TargetOffset > seed.SourceOffset
-	outOfRange := seed.TargetOffset < min(start, seed.SourceOffset)
-	return check.Shifts(&seed, start, longer || outOfRange)
 }
 
 // checkShifted notes what different offsets mean for a consumer, whether it is a group member or not.

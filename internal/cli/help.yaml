@@ -189,7 +189,7 @@ causeway cutovers list:
 causeway cutovers retire:
   examples: causeway cutovers retire --topics orders
 causeway cutovers undo:
-  text: The clients of gateways move back to the source. If they have written, use `causeway failback`.
+  text: If applications have written to the target, or gateways forward to it, use `causeway failback` instead.
   examples: causeway cutovers undo --topics orders
 causeway failback:
   text: |

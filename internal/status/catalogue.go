@@ -118,7 +118,6 @@ const (
 	CaseDeleted            Case = "deleted"              // a failback would delete the records
 	CaseSwitch             Case = "switch"               // a promote moves the clients of gateways
 	CaseForcedSwitch       Case = "forced_switch"        // a failover moves them
-	CaseUndoneSwitch       Case = "undone_switch"        // an undo moves them
 	CaseLaterSwitch        Case = "later_switch"         // a failback prepares the cluster to which they would move back
 	CaseAbortable          Case = "abortable"            // a client switch can abort the transaction
 	CaseExported           Case = "exported"             // the command exports the records before it starts

@@ -1399,7 +1399,7 @@
     Applications that store offsets outside Kafka must translate them with `causeway offsets translate --topic TOPIC
     --partition N --offset OFFSET`.
   details: >-
-    A promote or an undo that moves the clients of gateways cannot accept this code, because running consumers could skip
+    A promote that moves the clients of gateways cannot accept this code, because running consumers could skip
     records. Set `route.preserve_offsets`, and run `causeway topics rebuild TOPIC --route ROUTE`. Or stop the clients and the
     gateways. A failover can accept the code; stop the consumers first.
   failover: not ready
@@ -1430,11 +1430,6 @@
       Running consumers can skip records, even group members. Stop them before the failover, and start them afterwards.
       Translate an offset that is stored outside Kafka with `causeway offsets translate --topic TOPIC --partition N
       --offset OFFSET`.
-    undone_switch: >-
-      Running consumers could skip records, so they cannot move. Stop the clients and the gateways, run
-      `causeway gateways remove ID --route ROUTE` if a gateway stays listed, and repeat this command. Or make sure that the
-      mirror runs with `route.preserve_offsets: true` (`--preserve-offsets`), and run `causeway failback --route ROUTE`
-      and `causeway promote --reverse --to SOURCE --route ROUTE` instead.
     later_switch: >-
       The running clients of gateways cannot move back to {source} while the offsets differ. After the failback, make sure
       that the mirror runs with `route.preserve_offsets: true` (`--preserve-offsets`), and run
@@ -2177,6 +2172,11 @@
   remedy: >-
     Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback --route ROUTE` first.
     If you continue, these clients stay on the old cluster, and the records that they write are not mirrored.
+  in:
+    undo:
+      summary: the clients of gateways use {target}, and an undo cannot move them
+      remedy: >-
+        Run `causeway failback --route ROUTE`, and then `causeway promote --reverse --to SOURCE --route ROUTE`.
 - code: topic_used_by_other_gateway
   severity: warning
   summary: clients use the topics through the gateways of route {name}, which do not move

@@ -20,7 +20,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/planstate"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/simulation"
@@ -210,7 +209,7 @@ func TestGatewaysFollowARouteOnZooKeeper(t *testing.T) {
 	}
 }
 
-func TestFirstGatewayFindsTheActiveClusterAndUndoMovesItBack(t *testing.T) {
+func TestFirstGatewayFindsTheActiveClusterAndUndoNeedsItsRemoval(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.a.create("orders", 1)
 		written := w.a.produce("orders", 3)
@@ -219,13 +218,46 @@ func TestFirstGatewayFindsTheActiveClusterAndUndoMovesItBack(t *testing.T) {
 		g := m.gateway("one")
 		g.forwardsTo("b", 0)
 		written = append(written, w.a.produce("orders", 2)...)
+		m.refused(status.TopicUsedByGateway, cutover.Undo)
+
+		g.stop()
+		testkit.Await(t, func() error { return m.RemoveGateway(m.ctx(), "one") })
 		m.do(cutover.Undo)
-		topic := g.forwardsTo("a", 1).Topics["orders"]
+		topic := m.gateway("one").forwardsTo("a", 1).Topics["orders"]
 		require.EqualValues(t, w.b.fake.TopicInfo("orders").TopicID, topic.PublicID)
 		require.Equal(t, []route.Offset{3}, topic.Offsets)
-		require.Equal(t, 1, m.count(events.ClientsSwitched))
 		w.b.AwaitValues("orders", written)
 	})
+}
+
+func TestCommandsOfARefusedUndoMoveTheClientsBack(t *testing.T) {
+	for name, move := range map[string]request{
+		"promote":     {Kind: cutover.Promote},
+		"false alarm": accepting(cutover.Failover, status.SourceReachable),
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.route = "preserve_offsets: true"
+				m := w.runWithStateOnStandby()
+				g := w.proxy(1, true, m).writesTo(w.a)
+				m.caughtUp()
+				m.complete(move)
+				g.writesTo(w.b)
+
+				undo := accepting(cutover.Undo, status.TopicUsedByGateway)
+				m.refuses(status.TopicUsedByGateway, undo)
+				undo.DryRun = true
+				refused, err := m.request(undo)
+				require.NoError(t, err)
+
+				m.runRemedy(refused.Blockers, "failback")
+				m.runRemedy(refused.Blockers, "promote")
+				g.writesTo(w.a)
+				w.b.AwaitValues("orders", w.a.Values("orders"))
+				require.Len(t, w.a.Values("orders"), 3)
+			})
+		})
+	}
 }
 
 func TestBlockersOfASwitch(t *testing.T) {

@@ -108,7 +108,6 @@ func TestClientsReturnAfterAFailoverWithDifferentOffsets(t *testing.T) {
 		w.a.produce("orders", 1)
 		m.caughtUp()
 		m.complete(accepting(cutover.Failover, status.SourceReachable, status.OffsetsDiffer))
-		m.refusedForOffsets(cutover.Undo)
 
 		w.b.produce("orders", 1)
 		warnings := m.do(cutover.Failback).Warnings

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
@@ -80,9 +79,6 @@ func TestSwitchWarnsOfTransactionsThatItMayNotDescribe(t *testing.T) {
 		plan = m.finish(m.begin(request{Kind: cutover.Promote}))
 		require.Equal(t, planstate.Done, plan.State)
 		require.Contains(t, codes(plan.Warnings), status.TransactionsUnknown)
-
-		w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeTransactions}, Err: denied, Count: -1})
-		require.Contains(t, codes(m.do(cutover.Undo).Warnings), status.TransactionsUnknown)
 	})
 }
 
@@ -114,43 +110,4 @@ func TestAbandonedTransactionAndFailingCoordinatorPauseNoClient(t *testing.T) {
 			})
 		})
 	}
-}
-
-// withRenamedTopic mirrors the topic orders to the topic copy, and promotes it.
-func (w *world) withRenamedTopic() (*process, *scripted) {
-	w.topics = "include: [orders], rules: [{match: orders, rename: copy}]"
-	m, g := w.withGateway()
-	m.do(cutover.Promote)
-	return m, g
-}
-
-func TestUndoWaitsForATransactionWithoutRecords(t *testing.T) {
-	for _, phase := range []clientswitch.Phase{clientswitch.HoldGroups, clientswitch.HoldAll} {
-		t.Run(string(phase), func(t *testing.T) {
-			simulate(t, func(t *testing.T, w *world) {
-				m, g := w.withRenamedTopic()
-				g.stalls(phase)
-				plan := m.begin(request{Kind: cutover.Undo})
-				g.holds(phase)
-				kafkatest.BeginEmptyTransaction(t, w.b.Client, "empty", "copy")
-				g.follows(nil)
-
-				plan = m.finish(plan)
-				require.Equal(t, planstate.TimedOut, plan.State)
-				require.Equal(t, []status.Code{status.OpenTransaction}, codes(plan.Blockers))
-				g.forwardsTo("b", 1)
-			})
-		})
-	}
-}
-
-// Regression test: an undo looked for the transactions on the target under the names of the source topics.
-func TestUndoAbortsNoTransactionOfAnUnrelatedTopic(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		w.b.create("orders", 1)
-		m, _ := w.withRenamedTopic()
-		unrelated := w.b.leaveOpen("unrelated")
-		m.complete(accepting(cutover.Undo, status.OpenTransaction))
-		require.NoError(t, unrelated.EndTransaction(t.Context(), kgo.TryCommit))
-	})
 }

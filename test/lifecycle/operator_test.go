@@ -96,7 +96,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
 	}
-	if kind != undo && w.alignOffsets(result) {
+	if w.alignOffsets(result) {
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
 	}
@@ -293,7 +293,7 @@ func (w *world) mustSucceed(kind string, s selection) bool {
 			return false
 		}
 	}
-	if w.clients != nil && (kind == undo || promotes(kind) && !s.whole) { // the clients write at once, and move as a whole
+	if w.clients != nil && (kind == undo || promotes(kind) && !s.whole) { // an undo cannot move the clients, and they move as a whole
 		return false
 	}
 	if kind == failover { // it needs only the target

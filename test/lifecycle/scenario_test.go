@@ -266,10 +266,7 @@ func (g *generator) generateWithGateways() scenario {
 func (g *generator) clientSwitch(faults []string) {
 	kind := g.pick([]string{"reverse", "reverse", "reverse", "promote", "promote", "failover", "failover"})
 	topics := g.pick([]string{"all", "all", "all", "all", "all", "all", "t1", "t2"})
-	back := g.pick([]string{"failback", "failback", "rebuild", "rebuild", "undo"})
-	if back == "undo" && kind != "reverse" { // an undo is refused after the first write
-		g.maybe(80, "traffic", "off")
-	}
+	back := g.pick([]string{"failback", "failback", "rebuild", "rebuild"})
 	if g.chance(50) {
 		g.noise(2)
 	}
@@ -299,9 +296,6 @@ func (g *generator) clientSwitch(faults []string) {
 		g.maybe(50, "settle")
 		g.maybeInterrupt(nil)
 		g.add(back, topics, "accept")
-		if back == "undo" {
-			g.add("traffic", "on")
-		}
 	}
 }
 

@@ -153,8 +153,7 @@ func (w *world) shiftedTopics(result cutoverResult) (topics []*topic) {
 		}
 		for _, name := range slices.Compact(topicName.FindAllString(strings.Join(b.Subjects, " "), -1)) {
 			t := w.topicNamed(name)
-			mayHaveFence := t.phase == promoted && t.undrained
-			if w.has("same-offsets") && !w.offsetsMayDiffer(t) && !mayHaveFence {
+			if w.has("same-offsets") && !w.offsetsMayDiffer(t) {
 				return nil
 			}
 			topics = append(topics, t)
