@@ -9,7 +9,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
-	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/producer"
 )
@@ -74,7 +73,7 @@ func (c *Connector) buildTopicChecks() {
 	c.loops = lineage.NewWatch(loopConfig, c.deps.Source.Groups, c.deps.Target.Groups,
 		c.deps.Log.Named("loops"), c.deps.Events)
 
-	c.topics = topics.NewManager(c.cfg.topics(), topics.Deps{
+	c.topics = topics.NewManager(c.cfg.topics(c.deps.Target.Config.Bootstrap), topics.Deps{
 		Log:         c.deps.Log,
 		Events:      c.deps.Events,
 		Handler:     c.deps.Handler,
@@ -83,7 +82,7 @@ func (c *Connector) buildTopicChecks() {
 		Target:      c.deps.Target.Data,
 		SourceAdmin: c.deps.Source.DataAdmin,
 		TargetAdmin: c.deps.Target.DataAdmin,
-		Writers:     writers.NewRegistry(c.deps.Route, c.deps.Source.Config.Bootstrap, c.deps.Target.Groups, c.deps.Store),
+		Lineage:     c.deps.Target.Groups,
 	})
 	c.conflicts = topics.NewConflictMonitor(c.topics, c.table.topicAssignment)
 }

@@ -184,8 +184,7 @@ func (c Config) fetcher(rack string) fetcher.Config {
 	return f
 }
 
-func (c Config) topics() topics.Config {
-	c.TopicConfigs.TwoWay = c.TopicConfigs.TwoWay || c.DropLoops
+func (c Config) topics(targetBootstrap []string) topics.Config {
 	return topics.Config{
 		Create:            c.CreateTopics,
 		ReplicationFactor: c.ReplicationFactor,
@@ -193,7 +192,8 @@ func (c Config) topics() topics.Config {
 		Selection:         c.Selection,
 		AddPartitions:     c.AddPartitions,
 		RequestTimeout:    requestTimeout,
-		JoinWait:          2 * requestTimeout,
+		DropLoops:         c.DropLoops,
+		TargetBootstrap:   targetBootstrap,
 	}
 }
 

@@ -202,7 +202,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	if err = a.claimTopics(ctx); err != nil {
 		return err
 	}
-	a.joinTargets(ctx)
+	a.checkUnwritten(ctx)
 	return nil
 }
 
@@ -253,23 +253,30 @@ func (a *startAttempt) excludePromoted(ctx context.Context, target *wire.Metadat
 	return nil
 }
 
-// joinTargets calls topics.Manager.Join for the topics that the route has not written yet, and removes those that must
-// wait. A topic with a readable checkpoint never waits, because Join needs the group coordinators and copying does not.
-func (a *startAttempt) joinTargets(ctx context.Context) {
-	var parts []route.Partition
-	for _, t := range a.topics {
-		parts = append(parts, sourcesOf(t.parts)...)
+// checkUnwritten calls topics.Manager.BeforeFirstRecord for the topics that the route has not written yet, and excludes
+// those that must not start. Partition 0 counts even if another worker has it, so that a new partition of a running
+// topic always starts.
+func (a *startAttempt) checkUnwritten(ctx context.Context) {
+	byTopic := map[string][]route.Partition{}
+	var all []route.Partition
+	for name, t := range a.topics {
+		parts := sourcesOf(t.parts)
+		if first := (route.Partition{Topic: name}); !slices.Contains(parts, first) {
+			parts = append(parts, first)
+		}
+		byTopic[name] = parts
+		all = append(all, parts...)
 	}
-	stored, _ := a.starter.store.Load(ctx, parts) // an error is reported later, when the partitions start
+	stored, _ := a.starter.store.Load(ctx, all) // an error is reported later, when the partitions start
+
 	unwritten := slices.DeleteFunc(a.pairs(), func(pair *topics.Pair) bool {
-		return slices.ContainsFunc(a.topics[pair.Mapping.Source].parts, func(p *partition) bool {
-			checkpoint, found := stored[p.source]
+		return slices.ContainsFunc(byTopic[pair.Mapping.Source], func(p route.Partition) bool {
+			checkpoint, found := stored[p]
 			return checkpoint.Sealed || found && !checkpoint.TargetTopicID.Differs(pair.Target.ID)
 		})
 	})
-	for name, reason := range a.starter.topics.Join(ctx, unwritten, a.provisioned) {
-		a.starter.reporter.markWaiting(a.topics[name].parts, starting, reason)
-		delete(a.topics, name)
+	for name, reason := range a.starter.topics.BeforeFirstRecord(admin.ConfigsSince(ctx, a.provisioned), unwritten) {
+		a.exclude(name, reason)
 	}
 }
 

@@ -90,6 +90,14 @@ func (r *startReporter) markFailed(parts []*partition, err error) {
 			Message:  "the topic is not copied because of a replication loop",
 			Reason:   err.Error(),
 		})
+	case code == status.ConfigConflict:
+		r.events.Emit(events.Event{
+			Type:     events.ConfigConflict,
+			Severity: events.Warning,
+			Topic:    parts[0].source.Topic,
+			Message:  "the topic is not started, because the target topic would delete its records too early",
+			Reason:   err.Error(),
+		})
 	default:
 		kind := events.PartitionHalted
 		if errors.Is(err, offsets.ErrMissing) {

@@ -284,20 +284,16 @@ func (v syncView) conflicts(
 ) (conflicts []topicconfig.Conflict, syncing []string) {
 	policy := sources.policy
 	conflicts = policy.Conflicts(sources.topics, have)
-	// Only retention.bytes can be enough for this route, and too low for all routes together.
-	limitsSize := !topicconfig.SameValue(cmp.Or(have.Configs[topicconfig.RetentionBytes], "-1"), "-1")
-	if len(conflicts) == 0 && (!limitsSize || !v.wasShared(name)) {
+	if len(conflicts) == 0 {
 		return nil, nil
 	}
+	if writer, _ := v.otherWriter(name, sources); writer != "" { // after an error, the next comparison tries again
+		return policy.SharedConflicts(sources.topics, have), nil
+	}
 
-	others := v.others(name, id, sources)
-	policy = policy.SharedWith(others)
-	conflicts = slices.DeleteFunc(policy.Conflicts(sources.topics, have), func(c topicconfig.Conflict) bool {
-		return c.Effect == topicconfig.KeepsMore && v.wasShared(name)
-	})
 	changes := policy.Changes(sources.topics, have)
 	for _, c := range conflicts {
-		if changes[c.Key] != "" && v.synced(name, id, others) {
+		if changes[c.Key] != "" && v.synced(name, id) {
 			syncing = append(syncing, c.Key)
 		}
 	}

@@ -23,7 +23,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -35,7 +34,8 @@ type Config struct {
 	Policy            topicconfig.Policy // Deps.Handler supplies its Rules
 	Selection         lineage.Selection  // the source topics that the route selects by name
 	RequestTimeout    time.Duration
-	JoinWait          time.Duration // see Manager.Join
+	DropLoops         bool     // the route has `loops: drop`
+	TargetBootstrap   []string // for the commands in messages
 }
 
 // Deps are the clients that a Manager uses. The caller closes them.
@@ -46,7 +46,7 @@ type Deps struct {
 	Store                    offsets.DocumentStore
 	Source, Target           *wire.Client
 	SourceAdmin, TargetAdmin *admin.Client
-	Writers                  *writers.Registry
+	Lineage                  lineage.Store // of the target
 }
 
 // Manager manages the target topics of one route on one worker. It is safe for concurrent use.
@@ -55,20 +55,20 @@ type Manager struct {
 	deps      Deps
 	selection atomic.Pointer[lineage.Selection] // the current topic selection; used instead of cfg.Selection
 
-	mu           sync.Mutex // guards the maps, whose keys are target topics
-	cache        map[string]*cachedTopic
-	joiningSince map[string]time.Time // when Join first held back the topic
-	unconfirmed  map[string]int32     // the partition count before a CreatePartitions request with an unknown outcome
+	mu          sync.Mutex // guards the maps, whose keys are target topics
+	cache       map[string]*cachedTopic
+	unconfirmed map[string]int32             // the partition count before a CreatePartitions request with an unknown outcome
+	raised      map[string]map[string]string // the latest changes of BeforeFirstRecord
 }
 
 // NewManager returns a Manager. It does no I/O.
 func NewManager(cfg Config, deps Deps) *Manager {
 	m := &Manager{
-		cfg:          cfg,
-		deps:         deps,
-		cache:        map[string]*cachedTopic{},
-		joiningSince: map[string]time.Time{},
-		unconfirmed:  map[string]int32{},
+		cfg:         cfg,
+		deps:        deps,
+		cache:       map[string]*cachedTopic{},
+		unconfirmed: map[string]int32{},
+		raised:      map[string]map[string]string{},
 	}
 	m.cfg.Policy.Rules = deps.Handler.Configs
 	m.SetSelection(&cfg.Selection)

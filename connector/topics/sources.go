@@ -8,20 +8,24 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // sourceSet is the source topics of one target topic, or the reason why their configs are unknown.
 type sourceSet struct {
-	policy topicconfig.Policy // for the target topic
-	topics []topicconfig.Source
-	ids    []route.TopicID // of topics
-	err    error
+	policy  topicconfig.Policy // for the target topic
+	topics  []topicconfig.Source
+	names   []string // of topics
+	cluster *route.ClusterIdentity
+	err     error
+
+	declaredWriter string // the result of topicconfig.DeclaredWriter
 
 	// These fields are set only in a reverse direction. They are used if the target topic does not exist.
 	replicas int               // the topic's former replication factor, or 0
@@ -32,23 +36,23 @@ type sourceSet struct {
 // describeSources reads the source topics of each target topic. That includes source topics that other workers mirror
 // into the same target topic, because a new target topic must suit all of its source topics.
 func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string]sourceSet {
+	byRename, err := m.mergedByRename(ctx, slices.Concat(slices.Collect(maps.Values(groups))...))
+	if err != nil {
+		return m.failedSourceSets(groups, err)
+	}
 	merged := Groups{}
 	var names, needed []string
 	for target, local := range groups {
-		merged[target] = m.mergedSources(local)
+		merged[target] = m.mergedSources(local, byRename)
 		names = append(names, merged[target]...)
 		if m.cfg.Policy.For(merged[target]...).NeedsSource() {
 			needed = append(needed, merged[target]...)
 		}
 	}
 
-	sets := make(map[string]sourceSet, len(groups))
 	meta, err := m.deps.Source.Metadata(ctx, names...)
 	if err != nil {
-		for target := range groups {
-			sets[target] = sourceSet{policy: m.cfg.Policy.For(merged[target]...), err: fmt.Errorf("source: %w", err)}
-		}
-		return sets
+		return m.failedSourceSets(merged, fmt.Errorf("source: %w", err))
 	}
 
 	var configs map[string]map[string]string
@@ -57,11 +61,14 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 		configs, errs = m.describeConfigs(ctx, m.deps.SourceAdmin, needed)
 	}
 	originals := m.readOriginals(ctx, names, slices.Collect(maps.Keys(groups)))
+	cluster := meta.Identity()
+	sets := make(map[string]sourceSet, len(groups))
 	for target, sources := range merged {
 		sources = slices.DeleteFunc(sources, func(name string) bool { // the rules may list a topic that does not exist
 			return len(meta.Topics[name].Partitions) == 0 && !slices.Contains(groups[target], name)
 		})
-		set := sourceSet{policy: m.cfg.Policy.For(sources...)}
+		set := m.newSourceSet(sources)
+		set.cluster = &cluster
 		for _, name := range sources {
 			partitions := int32(len(meta.Topics[name].Partitions))
 			topic, _ := m.deps.Handler.Topic(name) // this cannot fail, because the topic is known to map to the target
@@ -71,11 +78,34 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 				source = originals.apply(&set, source, name, target)
 			}
 			set.topics = append(set.topics, source)
-			set.ids = append(set.ids, meta.Topics[name].ID)
 		}
 		sets[target] = set
 	}
 	return sets
+}
+
+// failedSourceSets is the result of describeSources if the source does not respond.
+func (m *Manager) failedSourceSets(groups Groups, err error) map[string]sourceSet {
+	sets := make(map[string]sourceSet, len(groups))
+	for target, names := range groups {
+		set := m.newSourceSet(names)
+		set.err = err
+		sets[target] = set
+	}
+	return sets
+}
+
+// newSourceSet returns a sourceSet with the fields that follow from the configuration.
+func (m *Manager) newSourceSet(names []string) sourceSet {
+	shared := slices.ContainsFunc(names, func(name string) bool {
+		topic, _ := m.deps.Handler.Topic(name) // the topic is known to have a target topic
+		return topic.Shared
+	})
+	return sourceSet{
+		policy:         m.cfg.Policy.For(names...),
+		names:          names,
+		declaredWriter: topicconfig.DeclaredWriter(shared, m.cfg.DropLoops),
+	}
 }
 
 // assumeUnknownConfigs replaces the configs of source topics whose brokers have no DescribeConfigs, so that the target
@@ -91,9 +121,9 @@ func (m *Manager) assumeUnknownConfigs(target string, set sourceSet) sourceSet {
 
 // mergedSources returns all source topics that the route mirrors into the target topic of the local
 // ones, including those on other workers.
-func (m *Manager) mergedSources(local []string) []string {
+func (m *Manager) mergedSources(local []string, byRename Groups) []string {
 	sources := slices.Clone(local)
-	named, derived := m.mergedWith(local[0])
+	named, derived := m.mergedWith(local[0], byRename)
 	for _, name := range append(named, derived...) {
 		// Without patterns, operators add topics by name. A topic that the configuration lists is then expected to be added.
 		expected := len(m.selection.Load().Include) == 0 && slices.Contains(named, name)
@@ -106,25 +136,61 @@ func (m *Manager) mergedSources(local []string) []string {
 }
 
 // mergedWith returns the other source topics that the configuration merges with a topic, like handler.Handler.Sources.
-func (m *Manager) mergedWith(source string) (named, derived []string) {
+// byRename is the result of mergedByRename.
+func (m *Manager) mergedWith(source string, byRename Groups) (named, derived []string) {
 	topic, _ := m.deps.Handler.Topic(source)
 	if !topic.Merged {
 		return nil, nil
 	}
 	named, derived = m.deps.Handler.Sources(topic.Target)
+	derived = append(derived, byRename[topic.Target]...)
 	separate := func(other string) bool { return other == source || !m.deps.Handler.Merged(source, other) }
 	return slices.DeleteFunc(named, separate), slices.DeleteFunc(derived, separate)
+}
+
+// mergedByRename returns the existing source topics that have an irreversible rename, by target topic. The name orders
+// does not lead back to eu.orders and us.orders, so it lists all topics of the source. It does that only if one of the
+// given source topics can be merged with such a topic.
+func (m *Manager) mergedByRename(ctx context.Context, sources []string) (Groups, error) {
+	isMerged := func(name string) bool {
+		topic, _ := m.deps.Handler.Topic(name) // the topic is known to have a target topic
+		return topic.Merged
+	}
+	if m.deps.Handler.Reversible() || !slices.ContainsFunc(sources, isMerged) {
+		return nil, nil
+	}
+
+	meta, err := m.deps.Source.Metadata(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", err)
+	}
+	found := Groups{}
+	for name := range meta.Topics {
+		if topic, err := m.deps.Handler.Topic(name); err == nil && topic.Irreversible != "" {
+			found[topic.Target] = append(found[topic.Target], name)
+		}
+	}
+	return found, nil
 }
 
 // findMerged sets Pair.merged. With the entry orders=sales in the mapping file, a source topic named sales would have the
 // same target topic. It counts only if it exists, because otherwise no topic with an entry could keep its offsets.
 func (m *Manager) findMerged(ctx context.Context, pairs []*Pair) error {
-	namesakes := map[string]*Pair{}
+	sources := make([]string, len(pairs))
+	for i, p := range pairs {
+		sources[i] = p.Mapping.Source
+	}
+	byRename, err := m.mergedByRename(ctx, sources)
+	if err != nil {
+		return err
+	}
+
+	namesakes := map[string][]*Pair{}
 	for _, p := range pairs {
-		named, derived := m.mergedWith(p.Mapping.Source)
+		named, derived := m.mergedWith(p.Mapping.Source, byRename)
 		p.merged = len(named) > 0
 		for _, name := range derived {
-			namesakes[name] = p
+			namesakes[name] = append(namesakes[name], p)
 		}
 	}
 	if len(namesakes) == 0 {
@@ -135,8 +201,10 @@ func (m *Manager) findMerged(ctx context.Context, pairs []*Pair) error {
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
-	for name, p := range namesakes {
-		p.merged = p.merged || len(meta.Topics[name].Partitions) > 0
+	for name, sharing := range namesakes {
+		for _, p := range sharing {
+			p.merged = p.merged || len(meta.Topics[name].Partitions) > 0
+		}
 	}
 	return nil
 }
@@ -182,69 +250,57 @@ func (m *Manager) recordCreation(ctx context.Context, specs []admin.TopicSpec, s
 	return nil
 }
 
-// need returns what the route needs on a target topic. It has no configs if those of the source are unknown.
-func (m *Manager) need(sources sourceSet, target topicconfig.Target, id route.TopicID) topicconfig.Need {
-	need := sources.policy.Need(sources.topics, target)
-	if sources.err != nil {
-		need.Configs = nil
-	}
-	return m.deps.Writers.Identify(need, sources.ids, id)
-}
-
-// syncView shows which routes change the configs of target topics. It reads the store and the needs of other routes at
-// most once, and only if it is asked. After a failed read, a topic counts as not synced and not shared, so that a
+// syncView shows whether the route changes the configs of target topics. It reads the store and the lineage records at
+// most once, and only if it is asked. After a failed read of the store, a topic counts as not synced, so that a
 // difference is not left unreported.
 type syncView struct {
-	manager   *Manager
-	records   func() map[string]topicconfig.Record
-	published func() writers.Published
+	policy  topicconfig.Policy
+	records func() map[string]topicconfig.Record
+	lineage func() (lineage.Sources, error)
 }
+
+// lineageTimeout limits the reading of the lineage records, because all partitions of a start attempt wait for it.
+const lineageTimeout = 2 * time.Second
 
 func (m *Manager) newSyncView(ctx context.Context) syncView {
 	return syncView{
-		manager: m,
+		policy: m.cfg.Policy,
 		records: sync.OnceValue(func() map[string]topicconfig.Record {
 			records, _ := topicconfig.Records(m.deps.Store).Load(ctx)
 			return records
 		}),
-		published: sync.OnceValue(func() writers.Published {
-			limited, cancel := context.WithTimeout(ctx, joinTimeout)
+		lineage: sync.OnceValues(func() (lineage.Sources, error) {
+			limited, cancel := context.WithTimeout(ctx, lineageTimeout)
 			defer cancel()
-			published, _ := m.deps.Writers.Read(limited)
-			return published
+			return lineage.ReadSources(limited, m.deps.Lineage)
 		}),
 	}
 }
 
-// others returns the needs of the other routes that write a target topic.
-func (v syncView) others(name string, id route.TopicID, sources sourceSet) []topicconfig.Need {
-	return v.published().Others(name, v.manager.deps.Writers.Identify(topicconfig.Need{}, sources.ids, id))
+// otherWriter describes another writer of a target topic. The result is empty if none is known.
+func (v syncView) otherWriter(name string, sources sourceSet) (string, error) {
+	if sources.declaredWriter != "" {
+		return sources.declaredWriter, nil
+	}
+	found, err := v.lineage()
+	return found.OtherWriter(name, sources.cluster, sources.names), err
 }
 
-// wasShared reports whether the controller has seen another route write a target topic.
-func (v syncView) wasShared(name string) bool { return len(v.records()[name].Writers) > 0 }
-
-// synced reports whether the controller syncs the configs of a target topic.
-func (v syncView) synced(name string, id route.TopicID, others []topicconfig.Need) bool {
-	policy := v.manager.cfg.Policy
-	return policy.Enabled && (policy.ExistingTopics || topicconfig.AnyCreated(others) || v.records()[name].MayOwn(id))
+// synced reports whether the controller syncs the configs of a target topic that has no other writer.
+func (v syncView) synced(name string, id route.TopicID) bool {
+	return v.policy.Enabled && (v.policy.ExistingTopics || v.records()[name].MayOwn(id))
 }
 
 // withoutSynced removes from the keys of changed configs those that now have the value that config sync sets. The
-// controller of this route or of another one reports such a change itself.
+// controller reports such a change itself.
 func (m *Manager) withoutSynced(ctx context.Context, target string, sources []string, now Snapshot, keys []string) []string {
-	if len(keys) == 0 {
+	if len(keys) == 0 || !m.newSyncView(ctx).synced(target, now.ID) {
 		return keys
 	}
 	set := m.describeSources(ctx, Groups{target: sources})[target]
 	if set.err != nil {
 		return keys
 	}
-	view := m.newSyncView(ctx)
-	others := view.others(target, now.ID, set)
-	if len(others) == 0 && !view.synced(target, now.ID, nil) {
-		return keys
-	}
-	desired := set.policy.SharedWith(others).Desired(set.topics, topicconfig.Target{Partitions: now.Partitions})
+	desired := set.policy.Desired(set.topics, topicconfig.Target{Partitions: now.Partitions})
 	return slices.DeleteFunc(keys, func(key string) bool { return desired[key] == now.Configs[key] })
 }

@@ -129,11 +129,7 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 		source := topicconfig.Source{Partitions: t.Partitions, Configs: settings.Effective, Set: settings.Overrides}
 		source = policy.For(t.Source).WithoutStandbySettings(source, f.failover.Originals[t.Source], f.target.configs[t.Target].Effective)
 		sources[t.Target] = append(sources[t.Target], source)
-
 		set[t.Source] = source.Set
-		if f.failover.Shared[t.Target] { // the workers report a synced config that puts records at risk
-			set[t.Source] = policy.For(t.Source).WithoutSynced(source.Set)
-		}
 	}
 	for _, t := range f.topics {
 		target := topicconfig.Target{

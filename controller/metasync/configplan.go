@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
@@ -17,7 +18,6 @@ import (
 // topicConfigs is the input for planning the configs of one target topic.
 type topicConfigs struct {
 	*mirrored
-	sharing
 
 	// sourceConfigs has the configs of each source topic of this target topic. It is nil if the plan is made without
 	// the source cluster, as in a failover.
@@ -30,17 +30,24 @@ type topicConfigs struct {
 	record        topicconfig.Record
 
 	sourceReplicas int // like replicas, for the source topic
+
+	declaredWriter string // the result of topicconfig.DeclaredWriter
+	otherRoute     string // describes another route that writes the topic according to the lineage records
+	writersErr     error  // why the lineage records could not be read
 }
+
+// otherWriter describes another writer of the topic. The result is empty if none is known.
+func (t *topicConfigs) otherWriter() string { return cmp.Or(t.declaredWriter, t.otherRoute) }
 
 // planConfigs returns the config changes of one target topic, and the topic's next record.
 func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record) {
 	created := topic.record.Owns(topic.targetID, topic.overrides)
-	synced := created || topic.adopted || cfg.Configs.ExistingTopics
+	synced := (created || cfg.Configs.ExistingTopics) && topic.otherWriter() == ""
 	if topic.sourceConfigs == nil {
-		return topic.planRemaining(cfg.Configs, synced, topic.record.Withheld, topic.target.Configs), topic.record
+		return topic.planRemaining(cfg, synced, topic.record.Withheld, topic.target.Configs), topic.record
 	}
 
-	desired := topic.desired(cfg.Configs.SharedWith(topic.others), created || topic.adopted)
+	desired := topic.desired(cfg.Configs, created)
 	remaining := cfg.Configs.Remaining(topic.sourceConfigs, topic.target)
 	if topic.promoted() && synced { // the mirror no longer needs its own values
 		maps.DeleteFunc(desired, func(key, _ string) bool {
@@ -60,15 +67,12 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 			synced && topic.keepsSizeLimit(cfg, &change):
 			continue
 		case !synced:
-			change.Status = Skipped
-			change.Reason = notCreated
+			change.skip(topic.notSynced(cfg, &change))
 		case topic.waiting != "":
 			change.Status = Waiting
 			change.Reason = topic.waiting
 		case slices.Contains(risky, key):
 			topic.guardDeletion(cfg, &change)
-		case topic.mayAlternate(key):
-			topic.awaitWriters(&change, cfg.manualRemedy(&change))
 		}
 		changes = append(changes, change)
 		if synced {
@@ -76,9 +80,13 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 		}
 	}
 
-	withheld := topic.planRemaining(cfg.Configs, synced, remaining, afterwards)
+	withheld := topic.planRemaining(cfg, synced, remaining, afterwards)
 	changes = append(changes, withheld...)
-	next := topic.withWriters(topic.nextRecord(created, topic.protectsOldRecords(cfg.Configs)))
+
+	// The records of another route outlive its lineage record, which expires a week after that route has stopped. The
+	// topic therefore stops counting as created by this route once it keeps more than this route's sources.
+	keepsMoreForOthers := topic.otherRoute != "" && len(risky) > 0
+	next := topic.nextRecord(created && !keepsMoreForOthers, topic.protectsOldRecords(cfg.Configs))
 	if values := valuesOf(pointers(withheld)); !topic.promoted() && !maps.Equal(values, next.Withheld) {
 		next.Withheld = values
 	}
@@ -88,13 +96,43 @@ func planConfigs(cfg Config, topic *topicConfigs) ([]Change, topicconfig.Record)
 	return changes, next
 }
 
+// guardDeletion decides on a change that makes a target topic delete records earlier. The change stays pending only if
+// all records in the topic are known to come from the current source topics.
+func (t *topicConfigs) guardDeletion(cfg Config, change *Change) {
+	// The text of a network error changes with every attempt, and each new reason is an event.
+	const unknownWriters = "failed to read which other routes write the topic"
+	switch replaced := t.replacedSource(); {
+	case replaced != "":
+		change.block(fmt.Sprintf("source topic %s was recreated or is no longer mirrored, "+
+			"and the change could delete its old records from the target; %s", replaced, cfg.manualRemedy(change)))
+	case needsOperator(t.writersErr):
+		change.block(fmt.Sprintf("%s: %v; %s", unknownWriters, t.writersErr, cfg.manualRemedy(change)))
+	case t.writersErr != nil:
+		change.block(unknownWriters + ", because the target does not respond for the consumer groups " +
+			lineage.GroupPrefix + "*; the next round retries")
+	}
+}
+
+// manualRemedy returns the command for a change that config sync holds back.
+func (cfg Config) manualRemedy(c *Change) string {
+	command := topicconfig.AlterCommand(cfg.targetBootstrap, c.Topic, map[string]string{c.Name: c.Desired})
+	return "if the change is intended, run `" + command + "`"
+}
+
 // protectsOldRecords reports whether the configs of the source would delete records of an earlier source topic.
 func (t *topicConfigs) protectsOldRecords(policy topicconfig.Policy) bool {
 	return t.replacedSource() != "" &&
 		len(topicconfig.Destructive(t.target.Configs, policy.Changes(t.sourceConfigs, t.target))) > 0
 }
 
-const notCreated = "the mirror did not create the target topic; set route.sync.configs.existing_topics to change it"
+// notSynced returns the reason for a change of a topic that config sync leaves alone.
+func (t *topicConfigs) notSynced(cfg Config, c *Change) string {
+	if writer := t.otherWriter(); writer != "" {
+		return fmt.Sprintf("the target topic has another writer (%s), whose records the change would affect too; %s",
+			writer, cfg.manualRemedy(c))
+	}
+	return "the mirror did not create the target topic; set route.sync.configs.existing_topics to change it"
+}
 
 func (m *mirrored) change(key string, status Status, reason string) Change {
 	return Change{
@@ -122,7 +160,7 @@ const overridden = "route.topics.rules has another value"
 // planRemaining returns the changes that give a promoted topic the remaining configs of its source. The sync plan, a
 // promote and a failover all use it. current has the configs of the target topic.
 func (t *topicConfigs) planRemaining(
-	policy topicconfig.Policy, synced bool, remaining, current map[string]string,
+	cfg Config, synced bool, remaining, current map[string]string,
 ) (changes []Change) {
 	lifted := t.lifted()
 	if synced { // a limit that is set on the source topic replaces the topic's earlier limit
@@ -134,10 +172,8 @@ func (t *topicConfigs) planRemaining(
 		change.Current = current[key]
 		change.Desired = remaining[key]
 		replicas, _ := strconv.Atoi(change.Desired)
-		switch override := policy.Overrides[key]; {
+		switch override := cfg.Configs.Overrides[key]; {
 		case topicconfig.SameValue(change.Current, change.Desired), !synced && key == topicconfig.MaxMessageBytes:
-			continue
-		case key == topicconfig.MaxMessageBytes && t.shared(): // the limit must suit all writers
 			continue
 		case override != "" && !topicconfig.SameValue(override, change.Desired):
 			change.Status = Skipped
@@ -150,9 +186,7 @@ func (t *topicConfigs) planRemaining(
 			change.lose(fmt.Sprintf("the replication factor of the target topic is %d, "+
 				"so it would reject every record with acks=all", t.replicas))
 		case !synced && lifted[key] == "":
-			change.lose(notCreated)
-		case t.contested(&change) != "":
-			change.lose(t.contested(&change))
+			change.lose(t.notSynced(cfg, &change))
 		case !t.promoted():
 			change.withhold()
 		}
@@ -204,11 +238,10 @@ func planStandby(cfg Config, topic *topicConfigs) (changes []Change, next topicc
 
 // keepsSizeLimit reports whether a change would lower max.message.bytes although the mirror may need the current value.
 // The source can still hold records from before its own limit was lowered, and a worker may have raised the limit.
-// The workers of another route may have raised it too.
 func (t *topicConfigs) keepsSizeLimit(cfg Config, c *Change) bool {
 	current, _ := strconv.Atoi(c.Current)
 	desired, _ := strconv.Atoi(c.Desired)
-	mayBeNeeded := cfg.RaisesSizeLimit || cfg.Configs.Overrides[c.Name] == "" || t.shared()
+	mayBeNeeded := cfg.RaisesSizeLimit || cfg.Configs.Overrides[c.Name] == ""
 	return c.Name == topicconfig.MaxMessageBytes && desired < current && mayBeNeeded
 }
 
@@ -265,7 +298,7 @@ func sourceMissing(r topicconfig.Record, source string) topicconfig.Record {
 // alone would delete records that both clusters have kept so far.
 func (t *topicConfigs) unsafeWithout(policy topicconfig.Policy, accepted map[string]string) []string {
 	result := topicconfig.Target{Partitions: t.target.Partitions, Configs: topicconfig.With(t.target.Configs, accepted)}
-	if !t.shared() && len(topicconfig.Deleting(policy.Conflicts(t.sourceConfigs, result))) == 0 {
+	if len(topicconfig.Deleting(policy.Conflicts(t.sourceConfigs, result))) == 0 {
 		return nil
 	}
 	return topicconfig.Destructive(t.target.Configs, accepted)

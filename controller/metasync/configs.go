@@ -12,7 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/internal/writers"
 )
 
 // configRound is one round of config sync.
@@ -27,12 +26,6 @@ type configRound struct {
 
 	unplanned []Change                        // the reasons why topics have no input
 	originals map[string]topicconfig.Original // by source topic; only a reverse direction has them
-
-	// share sets these fields.
-	published writers.Published
-	unread    error                       // why published is empty
-	needs     map[string]topicconfig.Need // the needs to publish, by target topic
-	unshared  map[string]topicconfig.Need // see publication.needs; nil unless this is a periodic round
 }
 
 // described holds the configs of some topics, or the reasons why they are unknown.
@@ -90,11 +83,7 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot, plan configP
 
 // policyOf returns the policy for one target topic.
 func (s *Syncer) policyOf(m *mirrored) topicconfig.Policy {
-	names := make([]string, len(m.sources))
-	for i, topic := range m.sources {
-		names[i] = topic.Source
-	}
-	return s.cfg.Configs.For(names...)
+	return s.cfg.Configs.For(m.sourceNames()...)
 }
 
 // planTopics sets the changes and the next records. It replaces the result of an earlier call.
@@ -111,8 +100,8 @@ func (r *configRound) planTopics(plan configPlanner) {
 	}
 }
 
-// planConfigRound reads both clusters and plans all mirrored topics as if no other route wrote them. Call share or
-// shareIfDue before the round is applied.
+// planConfigRound reads both clusters and plans all mirrored topics as if no other route wrote them. Call
+// findWriters or findWritersIfNeeded before the round is applied.
 func (s *Syncer) planConfigRound(ctx context.Context) (*configRound, error) {
 	now, err := s.read(ctx, s.deps.Topics, true)
 	if err != nil {
@@ -136,6 +125,8 @@ func (r *configRound) input(mirror *mirrored, from, to described) *topicConfigs 
 		targetID:  target.ID,
 		overrides: to.settings[mirror.name].Overrides,
 	}
+	shared := slices.ContainsFunc(mirror.sources, func(t Topic) bool { return t.Shared })
+	configs.declaredWriter = topicconfig.DeclaredWriter(shared, r.cfg.DropLoops)
 	if len(target.Partitions) == 0 {
 		r.changes = append(r.changes, mirror.change("*", Waiting,
 			"the target topic does not exist yet, or the principal may not describe it"))
@@ -183,7 +174,7 @@ func (r *configRound) unreadable(t *topicConfigs, err error) {
 		r.err = cmp.Or(r.err, err)
 	case errors.Is(err, errclass.ErrUnsupported): // Kafka 0.10 has no DescribeConfigs, and an alert would never end
 		status = Skipped
-	case !r.cfg.Configs.ExistingTopics && !t.record.MayOwn(t.targetID):
+	case t.declaredWriter != "", !r.cfg.Configs.ExistingTopics && !t.record.MayOwn(t.targetID):
 		status = Skipped
 	}
 	r.changes = append(r.changes, t.change("*", status, err.Error()))
@@ -191,24 +182,32 @@ func (r *configRound) unreadable(t *topicConfigs, err error) {
 
 func (r *configRound) plan() []Change { return r.changes }
 
-// apply stores the records and alters the topics.
+// apply stores the records and alters the topics. The records come first, so that the ID of a source topic is known
+// before its configs are followed.
 func (r *configRound) apply(ctx context.Context) error {
-	if err := r.store(ctx); err != nil {
+	if err := r.storeRecords(ctx, r.now, r.records); err != nil {
 		return err
 	}
 	r.send(ctx, r.withStatus(Pending), false)
 	return r.err
 }
 
-// store stores the records and publishes the needs. That precedes every change, so that the ID of a source topic is known
-// before its configs are followed, and so that other routes do not revert the change.
-func (r *configRound) store(ctx context.Context) error {
-	if err := r.storeRecords(ctx, r.now, r.records); err != nil {
-		return err
+// observeConfigs is the round of a route whose config sync is disabled. It changes no topic, but a failback needs
+// Record.Original.
+func (s *Syncer) observeConfigs(ctx context.Context) (complete bool) {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	r, err := s.planConfigRound(ctx)
+	if err == nil {
+		err = s.storeRecords(ctx, r.now, r.records)
 	}
-	unpublished := r.publish(ctx)
-	r.err = cmp.Or(r.err, unpublished)
-	return nil
+	if err != nil {
+		if !errors.Is(err, context.Canceled) { // the route reports an unreachable cluster itself
+			s.deps.Log.Debug("failed to record the topic configs; retrying", "error", err)
+		}
+		return false
+	}
+	return len(r.withStatus(Waiting)) == 0
 }
 
 // validate asks the target whether it would accept the changes with a status, and marks the others as lost.

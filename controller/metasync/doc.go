@@ -3,7 +3,7 @@
 // A Syncer runs on the leading controller. In each round it reads both clusters, computes a Plan, applies only the
 // differences and emits an event for each change. The planners (configplan.go and aclplan.go) do no I/O. Syncer.Plan
 // computes the same plan without applying it, also for a feature that is disabled. If config sync is disabled, a round
-// still publishes the route's needs and stores its records.
+// still stores the route's records.
 //
 // A client ACL is an ACL on a group or on a transactional ID, or one for IdempotentWrite.
 //
@@ -12,10 +12,10 @@
 //
 // The package guarantees the following:
 //   - A failed read changes nothing. ACLs are not deleted either if the source lists no ACL at all.
-//   - Configs change only on topics that this route or another one created, unless topicconfig.Policy.ExistingTopics is
-//     set. The one exception is the timestamp limits that Reclaim lifts and Release restores.
-//   - A target topic deletes data earlier only if the needs of all routes that have written it were read in the same round,
-//     and allow that (guardDeletion in shared.go). Routes that read the same needs set the same configs.
+//   - Configs change only on topics that this route created, unless topicconfig.Policy.ExistingTopics is set.
+//     The one exception is the timestamp limits that Reclaim lifts and Release restores.
+//   - A round never changes a topic that has another writer. A target topic deletes data earlier only if
+//     the lineage records on the target were read in the same round (other_writers.go).
 //   - A reverse direction does not copy a value that its source topic has as a setting for that cluster (original.go).
 //   - Only ACLs that the route created are deleted. An ACL is recorded in the checkpoint store before it is created.
 //   - A target topic does not delete data earlier because its source topic was recreated, or because the target

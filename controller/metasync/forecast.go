@@ -21,8 +21,6 @@ type Forecast struct {
 	Configs map[string]map[string]string
 	// Limits have the codes config_differs and prefix_not_released.
 	Limits []status.Condition
-	// Shared has the target topics that other routes write too. Their synced configs need not equal those of the source.
-	Shared map[string]bool
 	// Originals are the arguments for topicconfig.Policy.WithoutStandbySettings, by source topic.
 	Originals map[string]topicconfig.Original
 }
@@ -54,6 +52,6 @@ func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, e
 	if err != nil {
 		return forecast, err
 	}
-	err = s.forecastDifferences(ctx, topics, &forecast)
+	forecast.Originals, err = s.forecastOriginals(ctx, topics)
 	return forecast, err
 }

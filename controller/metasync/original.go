@@ -81,27 +81,14 @@ func (s *Syncer) copyOriginals(ctx context.Context, topics []Topic) error {
 	return nil
 }
 
-// forecastDifferences adds to a forecast which differences between the clusters are intended.
-func (s *Syncer) forecastDifferences(ctx context.Context, topics []Topic, forecast *Forecast) error {
-	if s.deps.Store == nil || len(topics) == 0 {
-		return nil
+// forecastOriginals returns Forecast.Originals.
+func (s *Syncer) forecastOriginals(ctx context.Context, topics []Topic) (map[string]topicconfig.Original, error) {
+	if s.deps.Store == nil || s.deps.Forward == nil || len(topics) == 0 {
+		return nil, nil
 	}
-	var sources, targets []string
-	for _, t := range topics {
-		sources = append(sources, t.Source)
-		targets = append(targets, t.Target)
+	sources := make([]string, len(topics))
+	for i, t := range topics {
+		sources[i] = t.Source
 	}
-	records, err := topicconfig.Records(s.deps.Store).Get(ctx, targets)
-	if err != nil {
-		return fmt.Errorf("read which topics other routes write: %w", err)
-	}
-	forecast.Shared = map[string]bool{}
-	for name, record := range records {
-		forecast.Shared[name] = len(record.Writers) > 0
-	}
-
-	if s.deps.Forward != nil {
-		forecast.Originals, err = topicconfig.Originals(s.deps.Store).Get(ctx, sources)
-	}
-	return err
+	return topicconfig.Originals(s.deps.Store).Get(ctx, sources)
 }

@@ -86,3 +86,19 @@ func TestSettingsForTheStandbyDoNotReachTheOtherCluster(t *testing.T) {
 		})
 	}
 }
+
+func (f *fixture) alterSource(configs string) {
+	f.t.Helper()
+	changes := map[string]map[string]string{"orders": pairs(configs)}
+	require.Empty(f.t, f.deps.Source.Admin.AlterTopicConfigs(f.t.Context(), changes, false))
+}
+
+func enabled() topicconfig.Policy { return topicconfig.Policy{Enabled: true} }
+
+func overriding(configs string) topicconfig.Policy {
+	return topicconfig.Policy{Enabled: true, Overrides: pairs(configs)}
+}
+
+func excluding(keys ...string) topicconfig.Policy {
+	return topicconfig.Policy{Enabled: true, Exclude: keys}
+}

@@ -31,6 +31,14 @@ func (m *mirrored) promoted() bool {
 	return !slices.ContainsFunc(m.sources, func(t Topic) bool { return !t.Promoted })
 }
 
+func (m *mirrored) sourceNames() []string {
+	names := make([]string, len(m.sources))
+	for i, topic := range m.sources {
+		names[i] = topic.Source
+	}
+	return names
+}
+
 // snapshot is the state that both planners need.
 type snapshot struct {
 	topics         []*mirrored // sorted

@@ -122,7 +122,7 @@ func (s *Syncer) planReleasedConfigs(ctx context.Context, now snapshot, dryRun b
 	if now.source == nil { // a failover reads only the topics that it may change
 		now.topics = slices.DeleteFunc(slices.Clone(now.topics), func(m *mirrored) bool {
 			record := now.records[m.name]
-			return len(record.Withheld)+len(record.Lifted)+len(record.Writers) == 0
+			return len(record.Withheld)+len(record.Lifted) == 0
 		})
 	}
 	if !s.enabled(Configs) {
@@ -131,9 +131,7 @@ func (s *Syncer) planReleasedConfigs(ctx context.Context, now snapshot, dryRun b
 	if planned, err = s.planAllConfigs(ctx, &now, planConfigs); err != nil {
 		return nil, err
 	}
-	if planned.dependsOnWriters() {
-		planned.share(ctx)
-	}
+	planned.findWritersIfNeeded(ctx)
 	if dryRun {
 		planned.validate(ctx, Pending)
 	}

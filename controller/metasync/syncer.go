@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -33,7 +31,7 @@ type Config struct {
 	// DropLoops is true if another route may mirror the same topics in the opposite direction.
 	DropLoops bool
 
-	targetAddress string // a bootstrap server for the commands in messages
+	targetBootstrap []string // for the commands in messages
 }
 
 // Topic is a mirrored source topic.
@@ -41,6 +39,7 @@ type Topic struct {
 	Source, Target string
 	Partitions     int32 // the number of mirrored partitions
 	Rewritten      bool  // a filter or a transform re-encodes the records
+	Shared         bool  // the configuration declares that the target topic has other writers
 	// Promoted is true if applications move to the target topic. Only Release sets it.
 	Promoted bool
 	// Rebuilt is true if all records are about to be copied to the target topic again. Only Reclaim reads it.
@@ -87,9 +86,6 @@ type Syncer struct {
 	deps    Deps
 	metrics *metrics
 
-	registry    *writers.Registry
-	publication publication
-
 	clock func() time.Time
 
 	syncing sync.Mutex // allows one round at a time; lock it before applying and mu
@@ -123,12 +119,10 @@ type result struct {
 
 // New returns a Syncer. It does no I/O.
 func New(cfg Config, deps Deps) *Syncer {
-	cfg.Configs.TwoWay = cfg.Configs.TwoWay || cfg.DropLoops
 	s := &Syncer{cfg: cfg, deps: deps, clock: time.Now, results: map[Kind]result{}}
 	s.metrics = newMetrics(s)
-	if deps.Source != nil && deps.Target != nil {
-		s.cfg.targetAddress = strings.Join(deps.Target.Config.Bootstrap, ",")
-		s.registry = writers.NewRegistry(deps.Route, deps.Source.Config.Bootstrap, deps.Target.Groups, deps.Store)
+	if deps.Target != nil {
+		s.cfg.targetBootstrap = deps.Target.Config.Bootstrap
 	}
 	return s
 }
@@ -137,15 +131,15 @@ func (s *Syncer) enabled(kind Kind) bool {
 	return kind == Configs && s.cfg.Configs.Enabled || kind == ACLs && s.cfg.ACLs
 }
 
-// planKind plans one kind. The two kinds read the clusters separately, so that they fail separately. share is
-// configRound.share or configRound.shareIfDue.
-func (s *Syncer) planKind(ctx context.Context, kind Kind, share func(*configRound, context.Context)) (round, error) {
+// planKind plans one kind. The two kinds read the clusters separately, so that they fail separately. findWriters is
+// configRound.findWriters or configRound.findWritersIfNeeded.
+func (s *Syncer) planKind(ctx context.Context, kind Kind, findWriters func(*configRound, context.Context)) (round, error) {
 	if kind == Configs {
 		r, err := s.planConfigRound(ctx)
 		if err != nil {
 			return nil, err
 		}
-		share(r, ctx)
+		findWriters(r, ctx)
 		return r, nil
 	}
 	now, err := s.read(ctx, s.deps.Topics, true)
@@ -165,7 +159,7 @@ func (s *Syncer) Plan(ctx context.Context) Plan {
 		if !last.lastSync.IsZero() {
 			state.LastSync = &last.lastSync
 		}
-		if r, err := s.planKind(ctx, kind, (*configRound).share); err != nil {
+		if r, err := s.planKind(ctx, kind, (*configRound).findWriters); err != nil {
 			state.Error = err.Error()
 		} else {
 			if configs, ok := r.(*configRound); ok {
@@ -253,7 +247,7 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err
 func (s *Syncer) planAndApply(ctx context.Context, kind Kind) (round, error) {
 	for {
 		releases := s.releases.Load()
-		r, err := s.planKind(ctx, kind, (*configRound).shareIfDue)
+		r, err := s.planKind(ctx, kind, (*configRound).findWritersIfNeeded)
 		if err != nil {
 			return nil, err
 		}

@@ -135,7 +135,6 @@ func (c *checkCommand) checkAll(ctx context.Context, routes []*config.Route) (*c
 	if err := checks.Wait(); err != nil {
 		return nil, err
 	}
-	check.AddSharedTopics(reports)
 
 	all := &check.Report{}
 	for i, report := range reports {

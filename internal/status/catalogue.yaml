@@ -733,7 +733,8 @@
   remedy: >-
     Change the config that the message names. `causeway sync plan` lists all differences.
   details: >-
-    See [Topic configs](../guides/topic-configs.md#existing-topics).
+    See [Topic configs](../guides/topic-configs.md#existing-topics). A topic with
+    [another writer](../guides/topic-configs.md#shared-topics) does not start until you have run the command in the message.
   state: degraded
   records: true
   failover: not ready

@@ -81,9 +81,6 @@ func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 		compared.differs(MessageFormatVersion, batchFormat, RejectsAll,
 			"rejects record headers, and all batches of an idempotent producer")
 	}
-	if len(p.others) > 0 {
-		return p.sharedConflicts(compared.found, sources, target)
-	}
 	return compared.found
 }
 

@@ -33,14 +33,6 @@ const rewriteHeadroom = 64 << 10
 // Desired returns the configs to set on a target topic. target.Configs holds the values that apply if nothing is set.
 // For a new topic, pass the result of BrokerDefaults, or nil if the defaults are unknown.
 func (p Policy) Desired(sources []Source, target Target) map[string]string {
-	if len(p.others) > 0 {
-		return p.desiredShared(p.Need(sources, target))
-	}
-	return p.desiredAlone(sources, target)
-}
-
-// desiredAlone is Desired for a topic that no other route writes.
-func (p Policy) desiredAlone(sources []Source, target Target) map[string]string {
 	desired := merge(sources, target.Partitions)
 	for _, key := range p.Include {
 		if value := commonValue(sources, key); value != "" && !slices.Contains(CopiedKeys(), key) {
@@ -174,6 +166,27 @@ func (p Policy) Changes(sources []Source, target Target) map[string]string {
 			return p.Overrides[key] == "" && !slices.Contains(p.Include, key)
 		}
 		return SameValue(have, want)
+	})
+	return changes
+}
+
+// Raises returns the Changes that let a target topic keep and accept more records, if it has a conflict. They make the
+// topic delete nothing earlier.
+func (p Policy) Raises(sources []Source, target Target) map[string]string {
+	conflicting := map[string]bool{}
+	for _, c := range p.Conflicts(sources, target) {
+		if c.Effect != KeepsMore {
+			conflicting[c.Key] = true
+		}
+	}
+	if len(conflicting) == 0 {
+		return nil
+	}
+
+	changes := p.Changes(sources, target)
+	risky := Risky(target.Configs, changes)
+	maps.DeleteFunc(changes, func(key, _ string) bool {
+		return slices.Contains(risky, key) || !conflicting[key] && !LimitsRetention(key)
 	})
 	return changes
 }

@@ -6,8 +6,8 @@
 // override causes the conflict. Policy.Changes returns what config sync must change on an existing topic, and a Record
 // shows whether the route created that topic.
 //
-// Several routes can write one topic. Each has a Need, Merge combines the needs, and Policy.SharedWith makes the methods
-// above use that result.
+// A route never changes a topic that has another writer. Policy.SharedConflicts lists the conflicts of such a topic, and
+// Policy.Prerequisites lists those that keep the route from starting it.
 //
 // Overrides and exclusions are settings for the route's target cluster. The reverse direction has Policy.Reverse, and
 // passes its source topics through Policy.WithoutStandbySettings, which uses the Original that the forward direction has

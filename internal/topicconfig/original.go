@@ -41,7 +41,6 @@ func (p Policy) Reverse() Policy {
 	p.sourceOverrides = p.Overrides
 	p.Overrides = nil
 	p.reversed = true
-	p.TwoWay = true
 	return p
 }
 
@@ -52,7 +51,7 @@ func (p Policy) IsReverse() bool { return p.reversed }
 // set on the topic itself, and planned has the effective configs after config sync and a cutover.
 //
 // It compares the two topics instead of relying on the policy alone. A value stays on the target topic after its override
-// was removed from the configuration, and another route may have raised it.
+// was removed from the configuration, and an operator may have raised it.
 func (p Policy) Settings(
 	previous Original, sources []Source, current, set, planned map[string]string,
 ) map[string]Setting {

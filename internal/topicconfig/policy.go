@@ -27,12 +27,9 @@ type Policy struct {
 	// Overrides are the configs that one target topic gets instead of the source's values. A difference from the source
 	// is not reported as a conflict if the target topic has the override's value. For sets them.
 	Overrides map[string]string `yaml:"-"`
-	// TwoWay is true if the source topics may receive the records of the target topics.
-	TwoWay bool `yaml:"-"`
 
 	reversed        bool              // see Reverse
 	sourceOverrides map[string]string // the overrides of the forward direction
-	others          []Need            // see SharedWith
 }
 
 // For returns the policy for the target topic of the given source topics. Call it before every method that takes the

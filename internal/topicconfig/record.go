@@ -15,7 +15,8 @@ import (
 type Record struct {
 	// Creating lists the configs of the CreateTopics request. It stays set if the target has no topic IDs.
 	Creating []string `json:"creating,omitempty"`
-	// Created is the ID of the target topic that the route created. A recreated topic has another ID.
+	// Created is the ID of the target topic that the route created. A recreated topic has another ID. Config sync
+	// clears it when it leaves the topic to another route.
 	Created route.TopicID `json:"created,omitzero"`
 	// Sources are the IDs of the source topics whose records the target topic holds, by name.
 	Sources map[string]route.TopicID `json:"sources,omitempty"`
@@ -26,11 +27,6 @@ type Record struct {
 	Lifted map[string]string `json:"lifted,omitempty"`
 	// Original describes the source topic for the reverse direction. Only a forward direction sets it.
 	Original Original `json:"original,omitzero"`
-	// Writers has the names of the other routes that have written the topic, by Need.Group. Their records can outlive
-	// their needs, which the brokers expire.
-	Writers map[string]string `json:"writers,omitempty"`
-	// WritersOf is the ID of the target topic that Writers describes.
-	WritersOf route.TopicID `json:"writers_of,omitzero"`
 }
 
 // Records returns the table of a route's records. Its keys are the names of target topics.
@@ -58,3 +54,10 @@ func (r Record) Owns(id route.TopicID, overrides map[string]string) bool {
 
 // MayOwn is like Owns, for a caller that does not know the topic-level configs. It assumes that they match.
 func (r Record) MayOwn(id route.TopicID) bool { return len(r.Creating) > 0 || r.Owns(id, nil) }
+
+// SuggestsOtherCreator reports whether another route may have created a topic that this route does not own. set has the
+// topic-level configs. Every route creates its topics without timestamp limits. A failback also removes those limits.
+func (r Record) SuggestsOtherCreator(set map[string]string) bool {
+	withoutLimits := set[TimestampBeforeMaxMs] == Unlimited || set[TimestampDifferenceMaxMs] == Unlimited
+	return withoutLimits && len(r.Lifted) == 0
+}

@@ -72,7 +72,7 @@ worker: {memory: %s}
 }
 
 // The deployments have the same route name and the same source cluster ID, and share only the target.
-func TestJoiningDeploymentRaisesTheRetentionBeforeItsFirstRecord(t *testing.T) {
+func TestSecondDeploymentWaitsUntilTheOperatorRaisesTheRetention(t *testing.T) {
 	simulate(t, func(t *testing.T, short *world) {
 		long := *short
 		long.a = long.newSite("a")
@@ -80,16 +80,11 @@ func TestJoiningDeploymentRaisesTheRetentionBeforeItsFirstRecord(t *testing.T) {
 		short.a.createWith("sales", "retention.ms=86400000 compression.type=zstd")
 		long.a.createWith("sales", "cleanup.policy=compact")
 		short.syncConfigs("")
-		long.syncConfigs("enabled: false")
+		long.syncConfigs("")
 		first := short.run()
-		short.b.awaitConfigs("sales", "retention.ms=86400000")
+		first.caughtUp()
 
 		var raised, writtenEarly atomic.Bool
-		short.b.fake.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(kmsg.Request) (kmsg.Response, error, bool) {
-			short.b.fake.KeepControl()
-			raised.Store(true)
-			return nil, nil, false
-		})
 		short.b.fake.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
 			short.b.fake.KeepControl()
 			writtenEarly.CompareAndSwap(false, !raised.Load())
@@ -97,16 +92,17 @@ func TestJoiningDeploymentRaisesTheRetentionBeforeItsFirstRecord(t *testing.T) {
 		})
 		values := long.a.produce("sales", 3)
 		second := long.run()
+		testkit.AwaitTrue(t, func() bool { return second.count(events.ConfigConflict) > 0 })
+
+		raised.Store(true)
+		short.b.alter("sales", "retention.ms", "-1")
 		short.b.AwaitValues("sales", values)
 		require.False(t, writtenEarly.Load())
 
-		const settled = "cleanup.policy=delete retention.ms=-1 compression.type=producer"
-		short.b.awaitConfigs("sales", settled)
-		for _, p := range []*process{first, second} {
-			p.awaitProblems()
-			require.Zero(t, p.count(events.ConfigConflict))
-			require.Zero(t, p.count(events.TargetChanged))
-		}
+		const settled = "cleanup.policy=delete retention.ms=-1 compression.type=zstd"
+		second.awaitProblems()
+		first.awaitProblems()
+		require.Zero(t, first.count(events.ConfigConflict))
 		require.NoError(t, short.b.checkConfigs("sales", settled))
 	})
 }

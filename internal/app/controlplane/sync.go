@@ -56,7 +56,13 @@ type topicMapping struct{ *handler.Handler }
 // Describe implements mirrored.Mapping.
 func (m topicMapping) Describe(name string, partitions int32) metasync.Topic {
 	mapping := mappingOf(m.Handler, name)
-	return metasync.Topic{Source: name, Target: mapping.Target, Partitions: partitions, Rewritten: mapping.Records != nil}
+	return metasync.Topic{
+		Source:     name,
+		Target:     mapping.Target,
+		Partitions: partitions,
+		Rewritten:  mapping.Records != nil,
+		Shared:     mapping.Shared,
+	}
 }
 
 // mappingOf returns the mapping of a topic, or the zero value if h is nil or cannot map the topic. A topic without a

@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -44,13 +45,18 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 	return sources, max(partitions, 1)
 }
 
-// policyOf returns the policy for the configs of a pair's target topic.
-func (p *checker) policyOf(pair *topicPair) topicconfig.Policy {
-	names := make([]string, len(pair.merged))
-	for i, m := range pair.merged {
+// sourceNames returns the names of the topics of configSources.
+func (t *topicPair) sourceNames() []string {
+	names := make([]string, len(t.merged))
+	for i, m := range t.merged {
 		names[i] = m.Source
 	}
-	return p.file.ConfigPolicy(p.handler.Configs).For(names...)
+	return names
+}
+
+// policyOf returns the policy for the configs of a pair's target topic.
+func (p *checker) policyOf(pair *topicPair) topicconfig.Policy {
+	return p.file.ConfigPolicy(p.handler.Configs).For(pair.sourceNames()...)
 }
 
 // validateCreation sends a worker's CreateTopics request with ValidateOnly set. If the target would create the topic,
@@ -111,6 +117,34 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pai
 	return !losesData
 }
 
+// findOtherWriters sets topicPair.otherWriter.
+func (p *checker) findOtherWriters(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
+	sources, err := lineage.ReadSources(ctx, target.Groups)
+	if err != nil {
+		p.add(result{
+			Severity: Warning,
+			Key:      "other writers",
+			Value:    "unknown",
+			Reason:   cause(err) + ": config sync will not shorten a retention, and other routes cannot see this route",
+			Fix:      "grant the missing ACLs (see docs/reference/acls.md)",
+		})
+	}
+	names := make([]string, len(pairs))
+	for i, pair := range pairs {
+		names[i] = pair.Source
+	}
+	cluster, err := source.Groups.Identify(ctx, names)
+	if err != nil { // checkLoops reports the error
+		sources = nil
+	}
+
+	for _, pair := range pairs {
+		shared := slices.ContainsFunc(pair.merged, func(m *topicPair) bool { return m.Shared })
+		declared := topicconfig.DeclaredWriter(shared, p.file.Loops == config.LoopsDrop)
+		pair.otherWriter = cmp.Or(declared, sources.OtherWriter(pair.Target, &cluster, pair.sourceNames()))
+	}
+}
+
 // checkConflicts reports two kinds of target topic configs: those that delete data earlier than the source does, and
 // those that reject records from the source.
 func (p *checker) checkConflicts(pair *topicPair) {
@@ -125,9 +159,17 @@ func (p *checker) checkConflicts(pair *topicPair) {
 	}
 
 	target := topicconfig.Target{Partitions: partitions, Configs: pair.target.configs}
-	shared := p.writes[pair.Target]
-	target.Configs = shared.afterJoining(pair, sources, target)
-	for _, conflict := range p.policyOf(pair).SharedWith(shared.others).Conflicts(sources, target) {
+	policy := p.policyOf(pair)
+	conflicts := policy.Conflicts(sources, target)
+	if pair.otherWriter != "" {
+		prerequisites := policy.Prerequisites(sources, target)
+		p.addPrerequisites(pair, prerequisites)
+		conflicts = slices.DeleteFunc(policy.SharedConflicts(sources, target), func(c topicconfig.Conflict) bool {
+			return slices.Contains(prerequisites, c)
+		})
+	}
+
+	for _, conflict := range conflicts {
 		var code status.Code
 		level := Warning
 		hint := topicconfig.IntendedHint
@@ -147,4 +189,21 @@ func (p *checker) checkConflicts(pair *topicPair) {
 			Fix:      "set it to " + conflict.Want + "; " + hint,
 		}, pair.Target)
 	}
+}
+
+// addPrerequisites reports the configs that keep the route from starting a topic with another writer.
+func (p *checker) addPrerequisites(pair *topicPair, prerequisites []topicconfig.Conflict) {
+	if len(prerequisites) == 0 {
+		return
+	}
+	first := prerequisites[0]
+	command := topicconfig.AlterCommand(p.file.Target.Bootstrap, pair.Target, topicconfig.Resolving(prerequisites))
+	p.addWithCode(status.ConfigConflict, result{
+		Severity: Error,
+		Key:      "target " + first.Key,
+		Value:    first.Value,
+		Reason: fmt.Sprintf("the target topic has another writer (%s) and %s, so the route does not start to copy into it",
+			pair.otherWriter, first.Reason),
+		Fix: "declare the topic shared in all its routes, and then run `" + command + "`; " + topicconfig.IntendedHint,
+	}, pair.Target)
 }

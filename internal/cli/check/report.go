@@ -63,7 +63,6 @@ func (f *Finding) String() string {
 type Report struct {
 	Findings []*Finding
 	byResult map[result]*Finding
-	writes   map[string]*write // by target topic
 }
 
 // add records a result for the given topics, or for a whole cluster if there are none.

@@ -20,7 +20,8 @@ func (p *checker) checkConfigSync(pairs []*topicPair) {
 		return
 	}
 	for _, t := range pairs {
-		if t == t.merged[0] && t.target.partitions > 0 && t.target.operations.Denies(kmsg.ACLOperationAlterConfigs) {
+		mayChange := t == t.merged[0] && t.target.partitions > 0 && t.otherWriter == ""
+		if mayChange && t.target.operations.Denies(kmsg.ACLOperationAlterConfigs) {
 			p.add(result{
 				Severity: Warning,
 				Key:      targetACLKey,

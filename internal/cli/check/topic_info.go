@@ -43,7 +43,9 @@ type topicPair struct {
 	handler.Topic
 
 	source, target topicInfo
-	merged         []*topicPair // all pairs with the same target topic, including this one
+	// otherWriter describes another writer of the target topic. It is empty if none is known.
+	otherWriter string
+	merged      []*topicPair // all pairs with the same target topic, including this one
 }
 
 // sides returns the source topics and the target topics of the pairs.

@@ -59,7 +59,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 		p.showRules(pairs)
 		p.checkChangedNames(ctx, source, target, pairs)
 		p.checkReverseSelection(ctx, target, pairs)
-		p.readWriters(ctx, target, pairs)
+		p.findOtherWriters(ctx, source, target, pairs)
 		for _, t := range pairs {
 			p.checkCopyOnly(t)
 			p.checkSource(t)
