@@ -34,9 +34,8 @@ const (
 
 // Config holds the settings of the route that decide what is covered.
 type Config struct {
-	Groups      selection.Groups
-	Configs     topicconfig.Policy
-	AtLeastOnce bool
+	Groups  selection.Groups
+	Configs topicconfig.Policy
 	// Uncovered lists the items that the configuration alone shows.
 	Uncovered []status.Condition
 }
@@ -45,7 +44,8 @@ type Config struct {
 type Deps struct {
 	Log            hclog.Logger
 	Source, Target *clients.Set
-	// Topics lists the mirrored topics, sorted by source topic, and reports whether the list is complete. It does no I/O.
+	// Topics lists the mirrored topics that have a standby, sorted by source topic, and reports whether the list is
+	// complete. It does no I/O.
 	Topics func() (topics []metasync.Topic, known bool)
 	// TopicsGrew is called when the source has more partitions than Topics lists. It must not block, and it may be nil.
 	TopicsGrew func()
@@ -83,7 +83,7 @@ func (j *Job) Access() *AccessReader { return &j.access }
 // Preview returns the items of a route that may not have run yet, so a target topic need not exist. It uses only the
 // clusters of deps. The topics must be sorted.
 func Preview(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) ([]status.Condition, error) {
-	found, err := read(ctx, cfg, deps, topics)
+	found, err := read(ctx, deps, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +218,7 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 }
 
 func (j *Job) readItems(ctx context.Context, topics []metasync.Topic) ([]status.Condition, error) {
-	f, err := read(ctx, j.cfg, j.deps, topics)
+	f, err := read(ctx, j.deps, topics)
 	if err != nil {
 		return nil, err
 	}

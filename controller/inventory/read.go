@@ -73,7 +73,7 @@ type reader struct {
 	err error // the first error that a retry may fix
 }
 
-func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (*facts, error) {
+func read(ctx context.Context, deps Deps, topics []metasync.Topic) (*facts, error) {
 	reading := &reader{
 		Deps: deps,
 		facts: facts{
@@ -84,10 +84,9 @@ func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (
 			clientID:  deps.Source.Config.EffectiveClientID(),
 		},
 	}
-	readFence := func(ctx context.Context) { reading.readFence(ctx, cfg.AtLeastOnce) }
 	parts := []func(context.Context){
-		reading.readGroups, readFence, reading.readConfigs, reading.readACLs, reading.readForecast, reading.readUsers,
-		reading.readConnectors,
+		reading.readGroups, reading.readFence, reading.readConfigs, reading.readACLs, reading.readForecast,
+		reading.readUsers, reading.readConnectors,
 	}
 	for _, part := range parts {
 		if len(topics) > 0 && reading.err == nil {
@@ -260,10 +259,8 @@ func namesOf(topics []metasync.Topic, name func(metasync.Topic) string) []string
 	return slices.Compact(names)
 }
 
-func (r *reader) readFence(ctx context.Context, atLeastOnce bool) {
-	if atLeastOnce {
-		r.noFence = "the target cannot reject the records of at-least-once delivery"
-	} else if err := r.Target.Control.CheckMarkers(ctx); wire.MarkersRefused(err) {
+func (r *reader) readFence(ctx context.Context) {
+	if err := r.Target.Control.CheckMarkers(ctx); wire.MarkersRefused(err) {
 		r.noFence = err.Error()
 	} else {
 		r.recordError(partFence, err)

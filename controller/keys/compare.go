@@ -2,7 +2,6 @@ package keys
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/maphash"
 	"iter"
@@ -32,7 +31,6 @@ type comparison struct {
 	gaps           []offsets.Gap // of the topic
 	source, target reader
 	readCommitted  bool
-	shared         bool // the target partition also has the copies of other partitions
 	deletedEarly   bool // the source has deleted records that had not expired
 	awaitMirror    func(ctx context.Context, sourceOffset route.Offset) error
 	throttle       func(ctx context.Context, records, bytes int64)
@@ -41,9 +39,6 @@ type comparison struct {
 	progress progress
 	took     time.Duration
 }
-
-var errUnattributable = errors.New("the target partition has other sources too, " +
-	"and with at-least-once delivery no producer ID shows which records are copies of this partition")
 
 func (c *comparison) run(ctx context.Context, maxKeys int) (difference, error) {
 	start := time.Now()
@@ -63,9 +58,6 @@ func (c *comparison) run(ctx context.Context, maxKeys int) (difference, error) {
 			return difference{}, err
 		}
 		found := difference{Differing: int64(len(candidates.entries)), Partial: candidates.last < math.MaxUint64}
-		if found.Differing > 0 && c.shared && !c.checkpoint.Idempotent() {
-			return difference{}, errUnattributable
-		}
 		if found.Differing > 0 || !found.Partial {
 			return found, nil
 		}
@@ -147,14 +139,14 @@ func (c *comparison) openLogs(ctx context.Context) (err error) {
 
 	forward := c.checkpoint
 	reversed := forward.Reversed()
-	if c.target.unshared, err = c.source.lacks(ctx, &forward, forward.Continuity.Start.Target); err != nil {
+	if c.target.optional, err = c.source.lacks(ctx, &forward, forward.Continuity.Start.Target); err != nil {
 		return err
 	}
 	if c.deletedEarly {
 		since, _ := retainedSince(c.source.configs, time.Now())
-		c.target.unshared = c.target.unshared.onlyExpired(forward.Continuity.Start.Target, since)
+		c.target.optional = c.target.optional.onlyExpired(forward.Continuity.Start.Target, since)
 	}
-	c.source.unshared, err = c.target.lacks(ctx, &reversed, forward.Continuity.Start.Source)
+	c.source.optional, err = c.target.lacks(ctx, &reversed, forward.Continuity.Start.Source)
 	return err
 }
 
@@ -165,7 +157,6 @@ func (c *comparison) add(ctx context.Context, candidates *table, in side, curren
 	if in == onTarget {
 		own, other = other, own
 	}
-	foreign := in == onTarget && c.shared && current.ProducerID() != c.checkpoint.ProducerID
 
 	var records, bytes int64
 	err := batch.Each(current, func(record *batch.Record) error {
@@ -177,7 +168,7 @@ func (c *comparison) add(ctx context.Context, candidates *table, in side, curren
 		}
 
 		latest := c.stateOf(record)
-		if foreign || own.filter.drops(record) {
+		if own.filter.drops(record) {
 			if !candidates.closed { // the record has no partner, and would only fill the table
 				return nil
 			}
@@ -186,7 +177,7 @@ func (c *comparison) add(ctx context.Context, candidates *table, in side, curren
 		if record.Offset >= own.exemptFrom {
 			latest |= exempt
 		}
-		if candidates.closed && (own.unshared.has(record) || c.outlivesDeletion(in, record, other.filter)) {
+		if candidates.closed && (own.optional.has(record) || c.outlivesDeletion(in, record, other.filter)) {
 			latest |= optional
 		}
 		candidates.set(key, in, latest)

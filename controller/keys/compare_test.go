@@ -127,12 +127,6 @@ func TestComparisonCountsOnlyWhatApplicationsWouldNotice(t *testing.T) {
 			f.target.filter = dropping("")
 			f.gaps = []offsets.Gap{{Kind: offsets.GapForeign, From: 1, To: 2}}
 		}},
-		"shared target": {"a=1", "a=1 deleted=1", 1, func(f *fixture) {
-			f.shared = true
-			f.checkpoint.ProducerID, _, _ = f.b.producer.ProducerID(f.b.t.Context())
-			f.b.producer = kfaketest.NewClient(f.b.t, f.b.fake, kgo.DefaultProduceTopic("users"))
-			f.b.write("a=2 other=1")
-		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -172,8 +166,8 @@ func TestComparisonWhileProducersAndLogCleanersRun(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		const shared = "first=1 0=0 1=0 2=0 3=0 4=0 5=0 6=0 7=0 "
-		f := newFixture(t, shared, shared+"deleted=1")
+		const common = "first=1 0=0 1=0 2=0 3=0 4=0 5=0 6=0 7=0 "
+		f := newFixture(t, common, common+"deleted=1")
 		lagging := ""
 		f.awaitMirror = func(context.Context, route.Offset) error {
 			f.b.write(lagging)

@@ -27,13 +27,11 @@ type Filter func(*batch.Record) (batch.Verdict, error)
 
 // Mirror describes what a direction copies.
 type Mirror interface {
-	// Topics returns the mirrored topics. It does no I/O.
+	// Topics returns the mirrored topics that have a standby. It does no I/O.
 	Topics() map[string]Topic
 	// Filters returns the filter of a source topic, and the filter with which the opposite direction reads its target
 	// topic.
 	Filters(topic, target string) (own, opposite Filter)
-	// SharedTargets returns the target topics that receive several source topics, through any route.
-	SharedTargets(ctx context.Context) (map[string]bool, error)
 	// CommitCheckpoints makes the workers store their checkpoints now.
 	CommitCheckpoints(ctx context.Context)
 	// Checkpoints loads the stored checkpoints. It omits those that are corrupt.

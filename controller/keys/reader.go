@@ -26,7 +26,7 @@ type reader struct {
 	checkpoint    route.Offset
 	readCommitted bool
 	exemptFrom    route.Offset // later records were written during the comparison
-	unshared      prefix
+	optional      prefix       // the records that the other log need not have
 
 	log       logscan.Log
 	next, end route.Offset // of the current scan
@@ -57,12 +57,12 @@ func (r *reader) open(ctx context.Context) error {
 	return nil
 }
 
-// rewind begins a scan. With onlyShared, it omits the records that the other log certainly need not have.
-func (r *reader) rewind(onlyShared bool) {
+// rewind begins a scan. With onlyRequired, it omits the records that the other log certainly need not have.
+func (r *reader) rewind(onlyRequired bool) {
 	r.next = r.log.Start
 	r.end = r.log.End
-	if onlyShared {
-		r.next = max(r.next, r.unshared.certain)
+	if onlyRequired {
+		r.next = max(r.next, r.optional.certain)
 	}
 }
 

@@ -229,19 +229,10 @@ func (t *term) compare(ctx context.Context, c *comparison, class sizeClass) (dif
 	if err := logscan.Describe(ctx, t.Source.Client, []string{p.Topic}, readTimeout).Of(p).Err; err != nil {
 		return difference{}, fmt.Errorf("list the offsets on cluster %s: %w", t.Source.Name, err)
 	}
-	listed := logscan.Describe(ctx, t.Target.Client, []string{target}, readTimeout)
-	if err := listed.Of(c.target.partition).Err; err != nil {
+	if err := logscan.Describe(ctx, t.Target.Client, []string{target}, readTimeout).Of(c.target.partition).Err; err != nil {
 		return difference{}, fmt.Errorf("list the offsets on cluster %s: %w", t.Target.Name, err)
 	}
 	targetConfigs, _ := t.Target.describe(ctx, target) // without them, any deleted prefix counts as retention
-	sharedTargets, err := t.Mirror.SharedTargets(ctx)
-	if err != nil {
-		return difference{}, fmt.Errorf("list the shared topics on cluster %s: %w", t.Target.Name, err)
-	}
-	counts := route.PartitionCounts{
-		Source: t.Mirror.Topics()[p.Topic].Partitions,
-		Target: int32(len(listed.Partitions(target))),
-	}
 
 	c.source.cluster = t.Source
 	c.source.configs = t.policies.of(p.Topic).configs
@@ -249,7 +240,6 @@ func (t *term) compare(ctx context.Context, c *comparison, class sizeClass) (dif
 	c.target.configs = targetConfigs[target]
 	c.source.filter, c.target.filter = t.Mirror.Filters(p.Topic, target)
 	c.readCommitted = t.ReadCommitted
-	c.shared = c.checkpoint.TwoWay() || sharedTargets[target] || counts.Merges(p.Partition)
 	c.awaitMirror = func(ctx context.Context, offset route.Offset) error { return t.awaitMirror(ctx, p, offset) }
 	c.throttle = func(ctx context.Context, records, bytes int64) {
 		t.records.Add(float64(records))

@@ -184,10 +184,9 @@ func (c *Controller) newInventory() *inventory.Job {
 	}
 
 	return inventory.New(inventory.Config{
-		Groups:      c.file.Sync.Groups.Selection(),
-		Configs:     c.file.ConfigPolicy(c.reloaded.topicConfigs),
-		AtLeastOnce: c.file.AtLeastOnce(),
-		Uncovered:   unsyncedSchemas(c.file),
+		Groups:    c.file.Sync.Groups.Selection(),
+		Configs:   c.file.ConfigPolicy(c.reloaded.topicConfigs),
+		Uncovered: unsyncedSchemas(c.file),
 	}, deps)
 }
 
@@ -202,7 +201,7 @@ func (c *Controller) newKeys() *keys.Job {
 		Target:        keys.Cluster{Name: name.Target, Client: c.deps.Target.Control, Configs: c.deps.Target.Admin},
 		ReadCommitted: c.readCommitted(),
 		Store:         c.deps.Store,
-		Mirror:        keysMirror{name.ID(), &c.deps, c.topics, c.workers, func() *cutover.Manager { return c.cutovers }},
+		Mirror:        keysMirror{name.ID(), &c.deps, c.topics, c.workers},
 		Budget:        c.deps.KeyBudget,
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/keys"
 	"github.com/causeway-mirror/causeway/controller/mirrored"
@@ -16,11 +15,10 @@ import (
 
 // keysMirror implements keys.Mirror.
 type keysMirror struct {
-	id       route.ID
-	deps     *Deps
-	topics   *mirrored.Topics
-	workers  *reports.Poller
-	cutovers func() *cutover.Manager // it is built after the job
+	id      route.ID
+	deps    *Deps
+	topics  *mirrored.Topics
+	workers *reports.Poller
 }
 
 // Topics implements keys.Mirror.
@@ -39,11 +37,6 @@ func (m keysMirror) Filters(topic, target string) (own, opposite keys.Filter) {
 		opposite = mappingOf(forward.deps.Handler, target).Records
 	}
 	return mappingOf(m.deps.Handler, topic).Records, opposite
-}
-
-// SharedTargets implements keys.Mirror.
-func (m keysMirror) SharedTargets(ctx context.Context) (map[string]bool, error) {
-	return m.cutovers().SharedTargets(ctx)
 }
 
 // CommitCheckpoints implements keys.Mirror.

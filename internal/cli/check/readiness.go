@@ -59,9 +59,8 @@ func (p *checker) compareClusters(ctx context.Context, source, target *clusterIn
 	}
 
 	settings := inventory.Config{
-		Groups:      p.file.Sync.Groups.Selection(),
-		Configs:     p.file.ConfigPolicy(p.handler.Configs),
-		AtLeastOnce: p.file.AtLeastOnce(),
+		Groups:  p.file.Sync.Groups.Selection(),
+		Configs: p.file.ConfigPolicy(p.handler.Configs),
 	}
 	items, err := inventory.Preview(ctx, settings, inventory.Deps{Source: source.Set, Target: target.Set}, topics)
 	if err != nil {
