@@ -33,7 +33,6 @@ func (r *round) readLineage(ctx context.Context) {
 	}
 	if found, err := fetchLineage(ctx, r.deps.Source, r.source.listing); err == nil {
 		r.term.loops = found
-		r.term.targetIdentity = identify(ctx, r.deps.Target, r.target.listing.ClusterID, found)
 		r.term.returned = returnedRoutes(found)
 	}
 }
@@ -53,17 +52,20 @@ func returnedRoutes(records map[string]lineage.Record) map[string]bool {
 	return routes
 }
 
-// fetchLineage returns the lineage records of a cluster, by topic.
-func fetchLineage(ctx context.Context, cluster Cluster, listing groups.Listing) (map[string]lineage.Record, error) {
-	var names []string
+// lineageGroups returns the groups that hold the lineage records of a cluster. Each route has one.
+func lineageGroups(listing groups.Listing) (names []string) {
 	for name := range listing.Groups {
 		if lineage.HoldsRecords(name) {
 			names = append(names, name)
 		}
 	}
+	return names
+}
 
+// fetchLineage returns the lineage records of a cluster, by topic.
+func fetchLineage(ctx context.Context, cluster Cluster, listing groups.Listing) (map[string]lineage.Record, error) {
 	found := map[string]lineage.Record{}
-	for _, fetched := range cluster.Fetch(ctx, names) {
+	for _, fetched := range cluster.Fetch(ctx, lineageGroups(listing)) {
 		if fetched.Err != nil {
 			return nil, fetched.Err
 		}
@@ -85,9 +87,7 @@ func fetchLineage(ctx context.Context, cluster Cluster, listing groups.Listing) 
 func (r *round) isCopy(topic string) bool {
 	record := r.term.loops[topic]
 	record.Hops = slices.DeleteFunc(slices.Clone(record.Hops), r.writesOtherStandby)
-	target := r.term.targetIdentity
-	target.ID = r.target.listing.ClusterID
-	return record.CopiesFrom(&target)
+	return record.CopiesFrom(&route.ClusterIdentity{ID: r.target.listing.ClusterID})
 }
 
 // writesOtherStandby reports whether another route writes a standby topic, and not the copy of a two-way mirror. Only the
@@ -147,7 +147,7 @@ func (r *round) publishMaps(ctx context.Context) {
 		for n := range r.topics[name].Partitions {
 			partition := r.partition(route.Partition{Topic: name, Partition: n})
 			noTargetOffset := partition.checkpoint.Foreign || partition.checkpoint.TargetOffset < 0
-			if partition.obstacle.State != "" || partition.target.Partition != n || noTargetOffset {
+			if partition.obstacle.State != "" || partition.shared != "" || partition.target.Partition != n || noTargetOffset {
 				continue
 			}
 			c := &partition.checkpoint
@@ -214,7 +214,7 @@ func (r *round) addCopies(ctx context.Context, names map[string]bool) {
 // target and skips nothing. The offset maps are on the source, so the offset cannot be translated again.
 func (p *plan) keepReversed(source route.Partition, c commit) bool {
 	for target, m := range p.target.syncRecords[p.name] {
-		if m.reversed && len(m.sources) == 1 && m.sources[0].partition == source && m.sources[0].offset <= c.offset && !m.outdated {
+		if m.reversed && m.source.partition == source && m.source.offset <= c.offset && !m.outdated {
 			row := p.addRow(source, m.offset, Result{State: Earlier, Reason: reasonStale}, Effect{Repeats: Unknown})
 			row.TargetTopic = target.Topic
 			row.TargetPartition = target.Partition

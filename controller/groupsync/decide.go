@@ -1,20 +1,17 @@
 package groupsync
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // situation is everything that the decision for one group and one target partition depends on.
 type situation struct {
-	// want holds the source offsets and their translation, which is inside the target's log.
+	// want holds the source offset and its translation, which is inside the target's log.
 	want       syncRecord
 	logEnd     route.Offset // of the target partition
-	copiesEnd  route.Offset // the highest target offset in the checkpoints of the source partitions, or 0
+	copiesEnd  route.Offset // the target offset of the checkpoint, or 0
 	incomplete bool         // the target lacks records that the group has not read
 
 	current route.Offset // the group's offset on the target; route.NoOffset if it has none
@@ -22,7 +19,7 @@ type situation struct {
 	// lastWritten is the latest sync record that this leader has seen on the partition, even if it has been replaced
 	// since.
 	lastWritten *syncRecord
-	// unsynced is true if an earlier leader has read the source offsets, so a client's commit may be newer than they are.
+	// unsynced is true if an earlier leader has read the source offset, so a client's commit may be newer than it.
 	unsynced bool
 
 	// ownRecords is true if the group has moved, and the target may have records of producers between current and want.
@@ -53,7 +50,7 @@ func decide(facts *situation) decision {
 		return decision{problem: OtherRoute}
 	}
 	result := facts.want
-	unchanged := slices.Equal(facts.written.sources, facts.want.sources) || len(facts.written.sources) == 0
+	unchanged := facts.written.source == facts.want.source || !facts.written.hasSource()
 	if keeps {
 		result.offset = facts.current
 		result.exact = unchanged && facts.written.exact && !facts.incomplete
@@ -70,9 +67,9 @@ func (s *situation) keepsCurrent() bool {
 		sameRoute(s.written, &s.want) && !rewound(s.written, &s.want)
 }
 
-// alreadyExact reports whether an earlier round has written the exact translation of the same source offsets.
+// alreadyExact reports whether an earlier round has written the exact translation of the same source offset.
 func (s *situation) alreadyExact() bool {
-	return s.written != nil && s.written.exact && !s.written.outdated && slices.Equal(s.written.sources, s.want.sources)
+	return s.written != nil && s.written.exact && !s.written.outdated && s.written.source == s.want.source
 }
 
 // passedCopies reports whether a client has committed an offset on the target that is beyond the mirrored records.
@@ -84,7 +81,7 @@ func (s *situation) passedCopies() bool {
 func decideAfterConsumer(s *situation) decision {
 	// If the group has not moved on the source since the last sync, the target's commit is the newer one. An operator
 	// who resets the group on the target after a failover must not have that reset undone.
-	newer := s.unsynced || s.lastWritten != nil && slices.Equal(s.lastWritten.sources, s.want.sources)
+	newer := s.unsynced || s.lastWritten != nil && s.lastWritten.source == s.want.source
 	// If the source returns after the applications have moved, its last records are copied after theirs. The group may have
 	// read those on the source, but must not skip the records in between.
 	if s.current > s.want.offset || s.current < s.want.offset && (newer || s.ownRecords) {
@@ -95,28 +92,14 @@ func decideAfterConsumer(s *situation) decision {
 
 // sameRoute reports whether two sync records describe offsets of the same source cluster and topic.
 func sameRoute(written, want *syncRecord) bool {
-	shared := func(a sourceOffset) bool {
-		return slices.ContainsFunc(want.sources, func(b sourceOffset) bool { return a.partition.Topic == b.partition.Topic })
-	}
-	return written.cluster == want.cluster && (len(written.sources) == 0 || slices.ContainsFunc(written.sources, shared))
+	sameTopic := !written.hasSource() || written.source.partition.Topic == want.source.partition.Topic
+	return written.cluster == want.cluster && sameTopic
 }
 
-// rewound reports whether the written offset may skip records that the group now needs. That is the case if a source
-// offset has decreased, or if the written offset did not take a source partition into account.
+// rewound reports whether the written offset may skip records that the group now needs. That is the case if the source
+// offset has decreased, or if the written offset belongs to another source log.
 func rewound(written, want *syncRecord) bool {
-	return written.outdated || !slices.EqualFunc(written.sources, want.sources, func(before, now sourceOffset) bool {
-		return before.partition == now.partition && before.topicID == now.topicID && before.offset <= now.offset
-	})
-}
-
-// reasonShared explains why an offset in a target partition with several source partitions is not exact.
-const reasonShared = "several source partitions share the target partition, so the lowest of their offsets is used"
-
-// lowest combines the translations of all source partitions that are mirrored to one target partition.
-func lowest(all []offsets.Translation) offsets.Translation {
-	if len(all) == 1 {
-		return all[0]
-	}
-	first := slices.MinFunc(all, func(a, b offsets.Translation) int { return cmp.Compare(a.Offset, b.Offset) })
-	return offsets.Translation{Offset: first.Offset, Precision: offsets.Earlier, Reason: reasonShared}
+	before := written.source
+	now := want.source
+	return written.outdated || before.partition != now.partition || before.topicID != now.topicID || before.offset > now.offset
 }

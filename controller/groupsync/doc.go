@@ -3,7 +3,7 @@
 //
 // It guarantees the following:
 //   - A committed offset never skips a mirrored record that the group has not read, and is inside the target's log.
-//     That includes the records of a promoted or removed topic in a shared target partition (stopped.go).
+//   - A target partition that is known to have other writers is neither synced nor purged (shared.go).
 //   - An offset never passes a known gap on the target that the group has not read, unless the gap is accepted (gaps.go).
 //   - Each partition of a topic that a group reads has a row, which says how many offsets the group would skip or repeat
 //     on the target (effect.go).
@@ -22,7 +22,7 @@
 //   - The copy of a repartition topic is purged only below the application's offset on the target (purge.go).
 //   - A failure affects only the groups and partitions that it concerns.
 //
-// A round reads the groups and their outputs (round.go), decides for each target partition (decide.go, which does no I/O),
+// A round reads the groups and their outputs (round.go), decides for each partition (decide.go, which does no I/O),
 // and commits. It then publishes offset maps, purges copies, and publishes the result (report.go) with its conditions
 // (observe.go). Run owns one more goroutine, which refines inexact translations (refine.go).
 //

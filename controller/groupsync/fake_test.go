@@ -298,11 +298,3 @@ func (r *rig) count(kind events.Type) (n int) {
 	}
 	return n
 }
-
-func (c *fakeCluster) Identify(context.Context, []string) (route.ClusterIdentity, error) {
-	identity := route.ClusterIdentity{ID: c.id, Topics: map[string]route.TopicID{}}
-	for name, topic := range c.topics {
-		identity.Topics[name] = topic.ID
-	}
-	return identity, c.err
-}

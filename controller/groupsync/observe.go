@@ -75,9 +75,9 @@ func (g *Group) conditions(promoted map[string]bool) (conditions []status.Condit
 	if failure := g.failure(promoted); failure != "" {
 		conditions = append(conditions, status.GroupSyncFailed.Of(status.ScopeGroup, g.Group, failure))
 	}
-	mirrored := slices.ContainsFunc(g.Partitions, func(row Partition) bool { return row.Problem != TopicNotMirrored })
-	if len(g.Partitions) > 0 && !mirrored {
-		return conditions // the group does not concern this route
+	hasStandby := func(row Partition) bool { return row.Problem != TopicNotMirrored && !row.copyOnly }
+	if len(g.Partitions) > 0 && !slices.ContainsFunc(g.Partitions, hasStandby) {
+		return conditions // no cutover of this route moves the group
 	}
 	for _, risk := range g.Risks() {
 		relevant := len(risk.Topics) == 0 || slices.ContainsFunc(risk.Topics, func(name string) bool {

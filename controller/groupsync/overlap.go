@@ -80,7 +80,7 @@ func (f *OverlapFinder) Find(ctx context.Context, copies []Copy) ([]Overlap, err
 	found := f.compare(byStandby)
 	if slices.ContainsFunc(found, func(o Overlap) bool { return !o.AfterCutover }) {
 		records, _ := fetchLineage(ctx, f.active.cluster, active) // the workers report records that cannot be read
-		identity := identify(ctx, f.standby.cluster, standby.ClusterID, records)
+		identity := route.ClusterIdentity{ID: standby.ClusterID}
 		found = slices.DeleteFunc(found, func(o Overlap) bool {
 			return !o.AfterCutover && f.isTwoWay(&o, records, &identity)
 		})

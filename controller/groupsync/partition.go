@@ -26,6 +26,7 @@ type sourcePartition struct {
 	failedBack  bool
 	gaps        knownGaps
 	notMirrored ranges // see findNotMirrored
+	shared      string // see sharedReason
 	// obstacle is why no offset of the partition can be translated. Its state is empty if there is no such reason.
 	obstacle Result
 	// translations caches the results of the offset map, because many groups have the same offset in an idle partition.
@@ -55,6 +56,7 @@ func (r *round) partition(source route.Partition) *sourcePartition {
 	if part.obstacle.State == "" {
 		part.obstacle = r.checkLogs(source, part)
 	}
+	part.shared = r.sharedReason(source, part.target)
 	part.gaps = r.findGaps(source, part)
 	part.notMirrored = part.findNotMirrored()
 	if log, known := r.source.log(source); known {
@@ -85,8 +87,8 @@ func (r *round) findTarget(source route.Partition, partition *sourcePartition) R
 	}
 
 	// The checkpoint names the partition that its offset map describes, even if the target topic has grown since.
-	n := source.Partition % int32(len(onTarget.Logs))
-	if c, stored := r.checkpoints[source]; stored && !c.Foreign && c.SourceOffset >= 0 {
+	n := source.Partition
+	if c, stored := r.checkpoints[source]; stored && hasTarget(&c) {
 		n = c.TargetPartition()
 	}
 	if int(n) >= len(onTarget.Logs) {
@@ -98,6 +100,9 @@ func (r *round) findTarget(source route.Partition, partition *sourcePartition) R
 	partition.targetOrigin = originOf(r.target.listing.ClusterID, topic.Target, onTarget.ID)
 	return Result{}
 }
+
+// hasTarget reports whether a checkpoint names the target partition to which its source partition is copied.
+func hasTarget(c *offsets.Checkpoint) bool { return !c.Foreign && c.SourceOffset >= 0 }
 
 // checkLogs returns why the checkpoint cannot be used. The worker of an idle or paused partition may not have noticed
 // yet that a topic was recreated or truncated.

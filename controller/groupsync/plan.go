@@ -60,9 +60,9 @@ func (r *round) plan(name string) *plan {
 	_, err = r.source.group(name)
 	p.stale = err != nil
 	p.rows = make([]Partition, 0, len(p.memory.commits))
-	for target, sources := range p.byTarget() {
-		p.planTarget(target, sources)
-		p.addUnsynced(target, sources)
+	for _, source := range p.partitionsToSync() {
+		p.planPartition(source)
+		p.addUnsynced(source)
 	}
 	p.markPending()
 	return p
@@ -82,16 +82,17 @@ func (p *plan) addRow(source route.Partition, offset route.Offset, result Result
 		Effect:          effect,
 		before:          effect,
 		reversed:        p.topics[source.Topic].reversed,
+		copyOnly:        p.topics[source.Topic].CopyOnly,
 		cause:           result.Problem.cause(),
 		ReadOnSource:    p.source.reads(p.name, source.Topic),
 	})
 	return &p.rows[len(p.rows)-1]
 }
 
-// byTarget returns the sorted source partitions of each target partition in which the group needs an offset. It adds the
-// rows of partitions without a target partition.
-func (p *plan) byTarget() map[route.Partition][]route.Partition {
-	out := make(map[route.Partition][]route.Partition, len(p.memory.commits))
+// partitionsToSync returns the source partitions for which the group needs an offset on the target. It adds the rows of
+// the partitions whose target partition is unknown or shared.
+func (p *plan) partitionsToSync() []route.Partition {
+	out := make([]route.Partition, 0, len(p.memory.commits))
 	moved := false // the group's offsets in the copies have then moved with it
 	for source := range p.memory.commits {
 		moved = moved || p.cutovers.Promoted[source.Topic]
@@ -103,8 +104,13 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 		switch s := p.partition(source); {
 		case c.synced && (p.topics[source.Topic].reversed || s.obstacle.Problem == TopicNotMirrored || s.obstacle.Problem == CopyOfTarget):
 			// The topic is another route's copy, and no consumer has committed the offset.
+		case s.shared != "":
+			row := p.addRow(source, route.NoOffset, resultOf(SharedPartition, s.shared), UnknownEffect())
+			if current, exists := p.onTarget[s.target]; exists {
+				row.TargetOffset = current.Offset
+			}
 		case s.target.Partition >= 0:
-			out[s.target] = append(out[s.target], source)
+			out = append(out, source)
 		case !p.stale || !p.keepReversed(source, c):
 			row := p.addRow(source, route.NoOffset, s.obstacle, UnknownEffect())
 			row.routine = p.awaitsResume(row)
@@ -113,46 +119,27 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 			row.byClient = mirrored && p.obstacle.Problem == ActiveOnTarget
 		}
 	}
-	for _, sources := range out {
-		slices.SortFunc(sources, route.Partition.Compare)
-	}
 	return out
 }
 
-// planTarget decides about one target partition, and adds the rows of its source partitions.
-func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
-	facts := situation{current: route.NoOffset, refresh: p.term.refresh, force: p.req.forces(p.name, sources[0].Topic)}
-	if current, exists := p.onTarget[target]; exists {
-		facts.current = current.Offset
-		facts.written = p.target.syncRecords[p.name][target]
-		if facts.written != nil {
-			p.memory.written[target] = facts.written
-		}
-	}
-	facts.lastWritten = p.memory.written[target]
-	p.otherSources.disown(&facts)
-	for _, source := range sources {
-		facts.copiesEnd = max(facts.copiesEnd, p.partition(source).checkpoint.TargetOffset)
-		facts.unsynced = facts.unsynced || p.memory.commits[source].unsynced
-	}
-
-	all, problem := p.translate(sources, &facts)
-	moved := p.hasMoved(sources[0], target, &facts)
+// planPartition decides about the offset of one source partition, and adds its row.
+func (p *plan) planPartition(source route.Partition) {
+	partition := p.partition(source)
+	committed := p.memory.commits[source]
+	facts := p.situationOf(source)
+	moved := p.hasMoved(source, partition.target, &facts)
+	position, problem := partition.translate(committed)
 	if problem.State != "" {
-		p.addUntranslated(sources, &facts, problem, moved || facts.passedCopies())
+		p.addUntranslated(source, &facts, problem, moved || facts.passedCopies())
 		return
 	}
-	p.adoptFormerSource(sources[0], &facts)
+	p.adoptFormerSource(source, &facts)
 	p.checkWrittenOffset(&facts)
-	refining := p.refine(sources, all, &facts)
+	position, refining := p.refine(position, &facts)
 
-	partition := p.partition(sources[0])
-	position := p.holdForStoppedTopics(p.combine(sources, all), sources, &facts)
-	position = p.holdForFormerSources(position, &facts)
-	position = stopAtOppositeRecords(position, partition, &facts)
 	atGap := p.stopAtTargetGap(position, partition, &facts)
-	translation := p.stopAtResults(atGap, sources, &facts)
-	cause := p.causeOf(sources, atGap != position, refining || translation != atGap)
+	translation := p.stopAtResults(atGap, source, &facts)
+	cause := p.causeOf(source, atGap != position, refining || translation != atGap)
 	log := partition.targetLog
 	facts.want.offset = min(max(translation.Offset, log.Start), log.End)
 	facts.want.exact = translation.Precision == offsets.Exact
@@ -165,16 +152,10 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		if wasExact {
 			position = offsets.Translation{Offset: facts.current, Precision: offsets.Exact}
 		}
-		if len(all) == 1 {
-			all[0] = position
-		}
 	}
-	rows := len(p.rows)
-	for i, source := range sources {
-		skips, missing := p.missingRecords(source, all[i], wasExact)
-		p.addRow(source, facts.current, missing, Effect{Skips: skips})
-		facts.incomplete = facts.incomplete || skips != 0
-	}
+	skips, missing := p.missingRecords(source, position, wasExact)
+	row := p.addRow(source, facts.current, missing, Effect{Skips: skips})
+	facts.incomplete = skips != 0
 
 	end := outcome{decision: decide(&facts), position: position, translation: translation, cause: cause}
 	// If only the leader has lost the source, the group may still run there. The evidence is kept for ownRecords,
@@ -183,12 +164,41 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	end.offset = facts.current
 	if p.obstacle.State == "" && end.problem == "" {
 		end.offset = end.result.offset
-		end.dropsMetadata = p.addCommit(target, sources, &end.decision, facts.written)
+		end.dropsMetadata = p.addCommit(source, &end.decision, facts.written)
 	}
-	p.completeRows(p.rows[rows:], &facts, &end)
+	p.completeRow(row, &facts, &end)
 }
 
-// outcome is the result of planTarget.
+// situationOf returns the facts about a partition that do not depend on the translation of the group's offset.
+func (p *plan) situationOf(source route.Partition) situation {
+	partition := p.partition(source)
+	committed := p.memory.commits[source]
+	facts := situation{
+		want: syncRecord{
+			at:      p.start,
+			cluster: committed.cluster,
+			origin:  committed.origin,
+			source:  sourceOffset{partition: source, offset: committed.offset, topicID: committed.topicID},
+		},
+		copiesEnd: max(0, partition.checkpoint.TargetOffset),
+		current:   route.NoOffset,
+		unsynced:  committed.unsynced,
+		refresh:   p.term.refresh,
+		force:     p.req.forces(p.name, source.Topic),
+	}
+
+	if current, exists := p.onTarget[partition.target]; exists {
+		facts.current = current.Offset
+		facts.written = p.target.syncRecords[p.name][partition.target]
+		if facts.written != nil {
+			p.memory.written[partition.target] = facts.written
+		}
+	}
+	facts.lastWritten = p.memory.written[partition.target]
+	return facts
+}
+
+// outcome is the result of planPartition.
 type outcome struct {
 	decision
 
@@ -200,11 +210,11 @@ type outcome struct {
 	moved, dropsMetadata bool
 }
 
-// completeRows adds the outcome for a target partition to its rows, which so far describe only the missing records.
-func (p *plan) completeRows(rows []Partition, facts *situation, end *outcome) {
-	partition := p.partition(rows[0].source())
+// completeRow adds the outcome for a partition to its row, which so far describes only the missing records.
+func (p *plan) completeRow(row *Partition, facts *situation, end *outcome) {
+	partition := p.partition(row.source())
 	position := end.position
-	if position.Reason == offsets.ReasonApproximate && partition.lacksCopiesAround(rows[0].SourceOffset) {
+	if position.Reason == offsets.ReasonApproximate && partition.lacksCopiesAround(row.SourceOffset) {
 		position.Precision = offsets.Exact
 	}
 	// The group may have committed later offsets on the source. It cannot repeat anything at the end of the target's log.
@@ -219,24 +229,20 @@ func (p *plan) completeRows(rows []Partition, facts *situation, end *outcome) {
 		after.Skips = 0 // the application has read these records on the target
 	}
 	result, cause := p.explain(end, after, cmp.Or(end.translation.Reason, position.Reason))
-	byClient := end.moved || facts.passedCopies()
 
-	for i := range rows {
-		row := &rows[i]
-		complete := row.State == "" // the target has all records that the group has not read
-		row.dropsMetadata = end.dropsMetadata
-		row.TargetOffset = end.offset
-		row.before = row.Plus(before)
-		row.Effect = row.Plus(after)
-		row.passed = passed
-		row.byClient = byClient || complete && end.problem == TargetOffsetWins
-		if complete {
-			row.cause = cause
-			row.routine = result.State == Earlier && after.Skips == 0 && end.translation.Precision == offsets.Clamped
-		}
-		if complete || p.obstacle.State != "" {
-			row.Result = result
-		}
+	complete := row.State == "" // the target has all records that the group has not read
+	row.dropsMetadata = end.dropsMetadata
+	row.TargetOffset = end.offset
+	row.before = row.Plus(before)
+	row.Effect = row.Plus(after)
+	row.passed = passed
+	row.byClient = end.moved || facts.passedCopies() || complete && end.problem == TargetOffsetWins
+	if complete {
+		row.cause = cause
+		row.routine = result.State == Earlier && after.Skips == 0 && end.translation.Precision == offsets.Clamped
+	}
+	if complete || p.obstacle.State != "" {
+		row.Result = result
 	}
 }
 
@@ -264,17 +270,15 @@ func (p *plan) explain(end *outcome, effect Effect, inexact string) (Result, Cau
 	return Result{State: Earlier, Reason: inexact}, end.cause
 }
 
-// causeOf returns why the translation for some source partitions may be inexact. improves is true if a later round is
+// causeOf returns why the translation for a source partition may be inexact. improves is true if a later round is
 // expected to have a better one.
-func (p *plan) causeOf(sources []route.Partition, stopsAtGap, improves bool) Cause {
-	lags := slices.ContainsFunc(sources, func(source route.Partition) bool {
-		log, _ := p.source.log(source)
-		partition := p.partition(source)
-		committed := p.memory.commits[source].offset
-		// A second copy that has reached the log end offset ends only when the worker has confirmed that offset.
-		recopying := partition.lookUp(max(0, committed)).Reason == offsets.ReasonRecopy
-		return recopying || partition.checkpoint.SourceOffset < max(log.End, committed)
-	})
+func (p *plan) causeOf(source route.Partition, stopsAtGap, improves bool) Cause {
+	log, _ := p.source.log(source)
+	partition := p.partition(source)
+	committed := p.memory.commits[source].offset
+	// A second copy that has reached the log end offset ends only when the worker has confirmed that offset.
+	recopying := partition.lookUp(max(0, committed)).Reason == offsets.ReasonRecopy
+	lags := recopying || partition.checkpoint.SourceOffset < max(log.End, committed)
 	switch {
 	case stopsAtGap:
 		return CauseGap
@@ -282,23 +286,6 @@ func (p *plan) causeOf(sources []route.Partition, stopsAtGap, improves bool) Cau
 		return CauseLag
 	}
 	return CauseLasting
-}
-
-// combine returns the position of a group in a target partition. If several source partitions share it, only a group that
-// has read all their records has an exact position. Later records follow that position, because the log end offsets were
-// read after the checkpoints.
-func (p *plan) combine(sources []route.Partition, all []offsets.Translation) offsets.Translation {
-	end := offsets.Translation{Precision: offsets.Exact}
-	for i, source := range sources {
-		checkpoint := &p.partition(source).checkpoint
-		log, known := p.source.log(source)
-		mirrored := known && checkpoint.SourceOffset >= log.End
-		if !mirrored || all[i].Precision != offsets.Exact || all[i].Offset < checkpoint.TargetOffset {
-			return lowest(all)
-		}
-		end.Offset = max(end.Offset, all[i].Offset)
-	}
-	return end
 }
 
 // adoptFormerSource recognizes an offset that this route has synced before its source cluster was replaced. The sync
@@ -311,7 +298,7 @@ func (p *plan) adoptFormerSource(source route.Partition, facts *situation) {
 		return
 	}
 	if facts.current <= p.cutovers.Returned(source, partition.checkpoint.TargetTopicID) {
-		// Its source offsets mean nothing on the new cluster. Without a time, the sync record is committed again.
+		// Its source offset means nothing on the new cluster. Without a time, the sync record is committed again.
 		facts.written = &syncRecord{offset: facts.current, id: facts.written.id, cluster: facts.want.cluster, outdated: true}
 	}
 }
@@ -319,10 +306,8 @@ func (p *plan) adoptFormerSource(source route.Partition, facts *situation) {
 // checkWrittenOffset marks the offset of an earlier round as outdated if it now skips a record. After a truncation of the
 // target, a reset can copy the records to lower offsets than they had before.
 func (p *plan) checkWrittenOffset(facts *situation) {
-	skips := func(source sourceOffset) bool {
-		return p.partition(source.partition).hasUnreadCopyBefore(source.offset, facts.current)
-	}
-	if facts.written != nil && slices.ContainsFunc(facts.want.sources, skips) {
+	source := facts.want.source
+	if facts.written != nil && p.partition(source.partition).hasUnreadCopyBefore(source.offset, facts.current) {
 		written := *facts.written
 		written.outdated = true
 		facts.written = &written
@@ -331,12 +316,13 @@ func (p *plan) checkWrittenOffset(facts *situation) {
 
 // addCommit adds the commit of a decision, if the offset or its metadata must change. It reports whether the application
 // loses its metadata.
-func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *decision, written *syncRecord) (dropped bool) {
+func (p *plan) addCommit(source route.Partition, d *decision, written *syncRecord) (dropped bool) {
+	target := p.partition(source).target
 	committed := groups.Committed{Offset: d.result.offset}
 	m := d.result
-	committed.Metadata, dropped = p.metadataFor(target, sources, committed.Offset)
+	committed.Metadata, dropped = p.metadataFor(source, committed.Offset)
 	m.id = identity(committed)
-	m.reversed = p.topics[sources[0].Topic].reversed
+	m.reversed = p.topics[source.Topic].reversed
 	m.streams = p.memory.streams
 	m.dropped = dropped
 	if written != nil {
@@ -349,21 +335,19 @@ func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *d
 	return dropped
 }
 
-// addUntranslated adds the rows of a target partition for which the group's position is not known.
-func (p *plan) addUntranslated(sources []route.Partition, facts *situation, problem Result, byClient bool) {
+// addUntranslated adds the row of a partition for which the group's position is not known.
+func (p *plan) addUntranslated(source route.Partition, facts *situation, problem Result, byClient bool) {
 	effect := UnknownEffect()
 	if problem.Problem == CameFromTarget && len(p.onTarget) > 0 { // the group has made its last commit on the target
 		effect = Effect{}
 	}
-	if problem.Problem == BeyondSourceEnd && len(sources) == 1 && p.keepsSafeOffset(sources[0], facts) {
+	if problem.Problem == BeyondSourceEnd && p.keepsSafeOffset(source, facts) {
 		effect.Skips = 0 // any client can commit such an offset, and must not block a failover with it
 	}
-	for _, source := range sources {
-		// An empty partition that has not started must not make the group look unsynced.
-		if log := p.partition(source).targetLog; p.memory.commits[source].offset >= 0 || log.Err != nil || log.Start < log.End {
-			row := p.addRow(source, facts.current, cmp.Or(p.obstacle, problem), effect)
-			row.byClient = byClient
-		}
+	// An empty partition that has not started must not make the group look unsynced.
+	if log := p.partition(source).targetLog; p.memory.commits[source].offset >= 0 || log.Err != nil || log.Start < log.End {
+		row := p.addRow(source, facts.current, cmp.Or(p.obstacle, problem), effect)
+		row.byClient = byClient
 	}
 }
 
@@ -372,11 +356,11 @@ func (p *plan) addUntranslated(sources []route.Partition, facts *situation, prob
 func (p *plan) keepsSafeOffset(source route.Partition, facts *situation) bool {
 	partition := p.partition(source)
 	written := facts.written
-	if written == nil || written.cluster != facts.want.cluster || len(written.sources) != 1 {
+	if written == nil || written.cluster != facts.want.cluster {
 		return false
 	}
 
-	earlier := written.sources[0]
+	earlier := written.source
 	sameLog := earlier.partition == source && earlier.topicID == partition.topicID
 	translation := partition.checkpoint.Translate(max(0, earlier.offset))
 	exact := translation.Precision == offsets.Exact && translation.Offset == facts.current
@@ -385,42 +369,24 @@ func (p *plan) keepsSafeOffset(source route.Partition, facts *situation) bool {
 	return sameLog && exact && complete && facts.current >= partition.targetLog.Start
 }
 
-// translate translates the offsets of the source partitions of one target partition, and describes them in facts.want.
-func (p *plan) translate(sources []route.Partition, facts *situation) ([]offsets.Translation, Result) {
-	facts.want.at = p.start
-	all := make([]offsets.Translation, len(sources))
-	for i, source := range sources {
-		c := p.memory.commits[source]
-		if i == 0 || c.offset >= 0 {
-			facts.want.cluster = c.cluster
-			facts.want.origin = c.origin
-		}
-		facts.want.sources = append(facts.want.sources, sourceOffset{partition: source, offset: c.offset, topicID: c.topicID})
-		var problem Result
-		all[i], problem = p.partition(source).translate(c)
-		if problem.State != "" {
-			return nil, problem
-		}
-	}
-	return all, Result{}
-}
-
 // refine replaces an inexact translation with the result of the refiner. It reports whether that result is still to come.
-func (p *plan) refine(sources []route.Partition, all []offsets.Translation, facts *situation) bool {
-	if facts.alreadyExact() || len(sources) > 1 || all[0].Precision != offsets.Earlier || facts.want.sources[0].offset < 0 {
-		return false
+func (p *plan) refine(mapped offsets.Translation, facts *situation) (result offsets.Translation, refining bool) {
+	source := facts.want.source
+	if facts.alreadyExact() || mapped.Precision != offsets.Earlier || source.offset < 0 {
+		return mapped, false
 	}
-	if p.topics[sources[0].Topic].reversed { // no worker of this route knows the partition
-		return false
+	if p.topics[source.partition.Topic].reversed { // no worker of this route knows the partition
+		return mapped, false
 	}
-	c := &p.partition(sources[0]).checkpoint
-	key := refinement{facts.want.sources[0], c.TargetTopicID, c.ProducerID, c.ProducerEpoch}
+
+	c := &p.partition(source.partition).checkpoint
+	key := refinement{source, c.TargetTopicID, c.ProducerID, c.ProducerEpoch}
 	p.inexact[key] = true
 	state := p.term.refiner.result(key)
 	if state.found {
-		all[0] = offsets.Translation{Offset: state.offset, Precision: offsets.Exact}
+		return offsets.Translation{Offset: state.offset, Precision: offsets.Exact}, false
 	}
-	return !state.found && !state.futile
+	return mapped, !state.futile
 }
 
 // finish applies the result of the commits to the rows, and stores the rows in the group's memory.

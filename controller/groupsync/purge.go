@@ -2,7 +2,6 @@ package groupsync
 
 import (
 	"context"
-	"maps"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -20,30 +19,25 @@ func (r *round) purgeCopies(ctx context.Context, plans map[string]*plan) {
 	if r.req.Force != "" || len(r.req.Topics) > 0 || r.req.WithoutSource {
 		return
 	}
-	purges := map[route.Partition]groups.Purge{} // by target partition, which several source partitions may share
+	purges := map[route.Partition]groups.Purge{} // by target partition
 	for name, topic := range r.topics {
 		names := groups.PurgingGroups(name)
 		for n := int32(0); n < topic.Partitions && len(names) > 0 && !topic.reversed; n++ {
 			source := route.Partition{Topic: name, Partition: n}
-			target := r.partition(source).target
-			limit := min(r.purgeLimit(source), r.readOnTarget(names, target, plans))
+			partition := r.partition(source)
+			limit := min(r.purgeLimit(source), r.readOnTarget(names, partition.target, plans))
+			if limit <= max(0, partition.targetLog.Start) {
+				continue
+			}
 
-			purge, shared := purges[target]
-			if !shared || limit < purge.Before {
-				purge.Before = limit
-			}
-			checkpoint := r.partition(source).checkpoint
-			purge.Checkpoints = append(purge.Checkpoints, checkpoint)
+			purge := groups.Purge{Before: limit, Checkpoint: partition.checkpoint}
 			if r.cutovers.Returned != nil {
-				purge.Returned = r.cutovers.Returned(source, checkpoint.TargetTopicID)
+				purge.Returned = r.cutovers.Returned(source, partition.checkpoint.TargetTopicID)
 			}
-			purges[target] = purge
+			purges[partition.target] = purge
 		}
 	}
 
-	maps.DeleteFunc(purges, func(target route.Partition, purge groups.Purge) bool {
-		return purge.Before <= 0 || purge.Before <= r.target.topics[target.Topic].Logs[target.Partition].Start
-	})
 	r.term.purgeErr = nil
 	if len(purges) > 0 {
 		r.term.purgeErr = r.deps.PurgeCopies(ctx, purges)
@@ -55,10 +49,14 @@ func (r *round) purgeLimit(source route.Partition) route.Offset {
 	s := r.partition(source)
 	c := &s.checkpoint
 	log, known := r.source.log(source)
-	// The target partition of a two-way route also has records that the opposite route may not have copied yet.
-	if !known || s.obstacle.State != "" || s.topicID != s.template.topicID || r.cutovers.Promoted[source.Topic] || c.Sealed || c.TwoWay() {
+	if !known || s.obstacle.State != "" || s.topicID != s.template.topicID || r.cutovers.Promoted[source.Topic] || c.Sealed {
 		return 0
 	}
+	// Without a producer ID, the copies cannot be distinguished from the records of another writer.
+	if s.shared != "" || !c.Idempotent() {
+		return 0
+	}
+
 	// The last copy stays. A takeover and a cutover read it to prove that the target has not lost records. If a
 	// marker that fills a hole follows the last copy, only that marker stays.
 	limit := min(c.Translate(log.Start).Offset, c.TargetOffset-1)

@@ -16,8 +16,8 @@ const repartitionTopic = "billing-count-repartition"
 // repartitionMirror is a rig whose topic has the name of a repartition topic.
 type repartitionMirror struct{ *rig }
 
-func (repartitionMirror) Topics([]string, map[string]bool) map[string]Topic {
-	return map[string]Topic{repartitionTopic: {Target: repartitionTopic, Partitions: 1}}
+func (m repartitionMirror) Topics([]string, map[string]bool) map[string]Topic {
+	return map[string]Topic{repartitionTopic: {Target: repartitionTopic, Partitions: 1, Shared: m.topic.Shared}}
 }
 
 // The route has copied the source offsets 100 to 199 to the target offsets 0 to 99.
@@ -38,7 +38,16 @@ func TestPurgeOfACopyKeepsWhatAFailoverNeeds(t *testing.T) {
 			r.target.commitErr = errDown
 		}},
 		"no commit on the target": {start: 150, committed: 150, change: func(r *rig, _ *Cutovers) { r.target.commitErr = errDown }},
-		"the source is down":      {start: 150, committed: 150, change: func(r *rig, _ *Cutovers) { r.source.err = errDown }},
+		"a shared topic": {start: 150, committed: 150, change: func(r *rig, _ *Cutovers) {
+			r.target.commit("billing", p, 50)
+			r.topic.Shared = "the topic is shared"
+		}},
+		"at-least-once delivery": {start: 150, committed: 150, change: func(r *rig, _ *Cutovers) {
+			c := r.checkpoints[p]
+			c.ProducerID = -1
+			r.checkpoints[p] = c
+		}},
+		"the source is down": {start: 150, committed: 150, change: func(r *rig, _ *Cutovers) { r.source.err = errDown }},
 		"promoted": {start: 150, committed: 150, change: func(r *rig, c *Cutovers) {
 			r.target.commit("billing", p, 50)
 			c.Promoted = map[string]bool{p.Topic: true}

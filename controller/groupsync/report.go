@@ -104,7 +104,8 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	group.summarize()
 	for i := range rows {
 		row := &rows[i]
-		if _, seen := problems[row.Problem]; !seen && row.Problem != "" && !r.awaitsResume(row) {
+		normal := r.awaitsResume(row) || row.Problem == SharedPartition && row.copyOnly
+		if _, seen := problems[row.Problem]; !seen && row.Problem != "" && !normal {
 			problems[row.Problem] = resultOf(row.Problem, row.source().String()+": "+row.Reason)
 		}
 	}

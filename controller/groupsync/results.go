@@ -197,16 +197,14 @@ func (r *round) firstMissing(commits snapshot, ends map[route.Partition]logEnd) 
 }
 
 // stopAtResults lowers a translation to that of the safe commits. Without them, the offset does not advance.
-func (p *plan) stopAtResults(translation offsets.Translation, sources []route.Partition, s *situation) offsets.Translation {
+func (p *plan) stopAtResults(translation offsets.Translation, source route.Partition, s *situation) offsets.Translation {
 	res := &p.memory.results
 	if !p.memory.stateful() || res.held == "" {
 		return translation
 	}
 	limit := translation.Offset
-	for _, source := range sources {
-		if safe, found := res.safe[source]; !found || safe.offset != p.memory.commits[source].offset {
-			limit = min(limit, p.partition(source).checkpoint.Translate(max(0, safe.offset)).Offset)
-		}
+	if safe, found := res.safe[source]; !found || safe.offset != p.memory.commits[source].offset {
+		limit = min(limit, p.partition(source).checkpoint.Translate(max(0, safe.offset)).Offset)
 	}
 
 	if !s.force || res.safe == nil {
@@ -228,23 +226,17 @@ func (p *plan) stopAtResults(translation offsets.Translation, sources []route.Pa
 }
 
 // metadataFor returns the metadata string for a target offset, and reports whether the application loses its metadata.
-func (p *plan) metadataFor(
-	target route.Partition, sources []route.Partition, offset route.Offset,
-) (metadata string, dropped bool) {
-	latest := p.memory.commits[sources[0]]
-	current := p.onTarget[target]
-	safe, found := p.memory.results.safe[sources[0]]
+func (p *plan) metadataFor(source route.Partition, offset route.Offset) (metadata string, dropped bool) {
+	latest := p.memory.commits[source]
+	current := p.onTarget[p.partition(source).target]
+	safe, found := p.memory.results.safe[source]
 	switch {
-	case len(sources) > 1:
-		return "", slices.ContainsFunc(sources, func(source route.Partition) bool {
-			return p.memory.commits[source].metadata != ""
-		})
 	case current == groups.Committed{Offset: offset, Metadata: latest.metadata} && (offset == latest.offset || isStreamsMetadata(latest.metadata)):
 		return latest.metadata, false
 	case isStreamsMetadata(latest.metadata) && !found && current.Offset == offset: // the commit is held back
 		return current.Metadata, false
 	case isStreamsMetadata(latest.metadata),
-		latest.metadata != "" && found && safe.offset == offset && p.partition(sources[0]).checkpoint.Identical():
+		latest.metadata != "" && found && safe.offset == offset && p.partition(source).checkpoint.Identical():
 		return safe.metadata, false
 	}
 	return "", latest.metadata != ""

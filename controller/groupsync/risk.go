@@ -77,7 +77,8 @@ func (p *Partition) codes() (codes []status.Code) {
 	switch p.Problem {
 	case TopicNotMirrored:
 		codes = append(codes, status.GroupReadsOtherTopics)
-	case TargetUnavailable, CheckpointsUnavailable, Unauthorized, OtherRoute, NotMirroring, LogChanged, BeyondSourceEnd:
+	case TargetUnavailable, CheckpointsUnavailable, Unauthorized, OtherRoute, NotMirroring, LogChanged, BeyondSourceEnd,
+		SharedPartition:
 		codes = append(codes, status.GroupNotSynced)
 	default:
 	}

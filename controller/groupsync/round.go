@@ -25,7 +25,6 @@ type memory struct {
 	moveEvidence
 
 	commits  map[route.Partition]commit // the last known source offsets; nil if they have never been read
-	ignored  groups.Offsets             // the last known source offsets that were left out, because their topics are promoted
 	written  syncRecords                // the latest sync records that were seen, even if they no longer apply
 	unsynced map[route.Partition]unsyncedRecord
 	results  results
@@ -130,12 +129,11 @@ type round struct {
 	topics            map[string]Topic // the mirrored topics on which the groups have offsets
 	checkpoints       map[route.Partition]offsets.Checkpoint
 	loadErr           error
-	stopped           map[string]*stoppedTopic
 	dependencies      side // the topics on which new commits depend, described before the checkpoints are read
 	applicationsErr   error
 	syncRecordsDenied error
-	originals         []string // see consumedCopies
-	otherSources      otherSources
+	originals         []string                // see consumedCopies
+	sourceCounts      map[route.Partition]int // see countSources
 	cutovers          Cutovers
 	cutoversErr       error
 	partitions        map[route.Partition]*sourcePartition // filled on demand
@@ -179,23 +177,23 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	targetTopics = slices.Compact(slices.Sorted(slices.Values(targetTopics)))
 	both(
 		func() { r.source.describe(sourceCtx, source, sourceTopics) },
-		func() { r.target.describe(ctx, target, targetTopics) },
+		func() {
+			r.target.describe(ctx, target, targetTopics)
+			r.readMergingRoutes(ctx)
+		},
 	)
-	r.otherSources = findOtherSources(ctx, r)
 	if ctx.Err() != nil {
 		return
 	}
 
 	r.leaderCutOff = r.source.topicsErr != nil && r.deps.WorkerReachesSource != nil && r.deps.WorkerReachesSource()
+	r.sourceCounts = r.countSources()
 	r.partitions = map[route.Partition]*sourcePartition{}
 	r.inexact = map[refinement]bool{}
 	plans := make(map[string]*plan, len(r.names))
 	for _, name := range r.names {
 		r.trackSource(name)
 		r.remember(name)
-	}
-	r.stopped = newStoppedReader(r).read(ctx)
-	for _, name := range r.names {
 		r.addUncommitted(r.term.groups[name])
 		r.updateResults(name)
 		plans[name] = r.plan(name)
@@ -291,11 +289,9 @@ func (r *round) track(name string) bool {
 		group.unknown = "its topics have not been read from the source"
 	}
 	read, err := r.source.group(name)
-	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return lag.IsTag(c.Metadata) })
-	ignored := r.removeIgnored(name, read)
-	if err == nil {
-		group.ignored = ignored
-	}
+	maps.DeleteFunc(read, func(p route.Partition, c groups.Committed) bool {
+		return lag.IsTag(c.Metadata) || r.ignores(name, p.Topic)
+	})
 	listed, exists := r.source.listing.Groups[name]
 	if topics := r.source.assigned[name]; len(topics) > 0 || err == nil && !exists {
 		group.assigned = slices.Compact(slices.Sorted(slices.Values(topics)))
@@ -322,18 +318,6 @@ func (r *round) track(name string) bool {
 	return tracked
 }
 
-// removeIgnored removes the offsets in promoted topics from the offsets of a group, and returns them.
-func (r *round) removeIgnored(name string, read groups.Offsets) groups.Offsets {
-	ignored := groups.Offsets{}
-	for p, committed := range read {
-		if r.ignores(name, p.Topic) {
-			ignored[p] = committed
-			delete(read, p)
-		}
-	}
-	return ignored
-}
-
 // restore recovers the source offsets that the memory of a group lacks from the sync records on the target. Unless all
 // is set, it recovers only those of promoted topics.
 func (r *round) restore(name string, remembered *memory, all bool) {
@@ -351,7 +335,7 @@ func (r *round) restore(name string, remembered *memory, all bool) {
 	slices.SortFunc(remembered.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
 }
 
-// restoreRecord recovers the source offsets of one sync record. restored has the fields that a sync record lacks.
+// restoreRecord recovers the source offset of one sync record. restored has the fields that a sync record lacks.
 func (r *round) restoreRecord(remembered *memory, written *syncRecord, restored commit, wanted func(topic string) bool) {
 	if r.source.err == nil && written.cluster != digest(r.source.listing.ClusterID) {
 		return
@@ -363,20 +347,19 @@ func (r *round) restoreRecord(remembered *memory, written *syncRecord, restored 
 		restored.metadata = "unknown" // it is never copied, because it has no format that is known
 	}
 
-	for _, source := range written.sources {
-		if _, known := remembered.commits[source.partition]; known || !wanted(source.partition.Topic) {
-			continue
-		}
-		if remembered.commits == nil {
-			remembered.commits = map[route.Partition]commit{}
-		}
-		restored.offset = source.offset
-		restored.topicID = source.topicID
-		remembered.commits[source.partition] = restored
-		if written.id != "" {
-			row := Partition{Topic: source.partition.Topic, Partition: source.partition.Partition, LastSync: written.at}
-			remembered.rows = append(remembered.rows, row)
-		}
+	source := written.source
+	if _, known := remembered.commits[source.partition]; known || !written.hasSource() || !wanted(source.partition.Topic) {
+		return
+	}
+	if remembered.commits == nil {
+		remembered.commits = map[route.Partition]commit{}
+	}
+	restored.offset = source.offset
+	restored.topicID = source.topicID
+	remembered.commits[source.partition] = restored
+	if written.id != "" {
+		row := Partition{Topic: source.partition.Topic, Partition: source.partition.Partition, LastSync: written.at}
+		remembered.rows = append(remembered.rows, row)
 	}
 }
 

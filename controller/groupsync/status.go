@@ -39,6 +39,7 @@ const (
 	NotMirroring     Problem = "partition_not_mirroring" // the partition has not started, is padding or is halted
 	CameFromTarget   Problem = "came_from_target"        // the opposite route wrote the source offset
 	CopyOfTarget     Problem = "copy_of_target"          // the opposite route writes the source topic
+	SharedPartition  Problem = "shared_partition"        // the target partition has other writers
 )
 
 // The problems of failed partitions.
@@ -101,6 +102,7 @@ type Partition struct {
 
 	before        Effect // the effect of the offset that the group had on the target before the round
 	reversed      bool   // the topic is a copy of the target topic
+	copyOnly      bool   // see Topic.CopyOnly
 	passed        bool   // a client has committed an offset on the target that may be after the next record of the group
 	pending       bool   // the group may repeat records only because a transaction has a later offset
 	dropsMetadata bool   // the target offset lacks the metadata string of the source offset
@@ -173,14 +175,20 @@ func (g *Group) summarize() {
 }
 
 // In returns the status of the group in the selected source topics, and false if the group does not read them. The result
-// also has the partitions of the copies of target topics, because they move with the group and no cutover can select
-// them. Its state is that of the worst partition, even if the group is Stale. A group whose offsets have never been read
-// is returned unchanged, because it may read any topic. The partitions of the result must not be changed.
+// also has the partitions of copy-only topics and of the copies of target topics, because they move with the group and no
+// cutover can select them. Its state is that of the worst partition, even if the group is Stale. A group whose offsets have
+// never been read is returned unchanged, because it may read any topic. The partitions of the result must not be changed.
 func (g *Group) In(selected func(topic string) bool) (Group, bool) {
 	if len(g.Partitions) == 0 {
 		return *g, true
 	}
-	omitted := func(row Partition) bool { return !selected(row.Topic) && !row.reversed && row.Problem != CopyOfTarget }
+	moves := func(row Partition) bool {
+		return !row.copyOnly && selected(row.Topic) || row.reversed || row.Problem == CopyOfTarget
+	}
+	if !slices.ContainsFunc(g.Partitions, moves) {
+		return Group{Group: g.Group}, false
+	}
+	omitted := func(row Partition) bool { return !moves(row) && !row.copyOnly }
 
 	// The rows are shared if possible. Clients decide how many there are, and every verdict calls In for all groups.
 	part := Group{Group: g.Group, Stale: g.Stale, Held: g.Held, Partitions: slices.Clip(g.Partitions)}
@@ -188,7 +196,7 @@ func (g *Group) In(selected func(topic string) bool) (Group, bool) {
 		part.Partitions = slices.DeleteFunc(slices.Clone(g.Partitions), omitted)
 	}
 	part.summarize()
-	return part, len(part.Partitions) > 0
+	return part, true
 }
 
 // Status is the result of the latest round. It must not be changed.

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -36,18 +35,20 @@ type syncRecord struct {
 	// previous is the identity of the commit that this one replaces, if group sync wrote that too. The sync record is
 	// committed first, so the group still has the previous commit if the round fails in between.
 	previous string
-	exact    bool      // the offset was the exact translation, and the target had all records that the group had not read
-	reversed bool      // the source topic is a copy of the target topic; see copies.go
-	streams  bool      // the group is a Kafka Streams application, so a leader without the source must not advance the offset
-	dropped  bool      // the source offset has metadata that the commit lacks
-	at       time.Time // when the offset was committed
-	cluster  string    // digest of the source cluster's ID
-	origin   string    // digest of the topic on which a consumer committed the offset; see originOf
-	sources  []sourceOffset
+	exact    bool         // the offset was the exact translation, and the target had all records that the group had not read
+	reversed bool         // the source topic is a copy of the target topic; see copies.go
+	streams  bool         // the group is a Kafka Streams application, so a leader without the source must not advance the offset
+	dropped  bool         // the source offset has metadata that the commit lacks
+	at       time.Time    // when the offset was committed
+	cluster  string       // digest of the source cluster's ID
+	origin   string       // digest of the topic on which a consumer committed the offset; see originOf
+	source   sourceOffset // the zero value if no source offset applies
 
-	// outdated is true if the group's commit on the target may be too high for the sources. It is not stored.
+	// outdated is true if the group's commit on the target may be too high for the source offset. It is not stored.
 	outdated bool
 }
+
+func (m *syncRecord) hasSource() bool { return m.source.partition.Topic != "" }
 
 // syncRecords holds the sync records of one group, by target partition.
 type syncRecords map[route.Partition]*syncRecord
@@ -61,8 +62,7 @@ type sourceOffset struct {
 
 const (
 	syncRecordVersion = "1"
-	syncRecordFields  = 10 // the number of fields before the sources
-	sourceFields      = 4
+	syncRecordFields  = 14
 )
 
 // identity identifies a commit by its offset and its metadata.
@@ -74,25 +74,22 @@ func identity(c groups.Committed) string {
 	return id
 }
 
-// String encodes the sync record. If the sources do not fit, it omits all of them.
+// String encodes the sync record.
 func (m *syncRecord) String() string {
-	fields := append(make([]string, 0, syncRecordFields+sourceFields), syncRecordVersion, m.id, m.previous,
+	source := m.source
+	return strings.Join([]string{
+		syncRecordVersion, m.id, m.previous,
 		strconv.FormatBool(m.exact), strconv.FormatBool(m.reversed), strconv.FormatBool(m.streams),
-		strconv.FormatBool(m.dropped), strconv.FormatInt(m.at.Unix(), 10), m.cluster, m.origin)
-	for _, s := range m.sources {
-		fields = append(fields, s.partition.Topic, s.topicID, strconv.Itoa(int(s.partition.Partition)),
-			strconv.FormatInt(int64(s.offset), 10))
-	}
-	if text := strings.Join(fields, ","); len(text) <= lineage.MaxBytes {
-		return text
-	}
-	return strings.Join(fields[:syncRecordFields], ",")
+		strconv.FormatBool(m.dropped), strconv.FormatInt(m.at.Unix(), 10), m.cluster, m.origin,
+		source.partition.Topic, source.topicID, strconv.Itoa(int(source.partition.Partition)),
+		strconv.FormatInt(int64(source.offset), 10),
+	}, ",")
 }
 
 // parseSyncRecord decodes an offset of a SyncRecordGroup. It returns nil if the offset is not a sync record.
 func parseSyncRecord(c groups.Committed) *syncRecord {
 	fields := strings.Split(c.Metadata, ",")
-	if len(fields) < syncRecordFields || (len(fields)-syncRecordFields)%sourceFields != 0 || fields[0] != syncRecordVersion {
+	if len(fields) != syncRecordFields || fields[0] != syncRecordVersion {
 		return nil
 	}
 	valid := true
@@ -113,16 +110,12 @@ func parseSyncRecord(c groups.Committed) *syncRecord {
 		at:       time.Unix(number(fields[7], 64, 0), 0),
 		cluster:  fields[8],
 		origin:   fields[9],
+		source: sourceOffset{
+			partition: route.Partition{Topic: fields[10], Partition: int32(number(fields[12], 32, 0))},
+			topicID:   fields[11],
+			offset:    route.Offset(number(fields[13], 64, int64(route.NoOffset))),
+		},
 	}
-	for f := range slices.Chunk(fields[syncRecordFields:], sourceFields) {
-		p := route.Partition{Topic: f[0], Partition: int32(number(f[2], 32, 0))}
-		record.sources = append(record.sources, sourceOffset{
-			partition: p,
-			topicID:   f[1],
-			offset:    route.Offset(number(f[3], 64, int64(route.NoOffset))),
-		})
-	}
-
 	if !valid {
 		return nil
 	}

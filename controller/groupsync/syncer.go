@@ -60,7 +60,6 @@ type Cluster interface {
 	Commit(ctx context.Context, commits map[string]groups.Offsets) map[string]groups.Failures
 	Topics(ctx context.Context, names []string) (map[string]groups.Topic, error)
 	TopicNames(ctx context.Context) ([]string, error)
-	Identify(ctx context.Context, topics []string) (route.ClusterIdentity, error)
 	Producers(ctx context.Context, topics []string) (map[string][]int64, map[string]error)
 	Retention(ctx context.Context) (time.Duration, error)
 }
@@ -73,7 +72,7 @@ type Mirror interface {
 	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. The values
 	// are the names on the target, or empty if unknown. It does no I/O.
 	Selected(names []string) map[string]string
-	// Copied returns all mirrored source topics, without Topic.Suspended. It does no I/O.
+	// Copied returns all mirrored source topics, with only their targets and partition counts. It does no I/O.
 	Copied() map[string]Topic
 	// Started lists the partitions that have a checkpoint. It returns nil after an error.
 	Started(ctx context.Context) []route.Partition
@@ -92,6 +91,10 @@ type Topic struct {
 	Partitions int32  // 0 if the topic is promoted, or if the process has started while the source is down
 	// Suspended holds the partitions whose offsets must not be synced now, with the reasons.
 	Suspended map[int32]string
+	// Shared is why the configuration expects other writers in the target topic, or "". Such a topic is never synced.
+	Shared string
+	// CopyOnly is true if the topic has no standby. A group that reads only such topics does not affect the readiness.
+	CopyOnly bool
 
 	reversed bool // the topic is a copy of its target; see copies.go
 }
@@ -160,11 +163,13 @@ type syncState struct {
 	// sourceStarts holds the last known log start offsets of the source.
 	sourceStarts map[route.Partition]route.Offset
 
-	loops          map[string]lineage.Record // the last known lineage records on the source, by topic
-	targetIdentity route.ClusterIdentity     // describes the topics that loops may have copied from the target
-	returned       map[string]bool           // see returnedRoutes
-	surveyed       time.Time                 // see surveyInterval
-	producers      map[string][]int64        // the last known producer IDs, by source topic
+	loops     map[string]lineage.Record // the last known lineage records on the source, by topic
+	returned  map[string]bool           // see returnedRoutes
+	surveyed  time.Time                 // see surveyInterval
+	producers map[string][]int64        // the last known producer IDs, by source topic
+
+	// mergingRoutes holds the routes that copy different source topics to one target topic, by target topic.
+	mergingRoutes map[string][]string
 
 	published   groups.Offsets // what this leader has stored in the mapsGroup since publishedAt
 	publishedAt time.Time

@@ -217,23 +217,6 @@ func TestOffsetIsRaisedToLogStartAndReported(t *testing.T) {
 	r.expect(80, Exact)
 }
 
-func TestSharedTargetPartitionGetsLowestOffset(t *testing.T) {
-	t.Parallel()
-	r := rigBetween(t, newFakeCluster("a", 2), newFakeCluster("b", 1))
-	r.mirrored(0, 0, 100, 100)
-	r.mirrored(1, 0, 0, 100)
-	r.source.commit("billing", orders(0), 50)
-	r.expect(0, Earlier) // the group has not read partition 1
-	r.source.err, r.topic.Partitions = errDown, 0
-	r.restart()
-	r.expect(0, SourceUnavailable)
-	r.source.err, r.topic.Partitions = nil, 2
-	r.source.commit("billing", orders(1), 70)
-	r.expect(70, Earlier)
-	r.target.topics = newFakeCluster("b", 2).topics // the worker has not moved partition 1 to the new partition yet
-	r.expect(70, Earlier)
-}
-
 func TestOppositeRoutesDoNotFight(t *testing.T) {
 	t.Parallel()
 	there := newRig(t)
@@ -370,16 +353,16 @@ func TestSyncRecordFormat(t *testing.T) {
 	t.Parallel()
 	m := &syncRecord{
 		offset: 50, id: "50/m", previous: "40", exact: true, at: time.Unix(1700000000, 0), cluster: "c", origin: "o",
-		sources: []sourceOffset{{orders(2), 150, "id"}},
+		source: sourceOffset{orders(2), 150, "id"},
 	}
 	const text = "1,50/m,40,true,false,false,false,1700000000,c,o,orders,id,2,150"
 	require.Equal(t, text, m.String())
 	require.Equal(t, m, parseSyncRecord(groups.Committed{Offset: 50, Metadata: text}))
-	for _, other := range []string{"", "1,50", "2,50,,true,false,false,false,1,c,o", "1,50,,true,false,false,false,1,c,o,orders,id,-1,150"} {
+	for _, other := range []string{"", "1,50", "2,50,,true,false,false,false,1,c,o,,,0,0", "1,50,,true,false,false,false,1,c,o,orders,id,-1,150"} {
 		require.Nil(t, parseSyncRecord(groups.Committed{Offset: 50, Metadata: other}), other)
 	}
-	m.sources = make([]sourceOffset, 1000)
-	require.Less(t, len(m.String()), 4096)
+	m.source = sourceOffset{}
+	require.Equal(t, m, parseSyncRecord(groups.Committed{Offset: 50, Metadata: m.String()}))
 }
 
 func TestCommitBeyondTheLogEndMaySkipOnlyWithoutASyncedOffset(t *testing.T) {

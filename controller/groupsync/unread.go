@@ -11,63 +11,6 @@ import (
 // A translation covers only the records that the route has copied from one source partition to its current target
 // partition. This file deals with the other records that a group has not read.
 
-const (
-	reasonTwoWay = "the target partition has records that the opposite route copies, and it is unknown which of them " +
-		"the group has read on the source"
-	reasonMoved = "the target partition has unread records of a source partition that is now mirrored to another target partition"
-)
-
-// holdForFormerSources keeps the group's offset while it has not read the records that another source partition left
-// in the target partition, before the target topic got more partitions. That source partition stays in the sync record, so
-// the next round knows it too.
-func (p *plan) holdForFormerSources(translation offsets.Translation, facts *situation) offsets.Translation {
-	if facts.written == nil || !sameRoute(facts.written, &facts.want) {
-		return translation
-	}
-	for _, former := range facts.written.sources {
-		if slices.ContainsFunc(facts.want.sources, func(now sourceOffset) bool { return now.partition == former.partition }) {
-			continue
-		}
-		partition := p.partition(former.partition)
-		offset := p.memory.commits[former.partition].offset
-		log, _ := p.source.log(former.partition)
-		// A move starts a new map, so the records in the former target partition are the map's first span.
-		spans := partition.unmapped
-		if len(spans) == 0 || spans[0].Source > 0 || max(offset, log.Start) >= spans[0].SourceEnd || former.topicID != partition.topicID {
-			continue
-		}
-		translation = offsets.Translation{
-			Offset:    min(translation.Offset, facts.current),
-			Precision: offsets.Earlier,
-			Reason:    reasonMoved,
-		}
-		if offset < former.offset { // the group was rewound, and the map of these records no longer exists
-			translation.Offset = 0
-			former.offset = offset
-		}
-		facts.want.sources = append(facts.want.sources, former)
-	}
-	slices.SortFunc(facts.want.sources, func(a, b sourceOffset) int { return a.partition.Compare(b.partition) })
-	return translation
-}
-
-// stopAtOppositeRecords lowers a translation of a two-way route to the first record that may have been produced to the
-// target and that the group may not have read. Such a record has another position among the source's records, so the
-// source offset does not show whether the group has read it.
-func stopAtOppositeRecords(t offsets.Translation, partition *sourcePartition, s *situation) offsets.Translation {
-	if !partition.checkpoint.TwoWay() {
-		return t
-	}
-	read := partition.targetLog.Start
-	if !s.force && (s.written == nil || !rewound(s.written, &s.want)) {
-		read = max(read, s.current)
-	}
-	if foreign := partition.checkpoint.NextForeign(read); foreign < t.Offset {
-		return offsets.Translation{Offset: foreign, Precision: offsets.Earlier, Reason: reasonTwoWay}
-	}
-	return t
-}
-
 // missingRecords returns the number of source offsets that the group has not read and that the target partition lacks,
 // and a failure if there are any. No target offset is correct then. t is the translation of the group's offset.
 //

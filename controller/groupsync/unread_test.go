@@ -74,53 +74,6 @@ func TestDeletedRecordsAreReportedForGroupBelowSourceLogStart(t *testing.T) {
 	r.expect(80, RecordsDeleted)
 }
 
-func TestGroupDoesNotSkipRecordsInFormerTargetPartition(t *testing.T) {
-	t.Parallel()
-	r := rigBetween(t, newFakeCluster("a", 2), newFakeCluster("b", 1))
-	r.mirrored(0, 0, 100, 100)
-	r.mirrored(1, 0, 0, 100)
-	r.source.commit("billing", orders(0), 50)
-	r.source.commit("billing", orders(1), 10)
-	r.expect(10, Earlier)
-	r.target.topics = newFakeCluster("b", 2).topics
-	r.startedAt(1, 100, 0) // the worker has moved partition 1 to the new target partition
-	for range 2 {
-		r.restart()
-		r.expect(10, RecordsNotMirrored)
-	}
-	r.source.commit("billing", orders(1), 5)
-	r.expect(0, RecordsNotMirrored)
-	r.source.commit("billing", orders(1), 100)
-	r.expect(150, Exact)
-}
-
-func TestTwoWayRouteDoesNotSkipRecordsThatWereProducedToTarget(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	// Both clusters have 100 records that were produced to the target, and then 10 that were produced to the source.
-	r.mirrored(0, 100, 100, 10)
-	c := r.checkpoints[orders(0)]
-	c.Mode.DropLoops = true
-	r.checkpoints[orders(0)] = c
-	r.source.commit("billing", orders(0), 60)
-	r.expect(0, Earlier)
-	r.target.commit("billing", orders(0), 50)
-	r.source.commit("billing", orders(0), 61)
-	r.expect(50, Earlier)
-
-	r.target.commit("billing", orders(0), 100) // the group has read all records that were produced to the target
-	r.source.commit("billing", orders(0), 105)
-	r.expect(105, Exact)
-	r.expect(105, Exact)
-	r.source.commit("billing", orders(0), 107)
-	r.expect(107, Exact)
-	r.source.commit("billing", orders(0), 60)
-	r.expect(0, Earlier)
-	r.target.topics["orders"].Logs[0].Start, r.source.topics["orders"].Logs[0].Start = 100, 100
-	r.source.commit("billing", orders(0), 105)
-	r.expect(105, Exact)
-}
-
 func (r *rig) withCutovers(c Cutovers, err error) {
 	r.deps.Cutovers = func(context.Context) (Cutovers, error) { return c, err }
 }

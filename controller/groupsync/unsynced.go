@@ -2,7 +2,6 @@ package groupsync
 
 import (
 	"context"
-	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -21,7 +20,9 @@ type unsyncedRecord struct {
 }
 
 // addUnsynced adds a sync record without a commit, unless the target partition has or gets a synced offset.
-func (p *plan) addUnsynced(target route.Partition, sources []route.Partition) {
+func (p *plan) addUnsynced(source route.Partition) {
+	partition := p.partition(source)
+	target := partition.target
 	if p.syncRecords[target] != nil || p.target.syncRecords[p.name][target] != nil {
 		delete(p.memory.unsynced, target)
 		return
@@ -30,25 +31,21 @@ func (p *plan) addUnsynced(target route.Partition, sources []route.Partition) {
 		return
 	}
 
-	record := &syncRecord{at: p.start, streams: p.memory.streams, reversed: p.topics[sources[0].Topic].reversed}
-	for _, source := range sources {
-		c := p.memory.commits[source]
-		if p.partition(source).cameFromTarget(c) {
-			continue // the group has moved, so the source offset of an earlier sync record is obsolete
-		}
+	record := &syncRecord{at: p.start, streams: p.memory.streams, reversed: p.topics[source.Topic].reversed}
+	// If the offset came from the target, the group has moved, and the source offset of an earlier sync record is obsolete.
+	if c := p.memory.commits[source]; !partition.cameFromTarget(c) {
 		if c.beyond {
 			c.offset = route.NoOffset // the next leader could not recognize that the offset is invalid
 		}
 		record.cluster = c.cluster
 		record.origin = c.origin
-		record.dropped = record.dropped || c.metadata != ""
-		record.sources = append(record.sources, sourceOffset{partition: source, offset: c.offset, topicID: c.topicID})
+		record.dropped = c.metadata != ""
+		record.source = sourceOffset{partition: source, offset: c.offset, topicID: c.topicID}
 	}
 
-	targetOrigin := p.partition(sources[0]).targetOrigin
+	targetOrigin := partition.targetOrigin
 	stored, found := p.memory.unsynced[target]
-	unchanged := found && stored.targetOrigin == targetOrigin && stored.streams == record.streams &&
-		slices.Equal(stored.sources, record.sources)
+	unchanged := found && stored.targetOrigin == targetOrigin && stored.streams == record.streams && stored.source == record.source
 	if !unchanged || p.start.Sub(stored.at) >= p.term.refresh {
 		p.unsynced[target] = unsyncedRecord{syncRecord: record, targetOrigin: targetOrigin}
 	}

@@ -165,7 +165,7 @@ func (r *reader) readConnectClusters(ctx context.Context, workers []string) {
 // topic, so the fields cover all Connect clusters of the source.
 type connectCluster struct {
 	topics     []string // the internal topics
-	unmirrored []string // the internal topics and the topics of connectors that the route does not mirror
+	unmirrored []string // the internal topics and the topics of connectors that are not mirrored, or are copy-only
 	notFound   []string // the roles that no readable topic has
 }
 
@@ -180,7 +180,7 @@ func (c *connectCluster) conditions(name string) []status.Condition {
 	}
 	found := []status.Condition{status.ConnectCluster.Of(status.ScopeGroup, name, message)}
 	if len(c.unmirrored) > 0 {
-		message = "Connect cluster " + name + " uses " + strings.Join(c.unmirrored, ", ") + ", which this route does not mirror"
+		message = "Connect cluster " + name + " uses " + strings.Join(c.unmirrored, ", ") + ", for which this route has no standby"
 		found = append(found, status.OutputsNotMirrored.Of(status.ScopeGroup, name, message))
 	}
 	return found

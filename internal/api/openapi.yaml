@@ -1816,8 +1816,8 @@ components:
       description: Empty if the state is exact or earlier.
       enum:
         ['', active_on_target, target_offset_wins, beyond_source_end, topic_not_mirrored, partition_not_mirroring, came_from_target,
-         copy_of_target, source_unavailable, target_unavailable, checkpoints_unavailable, unauthorized, log_changed, records_deleted,
-         records_not_mirrored, other_route]
+         copy_of_target, shared_partition, source_unavailable, target_unavailable, checkpoints_unavailable, unauthorized, log_changed,
+         records_deleted, records_not_mirrored, other_route]
     CutoverRequest:
       type: object
       required: [kind]

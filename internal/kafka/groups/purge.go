@@ -91,8 +91,8 @@ func (c *Client) Purged(
 type Purge struct {
 	// Before is the offset below which the source has deleted the originals.
 	Before route.Offset
-	// Checkpoints belong to the source partitions that are copied into the partition. They identify the copies.
-	Checkpoints []offsets.Checkpoint
+	// Checkpoint belongs to the source partition. Its producer ID identifies the copies.
+	Checkpoint offsets.Checkpoint
 	// Returned is the offset at which the route began to write after a failback, or 0. The cutovers have compared the
 	// records before it with the other cluster, and have listed the differences as known gaps.
 	Returned route.Offset
@@ -153,12 +153,11 @@ func (p Purge) endOfCopies(ctx context.Context, log logscan.Log) (route.Offset, 
 	limit := min(p.Before, log.End)
 	end := min(limit, max(log.Start, p.Returned))
 	err := log.Each(ctx, end, limit, func(b batch.Batch) (bool, error) {
-		i := slices.IndexFunc(p.Checkpoints, func(c offsets.Checkpoint) bool { return c.ProducerID == b.ProducerID() })
-		if i < 0 {
+		if b.ProducerID() != p.Checkpoint.ProducerID {
 			return false, ErrNotACopy
 		}
 		end = min(limit, b.NextOffset())
-		return !isContiguousUpTo(&p.Checkpoints[i], b), nil
+		return !isContiguousUpTo(&p.Checkpoint, b), nil
 	})
 	if err != nil {
 		return end, err

@@ -70,7 +70,7 @@ func TestPurgeDeletesOnlyCopies(t *testing.T) {
 			client, err := NewClient(cfg, time.Minute, hclog.NewNullLogger())
 			require.NoError(t, err)
 			t.Cleanup(client.Close)
-			purge := Purge{Before: 4, Checkpoints: []offsets.Checkpoint{checkpoint}, Returned: row.returned}
+			purge := Purge{Before: 4, Checkpoint: checkpoint, Returned: row.returned}
 			require.ErrorIs(t, client.PurgeCopies(t.Context(), map[route.Partition]Purge{p: purge}), row.err)
 			require.EqualValues(t, row.want, fake.PartitionInfo(p.Topic, 0).LogStartOffset)
 		})
