@@ -384,7 +384,6 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 	now := current.env.own.snapshot()
 	rules := groupsync.Cutovers{
 		Promoted:   map[string]bool{},
-		Running:    map[string]bool{},
 		Settled:    map[string]bool{},
 		FailedBack: map[string]bool{},
 		Resuming:   m.Resuming(),
@@ -397,11 +396,6 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 	for name, record := range now.Promoted {
 		rules.Promoted[name] = true
 		rules.Settled[name] = record.Settled()
-	}
-	for _, running := range now.plans.Running() {
-		for _, name := range running.Topics {
-			rules.Running[name] = true
-		}
 	}
 	for name := range now.Returned {
 		rules.FailedBack[name] = true

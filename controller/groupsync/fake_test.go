@@ -40,6 +40,7 @@ type fakeCluster struct {
 
 	err                  error            // fails all requests
 	groupErrs            map[string]error // fails the requests of a group, which is then not listed
+	lineageErr           error            // fails reading the lineage records
 	commitErr            error            // fails the commits of the synced groups
 	syncRecordErr        error            // fails the commits of the sync records
 	retention            time.Duration
@@ -129,8 +130,12 @@ func (c *fakeCluster) List(ctx context.Context) (groups.Listing, error) {
 func (c *fakeCluster) Fetch(_ context.Context, names []string) map[string]groups.Fetched {
 	out := map[string]groups.Fetched{}
 	for _, name := range names {
-		out[name] = (groups.Fetched{Err: c.groupErrs[name]})
-		if c.groupErrs[name] == nil {
+		err := c.groupErrs[name]
+		if lineage.HoldsRecords(name) {
+			err = cmp.Or(err, c.lineageErr)
+		}
+		out[name] = groups.Fetched{Err: err}
+		if err == nil {
 			out[name] = groups.Fetched{Offsets: maps.Clone(c.offsets[name])}
 		}
 	}

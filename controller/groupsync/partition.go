@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -120,6 +121,10 @@ func (r *round) checkLogs(partition route.Partition, part *sourcePartition) Resu
 	case part.targetLog.Err != nil:
 		return failure(TargetUnavailable, fmt.Errorf("list the offsets of target partition %s: %w",
 			part.target, part.targetLog.Err))
+	case r.mayHaveOtherSources(part):
+		return resultOf(TargetUnavailable, fmt.Sprintf(
+			"cannot check whether another route writes to target topic %s: the groups %s* on the target cannot be read",
+			part.target.Topic, lineage.GroupPrefix))
 	}
 
 	// The source's topic ID is left out. An offset that was committed before the source topic was deleted or recreated

@@ -40,7 +40,7 @@ func TestPurgeOfACopyKeepsWhatAFailoverNeeds(t *testing.T) {
 		"no commit on the target": {start: 150, committed: 150, change: func(r *rig, _ *Cutovers) { r.target.commitErr = errDown }},
 		"a shared topic": {start: 150, committed: 150, change: func(r *rig, _ *Cutovers) {
 			r.target.commit("billing", p, 50)
-			r.topic.Shared = "the topic is shared"
+			r.topic.Shared = route.CopyOnlyShared
 		}},
 		"at-least-once delivery": {start: 150, committed: 150, change: func(r *rig, _ *Cutovers) {
 			c := r.checkpoints[p]

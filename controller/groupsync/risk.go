@@ -74,6 +74,9 @@ func (g *Group) Risks() (all []Risk) {
 // codes returns the risks of a partition. Skips and repeats have their own codes, because accepting one risk must not
 // accept another. A partition that is not synced has only that risk, unless the amounts are known.
 func (p *Partition) codes() (codes []status.Code) {
+	if p.copyOnly { // no cutover moves the topic
+		return []status.Code{status.GroupReadsOtherTopics}
+	}
 	switch p.Problem {
 	case TopicNotMirrored:
 		codes = append(codes, status.GroupReadsOtherTopics)
@@ -116,6 +119,9 @@ func (p *Partition) addRisk(all []Risk, code status.Code) []Risk {
 	if at < 0 {
 		at = len(all)
 		risk.Detail = fmt.Sprintf("%s in %s: %s", cmp.Or(p.Describe(), "is not synced"), p.source(), reason)
+		if p.copyOnly {
+			risk.Detail = "reads the copy-only topic " + p.Topic
+		}
 		all = append(all, risk)
 	}
 	if topics := all[at].Topics; len(topics) == 0 || topics[len(topics)-1] != p.Topic {

@@ -179,7 +179,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 		func() { r.source.describe(sourceCtx, source, sourceTopics) },
 		func() {
 			r.target.describe(ctx, target, targetTopics)
-			r.readMergingRoutes(ctx)
+			r.readTargetSources(ctx)
 		},
 	)
 	if ctx.Err() != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -15,68 +14,97 @@ import (
 
 // sharedReason returns why the target partition of a source partition has other writers, or "" if it has none.
 func (r *round) sharedReason(source, target route.Partition) string {
-	const consequence = ", so a translated offset could skip records; set the group's offset on the target yourself"
+	const remedy = "; set the group's offset on the target yourself"
 	topic := r.topics[source.Topic]
-	switch routes := r.term.mergingRoutes[topic.Target]; {
+	sources := r.term.targetSources[topic.Target]
+	switch {
 	case topic.Shared != "":
-		return topic.Shared + consequence
+		return fmt.Sprintf("topic %s is copy-only, because %s, so a translated offset could skip records", source.Topic,
+			topic.Shared) + remedy
 	case r.sourceCounts[target] > 1:
-		return fmt.Sprintf("target partition %s receives several source partitions", target) + consequence
-	case len(routes) > 0 && !topic.reversed:
-		return fmt.Sprintf("the routes %s copy different topics to target topic %s, so a translated offset could skip records; "+
-			"declare the topic as shared, or delete the group %s on the target if one of the routes no longer exists",
-			strings.Join(routes, ", "), topic.Target, lineage.Group("ROUTE"))
+		return fmt.Sprintf("target partition %s receives several source partitions, so a translated offset could skip records",
+			target) + remedy
+	case len(sources) > 1 && !topic.reversed: // the offset map of a copy covers all records of its original
+		return r.describeSources(source.Topic, sources)
 	}
 	return ""
 }
 
-// countSources returns the number of source partitions that are copied to each target partition.
+// describeSources returns the reason for a topic whose target topic has several sources, and is not declared as shared.
+func (r *round) describeSources(topic string, sources []lineage.Hop) string {
+	own := r.deps.Route.String()
+	i := slices.IndexFunc(sources, func(hop lineage.Hop) bool { return hop.Route != own })
+	if i < 0 {
+		return fmt.Sprintf("target topic %s has the records of %d source topics, so a translated offset could skip records; "+
+			"declare the topic as shared, or give each source its own target topic", r.topics[topic].Target, len(sources))
+	}
+	other := sources[i].Route
+	return fmt.Sprintf("route %s also writes to target topic %s, so a translated offset could skip records; "+
+		"declare the topic as shared, or delete the group %s on the target if that route no longer exists",
+		other, r.topics[topic].Target, lineage.Group(other))
+}
+
+// countSources returns the number of source partitions of one topic that are copied to each target partition.
 func (r *round) countSources() map[route.Partition]int {
-	counts := make(map[route.Partition]int, len(r.checkpoints))
+	counts := map[route.Partition]int{}
 	for name, topic := range r.topics {
 		targetCount := int32(len(r.target.topics[topic.Target].Logs))
+		if !topic.Modulo || targetCount == 0 {
+			continue
+		}
+
 		for n := range topic.Partitions {
+			// A partition can have records on the target before its first checkpoint is stored.
+			target := route.Partition{Topic: topic.Target, Partition: n % targetCount}
 			checkpoint, stored := r.checkpoints[route.Partition{Topic: name, Partition: n}]
 			if stored && hasTarget(&checkpoint) {
-				counts[route.Partition{Topic: topic.Target, Partition: checkpoint.TargetPartition()}]++
-			} else if !stored && r.loadErr != nil && targetCount > 0 { // the partition may have a checkpoint
-				counts[route.Partition{Topic: topic.Target, Partition: n % targetCount}]++
+				target.Partition = checkpoint.TargetPartition()
 			}
+			counts[target]++
 		}
 	}
 	return counts
 }
 
-// readMergingRoutes sets term.mergingRoutes from the lineage records on the target, which also show the routes of other
-// deployments. After an error, the previous value stays.
-//
-// An old lineage record counts too, because the records of a stopped route are still in the topic.
-func (r *round) readMergingRoutes(ctx context.Context) {
-	if len(r.topics) == 0 || r.target.err != nil || r.target.listing.Err != nil && r.term.mergingRoutes != nil {
-		return
-	}
-	merging := map[string][]string{}
-	if len(lineageGroups(r.target.listing)) < 2 {
-		r.term.mergingRoutes = merging
+// readTargetSources sets term.targetSources from the lineage records on the target, which also show the routes of other
+// deployments. After an error that a retry may fix, the previous value stays.
+func (r *round) readTargetSources(ctx context.Context) {
+	if len(r.topics) == 0 || r.target.err != nil || retriable(r.target.listing.Err) != nil {
 		return
 	}
 	records, err := fetchLineage(ctx, r.deps.Target, r.target.listing)
-	if err != nil {
+	if retriable(err) != nil {
 		r.deps.Log.Debug("failed to read the lineage records on the target; retrying", "error", err)
 		return
 	}
 
+	r.term.targetSources = map[string][]lineage.Hop{}
 	for topic, record := range records {
-		copying := slices.DeleteFunc(record.Hops, func(hop lineage.Hop) bool {
-			one := lineage.Record{Hops: []lineage.Hop{hop}, Promoted: record.Promoted}
-			return !one.CopiesFrom(&route.ClusterIdentity{ID: hop.Cluster})
-		})
-		if sources := lineage.DistinctSources(copying); len(sources) > 1 {
-			for _, hop := range sources {
-				merging[topic] = append(merging[topic], hop.Route)
-			}
-			slices.Sort(merging[topic])
+		if sources := sourcesOf(&record); len(sources) > 1 {
+			r.term.targetSources[topic] = sources
 		}
 	}
-	r.term.mergingRoutes = merging
+}
+
+// sourcesOf returns one entry for each source topic whose records a target topic has received. A route that has stopped
+// counts until its entry is stale, because its records are still in the topic.
+func sourcesOf(record *lineage.Record) (sources []lineage.Hop) {
+	for _, hop := range lineage.DistinctSources(lineage.Fresh(record.Hops)) {
+		// After a failover, a new cluster can replace the source. The route then has two entries for one sequence of records.
+		promoted := slices.ContainsFunc(record.Promoted, func(p lineage.Promotion) bool { return p.Topic == hop.Topic })
+		listed := slices.ContainsFunc(sources, func(known lineage.Hop) bool {
+			return known.Route == hop.Route && known.Topic == hop.Topic
+		})
+		if !promoted || !listed {
+			sources = append(sources, hop)
+		}
+	}
+	return sources
+}
+
+// mayHaveOtherSources reports whether this leader has never read the lineage records on the target, and the target
+// partition may have records that the route has not copied.
+func (r *round) mayHaveOtherSources(partition *sourcePartition) bool {
+	checkpoint := &partition.checkpoint
+	return r.term.targetSources == nil && checkpoint.NextForeign(partition.targetLog.Start) < checkpoint.TargetOffset
 }

@@ -175,7 +175,7 @@ func (g *Group) summarize() {
 }
 
 // In returns the status of the group in the selected source topics, and false if the group does not read them. The result
-// also has the partitions of copy-only topics and of the copies of target topics, because they move with the group and no
+// omits the copy-only topics. It has the partitions of the copies of target topics, because they move with the group and no
 // cutover can select them. Its state is that of the worst partition, even if the group is Stale. A group whose offsets have
 // never been read is returned unchanged, because it may read any topic. The partitions of the result must not be changed.
 func (g *Group) In(selected func(topic string) bool) (Group, bool) {
@@ -188,7 +188,7 @@ func (g *Group) In(selected func(topic string) bool) (Group, bool) {
 	if !slices.ContainsFunc(g.Partitions, moves) {
 		return Group{Group: g.Group}, false
 	}
-	omitted := func(row Partition) bool { return !moves(row) && !row.copyOnly }
+	omitted := func(row Partition) bool { return !moves(row) }
 
 	// The rows are shared if possible. Clients decide how many there are, and every verdict calls In for all groups.
 	part := Group{Group: g.Group, Stale: g.Stale, Held: g.Held, Partitions: slices.Clip(g.Partitions)}

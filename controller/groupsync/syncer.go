@@ -91,8 +91,10 @@ type Topic struct {
 	Partitions int32  // 0 if the topic is promoted, or if the process has started while the source is down
 	// Suspended holds the partitions whose offsets must not be synced now, with the reasons.
 	Suspended map[int32]string
-	// Shared is why the configuration expects other writers in the target topic, or "". Such a topic is never synced.
-	Shared string
+	// Shared is why the target topic has other writers, or "". Such a topic is never synced.
+	Shared route.CopyOnly
+	// Modulo is true if the route merges partitions when the target topic has fewer than the source topic.
+	Modulo bool
 	// CopyOnly is true if the topic has no standby. A group that reads only such topics does not affect the readiness.
 	CopyOnly bool
 
@@ -103,8 +105,6 @@ type Topic struct {
 type Cutovers struct {
 	// Promoted holds the topics whose consumers have moved to the target. Only a Request can change their offsets.
 	Promoted map[string]bool
-	// Running holds the topics of the running cutovers.
-	Running map[string]bool
 	// Settled holds the promoted topics that were failed back or retired. A group no longer waits for such an output.
 	Settled map[string]bool
 	// Resuming holds the topics that a rebuild or a failback will start. It is normal that they are not mirrored.
@@ -168,8 +168,8 @@ type syncState struct {
 	surveyed  time.Time                 // see surveyInterval
 	producers map[string][]int64        // the last known producer IDs, by source topic
 
-	// mergingRoutes holds the routes that copy different source topics to one target topic, by target topic.
-	mergingRoutes map[string][]string
+	// targetSources holds the sources of each target topic that has several. It is nil until it has been read.
+	targetSources map[string][]lineage.Hop
 
 	published   groups.Offsets // what this leader has stored in the mapsGroup since publishedAt
 	publishedAt time.Time
