@@ -41,10 +41,6 @@ func TestObservationListsWhatAFailoverWouldNotCover(t *testing.T) {
 			r.target.commit("billing", orders(0), 7)
 			r.source.listed["billing"], r.target.listed["billing"] = active, active
 		}, []status.Code{status.GroupRepeatsRecords}},
-		"shared target partition": {func(r *rig) {
-			r.source.topics["orders"], r.topic.Partitions = newFakeCluster("a", 2).topics["orders"], 2
-			r.mirrored(1, 0, 100, 100)
-		}, []status.Code{status.GroupRepeatsRecords}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -91,13 +91,6 @@ func TestGroupThatCannotRepeatAnythingIsExact(t *testing.T) {
 	abandoned.checkpoints[orders(0)] = offsets.Checkpoint{SourceOffset: 200}
 	abandoned.source.topics["orders"].Logs[0].Start = 200
 	abandoned.expect(0, Exact)
-
-	shared := rigBetween(t, newFakeCluster("a", 2), newFakeCluster("b", 1))
-	for n := range int32(2) {
-		shared.mirrored(n, 900, route.Offset(100*n), 100)
-		shared.source.commit("billing", orders(n), 1000)
-	}
-	shared.expect(200, Exact)
 }
 
 func TestOnlyLiveMembersShowThatAGroupHasMovedWhileTheSourceIsUp(t *testing.T) {

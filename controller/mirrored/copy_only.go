@@ -21,7 +21,7 @@ import (
 // copyOnlyTopics describes the assigned topics that are only copied.
 type copyOnlyTopics struct {
 	reasons map[string]route.CopyOnly // by source topic
-	targets map[string]bool
+	targets map[string]int            // the number of source topics, by target topic
 }
 
 // CopyOnly returns the assigned topics that are only copied, each with the reason. It does no I/O. The caller must not
@@ -29,7 +29,7 @@ type copyOnlyTopics struct {
 func (t *Topics) CopyOnly() map[string]route.CopyOnly { return t.listCopyOnly().reasons }
 
 // IsCopyOnlyTarget reports whether a topic of CopyOnly has a target topic. It does no I/O.
-func (t *Topics) IsCopyOnlyTarget(target string) bool { return t.listCopyOnly().targets[target] }
+func (t *Topics) IsCopyOnlyTarget(target string) bool { return t.listCopyOnly().targets[target] > 0 }
 
 func (t *Topics) listCopyOnly() copyOnlyTopics {
 	term, err := t.deps.Term()
@@ -40,9 +40,9 @@ func (t *Topics) listCopyOnly() copyOnlyTopics {
 	assigned := t.describeAssigned(now)
 	now.merging = t.merging.Load()
 	return t.copyOnly.get(now, func() copyOnlyTopics {
-		found := copyOnlyTopics{reasons: t.classify(assigned, now.polled, now.merging), targets: map[string]bool{}}
+		found := copyOnlyTopics{reasons: t.classify(assigned, now.polled, now.merging), targets: map[string]int{}}
 		for name := range found.reasons {
-			found.targets[assigned[name].Target] = true
+			found.targets[assigned[name].Target]++
 		}
 		return found
 	})
@@ -57,6 +57,42 @@ func (t *Topics) Standbys() []metasync.Topic {
 
 // CopyOnlyByConfig reports whether the configuration alone makes a source topic copy-only. The topic need not exist.
 func (t *Topics) CopyOnlyByConfig(topic string) bool { return t.deps.Copying(topic).CopyOnly() != "" }
+
+// OtherWriters returns why the target partition of a source partition is known to get other records too, or "". It does no
+// I/O.
+func (t *Topics) OtherWriters(source, target route.Partition) route.CopyOnly {
+	if reason := t.otherWriters(source.Topic, target.Topic); reason != "" {
+		return reason
+	}
+	term, err := t.deps.Term()
+	if err != nil || !t.deps.MayMergePartitions {
+		return ""
+	}
+
+	assigned := term.State().Topics[source.Topic]
+	polled := t.deps.Workers.Polled()
+	for n := range assigned.Partitions {
+		other := polled.Partition(assigned.Owner(n), route.Partition{Topic: source.Topic, Partition: n})
+		otherTarget := n
+		if other != nil {
+			otherTarget = other.TargetPartition
+		}
+		if n != source.Partition && otherTarget == target.Partition {
+			return route.CopyOnlyMerged
+		}
+	}
+	return ""
+}
+
+// otherWriters returns why a whole target topic has other writers than a source topic, or "". At-least-once delivery and an
+// irreversible rename make a topic copy-only, but add no writer.
+func (t *Topics) otherWriters(source, target string) route.CopyOnly {
+	facts := t.deps.Copying(source)
+	facts.AtLeastOnce = false
+	facts.Irreversible = false
+	facts.Merged = facts.Merged || target != "" && t.listCopyOnly().targets[target] > 1
+	return facts.CopyOnly()
+}
 
 // classify returns the copy-only topics among all topics of the direction. stored is the result of readMerging, or nil.
 func (t *Topics) classify(

@@ -25,6 +25,8 @@ type Deps struct {
 	Source *clients.Set
 	// TargetName returns a topic's name on the target, or "" if only the workers know it.
 	TargetName func(topic string) string
+	// OtherWriters returns why the target partition of a source partition gets other records too, or "".
+	OtherWriters func(source, target route.Partition) route.CopyOnly
 	// Promoted returns the promoted topics, whose offsets any worker can translate with the final checkpoints.
 	Promoted func(ctx context.Context) map[string]bool
 	// LastKnown returns the source offsets of a group that group sync has last read. The result may be empty.
@@ -52,7 +54,7 @@ func (t *Translator) Translate(ctx context.Context, p route.Partition, offset ro
 	}
 
 	// Until the source has responded, the assignment may lack topics that have checkpoints.
-	one, err := translateAt(ctx, workers, chooseWorker(state, workers, p), p, offset)
+	one, err := t.translateAt(ctx, workers, chooseWorker(state, workers, p), p, offset)
 	if missing != nil && errors.Is(err, route.ErrNotFound) {
 		if undiscovered != nil {
 			return one, undiscovered
@@ -174,7 +176,7 @@ func (t *Translator) translateAll(ctx context.Context, state *coordination.State
 			for _, i := range indexes {
 				// If the worker is unreachable, skip the remaining requests, because each of them would time out.
 				if err == nil || t.reachable(worker) {
-					all[i], err = translateAt(ctx, workers, worker, parts[i], committed[parts[i]].Offset)
+					all[i], err = t.translateAt(ctx, workers, worker, parts[i], committed[parts[i]].Offset)
 				}
 				if err != nil {
 					fail(i, err)
@@ -202,8 +204,8 @@ func chooseWorker(s *coordination.State, workers map[string]reports.Client, p ro
 	return owner
 }
 
-func translateAt(ctx context.Context, workers map[string]reports.Client, worker string, p route.Partition,
-	offset route.Offset,
+func (t *Translator) translateAt(
+	ctx context.Context, workers map[string]reports.Client, worker string, p route.Partition, offset route.Offset,
 ) (route.Translation, error) {
 	if workers[worker] == nil {
 		return route.Translation{}, fmt.Errorf("no live worker serves the API (owner of the partition: %q)", worker)
@@ -212,5 +214,24 @@ func translateAt(ctx context.Context, workers map[string]reports.Client, worker 
 	if err != nil {
 		return one, fmt.Errorf("worker %s: %w", worker, err)
 	}
-	return one, nil
+	target := route.Partition{Topic: one.TargetTopic, Partition: one.TargetPartition}
+	return withOtherWriters(one, t.deps.OtherWriters(p, target)), nil
+}
+
+// withOtherWriters restricts a translation if its target partition has records that the offset map does not describe.
+func withOtherWriters(one route.Translation, reason route.CopyOnly) route.Translation {
+	if reason == "" || one.TargetOffset < 0 {
+		return one
+	}
+
+	one.Exact = false
+	if reason == route.CopyOnlyDropsLoops {
+		// The source partition has the records of both sites too, in another order, so no offset of the map is safe.
+		one.TargetOffset = -1
+		one.Reason = "the route has loops: drop, so a translated offset could skip records of the other site"
+	} else {
+		one.Reason = "only for the records of this source partition; the target partition has other writers, " +
+			"so use the lowest offset of all its sources"
+	}
+	return one
 }

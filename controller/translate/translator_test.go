@@ -54,7 +54,11 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 		NewClient:   func(endpoint coordination.Endpoint) reports.Client { return workers[endpoint.Address] },
 		LiveWorkers: func() []string { return nil },
 	})
-	translator := New(Deps{Workers: pool, TargetName: func(string) string { return "" }})
+	translator := New(Deps{
+		Workers:      pool,
+		TargetName:   func(string) string { return "" },
+		OtherWriters: func(_, _ route.Partition) route.CopyOnly { return "" },
+	})
 	require.NoError(t, pool.Poll(t.Context()))
 	clients, err := pool.Clients(t.Context())
 	require.NoError(t, err)

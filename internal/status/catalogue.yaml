@@ -1519,9 +1519,9 @@
       `causeway gaps accept --route ROUTE`. The group then skips the gap, and repeats nothing.
 - code: group_reads_other_topics
   severity: info
-  summary: consumer groups also read topics that this route does not mirror
+  summary: consumer groups also read topics that this route does not mirror, or that are copy-only
   remedy: >-
-    Mirror these topics too, or add the groups to `route.readiness.ignore`.
+    Give these topics a standby too, or add the groups to `route.readiness.ignore`.
   failover: ready with limits
   ignorable: true
 - code: fence_unavailable

@@ -78,10 +78,11 @@ func (c *Controller) featureJobs() controller.FeatureJobs {
 
 func (c *Controller) newTranslator() *translate.Translator {
 	return translate.New(translate.Deps{
-		Term:       c.currentTerm,
-		Workers:    c.workers,
-		Source:     c.deps.Source,
-		TargetName: c.topics.TargetName,
+		Term:         c.currentTerm,
+		Workers:      c.workers,
+		Source:       c.deps.Source,
+		TargetName:   c.topics.TargetName,
+		OtherWriters: c.topics.OtherWriters,
 		Promoted: func(ctx context.Context) map[string]bool {
 			if c.cutovers == nil {
 				return nil
@@ -175,7 +176,7 @@ func (c *Controller) newInventory() *inventory.Job {
 		term, err := c.Term()
 		// Call this first, so that the topics include the discovered ones.
 		discovered := err == nil && term.Selection.Discovered()
-		return c.topics.Copied(), discovered
+		return c.topics.Standbys(), discovered
 	}
 	deps.TopicsGrew = func() { c.DiscoverSoon() }
 	if c.configs != nil {

@@ -24,7 +24,7 @@ type keysMirror struct {
 // Topics implements keys.Mirror.
 func (m keysMirror) Topics() map[string]keys.Topic {
 	topics := map[string]keys.Topic{}
-	for _, topic := range m.topics.Copied() {
+	for _, topic := range m.topics.Standbys() {
 		topics[topic.Source] = keys.Topic{Target: topic.Target, Partitions: topic.Partitions}
 	}
 	return topics

@@ -33,9 +33,10 @@ type Running struct {
 	Moved bool
 }
 
-// compareClusters runs the rules that need no stored state.
+// compareClusters runs the rules that need no stored state, for the topics that will have a standby.
 func (p *checker) compareClusters(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
-	if p.running != nil && p.running.Moved {
+	pairs = slices.DeleteFunc(slices.Clone(pairs), func(pair *topicPair) bool { return p.copyOnly(pair) != "" })
+	if len(pairs) == 0 || p.running != nil && p.running.Moved {
 		return
 	}
 	observed := &observe.Observation{

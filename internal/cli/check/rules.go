@@ -77,14 +77,19 @@ func describeRules(topic *handler.Topic) string {
 	return strings.Join(rules, "; ")
 }
 
-// checkCopyOnly names a topic that will have no readiness and no cutover. It is a warning if a rename is the cause, because
-// the author of the rule may not expect that.
-func (p *checker) checkCopyOnly(pair *topicPair) {
+// copyOnly returns why a topic will be copy-only, or "" for a standby.
+func (p *checker) copyOnly(pair *topicPair) route.CopyOnly {
 	counts := route.PartitionCounts{Source: pair.source.partitions}
 	if !p.file.Topics.AddsPartitions() && p.file.Topics.PartitionMismatch == handler.Modulo {
 		counts.Target = pair.target.partitions
 	}
-	reason := p.file.Copying(&pair.Topic, counts).CopyOnly()
+	return p.file.Copying(&pair.Topic, counts).CopyOnly()
+}
+
+// checkCopyOnly names a topic that will have no readiness and no cutover. It is a warning if a rename is the cause, because
+// the author of the rule may not expect that.
+func (p *checker) checkCopyOnly(pair *topicPair) {
+	reason := p.copyOnly(pair)
 	if reason == "" {
 		return
 	}
