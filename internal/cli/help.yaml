@@ -266,6 +266,7 @@ causeway offsets translate:
     mirrored record at or after the offset. At a `lower bound`, a consumer misses no mirrored record that the target
     still has, but may read some again. The exit code is 1 if an offset cannot be translated.
     If several source partitions share a target partition, use their lowest result.
+    With `loops: drop`, an offset cannot be translated.
   examples: |
     causeway offsets translate --topic orders --partition 2 --offset 1500
     causeway offsets translate --group billing
