@@ -38,6 +38,8 @@ type Config struct {
 	Configs topicconfig.Policy
 	// Uncovered lists the items that the configuration alone shows.
 	Uncovered []status.Condition
+	// TargetDefaults has the broker configs of the target, for the topics that do not exist there yet. It may be nil.
+	TargetDefaults map[string]string
 }
 
 // Deps are the dependencies of a Job. The caller closes them.
@@ -63,6 +65,8 @@ type Job struct {
 	tracker status.Tracker
 	runLock backoff.Mutex // allows one run at a time
 	newItem atomic.Bool   // a run has found a new kind of item, and Run has not reacted yet
+	// awaitsTopic is true if a target topic did not exist in the latest run, so that its configs are still unknown.
+	awaitsTopic atomic.Bool
 
 	mu                           sync.Mutex // guards the fields below
 	latest                       status.Observation
@@ -158,7 +162,7 @@ func (j *Job) Run(ctx context.Context) {
 		found, err := j.run(admin.ConfigsSince(ctx, admin.Now()), topics)
 		newItem := j.newItem.Swap(false)
 		switch {
-		case err == nil && len(found) == 0 && len(topics) > 0:
+		case err == nil && len(found) == 0 && len(topics) > 0 && !j.awaitsTopic.Load():
 			delay = interval
 		case changed || newItem || err != nil && delay == interval:
 			delay = firstRetry
@@ -223,6 +227,7 @@ func (j *Job) readItems(ctx context.Context, topics []metasync.Topic) ([]status.
 		return nil, err
 	}
 	j.access.remember(f)
+	j.awaitsTopic.Store(len(f.elections.missing) > 0)
 	j.mu.Lock()
 	j.sourceAddresses = f.sourceAddresses
 	j.mu.Unlock()

@@ -38,9 +38,10 @@ var errTopicsUnknown = errors.New("the topics of the source have not been listed
 type facts struct {
 	topics []metasync.Topic
 	groups map[string]group // the groups that read a mirrored topic
-	// source and target hold the other items. Apart from the ACLs, the target is read only if the source has such items.
+	// source and target hold the other items. Apart from the ACLs, target has only the kinds that the source has.
 	source, target side
 	failover       metasync.Forecast
+	elections      electionConfigs
 	// principal and clientID identify the mirror on the source. The target needs other ACLs and quotas for the mirror.
 	principal, clientID string
 	unread              map[string]error    // by part
@@ -86,7 +87,7 @@ func read(ctx context.Context, deps Deps, topics []metasync.Topic) (*facts, erro
 	}
 	parts := []func(context.Context){
 		reading.readGroups, reading.readFence, reading.readConfigs, reading.readACLs, reading.readForecast,
-		reading.readUsers, reading.readConnectors,
+		reading.readUsers, reading.readConnectors, reading.readElectionConfigs,
 	}
 	for _, part := range parts {
 		if len(topics) > 0 && reading.err == nil {

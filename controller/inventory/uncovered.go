@@ -27,7 +27,7 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	isClient := f.mayUseMirroredTopics(acls)
 	found := slices.Concat(uncoveredGroups(f.groups, cfg.Groups), f.uncoveredConfigs(cfg.Configs),
 		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient),
-		f.failover.Limits, f.connectors)
+		f.uncleanElections(cfg), f.failover.Limits, f.connectors)
 	for _, t := range f.topics {
 		if names := groups.PurgingGroups(t.Source); len(names) > 0 && !slices.ContainsFunc(names, cfg.Groups.Selects) {
 			found = append(found, status.CopiesNotPurged.Of(status.ScopeTopic, t.Source,

@@ -1541,6 +1541,22 @@
       summary: workers have not confirmed their stop, and could still write to {target}
       remedy: >-
         Make sure that these processes have exited before applications write to {target}.
+- code: unclean_election_enabled
+  severity: info
+  summary: topics on {target} have unclean.leader.election.enable=true
+  remedy: >-
+    Set the config to `false` on each of these topics. The message has the command for the first one. If you accept that
+    {target} can lose copies, add the condition to `route.readiness.ignore`.
+  details: >-
+    Causeway [assumes](../concepts/limits.md#assumptions-about-a-standby) that the leader elections of a standby are clean.
+    An unclean election can remove records that the standby has acknowledged. The value can be the default of the brokers.
+    In that case, set it in `route.topics.rules`, so that new topics get `false` too.
+    Config sync does not copy this config to a standby. A promote or a failover copies it if it is set on the source topic,
+    so the condition can appear after a failback or an undo. To keep `false` on both clusters, add the config to
+    `route.sync.configs.exclude`.
+  failover: ready with limits
+  ignorable: true
+  of_topics: true
 - code: config_differs
   severity: info
   summary: topic configs differ

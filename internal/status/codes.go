@@ -277,6 +277,8 @@ const (
 	AccessNotRestricted   Code = "access_not_restricted"
 	QuotaMissing          Code = "quota_missing"
 	CopiesNotPurged       Code = "copies_not_purged"
+
+	UncleanElectionEnabled Code = "unclean_election_enabled"
 )
 
 // Facts that need no action.

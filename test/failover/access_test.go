@@ -186,19 +186,21 @@ controller: {lag_interval: 500ms}
 	app.command(t, "cutovers", "undo")
 	app.awaitConfigs(b, unlimited)
 	app.requireStandby(b)
-	app.awaitStandby(status.ConfigDiffers)
+	app.awaitStandby(status.UncleanElectionEnabled, status.ConfigDiffers) // the promote has copied the config
 	app.command(t, "promote")
 	app.work(b)
 
 	app.command(t, "failback")
 	app.awaitConfigs(a, unlimited)
+	app.awaitStandby(status.UncleanElectionEnabled)
+	a.SetTopicConfig(t, tenantTopic, "unclean.leader.election.enable", "false")
 	app.awaitStandby()
 	app.command(t, "promote", "--reverse", "--to", "a")
 	app.awaitConfigs(a, configs)
 	app.awaitConfigs(b, unlimited)
 	app.requireStandby(b)
 
-	app.awaitStandby(status.ConfigDiffers)
+	app.awaitStandby(status.UncleanElectionEnabled, status.ConfigDiffers)
 	require.NoError(t, a.Broker(0).Kill())
 	report = app.command(t, "failover")
 	require.Regexp(t, `min.insync.replicas=3 [^,;=]*app-audit`, warning(&report, status.ConfigDiffers))

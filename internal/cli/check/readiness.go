@@ -60,8 +60,9 @@ func (p *checker) compareClusters(ctx context.Context, source, target *clusterIn
 	}
 
 	settings := inventory.Config{
-		Groups:  p.file.Sync.Groups.Selection(),
-		Configs: p.file.ConfigPolicy(p.handler.Configs),
+		Groups:         p.file.Sync.Groups.Selection(),
+		Configs:        p.file.ConfigPolicy(p.handler.Configs),
+		TargetDefaults: target.configs,
 	}
 	items, err := inventory.Preview(ctx, settings, inventory.Deps{Source: source.Set, Target: target.Set}, topics)
 	if err != nil {

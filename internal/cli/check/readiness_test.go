@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,4 +30,15 @@ func TestCheckRunsTheRulesOfTheStatus(t *testing.T) {
 	reported := []status.Condition{{Code: status.KeysDiffer, Failover: status.NotReady}, {Code: status.Throttled}}
 	require.Equal(t, []status.Code{status.KeysDiffer, status.PartitionCountsDiffer}, codes("", &Running{Conditions: reported}))
 	require.Equal(t, []status.Code{status.KeysDiffer}, codes("", &Running{Conditions: reported, Moved: true}))
+}
+
+func TestCheckReportsUncleanElectionsOnlyForStandbys(t *testing.T) {
+	t.Parallel()
+	unclean := kfake.BrokerConfigs(map[string]string{"unclean.leader.election.enable": "true"})
+	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{unclean})
+	for topics, want := range map[string]bool{"include: [orders]": true, "include: [orders], shared: true": false} {
+		report := l.check(t, l.file(t, topics, "", ""))
+		reported := slices.ContainsFunc(report.Findings, func(f *Finding) bool { return f.Code == status.UncleanElectionEnabled })
+		require.Equal(t, want, reported, topics)
+	}
 }
