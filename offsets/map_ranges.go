@@ -60,30 +60,6 @@ func (c Checkpoint) CopiedBefore(target route.Offset) (copied route.Range) {
 	return copied
 }
 
-// CountBefore returns how many of the copies that the map counts can lie before a target offset. The count is an upper
-// bound, and exact is false, if the offset lies inside an entry without exact positions.
-func (c Checkpoint) CountBefore(target route.Offset) (count int64, exact bool) {
-	_, encoded := c.CurrentMap().split()
-	rest := int64(target)
-	for run := range decodeSeries(encoded) {
-		if run.target == 0 {
-			continue
-		}
-		whole := min(run.count, rest/run.target)
-		count += whole * run.records
-		rest -= whole * run.target
-		switch {
-		case whole == run.count:
-		case run.exact:
-			return count + max(0, rest-(run.target-run.records)), true
-		default:
-			possible := min(rest, run.records)
-			return count + possible, possible == 0
-		}
-	}
-	return count, true
-}
-
 // ForeignRange is a range of target offsets that holds something else than one copy of each source record. Only the log
 // shows whether that is a transaction marker, a duplicate, or a record of another producer.
 type ForeignRange struct {

@@ -135,10 +135,6 @@ func (*fakeRoute) All(context.Context) (map[string]lineage.Promotion, error) {
 
 func (*fakeRoute) SelectedPromoted(context.Context, bool) ([]string, error) { return nil, nil }
 
-func (*fakeRoute) TargetWriters(context.Context) (map[string]lineage.Writers, error) {
-	return map[string]lineage.Writers{}, nil
-}
-
 func (*fakeRoute) Permit(string, string) error                             { return nil }
 func (*fakeRoute) Targets(context.Context) (map[string]bool, error)        { return map[string]bool{}, nil }
 func (*fakeRoute) Reverse() route.ReverseState                             { return route.ReverseState{} }
@@ -146,7 +142,6 @@ func (*fakeRoute) SetRetirement(context.Context, route.Retirement) error   { ret
 func (*fakeRoute) ReadReverse(context.Context) (*history.State, error)     { return &history.State{}, nil }
 func (*fakeRoute) Paused() bool                                            { return false }
 func (*fakeRoute) Others() Others                                          { return Others{} }
-func (*fakeRoute) OtherWriters() map[string]route.ID                       { return nil }
 func (*fakeRoute) Allows(map[string]observe.Topic) error                   { return nil }
 func (*fakeRoute) Discover(context.Context) error                          { return nil }
 func (*fakeRoute) CommitCheckpoints(context.Context)                       {}
@@ -159,6 +154,7 @@ func (*fakeRoute) SetShare(context.Context, route.Share) error             { ret
 func (*fakeRoute) Check(context.Context, map[string]observe.Topic) error   { return nil }
 func (*fakeRoute) Select([]string) (map[string]string, error)              { return map[string]string{}, nil }
 func (*fakeRoute) CopyOnly() map[string]route.CopyOnly                     { return nil }
+func (*fakeRoute) CopyOnlyByConfig(string) route.CopyOnly                  { return "" }
 func (*fakeRoute) IsCopyOnlyTarget(string) bool                            { return false }
 func (*fakeRoute) Unmirrored() []string                                    { return nil }
 func (r *fakeRoute) Excluded(string) bool                                  { return r.excluded }

@@ -42,8 +42,6 @@ type Config struct {
 	WatchInterval time.Duration
 	// StopTimeout is how long the workers may take to confirm that they have stopped, before they are fenced.
 	StopTimeout time.Duration
-	// AtLeastOnce is true if the route writes without a producer ID.
-	AtLeastOnce bool
 	// CreatesTopics is route.topics.create.
 	CreatesTopics bool
 	// AddsPartitions is true if a direction adds partitions to a target topic that has fewer than its source topic.
@@ -76,7 +74,9 @@ type Selection interface {
 	// CopyOnly returns the source topics that the direction only copies, each with the reason. They are not among the
 	// mirrored topics, and a cutover only names them. It does no I/O, and the caller must not change the result.
 	CopyOnly() map[string]route.CopyOnly
-	// IsCopyOnlyTarget reports whether one of those topics has a target topic. It does no I/O.
+	// CopyOnlyByConfig returns why the configuration makes a source topic copy-only, or "". The topic may be stopped.
+	CopyOnlyByConfig(topic string) route.CopyOnly
+	// IsCopyOnlyTarget reports whether a target topic is the copy of a topic of CopyOnly. It does no I/O.
 	IsCopyOnlyTarget(target string) bool
 	// Excluded reports whether an operator or a cutover has excluded a source topic from discovery.
 	Excluded(topic string) bool
@@ -109,8 +109,6 @@ type Lineage interface {
 	SelectedPromoted(ctx context.Context, allRoutes bool) ([]string, error)
 	// Targets returns the target topics that have a record of any route.
 	Targets(ctx context.Context) (map[string]bool, error)
-	// TargetWriters returns the sources and producer IDs of the routes of all deployments, by target topic.
-	TargetWriters(ctx context.Context) (map[string]lineage.Writers, error)
 	// DeleteHops removes the route from the records of target topics. They still list the promotions.
 	DeleteHops(ctx context.Context, targets []string) error
 }
@@ -175,8 +173,6 @@ type Topology interface {
 	Check(ctx context.Context, topics map[string]observe.Topic) error
 	// Others returns how the other routes of this process use the two clusters. It does no I/O.
 	Others() Others
-	// OtherWriters returns only Others.Writers. It is cheap enough for periodic checks.
-	OtherWriters() map[string]route.ID
 	// Select returns the source topic of each of the target topics that the route's patterns select. The name is empty if
 	// another route mirrors the topic, or if the topic is copy-only.
 	Select(targets []string) (map[string]string, error)

@@ -195,12 +195,10 @@ func returnedAt(
 // its seeds get the next producer epoch. replaced may be nil.
 func (d *localDirection) storeCheckpoints(
 	ctx context.Context, seeds []offsets.Checkpoint, replaced replacedTargets,
-) (err error) {
-	id := int64(-1)
-	if !d.env.cfg.AtLeastOnce {
-		if id, _, err = d.env.Target.Client.InitProducerID(ctx); err != nil {
-			return fmt.Errorf("allocate a producer ID on %s: %w", d.env.Route.Target, err)
-		}
+) error {
+	id, _, err := d.env.Target.Client.InitProducerID(ctx)
+	if err != nil {
+		return fmt.Errorf("allocate a producer ID on %s: %w", d.env.Route.Target, err)
 	}
 	parts := make([]route.Partition, len(seeds))
 	for i := range seeds {
@@ -220,7 +218,7 @@ func (d *localDirection) storeCheckpoints(
 		}
 		if old, exists := stored[p]; exists {
 			requests[i].Old = &old
-			if _, rebuilt := replaced[p.Topic]; rebuilt && !d.env.cfg.AtLeastOnce {
+			if _, rebuilt := replaced[p.Topic]; rebuilt {
 				requests[i].Next = boundary.InNextEpoch(seeds[i], &old, replaced.covers(&old))
 			}
 		}
@@ -442,13 +440,10 @@ func (d *localDirection) findCopies(
 			return nil, fmt.Errorf("find the copies of partition %s: %w", p, err)
 		}
 		fit := checkpoint.Fit(active.StateOf(p), standby.StateOf(to))
-		counts := route.PartitionCounts{
-			Source: int32(len(active.Partitions(p.Topic))),
-			Target: int32(len(rebuild.Standby.Partitions(to.Topic))),
-		}
 		// After a loss on the standby, the offset map still has the lost offsets, and any record can be stored there now.
 		// LostOffsets does not show where the loss starts, because an application may have written before the worker.
-		if fit != (offsets.Fit{}) || checkpoint.LostOffsets > 0 || counts.MergesAny() {
+		// Without a producer ID, nothing identifies the copies.
+		if fit != (offsets.Fit{}) || checkpoint.LostOffsets > 0 || !checkpoint.Idempotent() {
 			continue
 		}
 
@@ -456,9 +451,9 @@ func (d *localDirection) findCopies(
 		// it may have lost their originals.
 		elected := active.LeaderEpoch(p) > max(0, checkpoint.LeaderEpoch)
 
-		// FindForeign cannot read beyond an open transaction, and needs a producer ID to recognize the latest copies.
+		// FindForeign cannot read beyond an open transaction.
 		end := rebuild.Standby.Of(to).LastStable
-		if !checkpoint.Idempotent() || elected || intact[p] < checkpoint.SourceOffset {
+		if elected || intact[p] < checkpoint.SourceOffset {
 			end = min(end, checkpoint.Translate(intact[p]).Offset)
 		}
 		copies := copyscan.NewMirrored(&checkpoint, active.Of(p).Start, active.Of(p).End, end)
@@ -466,11 +461,6 @@ func (d *localDirection) findCopies(
 		isForeign := part.UnreportedForeign(rebuild.Standby.Of(to).Start)
 		copies.ExceptBatch = func(b batch.Batch) bool { return isForeign(b) || elected && part.FollowsCheckpoint(b) }
 		copies.Except = append(copies.Except, foreign[p.Topic]...)
-		if !checkpoint.Idempotent() { // FindForeign omits these ranges, because they may be duplicates
-			for _, other := range checkpoint.ForeignRanges(0) {
-				copies.Except = append(copies.Except, offsets.Gap{Partition: to.Partition, From: other.From, To: other.To})
-			}
-		}
 		all[to] = copies
 	}
 	return all, nil

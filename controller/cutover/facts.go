@@ -126,7 +126,6 @@ func (p *Promotion) statuses(outcome status.Condition) []status.Expected {
 	for i := range p.Partitions {
 		at := &p.Partitions[i]
 		measured := status.UnknownPartition(at.source())
-		measured.TargetPartition = at.TargetPartition
 		measured.Position = at.SourceOffset
 		measured.Acked = at.SourceOffset
 		measured.Committed = at.SourceOffset

@@ -195,7 +195,7 @@ func measureTails(ctx context.Context, env *environment, try *attempt) (err erro
 func checkReversal(ctx context.Context, env *environment, try *attempt) error {
 	measured := try.measured
 	inFull := topicsForRebuilder(try.data)
-	reversal, found := check.Reversible(measured, env.own.snapshot().mirrored, inFull)
+	reversal, found := check.Reversible(measured, inFull)
 	for _, name := range try.undelayed().Names() {
 		switch {
 		case measured.Selects(name):

@@ -82,7 +82,6 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Gaps:       env.gaps,
 
 		AddsPartitions: cfg.AddsPartitions,
-		SharedTargets:  func() map[string]bool { return env.watcher.Foreign.SharedTargets() },
 		Search:         func(observed *observe.Observation) observe.Search { return env.watcher.Foreign.Search(observed) },
 		SearchRevision: func() uint64 { return env.watcher.Foreign.SearchRevision() },
 		CompareStarts:  starts.Compare,
@@ -103,8 +102,6 @@ func newLeader(ctx context.Context, cfg Config, deps Deps, active func() *leader
 		Finder:          env.finder,
 		Selection:       deps.Selection,
 		TargetName:      deps.TargetName,
-		OtherWriters:    func() map[string]route.ID { return env.Topology.OtherWriters() },
-		TargetWriters:   func(ctx context.Context) (map[string]lineage.Writers, error) { return env.Lineage.TargetWriters(ctx) },
 		EqualKeys:       deps.Keys.Equal,
 		Busy:            func(topic string) bool { return created.plans.List().Busy(topic) },
 		HandedOver:      func(record *history.Promotion) bool { return env.directions().handedOver(record) },

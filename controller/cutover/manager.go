@@ -321,25 +321,6 @@ func (m *Manager) HandleVerdict(verdict *status.Route) {
 	}
 }
 
-// SharedTargets returns the target topics that receive several source topics, through any route of any deployment.
-func (m *Manager) SharedTargets(ctx context.Context) (map[string]bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, m.cfg.ReadTimeout)
-	defer cancel()
-	current, err := m.leading(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if _, err = current.env.observer.Topics(ctx); err != nil {
-		return nil, err
-	}
-
-	// The lineage records need every broker of the target. After an error, the previous records apply. If they omit a
-	// shared topic, a comparison reports too many differences, but never too few.
-	watcher := current.env.watcher.Foreign
-	_ = watcher.ReadLineage(ctx)
-	return watcher.SharedTargets(), nil
-}
-
 // Gaps returns the service for the known gaps of the direction.
 func (m *Manager) Gaps() *gaps.Service {
 	return &gaps.Service{Leading: func(ctx context.Context) (*gaps.Watcher, error) {

@@ -59,7 +59,6 @@ func offsetsInGaps(observed *observe.Observation, p route.Partition, end route.O
 // notCounted returns Partition.NotCounted.
 func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap bool) (all []string) {
 	checkpoint := observed.CheckpointOf(p)
-	part := observed.Cut(p)
 	deleted, _ := observed.DeletedOnTarget(p)
 	_, mayDiffer := observed.Keys[p]
 	_, started := observed.Started(p)
@@ -77,7 +76,7 @@ func notCounted(observed *observe.Observation, p route.Partition, hasAcceptedGap
 	for text, applies := range map[string]bool{
 		beforeStart:   start.Source > observed.Source.Of(p).Start,
 		filtered:      checkpoint.Rewrites() || checkpoint.Continuity.SourceFilter != "",
-		unattributed:  started && (hadRecords || !part.Exclusive()),
+		unattributed:  started && hadRecords,
 		expired:       len(deleted.Without(observed.Gaps[p.Topic])) > 0 || mayBeDeleted,
 		outlived:      started && deletedOnSource,
 		acceptedGaps:  hasAcceptedGap,

@@ -441,12 +441,11 @@ func storeEndings(
 		p := part.Checkpoint.Partition
 		cut := &records[p.Topic].Partitions[p.Partition]
 		*cut = history.Offsets{
-			Source:          part.FirstUnmirrored(),
-			Target:          part.Ending.Next,
-			End:             cut.End,
-			Reported:        cut.End,
-			TargetPartition: part.Target.Partition,
-			Ending:          part.Ending,
+			Source:   part.FirstUnmirrored(),
+			Target:   part.Ending.Next,
+			End:      cut.End,
+			Reported: cut.End,
+			Ending:   part.Ending,
 		}
 		foreign[p.Topic] = slices.Concat(foreign[p.Topic], part.Ending.Gaps, part.Ending.Undecided, part.LostRecords())
 	}

@@ -132,6 +132,9 @@ func checkExclusiveTargets(ctx context.Context, env *environment, try *attempt) 
 		if err := env.Selection.Permit(name, target); err != nil { // a stored plan must not delete other topics
 			try.found.AddTopic(impossible, name, err.Error())
 		}
+		if reason := env.Selection.CopyOnlyByConfig(name); reason != "" { // a reload can follow the stop of the topic
+			try.found.AddTopic(impossible, name, "it is copy-only, because "+string(reason))
+		}
 		if opposite != nil && opposite.plans.Busy(target) {
 			try.found.AddTopic(finding.Waits.On(status.CutoverInProgress), name, "")
 		}
@@ -147,7 +150,6 @@ func checkExclusiveTargets(ctx context.Context, env *environment, try *attempt) 
 }
 
 // otherWriters names another route that writes a target topic, by that topic. With an error, the result is incomplete.
-// A deletion cannot rely on Observation.SharedTargets, which may be old and does not show a failed read.
 func otherWriters(ctx context.Context, env *environment, observed *observe.Observation) (map[string]string, error) {
 	others := env.Topology.Others()
 	writers := map[string]string{}

@@ -196,13 +196,6 @@ func TestDryRunDoesNotTakeAnUnknownReverseStateForEmpty(t *testing.T) {
 	require.Contains(t, codesOf(a.dryRun(rebuildRequest(status.OnlyCopy)).Warnings), status.PromotionsUnknown)
 }
 
-func TestRebuildIsRefusedIfPartitionsWereMerged(t *testing.T) {
-	t.Parallel()
-	a := newPromotedPair(t)
-	changePromotion(t, a.pair.forward, func(record *history.Promotion) { record.Partitions[1].TargetPartition = 0 })
-	require.Equal(t, []status.Code{status.FailbackImpossible}, codesOf(a.dryRun(rebuildRequest(status.OnlyCopy)).Blockers))
-}
-
 func TestRebuildKeepsATopicThatAnOperatorHasCreated(t *testing.T) {
 	t.Parallel()
 	a := newPromotedPair(t)

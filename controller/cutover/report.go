@@ -285,7 +285,7 @@ func partitionsOf(promoted map[string]*history.Promotion) (all []Partition) {
 			Topic:           p.Topic,
 			Partition:       p.Partition,
 			TargetTopic:     promoted[p.Topic].Target,
-			TargetPartition: cut.TargetPartition,
+			TargetPartition: p.Partition,
 			SourceOffset:    cut.Source,
 			TargetOffset:    cut.Target,
 			SourceEnd:       cut.SourceEnd(),

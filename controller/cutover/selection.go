@@ -116,7 +116,6 @@ type selected struct {
 	mirrored     map[string]observe.Topic
 	onTarget     map[string]observe.Topic // see selector.OnTarget
 	copyOnly     []string                 // the copy-only topics that match, sorted
-	named        []string                 // those of copyOnly for which the request has a pattern that selects no other topic
 	both         directions
 	discoveryErr error // why mirrored may lack a new topic
 
@@ -144,7 +143,7 @@ func selectTopics(ctx context.Context, env *environment, patterns []string, by s
 		return nil, err
 	}
 	returned := chosen.classify(by)
-	chosen.reportCopyOnly()
+	chosen.reportCopyOnly(patterns)
 	// Package destination has decided about the returned topics. They never block a failover of other topics.
 	leavesReturned := by.WithoutSource || by.Mirrored && chosen.both.oppositeExists
 	switch nothing := len(chosen.topics)+len(chosen.finished) == 0 && !chosen.found.Blocks(nil); {
@@ -200,41 +199,41 @@ func matchTopics(ctx context.Context, env *environment, patterns []string, by se
 	}
 
 	// A topic that has become copy-only after its promotion still needs a failback, an undo or a retirement.
-	copyOnly := slices.DeleteFunc(slices.Collect(maps.Keys(both.own.copyOnly)), func(name string) bool {
-		return both.own.Promoted[name] != nil
-	})
-	matched, err := match(patterns, slices.Concat(names, copyOnly))
+	leftAlone := func(name string) bool { return both.own.copyOnly[name] != "" && both.own.Promoted[name] == nil }
+	matched, err := match(patterns, slices.AppendSeq(names, maps.Keys(both.own.copyOnly)))
 	if err != nil {
 		return nil, err
 	}
 
 	chosen := &selected{mirrored: mirrored, onTarget: onTarget, both: both}
 	for _, name := range matched {
-		if both.own.copyOnly[name] != "" && both.own.Promoted[name] == nil {
+		if leftAlone(name) {
 			chosen.copyOnly = append(chosen.copyOnly, name)
 		} else {
 			chosen.names = append(chosen.names, name)
 		}
 	}
-	for _, pattern := range patterns {
-		if len(chosen.copyOnly) == 0 {
-			break
-		}
-		if _, err := match([]string{pattern}, chosen.names); err != nil {
-			only, _ := match([]string{pattern}, chosen.copyOnly)
-			chosen.named = append(chosen.named, only...)
-		}
-	}
 	return chosen, nil
 }
 
-// reportCopyOnly names the copy-only topics that the request leaves alone. It refuses a request that asks for one of
-// them, and any request if the direction has no other topic.
-func (s *selected) reportCopyOnly() {
-	refused := s.named
-	if len(s.names) == 0 && len(s.mirrored) == 0 {
-		refused = s.copyOnly
+// reportCopyOnly names the copy-only topics that the request leaves alone. It refuses a request with a pattern that
+// selects only such topics, and any request if the direction has no other topic.
+func (s *selected) reportCopyOnly(patterns []string) {
+	if len(s.copyOnly) == 0 {
+		return
 	}
+	var refused []string
+	if len(s.names) == 0 && len(s.mirrored) == 0 {
+		refused = slices.Clone(s.copyOnly)
+	}
+	for _, pattern := range patterns {
+		if others, _ := match([]string{pattern}, s.names); len(others) == 0 {
+			named, _ := match([]string{pattern}, s.copyOnly)
+			refused = append(refused, named...)
+		}
+	}
+	refused = slices.Compact(slices.Sorted(slices.Values(refused)))
+
 	if len(refused) == 0 {
 		s.found = append(s.found, s.copyOnlyFindings(finding.Warns, s.copyOnly)...)
 		return

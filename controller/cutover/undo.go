@@ -85,7 +85,6 @@ func checkResumable(ctx context.Context, env *environment, try *attempt) error {
 
 // checkUnwritten checks that no application has written to the target. Nothing would copy its records to the source.
 func checkUnwritten(ctx context.Context, env *environment, try *attempt) error {
-	writers := env.Topology.OtherWriters()
 	ranges := check.AfterCopies(try.measured)
 	first, err := logscan.FirstRecords(ctx, env.Target.Client, ranges)
 	for _, p := range slices.SortedFunc(maps.Keys(ranges), route.Partition.Compare) {
@@ -94,7 +93,7 @@ func checkUnwritten(ctx context.Context, env *environment, try *attempt) error {
 			return fmt.Errorf("read partition %s on %s: %w", p, try.data.Target, cmp.Or[error](err, kerr.LeaderNotAvailable))
 		}
 		if record.Found {
-			try.add(check.TargetWritten(p, record.Offset, writers))
+			try.add(check.TargetWritten(p, record.Offset))
 		}
 	}
 	return checkCreatedTopics(ctx, env, try)

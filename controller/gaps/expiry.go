@@ -201,7 +201,7 @@ func (e *Expiry) confirm(ctx context.Context, observed *observe.Observation, all
 		if e.Source.Records != nil {
 			source.Records = e.Source.Records(one.source.Topic)
 		}
-		one.decide(one.hasLostRecord(ctx, source, observed.CheckpointOf(one.source)))
+		one.decide(one.hasLostRecord(ctx, source))
 	})
 }
 
@@ -214,18 +214,12 @@ const (
 
 // hasLostRecord reports whether the target has deleted the copy of a record that has not expired. In a compacted topic,
 // that must be the latest value of its key: a segment can expire once the log cleaner has removed its newer records.
-func (c *expiryCheck) hasLostRecord(
-	ctx context.Context, source *logscan.Source, checkpoint offsets.Checkpoint,
-) (bool, error) {
+func (c *expiryCheck) hasLostRecord(ctx context.Context, source *logscan.Source) (bool, error) {
 	deleted := func(r *batch.Record) bool {
 		inRange := slices.ContainsFunc(c.unexplained, func(g offsets.Gap) bool {
 			return g.From <= r.Offset && r.Offset < g.To
 		})
-		if !inRange || c.since > 0 && r.Timestamp < c.since {
-			return false
-		}
-		// A two-way mirror does not copy the records that came from the target.
-		return !checkpoint.TwoWay() || checkpoint.Translate(r.Offset) != checkpoint.Translate(r.Offset+1)
+		return inRange && (c.since <= 0 || r.Timestamp >= c.since)
 	}
 
 	rest := route.Range{From: max(c.unexpired, c.unexplained[0].From), To: c.unexplained[len(c.unexplained)-1].To}

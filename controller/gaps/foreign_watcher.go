@@ -12,7 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
-	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/revision"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -29,11 +28,9 @@ type ForeignWatcher struct {
 	deps     Deps
 	progress *progressTable
 
-	mu        revision.Mutex                // Search depends only on the field failures
-	writers   map[string]lineage.Writers    // the latest result of Deps.TargetWriters
-	writersAt time.Time                     // when writers was read
-	examined  map[route.Partition]candidate // what was read already
-	failures  map[route.Partition]searchFailure
+	mu       revision.Mutex                // Search depends only on the field failures
+	examined map[route.Partition]candidate // what was read already
+	failures map[route.Partition]searchFailure
 	// unfinished has the partitions whose search had not ended at their latest observation.
 	unfinished map[route.Partition]bool
 	// started has the source partitions that CheckStarted has searched.
@@ -61,56 +58,6 @@ func (c candidate) equal(other candidate) bool {
 	return c.topic == other.topic && slices.Equal(c.ranges, other.ranges)
 }
 
-// SharedTargets returns the target topics that receive several source topics: from this direction, from another route of
-// this process, or from another deployment. All comparisons of the clusters use this result. It does no I/O.
-func (w *ForeignWatcher) SharedTargets() map[string]bool {
-	state := w.deps.Finder.Promotions.State()
-	targetOf := map[string]string{}
-	mirrored, _ := w.deps.Observer.LastTopics()
-	for name, topic := range mirrored {
-		targetOf[name] = topic.Target
-	}
-	for name, record := range state.Promoted {
-		targetOf[name] = record.Target
-	}
-
-	writers := w.deps.OtherWriters()
-	w.mu.LockKeepingRevision()
-	defer w.mu.Unlock()
-	shared := map[string]bool{}
-	for name, target := range targetOf {
-		_, seen := shared[target]
-		// After a failback, the lineage records can still name a cluster that was replaced.
-		shared[target] = seen || writers[target].Name != "" || w.writers[target].Merged() && state.Returned[name] == nil
-	}
-	return shared
-}
-
-// ReadLineage updates the part of SharedTargets that concerns other deployments.
-func (w *ForeignWatcher) ReadLineage(ctx context.Context) error {
-	writers, err := w.deps.TargetWriters(ctx)
-	if err != nil {
-		return fmt.Errorf("list the routes that write to %s: %w", w.deps.Route.Target, err)
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.writers = writers
-	w.writersAt = time.Now()
-	return nil
-}
-
-// writersInterval is how long ForeignWatcher.writers is used before it is read again.
-const writersInterval = time.Minute
-
-// lineageDue reports whether a topic may have stopped being shared. Such a topic is no candidate, so toRead does not read
-// its lineage records again.
-func (w *ForeignWatcher) lineageDue() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	merged := slices.ContainsFunc(slices.Collect(maps.Values(w.writers)), lineage.Writers.Merged)
-	return merged && time.Since(w.writersAt) >= writersInterval
-}
-
 // Check stores the gaps that it finds. It reads only the partitions whose offsets show that there may be one. Unless all is
 // set, it omits a topic that has foreign records already, because that topic may keep growing.
 //
@@ -123,11 +70,7 @@ func (w *ForeignWatcher) Check(ctx context.Context, all bool) error {
 	}
 
 	// The progress has only completed searches, so it is stored even if another search has failed.
-	saveErr := w.saveProgress(ctx, observed)
-	if w.sharedSearchNeedsCommit(observed) {
-		w.deps.Observer.CommitCheckpoints(ctx)
-	}
-	return errors.Join(err, saveErr)
+	return errors.Join(err, w.saveProgress(ctx, observed))
 }
 
 // searchTarget is Check without storing the progress. It returns its observation, or nil if it has made none.
@@ -152,9 +95,6 @@ func (w *ForeignWatcher) searchTarget(ctx context.Context, all bool) (observed *
 		return observed, nil
 	}
 
-	if w.lineageDue() {
-		_ = w.ReadLineage(ctx) // the next check tries again, and the other topics must not wait for that
-	}
 	observed, err = w.deps.Observer.Logs(ctx, topics, observe.TargetOnly)
 	if err != nil {
 		return nil, err
@@ -254,7 +194,6 @@ func (w *ForeignWatcher) examineExcept(
 		maps.Copy(failed, w.searchLongRanges(ctx, observed, searched))
 	}
 	maps.Copy(failed, unread)
-	maps.Copy(failed, w.searchShared(ctx, observed, omitted))
 	if err != nil {
 		for p := range candidates {
 			failed[p] = err
@@ -273,11 +212,10 @@ func (w *ForeignWatcher) examineExcept(
 func (w *ForeignWatcher) searchLongRanges(
 	ctx context.Context, observed *observe.Observation, partitions []route.Partition,
 ) map[route.Partition]error {
-	shared := w.SharedTargets()
 	var due []boundary.CutPartition
 	from := map[route.Partition]boundary.Searched{}
 	for _, p := range partitions {
-		if !describesTarget(observed, p) || shared[observed.TargetOf(p).Topic] {
+		if !describesTarget(observed, p) {
 			continue
 		}
 		part := observed.Cut(p)
@@ -300,7 +238,7 @@ func (w *ForeignWatcher) searchLongRanges(
 		if failed[p] != nil {
 			continue
 		}
-		stored, err := w.storeStep(ctx, observed, steps[p], due[i])
+		stored, err := w.storeStep(ctx, observed, steps[p], p.Topic)
 		if err != nil {
 			failed[p] = err
 		} else if stored {
@@ -310,18 +248,15 @@ func (w *ForeignWatcher) searchLongRanges(
 	return failed
 }
 
-// storeStep stores the gaps of a step for the topic of each partition. stored is false if store has omitted a topic. The
-// progress must then not advance, or no search would find those gaps again.
+// storeStep stores the gaps of a step. stored is false if store has omitted the topic. The progress must then not advance,
+// or no search would find those gaps again.
 func (w *ForeignWatcher) storeStep(
-	ctx context.Context, observed *observe.Observation, step boundary.SearchStep, parts ...boundary.CutPartition,
+	ctx context.Context, observed *observe.Observation, step boundary.SearchStep, topic string,
 ) (stored bool, err error) {
 	if len(step.Gaps) == 0 {
 		return true, nil
 	}
-	found := map[string][]offsets.Gap{}
-	for i := range parts {
-		found[parts[i].Checkpoint.Partition.Topic] = slices.Clone(step.Gaps)
-	}
+	found := map[string][]offsets.Gap{topic: step.Gaps}
 	omitted, err := w.store(ctx, observed, found)
 	return err == nil && len(omitted) == 0, err
 }
@@ -368,7 +303,7 @@ func (w *ForeignWatcher) addFailuresLocked(failed map[route.Partition]error, tol
 			failure.since = time.Now()
 		}
 		failure.err = err
-		failure.reported = failure.reported || time.Since(failure.since) >= tolerance || errors.Is(err, errSearchIncomplete)
+		failure.reported = failure.reported || time.Since(failure.since) >= tolerance
 		w.failures[p] = failure
 	}
 }
@@ -427,9 +362,9 @@ func (w *ForeignWatcher) findForeign(
 	ctx context.Context, observed *observe.Observation, candidates map[route.Partition]candidate,
 ) (map[route.Partition]error, error) {
 	finder := w.deps.Finder
-	unread, err := w.toRead(ctx, observed, candidates)
-	if err != nil || len(unread) == 0 {
-		return nil, err
+	unread := w.toRead(observed, candidates)
+	if len(unread) == 0 {
+		return map[route.Partition]error{}, nil
 	}
 	found, failed, err := finder.FindForeign(ctx, finder.Target, observed.Target, unread)
 	if err != nil {
@@ -441,11 +376,9 @@ func (w *ForeignWatcher) findForeign(
 		return nil, err
 	}
 
-	shared := w.SharedTargets()
 	maps.DeleteFunc(candidates, func(p route.Partition, _ candidate) bool { // a later check must read these
-		target := observed.TargetOf(p)
-		log := observed.Target.Of(target)
-		return failed[p] != nil || omitted[p.Topic] || log.LastStable < log.End || shared[target.Topic]
+		log := observed.Target.Of(observed.TargetOf(p))
+		return failed[p] != nil || omitted[p.Topic] || log.LastStable < log.End
 	})
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -453,45 +386,33 @@ func (w *ForeignWatcher) findForeign(
 	return failed, nil
 }
 
-// toRead returns the target partitions of the candidates that have changed, unless other deployments merge topics there.
+// toRead returns the target partitions of the candidates that have changed.
 func (w *ForeignWatcher) toRead(
-	ctx context.Context, observed *observe.Observation, candidates map[route.Partition]candidate,
-) (map[route.Partition]route.Partition, error) {
-	unread := map[route.Partition]route.Partition{}
+	observed *observe.Observation, candidates map[route.Partition]candidate,
+) map[route.Partition]route.Partition {
 	w.mu.Lock()
+	defer w.mu.Unlock()
+	unread := map[route.Partition]route.Partition{}
 	for p, now := range candidates {
 		if !w.examined[p].equal(now) {
 			unread[p] = observed.TargetOf(p)
 		}
 	}
-	w.mu.Unlock()
-	if len(unread) == 0 {
-		return unread, nil
-	}
-
-	if err := w.ReadLineage(ctx); err != nil {
-		return nil, err
-	}
-	shared := w.SharedTargets()
-	maps.DeleteFunc(unread, func(_, target route.Partition) bool { return shared[target.Topic] })
-	return unread, nil
+	return unread
 }
 
 // describesTarget reports whether the checkpoint of a partition describes the observed target log.
 func describesTarget(observed *observe.Observation, p route.Partition) bool {
-	checkpoint, started := observed.Started(p)
-	target := observed.TargetOf(p)
-	intact := started && !observed.TargetLost(p)
-	return intact && target.Partition == checkpoint.TargetPartition() && observed.Target.Of(target).Err == nil
+	_, started := observed.Started(p)
+	return started && !observed.TargetLost(p) && observed.Target.Of(observed.TargetOf(p)).Err == nil
 }
 
 func candidatesOf(observed *observe.Observation) map[route.Partition]candidate {
 	candidates := map[route.Partition]candidate{}
 	for _, p := range observed.Partitions {
-		_, started := observed.Started(p)
 		part := observed.Cut(p)
 		log := observed.Target.Of(part.Target)
-		if !started || !part.OnlyWriter() || log.Err != nil || observed.TargetLost(p) {
+		if !describesTarget(observed, p) || !part.Checkpoint.Idempotent() {
 			continue
 		}
 		end, searchable := endOfCopies(observed, &part)

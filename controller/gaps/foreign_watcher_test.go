@@ -25,20 +25,16 @@ func TestSearchIsRepeatedIfACutoverHasDroppedItsGaps(t *testing.T) {
 		Searched: boundary.Searched{To: 10},
 		Gaps:     []offsets.Gap{{Kind: offsets.GapForeign, OnTarget: true, From: 3, To: 4, NextLeaderEpoch: 1}},
 	}
-	search := &sharedSearch{to: sharedProgress{Searched: step.Searched, Uncounted: 1}}
-	for _, topic := range []string{"orders", "refunds"} {
-		search.siblings = append(search.siblings, boundary.CutPartition{Checkpoint: offsets.NotStarted(route.Partition{Topic: topic})})
-	}
 
 	outdated := &observe.Observation{Promotions: promotions.State()}
 	require.NoError(t, promotions.Put(t.Context(), history.Change{Returned: map[string]*boundary.Returned{"orders": {}}}))
-	require.ErrorIs(t, watcher.storeShared(t.Context(), outdated, search, step), errSearchIncomplete)
-	for _, sibling := range search.siblings {
-		require.Zero(t, watcher.progress.of(&sibling.Checkpoint).Shared)
-	}
+	stored, err := watcher.storeStep(t.Context(), outdated, step, "orders")
+	require.NoError(t, err)
+	require.False(t, stored)
 
 	current := &observe.Observation{Promotions: promotions.State()}
-	require.NoError(t, watcher.storeShared(t.Context(), current, search, step))
-	require.Equal(t, search.to, watcher.progress.of(&search.siblings[0].Checkpoint).Shared)
+	stored, err = watcher.storeStep(t.Context(), current, step, "orders")
+	require.NoError(t, err)
+	require.True(t, stored)
 	require.Len(t, watcher.deps.Finder.Table.Known()["orders"], 1)
 }

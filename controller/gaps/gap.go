@@ -82,7 +82,7 @@ func WithReusedOffsets(gaps []offsets.Gap, seed *offsets.Checkpoint) []offsets.G
 	return offsets.AfterTruncation(gaps, offsets.Gap{
 		OnTarget:  true,
 		TopicID:   seed.TargetTopicID,
-		Partition: seed.TargetPartition(),
+		Partition: seed.Partition.Partition,
 		From:      seed.TargetOffset,
 	})
 }

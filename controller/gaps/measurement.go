@@ -61,7 +61,7 @@ func (m *Measurement) prepare(
 	if readable {
 		record.SourceID = cmp.Or(record.SourceID, m.Source.Topics[name].ID)
 		for n := len(record.Partitions); n < len(m.Source.Partitions(name)); n++ {
-			record.Partitions = append(record.Partitions, history.Offsets{End: -1, Reported: -1, TargetPartition: int32(n)})
+			record.Partitions = append(record.Partitions, history.Offsets{End: -1, Reported: -1})
 		}
 	}
 
@@ -102,7 +102,7 @@ func (m *Measurement) toCompare(p route.Partition) boundary.CutPartition {
 	cut := &record.Partitions[p.Partition]
 	part := boundary.CutPartition{
 		Checkpoint: m.CheckpointOf(p),
-		Target:     route.Partition{Topic: record.Target, Partition: cut.TargetPartition},
+		Target:     route.Partition{Topic: record.Target, Partition: p.Partition},
 		Ending:     cut.Ending,
 		Returned:   m.Promotions.Returned[p.Topic],
 		Gaps: slices.DeleteFunc(slices.Clone(m.Gaps[p.Topic]), func(g offsets.Gap) bool {

@@ -19,20 +19,18 @@ import (
 type progress struct {
 	Copy     copyID            `json:"copy"`
 	Searched boundary.Searched `json:"searched,omitzero"`
-	Shared   sharedProgress    `json:"shared,omitzero"`
 }
 
 // copyID identifies the copy for which progress is valid. A reset, a rebuild, a failback, a recreated topic and a
 // replaced cluster each change at least one field.
 type copyID struct {
 	TopicID    route.TopicID `json:"target_topic_id"`
-	Partition  int32         `json:"target_partition"`
 	ProducerID int64         `json:"producer_id"`
 	BeganMs    int64         `json:"began_ms"`
 }
 
 func copyOf(c *offsets.Checkpoint) copyID {
-	return copyID{c.TargetTopicID, c.TargetPartition(), c.ProducerID, c.Continuity.BeganMs}
+	return copyID{c.TargetTopicID, c.ProducerID, c.Continuity.BeganMs}
 }
 
 // progressTable holds the progress by source partition. It is safe for concurrent use.
@@ -136,9 +134,7 @@ func (t *progressTable) save(
 		now := validFor(t.current, &part.Checkpoint)
 		old := validFor(t.stored, &part.Checkpoint)
 		t.mu.Unlock()
-		searched := now.Searched != old.Searched && len(part.Unsearched(start(part.Target), old.Searched)) > 0
-		counted := now.Shared.Uncounted != old.Shared.Uncounted || now.Shared.Uncounted < 0 && now.Shared != old.Shared
-		if searched || counted {
+		if now.Searched != old.Searched && len(part.Unsearched(start(part.Target), old.Searched)) > 0 {
 			rows[part.Checkpoint.Partition.String()] = now
 		}
 	}

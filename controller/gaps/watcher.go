@@ -13,7 +13,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -36,10 +35,6 @@ type Deps struct {
 	Selection Selection
 	// TargetName returns the name of a source topic on the target.
 	TargetName func(topic string) string
-	// OtherWriters returns the target topics that other routes of this process write. It does no I/O.
-	OtherWriters func() map[string]route.ID
-	// TargetWriters reads the lineage records, by target topic.
-	TargetWriters func(context.Context) (map[string]lineage.Writers, error)
 	// EqualKeys returns the compacted partitions whose keys count as equal, by source topic. It does no I/O.
 	EqualKeys func() map[string][]int32
 	// Busy reports whether a running cutover has work to do for a topic.

@@ -10,7 +10,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover/boundary"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/metasync"
-	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -18,34 +17,31 @@ import (
 // This file separates the standby topics from the copy-only topics. It collects the facts, and route.Copying.CopyOnly
 // decides.
 
-// copyOnlyTopics describes the assigned topics that are only copied.
+// copyOnlyTopics describes the topics that are only copied.
 type copyOnlyTopics struct {
 	reasons map[string]route.CopyOnly // by source topic
 	targets map[string]int            // the number of source topics, by target topic
 }
 
-// CopyOnly returns the assigned topics that are only copied, each with the reason. It does no I/O. The caller must not
-// change the result.
+// storedFacts holds the facts that ForCutover has read from the checkpoints. With them, a failover separates the topics
+// in the same way without the source and without the workers.
+type storedFacts struct {
+	// unassigned has the topics that only have checkpoints, because the source has not responded yet.
+	unassigned map[string]observe.Topic
+	// merging has the topics of which a partition is copied to a target partition with another number.
+	merging map[string]bool
+}
+
+// CopyOnly returns the topics that are only copied, each with the reason. It does no I/O. The caller must not change the
+// result.
 func (t *Topics) CopyOnly() map[string]route.CopyOnly { return t.listCopyOnly().reasons }
 
-// IsCopyOnlyTarget reports whether a topic of CopyOnly has a target topic. It does no I/O.
+// IsCopyOnlyTarget reports whether a target topic is the copy of a topic of CopyOnly. It does no I/O.
 func (t *Topics) IsCopyOnlyTarget(target string) bool { return t.listCopyOnly().targets[target] > 0 }
 
-func (t *Topics) listCopyOnly() copyOnlyTopics {
-	term, err := t.deps.Term()
-	if err != nil {
-		return copyOnlyTopics{}
-	}
-	now := t.inputsOf(term)
-	assigned := t.describeAssigned(now)
-	now.merging = t.merging.Load()
-	return t.copyOnly.get(now, func() copyOnlyTopics {
-		found := copyOnlyTopics{reasons: t.classify(assigned, now.polled, now.merging), targets: map[string]int{}}
-		for name := range found.reasons {
-			found.targets[assigned[name].Target]++
-		}
-		return found
-	})
+// CopyOnlyByConfig returns why the configuration alone makes a source topic copy-only, or "". The topic need not exist.
+func (t *Topics) CopyOnlyByConfig(topic string) route.CopyOnly {
+	return t.deps.Copying(topic).CopyOnly()
 }
 
 // Standbys is like Copied, without the copy-only topics.
@@ -54,9 +50,6 @@ func (t *Topics) Standbys() []metasync.Topic {
 	copyOnly := t.CopyOnly()
 	return slices.DeleteFunc(copied, func(topic metasync.Topic) bool { return copyOnly[topic.Source] != "" })
 }
-
-// CopyOnlyByConfig reports whether the configuration alone makes a source topic copy-only. The topic need not exist.
-func (t *Topics) CopyOnlyByConfig(topic string) bool { return t.deps.Copying(topic).CopyOnly() != "" }
 
 // OtherWriters returns why the target partition of a source partition is known to get other records too, or "". It does no
 // I/O.
@@ -94,53 +87,68 @@ func (t *Topics) otherWriters(source, target string) route.CopyOnly {
 	return facts.CopyOnly()
 }
 
-// classify returns the copy-only topics among all topics of the direction. stored is the result of readMerging, or nil.
-func (t *Topics) classify(
-	topics map[string]observe.Topic, polled *reports.Snapshot, stored *map[string]bool,
-) map[string]route.CopyOnly {
-	sources := make(map[string]int, len(topics)) // by target topic
-	for _, topic := range topics {
-		sources[topic.Target]++
+func (t *Topics) listCopyOnly() copyOnlyTopics {
+	term, err := t.deps.Term()
+	if err != nil {
+		return copyOnlyTopics{}
 	}
-	merging := map[string]bool{}
-	if stored != nil {
-		maps.Copy(merging, *stored)
-	}
-	if t.deps.MayMergePartitions {
-		for _, report := range polled.ByWorker {
-			for _, p := range report.Partitions {
-				if p.TargetPartition != p.Partition {
-					merging[p.Topic] = true
-				}
-			}
-		}
-	}
-
-	reasons := map[string]route.CopyOnly{}
-	for name, topic := range topics {
-		facts := t.deps.Copying(name)
-		// Without the mapping file, only the reports of the workers show that two topics have one target topic.
-		sameTarget := topic.Target != "" && sources[topic.Target] > 1
-		facts.Merged = facts.Merged || sameTarget || merging[name]
-		if reason := facts.CopyOnly(); reason != "" {
-			reasons[name] = reason
-		}
-	}
-	return reasons
+	return t.classify(t.inputsOf(term), t.stored.Load())
 }
 
-// readMerging finds the topics of which a partition is copied to a target partition with another number, and keeps the
-// result for CopyOnly. It reads the checkpoints of the partitions that no worker is copying, so a failover gets the same
-// result without the workers and without the source.
-func (t *Topics) readMerging(ctx context.Context, topics map[string]observe.Topic, now inputs) error {
+// classify returns the copy-only topics among all topics of the direction.
+func (t *Topics) classify(now inputs, stored *storedFacts) copyOnlyTopics {
+	assigned := t.describeAssigned(now)
+	now.stored = stored
+	return t.copyOnly.get(now, func() copyOnlyTopics {
+		topics := maps.Clone(assigned)
+		maps.Copy(topics, stored.unassigned)
+		sources := make(map[string]int, len(topics)) // by target topic
+		for _, topic := range topics {
+			sources[topic.Target]++
+		}
+		reportedMerging := t.reportedMerging(now)
+
+		found := copyOnlyTopics{reasons: map[string]route.CopyOnly{}, targets: map[string]int{}}
+		for name, topic := range topics {
+			facts := t.deps.Copying(name)
+			// Without the mapping file, only the reports of the workers show that two topics have one target topic.
+			sameTarget := topic.Target != "" && sources[topic.Target] > 1
+			facts.Merged = facts.Merged || sameTarget || stored.merging[name] || reportedMerging[name]
+			if reason := facts.CopyOnly(); reason != "" {
+				found.reasons[name] = reason
+				found.targets[topic.Target]++
+			}
+		}
+		return found
+	})
+}
+
+// reportedMerging returns storedFacts.merging according to the latest reports of the workers.
+func (t *Topics) reportedMerging(now inputs) map[string]bool {
 	if !t.deps.MayMergePartitions {
 		return nil
 	}
-
 	merging := map[string]bool{}
+	for _, report := range now.polled.ByWorker {
+		for _, p := range report.Partitions {
+			if p.TargetPartition != p.Partition {
+				merging[p.Topic] = true
+			}
+		}
+	}
+	return merging
+}
+
+// readMerging returns storedFacts.merging. It reads the checkpoints of the partitions that no worker is copying.
+func (t *Topics) readMerging(ctx context.Context, topics map[string]observe.Topic, now inputs) (map[string]bool, error) {
+	merging := map[string]bool{}
+	if !t.deps.MayMergePartitions {
+		return merging, nil
+	}
+
 	var unreported []route.Partition
 	for name, topic := range topics {
-		if t.CopyOnlyByConfig(name) {
+		if t.CopyOnlyByConfig(name) != "" {
 			continue
 		}
 		for n := range topic.Partitions {
@@ -153,23 +161,30 @@ func (t *Topics) readMerging(ctx context.Context, topics map[string]observe.Topi
 			}
 		}
 	}
-
-	if len(unreported) > 0 {
-		checkpoints, unreadable := boundary.ViewEach(ctx, t.deps.Store, unreported)
-		for _, err := range unreadable {
-			if !errors.Is(err, offsets.ErrCorrupt) { // a corrupt checkpoint must not prevent the failover of other topics
-				return fmt.Errorf("read the checkpoints: %w", err)
-			}
-		}
-		for p, checkpoint := range checkpoints {
-			if checkpoint.SourceOffset >= 0 && checkpoint.TargetPartition() != p.Partition {
-				merging[p.Topic] = true
-			}
-		}
+	if len(unreported) == 0 {
+		return merging, nil
 	}
 
-	if previous := t.merging.Load(); previous == nil || !maps.Equal(*previous, merging) {
-		t.merging.Store(&merging)
+	checkpoints, unreadable := boundary.ViewEach(ctx, t.deps.Store, unreported)
+	for _, err := range unreadable {
+		if !errors.Is(err, offsets.ErrCorrupt) { // a corrupt checkpoint must not prevent the failover of other topics
+			return nil, fmt.Errorf("read the checkpoints: %w", err)
+		}
 	}
-	return nil
+	for p, checkpoint := range checkpoints {
+		if checkpoint.SourceOffset >= 0 && checkpoint.TargetPartition() != p.Partition {
+			merging[p.Topic] = true
+		}
+	}
+	return merging, nil
+}
+
+// keep stores the facts for CopyOnly, and returns them. Equal facts keep their address, so that the listing stays valid.
+func (t *Topics) keep(facts *storedFacts) *storedFacts {
+	previous := t.stored.Load()
+	if maps.Equal(previous.unassigned, facts.unassigned) && maps.Equal(previous.merging, facts.merging) {
+		return previous
+	}
+	t.stored.Store(facts)
+	return facts
 }

@@ -14,11 +14,11 @@ type inputs struct {
 	polled   *reports.Snapshot
 	reloads  uint64
 	excluded map[string]string // the reasons, by topic
-	merging  *map[string]bool  // see Topics.merging
+	stored   *storedFacts
 }
 
 func (a *inputs) equal(b *inputs) bool {
-	sameSnapshots := a.state == b.state && a.polled == b.polled && a.merging == b.merging
+	sameSnapshots := a.state == b.state && a.polled == b.polled && a.stored == b.stored
 	return sameSnapshots && a.reloads == b.reloads && maps.Equal(a.excluded, b.excluded)
 }
 

@@ -74,11 +74,15 @@ type Topics struct {
 	copied   listing[[]metasync.Topic]
 	assigned listing[map[string]observe.Topic]
 	copyOnly listing[copyOnlyTopics]
-	merging  atomic.Pointer[map[string]bool] // the latest result of readMerging
+	stored   atomic.Pointer[storedFacts] // never nil
 }
 
 // New returns the Topics of a direction.
-func New(deps Deps) *Topics { return &Topics{deps: deps} }
+func New(deps Deps) *Topics {
+	topics := &Topics{deps: deps}
+	topics.stored.Store(&storedFacts{})
+	return topics
+}
 
 // TargetName returns a topic's name on the target, or "" if only the workers know it.
 func (t *Topics) TargetName(topic string) string {
@@ -214,7 +218,7 @@ func (t *Topics) ForGroupSync(names []string, stopped map[string]bool) map[strin
 			Partitions: assigned.Partitions,
 			Suspended:  map[int32]string{},
 			Modulo:     t.deps.MayMergePartitions,
-			CopyOnly:   copyOnly[name] != "" || t.CopyOnlyByConfig(name),
+			CopyOnly:   copyOnly[name] != "" || t.CopyOnlyByConfig(name) != "",
 		}
 		if t.deps.Permit(name, topic.Target) != nil {
 			continue
@@ -242,6 +246,7 @@ func (t *Topics) ForCutover(ctx context.Context) (map[string]observe.Topic, erro
 	discovered := term.Selection.Discovered()
 	now := t.inputsOf(term)
 	topics := maps.Clone(t.describeAssigned(now))
+	unassigned := map[string]observe.Topic{}
 	if !discovered { // without the source, the assignment may lack topics that have checkpoints
 		stored, err := t.deps.Store.Inventory(ctx)
 		if err != nil {
@@ -250,14 +255,17 @@ func (t *Topics) ForCutover(ctx context.Context) (map[string]observe.Topic, erro
 		for _, p := range stored.Partitions {
 			if p.Partition >= topics[p.Topic].Partitions && term.Selection.WouldMirror(p.Topic) {
 				topics[p.Topic] = t.describe(now, p.Topic, p.Partition+1)
+				unassigned[p.Topic] = topics[p.Topic]
 			}
 		}
 	}
 
-	if err := t.readMerging(ctx, topics, now); err != nil {
+	merging, err := t.readMerging(ctx, topics, now)
+	if err != nil {
 		return nil, err
 	}
-	for name := range t.classify(topics, now.polled, t.merging.Load()) {
+	facts := t.keep(&storedFacts{unassigned: unassigned, merging: merging})
+	for name := range t.classify(now, facts).reasons {
 		delete(topics, name)
 	}
 	return topics, nil

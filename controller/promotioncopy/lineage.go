@@ -257,50 +257,24 @@ func (l *Lineage) Copied(ctx context.Context) (map[string]bool, error) {
 	return topics, nil
 }
 
-// Targets returns the target topics that have a lineage record of any route, of this deployment or of another one.
+// Targets returns the target topics that have a lineage record of any route, of this deployment or of another one. It
+// omits the records that the principal may not read.
 func (l *Lineage) Targets(ctx context.Context) (map[string]bool, error) {
 	targets := map[string]bool{}
-	err := l.eachRecord(ctx, func(target, _ string) { targets[target] = true })
-	return targets, err
-}
-
-// TargetWriters returns the sources and producer IDs of the routes of all deployments, by target topic. A route
-// that has stopped renewing its lineage record no longer counts. This route always counts, also after a long outage.
-func (l *Lineage) TargetWriters(ctx context.Context) (map[string]lineage.Writers, error) {
-	all := map[string]lineage.Writers{}
-	source := sync.OnceValue(func() string { return l.sourceID(ctx) })
-	err := l.eachRecord(ctx, func(target, text string) {
-		record, _ := lineage.Parse(text) // an invalid lineage record is empty
-		for i := range record.Hops {
-			hop := &record.Hops[i]
-			if hop.Stale() && (l.deps.Topics.TargetName(hop.Topic) != target || hop.Cluster != source()) {
-				continue
-			}
-			writers := all[target]
-			writers.Sources = lineage.DistinctSources(append(writers.Sources, *hop))
-			writers.Producers = append(writers.Producers, hop.Producers...)
-			all[target] = writers
-		}
-	})
-	return all, err
-}
-
-// eachRecord visits the lineage records of all routes. It omits those that the principal may not read.
-func (l *Lineage) eachRecord(ctx context.Context, visit func(target, text string)) error {
 	names, err := l.deps.Target.Groups.Groups(ctx, lineage.GroupPrefix)
 	if ignoreDenial(err) != nil {
-		return err
+		return nil, err
 	}
 	for _, group := range slices.DeleteFunc(names, func(name string) bool { return !lineage.HoldsRecords(name) }) {
 		stored, err := l.deps.Target.Groups.GroupMetadata(ctx, group)
 		if ignoreDenial(err) != nil {
-			return err
+			return nil, err
 		}
-		for target, text := range stored {
-			visit(target, text)
+		for target := range stored {
+			targets[target] = true
 		}
 	}
-	return nil
+	return targets, nil
 }
 
 // read returns those promotions in the lineage records of a group that concern the route's source and target topics, by

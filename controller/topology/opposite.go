@@ -86,7 +86,7 @@ func (o *Opposite) originalNames(spec route.Spec, topics map[string]observe.Topi
 		return nil, nil //nolint:nilnil // a forward direction has none
 	}
 	names := own.Topics.Stopped() // of two topics with one target topic, the later one counts
-	for _, topic := range own.Topics.Copied() {
+	for _, topic := range own.Topics.Standbys() {
 		names = append(names, topic.Source)
 	}
 	promotions, _ := own.Cutovers.Promotions()
@@ -104,7 +104,7 @@ func (o *Opposite) originalNames(spec route.Spec, topics map[string]observe.Topi
 	}
 	maps.DeleteFunc(sources, func(target, name string) bool {
 		reversed := stored.TargetName(target)
-		return reversed == name || reversed == "" // no entry could separate merged topics
+		return reversed == name || reversed == "" // an entry cannot add a name that the rules do not reverse
 	})
 	if len(sources) == 0 {
 		return spec.OriginalNames, nil
@@ -158,12 +158,12 @@ func (o *Opposite) Others() cutover.Others {
 		}
 		o.addConflicts(&found, id, other, topics)
 	}
-	found.Writers = o.OtherWriters()
+	found.Writers = o.otherWriters()
 	return found
 }
 
-// OtherWriters implements cutover.Opposite.
-func (o *Opposite) OtherWriters() map[string]route.ID {
+// otherWriters returns cutover.Others.Writers.
+func (o *Opposite) otherWriters() map[string]route.ID {
 	writers := map[string]route.ID{}
 	entries := o.routes.Catalog.Entries()
 	for i := range entries {
@@ -183,17 +183,21 @@ func (o *Opposite) addConflicts(found *cutover.Others, id route.ID, other *Direc
 	own := o.routes.Own
 	toSource := o.routes.SameCluster(other.Target, own.Source)
 	toTarget := o.routes.SameCluster(other.Target, own.Target)
+	copyOnly := other.Topics.CopyOnly()
 	for _, topic := range topics {
 		conflict := func(target string) {
-			found.Conflicts[target] = fmt.Errorf(
-				"route %s writes topic %s on %s; `causeway promote --to %s --topics %s --route %s` ends that",
-				id.Name, topic.Target, other.Target.Name, other.Target.Name, topic.Source, id.Name)
+			command := fmt.Sprintf("promote --to %s --topics %s", other.Target.Name, topic.Source)
+			if copyOnly[topic.Source] != "" {
+				command = "topics remove " + topic.Source
+			}
+			found.Conflicts[target] = fmt.Errorf("route %s writes topic %s on %s; `causeway %s --route %s` ends that",
+				id.Name, topic.Target, other.Target.Name, command, id.Name)
 		}
 		if toTarget { // the opposite direction would copy the records of that route to the source
 			conflict(topic.Target)
 		}
 		if toSource && o.routes.SameCluster(other.Source, own.Target) {
-			// A two-way mirror copies the topic to the source already.
+			// That route copies the topic to the source already.
 			conflict(topic.Source)
 		}
 		if toSource { // the records of that route would stay on the source, where no client reads them
@@ -236,8 +240,8 @@ func (o *Opposite) Allows(topics map[string]observe.Topic) error {
 		if err := o.routes.Own.Topics.CheckMapping(name, target); err != nil {
 			return err
 		}
-		if rules.TargetName(target) != name {
-			return fmt.Errorf("topic %s shares its target topic %s with another topic", name, target)
+		if rules.TargetName(target) != name || o.routes.Own.Topics.IsCopyOnlyTarget(target) {
+			return fmt.Errorf("topic %s is not the only source of its target topic %s", name, target)
 		}
 		if err := rules.Permit(target, name); err != nil {
 			return err
@@ -272,7 +276,7 @@ func (o *Opposite) Select(targets []string) (map[string]string, error) {
 	sources := map[string]string{}
 	for _, target := range targets {
 		name := rules.TargetName(target)
-		if rules.Selects(target) && (own.IsCopyOnlyTarget(target) || name != "" && own.CopyOnlyByConfig(name)) {
+		if rules.Selects(target) && (own.IsCopyOnlyTarget(target) || name != "" && own.CopyOnlyByConfig(name) != "") {
 			sources[target] = ""
 			continue
 		}

@@ -275,12 +275,3 @@ func withoutCycles(hops, ancestors []Hop, depth int) []Hop {
 	}
 	return out
 }
-
-// Writers summarizes the lineage records that all routes have for one target topic.
-type Writers struct {
-	Sources   []Hop   // see DistinctSources
-	Producers []int64 // may be incomplete; see Hop.Producers
-}
-
-// Merged reports whether the target topic receives several source topics.
-func (w Writers) Merged() bool { return len(w.Sources) > 1 }

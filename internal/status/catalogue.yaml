@@ -248,7 +248,7 @@
     records with `causeway gaps export FILE --route ROUTE`, and then run `causeway gaps accept --route ROUTE`.
   details: >-
     Revoke the producers' Write ACL on the old source. After a failback or an undo, the condition applies to the
-    standby, but is not reported with at-least-once delivery or `loops: drop`.
+    standby.
   state: promoted
   records: true
   failover: not ready
@@ -306,7 +306,7 @@
   remedy: >-
     If the records have no keys, add `partition_counts_differ:TOPIC` to `route.readiness.ignore`. Otherwise delete the
     topic on {target}, create it with the partition count of {source}, and run `causeway topics rebuild TOPIC --route
-    ROUTE`. Source topics that share a target topic need equal counts.
+    ROUTE`.
   details: >-
     A producer computes the partition from the key and the partition count. Consumers could read a new value before an old
     one, and a tombstone would not remove the old value. Adding partitions to the source topic also ends the condition,
@@ -1532,7 +1532,7 @@
     that a cutover names before applications write to the target, and add the condition to `route.readiness.ignore`.
   details: >-
     Such a worker can later append old records to a promoted topic. A cutover normally prevents that by fencing the worker's
-    producer ID, which at-least-once delivery does not have. See
+    producer ID. See
     [Frozen workers](../guides/disaster-recovery.md#frozen-workers).
   failover: ready with limits
   ignorable: true
@@ -2077,11 +2077,6 @@
   summary: route {name} has made {target} the standby of the topics
   remedy: >-
     First move their clients back to {target} with `causeway promote --reverse --to TARGET --route ROUTE`.
-- code: shared_target_written
-  severity: error
-  summary: route {name} or applications have written to {target}
-  remedy: >-
-    Make sure that no application has written there, because its records would stay only on {target}.
 - code: stranded_unrecoverable
   severity: warning
   summary: the records that {source} had not mirrored are lost

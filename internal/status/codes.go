@@ -104,7 +104,6 @@ const (
 	MarkersRejected       Code = "markers_rejected"
 	TimestampsNotKept     Code = "timestamps_not_kept"
 	StandbyOfOtherRoute   Code = "standby_of_other_route"
-	SharedTargetWritten   Code = "shared_target_written"
 	StrandedUnrecoverable Code = "stranded_unrecoverable"
 	CopiesMayExpire       Code = "copies_may_expire"
 	CompactionAssumed     Code = "compaction_assumed"

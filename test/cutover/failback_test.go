@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -25,7 +24,7 @@ import (
 
 // roundTrips moves the applications between the sites, starting on site a. Each site must have every record once, and
 // the group must process every record once. The topic idle gets no records after the start, and empty never has any.
-func roundTrips(w *world, m *process, rename func(string) string, moves int, limits ...status.Code) {
+func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 	t := w.t
 	t.Helper()
 	from, to := w.a, w.b
@@ -44,11 +43,8 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int, lim
 		m.caughtUp()
 		reversed := move == 2
 		plan := m.complete(request{Kind: cutover.Promote, Reverse: reversed})
-		require.Equal(t, limits, codes(plan.Warnings))
+		require.Empty(t, plan.Warnings)
 		want := cutover.Totals{Topics: 3, Partitions: 4, Groups: 1, ExactGroups: 1}
-		if strings.Contains(w.route, "at-least-once") {
-			want.NotCounted = []string{"any duplicates or records of other producers on the target"}
-		}
 		require.Equal(t, want, plan.Totals)
 		require.Equal(t, written, to.Values(name(to, "orders")))
 		written = append(written, to.produce(name(to, "orders"), 2)...)

@@ -315,7 +315,6 @@ func TestMissedTombstonesAreFoundInOtherSetups(t *testing.T) {
 		miss          func(*world, *process) *process
 	}{
 		"identical offsets": {route: preserveOffsets, miss: restart},
-		"at least once":     {route: "delivery: at-least-once", miss: restart},
 		"spill":             {worker: "spill: {dir: $DIR/spill, max_bytes: 1GiB, overflow_timeout: 200ms}", miss: restart},
 		"gateway": {miss: func(w *world, m *process) *process {
 			m = restart(w, m)

@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -209,79 +208,6 @@ func TestStartPositionAndPaddingAreNoLoss(t *testing.T) {
 	})
 }
 
-func TestSharedTargetPartitionsHaveNoForeignRecords(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		w.topics += ", partition_mismatch: modulo, rules: [{match: 'east|west', rename: sales}]"
-		w.a.create("orders", 3)
-		w.b.create("orders", 2)
-		w.a.create("east", 1)
-		w.a.create("west", 1)
-		m := w.run()
-		for range 3 {
-			w.a.produce("east", 1)
-			w.a.produce("west", 1)
-			w.a.Send(&kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders", Partition: 2})
-			m.caughtUp()
-		}
-		m.awaitProblems(status.PartitionCountsDiffer)
-		m.refused(status.PartitionCountsDiffer, cutover.Promote)
-		m.do(cutover.Promote, "east")
-		m.complete(accepting(cutover.Promote, status.PartitionCountsDiffer))
-		require.Empty(t, m.gaps())
-		require.Equal(t, []int64{6, 0}, w.b.EndOffsets("orders"))
-	})
-}
-
-func TestNoRecordOfAHealthySharedTargetIsRead(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		w.topics += ", rules: [{match: 'east|west', rename: sales}]"
-		w.a.create("east", 1)
-		w.a.create("west", 1)
-		m := w.run()
-		m.caughtUp()
-
-		fetches := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "sales", Err: kerr.KafkaStorageError, Count: -1})
-		for range 4 { // several periodic searches
-			m.stayReady(func() {
-				w.a.produce("east", 1)
-				w.a.produce("west", 2)
-			})
-		}
-		require.Zero(t, fetches.Hits())
-	})
-}
-
-func TestOtherProducerInASharedTargetIsAGap(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		w.topics += ", rules: [{match: 'east|west', rename: sales}]"
-		w.a.create("east", 1)
-		w.a.create("west", 1)
-		m := w.run()
-		copyBoth := func() {
-			w.a.produce("east", 1)
-			w.a.produce("west", 1)
-			m.checkpointed()
-		}
-		copyBoth()
-		_, end := w.b.begin("sales", 1)
-		end(kgo.TryAbort)
-		copyBoth()
-		require.Empty(t, m.gaps())
-
-		m.Kill()
-		w.b.produce("sales", 1)
-		m = w.run()
-		copyBoth()
-		m.awaitProblems(status.KnownGaps)
-		want := []string{"foreign b 6-7", "foreign b 6-7"} // one for each source topic
-		require.Equal(t, want, m.gapRanges())
-		require.Contains(t, codes(m.do(cutover.Promote, "east").Warnings), status.KnownGaps)
-
-		w.b.produce("sales", 1) // an application of the promoted topic
-		require.Equal(t, want, m.gapRanges())
-	})
-}
-
 func TestAbortedTransactionOnTheStandbyIsNoForeignRecord(t *testing.T) {
 	for name, line := range map[string]string{"halt": "on: {foreign_writer: halt}", "identical offsets": preserveOffsets} {
 		t.Run(name, func(t *testing.T) {
@@ -353,26 +279,6 @@ func TestDuplicatesOfASecondDeploymentAreAGap(t *testing.T) {
 	})
 }
 
-func TestDuplicatesInASharedTargetAreAGap(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		w.route = "loops: drop"
-		w.a.create("orders", 1)
-		w.a.produce("orders", 2)
-		m := w.run()
-		m.checkpointed()
-		w.a.produce("orders", 1) // its copy follows the stored checkpoint
-		m.caughtUp()
-		m.Kill()
-
-		w.route += "\n  isolation: read_uncommitted" // the worker can no longer match the records
-		m = w.run()
-		m.checkpointed()
-		require.Len(t, w.b.Values("orders"), 4)
-		require.Equal(t, []string{"surplus b 2-3"}, m.gapRanges())
-		m.refused(status.KnownGaps, cutover.Promote)
-	})
-}
-
 func TestSkippedRecordsRefuseAPromoteUnlessAcceptedOrIgnored(t *testing.T) {
 	for name, ignored := range map[string]string{"accepted": "other", "ignored": "orders"} {
 		t.Run(name, func(t *testing.T) {
@@ -398,30 +304,6 @@ func TestSkippedRecordsRefuseAPromoteUnlessAcceptedOrIgnored(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestRouteThatIsGoneHidesNoForeignRecord(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
-		w.a.create("orders", 1)
-		w.b.create("orders", 1)
-		renewed := time.Now().AddDate(0, 0, -3).Add(30 * time.Second) // a lineage record is stale after three days
-		other := lineage.Hop{Route: "@c@b@1", Cluster: "c", Topic: "orders", Renewed: renewed.UnixMilli()}
-		record, _ := lineage.Format([]lineage.Hop{other}, lineage.MaxBytes)
-		var commit kadm.Offsets
-		commit.Add(kadm.Offset{Topic: "orders", LeaderEpoch: -1, Metadata: record})
-		require.NoError(t, kadm.NewClient(w.b.Client).CommitAllOffsets(t.Context(), lineage.Group(other.Route), commit))
-
-		w.a.produce("orders", 2)
-		m := w.run()
-		m.checkpointed()
-		w.b.produce("orders", 1)
-		require.Contains(t, fmt.Sprint(m.checkpointed().Totals.NotCounted), "other producers")
-		require.Empty(t, m.gaps())
-
-		testkit.Sleep(t.Context(), time.Minute) // the leader reads the lineage records again
-		m.awaitProblems(status.KnownGaps)
-		require.Equal(t, []string{"foreign b 2-3"}, m.gapRanges())
-	})
 }
 
 func TestReportNamesTheRecordsThatTheTargetHadAtTheStart(t *testing.T) {
@@ -536,7 +418,7 @@ func TestExpiredRecordsNeedNoConfigsOfTheTarget(t *testing.T) {
 
 func TestReportNamesWhatItHasNotCompared(t *testing.T) {
 	for line, want := range map[string]string{
-		"start: latest\n  delivery: at-least-once": "duplicates",
+		"start: latest": "duplicates",
 		"start: target": "start position",
 	} {
 		t.Run(want, func(t *testing.T) {

@@ -115,11 +115,3 @@ func TestUndoResumesMirroringAfterAFalseAlarm(t *testing.T) {
 		m.refused(status.TargetWritten, cutover.Undo)
 	})
 }
-
-func TestRoundTripWithAtLeastOnceDelivery(t *testing.T) {
-	simulate(t, func(_ *testing.T, w *world) {
-		w.route = "delivery: at-least-once"
-		w.createTopics()
-		roundTrips(w, w.run(), sameName, 2, status.FenceUnavailable)
-	})
-}

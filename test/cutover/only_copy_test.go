@@ -71,7 +71,6 @@ func TestRebuildListsRecordsAfterAnOpenTransaction(t *testing.T) {
 
 func TestRebuildListsForeignRecordsWithoutAProducerID(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		w.route = "delivery: at-least-once"
 		m := w.mirroringUsers("first=1")
 		producer := w.b.Connect(kgo.DisableIdempotentWrite())
 		defer producer.Close()

@@ -99,22 +99,18 @@ func TestPromotedTopicReceivesNothingAfterTheStateWentBack(t *testing.T) {
 }
 
 func TestRestoreBringsBackEverythingAfterTheStateWasLost(t *testing.T) {
-	type row struct {
-		delivery              string
-		onKafka, awaitRestore bool
-	}
+	type row struct{ onKafka, awaitRestore bool }
 	simulateEach(t, map[string]row{
-		"Kafka":                 {route.ExactlyOnce, true, true},
-		"state directory":       {route.ExactlyOnce, false, true},
-		"at least once":         {route.AtLeastOnce, false, true},
-		"without await-restore": {route.ExactlyOnce, false, false},
+		"Kafka":                 {true, true},
+		"state directory":       {false, true},
+		"without await-restore": {false, false},
 	}, func(t *testing.T, d *deployment, row row) {
 		if !row.onKafka {
 			d.useStateDir()
 		}
 		d.a.create("orders", "clicks", "secret", "manual", "audit")
 		d.a.write("orders", "clicks", "manual", "audit")
-		d.mirror("--delivery", row.delivery)
+		d.mirror()
 		d.run("wait", "topics remove --yes secret", "topics add manual", "topics limit clicks --records-per-second 5000",
 			"wait", "promote --yes --topics orders", "routes add extra --source source --target target --topics audit",
 			"wait --topic audit", "routes pause extra", "backup --file "+d.backup)
@@ -125,13 +121,13 @@ func TestRestoreBringsBackEverythingAfterTheStateWasLost(t *testing.T) {
 		d.a.write("clicks", "manual", "audit")
 		if row.awaitRestore {
 			d.a.write("secret")
-			d.mirror("--delivery", row.delivery, "--await-restore")
+			d.mirror("--await-restore")
 			d.awaitCondition(status.AwaitingRestore)
 		} else {
-			d.mirror("--delivery", row.delivery)
+			d.mirror()
 			d.awaitCondition(status.CheckpointMissing)
 		}
-		require.Equal(t, row.delivery == route.AtLeastOnce, strings.Contains(d.run("restore "+d.backup), "too old"))
+		require.NotContains(t, d.run("restore "+d.backup), "too old")
 		d.run("restore "+d.backup, "wait --topics clicks,manual")
 
 		d.requireEqual("clicks,manual")
@@ -148,6 +144,26 @@ func TestRestoreBringsBackEverythingAfterTheStateWasLost(t *testing.T) {
 		d.b.write("orders")
 		d.run("failback --yes --route default")
 		d.a.awaitCount("orders", 12) // 4 mirrored, 4 stranded and 4 new records
+	})
+}
+
+func TestRestoreWithAtLeastOnceDeliveryReplacesOldCheckpoints(t *testing.T) {
+	simulate(t, func(t *testing.T, d *deployment) {
+		d.useStateDir()
+		d.a.create("clicks")
+		d.a.write("clicks")
+		d.mirror("--delivery", route.AtLeastOnce)
+		d.run("wait", "backup --file "+d.backup)
+		d.a.write("clicks")
+		d.run("wait")
+		d.loseState()
+
+		d.a.write("clicks")
+		d.mirror("--delivery", route.AtLeastOnce, "--await-restore")
+		d.awaitCondition(status.AwaitingRestore)
+		require.Contains(t, d.run("restore "+d.backup), "too old")
+		d.run("wait")
+		d.requireEqual("clicks")
 	})
 }
 

@@ -96,21 +96,14 @@ func TestRouteOfATwoWaySetupCanBeReversed(t *testing.T) {
 	})
 }
 
-func TestRefusalsWithTwoRoutesIntoOneTopicNameAWayOut(t *testing.T) {
+func TestSecondRouteIntoATopicMustBeDeclared(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		d.startSites(routeOf("ac", "orders") + "," + routeOf("bc", "orders"))
 		d.requireCopy("orders", d.a, d.c)
-		d.run("promote --route ac --yes")
 		d.requireCopy("orders", d.b, d.c)
-		undo := d.named(d.refused("failback --route ac --yes"), "cutovers undo") + " --yes"
-		refusal := d.refused(undo)
-		require.Contains(t, refusal, "--accept shared_target_written")
-		require.NotContains(t, refusal, "causeway failback")
-
-		d.run(undo + " --accept shared_target_written")
-		d.requireCopy("orders", d.a, d.c)
-		d.run("wait")
-		require.Equal(t, 3, d.c.count("orders"))
+		d.awaitCondition(status.KnownGaps, "--route ac")
+		require.Contains(t, d.refused("promote --route ac --yes"), "`shared`")
+		require.Contains(t, d.refused("topics rebuild orders --route ac --yes"), "route bc also writes")
 	})
 }
 

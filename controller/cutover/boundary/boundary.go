@@ -433,11 +433,6 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b Boundary, 
 		// That is no loss. A failback that copied them would append expired records or outdated values to the source.
 		built.MoveTo(copies.next, ending.End)
 		return s.at(copies.next, ending.Next, built, "", false), nil
-	case !checkpoint.Idempotent():
-		// With at-least-once delivery, the remaining records can be duplicates from a retry, copies of lost records, or
-		// records of an application that has moved early. A failback must copy the last two kinds, so it copies all.
-		return s.at(copies.source, copies.target, built,
-			"records without a producer ID follow the copy, and the source lacks them", true), nil
 	}
 
 	// The producer ID proves that the remaining records are copies. The source has lost their originals after a worker
@@ -498,12 +493,6 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 		pairs = pairing{source: from, target: translate(from), before: true, loose: loose}
 
 		err = s.compare(ctx, &pairs, to, end, maxCompared)
-		if expectedDenial(err, checkpoint.Idempotent()) {
-			// At-least-once delivery needs no Read ACL on the target, so a retry would fail too. The leader epoch and
-			// the log end offset are then the only evidence.
-			return s.at(limit, translate(limit), checkpoint.MapBuilder(),
-				"the records cannot be compared: "+err.Error(), true), true, nil
-		}
 		if err != nil {
 			return found, false, err
 		}
@@ -528,7 +517,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (found Boun
 		// The source shows no truncation, and its newest record before the checkpoint has a copy, if there is such a
 		// record. The checkpoint is correct.
 		return found, false, nil
-	case cleaned.explains() && limit == checkpoint.SourceOffset && !s.lostBeforeCheckpoint() && !checkpoint.TwoWay():
+	case cleaned.explains() && limit == checkpoint.SourceOffset && !s.lostBeforeCheckpoint():
 		// Both log cleaners have run, and nothing suggests a truncation. The last pair may be at the start of the log, and
 		// a stranded tail from there would consist of mirrored records.
 		s.unconfirmed = true
@@ -666,7 +655,7 @@ func (s *comparison) omitted() func(route.Offset) bool {
 		if skipped && s.filled && !s.Gaps[gap].TopicID.Differs(c.SourceTopicID) {
 			return true // the map counts the marker in place of the record as a record
 		}
-		if (inGap || c.TwoWay()) && c.Translate(offset) == c.Translate(offset+1) {
+		if inGap && c.Translate(offset) == c.Translate(offset+1) {
 			return true
 		}
 		return slices.ContainsFunc(unmapped, func(span offsets.Span) bool {
@@ -679,7 +668,6 @@ func (s *comparison) omitted() func(route.Offset) bool {
 func (s *comparison) compare(
 	ctx context.Context, pairs *pairing, sourceEnd, targetEnd route.Offset, limit int64,
 ) (err error) {
-	checkpoint := &s.Checkpoint
 	last := s.Ending.Last
 	omitted := s.omitted()
 	vary := false // the timestamps help to identify a record
@@ -711,7 +699,7 @@ func (s *comparison) compare(
 	// A purge removes only the start of a log. If the source has any record that was copied, it has the original of the
 	// last copy.
 	purged := last.Digest != 0 && groups.IsRepartition(s.Target.Topic)
-	pairs.doubtful = pairs.removed > 0 && !purged || pairs.paired == maxCompared || checkpoint.TwoWay()
+	pairs.doubtful = pairs.removed > 0 && !purged || pairs.paired == maxCompared
 	return err
 }
 

@@ -77,9 +77,6 @@ func newOutage(seed int, source, target *testLogs) *outage {
 	kept := []int{copied, copied, random.IntN(copied)}[random.IntN(3)]
 	o.copied, o.kept = copied, kept
 	producer := batch.Producer{ID: int64(seed)}
-	if random.IntN(4) == 0 && !target.Filled {
-		producer = noProducer
-	}
 	o.intact, o.compactsTo = keys == 0, keys*random.IntN(2)
 	c := offsets.Checkpoint{Partition: p, ProducerID: producer.ID, Opened: true, Sealed: true}
 	var built offsets.MapBuilder
@@ -97,9 +94,7 @@ func newOutage(seed int, source, target *testLogs) *outage {
 			if !filtered(r.number) {
 				require.NoError(t, target.send(p, producer, r))
 				o.mirrored[r.number] = true
-				if producer.ID >= 0 {
-					producer.Sequence++
-				}
+				producer.Sequence++
 				targetEnd++
 				if i < committed {
 					built.Add(route.Offset(i), targetEnd-1, 1)
@@ -183,7 +178,7 @@ func checkBoundaries(t *testing.T, filled bool) {
 		}
 		// Compaction also removes markers. A record that has replaced a lost one may then seem to have had a copy.
 		o.intact = o.intact && (!filled || !b.Inexact || o.kept == o.copied)
-		require.False(t, b.Inexact && o.intact && c.Idempotent() && c.SourceOffset > 0, about...)
+		require.False(t, b.Inexact && o.intact && c.SourceOffset > 0, about...)
 		for n, offset := range onSource {
 			if stranded := offset >= c.SourceOffset; !filtered(n) && (!b.Inexact || !stranded) {
 				require.Equal(t, !o.mirrored[n], stranded, about...)

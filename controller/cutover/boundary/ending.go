@@ -24,8 +24,7 @@ type Ending struct {
 	Checkpoint route.Offset `json:"checkpoint"`
 	End        route.Offset `json:"end"`  // after the last mirrored record
 	Next       route.Offset `json:"next"` // after the markers that directly follow End
-	// Copies is the number of mirrored records after the checkpoint. With at-least-once delivery it is an upper bound,
-	// because every record without a producer ID counts.
+	// Copies is the number of mirrored records after the checkpoint.
 	Copies int64 `json:"copies,omitempty"`
 	// Foreign holds the records of other producers between Checkpoint and End. The last range may also have copies.
 	Foreign []route.Range `json:"-"`
@@ -64,8 +63,6 @@ type CutPartition struct {
 	Gaps []offsets.Gap
 	// Returned is nil unless a failback or an undo has started the direction.
 	Returned *Returned
-	// Shared is true if other source partitions are copied to the target partition too.
-	Shared bool
 	// Drained is when a planned promote found every source record mirrored, or zero. Only FindBoundaries reads it.
 	Drained time.Time
 }
@@ -81,7 +78,7 @@ func (p *CutPartition) FirstUnmirrored() route.Offset {
 		return c.Padding.To
 	case p.lostBeforeCheckpoint():
 		return p.originalOf(p.Ending.End)
-	case c.Idempotent() && c.Continuity.CompactedMs == 0:
+	case c.Continuity.CompactedMs == 0:
 		return c.SourceOffset + route.Offset(p.Ending.Copies)
 	default:
 		return c.SourceOffset
@@ -199,9 +196,6 @@ func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, targ
 	}
 
 	ending, err := readEnding(ctx, log, &part.Checkpoint, target.Filled)
-	if expectedDenial(err, part.Checkpoint.Idempotent()) {
-		return ending, nil
-	}
 	if err != nil {
 		return Ending{}, err
 	}
@@ -212,12 +206,9 @@ func findEnding(ctx context.Context, logs *logscan.Set, part *CutPartition, targ
 
 func readDenied(err error) bool { return errclass.Of(err) == errclass.Authorization }
 
-// expectedDenial reports whether a read of the target was denied with at-least-once delivery, which needs no Read ACL.
-func expectedDenial(err error, idempotent bool) bool { return readDenied(err) && !idempotent }
-
 // mayBeCopy reports whether a target batch after a checkpoint can hold the source records that follow the checkpoint.
 func mayBeCopy(c *offsets.Checkpoint, b batch.Batch) bool {
-	return c.HasProducer(b.ProducerID(), b.ProducerEpoch()) && (c.Idempotent() || !c.Clean && c.SourceOffset >= 0)
+	return c.Idempotent() && c.HasProducer(b.ProducerID(), b.ProducerEpoch())
 }
 
 // recordsAfter returns the number of records from a checkpoint to the end of a batch of its producer epoch.
@@ -269,7 +260,7 @@ func readEnding(
 		switch after := recordsAfter(checkpoint, fetched); {
 		case filler:
 			ending.Checkpoint = ending.End
-		case !checkpoint.Idempotent() || fetched.ProducerEpoch() != checkpoint.ProducerEpoch:
+		case fetched.ProducerEpoch() != checkpoint.ProducerEpoch:
 			ending.Copies += int64(fetched.NextOffset() - max(from, fetched.BaseOffset()))
 		case after <= int64(fetched.LastOffsetDelta()): // the checkpoint has passed at least a part of this batch
 			ending.Copies = max(0, after)

@@ -82,7 +82,7 @@ func Fence(
 			records, markers := fencesFor(owner, parts[partition])
 			switch err := cmp.Or(failed[records], failed[markers]); {
 			case owner.ProducerID < 0:
-				result.Reason = "a broker cannot reject the records of at-least-once delivery"
+				result.Reason = "the worker has no producer ID that a broker could reject"
 			case wire.MarkersRefused(err):
 				result.Reason = "cannot write the abort marker that blocks the worker's producer ID: " + err.Error()
 			case err != nil:
@@ -118,7 +118,7 @@ func ownersOf(c *offsets.Checkpoint) []offsets.Owner {
 		owners = append(owners, offsets.Owner{
 			Worker:     c.Writer,
 			ProducerID: c.Padding.ProducerID,
-			Partition:  c.TargetPartition(),
+			Partition:  c.Partition.Partition,
 		})
 	}
 	return owners

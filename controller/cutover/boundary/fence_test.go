@@ -190,7 +190,7 @@ func TestFenceReportsEachPartitionOnItsOwn(t *testing.T) {
 		require.EqualValues(t, 1, l.end(p))
 	}
 	store, parts = ownedStore(t, 1, -1)
-	require.Equal(t, []string{"w1"}, Fence(t.Context(), store, l.Cluster, parts)[numbered(0)].Unfenced, "at-least-once delivery")
+	require.Equal(t, []string{"w1"}, Fence(t.Context(), store, l.Cluster, parts)[numbered(0)].Unfenced, "no producer ID")
 }
 
 func TestFenceBatchesItsRequests(t *testing.T) {

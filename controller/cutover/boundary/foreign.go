@@ -9,22 +9,6 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Exclusive reports whether the target partition should have exactly one copy of each source record, and nothing else.
-func (p *CutPartition) Exclusive() bool {
-	return p.Checkpoint.Idempotent() && p.OnlyWriter()
-}
-
-// OnlyWriter is like Exclusive, but allows the duplicates of at-least-once delivery.
-func (p *CutPartition) OnlyWriter() bool {
-	c := &p.Checkpoint
-	return (c.Idempotent() || atLeastOnce(c)) && !c.TwoWay() && !p.Shared
-}
-
-// atLeastOnce reports whether a worker copies without a producer ID. Every batch without one then counts as a copy.
-func atLeastOnce(c *offsets.Checkpoint) bool {
-	return !c.Idempotent() && c.SourceOffset >= 0 && !c.IsSeed() && !c.Foreign
-}
-
 // ForeignRanges returns the other target offsets that the offset map has between the copies. start is the log start
 // offset of the target.
 func (p *CutPartition) ForeignRanges(start route.Offset) []offsets.ForeignRange {
@@ -35,7 +19,7 @@ func (p *CutPartition) ForeignRanges(start route.Offset) []offsets.ForeignRange 
 // foreignBefore returns the foreign ranges before an ending. A failback starts after them, so the source never gets their
 // records.
 func (p *CutPartition) foreignBefore(ending *Ending, start route.Offset) []offsets.ForeignRange {
-	if !p.OnlyWriter() {
+	if !p.Checkpoint.Idempotent() { // no worker has written the offset map yet
 		return nil
 	}
 	ranges := p.ForeignRanges(start)
@@ -131,7 +115,6 @@ func narrowUnproven(
 }
 
 // maxCopiesRead limits the copies that kindOf reads in one range. The rest may then have records of other producers.
-// With at-least-once delivery, ContinueSearch reads it in the background.
 const maxCopiesRead = 1 << 17
 
 // kindOf returns the kind of gap that a range is, or "".
@@ -142,8 +125,6 @@ func kindOf(
 	err = log.Each(ctx, foreign.From, foreign.To, func(b batch.Batch) (bool, error) {
 		copies += int64(min(foreign.To, b.NextOffset()) - max(foreign.From, b.BaseOffset()))
 		switch {
-		case atLeastOnce(checkpoint) && b.ProducerID() < 0:
-			return copies <= maxCopiesRead, nil
 		case !checkpoint.Idempotent() || !checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()):
 			kind = offsets.GapForeign
 		case copies > foreign.Copies:
@@ -153,9 +134,6 @@ func kindOf(
 		}
 		return kind == "", nil
 	})
-	if readDenied(err) && atLeastOnce(checkpoint) { // the offsets alone can be duplicates
-		return "", nil
-	}
 	if readDenied(err) {
 		return offsets.GapForeign, nil
 	}

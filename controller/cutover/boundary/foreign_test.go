@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -42,24 +41,4 @@ func TestBatchFromBeforeARebuildIsAKnownGap(t *testing.T) {
 		require.Empty(t, failed)
 		require.Len(t, endings[p].Gaps, want)
 	}
-}
-
-func TestAtLeastOnceReportsOtherProducersButNoDuplicates(t *testing.T) {
-	t.Parallel()
-	p := numbered(0)
-	target := embeddedLogs(t, 1)
-	none := batch.Producer{ID: -1, Epoch: -1, Sequence: -1}
-	for _, by := range []batch.Producer{none, none, none, {ID: 7}, none} {
-		require.NoError(t, target.send(p, by, testRecord{1, 1}))
-	}
-	var built offsets.MapBuilder
-	for n := range route.Offset(3) {
-		built.Add(n, 2*n, 1)
-	}
-	c := offsets.Checkpoint{Partition: p, SourceOffset: 3, TargetOffset: 5, ProducerID: -1}.WithMap(&built)
-
-	endings, failed := FindEndings(t.Context(), target.Cluster, []CutPartition{{Checkpoint: c, Target: p}})
-	require.Empty(t, failed)
-	require.Len(t, endings[p].Gaps, 1)
-	require.EqualValues(t, 3, endings[p].Gaps[0].From)
 }

@@ -26,12 +26,11 @@ type Searched struct {
 // Unsearched returns the offsets after a position in the ranges that are too long for ForeignGaps. start is the log
 // start offset of the target.
 func (p *CutPartition) Unsearched(start route.Offset, searched Searched) (rest []route.Range) {
-	if !p.OnlyWriter() || p.Checkpoint.TargetOffset-start <= maxUnprovenOffsets {
+	if !p.Checkpoint.Idempotent() || p.Checkpoint.TargetOffset-start <= maxUnprovenOffsets {
 		return nil
 	}
 	for _, r := range p.ForeignRanges(start) {
-		size := r.To - r.From
-		long := r.Unproven && size > maxUnprovenOffsets || atLeastOnce(&p.Checkpoint) && size > maxCopiesRead
+		long := r.Unproven && r.To-r.From > maxUnprovenOffsets
 		if long && searched.To < r.To {
 			rest = append(rest, route.Range{From: max(r.From, searched.To), To: r.To})
 		}
@@ -72,58 +71,6 @@ type SearchStep struct {
 func (c *Cluster) ContinueSearch(
 	ctx context.Context, parts []CutPartition, listed *logscan.Snapshot, from map[route.Partition]Searched,
 ) (map[route.Partition]SearchStep, map[route.Partition]error) {
-	return c.search(ctx, parts, listed, from, func(part *CutPartition, searched Searched) searchScope {
-		return searchScope{
-			ranges: part.Unsearched(listed.Of(part.Target).Start, searched),
-			end:    part.SearchEnd(listed).To,
-			isCopy: part.Checkpoint.HasProducer,
-		}
-	})
-}
-
-// SharedScope describes a search of shared target partitions.
-type SharedScope struct {
-	Within    map[route.Partition]route.Range // the target offsets, by source partition
-	Producers []int64                         // the producer IDs of the copies
-}
-
-// SearchShared is like ContinueSearch for shared target partitions.
-func (c *Cluster) SearchShared(
-	ctx context.Context, parts []CutPartition, listed *logscan.Snapshot, from map[route.Partition]Searched, scope SharedScope,
-) (map[route.Partition]SearchStep, map[route.Partition]error) {
-	return c.search(ctx, parts, listed, from, func(part *CutPartition, searched Searched) searchScope {
-		rest := scope.Within[part.Checkpoint.Partition]
-		rest.From = max(rest.From, searched.To)
-		return searchScope{
-			ranges: []route.Range{rest},
-			end:    rest.To,
-			isCopy: func(id int64, _ int16) bool { return slices.Contains(scope.Producers, id) },
-		}
-	})
-}
-
-// IdentifiedFrom returns the target offset from which the checkpoint's producer ID identifies the partition's records.
-// Earlier records can come from an earlier producer ID, from an earlier mirror, or from before a failback or an undo.
-func (p *CutPartition) IdentifiedFrom() route.Offset {
-	c := &p.Checkpoint
-	from := p.Returned.Start(c.TargetTopicID, p.Target.Partition)
-	if c.OriginalOf(c.ProducerStart.Offset) > 0 || c.StartPosition().Source > 0 {
-		return max(from, c.ProducerStart.Offset)
-	}
-	return from
-}
-
-// searchScope is what remains of the search of a partition.
-type searchScope struct {
-	ranges []route.Range
-	end    route.Offset
-	isCopy func(producerID int64, producerEpoch int16) bool
-}
-
-func (c *Cluster) search(
-	ctx context.Context, parts []CutPartition, listed *logscan.Snapshot, from map[route.Partition]Searched,
-	scopeAfter func(*CutPartition, Searched) searchScope,
-) (map[route.Partition]SearchStep, map[route.Partition]error) {
 	_, targets := sidesOf(parts)
 	logs := logscan.OpenAll(ctx, c.Client, targets)
 	defer logs.Close()
@@ -136,16 +83,13 @@ func (c *Cluster) search(
 			return SearchStep{}, err
 		}
 
-		scope := scopeAfter(part, searched)
-		step := SearchStep{Searched: Searched{To: min(scope.end, log.End)}}
+		step := SearchStep{Searched: Searched{To: min(part.SearchEnd(listed).To, log.End)}}
+		ranges := part.Unsearched(listed.Of(part.Target).Start, searched)
 		bytes := searchStepBytes / len(parts)
-		err = step.read(ctx, log, part, scope, func(b batch.Batch) bool {
+		err = step.read(ctx, log, part, ranges, func(b batch.Batch) bool {
 			bytes -= len(b)
 			return bytes > 0 && time.Now().Before(deadline)
 		})
-		if readDenied(err) && atLeastOnce(&part.Checkpoint) { // the offsets alone can be duplicates
-			return step, nil
-		}
 		return step, err
 	})
 }
@@ -157,13 +101,13 @@ func (p *CutPartition) SearchEnd(listed *logscan.Snapshot) Searched {
 
 // read adds the gaps in the ranges before s.Searched. If it stops early, it lowers that position.
 func (s *SearchStep) read(
-	ctx context.Context, log logscan.Log, part *CutPartition, scope searchScope, withinLimit func(batch.Batch) bool,
+	ctx context.Context, log logscan.Log, part *CutPartition, ranges []route.Range, withinLimit func(batch.Batch) bool,
 ) error {
 	var others route.Ranges
-	for _, r := range scope.ranges {
+	for _, r := range ranges {
 		err := log.Each(ctx, r.From, min(r.To, s.Searched.To), func(b batch.Batch) (bool, error) {
 			end := min(r.To, b.NextOffset())
-			if !scope.isCopy(b.ProducerID(), b.ProducerEpoch()) {
+			if !part.Checkpoint.HasProducer(b.ProducerID(), b.ProducerEpoch()) {
 				others = others.With(route.Range{From: max(r.From, b.BaseOffset()), To: end})
 			}
 			more := withinLimit(b) && len(others) < maxForeignRanges

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -65,31 +64,4 @@ func TestForeignRecordsLateInALongRangeAreFound(t *testing.T) {
 	}
 	require.Equal(t, want, search(Searched{}))
 	require.Empty(t, search(parts[0].SearchEnd(listed)))
-}
-
-func TestForeignRecordAfterManyDuplicatesIsFound(t *testing.T) {
-	t.Parallel()
-	const duplicates = maxCopiesRead + maxUnprovenOffsets
-	target := embeddedLogs(t, 1)
-	p := numbered(0)
-	for range duplicates / maxUnprovenOffsets {
-		require.NoError(t, target.send(p, noProducer, make([]testRecord, maxUnprovenOffsets)...))
-	}
-	require.NoError(t, target.send(p, batch.Producer{ID: 7}, testRecord{}))
-	require.NoError(t, target.send(p, noProducer, testRecord{}))
-	var built offsets.MapBuilder
-	built.Add(0, 0, 1)
-	built.Add(1, duplicates+1, 1)
-	checkpoint := offsets.Checkpoint{Partition: p, ProducerID: -1, SourceOffset: 2, TargetOffset: duplicates + 2}
-	parts := []CutPartition{{Checkpoint: checkpoint.WithMap(&built), Target: p}}
-	listed := logscan.Describe(t.Context(), target.Client, []string{p.Topic}, time.Minute)
-
-	var step SearchStep
-	for len(step.Gaps) == 0 {
-		require.NotEmpty(t, parts[0].Unsearched(0, step.Searched))
-		steps, failed := target.ContinueSearch(t.Context(), parts, listed, map[route.Partition]Searched{p: step.Searched})
-		require.Empty(t, failed)
-		step = steps[p]
-	}
-	require.EqualValues(t, duplicates, step.Gaps[0].From)
 }

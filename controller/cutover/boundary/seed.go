@@ -58,7 +58,6 @@ func (b *Boundary) UndoSeed(targetEnd route.Offset) offsets.Checkpoint {
 	seed.ProducerEpoch = 0
 	seed.Fingerprint = ""
 	seed.Mode = offsets.Mode{Seed: true}
-	seed.SetTargetPartition(b.Checkpoint.TargetPartition())
 	seed.Sealed = false
 	seed.Opened = false
 	seed.Clean = true

@@ -53,11 +53,7 @@ func targetTransactions(observed *observe.Observation) (found finding.Set) {
 		}
 
 		// The checkpoint was read before the log, so a write between two ListOffsets requests causes no finding.
-		required := checkpoint.TargetOffset
-		if !observed.Exclusive(p) { // other producers may run transactions, so only one from before a failback counts
-			required = min(required, observed.Promotions.Returned[p.Topic].Start(checkpoint.TargetTopicID, p.Partition))
-		}
-		if log.LastStable < required {
+		if log.LastStable < checkpoint.TargetOffset {
 			found.AddPartition(rule, p, "the transaction is open "+observed.Target.DescribeOpenTransaction(target))
 		}
 	}

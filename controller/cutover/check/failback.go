@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/cutover/finding"
-	"github.com/causeway-mirror/causeway/controller/cutover/history"
 	"github.com/causeway-mirror/causeway/controller/cutover/observe"
 	"github.com/causeway-mirror/causeway/controller/gaps"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -98,26 +97,8 @@ func (r *Reversal) deletedSinceCutover(name string) (deleted []offsets.Gap) {
 	return deleted
 }
 
-// sourceCounts returns the number of mirrored and promoted source topics of each target topic.
-func sourceCounts(state *history.State, mirrored map[string]observe.Topic) map[string]int {
-	sources := map[string]int{}
-	for name, topic := range mirrored {
-		if state.Promoted[name] == nil {
-			sources[topic.Target]++
-		}
-	}
-	for _, record := range state.Promoted {
-		sources[record.Target]++
-	}
-	return sources
-}
-
-// Reversible checks that each topic has a target topic of its own, and that the topics which are not rebuilt can do
-// without that. mirrored holds the topics that the direction still mirrors.
-func Reversible(
-	measured *gaps.Measurement, mirrored map[string]observe.Topic, rebuilt map[string]bool,
-) (*Reversal, finding.Set) {
-	sources := sourceCounts(measured.Promotions, mirrored)
+// Reversible checks that the topics which are not rebuilt can do without that.
+func Reversible(measured *gaps.Measurement, rebuilt map[string]bool) (*Reversal, finding.Set) {
 	var found finding.Set
 	inFull := map[string]observe.Topic{}
 	omitted := map[string]bool{}
@@ -129,8 +110,6 @@ func Reversible(
 		}
 		continues := false
 		switch {
-		case sources[topic.Target] > 1:
-			found.AddTopic(finding.Fails.On(status.FailbackImpossible), name, "it shares its target topic with another topic")
 		case measured.Target.Missing(route.Partition{Topic: topic.Target}):
 			inFull[name] = topic
 			found.AddTopic(finding.Warns.On(status.TopicMissing), name, "")
@@ -246,9 +225,6 @@ func OldSource(measured *gaps.Measurement, rebuild *Rebuild, facts OldSourceFact
 		case record == nil || record.Failback != "" && !facts.OppositeKnown && !record.StandbyRetired():
 			found.AddTopic(impossible, name,
 				"{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
-		case record.MergesPartitions():
-			found.AddTopic(impossible, name,
-				"partitions were mirrored to other numbers, so their keys would not return to them")
 		}
 
 		for _, p := range measured.Source.Partitions(name) {

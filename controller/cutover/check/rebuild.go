@@ -153,11 +153,15 @@ func ExclusiveTargets(
 	observed *observe.Observation, mirrored map[string]observe.Topic, writers map[string]string,
 ) (found finding.Set) {
 	impossible := finding.Fails.On(status.RebuildImpossible)
-	sources := sourceCounts(observed.Promotions, mirrored)
+	active := map[string]bool{} // the target topics that applications use
+	for _, record := range observed.Promotions.Promoted {
+		active[record.Target] = true
+	}
+
 	for _, name := range observed.Names() {
 		first := route.Partition{Topic: name}
 		switch target := observed.Topics[name].Target; {
-		case observed.Promotions.Promoted[name] != nil:
+		case observed.Promotions.Promoted[name] != nil || active[target]:
 			promoted := impossible
 			promoted.Case = status.CasePromoted
 			found.AddTopic(promoted, name, "it was promoted, so applications use it on {target}")
@@ -167,15 +171,8 @@ func ExclusiveTargets(
 			missing := impossible
 			missing.Case = status.CaseSourceMissing
 			found.AddTopic(missing, name, "it does not exist on {active}, so {standby} has the only copy")
-		case sources[target] > 1:
-			found.AddTopic(impossible, name, "it shares its target topic with another topic")
-		case mergesPartitions(observed, name) && !observed.Target.Empty(target):
-			found.AddTopic(impossible, name, "its partitions share target partitions, so their records cannot be "+
-				"compared; recreate the topic on {standby} yourself, and repeat the command")
 		case writers[target] != "":
 			found.AddTopic(impossible, name, "route "+writers[target]+" also writes its target topic")
-		case observed.CheckpointOf(first).TwoWay():
-			found.AddTopic(impossible, name, "it is mirrored in both directions, so applications use it on both clusters")
 		}
 	}
 	return found

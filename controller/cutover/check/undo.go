@@ -62,14 +62,9 @@ func AfterCopies(measured *gaps.Measurement) map[route.Partition]logscan.Range {
 	return ranges
 }
 
-// TargetWritten reports the first record after the copies in a target partition. If another route also writes the
-// topic, the record need not come from an application, and a failback is refused.
-func TargetWritten(p route.Partition, first route.Offset, writers map[string]route.ID) (found finding.Set) {
-	rule := finding.Fails.On(status.TargetWritten)
-	if id := writers[p.Topic]; id.Name != "" {
-		rule = finding.Fails.On(status.SharedTargetWritten).AboutRoute(id).UnlessAccepted()
-	}
-	found.AddPartition(rule, p, fmt.Sprintf("from offset %d", first))
+// TargetWritten reports the first record after the copies in a target partition.
+func TargetWritten(p route.Partition, first route.Offset) (found finding.Set) {
+	found.AddPartition(finding.Fails.On(status.TargetWritten), p, fmt.Sprintf("from offset %d", first))
 	return found
 }
 

@@ -44,16 +44,6 @@ func (p *Promotion) Clone() *Promotion {
 	return &next
 }
 
-// MergesPartitions reports whether a partition was mirrored to a target partition with another number.
-func (p *Promotion) MergesPartitions() bool {
-	for n := range p.Partitions {
-		if p.Partitions[n].TargetPartition != int32(n) {
-			return true
-		}
-	}
-	return false
-}
-
 // Rebuilding reports whether a rebuild of a topic that was failed back has begun, and is neither done nor given up.
 func (p *Promotion) Rebuilding() bool {
 	return p.Failback != "" && p.Rebuilt != nil && p.Retired.IsZero()
@@ -129,9 +119,8 @@ type Offsets struct {
 	LeaderEpoch int32 `json:"l,omitempty"`
 	// Measured is true if the latest attempt to read End has succeeded. Otherwise End shows only the minimum of what is
 	// missing.
-	Measured        bool            `json:"m,omitempty"`
-	TargetPartition int32           `json:"p"`
-	Ending          boundary.Ending `json:"x,omitzero"`
+	Measured bool            `json:"m,omitempty"`
+	Ending   boundary.Ending `json:"x,omitzero"`
 }
 
 // SourceEnd returns the last known log end offset of the source, or -1.

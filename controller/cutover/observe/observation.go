@@ -70,8 +70,6 @@ type Observation struct {
 	// StartsNotCompared has an error for each partition of which it is unknown whether DeletedOnTarget is a loss.
 	StartsNotCompared map[route.Partition]error
 	Search            Search
-	// SharedTargets has the target topics that are known to receive several source topics, also through other routes.
-	SharedTargets map[string]bool
 	// AddsPartitions is true if the workers add the partitions that a target topic lacks.
 	AddsPartitions bool
 	// Fillers has an error for each unfinished copy that may have filler records. Only Observer.WithFillers sets it.
@@ -194,11 +192,7 @@ func (o *Observation) CheckpointOf(p route.Partition) offsets.Checkpoint {
 
 // TargetOf returns the target partition of a source partition.
 func (o *Observation) TargetOf(p route.Partition) route.Partition {
-	target := route.Partition{Topic: o.Topics[p.Topic].Target, Partition: p.Partition}
-	if c := o.Checkpoints[p]; c != nil && c.SourceOffset >= 0 {
-		target.Partition = c.TargetPartition()
-	}
-	return target
+	return route.Partition{Topic: o.Topics[p.Topic].Target, Partition: p.Partition}
 }
 
 // TargetLost reports whether the target may lack records before the checkpoint of a partition. It also reads the
@@ -241,38 +235,12 @@ func (o *Observation) DeletedOnTarget(p route.Partition) (deleted offsets.Gap, k
 	return deleted, intact || deleted.From < deleted.To
 }
 
-// sharesTarget reports whether other source partitions are copied to the same target partition.
-func (o *Observation) sharesTarget(p route.Partition) bool {
-	to := o.TargetOf(p)
-	if o.SharedTargets[to.Topic] || to.Partition != p.Partition {
-		return true
-	}
-
-	// With modulo, the new partitions of a topic start in any order, and possibly after the checkpoints were read.
-	onSource := max(o.Topics[p.Topic].Partitions, int32(len(o.Status.Of(p.Topic))))
-	onTarget := int32(len(o.Target.Topics[to.Topic].Partitions))
-	for n := p.Partition + onTarget; onTarget > 0 && n < onSource; n += onTarget {
-		other := route.Partition{Topic: p.Topic, Partition: n}
-		if _, started := o.Started(other); started || o.Reported(other).Copying {
-			return true
-		}
-	}
-	return false
-}
-
-// Exclusive is boundary.CutPartition.Exclusive.
-func (o *Observation) Exclusive(p route.Partition) bool {
-	part := boundary.CutPartition{Checkpoint: o.CheckpointOf(p), Shared: o.sharesTarget(p)}
-	return part.Exclusive()
-}
-
 // Cut describes a partition for package boundary.
 func (o *Observation) Cut(p route.Partition) boundary.CutPartition {
 	return boundary.CutPartition{
 		Checkpoint: o.CheckpointOf(p),
 		Target:     o.TargetOf(p),
 		Returned:   o.Promotions.Returned[p.Topic],
-		Shared:     o.sharesTarget(p),
 	}
 }
 
@@ -304,7 +272,7 @@ func (o *Observation) IfPromoted() map[string]*history.Promotion {
 
 // cutoverOffsets returns the cutover offsets that follow from the checkpoint of a partition.
 func (o *Observation) cutoverOffsets(p route.Partition) history.Offsets {
-	cut := history.Offsets{End: o.Reported(p).SourceEnd, TargetPartition: o.TargetOf(p).Partition}
+	cut := history.Offsets{End: o.Reported(p).SourceEnd}
 	if checkpoint, started := o.Started(p); started {
 		cut.Source = checkpoint.SourceOffset
 		cut.Target = checkpoint.TargetOffset

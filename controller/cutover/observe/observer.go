@@ -62,8 +62,6 @@ type Deps struct {
 	AddsPartitions bool // see Observation
 	Promotions     func() *history.State
 	Gaps           GapTable
-	// SharedTargets returns Observation.SharedTargets. It does no I/O.
-	SharedTargets func() map[string]bool
 	// Search returns Observation.Search. It does no I/O.
 	Search func(*Observation) Search
 	// SearchRevision returns a number that grows whenever Search may have another result for the same observation.
@@ -181,7 +179,7 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 	clusters := Clusters(verdict.Route.Unreachable != "source")
 	observed, err := o.Logs(ctx, topics, clusters)
 	if err == nil && differsPastCheckpoint(observed, verdict) {
-		o.CommitCheckpoints(ctx)
+		o.commitCheckpoints(ctx)
 		observed, err = o.Logs(ctx, topics, clusters)
 	}
 	if err != nil {
@@ -193,8 +191,8 @@ func (o *Observer) Background(ctx context.Context, topics map[string]Topic, prev
 	return observed.WithStatus(verdict, start), nil
 }
 
-// CommitCheckpoints makes the workers store their checkpoints now. It ignores the workers that do not respond in time.
-func (o *Observer) CommitCheckpoints(ctx context.Context) {
+// commitCheckpoints makes the workers store their checkpoints now. It ignores the workers that do not respond in time.
+func (o *Observer) commitCheckpoints(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	o.deps.Mirror.CommitCheckpoints(ctx)
@@ -216,7 +214,7 @@ func differsPastCheckpoint(observed *Observation, verdict *status.Status) bool {
 		// The lengths show surplus markers, but filtered, compacted or aborted source records can outnumber the records of
 		// other producers. Only the worker knows how many records it has copied.
 		hasOthers := reported.TargetEnd-stored > copied || reported.UnexpectedEnd > stored
-		return deleted || hasOthers && observed.Exclusive(p)
+		return deleted || hasOthers
 	})
 }
 
@@ -254,10 +252,8 @@ func (o *Observer) Updated(observed *Observation) *Observation {
 }
 
 // WithKnownGaps returns a copy of an observation that has the current gaps, and the verdicts on the keys that follow.
-// It also has the shared topics that the search for gaps has found.
 func (o *Observer) WithKnownGaps(ctx context.Context, observed *Observation) *Observation {
 	next := observed.WithGaps(o.deps.Gaps.Known())
-	next.SharedTargets = o.deps.SharedTargets()
 	next.Search = o.deps.Search(next)
 	o.readKeys(ctx, next)
 	return next
@@ -285,7 +281,6 @@ func (o *Observer) Logs(ctx context.Context, topics map[string]Topic, clusters C
 		Promotions: o.deps.Promotions(),
 
 		AddsPartitions: o.deps.AddsPartitions,
-		SharedTargets:  o.deps.SharedTargets(),
 	}
 	names := observed.Names()
 	for _, name := range names {

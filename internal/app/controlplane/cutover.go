@@ -119,6 +119,11 @@ func (m *cutoverMirror) Unmirrored() []string {
 // CopyOnly implements cutover.Selection.
 func (m *cutoverMirror) CopyOnly() map[string]route.CopyOnly { return m.topics.CopyOnly() }
 
+// CopyOnlyByConfig implements cutover.Selection.
+func (m *cutoverMirror) CopyOnlyByConfig(topic string) route.CopyOnly {
+	return m.topics.CopyOnlyByConfig(topic)
+}
+
 // IsCopyOnlyTarget implements cutover.Selection.
 func (m *cutoverMirror) IsCopyOnlyTarget(target string) bool {
 	return m.topics.IsCopyOnlyTarget(target)

@@ -210,7 +210,6 @@ func (c *Controller) newKeys() *keys.Job {
 // newCutovers builds promote, failover and failback. Call it after the other features have been built.
 func (c *Controller) newCutovers() *cutover.Manager {
 	cfg := cutover.DefaultConfig()
-	cfg.AtLeastOnce = c.file.AtLeastOnce()
 	cfg.Spills = c.file.Worker.Spill.MaxBytes > 0
 	cfg.ReadOnly = c.file.Server.ReadOnly
 	cfg.CreatesTopics = c.file.Topics.Create
