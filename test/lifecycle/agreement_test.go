@@ -204,7 +204,7 @@ func bothFindNoTopic(ofStatus, ofDryRun []string) bool {
 
 // mayEndWithoutStandby reports whether nothing may be left to fail over when the faults end.
 func (s scenario) mayEndWithoutStandby() bool {
-	return s.sharesTarget() || slices.ContainsFunc(s.steps, func(st step) bool { return st[0] == "retire" || st[0] == "delete" })
+	return slices.ContainsFunc(s.steps, func(st step) bool { return st[0] == "retire" || st[0] == "delete" })
 }
 
 // compareVerdicts compares the verdicts of each direction. It repeats that once if a partition was being reassigned.

@@ -48,12 +48,12 @@ func (w *world) secondDeployment(source, target string) []string {
 	text := fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%[1]q]}
   target: {name: b, bootstrap: [%[2]q]}
-  topics: {include: [%[3]s], rules: [{match: %[3]s, rename: %[4]s}], discover_interval: 10s}
+  topics: {include: [%[3]s], rules: [{match: %[3]s, rename: %[4]s}], shared: %[5]t, discover_interval: 10s}
   sync: {configs: {existing_topics: true}}
 worker: {memory: 2GiB, streams: 1, fetchers: 1}
 coordination: {backend: kafka, name: second}
 server: {listen: "127.0.0.1:8090"}
-`, w.sites[0].address, w.sites[1].address, source, target)
+`, w.sites[0].address, w.sites[1].address, source, target, source == secondSource)
 	file := w.path("second.yaml")
 	require.NoError(w.t, os.WriteFile(file, []byte(text), 0o600))
 
@@ -1021,6 +1021,7 @@ type status struct {
 const (
 	ready           = "ready"
 	readyWithLimits = "ready with limits"
+	notAssessed     = "not assessed"
 	notReady        = "not ready"
 )
 

@@ -42,6 +42,7 @@ func (w *world) configKeys(patterns []string) []configKey {
 		{"", "route.target", section{"name": "b", "bootstrap": []string{w.sites[1].address}}},
 		{"", "route.topics.include", append(w.includePatterns(), patterns...)},
 		{"", "route.topics.rules", w.reloadedRules(patterns)},
+		{"", "route.topics.shared", w.sharesTarget()},
 		{"", "route.topics.discover_interval", w.discoverInterval().String()},
 		{"", "route.sync.groups.include", []string{"g.*"}},
 		{"", "route.sync.configs.include", []string{"segment.ms"}},

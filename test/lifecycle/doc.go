@@ -105,7 +105,7 @@
 // whose history gives no reason for it. Violations count under property 10.
 //
 // In every tenth seed, several sources write to one target partition: two topics of the route, two deployments, or two
-// partitions with `modulo`. Such a topic has no failback, so the scenario has at most one cutover.
+// partitions with `modulo`. Such topics are copy-only, so the scenario has no cutover.
 //
 // A third of all scenarios has the option `schemas`, with a fake registry for each cluster (package registrytest).
 // Applications register schemas, soft-delete versions and change compatibility levels. They use the registry of their own

@@ -250,7 +250,7 @@ func (w *world) checkCutoverEquivalence(t *topic, c *cutover) {
 
 // checkForeignGaps checks that the mirror calls neither its own records nor a transaction marker the records of another producer.
 func (w *world) checkForeignGaps(t *topic, gaps []knownGap) {
-	if t.had("written") || w.has("second-deployment") {
+	if t.had("written") {
 		return
 	}
 	for _, g := range gaps {

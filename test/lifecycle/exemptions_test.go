@@ -242,11 +242,11 @@ func exemptions() []exemption {
 			},
 		},
 		{
-			name:    "repeats-in-shared-partition",
+			name:    "repeats-after-a-wrong-write",
 			classes: "ready-but-group-repeats",
-			scope:   "a topic to which an application has written on the wrong cluster, or any topic if a target is shared",
+			scope:   "a topic to which an application has written on the wrong cluster",
 			limit:   "guides/consumer-groups.md#limits",
-			applies: func(w *world, f flaw) bool { return f.topic.had("written") || w.sharesTarget() },
+			applies: afterEvents("written"),
 		},
 		{
 			name:    "in-flight-at-failover",

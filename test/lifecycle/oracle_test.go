@@ -159,7 +159,7 @@ func (w *world) checkActive(t *topic, before *replica, byApplication bool) {
 				w.violate(2, "mirrored-to-active", t, "%v of partition %d has arrived on the active cluster %s", e, i, t.active.name)
 			}
 		}
-		if !byApplication && !maps.Equal(old.commits, p.commits) && !w.syncedForOtherTopic(t, old, p) {
+		if !byApplication && !maps.Equal(old.commits, p.commits) {
 			w.violate(3, "commit-changed-on-active", t, "partition %d on %s: %v became %v", i, t.active.name, old.commits, p.commits)
 		}
 	}
@@ -874,7 +874,6 @@ func (w *world) checkRecovery() {
 			w.addTopic(t)
 		}
 	}
-	w.retireShared()
 	const rounds = 10 // a partition waits two minutes for the records that its target has lost
 	for round := range rounds + 1 {
 		if w.moving() { // the owners of the applications must first know which cluster is active
@@ -882,7 +881,7 @@ func (w *world) checkRecovery() {
 		}
 		w.correctApplications()
 		status := w.settle()
-		if round == 0 && !w.over() {
+		if round == 0 && !w.over() && !w.sharesTarget() {
 			w.compareVerdicts()
 		}
 		allDeleted := slices.Equal(status.problems(), []string{"nothing_mirrored"}) && !slices.ContainsFunc(w.topics, (*topic).replicated)
@@ -924,6 +923,10 @@ func (w *world) checkCorrectSetup() {
 	for _, t := range w.topics {
 		w.checkVerify(t, true)
 	}
+	if w.sharesTarget() {
+		w.checkCopyOnly(status)
+		return
+	}
 	for _, t := range w.topics {
 		if route := status.routes[t.route]; t.replicated() && route != nil && route.failover != ready {
 			unexplained := func(code string) bool { return !w.explainsLimit(code, t.active) }
@@ -935,10 +938,6 @@ func (w *world) checkCorrectSetup() {
 	}
 	if w.verdictsCompared == 0 {
 		w.compareVerdicts()
-	}
-	if w.endsWithOtherProducer() {
-		w.checkOtherProducer()
-		return
 	}
 	for _, t := range w.topics {
 		if t.replicated() {
@@ -954,8 +953,6 @@ func (w *world) explainsLimit(code string, source *site) bool {
 	switch code {
 	case "config_differs":
 		return w.keepsOwnConfigs()
-	case groupRepeats:
-		return slices.ContainsFunc(groups, w.repeatsForMovedTopic)
 	case "group_reads_other_topics": // a retired topic has no standby, so a failover would move only a part of the group's input
 		return slices.ContainsFunc(groups, func(name string) bool {
 			read := slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool {
@@ -988,9 +985,6 @@ var lastCutovers = map[string][]string{
 // checkLastCutover shows where the groups and the ACLs are.
 func (w *world) checkLastCutover(t *topic) {
 	choices := lastCutovers[t.name]
-	if w.sharesTarget() {
-		choices = []string{"promote all accept"}
-	}
 	last, err := parseScenario(";" + choices[len(w.steps)%len(choices)])
 	require.NoError(w.t, err)
 	for _, st := range last.steps {
@@ -1025,7 +1019,7 @@ func (w *world) offsetsMayDiffer(t *topic) bool {
 	if !w.has("same-offsets") {
 		return false
 	}
-	if t.shifted || w.sharesTarget() || t.had("written", "marker", "lost", "deleted", "reset", "created-standby", "created-old") {
+	if t.shifted || t.had("written", "marker", "lost", "deleted", "reset", "created-standby", "created-old") {
 		return true
 	}
 	return w.repeatedByTakeover(t)

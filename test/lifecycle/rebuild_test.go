@@ -71,7 +71,7 @@ func (w *world) canRebuildCopy(s selection) bool {
 		return t.phase != mirroring || t.removed || t.had("replaced", "created", "deleted-active")
 	}
 	return s.topic.replicated() && !slices.ContainsFunc(w.selected(s), unsuitable) && w.settled && w.transaction == nil &&
-		!w.sharesTarget() && w.clients == nil && !slices.ContainsFunc(w.members, (*member).misplaced)
+		w.clients == nil && !slices.ContainsFunc(w.members, (*member).misplaced)
 }
 
 // checkDecision checks that a failback rebuilds a topic only for a reason, and that it leaves the other topics alone.

@@ -502,7 +502,7 @@ func (g *generator) generateWithShortfalls() scenario {
 }
 
 // generateWithSecondDeployment lets the standby become the last cluster that has some records, and applies its retention.
-// It has no round trip, because a failback is refused for a topic with several sources.
+// It has no round trip, because a shared topic is copy-only.
 func (g *generator) generateWithSecondDeployment() scenario {
 	g.options = append(g.options, "second-deployment")
 	for range 2 + g.IntN(3) {
