@@ -99,7 +99,7 @@ func validateCombinations(cfg *Route) error {
 	conflict(cfg.PreserveOffsets && drop, "route.preserve_offsets", "true", dropLoops,
 		"the opposite route would copy the filler records, and offsets differ when producers write to both clusters")
 	conflict(existing && drop, "route.sync.configs.existing_topics", "true", dropLoops,
-		"the routes in both directions would overwrite each other's topic configs")
+		"config sync never changes a topic that has another writer")
 	if existing && !cfg.Sync.Configs.Enabled {
 		errs = append(errs, InvalidValue("route.sync.configs.existing_topics", "true",
 			"has no effect, because route.sync.configs.enabled is false"))

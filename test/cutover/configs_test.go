@@ -100,8 +100,8 @@ func TestSecondDeploymentWaitsUntilTheOperatorRaisesTheRetention(t *testing.T) {
 		require.False(t, writtenEarly.Load())
 
 		const settled = "cleanup.policy=delete retention.ms=-1 compression.type=zstd"
-		second.awaitProblems()
-		first.awaitProblems()
+		second.caughtUp()
+		first.caughtUp()
 		require.Zero(t, first.count(events.ConfigConflict))
 		require.NoError(t, short.b.checkConfigs("sales", settled))
 	})
